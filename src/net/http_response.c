@@ -9,13 +9,20 @@ static int on_headers_complete(llhttp_t *p) {
     return p->status_code == 101 ? UPGRADES : 0;
 }
 
-static int on_message_complete(llhttp_t *p) {
+static int on_body(llhttp_t *p, const char *data, size_t len) {
     const struct http_response *r = p->data;
+    if (r->body) (void)buf_append(r->body, data, len);
+    return 0;
+}
+
+static int on_message_complete(llhttp_t *p) {
+    struct http_response *r = p->data;
+    r->whole = r->status != 0;
     return r->status ? HPE_PAUSED : 0;
 }
 
-static const llhttp_settings_t settings = {.on_headers_complete = on_headers_complete,
-                                           .on_message_complete = on_message_complete};
+static const llhttp_settings_t settings = {
+    .on_headers_complete = on_headers_complete, .on_body = on_body, .on_message_complete = on_message_complete};
 
 void http_response_init(struct http_response *r) {
     *r = (struct http_response){0};

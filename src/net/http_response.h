@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The answer of an HTTP server, read for its status alone. The bytes may come from anybody, in pieces of any size.
- * Headers and body are read and thrown away, so memory has a bound. Inside src/net only. */
+ * Reads the answer of an HTTP server. The bytes may come from anybody, in pieces of any size.
+ * Headers are thrown away, and so is the body unless it has a buffer. Inside src/net only. */
 #ifndef CONCLAVE_NET_HTTP_RESPONSE_H
 #define CONCLAVE_NET_HTTP_RESPONSE_H
 
@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/err.h"
 
 #define HTTP_RESPONSE_HEAD_MAX (64u << 10) /* bytes before the end of the headers */
@@ -16,8 +17,10 @@
 struct http_response {
     llhttp_t parser;
     size_t head_bytes;
-    int status; /* 0 until its headers are complete; one of 1xx only announces another, but for 101 */
-    bool done;  /* there is nothing more to read */
+    int status;       /* 0 until its headers are complete; one of 1xx only announces another, but for 101 */
+    bool done;        /* there is nothing more to read */
+    bool whole;       /* and the body has ended as it should */
+    struct buf *body; /* the caller may set it; NULL: the body is not kept */
 };
 
 void http_response_init(struct http_response *r);

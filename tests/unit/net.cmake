@@ -1,5 +1,6 @@
 conclave_test(test_net_address SOURCES test_net_address.c LIBS conclave_net)
 conclave_test(test_net_host_file SOURCES test_net_host_file.c LIBS conclave_net)
+conclave_test(test_net_http_client SOURCES test_net_http_client.c LIBS conclave_net)
 conclave_test(test_net_http_conn SOURCES test_net_http_conn.c LIBS conclave_net)
 conclave_test(test_net_http_guard SOURCES test_net_http_guard.c LIBS conclave_net)
 conclave_test(test_net_link_frame SOURCES test_net_link_frame.c LIBS conclave_net)

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "net/http.h"
+#include "net/http_client.h"
 #include "net/http_guard.h"
 #include "world.h"
 
@@ -147,6 +148,13 @@ bool http_guard_admits(const struct http_request *request, http_guard_fill fill,
     (void)fill;
     (void)ctx;
     return true;
+}
+
+/* Simulated processes ask nobody over HTTP. Their callers take this for a lack of memory. */
+struct http_client *http_client_start(struct net *net, const struct http_client_request *request, http_client_done done,
+                                      void *ctx) {
+    (void)net, (void)request, (void)done, (void)ctx;
+    return NULL;
 }
 
 /* ---- answers ---- */

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Sends one HTTP request from a uv loop, on a connection of its own. Masters ask each other and their agents with it.
+ * Nothing blocks, time and memory are bounded, and redirects are not followed. */
+#ifndef CONCLAVE_NET_HTTP_CLIENT_H
+#define CONCLAVE_NET_HTTP_CLIENT_H
+
+#include "net/http.h"
+
+struct http_client; /* opaque */
+
+struct http_client_request { /* it is copied */
+    const char *address;     /* HOST:PORT; a name is resolved */
+    const char *method;      /* NULL: GET */
+    const char *target;      /* "/path?query", already encoded */
+    const struct http_field *fields;
+    size_t field_n;
+    const void *body;
+    size_t body_len;
+    unsigned timeout_ms; /* for the whole answer, or for each piece */
+    size_t answer_bytes_max;
+    /* If this is set, it gets the body of a 200 answer in pieces of any total length. After each piece nothing more is
+     * read until http_client_resume. */
+    void (*piece)(void *ctx, const uint8_t *data, size_t len);
+};
+
+struct http_client_answer { /* borrowed until the callback returns */
+    struct err err;         /* code 0: the answer is complete */
+    bool sent;              /* the server may have received the request */
+    int status;             /* 0 unless the answer is complete */
+    const uint8_t *body;    /* never NULL */
+    size_t body_len;
+};
+
+typedef void (*http_client_done)(void *ctx, const struct http_client_answer *answer);
+
+/* `done` is called once, later, from the loop. Returns NULL without memory, and then it is never called. */
+struct http_client *http_client_start(struct net *net, const struct http_client_request *request, http_client_done done,
+                                      void *ctx);
+void http_client_resume(struct http_client *client);
+/* Gives the request up. It is allowed only before `done`, which is not called any more. */
+void http_client_stop(struct http_client *client);
+
+#endif
