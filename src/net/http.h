@@ -133,6 +133,9 @@ int http_percent_decode(const char *text, size_t len, bool plus, char *out, size
  * found with an empty value. */
 int http_query_get(const char *query, const char *name, char *out, size_t size);
 
+/* Lets the page that sent the request read the answer (CORS). The caller has judged its Origin. */
+void http_allow_origin(const struct http_request *request);
+
 /* Answers and ends the exchange; the handle is dead when it returns. Content-Length is always sent, but for 1xx, 204
  * and 304, which have no body. Content-Type is sent only when it is among `fields`. Date, Connection and framing
  * headers are the server's and must not be among them. To HEAD the same is sent without the body. Copies everything. A

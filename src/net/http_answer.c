@@ -39,6 +39,7 @@ void http_exchange_release(struct http_exchange *x) {
     buf_done(&x->body);
     free(x->fields);
     x->fields = NULL;
+    x->origin = NULL;
 }
 
 void http_exchange_free(struct http_exchange *x) {
@@ -77,6 +78,10 @@ void http_exchange_on_closed(struct http_exchange *x, void (*closed)(void *ctx),
     x->closed = closed;
     x->closed_ctx = ctx;
     if (!x->conn) exchange_defer_closed(x);
+}
+
+void http_allow_origin(const struct http_request *request) {
+    request->exchange->origin = http_request_header(request, "Origin");
 }
 
 uint64_t http_exchange_id(const struct http_exchange *x) {
@@ -147,6 +152,8 @@ static const char *status_text(int status) {
         return "Internal Server Error";
     case 501:
         return "Not Implemented";
+    case 502:
+        return "Bad Gateway";
     case 503:
         return "Service Unavailable";
     case 504:
@@ -198,6 +205,11 @@ static bool write_begin(struct buf *out, const struct http_shared *shared, int s
 }
 
 static void write_end(struct buf *out, const struct http_exchange *x, bool keep_alive) {
+    if (x->origin)
+        (void)buf_printf(out,
+                         "\r\nAccess-Control-Allow-Origin: %s\r\nVary: Origin"
+                         "\r\nAccess-Control-Expose-Headers: Conclave-Index",
+                         x->origin);
     if (!keep_alive)
         (void)buf_append_str(out, "\r\nConnection: close");
     else if (x->minor == 0)

@@ -127,6 +127,7 @@ struct http_exchange {
     struct http_field *fields;
     size_t field_n, field_cap;
     struct http_request request;
+    const char *origin; /* in `head`: of a page that may read the answer; NULL: none */
     void (*closed)(void *ctx);
     void *closed_ctx;
     void (*drained)(void *ctx);

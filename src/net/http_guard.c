@@ -59,16 +59,16 @@ struct asked { /* what is looked up at most once a request */
     http_guard_fill fill;
     void *ctx;
     bool known;
-    struct http_guard_ours ours;
+    struct http_guard_ours *ours;
 };
 
 static const struct http_guard_ours *ours(struct asked *asked) {
     if (!asked->known) {
-        memset(&asked->ours, 0, sizeof asked->ours);
-        asked->fill(asked->ctx, &asked->ours);
+        memset(asked->ours, 0, sizeof *asked->ours);
+        asked->fill(asked->ctx, asked->ours);
         asked->known = true;
     }
-    return &asked->ours;
+    return asked->ours;
 }
 
 static bool host_is_ours(const char *host, struct asked *asked) {
@@ -122,11 +122,9 @@ static int content_judge(const struct http_request *r, char *ret_why) {
 
 int http_guard_judge(const struct http_request *r, http_guard_fill fill, void *ctx,
                      char ret_why[HTTP_GUARD_WHY_BYTES]) {
-    struct asked asked; /* its lists are large and seldom needed */
+    struct http_guard_ours lists; /* large and seldom needed */
+    struct asked asked = {.fill = fill, .ctx = ctx, .ours = &lists};
     struct address address;
-    asked.fill = fill;
-    asked.ctx = ctx;
-    asked.known = false;
     const char *host = http_request_header(r, "Host"), *origin = http_request_header(r, "Origin");
     if (host && (address_parse(host, PORT_HTTP, 0, &address, NULL) != 0 || !host_is_ours(address.host, &asked))) {
         (void)snprintf(ret_why, HTTP_GUARD_WHY_BYTES,
@@ -143,8 +141,8 @@ int http_guard_judge(const struct http_request *r, http_guard_fill fill, void *c
             origin);
         return 403;
     }
-    if (strcmp(r->method, "OPTIONS") == 0) {
-        (void)snprintf(ret_why, HTTP_GUARD_WHY_BYTES, "OPTIONS is not answered: pages of other origins have no access");
+    if (strcmp(r->method, "OPTIONS") == 0 && !origin) {
+        (void)snprintf(ret_why, HTTP_GUARD_WHY_BYTES, "OPTIONS is answered only for the cluster's own pages");
         return 405;
     }
     return strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0 ? 0 : content_judge(r, ret_why);
@@ -153,6 +151,15 @@ int http_guard_judge(const struct http_request *r, http_guard_fill fill, void *c
 bool http_guard_admits(const struct http_request *request, http_guard_fill fill, void *ctx) {
     char why[HTTP_GUARD_WHY_BYTES];
     int status = http_guard_judge(request, fill, ctx, why);
-    if (status) http_reply_text(request->exchange, status, why);
-    return status == 0;
+    if (status) {
+        http_reply_text(request->exchange, status, why);
+        return false;
+    }
+    http_allow_origin(request);
+    if (strcmp(request->method, "OPTIONS") != 0) return true;
+    static const struct http_field permits[] = {{"Access-Control-Allow-Methods", "GET, POST, PUT, DELETE"},
+                                                {"Access-Control-Allow-Headers", "Content-Type, Conclave-Read"},
+                                                {"Access-Control-Max-Age", "600"}};
+    http_reply(request->exchange, 204, permits, sizeof permits / sizeof *permits, NULL, 0);
+    return false;
 }

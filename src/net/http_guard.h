@@ -8,7 +8,7 @@
  *   Host          an IP address, localhost, or a name that is ours; else 421. Rebinding needs a name of its own.
  *   Origin        this server itself, another one of the cluster, or a name of `http_names`; else 403. Browsers send it
  *                 with every write and with every read whose answer a page wants to see.
- *   OPTIONS       405: no answer here permits a page of another origin anything.
+ *   OPTIONS       permits these origins to read and write, so that a page goes on at another master; else 405.
  *   Content-Type  of a write: JSON or protobuf, which a page of another origin may send only after a permission by
  *                 OPTIONS; else 415, and 400 for a body without a type.
  *
@@ -48,7 +48,7 @@ typedef void (*http_guard_fill)(void *ctx, struct http_guard_ours *ret);
 int http_guard_judge(const struct http_request *request, http_guard_fill fill, void *ctx,
                      char ret_why[HTTP_GUARD_WHY_BYTES]);
 
-/* The same for a handler: false when the request was refused, and answered. */
+/* The same for a handler: false when the request was refused or was an OPTIONS. It is answered then. */
 bool http_guard_admits(const struct http_request *request, http_guard_fill fill, void *ctx);
 
 #endif

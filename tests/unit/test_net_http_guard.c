@@ -192,7 +192,8 @@ static void writes_say_json_or_protobuf(void **state) {
 static void options_permits_nothing(void **state) {
     (void)state;
     assert_judged(405, .method = "OPTIONS", .host = "m1");
-    assert_judged(405, .method = "OPTIONS", .host = "m1:5050", .origin = "http://m1:5050");
+    assert_judged(0, .method = "OPTIONS", .host = "m1:5050", .origin = "http://10.0.0.2:5050");
+    assert_judged(403, .method = "OPTIONS", .host = "m1:5050", .origin = "http://10.0.0.2:31000");
 }
 
 static void a_list_that_is_full_takes_no_more(void **state) {
