@@ -41,11 +41,11 @@ void flags_help_by(void (*print)(const struct flag *flags)) {
 
 /* ---- names ---- */
 
-static int name_len(const struct flag *f) {
+int flag_name_len(const struct flag *f) {
     return (int)strcspn(f->name, ",");
 }
 
-static char letter(const struct flag *f) {
+char flag_letter(const struct flag *f) {
     const char *comma = strchr(f->name, ',');
     return comma ? comma[1] : '\0';
 }
@@ -58,7 +58,7 @@ static int refuse(const struct flag *f, struct err *err, const char *fmt, ...) {
     va_start(ap, fmt);
     (void)vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
-    return err_set(err, ERR_INVALID, "--%.*s: %s", name_len(f), f->name, text);
+    return err_set(err, ERR_INVALID, "--%.*s: %s", flag_name_len(f), f->name, text);
 }
 
 /* ---- values ---- */
@@ -136,14 +136,14 @@ static int unknown(const struct parse *p, const char *arg) {
     char names[200] = "";
     size_t len = 0, count = 0;
     for (const struct flag *f = p->flags; f->name; f++) {
-        unsigned distance = nearest_distance(typed, typed_len, f->name, (size_t)name_len(f));
+        unsigned distance = nearest_distance(typed, typed_len, f->name, (size_t)flag_name_len(f));
         if (distance < best && typed_len > 1) best = distance, meant = f;
         if (f->type == FLAG_ABSENT || len >= sizeof names) continue;
-        len += (size_t)snprintf(names + len, sizeof names - len, "--%.*s, ", name_len(f), f->name);
+        len += (size_t)snprintf(names + len, sizeof names - len, "--%.*s, ", flag_name_len(f), f->name);
         count++;
     }
     if (meant)
-        return err_set(p->err, ERR_INVALID, "%.60s: no such flag; did you mean --%.*s?", arg, name_len(meant),
+        return err_set(p->err, ERR_INVALID, "%.60s: no such flag; did you mean --%.*s?", arg, flag_name_len(meant),
                        meant->name);
     if (count > FLAGS_SHOWN || len >= sizeof names) return err_set(p->err, ERR_INVALID, "%.60s: no such flag", arg);
     return err_set(p->err, ERR_INVALID, "%.60s: no such flag; there are %s--help", arg, names);
@@ -163,7 +163,7 @@ static int name_read(struct parse *p, const char *arg) {
     int len = equals ? (int)(equals - name) : (int)strlen(name);
     if (!strcmp(name, "help")) return FLAGS_HELP;
     for (int i = 0; p->flags[i].name; i++)
-        if (name_len(&p->flags[i]) == len && memcmp(p->flags[i].name, name, (size_t)len) == 0)
+        if (flag_name_len(&p->flags[i]) == len && memcmp(p->flags[i].name, name, (size_t)len) == 0)
             return value_take(p, i, equals ? equals + 1 : NULL);
     return unknown(p, arg);
 }
@@ -171,7 +171,7 @@ static int name_read(struct parse *p, const char *arg) {
 static int letters_read(struct parse *p, const char *arg) {
     for (const char *at = arg + 1; *at; at++) {
         int i = 0;
-        while (p->flags[i].name && letter(&p->flags[i]) != *at)
+        while (p->flags[i].name && flag_letter(&p->flags[i]) != *at)
             i++;
         if (!p->flags[i].name) return *at == 'h' ? FLAGS_HELP : unknown(p, arg);
         bool takes = p->flags[i].type != FLAG_BOOL && p->flags[i].type != FLAG_ABSENT;
@@ -213,15 +213,16 @@ static int arguments_read(struct parse *p, bool before, int *ret_rest) {
 
 static int parse(const struct flag *flags, int argc, char **argv, bool before, int *ret_rest, struct err *err) {
     struct flag_found found[FLAGS_MAX] = {0};
-    struct parse p = {.flags = flags, .found = found, .argc = argc, .argv = argv, .err = err};
+    struct parse p = {.flags = flags, .found = found, .argc = argc, .argv = argv, .at = 1, .err = err};
     int rest = argc, rc = environment_read(flags, found, err);
+    if (rc < 0 && help_follows(&p)) rc = FLAGS_HELP;
     if (rc == 0) rc = arguments_read(&p, before, &rest);
     if (rc == FLAGS_HELP) help_print(flags);
     if (rc) return rc;
     for (int i = 0; flags[i].name; i++)
         if (flags[i].required && !found[i].given &&
             (!*(const char **)flags[i].target || !**(const char **)flags[i].target))
-            return err_set(err, ERR_INVALID, "--%.*s is required", name_len(&flags[i]), flags[i].name);
+            return err_set(err, ERR_INVALID, "--%.*s is required", flag_name_len(&flags[i]), flags[i].name);
     for (int i = 0; flags[i].name; i++) {
         if (!found[i].given) continue;
         if (flags[i].type == FLAG_STRING) *(const char **)flags[i].target = found[i].value.text;
@@ -245,8 +246,8 @@ int flags_parse_before(const struct flag *flags, int argc, char **argv, int *ret
 
 void flags_left(const struct flag *f, char *ret, size_t size) {
     char short_name[8] = "    ";
-    if (letter(f)) (void)snprintf(short_name, sizeof short_name, "-%c, ", letter(f));
-    (void)snprintf(ret, size, "%s--%.*s %s", short_name, name_len(f), f->name,
+    if (flag_letter(f)) (void)snprintf(short_name, sizeof short_name, "-%c, ", flag_letter(f));
+    (void)snprintf(ret, size, "%s--%.*s %s", short_name, flag_name_len(f), f->name,
                    f->type == FLAG_BOOL || !f->value ? "" : f->value);
 }
 

@@ -42,6 +42,10 @@ int flags_parse(const struct flag *flags, int argc, char **argv, int *ret_rest, 
 /* The same for a command that takes another command, whose flags are not ours: the first operand ends the flags. */
 int flags_parse_before(const struct flag *flags, int argc, char **argv, int *ret_rest, struct err *err);
 
+/* The two parts of "name,n": the length of the first, and the letter or NUL. */
+int flag_name_len(const struct flag *flag);
+char flag_letter(const struct flag *flag);
+
 /* Writes "-n, --name VALUE" (or "    --name VALUE") into ret[0..size). */
 void flags_left(const struct flag *flag, char *ret, size_t size);
 /* Prints one aligned line a flag to stdout. */

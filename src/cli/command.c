@@ -8,6 +8,8 @@
 #include "agent/agent.h"
 #include "base/exit_status.h"
 #include "base/nearest.h"
+#include "cli/completion.h"
+#include "cli/manual.h"
 #include "cli/usage.h"
 #include "scheduler/master_run.h"
 
@@ -18,6 +20,9 @@
 #define OPERAND_agent     "AGENT"
 #define OPERAND_framework "FRAMEWORK"
 #define OPERAND_task      "TASK"
+
+static int complete_main(int argc, char **argv);
+static int manual_main(int argc, char **argv);
 
 /* To add a command, add a row. Help, errors, completion and manual follow from it and from its table of flags. */
 static const struct verb commands[] = {
@@ -107,10 +112,26 @@ static const struct verb commands[] = {
     {"dev", "down", dev_down_main, .help = "end its masters and agents; tasks run on"},
     {"dev", "clean", dev_clean_main, .help = "end and remove all of it"},
     {"dev", NULL, dev_main, .help = "run a cluster on this machine until Ctrl-C"},
-    {"shim", NULL, shim_main, .help = NULL}, /* for agents only, which start one for each task */
+    {"completion", NULL, completion_main, "bash|zsh", .help = "print a script that completes commands, flags and ids",
+     .about = "To use it in this shell: source <(conclave completion bash)"},
+    {"manual", NULL, manual_main, "DIR", .help = "write the man pages into a directory",
+     .about = "man finds them in /usr/local/share/man/man1.", .like = "man"},
+    {"complete", NULL, complete_main, .help = NULL}, /* for the scripts of conclave completion */
+    {"shim", NULL, shim_main, .help = NULL},         /* for agents only, which start one for each task */
 };
 
 #define COMMAND_COUNT (sizeof commands / sizeof commands[0])
+
+static const struct verbs all_commands = {commands, COMMAND_COUNT};
+
+static int complete_main(int argc, char **argv) {
+    completion_print(&all_commands, argc - 1, argv + 1);
+    return 0;
+}
+
+static int manual_main(int argc, char **argv) {
+    return manual_run(&all_commands, argc, argv);
+}
 
 /* Prints the commands of one noun, or all if it is NULL. */
 static void list_print(FILE *out, const char *noun) {
@@ -119,11 +140,10 @@ static void list_print(FILE *out, const char *noun) {
         char name[VERB_NAME_MAX];
         if (!commands[i].help || (noun && strcmp(commands[i].noun, noun) != 0)) continue;
         verb_name(&commands[i], name);
-        fprintf(out, "  %-17s %s\n", name, commands[i].help);
+        fprintf(out, "  %-18s  %s\n", name, commands[i].help);
     }
     fprintf(out, "\nconclave COMMAND --help lists the flags of a command; conclave --version prints the version.\n"
-                 "Exit: 0 ok, 1 error, 2 degraded, 3 no quorum, 4 corrupt or diverged, 64 wrong usage; run: as its "
-                 "command.\n");
+                 "Exit: " USAGE_EXIT_TEXT "\n");
 }
 
 /* ---- which command ---- */

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "cli/client.h"
 #include "cli/command.h"
+#include "cli/config.h"
 #include "cli/print.h"
 #include "conclave/admin.pb-c.h"
 #include "scheduler/state/config.h"
@@ -23,6 +24,11 @@ static const struct key {
     {"level", "feature level, which every master's program must know; it only grows"},
 };
 #define KEY_COUNT (sizeof keys / sizeof *keys)
+
+void config_keys_each(void (*each)(void *ctx, const char *key, const char *about), void *ctx) {
+    for (size_t i = 0; i < KEY_COUNT; i++)
+        each(ctx, keys[i].name, keys[i].what);
+}
 
 /* Finds a key; "agent-timeout-ms" is "agent_timeout_ms". Returns NULL after an error message if there is none. */
 static const char *key_find(const char *text) {

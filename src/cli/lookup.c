@@ -8,7 +8,8 @@
 #include "base/check.h"
 #include "conclave/admin.pb-c.h"
 
-#define CANDIDATES_MAX 4 /* that an error has room for */
+#define CANDIDATES_MAX 4    /* that an error has room for */
+#define EACH_MAX       1000 /* rows of lookup_each */
 
 static const struct kind {
     const char *noun;
@@ -33,11 +34,11 @@ const char *lookup_text(const ProtobufCMessage *row, const char *field) {
 
 /* `text` is NULL for any of them. */
 static int rows_ask(const struct options *o, const struct kind *kind, const char *text, const char *framework,
-                    struct arena *arena, struct found *ret, struct err *err) {
+                    int limit, struct arena *arena, struct found *ret, struct err *err) {
     struct buf path;
     ProtobufCMessage *list = NULL;
     buf_init(&path, 4096);
-    (void)buf_printf(&path, "/conclave/v1/%ss?live=1&limit=%d", kind->noun, CANDIDATES_MAX);
+    (void)buf_printf(&path, "/conclave/v1/%ss?live=1&limit=%d", kind->noun, limit);
     if (text) {
         (void)buf_append_str(&path, "&find=");
         url_component(text, &path);
@@ -74,7 +75,7 @@ static int nobody(const struct options *o, const struct kind *kind, const char *
                   struct arena *arena, struct err *err) {
     struct found all = {0};
     char names[180];
-    int rc = rows_ask(o, kind, NULL, framework, arena, &all, err);
+    int rc = rows_ask(o, kind, NULL, framework, CANDIDATES_MAX, arena, &all, err);
     if (rc) return rc;
     if (all.n == 0) return err_set(err, ERR_NOT_FOUND, "there is no %s %.60s, and no other one", kind->noun, text);
     candidates_print(kind, &all, names, sizeof names);
@@ -89,11 +90,26 @@ int lookup(const struct options *o, const char *noun, const char *text, const ch
     while (strcmp(kind->noun, noun) != 0)
         CHECK(++kind < kinds + sizeof kinds / sizeof *kinds);
     if (!*text) return err_set(err, ERR_INVALID, "the %s has no name: an empty text was given", noun);
-    int rc = rows_ask(o, kind, text, framework, arena, &found, err);
+    int rc = rows_ask(o, kind, text, framework, CANDIDATES_MAX, arena, &found, err);
     if (rc) return rc;
     if (found.n == 0) return nobody(o, kind, text, framework, arena, err);
     *ret = found.rows[0];
     if (found.n == 1 && found.left_out == 0) return 0;
     candidates_print(kind, &found, names, sizeof names);
     return err_set(err, ERR_INVALID, "%.40s may be several: %s", text, names);
+}
+
+void lookup_each(const struct options *o, const char *noun, const char *begun,
+                 void (*each)(void *ctx, const char *id, const char *state), void *ctx) {
+    for (const struct kind *kind = kinds; kind < kinds + sizeof kinds / sizeof *kinds; kind++) {
+        struct found found = {0};
+        struct arena arena;
+        struct err err;
+        if (strcasecmp(kind->noun, noun) != 0) continue;
+        arena_init(&arena, CLIENT_ANSWER_MAX);
+        if (rows_ask(o, kind, *begun ? begun : NULL, NULL, EACH_MAX, &arena, &found, &err) == 0 && !found.left_out)
+            for (size_t i = 0; i < found.n; i++)
+                each(ctx, lookup_text(found.rows[i], "id"), lookup_text(found.rows[i], kind->shown[1]));
+        arena_done(&arena);
+    }
 }

@@ -12,6 +12,11 @@
 int lookup(const struct options *o, const char *noun, const char *text, const char *framework, struct arena *arena,
            ProtobufCMessage **ret, struct err *err);
 
+/* Calls `each` for all that `begun` may name; the case of `noun` does not matter. It calls nothing for an unknown noun,
+ * without a leader, or if there are too many to choose from. */
+void lookup_each(const struct options *o, const char *noun, const char *begun,
+                 void (*each)(void *ctx, const char *id, const char *state), void *ctx);
+
 /* Returns a text of such a row, by the name of its field. */
 const char *lookup_text(const ProtobufCMessage *row, const char *field);
 

@@ -27,7 +27,7 @@ static void masters_take(struct options *o, const struct address *list, size_t n
     o->master_count = n;
 }
 
-static int masters_read(struct options *o, struct err *err) {
+int options_masters_read(struct options *o, struct err *err) {
     struct address list[MASTERS_MAX];
     struct host_cluster host = {.master_n = 0};
     struct err several;
@@ -88,7 +88,7 @@ int options_parse(const struct flag *table, struct options *o, int argc, char **
     int rc = usage_parse(table, argc, argv, ret_rest, &err);
     *ret_exit = 0;
     if (rc == 0) rc = output_read(o, &err);
-    if (rc == 0) rc = masters_read(o, &err);
+    if (rc == 0) rc = options_masters_read(o, &err);
     if (rc < 0) *ret_exit = usage_error(&err);
     return rc;
 }

@@ -49,6 +49,8 @@ struct options {
 /* Reads argv by the table and fills the options. Returns 0 with the operands in argv[*ret_rest..argc), as many as the
  * table of commands says. Otherwise help or an error was printed, and *ret_exit is the exit status. */
 int options_parse(const struct flag *table, struct options *o, int argc, char **argv, int *ret_rest, int *ret_exit);
+/* Finds the masters as `enum masters_by` says. options_parse does this too. */
+int options_masters_read(struct options *o, struct err *err);
 /* Sets the masters to those of conclave dev. */
 void options_dev_masters(struct options *o);
 

@@ -8,9 +8,27 @@
 #include "base/exit_status.h"
 
 static const struct verb *running;
+static struct { /* gets the flags instead of the help, during verb_flags_visit */
+    void (*visit)(const struct flag *flags, void *ctx);
+    void *ctx;
+} visitor;
 
 void verb_name(const struct verb *c, char ret[VERB_NAME_MAX]) {
     (void)snprintf(ret, VERB_NAME_MAX, "%s%s%s", c->noun, c->verb ? " " : "", c->verb ? c->verb : "");
+}
+
+bool verbs_noun_begins(const struct verbs *all, const struct verb *row) {
+    for (const struct verb *c = all->rows; c < row; c++)
+        if (c->help && !strcmp(c->noun, row->noun)) return false;
+    return row->help != NULL;
+}
+
+void verbs_of_noun(const struct verbs *all, const char *noun, char ret[VERB_LIST_MAX]) {
+    size_t at = 0;
+    ret[0] = '\0';
+    for (const struct verb *c = all->rows; c < all->rows + all->count && at < VERB_LIST_MAX; c++)
+        if (c->help && c->verb && !strcmp(c->noun, noun))
+            at += (size_t)snprintf(ret + at, VERB_LIST_MAX - at, "%s%s", at ? ", " : "", c->verb);
 }
 
 static const char *operands_text(void) {
@@ -27,6 +45,21 @@ static const char *operand_at(const char *text, int i, int *ret_len) {
     return text;
 }
 
+bool verb_operand(const struct verb *c, int i, char ret[VERB_NAME_MAX]) {
+    int len;
+    if (!c->operands) return false;
+    const char *at = operand_at(c->operands, i, &len);
+    while (len == 0 && strstr(c->operands, "...")) /* the last one may be repeated */
+        at = operand_at(c->operands, --i, &len);
+    at += strspn(at, "[");
+    (void)snprintf(ret, VERB_NAME_MAX, "%.*s", (int)strcspn(at, " []."), at);
+    return len > 0;
+}
+
+bool verb_takes_command(const struct verb *c) {
+    return c->operands && !strncmp(c->operands, "COMMAND", strlen("COMMAND"));
+}
+
 static int operands_check(int count, char **operands, struct err *err) {
     const char *text = operands_text();
     int len, most = 0;
@@ -37,9 +70,8 @@ static int operands_check(int count, char **operands, struct err *err) {
 }
 
 int usage_parse(const struct flag *flags, int argc, char **argv, int *ret_rest, struct err *err) {
-    bool takes_command = !strncmp(operands_text(), "COMMAND", strlen("COMMAND"));
-    int rc = takes_command ? flags_parse_before(flags, argc, argv, ret_rest, err)
-                           : flags_parse(flags, argc, argv, ret_rest, err);
+    int rc = verb_takes_command(running) ? flags_parse_before(flags, argc, argv, ret_rest, err)
+                                         : flags_parse(flags, argc, argv, ret_rest, err);
     return rc ? rc : operands_check(argc - *ret_rest, argv + *ret_rest, err);
 }
 
@@ -50,18 +82,26 @@ int usage_error(const struct err *err) {
     return EXIT_USAGE;
 }
 
+void verb_synopsis(const struct verb *c, const struct flag *flags, char ret[VERB_SYNOPSIS_MAX]) {
+    char name[VERB_NAME_MAX], required[200] = "";
+    size_t at = 0;
+    verb_name(c, name);
+    for (const struct flag *f = flags; f->name && at < sizeof required; f++)
+        if (f->required)
+            at += (size_t)snprintf(required + at, sizeof required - at, " --%.*s %s", flag_name_len(f), f->name,
+                                   f->value);
+    (void)snprintf(ret, VERB_SYNOPSIS_MAX, "conclave %s%s%s%s%.100s", name, required, flags->name ? " [FLAGS]" : "",
+                   c->operands ? " " : "", c->operands ? c->operands : "");
+}
+
 static void help(const struct flag *flags) {
-    char name[VERB_NAME_MAX], flag[80];
-    const char *operands = operands_text();
-    verb_name(running, name);
-    printf("usage: conclave %s", name);
-    for (const struct flag *f = flags; f->name; f++) {
-        if (!f->required) continue;
-        flags_left(f, flag, sizeof flag);
-        printf(" %s", flag + strspn(flag, " "));
+    char synopsis[VERB_SYNOPSIS_MAX];
+    if (visitor.visit) {
+        visitor.visit(flags, visitor.ctx);
+        return;
     }
-    printf(" [FLAGS]%s%s\n\n%c%s.\n", *operands ? " " : "", operands, toupper((unsigned char)*running->help),
-           running->help + 1);
+    verb_synopsis(running, flags, synopsis);
+    printf("usage: %s\n\n%c%s.\n", synopsis, toupper((unsigned char)*running->help), running->help + 1);
     if (running->about) printf("%s\n", running->about);
     (void)putchar('\n');
     flags_help(flags);
@@ -71,4 +111,14 @@ void usage_begin(const struct verb *c) {
     CHECK(c->help);
     running = c;
     flags_help_by(help);
+}
+
+void verb_flags_visit(const struct verb *c, void (*visit)(const struct flag *flags, void *ctx), void *ctx) {
+    const struct verb *before = running;
+    char *argv[] = {(char[]){"conclave"}, (char[]){"--help"}, NULL};
+    visitor.visit = visit, visitor.ctx = ctx;
+    usage_begin(c);
+    (void)c->run(2, argv);
+    visitor.visit = NULL, visitor.ctx = NULL;
+    running = before;
 }

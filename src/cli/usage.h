@@ -9,7 +9,11 @@
 #include "base/err.h"
 #include "base/flags.h"
 
-#define VERB_NAME_MAX 64
+#define VERB_NAME_MAX     64
+#define VERB_LIST_MAX     200
+#define VERB_SYNOPSIS_MAX 400
+#define USAGE_EXIT_TEXT                                                                                                \
+    "0 ok, 1 error, 2 degraded, 3 no quorum, 4 corrupt or diverged, 64 wrong usage; run: as its command."
 
 struct verb {
     const char *noun, *verb; /* `verb` is NULL for a noun alone */
@@ -22,6 +26,24 @@ struct verb {
 
 /* Writes "members add". */
 void verb_name(const struct verb *command, char ret[VERB_NAME_MAX]);
+/* Writes "conclave cert ca --dir DIR [FLAGS]". */
+void verb_synopsis(const struct verb *command, const struct flag *flags, char ret[VERB_SYNOPSIS_MAX]);
+/* Writes the name of operand number `i` without brackets and dots: "KIND". Returns false if there is none. */
+bool verb_operand(const struct verb *command, int i, char ret[VERB_NAME_MAX]);
+/* Whether the operands are another command, so that the first of them ends our flags. */
+bool verb_takes_command(const struct verb *command);
+/* Calls `visit` with the command's flags. Their table lives in the command's function, so this asks it for --help. */
+void verb_flags_visit(const struct verb *command, void (*visit)(const struct flag *flags, void *ctx), void *ctx);
+
+struct verbs { /* the table of commands */
+    const struct verb *rows;
+    size_t count;
+};
+
+/* Whether this row is the first of its noun that the help lists. */
+bool verbs_noun_begins(const struct verbs *all, const struct verb *row);
+/* Writes "get, set" for "config", and "" for a noun without verbs. */
+void verbs_of_noun(const struct verbs *all, const char *noun, char ret[VERB_LIST_MAX]);
 
 /* Says which command runs. All that follows is about this one. */
 void usage_begin(const struct verb *command);

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/completion.h"
+
+#include <ctype.h>
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/config.h"
+#include "cli/lookup.h"
+
+#define CLUSTER_WAIT_S 2 /* for ids; the shell takes no key meanwhile */
+
+/* What values may be, by the name that the help gives them. A name such as "bash|zsh" needs no row. */
+static const struct {
+    const char *name, *choices;
+} values[] = {
+    {"FILE", ":files"},
+    {"PLAN", ":files"},
+    {"DIR", ":directories"},
+    {"FORMAT", "table|wide|json|jsonl"},
+    {"LEVEL", "debug|info|warn|error"},
+    {"NODE", "leader|m1|m2|m3|a1|a2|a3"},
+    {"KIND", "globals|leader|config|member|agent|framework|role|task"},
+};
+
+struct line {
+    const struct verb *command;
+    char **words; /* those between the command and `typed` */
+    int count;
+    const char *typed;   /* the word to complete */
+    int kept;            /* length of the "--flag=" that it begins with, or 0 */
+    const char *masters; /* value of --master, or NULL */
+};
+
+/* ---- candidates ---- */
+
+/* Prints a word that continues the typed one. Frameworks choose ids, so it omits what a shell would act on. */
+static void offer(void *ctx, const char *word, const char *about) {
+    const struct line *l = ctx;
+    const char *begun = l->typed + l->kept;
+    if (strncmp(word, begun, strlen(begun)) != 0 || *word == ':') return;
+    for (const char *at = word; *at; at++)
+        if (!isalnum((unsigned char)*at) && !strchr("-_.:,+@", *at)) return;
+    printf("%.*s%s\t%s\n", l->kept, l->typed, word, about);
+}
+
+static void choices_offer(struct line *l, const char *choices) {
+    char word[VERB_NAME_MAX];
+    if (*choices == ':') {
+        printf("%s\n", choices);
+        return;
+    }
+    for (const char *at = choices; *at; at += strspn(at, "|")) {
+        size_t len = strcspn(at, "|");
+        (void)snprintf(word, sizeof word, "%.*s", (int)len, at);
+        offer(l, word, "");
+        at += len;
+    }
+}
+
+static void on_alarm(int number) {
+    (void)number;
+    _exit(0);
+}
+
+static void ids_offer(struct line *l, const char *noun) {
+    struct options o = {.masters_text = l->masters};
+    struct err err;
+    (void)fflush(stdout);
+    (void)signal(SIGALRM, on_alarm);
+    (void)alarm(CLUSTER_WAIT_S);
+    if (options_masters_read(&o, &err) == 0) lookup_each(&o, noun, l->typed + l->kept, offer, l);
+    (void)alarm(0);
+}
+
+static void value_offer(struct line *l, const char *name) {
+    for (size_t i = 0; i < sizeof values / sizeof *values; i++)
+        if (!strcmp(values[i].name, name)) choices_offer(l, values[i].choices);
+    if (strchr(name, '|') && islower((unsigned char)*name)) choices_offer(l, name);
+    if (!strcmp(name, "KEY")) config_keys_each(offer, l);
+    ids_offer(l, name);
+}
+
+/* ---- behind the command ---- */
+
+static void flags_offer(struct line *l, const struct flag *flags) {
+    char word[VERB_NAME_MAX];
+    for (const struct flag *f = flags; f->name; f++) {
+        (void)snprintf(word, sizeof word, "--%.*s", flag_name_len(f), f->name);
+        if (f->type != FLAG_ABSENT) offer(l, word, f->help);
+    }
+    offer(l, "--help", "list the flags of this command");
+}
+
+/* Finds the flag of "--name", "--name=VALUE" or "-n", if it takes a value. */
+static const struct flag *flag_with_value(const struct flag *flags, const char *word) {
+    size_t len = strcspn(word, "=");
+    for (const struct flag *f = flags; f->name && len >= 2; f++) {
+        bool named = word[1] == '-' ? len - 2 == (size_t)flag_name_len(f) && !strncmp(word + 2, f->name, len - 2)
+                                    : len == 2 && word[1] == flag_letter(f);
+        if (named) return f->type == FLAG_BOOL || f->type == FLAG_ABSENT || !f->value ? NULL : f;
+    }
+    return NULL;
+}
+
+static void arguments_offer(const struct flag *flags, void *ctx) {
+    struct line *l = ctx;
+    const struct flag *open = NULL; /* its value comes next */
+    char name[VERB_NAME_MAX];
+    bool flags_ended = false;
+    int operands = 0;
+    for (int i = 0; i < l->count; i++) {
+        const char *word = l->words[i], *value = word;
+        if (!open && (flags_ended || word[0] != '-' || !word[1])) {
+            operands++;
+            flags_ended |= verb_takes_command(l->command);
+        } else if (!open) {
+            flags_ended = !strcmp(word, "--");
+            open = flag_with_value(flags, word);
+            value = strchr(word, '=');
+            if (!value) continue;
+            value++;
+        }
+        if (open && !strcmp(open->name, "master")) l->masters = value;
+        open = NULL;
+    }
+    bool is_flag = !open && !flags_ended && *l->typed == '-';
+    if (is_flag && strchr(l->typed, '=')) {
+        open = flag_with_value(flags, l->typed);
+        l->kept = open ? (int)strcspn(l->typed, "=") + 1 : 0;
+    }
+    if (open)
+        value_offer(l, strcmp(open->value, "ID") != 0 ? open->value : open->name); /* --task ID names a task */
+    else if (is_flag)
+        flags_offer(l, flags);
+    else if (verb_operand(l->command, operands, name))
+        value_offer(l, name);
+}
+
+/* ---- the command ---- */
+
+static void nouns_offer(const struct verbs *all, struct line *l) {
+    char about[VERB_LIST_MAX];
+    for (const struct verb *c = all->rows; c < all->rows + all->count; c++) {
+        if (!verbs_noun_begins(all, c)) continue;
+        verbs_of_noun(all, c->noun, about);
+        offer(l, c->noun, *about ? about : c->help);
+    }
+    offer(l, "help", "explain a command");
+    if (*l->typed == '-') choices_offer(l, "--help|--version");
+}
+
+void completion_print(const struct verbs *all, int count, char **words) {
+    bool help = count > 1 && !strcmp(words[0], "help");
+    if (help) words++, count--;
+    struct line l = {.typed = count > 0 ? words[count - 1] : ""};
+    if (count <= 1) {
+        nouns_offer(all, &l);
+        return;
+    }
+    for (const struct verb *c = all->rows; c < all->rows + all->count; c++) {
+        if (!c->help || strcmp(c->noun, words[0]) != 0) continue;
+        if (c->verb && count == 2) offer(&l, c->verb, c->help);
+        if (c->verb ? count > 2 && !strcmp(c->verb, words[1]) : !l.command) l.command = c;
+    }
+    if (help || !l.command) return;
+    int own = l.command->verb ? 2 : 1;
+    l.words = words + own;
+    l.count = count - own - 1;
+    verb_flags_visit(l.command, arguments_offer, &l);
+}
