@@ -138,9 +138,11 @@ class Day:
             wait_until(f"{agents} agents are unreachable", 15, lambda: self._status()["agents"].get("unreachable") == agents)
 
     def _lost_disk(self, address: str) -> None:
-        """The master of this host is dead, and its directory is empty."""
-        self._hosts[address].do("systemctl", "kill", "--signal=KILL", "conclave-master")
-        shutil.rmtree(self._hosts[address].path(MASTER))
+        """The master of this host is dead, and its directory is empty. It is stopped too, or systemd would start it again at any later step."""
+        host = self._hosts[address]
+        host.do("systemctl", "kill", "--signal=KILL", "conclave-master")
+        host.do("systemctl", "stop", "conclave-master")
+        host.do("rm", "-rf", MASTER)
 
     def _well(self, agents: int) -> None:
         """The masters that the operator knows are the members, all agents are connected, and no task has noticed anything."""
