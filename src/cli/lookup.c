@@ -8,16 +8,19 @@
 #include "base/check.h"
 #include "conclave/admin.pb-c.h"
 
-#define CANDIDATES_MAX 4    /* that an error has room for */
-#define EACH_MAX       1000 /* rows of lookup_each */
+/* Which rows are asked for. An error has room for four candidates. */
+#define FEW_LIVE   "live=1&limit=4"
+#define FEW_OF_ALL "limit=4"
+#define MANY_LIVE  "live=1&limit=1000"
 
 static const struct kind {
     const char *noun;
     const ProtobufCMessageDescriptor *list;
     const char *shown[2]; /* fields that people know a row by, beside its id */
-} kinds[] = {{"agent", &conclave__admin__agents__descriptor, {"hostname", "status"}},
-             {"framework", &conclave__admin__frameworks__descriptor, {"name", "status"}},
-             {"task", &conclave__admin__tasks__descriptor, {"framework", "state"}}};
+    const char *over;     /* what is said of one that is over */
+} kinds[] = {{"agent", &conclave__admin__agents__descriptor, {"hostname", "status"}, "was marked gone"},
+             {"framework", &conclave__admin__frameworks__descriptor, {"name", "status"}, "was removed"},
+             {"task", &conclave__admin__tasks__descriptor, {"framework", "state"}, "has ended"}};
 
 struct found { /* rows of one answer */
     ProtobufCMessage **rows;
@@ -34,11 +37,11 @@ const char *lookup_text(const ProtobufCMessage *row, const char *field) {
 
 /* `text` is NULL for any of them. */
 static int rows_ask(const struct options *o, const struct kind *kind, const char *text, const char *framework,
-                    int limit, struct arena *arena, struct found *ret, struct err *err) {
+                    const char *which, struct arena *arena, struct found *ret, struct err *err) {
     struct buf path;
     ProtobufCMessage *list = NULL;
     buf_init(&path, 4096);
-    (void)buf_printf(&path, "/conclave/v1/%ss?live=1&limit=%d", kind->noun, limit);
+    (void)buf_printf(&path, "/conclave/v1/%ss?%s", kind->noun, which);
     if (text) {
         (void)buf_append_str(&path, "&find=");
         url_component(text, &path);
@@ -75,28 +78,42 @@ static int nobody(const struct options *o, const struct kind *kind, const char *
                   struct arena *arena, struct err *err) {
     struct found all = {0};
     char names[180];
-    int rc = rows_ask(o, kind, NULL, framework, CANDIDATES_MAX, arena, &all, err);
+    int rc = rows_ask(o, kind, text, framework, FEW_OF_ALL, arena, &all, err);
+    if (rc == 0 && all.n == 1)
+        return err_set(err, ERR_NOT_FOUND, "%s %.80s %s already", kind->noun, lookup_text(all.rows[0], "id"),
+                       kind->over);
+    if (rc == 0) rc = rows_ask(o, kind, NULL, framework, FEW_LIVE, arena, &all, err);
     if (rc) return rc;
     if (all.n == 0) return err_set(err, ERR_NOT_FOUND, "there is no %s %.60s, and no other one", kind->noun, text);
     candidates_print(kind, &all, names, sizeof names);
     return err_set(err, ERR_NOT_FOUND, "there is no %s %.40s; there are %s", kind->noun, text, names);
 }
 
-int lookup(const struct options *o, const char *noun, const char *text, const char *framework, struct arena *arena,
-           ProtobufCMessage **ret, struct err *err) {
+static int one_find(const char *which, const struct options *o, const char *noun, const char *text,
+                    const char *framework, struct arena *arena, ProtobufCMessage **ret, struct err *err) {
     const struct kind *kind = kinds;
     struct found found = {0};
     char names[180];
     while (strcmp(kind->noun, noun) != 0)
         CHECK(++kind < kinds + sizeof kinds / sizeof *kinds);
     if (!*text) return err_set(err, ERR_INVALID, "the %s has no name: an empty text was given", noun);
-    int rc = rows_ask(o, kind, text, framework, CANDIDATES_MAX, arena, &found, err);
+    int rc = rows_ask(o, kind, text, framework, which, arena, &found, err);
     if (rc) return rc;
     if (found.n == 0) return nobody(o, kind, text, framework, arena, err);
     *ret = found.rows[0];
     if (found.n == 1 && found.left_out == 0) return 0;
     candidates_print(kind, &found, names, sizeof names);
     return err_set(err, ERR_INVALID, "%.40s may be several: %s", text, names);
+}
+
+int lookup(const struct options *o, const char *noun, const char *text, const char *framework, struct arena *arena,
+           ProtobufCMessage **ret, struct err *err) {
+    return one_find(FEW_LIVE, o, noun, text, framework, arena, ret, err);
+}
+
+int lookup_among_all(const struct options *o, const char *noun, const char *text, const char *framework,
+                     struct arena *arena, ProtobufCMessage **ret, struct err *err) {
+    return one_find(FEW_OF_ALL, o, noun, text, framework, arena, ret, err);
 }
 
 void lookup_each(const struct options *o, const char *noun, const char *begun,
@@ -107,7 +124,7 @@ void lookup_each(const struct options *o, const char *noun, const char *begun,
         struct err err;
         if (strcasecmp(kind->noun, noun) != 0) continue;
         arena_init(&arena, CLIENT_ANSWER_MAX);
-        if (rows_ask(o, kind, *begun ? begun : NULL, NULL, EACH_MAX, &arena, &found, &err) == 0 && !found.left_out)
+        if (rows_ask(o, kind, *begun ? begun : NULL, NULL, MANY_LIVE, &arena, &found, &err) == 0 && !found.left_out)
             for (size_t i = 0; i < found.n; i++)
                 each(ctx, lookup_text(found.rows[i], "id"), lookup_text(found.rows[i], kind->shown[1]));
         arena_done(&arena);

@@ -11,6 +11,9 @@
  * and ERR_INVALID (several are meant) have a text that names candidates. */
 int lookup(const struct options *o, const char *noun, const char *text, const char *framework, struct arena *arena,
            ProtobufCMessage **ret, struct err *err);
+/* The same, but those that are over count too. */
+int lookup_among_all(const struct options *o, const char *noun, const char *text, const char *framework,
+                     struct arena *arena, ProtobufCMessage **ret, struct err *err);
 
 /* Calls `each` for all that `begun` may name; the case of `noun` does not matter. It calls nothing for an unknown noun,
  * without a leader, or if there are too many to choose from. */

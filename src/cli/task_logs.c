@@ -10,6 +10,7 @@
 #include "cli/client.h"
 #include "cli/command.h"
 #include "cli/interrupt.h"
+#include "cli/lookup.h"
 #include "cli/status.h"
 #include "conclave/admin.pb-c.h"
 
@@ -55,7 +56,7 @@ int task_logs_copy(const char *agent_http, const char *framework_id, const char 
     return rc;
 }
 
-/* Finds the newest task of that id. `framework` may be NULL. */
+/* Finds the newest task of that id, or the one whose id begins so. `framework` may be NULL. */
 static int task_lookup(const struct options *o, const char *task_id, const char *framework, struct arena *arena,
                        Conclave__Admin__Task **ret, struct err *err) {
     struct buf path;
@@ -76,10 +77,12 @@ static int task_lookup(const struct options *o, const char *task_id, const char 
     if (!message) return rc;
     Conclave__Admin__Tasks *tasks = (Conclave__Admin__Tasks *)message;
     if (rc && tasks->n_tasks == 0) return rc;
-    if (tasks->n_tasks == 0)
+    message = tasks->n_tasks ? &tasks->tasks[tasks->n_tasks - 1]->base : NULL;
+    rc = message ? 0 : lookup_among_all(o, "task", task_id, framework, arena, &message, err);
+    if (rc == ERR_NOT_FOUND)
         return err_set(err, ERR_NOT_FOUND, "there is no task %.80s; conclave task ls --all lists all tasks", task_id);
-    *ret = tasks->tasks[tasks->n_tasks - 1];
-    return 0;
+    *ret = (Conclave__Admin__Task *)message;
+    return rc;
 }
 
 struct following {

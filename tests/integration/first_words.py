@@ -143,6 +143,9 @@ def output_is_followed_until_the_end(_: Cluster) -> None:
             equal(logs.stdout.read(), "two\n", "what it wrote after")
             equal(logs.wait(timeout=20), OK, "task logs -f")
         equal(task.wait(timeout=20), OK, "run")
+    equal(typed(f"conclave task logs {number[:-1]}").stdout, "one\ntwo\n", "by the beginning of its id")
+    check("may be several" in typed("conclave task logs run-").stderr, "a beginning that several ids have")
+    wait_until("task kill says that it is over", 20, lambda: f"{number} has ended already" in typed(f"conclave task kill {number}").stderr)
 
 
 def tables_fit_a_terminal(_: Cluster) -> None:
