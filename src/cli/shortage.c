@@ -18,7 +18,7 @@ static void less(struct resources *room, const char *text) {
 }
 
 struct machines {
-    uint32_t connected, large, unused, free; /* each is a part of the one before */
+    uint32_t connected, large, open, unused, free; /* each is a part of the one before */
     struct resources_most most;
 };
 
@@ -27,8 +27,10 @@ static void machine_see(const Conclave__Admin__Agent *a, const struct resources_
     if (!a->connected || !a->resources || resources_parse_text(a->resources, &room, NULL) != 0) return;
     n->connected++;
     resources_most_see(need, &room, &n->most);
-    if (fits(need, &room)) {
-        n->large++;
+    bool large = fits(need, &room);
+    n->large += large;
+    if (large && !a->drained) {
+        n->open++;
         less(&room, a->used);
         n->unused += fits(need, &room);
         less(&room, a->offered);
@@ -46,11 +48,14 @@ bool shortage_tell(const Conclave__Admin__Agents *agents, const struct resources
                              "no agent is connected; conclave agent ls shows those that were, and their logs say why");
     else if (n.large == 0 && !resources_most_lacks(need, &n.most, ret))
         (void)buf_append_str(ret, "no machine has all of that together; conclave agent ls shows what each has");
+    else if (n.large > 0 && n.open == 0)
+        (void)buf_append_str(
+            ret, "every machine that is large enough is drained; conclave agent undrain gives one tasks again");
     else if (n.large > 0 && n.unused == 0)
         (void)buf_printf(ret,
                          "%" PRIu32 " of %" PRIu32 " machines are large enough, and tasks use them; conclave agent ls "
                          "shows how much is left",
-                         n.large, n.connected);
+                         n.open, n.connected);
     else if (n.large > 0 && n.free == 0)
         (void)buf_printf(
             ret, "room on %" PRIu32 " machines is offered to other frameworks, which have not answered yet", n.unused);

@@ -8,7 +8,7 @@
 
 struct machine {
     const char *resources, *used, *offered;
-    bool away;
+    enum { UP, AWAY, DRAINED } is;
 };
 
 /* Says why a task that needs `wanted` and `ports` waits for these machines. */
@@ -24,7 +24,8 @@ static void assert_told(const struct machine *machines, size_t n, const char *wa
         rows[i].resources = (char *)(uintptr_t)machines[i].resources;
         rows[i].used = (char *)(uintptr_t)machines[i].used;
         rows[i].offered = (char *)(uintptr_t)machines[i].offered;
-        rows[i].has_connected = rows[i].connected = !machines[i].away;
+        rows[i].has_connected = rows[i].connected = machines[i].is != AWAY;
+        rows[i].drained = machines[i].is == DRAINED;
         pointers[agents.n_agents++] = &rows[i];
     }
     buf_init(&text, 1000);
@@ -38,12 +39,14 @@ static void assert_told(const struct machine *machines, size_t n, const char *wa
 
 static void each_reason_has_its_answer(void **state) {
     (void)state;
-    const struct machine two[] = {{"cpus:4;mem:4096;ports:[1-2]", "cpus:1", NULL, false},
-                                  {"cpus:2;mem:8192;gpus:1", "", "", false}};
-    const struct machine full[] = {{"cpus:4;mem:4096", "cpus:3.5;mem:100", NULL, false},
-                                   {"cpus:1;mem:64", NULL, NULL, false}};
-    const struct machine lent[] = {{"cpus:4;mem:4096", "cpus:1", "cpus:3;mem:4096", false}};
-    const struct machine away[] = {{"cpus:100;mem:100000", "", "", true}, {"cpus:1;mem:32", "", "", false}};
+    const struct machine two[] = {{"cpus:4;mem:4096;ports:[1-2]", "cpus:1", NULL, UP},
+                                  {"cpus:2;mem:8192;gpus:1", "", "", UP}};
+    const struct machine full[] = {{"cpus:4;mem:4096", "cpus:3.5;mem:100", NULL, UP},
+                                   {"cpus:1;mem:64", NULL, NULL, UP}};
+    const struct machine lent[] = {{"cpus:4;mem:4096", "cpus:1", "cpus:3;mem:4096", UP}};
+    const struct machine away[] = {{"cpus:100;mem:100000", "", "", AWAY}, {"cpus:1;mem:32", "", "", UP}};
+    const struct machine drained[] = {{"cpus:4", "", "", DRAINED}, {"cpus:1", "", "", UP}};
+    assert_told(drained, 2, "cpus:2", 0, "every machine that is large enough is drained", false);
     assert_told(two, 2, "cpus:100;mem:32", 0, "no machine has 100 CPUs; the largest has 4", false);
     assert_told(two, 2, "cpus:1;mem:9000", 0, "no machine has 9000 MB of memory; the largest has 8192", false);
     assert_told(two, 2, "cpus:1;licences:2", 0, "no machine has 2 of licences; none has any", false);
