@@ -343,7 +343,10 @@ static void status_print_tasks(const Conclave__Admin__Status *s, bool ended, con
 
 static void status_print(const Conclave__Admin__Status *s) {
     char since[32];
-    printf("health      %s: %u more master%s may die\n", s->health, s->tolerance, s->tolerance == 1 ? "" : "s");
+    if (status_exit(s) == EXIT_NO_QUORUM)
+        printf("health      %s: nothing is decided, and tasks run on\n", s->health);
+    else
+        printf("health      %s: %u more master%s may die\n", s->health, s->tolerance, s->tolerance == 1 ? "" : "s");
     if (s->leader && s->leader->id)
         printf("leader      master %" PRIu64 " (%s), term %" PRIu64 ", for %s\n", s->leader->id,
                s->leader->http ? s->leader->http : "?", s->term, duration_text(s->leader->since_ms, since));

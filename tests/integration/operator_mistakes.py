@@ -402,6 +402,7 @@ def without_a_majority_it_says_so(c: Cluster) -> None:
         check(alarm["since_ms"] > 0, f"since when? {alarm}")
     check([alarm["code"] for alarm in told["alarms"]] == ["MASTER_DOWN", "MASTER_DOWN", "NO_QUORUM"], told["alarms"])
     check("conclave recover plan" in told["alarms"][-1]["next"], "the way out when the disks are lost")
+    check("may die" not in c.conclave("status").stdout, "it counts masters to spare")
     for verb in (("snapshot", "save", str(WHERE / "never")), ("config", "get"), ("config", "set", "history_tasks", "5"), ("task", "ls"), ("agent", "ls")):
         got = c.conclave(*verb)
         check(got.returncode == NO_QUORUM and "no leader" in got.stderr.lower() and not got.stdout, f"{verb}: {got}")
