@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import pty
+import re
 import select
 import shutil
 import signal
@@ -71,6 +72,12 @@ def on_terminal(line: str, columns: int) -> list:
     return text.decode().replace("\r", "").splitlines()
 
 
+def the_diff_of_the_readme_works_after_one_task(_: Cluster) -> None:
+    line = re.search(r"conclave state diff \d+ \d+", (TOP / "README.md").read_text(encoding="utf-8"))[0]
+    got = typed(f"conclave run true && {line}")
+    check(got.returncode == OK and got.stdout, f"{got}")
+
+
 def a_command_runs_as_under_ssh_srun_and_docker(_: Cluster) -> None:
     for line, status, said in (("conclave run echo hi", OK, "hi\n"), ("conclave run 'echo hi | tr h H'", OK, "Hi\n"),
                                ("conclave run -- ls -d /", OK, "/\n"), ("conclave run echo '$HOME' --help", OK, "$HOME --help\n"),
@@ -82,6 +89,9 @@ def a_command_runs_as_under_ssh_srun_and_docker(_: Cluster) -> None:
         check((got.returncode, got.stdout) == (status, said), f"{line}: {got}")
     tasks = [json.loads(row) for row in typed("conclave task ls --all -o jsonl").stdout.splitlines()]
     check("cpus:0.5;disk:100;mem:102.4;ports:[31000-31002]" in [task["resources"] for task in tasks], f"{tasks}")
+    check("etc" in typed("conclave run -- ls /").stdout.split(), "ls /")
+    port, first, second = map(int, typed("conclave run --ports 2 'echo $PORT $PORT0 $PORT1'").stdout.split())
+    check(31000 <= port == first < second <= 31999, f"the ports are {port}, {first} and {second}")
     silent = typed("conclave run 'exit 7'")
     check(silent.stderr == "", f"the status says all, but it said {silent.stderr!r}")
 
@@ -149,7 +159,7 @@ def output_is_followed_until_the_end(_: Cluster) -> None:
 
 
 def tables_fit_a_terminal(_: Cluster) -> None:
-    for line in ("task ls --all", "agent ls", "members ls", "status", "log ls", "log tail", "state show", "config get", "hash", "log stat"):
+    for line in ("task ls --all", "agent ls", "framework ls --all", "members ls", "status", "log ls", "log tail", "state show", "config get", "hash", "log stat"):
         shown = on_terminal(f"conclave {line}", 80)
         check(len(shown) > 1 and max(map(len, shown)) <= 80, f"{line}: {max(shown, key=len)!r}")
     wide = on_terminal("conclave agent ls -o wide", 80)
@@ -191,7 +201,8 @@ def main() -> int:
     try:
         cluster.start()
         cluster.ready()
-        claims = [a_command_runs_as_under_ssh_srun_and_docker, a_timeout_is_told, what_is_not_there_yet_is_said, who_waits_is_told_why,
+        claims = [the_diff_of_the_readme_works_after_one_task,
+                  a_command_runs_as_under_ssh_srun_and_docker, a_timeout_is_told, what_is_not_there_yet_is_said, who_waits_is_told_why,
                   wrong_words_name_the_right_ones, help_is_where_people_look, output_is_followed_until_the_end, tables_fit_a_terminal,
                   the_commands_of_a_host_find_its_cluster, who_is_gone_is_not_asked]
         status = run([(claim.__name__, lambda claim=claim: claim(cluster)) for claim in claims])
