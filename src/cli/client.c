@@ -8,11 +8,14 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
+#include "cli/interrupt.h"
 #include "wire/json.h"
 
 #define LEADER_MS    2000  /* for an answer that needs no work */
 #define LONG_READ_MS 65000 /* a master answers a long list within a minute, or says why not */
 #define CONNECT_MS   3000  /* a host that is off does not even refuse: then the next master is asked */
+#define LINE_BYTES   (1u << 20)
 
 void answer_done(struct answer *a) {
     buf_done(&a->body);
@@ -25,7 +28,7 @@ static size_t on_body(char *data, size_t size, size_t n, void *ctx) {
 
 static CURL *easy_new(const char *host_port, const struct request *r, struct answer *a,
                       struct curl_slist **ret_headers) {
-    char url[1024];
+    char url[8192];
     CURL *easy = curl_easy_init();
     CHECK(easy);
     *a = (struct answer){0};
@@ -140,13 +143,67 @@ static int answer_judge(const struct answer *a, const char *host_port, struct er
         return err_set(err, ERR_NO_QUORUM,
                        "%s: no leader has a majority of the masters; conclave status shows which run", host_port);
     if (a->status == 503)
-        return err_set(err, strstr(text, "unknown") ? ERR_UNKNOWN_OUTCOME : ERR_NO_QUORUM, "%.*s", len, text);
+        return err_set(err, memmem(text, (size_t)len, "unknown", 7) ? ERR_UNKNOWN_OUTCOME : ERR_NO_QUORUM, "%.*s", len,
+                       text);
     int code = a->status == 404                       ? ERR_NOT_FOUND
                : a->status == 409 || a->status == 412 ? ERR_EXISTS
                : a->status == 400                     ? ERR_INVALID
                                                       : ERR_IO;
     if (code != ERR_IO && len) return err_set(err, code, "%.*s", len, text);
     return err_set(err, code, "%s: HTTP %d: %.*s", host_port, a->status, len, text);
+}
+
+struct lines {
+    CURL *easy;
+    struct answer answer; /* its body is a line that is not whole yet, or the text of a refusal */
+    bool (*on_line)(void *ctx, const char *line, size_t len);
+    void *ctx;
+    uint64_t heard_ms, silence_ms;
+};
+
+static size_t on_lines(char *data, size_t size, size_t n, void *ctx) {
+    struct lines *l = ctx;
+    struct buf *body = &l->answer.body;
+    long status = 0;
+    size_t at = 0;
+    curl_easy_getinfo(l->easy, CURLINFO_RESPONSE_CODE, &status);
+    if (n == 0 || buf_append(body, data, size * n) != 0) return 0;
+    for (const uint8_t *end; status == 200 && (end = memchr(body->data + at, '\n', body->len - at));) {
+        size_t len = (size_t)(end - body->data) - at;
+        if (!l->on_line(l->ctx, (const char *)body->data + at, len)) return 0;
+        at += len + 1;
+    }
+    buf_consume(body, at);
+    l->heard_ms = clock_mono_ms();
+    return size * n;
+}
+
+static int on_lines_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t to_send, curl_off_t sent) {
+    const struct lines *l = ctx;
+    (void)to_get, (void)got, (void)to_send, (void)sent;
+    return interrupted() || ferror(stdout) || clock_mono_ms() - l->heard_ms > l->silence_ms;
+}
+
+int client_lines(const char *host_port, const struct request *r,
+                 bool (*on_line)(void *ctx, const char *line, size_t len), void *ctx, struct err *err) {
+    struct lines l = {.on_line = on_line, .ctx = ctx, .heard_ms = clock_mono_ms(), .silence_ms = r->timeout_ms};
+    struct curl_slist *headers;
+    l.easy = easy_new(host_port, r, &l.answer, &headers);
+    buf_init(&l.answer.body, LINE_BYTES);
+    curl_easy_setopt(l.easy, CURLOPT_TIMEOUT_MS, 0L);
+    curl_easy_setopt(l.easy, CURLOPT_WRITEFUNCTION, on_lines);
+    curl_easy_setopt(l.easy, CURLOPT_WRITEDATA, &l);
+    curl_easy_setopt(l.easy, CURLOPT_XFERINFOFUNCTION, on_lines_progress);
+    curl_easy_setopt(l.easy, CURLOPT_XFERINFODATA, &l);
+    curl_easy_setopt(l.easy, CURLOPT_NOPROGRESS, 0L);
+    CURLcode code = curl_easy_perform(l.easy);
+    easy_finish(l.easy, code == CURLE_ABORTED_BY_CALLBACK ? CURLE_OPERATION_TIMEDOUT : code, host_port, &l.answer);
+    int rc = l.answer.status ? answer_judge(&l.answer, host_port, err)
+                             : err_set(err, l.answer.err.code, "%s", l.answer.err.text);
+    curl_easy_cleanup(l.easy);
+    curl_slist_free_all(headers);
+    answer_done(&l.answer);
+    return rc;
 }
 
 int client_ask(const struct options *o, const struct request *r, struct answer *ret, struct err *err) {

@@ -34,6 +34,11 @@ struct request {
 /* Sends the request to one HOST:PORT. Returns 0 when an answer of any status came. Otherwise returns the error, which
  * is also in ret->err. */
 int client_request(const char *host_port, const struct request *request, struct answer *ret);
+/* Reads a stream from one HOST:PORT, and calls on_line for each whole line, without its newline. The request's time
+ * limit is that for silence. Returns 0 when the stream has ended. Otherwise it was refused, it broke, on_line returned
+ * false, or the command was interrupted. */
+int client_lines(const char *host_port, const struct request *request,
+                 bool (*on_line)(void *ctx, const char *line, size_t len), void *ctx, struct err *err);
 /* Sends the request to all masters of the options at once, and fills ret[0..master_count). */
 void client_request_all(const struct options *o, const struct request *request, struct answer *ret);
 /* Asks one master after the other until one can speak for the cluster. Returns 0 with a 2xx answer in *ret. Otherwise

@@ -13,6 +13,7 @@ int command_main(int argc, char **argv);
 /* Each of these gets what follows its own words in argv[1..argc), and returns an exit status. */
 int status_main(int argc, char **argv);
 int completion_main(int argc, char **argv);
+int events_main(int argc, char **argv);
 int hash_main(int argc, char **argv);
 int cert_ca_main(int argc, char **argv);
 int cert_master_main(int argc, char **argv);

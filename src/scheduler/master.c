@@ -19,6 +19,8 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "scheduler/api/api.h"
+#include "scheduler/api/event_streams.h"
+#include "scheduler/events/watch.h"
 #include "scheduler/leader/frameworks.h"
 #include "scheduler/leader/members.h"
 #include "scheduler/state/level.h"
@@ -34,6 +36,7 @@ struct master {
     struct command_batch *admitted; /* the commands of the entry that is being applied */
     struct outcome outcome;         /* scratch of apply */
     struct effects effects;         /* scratch of apply */
+    struct event_watch watch;       /* fills the ring of events */
 
     bool stopping;
     uint64_t stop_ms; /* when the stop began, or its last step */
@@ -139,6 +142,10 @@ static void master_fatal(void *ctx, int exit_status, const char *why) {
                         exit_status); /* fail-stop: nothing may be written, answered or voted after this */
 }
 
+static void master_event(void *ctx, const struct cluster_event *event) {
+    event_ring_add(ctx, event);
+}
+
 static int master_admit(void *ctx, const uint8_t *command, size_t len, struct err *err) {
     struct master *m = ctx;
     return state_admit(m->lead.state, m->admitted, command, len, err);
@@ -151,12 +158,14 @@ static void master_apply(void *ctx, uint64_t term, struct position at, const uin
     (void)term; /* decides nothing: the leader's own command carries it */
     struct err err = {0};
     uint64_t leader_before = state_leader(m->lead.state)->index;
+    event_watch_before(&m->watch, m->lead.state, command->message);
     int rc = state_apply(m->lead.state, at.index, at.n, command, &m->outcome, &m->effects, &err);
     if (rc) {
         log_event(LOG_ERROR, "apply_refused", "index=%" PRIu64 ".%" PRIu32 " why=%s", at.index, at.n, err.text);
         master_fatal(m, 4, err.text);
     }
     m->parts.applied.commands++;
+    event_watch_after(&m->watch, m->lead.state, at.index, at.n, command->message, &m->outcome);
     reader_applied(m->parts.reader, at, data, len);
     if (state_leader(m->lead.state)->index != leader_before) master_leader_applied(m, command);
     master_follow_effects(m);
@@ -168,6 +177,7 @@ static void master_entry_applied(void *ctx, uint64_t index) {
     struct hash128 hash = state_hash(m->lead.state);
     command_batch_clear(m->admitted);
     applied_hash_note(&m->parts.applied, index, hash);
+    event_ring_reach(&m->parts.events, index);
     reader_entry_applied(m->parts.reader, index, hash);
 }
 
@@ -229,6 +239,7 @@ static void master_loaded(void *ctx, void *loader) {
     reader_state_replaced(m->parts.reader);
     state_loader_swap(loader, m->lead.state);
     applied_forget(&m->parts.applied);
+    event_ring_restart(&m->parts.events, state_applied_index(m->lead.state));
     master_entry_applied(m, state_applied_index(m->lead.state));
     agents_leader_changed(m->parts.agents); /* the snapshot may be the first to say where the leader listens */
     api_retry_held(m->api, clock_mono_ms());
@@ -405,6 +416,8 @@ int master_open(const struct master_config *config, const struct master_process 
     m->lead.history_bytes = p->shares.history;
     p->started_wall_ms = clock_wall_ms();
     kept_snapshot_init(&p->kept, config->replica.data_dir);
+    event_ring_init(&p->events, p->shares.events);
+    m->watch = (struct event_watch){.on_event = master_event, .ctx = &p->events};
     m->lead.state = state_new();
     m->admitted = command_batch_new();
     p->net = net_open(loop);
@@ -438,6 +451,7 @@ void master_close(struct master *m, void (*closed)(void *ctx), void *ctx) {
     m->closed = closed;
     m->closed_ctx = ctx;
     if (leader_step_down(&m->lead)) master_term_ended(m);
+    event_streams_stop(m->parts.event_streams);
     reader_close(m->parts.reader);
     sessions_close(m->parts.sessions);
     offers_close(m->parts.offers);
@@ -454,6 +468,7 @@ void master_free(struct master *m) {
     tls_close(m->parts.tls);
     state_free(m->lead.state);
     kept_snapshot_done(&m->parts.kept);
+    event_ring_done(&m->parts.events);
     applied_done(&m->parts.applied);
     capacity_done(&m->parts.capacity);
     leader_done(&m->lead);

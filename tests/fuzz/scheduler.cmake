@@ -1,1 +1,2 @@
 conclave_fuzzer(fuzz_agent_condition SOURCES fuzz_agent_condition.c LIBS conclave_scheduler)
+conclave_fuzzer(fuzz_events SOURCES fuzz_events.c LIBS conclave_scheduler)

@@ -8,3 +8,4 @@ conclave_test(test_capacity SOURCES test_capacity.c LIBS conclave_scheduler conc
 conclave_test(test_reader SOURCES test_reader.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_agents SOURCES test_agents.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_sessions SOURCES test_sessions.c ../lib/fake_stream.c LIBS conclave_scheduler conclave_state_world)
+conclave_test(test_events SOURCES test_events.c LIBS conclave_scheduler conclave_state_world)

@@ -43,7 +43,7 @@ static void with_little_memory_clients_can_fill_only_their_part(void **state) {
     struct shares s;
     for (uint64_t memory = UINT64_C(384) << 20; memory < UINT64_C(1) << 40; memory *= 2) {
         shares_make(UINT64_MAX, memory, &s);
-        uint64_t filled = s.bodies + s.answers + s.streams + s.waiting + 2 * s.log;
+        uint64_t filled = s.bodies + s.answers + s.streams + s.waiting + s.events + 2 * s.log;
         assert_true(filled + (uint64_t)s.http * 65536 <= memory / 4 + memory / 32);
         assert_true(s.http >= 128);
     }

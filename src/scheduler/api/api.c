@@ -11,6 +11,7 @@
 #include "net/http_guard.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/call_parse.h"
+#include "scheduler/api/event_streams.h"
 #include "scheduler/api/routes.h"
 
 #define RETRIES_MAX 50 /* held requests that one turn of the loop serves */
@@ -226,6 +227,7 @@ int api_open(struct master_parts *parts, struct api **ret, struct err *err) {
     CHECK(uv_timer_init(parts->loop, &api->again) == 0);
     api->again.data = api;
     uv_unref((uv_handle_t *)&api->again);
+    parts->event_streams = event_streams_new(parts, api->server);
     *ret = api;
     return 0;
 }
@@ -241,6 +243,7 @@ static void on_timer_closed(uv_handle_t *handle) {
 static void on_server_closed(void *ctx) {
     struct api *api = ctx;
     answers_close(api->answers);
+    event_streams_close(api->parts->event_streams);
     uv_close((uv_handle_t *)&api->again, on_timer_closed);
 }
 

@@ -10,6 +10,7 @@
 #include "scheduler/api/alarms.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/handlers.h"
+#include "scheduler/api/status.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -130,7 +131,7 @@ static void status_leader(const struct leader *lead, const struct replica_status
     ret->leader->since_ms = r->leader_since_ms;
 }
 
-void admin_status(struct call *call) {
+int admin_status_make(const struct call *call, Conclave__Admin__Status *ret) {
     struct arena *arena = call->arena;
     struct leader *lead = call->lead;
     struct replica_status r;
@@ -143,7 +144,7 @@ void admin_status(struct call *call) {
     }
     hash128_hex(id, cluster);
     Conclave__Admin__Status s = CONCLAVE__ADMIN__STATUS__INIT;
-    s.cluster_id = cluster;
+    s.cluster_id = arena_text(arena, cluster);
     s.has_incarnation = s.has_term = s.has_commit = s.has_applied = s.has_level = s.has_node = 1;
     s.incarnation = state_incarnation(lead->state);
     s.term = r.term;
@@ -161,6 +162,14 @@ void admin_status(struct call *call) {
         s.first_offer_ms = offers_first_ms(call->parts->offers);
     }
     if (status_members(call->parts, &r, &s, arena) || status_tasks(lead, &s, arena) || api_alarms(call, &s))
+        return ERR_LIMIT;
+    *ret = s;
+    return 0;
+}
+
+void admin_status(struct call *call) {
+    Conclave__Admin__Status s;
+    if (admin_status_make(call, &s))
         reply_unavailable(call->x, "Out of memory");
     else
         reply_message(call->x, &s.base);

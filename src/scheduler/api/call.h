@@ -8,6 +8,7 @@
 #include "base/queue.h"
 #include "net/http.h"
 #include "net/net.h"
+#include "scheduler/events/ring.h"
 #include "scheduler/leader/agents.h"
 #include "scheduler/leader/applied.h"
 #include "scheduler/leader/capacity.h"
@@ -43,6 +44,8 @@ struct master_parts {
     struct applied applied;
     struct capacity capacity;
     struct kept_snapshot kept;
+    struct event_ring events;
+    struct event_streams *event_streams; /* of the API, which sets it */
 
     /* Work on libuv's pool, which may end after the API. */
     unsigned file_reads;            /* api_files.c */

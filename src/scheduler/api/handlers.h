@@ -30,6 +30,7 @@ void admin_tasks(struct call *call);
 void admin_config(struct call *call);  /* api_config.c */
 void admin_members(struct call *call); /* api_members.c */
 void admin_command(struct call *call); /* api_operate.c */
+void admin_events(struct call *call);  /* event_streams.c */
 void admin_read(struct call *call);    /* api_files.c: what back-ups need */
 void admin_snapshots(struct call *call);
 void admin_snapshot(struct call *call);

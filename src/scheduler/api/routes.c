@@ -29,6 +29,7 @@ static const struct route routes[] = {
     {"/conclave/v1/config", ROUTE_EXACT, RIGHT_VIEW, RIGHT_OPERATE, admin_config},
     {"/conclave/v1/commands", 0, RIGHT_VIEW, RIGHT_OPERATE, admin_command},
     {"/conclave/v1/members", ROUTE_EXACT, RIGHT_VIEW, RIGHT_ADMIN, admin_members},
+    {"/conclave/v1/events", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_events},
     {"/conclave/v1/hash", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_hash},
     {"/conclave/v1/read", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_read},
     {"/conclave/v1/snapshots", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_snapshots},

@@ -32,6 +32,7 @@ void shares_make(uint64_t limit, uint64_t memory, struct shares *ret) {
                            .streams = part(memory, 8u << 20, 256u << 20),
                            .waiting = part(memory, 4u << 20, 64u << 20),
                            .history = part(memory, 1u << 20, 32u << 20),
+                           .events = part(memory / 4, 1u << 20, 64u << 20),
                            .log = part(memory, 4u << 20, 64u << 20)};
 }
 

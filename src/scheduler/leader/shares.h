@@ -27,6 +27,7 @@ struct shares {
     size_t streams;  /* events, likewise */
     size_t waiting;  /* commands on their way into the log */
     size_t history;  /* of completed tasks in the state: seeds the configuration */
+    size_t events;   /* the ring of the newest events */
     size_t log;      /* bytes of the log between two snapshots: it is in memory */
 };
 

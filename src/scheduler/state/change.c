@@ -15,7 +15,7 @@ static void touched_push(struct state *state, enum record_kind kind, void *recor
         state->touched = realloc(state->touched, state->touched_cap * sizeof *state->touched);
         CHECK(state->touched);
     }
-    state->touched[state->touched_count++] = (struct touched_record){kind, record};
+    state->touched[state->touched_count++] = (struct touched_record){.kind = kind, .record = record};
 }
 
 void agent_touch(struct state *state, struct agent *agent) {
@@ -43,6 +43,8 @@ void task_touch(struct state *state, struct task *task) {
     if (task->touched) return;
     if (state->epoch.active) epoch_save(state, RECORD_TASK, task->number);
     touched_push(state, RECORD_TASK, task);
+    state->touched[state->touched_count - 1].before =
+        (struct task_before){task->state, task->has_healthy, task->healthy, task->kill_wanted};
     task->touched = true;
 }
 
@@ -88,8 +90,19 @@ void state_settle(struct state *state) {
             task_settle(state, touched->record);
         }
     }
+    state->settled_count = state->touched_count;
     state->touched_count = 0;
     state->told.task = NULL;
+}
+
+const struct task *state_changed_task(const struct state *state, size_t *at, struct task_before *ret_before) {
+    while (*at < state->settled_count) {
+        const struct touched_record *touched = &state->touched[(*at)++];
+        if (touched->kind != RECORD_TASK) continue;
+        *ret_before = touched->before;
+        return touched->record;
+    }
+    return NULL;
 }
 
 /* ---- new records ---- */

@@ -268,6 +268,14 @@ int state_apply(struct state *state, uint64_t index, uint32_t n, const struct co
 int state_follow(struct state *state, struct command_batch *batch, uint64_t index, uint32_t n, const uint8_t *data,
                  size_t len, struct outcome *outcome, struct effects *effects, struct err *err);
 
+struct task_before { /* of a task, as it was before the last command; meaningless if that command made the task */
+    uint8_t state;
+    bool has_healthy, healthy, kill_wanted;
+};
+/* Returns the next task that the last command made or changed, in the same order on every master, or NULL at the end.
+ * *at begins as 0. Ask right after state_apply. */
+const struct task *state_changed_task(const struct state *state, size_t *at, struct task_before *ret_before);
+
 /* Canonical bytes of the whole state (snapshot.h), and back. One state, one byte string. */
 int state_snapshot(const struct state *state, struct buf *ret);
 int state_restore(struct state *state, const uint8_t *data, size_t len, struct err *err);

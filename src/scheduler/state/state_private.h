@@ -23,6 +23,7 @@ struct end_record { /* the last of a snapshot */
 
 struct touched_record {
     enum record_kind kind;
+    struct task_before before; /* of a task */
     void *record;
 };
 
@@ -83,6 +84,7 @@ struct state {
     struct scratch *packing; /* likewise, for statuses */
     struct touched_record *touched;
     size_t touched_count, touched_cap;
+    size_t settled_count; /* records in `touched` that the last command changed */
     struct told_status told;
 };
 

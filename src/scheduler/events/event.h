@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * An event is one change that a command made, told for people. Events follow from the log alone, so every master finds
+ * the same ones with the same ids. They are no part of the state. All of this directory is pure:
+ *
+ *   watch.c    finds the events of a command that was applied
+ *   ring.c     keeps the newest ones
+ *   query.c    says which ones a reader wants
+ *   cursor.c   writes the lines of one reader */
+#ifndef CONCLAVE_SCHEDULER_EVENTS_EVENT_H
+#define CONCLAVE_SCHEDULER_EVENTS_EVENT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+
+/* X(type, whether it is a warning, sentence). In a sentence $t is the task, $s the service, $h the host, $l the leader
+ * and $d the detail. $: is a colon and the detail, if there is one. */
+#define EVENT_TYPES(X)                                                                                                 \
+    X(leader_elected, false, "Master $l became the leader")                                                            \
+    X(config_changed, false, "The configuration was changed$:")                                                        \
+    X(master_added, false, "Master $d is being added")                                                                 \
+    X(master_removed, false, "Master $d is being removed")                                                             \
+    X(agent_registered, false, "Agent $h registered")                                                                  \
+    X(agent_returned, false, "Agent $h is reachable again")                                                            \
+    X(agent_unreachable, true, "Agent $h is unreachable")                                                              \
+    X(agent_gone, true, "Agent $h was given up for good")                                                              \
+    X(agent_forgotten, false, "Agent $h was forgotten$:")                                                              \
+    X(agent_draining, false, "Agent $h is being drained and gets no new tasks")                                        \
+    X(agent_undrained, false, "Agent $h takes tasks again")                                                            \
+    X(agent_evicted, false, "The time to drain agent $h is over, and its tasks are being killed")                      \
+    X(framework_subscribed, false, "Framework $d subscribed")                                                          \
+    X(framework_disconnected, false, "Framework $d disconnected")                                                      \
+    X(framework_removed, false, "Framework $d was removed")                                                            \
+    X(task_launched, false, "Task $t was placed on $h")                                                                \
+    X(task_refused, true, "Task $t was refused$:")                                                                     \
+    X(task_starting, false, "Task $t is starting on $h")                                                               \
+    X(task_running, false, "Task $t is running on $h")                                                                 \
+    X(task_healthy, false, "Task $t on $h is healthy")                                                                 \
+    X(task_unhealthy, true, "Task $t on $h is unhealthy$:")                                                            \
+    X(task_kill_requested, false, "Task $t on $h is to be killed")                                                     \
+    X(task_killing, false, "Task $t on $h is being killed")                                                            \
+    X(task_finished, false, "Task $t finished on $h")                                                                  \
+    X(task_failed, true, "Task $t failed on $h$:")                                                                     \
+    X(task_killed, false, "Task $t was killed on $h$:")                                                                \
+    X(task_lost, true, "Task $t on $h is lost$:")                                                                      \
+    X(task_unreachable, true, "Task $t on $h is unreachable")
+
+enum cluster_event_type {
+#define EVENT_ENUM(type, ...) EVENT_##type,
+    EVENT_TYPES(EVENT_ENUM)
+#undef EVENT_ENUM
+        EVENT_TYPE_COUNT
+};
+
+/* INDEX.N.K: the log entry, the command in it, and the event's place among all events of that command. An id also
+ * serves as a position in the stream: everything up to it has been seen. */
+struct event_id {
+    uint64_t index;
+    uint32_t n, k;
+};
+
+#define EVENT_ID_BYTES       48   /* of an id's text, with its terminator */
+#define EVENT_TEXT_MAX       255  /* bytes of one text; longer ones are cut */
+#define EVENT_SENTENCE_BYTES 1024 /* with its terminator */
+
+enum event_text { EVENT_TASK, EVENT_SERVICE, EVENT_FRAMEWORK, EVENT_AGENT, EVENT_HOST, EVENT_DETAIL, EVENT_TEXTS };
+
+struct cluster_event {
+    struct event_id id;
+    uint64_t wall_ms, term, leader;
+    enum cluster_event_type type;
+    uint8_t task_state;             /* after the event, if it has a task */
+    const char *texts[EVENT_TEXTS]; /* borrowed; NULL: none */
+};
+
+/* Returns the position behind all events of a log entry. */
+static inline struct event_id event_id_behind(uint64_t index) {
+    return (struct event_id){index, UINT32_MAX, UINT32_MAX};
+}
+
+static inline bool event_id_less(struct event_id a, struct event_id b) {
+    if (a.index != b.index) return a.index < b.index;
+    return a.n != b.n ? a.n < b.n : a.k < b.k;
+}
+
+/* Returns the position just before an id. Nothing is before entry 1. */
+struct event_id event_id_previous(struct event_id id);
+/* Reads INDEX.N.K, INDEX.N or INDEX. A number that is left out becomes `missing`. False: the text is none of these. */
+bool event_id_parse(const char *text, uint32_t missing, struct event_id *ret);
+/* Writes INDEX.N.K, or INDEX for the position behind an entry. */
+const char *event_id_text(struct event_id id, char ret[EVENT_ID_BYTES]);
+
+const char *event_type_name(enum cluster_event_type type);
+bool event_type_warns(enum cluster_event_type type);
+/* Appends the event as one line of JSON. */
+void event_write(const struct cluster_event *event, struct buf *ret);
+
+#endif

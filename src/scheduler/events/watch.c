@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/events/watch.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "wire/canonical.h"
+
+/* Keys of the first fields of mesos.v1.TaskStatus. */
+enum { KEY_TASK_ID = 0x0a, KEY_STATE = 0x10, KEY_DATA = 0x1a, KEY_MESSAGE = 0x22 };
+
+/* Hands out an event with the texts that were put into w->next, and clears them. */
+static void tell(struct event_watch *w, enum cluster_event_type type, const char *detail) {
+    w->next.type = type;
+    w->next.texts[EVENT_DETAIL] = detail;
+    w->on_event(w->ctx, &w->next);
+    w->next.id.k++;
+    memset(w->next.texts, 0, sizeof w->next.texts);
+}
+
+static void name_agent(struct event_watch *w, const struct agent *agent) {
+    if (!agent) return;
+    w->next.texts[EVENT_AGENT] = agent->id;
+    w->next.texts[EVENT_HOST] = agent->hostname;
+}
+
+/* ---- tasks ---- */
+
+/* Returns why the task has its state, as the master or the agent said it, or NULL. */
+static const char *task_reason(const struct state *state, const struct task *task, char ret[EVENT_TEXT_MAX + 1]) {
+    struct bytes status = task_status(state, task);
+    size_t len;
+    if (status.len == 0) return task->message;
+    struct canonical c = {.p = status.data, .end = status.data + status.len};
+    (void)canonical_bytes(&c, KEY_TASK_ID, &len);
+    (void)canonical_u64(&c, KEY_STATE);
+    if (canonical_next(&c, KEY_DATA)) (void)canonical_bytes(&c, KEY_DATA, &len);
+    const uint8_t *message = canonical_bytes(&c, KEY_MESSAGE, &len);
+    if (!message) return NULL;
+    if (len > EVENT_TEXT_MAX) len = EVENT_TEXT_MAX;
+    memcpy(ret, message, len);
+    ret[len] = '\0';
+    return ret;
+}
+
+static void tell_task(struct event_watch *w, const struct state *state, const struct task *task,
+                      enum cluster_event_type type) {
+    char reason[EVENT_TEXT_MAX + 1];
+    const struct framework *framework = state_framework(state, task->framework);
+    name_agent(w, state_agent(state, task->agent));
+    w->next.texts[EVENT_TASK] = task->id;
+    w->next.texts[EVENT_FRAMEWORK] = framework->id;
+    w->next.task_state = task->state;
+    tell(w, type, event_type_warns(type) || type == EVENT_task_killed ? task_reason(state, task, reason) : NULL);
+}
+
+static enum cluster_event_type type_of_state(uint32_t task_state) {
+    switch (task_state) {
+    case TASK_STAGING: /* its agent is back, and has not reported it yet */
+    case TASK_STARTING:
+        return EVENT_task_starting;
+    case TASK_RUNNING:
+        return EVENT_task_running;
+    case TASK_KILLING:
+        return EVENT_task_killing;
+    case TASK_FINISHED:
+        return EVENT_task_finished;
+    case TASK_FAILED:
+    case TASK_ERROR:
+        return EVENT_task_failed;
+    case TASK_KILLED:
+        return EVENT_task_killed;
+    case TASK_UNREACHABLE:
+        return EVENT_task_unreachable;
+    default:
+        return EVENT_task_lost;
+    }
+}
+
+static void task_events(struct event_watch *w, const struct state *state, const struct task *task,
+                        struct task_before before) {
+    if (task->launch.index == w->next.id.index && task->launch.n == w->next.id.n) {
+        tell_task(w, state, task, task->state == TASK_STAGING ? EVENT_task_launched : EVENT_task_refused);
+        return;
+    }
+    if (task->state != before.state) tell_task(w, state, task, type_of_state(task->state));
+    if (task_state_terminal(task->state)) return;
+    if (task->has_healthy && (!before.has_healthy || task->healthy != before.healthy))
+        tell_task(w, state, task, task->healthy ? EVENT_task_healthy : EVENT_task_unhealthy);
+    if (task->kill_wanted && !before.kill_wanted) tell_task(w, state, task, EVENT_task_kill_requested);
+}
+
+/* ---- agents and frameworks ---- */
+
+static void tell_agent(struct event_watch *w, enum cluster_event_type type, const struct agent *agent) {
+    name_agent(w, agent);
+    tell(w, type, NULL);
+}
+
+static void agent_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c,
+                         const struct outcome *outcome) {
+    if (c->agent_register) tell_agent(w, EVENT_agent_registered, state_agent(state, outcome->agent));
+    if (c->agent_returned) tell_agent(w, EVENT_agent_returned, state_agent(state, c->agent_returned->agent));
+    if (c->agent_unreachable) tell_agent(w, EVENT_agent_unreachable, state_agent(state, c->agent_unreachable->agent));
+    if (c->agent_evict) tell_agent(w, EVENT_agent_evicted, state_agent(state, c->agent_evict->agent));
+    if (c->agent_gone) tell_agent(w, EVENT_agent_gone, state_agent_by_id(state, c->agent_gone->agent_id));
+    if (c->agent_forget) tell_agent(w, EVENT_agent_forgotten, state_agent_by_id(state, c->agent_forget->agent_id));
+    if (c->agent_drain) tell_agent(w, EVENT_agent_draining, state_agent_by_id(state, c->agent_drain->agent_id));
+    if (c->agent_undrain) tell_agent(w, EVENT_agent_undrained, state_agent_by_id(state, c->agent_undrain->agent_id));
+    if (c->agent_expire && *w->agent && !state_agent(state, c->agent_expire->agent)) {
+        w->next.texts[EVENT_AGENT] = w->agent;
+        w->next.texts[EVENT_HOST] = w->host;
+        tell(w, EVENT_agent_forgotten, "it was away for longer than agent_forget_ms");
+    }
+}
+
+/* An agent that an operator has forgotten had its event then. */
+static void agent_remember(struct event_watch *w, const struct agent *agent) {
+    *w->agent = '\0';
+    if (!agent || agent->status == AGENT_FORGOTTEN_STATUS) return;
+    (void)snprintf(w->agent, sizeof w->agent, "%s", agent->id);
+    (void)snprintf(w->host, sizeof w->host, "%s", agent->hostname);
+}
+
+static void tell_framework(struct event_watch *w, enum cluster_event_type type, const struct framework *framework) {
+    w->next.texts[EVENT_FRAMEWORK] = framework->id;
+    tell(w, type, *framework->name ? framework->name : framework->id);
+}
+
+static void framework_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c,
+                             const struct outcome *outcome) {
+    if (c->framework_subscribe)
+        tell_framework(w, EVENT_framework_subscribed, state_framework(state, outcome->framework));
+    if (c->framework_disconnected)
+        tell_framework(w, EVENT_framework_disconnected, state_framework(state, c->framework_disconnected->framework));
+    if (c->framework_expire)
+        tell_framework(w, EVENT_framework_removed, state_framework(state, c->framework_expire->framework));
+    if (c->framework_teardown)
+        tell_framework(w, EVENT_framework_removed, state_framework_by_id(state, c->framework_teardown->framework_id));
+}
+
+/* ---- the cluster ---- */
+
+static void tell_config(struct event_watch *w, const struct config_record *now, const Conclave__Log__Config *set) {
+    struct buf keys;
+    buf_init(&keys, (size_t)4 * STATE_HTTP_NAMES_MAX);
+#define KEY_TELL(number, key, ...)                                                                                     \
+    if (set->has_##key) (void)buf_printf(&keys, ", " #key " is %" PRIu64, (uint64_t)now->key);
+    CONFIG_KEYS(KEY_TELL)
+    KEY_TELL(0, level, 0)
+#undef KEY_TELL
+    if (set->n_http_names) (void)buf_printf(&keys, ", http_names is \"%s\"", now->http_names);
+    if (keys.len > 0) tell(w, EVENT_config_changed, buf_append_byte(&keys, 0) ? NULL : (const char *)keys.data + 2);
+    buf_done(&keys);
+}
+
+static void tell_master(struct event_watch *w, enum cluster_event_type type, uint64_t id) {
+    char text[24];
+    (void)snprintf(text, sizeof text, "%" PRIu64, id);
+    tell(w, type, text);
+}
+
+static void command_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c,
+                           const struct outcome *outcome) {
+    /* A master that the cluster began with has no record, so its removal may change nothing in the state. */
+    if (c->member_remove && outcome->code != OUTCOME_REFUSED)
+        tell_master(w, EVENT_master_removed, c->member_remove->id);
+    if (outcome->code != OUTCOME_OK) return;
+    if (c->leader_started) tell(w, EVENT_leader_elected, NULL);
+    if (c->config_set) tell_config(w, state_config(state), c->config_set->config);
+    if (c->member_add) tell_master(w, EVENT_master_added, outcome->member);
+    agent_events(w, state, c, outcome);
+    framework_events(w, state, c, outcome);
+}
+
+void event_watch_before(struct event_watch *w, const struct state *state, const Conclave__Log__Command *command) {
+    if (command->agent_expire) agent_remember(w, state_agent(state, command->agent_expire->agent));
+}
+
+void event_watch_after(struct event_watch *w, const struct state *state, uint64_t index, uint32_t n,
+                       const Conclave__Log__Command *command, const struct outcome *outcome) {
+    const struct leader_record *leader = state_leader(state);
+    w->next.id = (struct event_id){index, n, 0};
+    w->next.wall_ms = command->wall_ms;
+    w->next.term = leader->term;
+    w->next.leader = leader->node;
+    if (!command->task_report && !command->task_acknowledge) /* most commands are one of these */
+        command_events(w, state, command, outcome);
+    struct task_before before;
+    size_t at = 0;
+    for (const struct task *task; (task = state_changed_task(state, &at, &before));)
+        task_events(w, state, task, before);
+}

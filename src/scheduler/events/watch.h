@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Finds the events of a command by looking at the state before and after it is applied. The command's own event comes
+ * first, then those of the tasks that it changed. A command that is refused has none. */
+#ifndef CONCLAVE_SCHEDULER_EVENTS_WATCH_H
+#define CONCLAVE_SCHEDULER_EVENTS_WATCH_H
+
+#include "scheduler/events/event.h"
+#include "scheduler/state/command.h"
+#include "scheduler/state/state.h"
+
+struct event_watch {
+    void (*on_event)(void *ctx, const struct cluster_event *event); /* the event is borrowed */
+    void *ctx;
+    /* private */
+    struct cluster_event next; /* what all events of the command share, and the next id */
+    char agent[EVENT_TEXT_MAX + 1], host[EVENT_TEXT_MAX + 1]; /* of an agent whose record the command may drop */
+};
+
+/* Call these two around each state_apply. */
+void event_watch_before(struct event_watch *watch, const struct state *state, const Conclave__Log__Command *command);
+void event_watch_after(struct event_watch *watch, const struct state *state, uint64_t index, uint32_t n,
+                       const Conclave__Log__Command *command, const struct outcome *outcome);
+
+#endif

@@ -1,0 +1,139 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Events reach their reader exactly once while masters are killed, and the history of the cluster outlives its snapshots."""
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+from claims import check, equal, run_on  # noqa: E402
+from cluster import BINARY, HTTP, TOP, Cluster, request, wait_until  # noqa: E402
+from short_tasks import ShortTasks  # noqa: E402
+
+WHERE = TOP / "build" / "events-run" / str(os.getpid())
+PATH = "/conclave/v1/events"
+
+
+def lines_of(text) -> list:
+    return [json.loads(line) for line in text.splitlines()]
+
+
+def stream(node, query: str) -> http.client.HTTPResponse:
+    connection = http.client.HTTPConnection(node.host, HTTP, timeout=30)
+    connection.request("GET", f"{PATH}?{query}", headers={"Connection": "close"})
+    return connection.getresponse()
+
+
+def read_until(answer, wanted) -> dict:
+    return wait_until("a line", 30, lambda: next(filter(wanted, [json.loads(answer.readline())]), None), pause=0)
+
+
+class Events:
+    def __init__(self, cluster: Cluster):
+        self.cluster = cluster
+        self.seen = []      # by the reader that followed through all faults
+        self.last = 0       # the last entry that it saw
+
+    def _rows(self, *words) -> list:
+        def answered():
+            done = self.cluster.conclave(*words, "-o", "jsonl")
+            check(done.returncode in (0, 3), f"{words}: {done.stderr}")     # 3: an election
+            return done.returncode == 0 and done
+        return lines_of(wait_until(" ".join(words), 30, answered).stdout)
+
+    def _restart(self, *nodes) -> None:
+        for node in nodes:
+            node.kill()
+            node.reap()
+        for node in nodes:
+            node.start()
+        self.cluster.leading()
+
+    def _follower(self):
+        leader = self.cluster.leading()
+        return next(node for node in self.cluster.masters if node is not leader)
+
+    def _faults_under_load(self) -> None:
+        load = ShortTasks(self.cluster, batch=3)
+        load.start()
+        for victims in ("leader", "leader", "all", "leader", "none"):
+            goal = len(load.ended) + 10
+            wait_until("tasks end", 60, lambda goal=goal: len(load.ended) >= goal)
+            self._restart(*{"leader": [self.cluster.leading()], "all": self.cluster.masters, "none": []}[victims])
+        load.closing.set()
+        wait_until("all tasks have ended", 60, lambda: self.cluster.status()["tasks_live"] == 0)
+        load.stopped.set()
+        self._rows("framework", "teardown", load.session.id)
+
+    def a_reader_gets_what_the_log_has_exactly_once(self) -> None:
+        shown = WHERE / "shown"
+        with open(shown, "wb") as out, subprocess.Popen(
+                [BINARY, "events", "-f", "--after", "0", "-o", "jsonl", "--master", self.cluster.http], stdout=out) as reader:
+            try:
+                wait_until("the first event", 30, shown.read_text)
+                self._faults_under_load()
+                self._rows("config", "set", "history_frameworks", "7")
+                wait_until("the last event", 30, lambda: "history_frameworks is 7" in shown.read_text())
+                reader.send_signal(signal.SIGINT)
+                equal(reader.wait(30), 0, "exit status")
+            finally:
+                reader.kill()
+        events = lines_of(shown.read_text())
+        ids = [tuple(map(int, event["id"].split("."))) for event in events]
+        equal(ids, sorted(set(ids)), "ids")
+        self.last = ids[-1][0] - 1      # the reader may have been stopped inside an entry
+        self.seen = [event for event, place in zip(events, ids) if place[0] <= self.last]
+
+        log = self._rows("log", "grep", "wall_ms", "--to", str(self.last))
+        finished = {}
+        for row in log:
+            report = row["command"].get("task_report")
+            if report and report["status"]["state"] == "TASK_FINISHED":
+                finished.setdefault(report["task_id"], row["position"] + ".0")
+        told = [(event["task"], event["id"]) for event in self.seen if event["type"] == "task_finished"]
+        equal(told, list(finished.items()), "finished tasks")
+        leaders = [(row["position"] + ".0", row["term"]) for row in log if "leader_started" in row["command"]]
+        equal([(event["id"], event["term"]) for event in self.seen if event["type"] == "leader_elected"], leaders, "leaders")
+        check(len(leaders) >= 5 and len(told) >= 10, f"only {len(leaders)} leaders and {len(told)} tasks")
+
+    def every_master_has_the_same_events_after_its_restart(self) -> None:
+        for node in self.cluster.masters:
+            wait_until("it has caught up", 30, lambda node=node: self.cluster.status(node)["applied"] > self.last)
+            lines = lines_of(request(node.host, "GET", f"{PATH}?after=0&before={self.last + 1}&follow=0", timeout=30)[2])
+            equal(lines[1:-1], self.seen, node.name)
+
+    def a_failed_task_has_its_reason(self) -> None:
+        equal(self.cluster.conclave("run", "exit 7").returncode, 7, "exit status")
+        failed, = self._rows("events", "--type", "task_failed", "--agent", "a1", "-n", "1")
+        check("failed on a1: " in failed["text"] and "status 7" in failed["text"], failed["text"])
+        story = [event["type"] for event in self._rows("events", "--task", failed["task"])]
+        equal([story[0], story[-1]], ["task_launched", "task_failed"], "its story")
+
+    def a_follower_passes_on_what_only_the_leader_knows(self) -> None:
+        with stream(self._follower(), "now=1&type=master") as answer:
+            status = read_until(answer, lambda line: line.get("from_leader"))["status"]
+            equal(status["node"], status["leader"]["id"], "whose status")
+            check("position" in read_until(answer, lambda line: line["type"] == "heartbeat"), "a heartbeat has no position")
+
+    def readers_are_bounded_and_do_not_keep_a_master_from_stopping(self) -> None:
+        node = self._follower()
+        equal(request(node.host, "GET", f"{PATH}?after=x")[0], 400, "a wrong id")
+        with contextlib.ExitStack() as stack:
+            statuses = [stack.enter_context(stream(node, "now=1")).status for _ in range(258)]
+            equal([statuses[0], statuses[-1]], [200, 503], "the first and the last reader")
+            node.kill(signal.SIGTERM)
+            equal(node.reap(30), 0, "exit status")
+        node.start()
+        self.cluster.leading()
+
+
+if __name__ == "__main__":
+    shutil.rmtree(WHERE, ignore_errors=True)
+    sys.exit(run_on(Cluster(WHERE, agents=1, resources="cpus:1;mem:8192;disk:8192",
+                            master_flags=("--segment-mb", "1", "--snapshot-mb", "4")), Events))

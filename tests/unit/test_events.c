@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Events: which ones a command has, and that a reader gets each once or is told of the gap. */
+#include "../lib/cmocka_all.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/rng.h"
+#include "command_random.h"
+#include "net/http.h"
+#include "scheduler/events/cursor.h"
+#include "scheduler/events/watch.h"
+#include "state_world.h"
+
+/* ---- the events of commands ---- */
+
+struct watched {
+    struct world w;
+    struct command_batch *batch;
+    struct event_watch watch;
+    struct buf lines; /* of the last command, with a terminator */
+    uint64_t counts[EVENT_TYPE_COUNT];
+};
+
+static void on_event(void *ctx, const struct cluster_event *event) {
+    struct watched *m = ctx;
+    m->counts[event->type]++;
+    event_write(event, &m->lines);
+}
+
+static void watched_open(struct watched *m) {
+    *m = (struct watched){.batch = command_batch_new(), .watch = {.on_event = on_event, .ctx = m}};
+    buf_init(&m->lines, 1u << 24);
+    world_start(&m->w);
+}
+
+static void watched_close(struct watched *m) {
+    world_close(&m->w);
+    command_batch_free(m->batch);
+    buf_done(&m->lines);
+}
+
+static const char *events_of(struct watched *m, struct made made) {
+    struct world *w = &m->w;
+    buf_clear(&m->lines);
+    command_batch_clear(m->batch);
+    if (state_admit(w->state, m->batch, made.data, made.len, &w->err) != 0) return "";
+    const struct command *command = command_batch_next(m->batch);
+    event_watch_before(&m->watch, w->state, command->message);
+    assert_int_equal(state_apply(w->state, ++w->index, 0, command, w->outcome, &w->effects, &w->err), 0);
+    event_watch_after(&m->watch, w->state, w->index, 0, command->message, w->outcome);
+    assert_int_equal(buf_append_byte(&m->lines, 0), 0);
+    return (const char *)m->lines.data;
+}
+
+static void has(const char *lines, const char *part) {
+    if (!strstr(lines, part)) fail_msg("%s is not in %.2000s", part, lines);
+}
+
+static void a_lost_agent_comes_first_and_then_its_tasks(void **unused) {
+    (void)unused;
+    struct watched m;
+    watched_open(&m);
+    uint32_t framework = world_framework(&m.w, 0, CAP_PARTITION_AWARE), agent = world_agent(&m.w, 1);
+    has(events_of(&m, make_accept(framework, agent, "a", (struct make_amount){.cpus = 1})),
+        "{\"id\":\"4.0.0\",\"type\":\"task_launched\"");
+    world_running(&m.w, framework, agent, "b");
+    uint64_t since = state_agent(m.w.state, agent)->since;
+    const char *lines = events_of(&m, make_unreachable(agent, since));
+    has(lines, "\"8.0.0\",\"type\":\"agent_unreachable\",\"level\":\"warning\"");
+    has(lines, "\"8.0.2\",\"type\":\"task_unreachable\",\"level\":\"warning\",\"time_ms\":1000,\"term\":1,\"leader\":1,"
+               "\"task\":\"b\"");
+    assert_string_equal(events_of(&m, make_unreachable(agent, since)), "");
+    has(events_of(&m, make_kill(framework, "b", -1)), "task_kill_requested");
+    assert_string_equal(events_of(&m, make_kill(framework, "b", 5)), "");
+    has(events_of(&m, make_gone(agent)), "is lost: Agent was marked gone.\"");
+    watched_close(&m);
+}
+
+static uint32_t below(void *ctx, uint32_t n) {
+    return (uint32_t)rng_below(ctx, n);
+}
+
+static void a_master_that_loads_snapshots_finds_the_same_events(void **unused) {
+    (void)unused;
+    struct watched a, b;
+    struct rng rng;
+    struct draw draw = {.below = below, .ctx = &rng};
+    struct state_counts counts;
+    rng_seed(&rng, 7);
+    watched_open(&a);
+    watched_open(&b);
+    for (unsigned i = 1; i <= 40000; i++) {
+        struct made made = command_random(&draw, a.w.state);
+        assert_string_equal(events_of(&a, made), events_of(&b, made));
+        if (i % 500) continue;
+        buf_clear(&b.lines);
+        assert_int_equal(state_snapshot(a.w.state, &b.lines), 0);
+        assert_int_equal(state_restore(b.w.state, b.lines.data, b.lines.len, &b.w.err), 0);
+    }
+    state_counts(a.w.state, &counts);
+    assert_true(counts.tasks_ever[TASK_FINISHED] > 0);
+    assert_int_equal(a.counts[EVENT_task_finished], counts.tasks_ever[TASK_FINISHED]);
+    assert_int_equal(a.counts[EVENT_task_killed], counts.tasks_ever[TASK_KILLED]);
+    assert_int_equal(a.counts[EVENT_task_unreachable], counts.tasks_ever[TASK_UNREACHABLE]);
+    watched_close(&a);
+    watched_close(&b);
+}
+
+/* ---- reading ---- */
+
+struct reading {
+    struct event_ring ring;
+    struct event_cursor cursor;
+    struct buf lines;
+    unsigned steps;
+};
+
+static int reading_open(void **state) {
+    struct reading *r = *state = calloc(1, sizeof *r);
+    if (!r) return -1;
+    event_ring_init(&r->ring, 1u << 20);
+    buf_init(&r->lines, 1u << 24);
+    return 0;
+}
+
+static int reading_close(void **state) {
+    struct reading *r = *state;
+    event_ring_done(&r->ring);
+    buf_done(&r->lines);
+    free(r);
+    return 0;
+}
+
+/* Entry N has two events of task tN. */
+static void fill(struct reading *r, uint64_t last) {
+    char task[24];
+    for (uint64_t index = r->ring.newest.index + 1; index <= last; index++) {
+        (void)snprintf(task, sizeof task, "t%u", (unsigned)index);
+        for (uint32_t k = 0; k < 2; k++)
+            event_ring_add(&r->ring, &(struct cluster_event){.id = {index, 0, k},
+                                                             .type = k ? EVENT_task_failed : EVENT_task_running,
+                                                             .texts = {task}});
+        event_ring_reach(&r->ring, index);
+    }
+}
+
+/* Returns the next lines in short: the id of an event, and TYPE@POSITION of any other line. */
+static const char *more(struct reading *r) {
+    struct buf step;
+    buf_init(&step, EVENT_STEP_BYTES + 1024);
+    buf_clear(&r->lines);
+    for (bool go_on = true; go_on; r->steps++) {
+        char type[16], id[EVENT_ID_BYTES];
+        buf_clear(&step);
+        go_on = event_cursor_step(&r->cursor, &r->ring, &step) == EVENT_STEP_MORE;
+        assert_int_equal(buf_append_byte(&step, 0), 0);
+        for (char *rest = (char *)step.data, *line; *(line = strsep(&rest, "\n"));) {
+            if (sscanf(line, "{\"type\":\"%15[a-z]\",\"position\":\"%47[0-9.]", type, id) == 2)
+                (void)buf_printf(&r->lines, "%s@", type);
+            else
+                assert_int_equal(sscanf(line, "{\"id\":\"%47[0-9.]", id), 1);
+            (void)buf_printf(&r->lines, "%s ", id);
+        }
+    }
+    buf_done(&step);
+    assert_int_equal(buf_append_byte(&r->lines, 0), 0);
+    return (const char *)r->lines.data;
+}
+
+static const char *ask(struct reading *r, const char *text) {
+    struct event_query query;
+    assert_int_equal(event_query_parse(text, http_query_get, &query, NULL), 0);
+    event_cursor_init(&r->cursor, &query, &r->ring, 1, 5);
+    r->steps = 0;
+    return more(r);
+}
+
+static void a_reader_goes_on_behind_its_id_and_waits_for_a_master_that_is_behind(void **state) {
+    struct reading *r = *state;
+    fill(r, 3);
+    assert_string_equal(ask(r, ""), "start@3 ");
+    assert_string_equal(ask(r, "after=2.0.0&incarnation=5"), "start@2.0.0 2.0.1 3.0.0 3.0.1 ");
+    assert_string_equal(ask(r, "after=5.0.0"), "start@5.0.0 ");
+    fill(r, 4);
+    assert_string_equal(more(r), "");
+    fill(r, 6);
+    assert_string_equal(more(r), "5.0.1 6.0.0 6.0.1 ");
+}
+
+static void the_last_events_are_found_in_bounded_steps(void **state) {
+    struct reading *r = *state;
+    fill(r, 8000);
+    assert_string_equal(ask(r, "last=3&follow=0"), "start@7999.0.0 7999.0.1 8000.0.0 8000.0.1 end@8000 ");
+    assert_string_equal(ask(r, "last=2&follow=0&before=9.0.1&level=warning"), "start@7.0.0 7.0.1 8.0.1 end@9.0.0 ");
+    assert_string_equal(ask(r, "follow=0&type=agent"), "start@8000 end@8000 ");
+    assert_string_equal(ask(r, "follow=0&task=t1"), "start@0 1.0.0 1.0.1 end@8000 ");
+    assert_true(r->steps >= 2 * 16000 / EVENT_STEP_LOOKS);
+}
+
+static void a_gap_is_always_told(void **state) {
+    struct reading *r = *state;
+    fill(r, 3);
+    assert_string_equal(ask(r, "after=2&incarnation=4"), "start@2 reset@3 ");
+    fill(r, 20000); /* the ring overtakes the reader */
+    assert_string_equal(more(r), "reset@20000 ");
+    fill(r, 20001);
+    assert_string_equal(more(r), "20001.0.0 20001.0.1 ");
+    event_ring_restart(&r->ring, 30000);
+    assert_string_equal(more(r), "reset@30000 ");
+}
+
+static void a_full_ring_has_every_event_behind_its_oldest_position(void **state) {
+    struct reading *r = *state;
+    char text[EVENT_ID_BYTES];
+    fill(r, 30000);
+    struct event_id id = r->ring.oldest;
+    assert_in_range(id.index, 20000, 23000);
+    const char *at = ask(r, "after=0&follow=0") + strlen("start@0 reset@");
+    for (; id.index <= 30000; id = (struct event_id){id.index + id.k, 0, !id.k}) {
+        size_t len = strlen(event_id_text(id, text));
+        assert_memory_equal(at, text, len);
+        at += len + 1;
+    }
+    assert_string_equal(at, "end@30000 ");
+}
+
+static void a_wrong_query_names_its_parameter(void **unused) {
+    (void)unused;
+    static const char *const wrong[] = {
+        "after=",     "after=1.",       "after=1.2.3.4", "after=-1", "after=1.4294967296",
+        "last=10001", "last=1&after=2", "before=3",      "follow=2", "task=%00",
+        "type=tusk",  "level=x",        "incarnation=x"};
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        struct event_query query;
+        struct err err;
+        assert_int_equal(event_query_parse(wrong[i], http_query_get, &query, &err), ERR_INVALID);
+        assert_memory_equal(err.text, wrong[i], strcspn(wrong[i], "="));
+    }
+}
+
+#define READING(test) cmocka_unit_test_setup_teardown(test, reading_open, reading_close)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_lost_agent_comes_first_and_then_its_tasks),
+        cmocka_unit_test(a_master_that_loads_snapshots_finds_the_same_events),
+        READING(a_reader_goes_on_behind_its_id_and_waits_for_a_master_that_is_behind),
+        READING(the_last_events_are_found_in_bounded_steps),
+        READING(a_gap_is_always_told),
+        READING(a_full_ring_has_every_event_behind_its_oldest_position),
+        cmocka_unit_test(a_wrong_query_names_its_parameter),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
