@@ -165,7 +165,7 @@ static int variables_plan(const Mesos__V1__CommandInfo *c, struct arena *arena, 
 /* $PORT0, $PORT1... in the order of the TaskInfo; $PORT is the first, $PORTS are all, with commas between. */
 static bool ports_set(const Mesos__V1__TaskInfo *task, struct arena *arena, struct spec_command *ret) {
     uint16_t ports[PORTS_MAX];
-    char all[PORTS_MAX * sizeof "65535"], one[sizeof "65535"], name[16];
+    char all[PORTS_MAX * sizeof "65535"], one[sizeof "65535"], name[32];
     size_t n = resources_mesos_ports(task->n_resources, task->resources, ports, PORTS_MAX), len = 0;
     bool ok = true;
     for (size_t i = 0; ok && i < n; i++) {
