@@ -480,6 +480,8 @@ static bool checked_read(int fd, struct exit_record *ret) {
     struct pollfd p = {.fd = fd, .events = POLLIN};
     assert_int_equal(poll(&p, 1, WAIT_ROUNDS * 10), 1);
     ssize_t n = read(fd, bytes, sizeof bytes);
+    p.events = 0; /* The writer must have closed too, or the next check takes that for an end without an answer. */
+    assert_int_equal(poll(&p, 1, WAIT_ROUNDS * 10), 1);
     (void)close(fd);
     if (n > 0) assert_int_equal(exit_record_decode(bytes, (size_t)n, ret, &err), 0);
     return n > 0;
