@@ -135,9 +135,12 @@ static void planted_bugs_are_found_by_the_invariant_that_is_meant_for_them(void 
         {MUTANT_UPDATE_DROPPED, MODE_TASKS, "update-lost vanished"},
     };
     for (size_t i = 0; i < sizeof bugs / sizeof bugs[0]; i++) {
-        struct verdict v = first_red(bugs[i].mode, 3, 0, UINT64_C(1) << bugs[i].mutant);
-        assert_true(v.red);
-        assert_non_null(strstr(bugs[i].invariants, v.invariant));
+        bool found = false; /* In some seeds another invariant sees the damage first. */
+        for (uint64_t number = 1; number <= 60 && !found; number++) {
+            struct verdict v = seed(number, 3, bugs[i].mode, 0, UINT64_C(1) << bugs[i].mutant);
+            found = v.red && strstr(bugs[i].invariants, v.invariant);
+        }
+        if (!found) fail_msg("bug %zu: no seed breaks %s", i, bugs[i].invariants);
     }
 }
 
