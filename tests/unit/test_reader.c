@@ -500,6 +500,24 @@ static void an_agent_that_was_given_up_is_not_meant(void **state) {
     assert_string_equal(rows_found(&f, &q, ids), "30313233-0-S1 30313233-0-S2");
     q.live = true;
     assert_string_equal(rows_found(&f, &q, ids), "30313233-0-S2");
+    (void)snprintf(q.agent, sizeof q.agent, "30313233-0-S1");
+    assert_string_equal(rows_found(&f, &q, ids), "30313233-0-S1");
+    close_fixture(&f);
+}
+
+static void the_id_of_a_completed_task_means_no_other(void **state) {
+    (void)state;
+    struct question q = {
+        .kind = QUESTION_TASK_ROWS, .find = true, .live = true, .by_task = true, .task = "web-1", .limit = 9};
+    struct fixture f;
+    char ids[256];
+    open_fixture(&f);
+    (void)world_task(&f.world, f.framework, f.agent, "web-10");
+    const struct task *task = world_task(&f.world, f.framework, f.agent, "web-1");
+    assert_string_equal(rows_found(&f, &q, ids), "web-1");
+    (void)world_report(&f.world, task, TASK_KILLED, TASK_KILLED, 1);
+    (void)world_ack(&f.world, task, 1);
+    assert_string_equal(rows_found(&f, &q, ids), "");
     close_fixture(&f);
 }
 
@@ -537,6 +555,7 @@ int main(void) {
         cmocka_unit_test(a_task_is_found_by_its_id_and_so_are_older_ones),
         cmocka_unit_test(people_find_things_by_what_they_know),
         cmocka_unit_test(an_agent_that_was_given_up_is_not_meant),
+        cmocka_unit_test(the_id_of_a_completed_task_means_no_other),
         cmocka_unit_test(what_is_short_is_told_from_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -61,12 +61,16 @@ uint64_t *question_tasks(const struct question *q, const struct state *state, si
     size_t n = 0;
     *ret_count = 0;
     if (!ret || (q->by_framework && !only)) return ret;
+    bool whole_id = false; /* The id of a completed task is no prefix, or killing web-1 twice would hit web-10. */
     if (q->by_task) {
-        for (const struct framework *f = NULL; (f = state_framework_next(state, f ? f->number : 0));)
-            if (!only || f == only) n += tasks_named(q, state, f, ret + n);
+        for (const struct framework *f = NULL; (f = state_framework_next(state, f ? f->number : 0));) {
+            if (only && f != only) continue;
+            n += tasks_named(q, state, f, ret + n);
+            if (state_task_by_id(state, f->number, q->task)) whole_id = true;
+        }
         qsort(ret, n, sizeof *ret, number_order);
     }
-    if (!q->by_task || (q->find && n == 0)) {
+    if (!q->by_task || (q->find && n == 0 && !whole_id)) {
         for (const struct task *t = NULL; (t = state_task_next(state, t ? t->number : 0));)
             if ((!only || t->framework == only->number) && !(q->live && t->completed) &&
                 (!q->by_task || match_id(t->id, q->task) != MATCH_NONE))
