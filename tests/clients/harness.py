@@ -34,6 +34,7 @@ from cluster import TOP, Cluster, Timeout, wait_until  # noqa: E402
 
 INSTALLED = TOP / "build" / "clients"
 TASKS, KILLS, VOID_MAX = 200, 2, 6
+ATTEMPTS = 5                        # at a round whose tasks run out before its kills have counted
 ALIVE_LEAST = 20
 KILL_AFTER_FINISHED = (20, 75)      # a kill waits for so many finished tasks, a void one is made up for at once
 LAUNCH_UNTIL_FINISHED = 60
@@ -59,6 +60,10 @@ class Failure(Exception):
     def __init__(self, text: str, figures: dict = None):
         super().__init__(text)
         self.figures = figures or {}
+
+
+class TooFewKills(Failure):
+    """The round kept every promise, but proves too little: its kills came just after the answers."""
 
 
 @dataclasses.dataclass
@@ -186,9 +191,12 @@ class Round:
                 looked = time.monotonic()
         if self.driver.wait(timeout=10) != 0:
             raise Failure(f"the driver exited with {self.driver.returncode}: see {self.where}/driver.log")
+        if self.restart_at:
+            self.victim.start()
+        figures = self.judge()
         if len(self.kills) < KILLS:
-            raise Failure(f"only {len(self.kills)} kills counted, {self.void} were void")
-        return {**self.judge(), "seconds": round(time.monotonic() - begun, 1)}
+            raise TooFewKills(f"only {len(self.kills)} kills counted, {self.void} were void")
+        return {**figures, "seconds": round(time.monotonic() - begun, 1)}
 
     # ---- kills ----
 
@@ -210,7 +218,7 @@ class Round:
         if self.pending or self.leader is None or self.restart_at or len(self.kills) >= KILLS:
             return False
         if self.void > VOID_MAX:
-            raise Failure(f"{self.void} kills were void")
+            return False
         back = self.told.subscribed > self.subscribed_at_kill
         due = self.told.finished_count >= KILL_AFTER_FINISHED[len(self.kills)]
         # There are ten times as many acknowledgements: the first kill waits a while for a launch.
@@ -312,7 +320,17 @@ def main() -> int:
             one = Round(name, base / f"{name}-{number}")
             head = f"{name} {version} round {number}"
             try:
-                got = one.run()
+                for attempt in range(1, ATTEMPTS + 1):
+                    try:
+                        got = one.run()
+                        break
+                    except TooFewKills as error:
+                        if attempt == ATTEMPTS:
+                            raise
+                        print(f"again {head}: {error}", file=talk, flush=True)
+                        one.stop()
+                        shutil.rmtree(one.where)
+                        one = Round(name, one.where)
                 passed += 1
                 print(f"ok {head}: {json.dumps(got)}", file=talk, flush=True)
             except (Failure, Timeout) as error:
