@@ -191,9 +191,9 @@ static int check_transfer(const struct member_change *c, const struct members_vi
         return err_set(err, ERR_NO_QUORUM, "member %" PRIu64 " does not answer", *target);
     if (server && !force && !view_level(v, *target))
         return err_set(err, ERR_FORBIDDEN, "member %" PRIu64 " is far behind: wait until it has caught up", *target);
-    for (unsigned i = 0; *target == 0 && i < v->guard.peer_count; i++) {
+    for (unsigned i = 0; !server && i < v->guard.peer_count; i++) {
         const struct guard_peer_status *peer = &v->guard.peers[i];
-        if (!peer->voter || !view_alive(v, peer->id) || (furthest && peer->match_index <= furthest)) continue;
+        if (!peer->voter || !view_alive(v, peer->id) || (*target && peer->match_index <= furthest)) continue;
         furthest = peer->match_index;
         *target = peer->id;
     }
@@ -229,19 +229,24 @@ int member_change_check(const struct member_change *c, const struct replica_chan
 
 /* ---- the change ---- */
 
+static void change_open(struct member_change *c, enum replica_change_type type, uint64_t id) {
+    c->busy = true;
+    c->step = type == REPLICA_TRANSFER ? CHANGE_DRAIN : CHANGE_BEGIN;
+    c->learner_next = c->answered = false;
+    c->type = type;
+    c->id = id;
+    c->since_ms = clock_mono_ms();
+    c->done = NULL;
+}
+
 int member_change_ask(struct member_change *c, const struct replica_change *change,
                       void (*done)(void *ctx, int status, const char *why), void *ctx, struct err *err) {
     uint64_t id = 0;
     struct err ours;
     int rc = check(c, change, &id, err ? err : &ours);
     if (rc != 0) return rc;
-    c->busy = true;
-    c->step = change->type == REPLICA_TRANSFER ? CHANGE_DRAIN : CHANGE_BEGIN;
-    c->learner_next = c->answered = false;
-    c->type = change->type;
-    c->id = id;
+    change_open(c, change->type, id);
     (void)snprintf(c->address, sizeof c->address, "%s", change->address ? change->address : "");
-    c->since_ms = clock_mono_ms();
     c->done = done;
     c->ctx = ctx;
     log_event(LOG_INFO, "change_asked", "what=%s member=%" PRIu64, replica_change_name(c->type), id);
@@ -320,9 +325,24 @@ static void core_answered(struct member_change *c) {
     }
 }
 
+/* A leader that ended between the two entries of an add has left a spare, which would never get the log. */
+static void add_resume(struct member_change *c) {
+    const struct local *l = c->local;
+    const struct raft_configuration *members = core_members(&l->core);
+    for (unsigned i = 0; i < members->n; i++) {
+        if (members->servers[i].role != RAFT_SPARE) continue;
+        if (!guard_can_change(l->guard) || core_members_uncommitted_index(&l->core) != 0) return;
+        change_open(c, REPLICA_ADD, members->servers[i].id);
+        c->learner_next = true;
+        log_event(LOG_INFO, "change_resumed", "what=add member=%" PRIu64, c->id);
+        return;
+    }
+}
+
 void member_change_turn(struct member_change *c) {
-    if (!c->busy) return;
     bool leads = local_leads(c->local) && core_leads(&c->local->core);
+    if (leads && !c->busy) add_resume(c);
+    if (!c->busy) return;
     if (c->step == CHANGE_CORE) {
         if (c->answered) core_answered(c);
     } else if (!leads) { /* not begun */

@@ -4,10 +4,10 @@
  * A change waits for the turn, because it may be asked for from inside the core. Then it is the core's: raft_add,
  * raft_assign, raft_remove or raft_transfer, each followed by guard_settle. The core calls back from inside itself, so
  * the end is noted and told in the next turn. Adding is two entries: the core adds a node as one that gets no log
- * (spare), and then it is made a learner (standby).
+ * (spare), and then it is made a learner (standby). A new leader that finds a spare writes the second entry.
  *
- * Handing over: new proposals are refused and what is under way is committed first, for at most REPLICA_DRAIN_MS. So
- * the other has everything when it is sent TimeoutNow, and no outcome is unknown. */
+ * Handing over: new proposals are refused and what is under way is committed first, for at most REPLICA_DRAIN_MS.
+ * Then the other gets the rest of the log, and TimeoutNow. Only what is still uncommitted has an unknown outcome. */
 #ifndef CONCLAVE_CONSENSUS_MEMBER_CHANGE_H
 #define CONCLAVE_CONSENSUS_MEMBER_CHANGE_H
 

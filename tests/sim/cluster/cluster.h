@@ -187,7 +187,6 @@ struct host {
     struct sim_disk *disk;
     struct shadow *shadow;
     uint64_t slow_us; /* added to every operation, at most */
-    bool held;        /* scripts: completes nothing */
     bool sick;        /* a fault was planted: the process may end for it */
     /* harm.c: what has become of its data. WIPED: it runs on an empty disk, its own is kept and put back later.
      * DAMAGED: it must not start before it is reinstalled. */

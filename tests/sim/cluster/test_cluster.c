@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "base/check.h"
 #include "cluster.h"
 
 static struct verdict seed(uint64_t number, unsigned voters, enum mode mode, unsigned off, uint64_t mutants) {
@@ -104,6 +105,66 @@ static void a_directory_that_was_never_admitted_ends_none_that_was(void **state)
     assert_true(child_run(one_of_two_wiped_returns, &cfg, &returned, sizeof returned, &why, &signal));
     assert_false(returned.red);
     assert_true(returned.other_refused);
+}
+
+static struct host *leader_of_new(struct cluster *c, const void *cfg) {
+    cluster_init(c, cfg);
+    for (unsigned i = 0; i < c->host_count; i++)
+        host_start(&c->hosts[i]);
+    cluster_run(c, 2000);
+    struct host *leader = nemesis_leader(c);
+    CHECK(leader);
+    return leader;
+}
+
+static bool script_holds(void (*script)(const void *cfg, void *ret)) {
+    const struct cluster_config cfg = {.seed = 1, .voters = 3, .mode = MODE_SCRIPT};
+    bool holds = false;
+    const char *why;
+    int signal;
+    assert_true(child_run(script, &cfg, &holds, sizeof holds, &why, &signal));
+    return holds;
+}
+
+static void the_first_follower_lags(const void *cfg, void *ret) {
+    static struct cluster c;
+    static const struct host anybody; /* has the id 0 */
+    struct host *leader = leader_of_new(&c, cfg);
+    const struct host *furthest = &c.hosts[leader->id == 3 ? 1 : 2];
+    wire_isolate(&c, leader->id == 1 ? 1 : 0);
+    host_propose(leader, 1, 0);
+    cluster_run(&c, 100);
+    CHECK(members_change(leader, REPLICA_TRANSFER, &anybody, false));
+    cluster_run(&c, 250);
+    *(bool *)ret = !c.red && nemesis_leader(&c) == furthest;
+}
+
+static void a_leader_hands_over_to_the_voter_with_the_longest_log(void **state) {
+    (void)state;
+    assert_true(script_holds(the_first_follower_lags));
+}
+
+static bool all_know_a_fourth(struct cluster *c) {
+    for (unsigned i = 0; i < 3; i++)
+        if (!core_member(&c->hosts[i].replica->local.core, 4)) return false;
+    return true;
+}
+
+static void the_leader_dies_within_an_add(const void *cfg, void *ret) {
+    static struct cluster c;
+    struct host *leader = leader_of_new(&c, cfg), *added = host_new(&c, true);
+    c.delay_min_us = c.delay_max_us = 20 * MS;
+    host_start(added);
+    CHECK(members_change(leader, REPLICA_ADD, added, false) && cluster_until(&c, all_know_a_fourth, 1000));
+    CHECK(core_member(&leader->replica->local.core, added->id)->role == RAFT_SPARE);
+    host_crash(leader);
+    cluster_run(&c, 5000);
+    *(bool *)ret = !c.red && added->applied > 0;
+}
+
+static void the_next_leader_finishes_adding_a_member(void **state) {
+    (void)state;
+    assert_true(script_holds(the_leader_dies_within_an_add));
 }
 
 /* The first red seed of a planted bug must be found, whatever the sequence of random numbers has become. */
@@ -205,6 +266,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_hello_reaches_only_the_process_that_was_dialled),
         cmocka_unit_test(a_directory_that_was_never_admitted_ends_none_that_was),
+        cmocka_unit_test(a_leader_hands_over_to_the_voter_with_the_longest_log),
+        cmocka_unit_test(the_next_leader_finishes_adding_a_member),
         cmocka_unit_test(the_same_seed_gives_the_same_trace),
         cmocka_unit_test(the_core_without_the_guard_turns_red),
         cmocka_unit_test(planted_bugs_are_found_by_the_invariant_that_is_meant_for_them),
