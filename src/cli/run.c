@@ -137,9 +137,12 @@ static void on_offer(struct run *r, const Mesos__V1__Offer *offer) {
                            offer->url->address->port);
         /* An ACCEPT without an answer may have been taken. The RECONCILE after the next SUBSCRIBE finds out. */
         r->launched = true;
-        if (run_accept(&r->task, offer, &taken, &err) == ERR_INVALID) {
+        int rc = run_accept(&r->task, offer, &taken, &err);
+        if (rc == ERR_INVALID) {
             fprintf(stderr, "conclave: the master refused the task: %s\n", err.text);
             r->failed_for_good = true;
+        } else if (rc && err.text[0] && run_reconcile(&r->task) == 0) { /* 503 from a leader that keeps the stream */
+            fprintf(stderr, "conclave: the master could not take the task: %s\n", err.text);
         }
     }
     resources_done(&taken);
@@ -386,8 +389,8 @@ static int run_loop(struct run *r) {
     for (run_watch(r); !run_over(r); run_watch(r)) {
         struct err err = {0};
         if (client_leader(&r->o, RUN_ASK_MS, r->task.leader, &err) == 0) {
-            no_leader_until = clock_mono_ms() + RUN_LEADER_MS;
             stream_read(r);
+            no_leader_until = clock_mono_ms() + RUN_LEADER_MS;
         } else if (r->stop == RUN_SIGNAL || interrupted() || clock_mono_ms() > no_leader_until) {
             run_watch(r);
             return run_leaderless(r);
