@@ -2,9 +2,9 @@
  * Runs the health checks of this agent's tasks: a command by the task's shim (command_check.h), HTTP and TCP from here
  * (net/probe.h). health.h says when, and what follows from a result.
  *
- * There may be thousands of tasks. One has at most one check at a time, which costs the descriptor that the task had
- * while it started. CHECKUPS_AT_ONCE checks may be younger than CHECKUPS_YOUNG_MS, and all others wait in line. So a
- * burst is spread out, and checks that hang keep nobody else's away. */
+ * There may be thousands of tasks. Each has at most one check at a time. A check uses the descriptor that was budgeted
+ * for starting the task. CHECKUPS_AT_ONCE checks may be younger than CHECKUPS_YOUNG_MS, and all others wait in line. So
+ * a burst is spread out, and checks that hang keep nobody else's away. */
 #ifndef CONCLAVE_AGENT_CHECKUPS_H
 #define CONCLAVE_AGENT_CHECKUPS_H
 

@@ -72,7 +72,7 @@ void engine_pump(struct engine *e);
 /* A new leader has sent its Welcome: the first update of every task is due again. */
 void engine_report_all(struct engine *e);
 
-/* The digest of link.proto, over tasks that are not busy: those without an unacknowledged update. */
+/* The digest of link.proto, over the tasks that have sent updates and have had all of them acknowledged. */
 struct hash128 engine_digest(const struct engine *e);
 bool engine_task_busy(const struct instance *task);
 /* State to name for a task in lists: its latest. */

@@ -299,8 +299,8 @@ static void hello_send(struct conn *c) {
 }
 
 /* `from` says that the master which main has asked leads now. As a follower it has dropped our Hello, so it gets
- * another one: once a term, and only if it says so itself. Others may know earlier than it can take a Hello, or while
- * it answers the first one. */
+ * another one: once a term, and only if it says so itself. Other masters may name it before it is ready for a Hello, or
+ * while it still answers the first. */
 static void main_leads(struct conn *c, const struct conn *from, uint64_t term) {
     if (from == c && c->hello_term != term) {
         c->hello_term = term;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Status updates on their way to the leader. The first unacknowledged update of a task is sent, and repeated ever less
- * often until it is acknowledged. Then the next one is due. Updates are on disk before they are sent. */
+ * often until it is acknowledged. Then the next one is due. An update is written, without a sync, before it is sent. It
+ * is sent even if that write fails. */
 #ifndef CONCLAVE_AGENT_REPORTER_H
 #define CONCLAVE_AGENT_REPORTER_H
 

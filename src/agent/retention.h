@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The directories of ended containers: kept for people to read, bounded by number and age, removed off the loop. What
- * could not be removed is tried again, ever less often. The first try is for what an agent that died has left. */
+ * could not be removed is tried again, ever less often. The first attempt also removes what a crashed agent left. */
 #ifndef CONCLAVE_AGENT_RETENTION_H
 #define CONCLAVE_AGENT_RETENTION_H
 

@@ -2,7 +2,7 @@
  * Whether this agent can start tasks. The leader hears what it lacks, and offers nothing of an agent that is full.
  * Otherwise its free cpus would swallow jobs that others could run. Pure: facts go in, what is lacking comes out.
  *
- * Each lack ends a little later than it begins, so that an agent at the edge does not go back and forth. */
+ * A shortage ends at a higher threshold than it begins, so that an agent at the edge does not go back and forth. */
 #ifndef CONCLAVE_AGENT_ROOM_H
 #define CONCLAVE_AGENT_ROOM_H
 
@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define ROOM_DISK_FULL   (64ull << 20) /* free bytes below which nothing is started; a twentieth if that is less */
+#define ROOM_DISK_FULL   (64ull << 20) /* free bytes below which nothing is offered; a twentieth if that is less */
 #define ROOM_DISK_SHORT  (1ull << 30)  /* below which old sandboxes go; a tenth if that is less */
 #define ROOM_INODES_FULL 1000          /* a twentieth if that is less */
 #define ROOM_HOLD_MIN_MS 5000          /* without starts after one that failed; doubles each time */
@@ -26,7 +26,7 @@ enum room_lack {
     ROOM_GONE,        /* the work directory is not where it was */
     ROOM_READ_ONLY,   /* the work directory cannot be written */
     ROOM_STARTS,      /* a start has failed for a reason of the host */
-    ROOM_SANDBOX,     /* no lack, as is what follows, but an alarm: sandboxes that cannot be removed */
+    ROOM_SANDBOX,     /* Sandboxes cannot be removed. This and the following raise an alarm, but stop no offers. */
     ROOM_KILL,        /* a task that was killed does not end */
     ROOM_LACKS
 };

@@ -199,8 +199,7 @@ static void children_reap(struct shim *s) {
     }
 }
 
-/* To every process of the task. The first call is the whole reason for a namespace; outside of one it would end the
- * host. */
+/* Signals every process of the task. kill(-1) misses none in a PID namespace; outside of one it would end the host. */
 static void task_signal(const struct shim *s, int sig) {
     if (s->init && getpid() == 1)
         (void)kill(-1, sig);
@@ -208,7 +207,7 @@ static void task_signal(const struct shim *s, int sig) {
         descendants_signal(sig);
 }
 
-/* Only who stands outside of an init's namespace has no number in it. */
+/* A sender outside our PID namespace shows as pid 0, so the task cannot forge an order. */
 static bool is_order(const struct shim *s, const struct signalfd_siginfo *info) {
     return !s->init || (info->ssi_code == SI_USER && info->ssi_pid == 0);
 }

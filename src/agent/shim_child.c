@@ -74,7 +74,7 @@ static void uri_copy(const struct spec_uri *uri, const struct shim_files *files)
 
 static void sandbox_enter(const struct spec *spec, int status_fd) {
     (void)setsid();
-    /* Not from the working directory: behind that lies what is hidden from the task. */
+    /* The path is absolute, because the inherited working directory still leads to what the mounts hide. */
     if (chdir(spec->sandbox) != 0) fail(status_fd, "cannot enter", "the sandbox", errno);
     int null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
     if (null_fd < 0 || dup2(null_fd, STDIN_FILENO) < 0) fail(status_fd, "cannot open", "/dev/null", errno);
@@ -83,8 +83,8 @@ static void sandbox_enter(const struct spec *spec, int status_fd) {
 static void rights_drop(const struct spec *spec, int status_fd) {
     user_switch(spec, status_fd);
     (void)prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); /* the shim's own (spawn.c) */
-    /* Without its parent nobody would see the command end, so it ends with it, also where the shim is no init. Behind
-     * the user switch, which clears it. */
+    /* Without its parent nobody would see the command end, so it ends with it, also where the shim is no init. This
+     * comes after the change of user, which would clear the setting. */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 }
 

@@ -2,7 +2,7 @@
  * Starts a shim: the init of a PID, mount and IPC namespace of its own, where the host permits them (containment.h).
  *
  * The child shares the agent's memory until it turns into the shim, as posix_spawn's does, so the cost does not grow
- * with the agent. It makes the mounts before the exec, which drops the right to in a user namespace. */
+ * with the agent. It makes the mounts first, because in a user namespace exec drops the right to mount. */
 #ifndef CONCLAVE_AGENT_SPAWN_H
 #define CONCLAVE_AGENT_SPAWN_H
 

@@ -4,7 +4,8 @@
  *
  *   a sealed file (sealed.h) whose body is "key=value" NUL "key=value" NUL ...
  *
- * Both files matter for one boot of the host only. A torn one is refused, never guessed. Pure. */
+ * Neither file needs to survive a reboot, but an exit record that does is used. A torn one is refused, never guessed.
+ * Pure. */
 #ifndef CONCLAVE_AGENT_SPEC_H
 #define CONCLAVE_AGENT_SPEC_H
 

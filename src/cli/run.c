@@ -4,8 +4,8 @@
  * says why.
  *
  * When the stream ends, usually because the leader changed, it subscribes again with its id and asks for the task's
- * state. The first signal, or the end of --timeout, kills the task. The second signal ends this process whatever the
- * masters say. If it has to end without a leader after the launch, it names the task, because that may run on. */
+ * state. The first signal, or the end of --timeout, kills the task. The same signal again ends this process whatever
+ * the masters say. If it has to end without a leader after the launch, it names the task, because that may run on. */
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -35,7 +35,7 @@
 #define RUN_RECORD_MAX  (4u << 20)
 #define RUN_RETRY_MS    200
 #define RUN_OUTPUT_MS   100
-#define RUN_ASK_MS      800   /* for who leads: together with the next one less than a second */
+#define RUN_ASK_MS      800   /* limit for asking the masters who leads */
 #define RUN_EXPLAIN_MS  600   /* without a launch, until it says why */
 #define RUN_EXPLAIN_MAX 60000 /* between looks for another reason, which become rarer */
 #define RUN_LEADER_MS   30000 /* without a leader, until it gives up */

@@ -21,7 +21,7 @@ struct verb {
     const char *operands; /* "FILE", "[KIND [ID]]"; behind "COMMAND" no flags of ours follow; NULL: none */
     const char *help;     /* one line, or NULL for a command that is not for people */
     const char *about;    /* what --help says besides, or NULL */
-    const char *like;     /* what other programs call it, between blanks, for who types that; or NULL */
+    const char *like;     /* its names in other tools, separated by spaces, for suggestions; or NULL */
 };
 
 /* Writes "members add". */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The public face of consensus: all that the rest of the program sees of the replicated log.
+ * The public face of consensus: the running replicated log. Tools that read its files use consensus/log instead.
  *
  * A replica is one master's copy of the log. The leader's replica accepts commands. Every replica gives its application
- * a snapshot, if there is one, and then each committed command behind it, once and in log order. When it falls far
+ * a snapshot, if there is one, and then each committed command after it, once and in log order. When it falls far
  * behind, another snapshot takes the place of the commands between.
  *
  * Behind this header stand the Raft core, the guard that makes it safe (guard.h), the write-ahead log (store.h) and the
@@ -57,7 +57,7 @@ struct replica_app {
     void (*apply)(void *ctx, uint64_t term, struct position at, const uint8_t *command, size_t len, void *ticket);
     /* The last command of entry `index` has been applied: the place to note the state hash. */
     void (*entry_applied)(void *ctx, uint64_t index);
-    /* The hash of the state behind entry `index`, if it is still known: false else, and for a position that was not
+    /* The hash of the state after entry `index`, if it is still known: false else, and for a position that was not
      * applied. Replicas compare it (agreement.h). NULL: they do not. */
     bool (*hash)(void *ctx, uint64_t index, uint8_t ret[16]);
     /* Leadership was lost before the outcome was known: the command may or may not commit later. */
@@ -132,7 +132,7 @@ struct replica_config {
  *
  * Opens the data directory (verifying all of it), listens for peers and starts. On error nothing is left open (the last
  * memory is freed when the loop runs). The only calls of the application from inside are those of a loader and
- * loaded, when there is a snapshot, and first_command and role_changed, in a cluster of one.
+ * loaded, when there is a snapshot, and first_command, in a cluster of one.
  * Errors: ERR_LOCKED, ERR_CORRUPT (text names file, offset and remedy), ERR_INCOMPATIBLE, ERR_INVALID (wrong cluster or
  * node id), ERR_IO. `app` is copied. */
 int replica_open(uv_loop_t *loop, const struct replica_config *config, const struct replica_app *app,
@@ -152,7 +152,7 @@ int replica_propose(struct replica *replica, const uint8_t *command, size_t len,
  * state smaller. */
 bool replica_may_grow(const struct replica *replica);
 
-/* The memory that we and more than half of the voters may use at least; UINT64_MAX: not known. */
+/* Returns the largest memory limit that this node and a majority of the voters all reach; UINT64_MAX: not known. */
 uint64_t replica_memory(const struct replica *replica);
 
 /* Linearizable read: cb(ctx, 0) once this node has applied everything that was committed anywhere before the call; or

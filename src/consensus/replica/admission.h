@@ -11,8 +11,8 @@
  *    can (recover, restore).
  *  - A member that knows another directory under our id ends us: ours was wiped, or is a copy from elsewhere. So does
  *    one that knows ours to have had more: it was put back from an older copy, and has forgotten votes as well.
- *  - A directory that was never admitted does not end one that was. Two that were wiped may have met each other, and
- *    the first that gets its own directory back must not end for the other.
+ *  - A refusal by a node that was never admitted does not make an admitted node exit. Two wiped nodes may have met, and
+ *    one of them may get its old directory back.
  *  - A node that has applied what the leader lacks takes no part (history.h). */
 #ifndef CONCLAVE_CONSENSUS_ADMISSION_H
 #define CONCLAVE_CONSENSUS_ADMISSION_H

@@ -94,8 +94,8 @@ void disk_space_tick(struct disk_space *s, uint64_t now_ms) {
 
 /* ---- what is not done ---- */
 
-/* Whether a majority of the voters is below `level`. A voter that has not reported counts as below. */
-static bool majority_below(const struct disk_space *s, enum replica_space level) {
+/* Whether a majority of the voters has more room than `level` means. A voter that has not reported has room. */
+static bool majority_has_room(const struct disk_space *s, enum replica_space level) {
     const struct raft_configuration *members = core_members(&s->local->core);
     unsigned voters = 0, below = 0;
     for (unsigned i = 0; i < members->n; i++) {
@@ -109,12 +109,12 @@ static bool majority_below(const struct disk_space *s, enum replica_space level)
 }
 
 bool disk_space_may_grow(const struct disk_space *s) {
-    return s->level == REPLICA_SPACE_OK && majority_below(s, REPLICA_SPACE_SOFT);
+    return s->level == REPLICA_SPACE_OK && majority_has_room(s, REPLICA_SPACE_SOFT);
 }
 
 bool disk_space_log_full(const struct disk_space *s) {
     if (s->level == REPLICA_SPACE_FULL && s->found.log_room < s->found.segment_bytes / 4) return true;
-    return !majority_below(s, REPLICA_SPACE_FULL);
+    return !majority_has_room(s, REPLICA_SPACE_FULL);
 }
 
 bool disk_space_receives(const struct store_space *space, uint64_t bytes) {

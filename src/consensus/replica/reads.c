@@ -96,8 +96,8 @@ static void ask(struct reads *r, uint64_t now) {
     take_over(&r->fresh, &probe->waiting);
 }
 
-/* Nobody was to be had who leads: until their time is up they wait for the next who does. They are older than all that
- * have not been asked for. */
+/* No leader answered, so these reads wait for the next one until they time out. They are older than all queued
+ * reads. */
 static void ask_again(struct reads *r, struct probe *probe, uint64_t now) {
     take_over(&r->fresh, &probe->waiting);
     take_over(&probe->waiting, &r->fresh);

@@ -32,7 +32,7 @@ void snapshots_start(struct snapshots *s) {
 
 /* ---- when ---- */
 
-/* A few percent more on some nodes than on others: a majority of them should not be busy with it at the same entry. */
+/* Each node waits up to 7/16 longer, by its id, so that a majority does not write snapshots at the same time. */
 static uint64_t bytes_between(const struct snapshots *s) {
     uint64_t bytes = s->local->config.snapshot_bytes ? s->local->config.snapshot_bytes : BYTES_BETWEEN;
     return bytes + bytes / 16 * (s->local->id % 8);

@@ -7,7 +7,7 @@
  * file on another thread. Until the file is durable (store_snapshot_begin completes then) the core keeps its log, and
  * takes and installs no other snapshot.
  *
- * When. The core asks after a number of entries, but snapshots are due after a number of bytes. So its threshold is set
+ * When. The core asks after a number of entries, but snapshots are mostly due by bytes. So its threshold is set
  * to 1 when there are enough bytes, and to infinity afterwards.
  *
  * Restoring one. The state was loaded aside by the store, at the start or as it arrived; what passed through the core

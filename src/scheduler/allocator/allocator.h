@@ -21,7 +21,7 @@ struct allocator_agent {
 
 struct allocator_framework {
     uint32_t number;
-    bool gpus_wanted;      /* GPU_RESOURCES: agents with gpus are offered to no other */
+    bool gpus_wanted;      /* GPU_RESOURCES: agents with free gpus are offered to no other */
     uint32_t roles;        /* bit i: role i is subscribed and not suppressed; 0: gets nothing */
     uint64_t behind;       /* 0: it answers its offers; else it comes after all frameworks with a smaller value */
     struct resources held; /* used + offered: scalars; owned by the caller */
@@ -40,7 +40,7 @@ struct allocation {
     uint32_t framework, role, agent; /* numbers; role: index into the framework's roles */
 };
 
-/* One call asks so often whether a framework may have an agent: some 3 ms. */
+/* One call stops after testing this many pairs of framework and agent, which takes some 3 ms. */
 #define ALLOCATOR_QUESTIONS_MAX 30000
 
 /* Fills ret[0..*ret_count) with at most `max` allocations. `total` is the cluster's sum (for the shares).

@@ -85,7 +85,7 @@ bool book_filtered(const struct offer_book *b, uint32_t framework, uint32_t role
 void book_unanswered(struct offer_book *b, const struct offer *offer, uint64_t now_ms);
 /* The framework has answered an offer, however late. */
 void book_answered(struct offer_book *b, uint32_t framework);
-/* Returns when the framework last let an offer run out, if it has not answered any since. 0: it answers. */
+/* Returns when the framework last let an offer run out, if it has not answered any since; otherwise 0. */
 uint64_t book_unanswered_since(const struct offer_book *b, uint32_t framework);
 /* It has answered an offer since it subscribed, and has let none run out since then. */
 bool book_answers(const struct offer_book *b, uint32_t framework);

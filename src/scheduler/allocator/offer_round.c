@@ -130,7 +130,7 @@ static void take_back_unanswered(struct round *r) {
                                                                           : first_ms;
         if (age_ms < least(lapsed_ms, first_ms)) break; /* so are all behind it */
         book->look_next = offer->number + 1;
-        /* A framework that lets offers run out itself gets it only after the whole time. */
+        /* Before the full timeout, an offer is not rescinded for a rival that also leaves offers unanswered. */
         if (!offer->accepting && age_ms >= may_ms && wanted_elsewhere(r, offer, age_ms < timeout_ms, &looks))
             take_back(r, offer);
         else

@@ -21,7 +21,7 @@
  * refusal lasts as long by default. */
 #define OFFER_LAPSED_MS 5000
 
-/* The least time for a first answer, however short offer_timeout_ms is. */
+/* The least time for a first answer, unless offer_timeout_ms itself is shorter. */
 #define OFFER_FIRST_LEAST_MS 1000
 
 /* The most ended tasks that a framework may leave unacknowledged on an agent; a tenth of the agent's --tasks-max if

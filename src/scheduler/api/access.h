@@ -11,7 +11,7 @@ enum right {
     RIGHT_VIEW,    /* what runs where, and how the cluster is */
     RIGHT_RUN,     /* run tasks: the calls of frameworks */
     RIGHT_OPERATE, /* the cluster's configuration, and the commands of operators */
-    RIGHT_ADMIN /* the log and snapshots, which hold every task's environment; and who is a master, for it gets them */
+    RIGHT_ADMIN    /* log, snapshots and membership: each gives access to every task's environment */
 };
 
 /* Whether the call's principal has the right. For now everybody has every right, because requests prove no identity. */

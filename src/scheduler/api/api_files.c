@@ -89,7 +89,7 @@ struct file_read {
 
 /* `disk` is NULL when the directory is gone. */
 static int page_read(struct file_read *f, struct disk *disk, struct err *err) {
-    if (disk == NULL) {
+    if (!disk) {
         if (f->index != f->kept.row.index || f->term != f->kept.row.term) return ERR_NOT_FOUND;
         f->page = malloc(FILE_PAGE);
         ssize_t n = f->page ? pread(f->kept.fd, f->page, FILE_PAGE, (off_t)f->offset) : 0;

@@ -585,8 +585,8 @@ static void call_dispatch(struct call *call, Mesos__V1__Scheduler__Call *c, cons
     case CALL(TEARDOWN):
         call_teardown(call, f);
         return;
-    case CALL(
-        REQUEST): /* The allocator ignores it, as in Mesos. Inverse offers are never made, so answers name none. */
+    /* The allocator ignores REQUEST, as in Mesos. Inverse offers are never made, so answers name none. */
+    case CALL(REQUEST):
     case CALL(ACCEPT_INVERSE_OFFERS):
     case CALL(DECLINE_INVERSE_OFFERS):
         reply_accepted(call->x);

@@ -142,8 +142,8 @@ enum outcome_code apply_agent_returned(struct apply *a, const Conclave__Log__Age
     return OUTCOME_OK;
 }
 
-/* The framework hears that the task is out of reach; or how it ended, if the agent had told that, but its last update
- * waits there for an earlier one to be acknowledged: the agent may never come back to send it. */
+/* Tells the framework that the task is unreachable. If the state already knows how it ended, that is told instead,
+ * because the agent may never return to send its last update. */
 static void task_unreachable(struct apply *a, struct task *task) {
     const struct framework *framework = framework_get(a->state, task->framework);
     if (task_state_terminal(task->state)) return;

@@ -209,9 +209,8 @@ enum outcome_code apply_framework_teardown(struct apply *a, const Conclave__Log_
     return OUTCOME_OK;
 }
 
-/* The place is in the order of numbers over the tasks of all frameworks, so that it needs no list of its own; the
- * numbers that a command passes are bounded as well. A task about which its agent reports meanwhile is dealt with then.
- */
+/* The sweep walks the tasks of all frameworks by number, so it needs no list of its own. One command looks at a bounded
+ * range of numbers. A task about which its agent reports meanwhile is dealt with then. */
 enum outcome_code apply_framework_sweep(struct apply *a, const Conclave__Log__FrameworkSweep *c) {
     struct framework *framework = framework_get(a->state, c->framework);
     if (!framework) return OUTCOME_NOT_FOUND;

@@ -71,7 +71,8 @@
 
 /* Fields that came later than their message: X(message of conclave.log in lower case, number of the field, level). The
  * first row is above the newest level. Only tests have a program that knows it, so that the change to the next level is
- * tried before there is one. */
+ * tried before there is one. A row for TaskReport or TaskAcknowledge also needs level_check in leader.c to stop
+ * skipping them. */
 #define LEVEL_FIELDS(X) X(config, 1000, STATE_LEVEL_MAX + 1)
 
 enum command_type {
