@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "cli/command.h"
 #include "cli/interrupt.h"
+#include "cli/log_moment.h"
 #include "cli/print.h"
 #include "cli/record_changes.h"
 #include "cli/records.h"
@@ -117,11 +118,30 @@ static void diff_print(struct diff *d, struct records *before, struct records *a
 
 /* ---- the command ---- */
 
-static int states_take(const struct options *o, const struct log_position at[2], struct records records[2],
+/* A time has no position until it is resolved. */
+static int order_check(const struct log_moment moments[2], struct err *err) {
+    const struct log_position *a = &moments[0].position, *b = &moments[1].position;
+    if (b->index && (a->index > b->index || (a->index == b->index && !b->whole && (a->whole || a->n > b->n))))
+        return err_set(err, ERR_INVALID, "the first position is after the second");
+    return 0;
+}
+
+static int moments_parse(char *const *operands, int n, struct log_moment at[2], struct err *err) {
+    if (n != 2) return err_set(err, ERR_INVALID, "two positions are needed: conclave state diff A B");
+    int rc = log_moment_parse(operands[0], &at[0], err);
+    if (rc == 0) rc = log_moment_parse(operands[1], &at[1], err);
+    return rc ? rc : order_check(at, err);
+}
+
+static int states_take(const struct options *o, struct log_moment moments[2], struct records records[2],
                        struct err *err) {
     struct log_source *source = NULL;
     struct replay replay = {0};
     int rc = log_source_open(o, &source, err);
+    if (rc == 0) rc = log_moment_resolve(source, &moments[0], err);
+    if (rc == 0) rc = log_moment_resolve(source, &moments[1], err);
+    if (rc == 0) rc = order_check(moments, err);
+    const struct log_position at[2] = {moments[0].position, moments[1].position};
     if (rc == 0) rc = replay_at(source, &at[0], &replay, err);
     if (rc == 0) state_records(replay.state, on_record, &records[0]);
     if (rc == 0 && at[0].whole) {
@@ -138,16 +158,6 @@ static int states_take(const struct options *o, const struct log_position at[2],
     return rc;
 }
 
-static int positions_parse(char *const *operands, int n, struct log_position at[2], struct err *err) {
-    if (n != 2) return err_set(err, ERR_INVALID, "two positions are needed: conclave state diff A B");
-    int rc = log_position_parse(operands[0], &at[0], err);
-    if (rc == 0) rc = log_position_parse(operands[1], &at[1], err);
-    if (rc) return rc;
-    if (at[0].index > at[1].index || (at[0].index == at[1].index && !at[1].whole && (at[0].whole || at[0].n > at[1].n)))
-        return err_set(err, ERR_INVALID, "the first position is after the second");
-    return 0;
-}
-
 /* Takes "--index A --index B" as "A B". Returns the new argc. */
 static int indexes_to_operands(int argc, char **argv) {
     int n = 0;
@@ -162,7 +172,7 @@ int state_diff_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), LOG_SOURCE_FLAGS(o), {0}};
     struct err err = {0};
-    struct log_position at[2];
+    struct log_moment at[2];
     struct records records[2] = {0};
     int rest, code;
     argc = indexes_to_operands(argc, argv);
@@ -170,7 +180,7 @@ int state_diff_main(int argc, char **argv) {
     interrupt_catch();
     buf_init(&records[0].bytes, RECORDS_MAX);
     buf_init(&records[1].bytes, RECORDS_MAX);
-    int rc = positions_parse(argv + rest, argc - rest, at, &err);
+    int rc = moments_parse(argv + rest, argc - rest, at, &err);
     if (rc == 0) rc = states_take(&o, at, records, &err);
     struct diff diff = {.output = o.output};
     if (rc == 0) {
