@@ -260,6 +260,7 @@ static int masters_open(struct agent_process *a, struct err *err) {
         .cluster_id = a->config.cluster_id_set ? a->config.cluster_id : NULL,
         .make_hello = make_hello,
         .make_condition = make_condition,
+        .measure = host_use_measure,
         .on_welcome = on_welcome,
         .on_lost = on_lost,
         .on_http_masters = on_http_masters,

@@ -66,6 +66,7 @@ struct master_link {
     uint64_t refused_until; /* no master is asked before; a newer term ends that */
     struct search search;   /* logs why there is no leader */
     struct rng rng;
+    struct host_meter meter;
     uv_timer_t main_timer, watch_timer;
     struct buf out;
     struct master_link_stats stats;
@@ -274,6 +275,22 @@ static int conn_send(struct conn *c, enum link_lane lane, uint16_t type, const P
     buf_clear(out);
     int rc = protobuf_print(message, out);
     return rc ? rc : link_send(c->link, lane, type, out->data, out->len, NULL, 0);
+}
+
+static void pong_send(struct conn *c, const Conclave__Link__Ping *ping) {
+    struct master_link *m = c->owner;
+    Conclave__Link__Pong pong = CONCLAVE__LINK__PONG__INIT;
+    Conclave__Link__HostUse told = CONCLAVE__LINK__HOST_USE__INIT;
+    struct host_use use;
+    pong.sent_ms = ping->sent_ms;
+    if (!c->watch && m->options.measure && m->options.measure(&m->meter, &use)) {
+        told.cpu_milli = (uint32_t)use.cpu_milli;
+        told.processors = (uint32_t)use.processors;
+        told.mem_used_mb = (uint32_t)use.mem_used_mb;
+        told.mem_mb = (uint32_t)use.mem_mb;
+        pong.use = &told;
+    }
+    (void)conn_send(c, LINK_CONTROL, FRAME(PONG), &pong.base);
 }
 
 static int condition_send(struct conn *c) {
@@ -531,9 +548,7 @@ static void own_frame(struct conn *c, uint16_t type, const ProtobufCMessage *mes
     } else if (type == FRAME(WELCOME)) {
         if (!c->watch) welcome_take(c, (const Conclave__Link__Welcome *)message);
     } else {
-        Conclave__Link__Pong pong = CONCLAVE__LINK__PONG__INIT;
-        pong.sent_ms = ((const Conclave__Link__Ping *)message)->sent_ms;
-        (void)conn_send(c, LINK_CONTROL, FRAME(PONG), &pong.base);
+        pong_send(c, (const Conclave__Link__Ping *)message);
     }
 }
 

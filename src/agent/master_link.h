@@ -18,6 +18,7 @@
 
 #include "agent/store.h"
 #include "conclave/link.pb-c.h"
+#include "base/host_use.h"
 #include "net/address.h"
 #include "net/link.h"
 #include "net/net.h"
@@ -37,6 +38,8 @@ struct master_link_options {
     int (*make_hello)(void *ctx, bool watch_only, struct buf *ret);
     /* Appends a packed Condition, which follows each Hello of the main link. */
     int (*make_condition)(void *ctx, struct buf *ret);
+    /* Measures the host for each Pong. NULL: the leader is not told. */
+    bool (*measure)(struct host_meter *meter, struct host_use *ret);
     void (*on_welcome)(void *ctx); /* a leader has us; its fence is on disk */
     void (*on_lost)(void *ctx);    /* and not any more */
     /* The leader says where all masters serve HTTP. NULL: nobody wants to know. */

@@ -135,6 +135,9 @@ static void frame_pong(struct agent_link *l, const uint8_t *payload, size_t len,
     if (protobuf_parse(&conclave__link__pong__descriptor, payload, len, 0, arena, &message, NULL)) return;
     uint64_t sent_ms = ((Conclave__Link__Pong *)message)->sent_ms;
     if (sent_ms <= l->last_ping_ms) l->answered_ms = sent_ms; /* it echoes what we sent */
+    const Conclave__Link__HostUse *use = ((Conclave__Link__Pong *)message)->use;
+    if (use)
+        agents_use_set(l->owner, l, (struct host_use){use->cpu_milli, use->processors, use->mem_used_mb, use->mem_mb});
 }
 
 /* A bad list ends the link, and a new Hello follows. Else the agent would wait in the merge for ever. */
@@ -326,6 +329,7 @@ void agents_current(struct agents *a) {
     slab_done(&a->soft);
     memset(a->twins, 0, sizeof a->twins);
     a->here_count = 0;
+    a->use_sum = (struct host_use){0};
     a->absent_next = 0;
     a->soft_since_ms = clock_mono_ms();
     all_due(a, DUE_HELLO);

@@ -11,6 +11,7 @@
 #include <uv.h>
 
 #include "base/alarms.h"
+#include "base/host_use.h"
 #include "net/link.h"
 #include "net/net.h"
 #include "scheduler/leader/leader.h"
@@ -63,6 +64,9 @@ bool agents_offerable(struct agents *a, uint32_t agent);
 uint32_t agents_tasks_max(struct agents *a, uint32_t agent);
 /* What contains the tasks of an agent (link.proto, Hello). NULL: not known. */
 const char *agents_containment(const struct agents *a, uint32_t agent);
+/* What an agent has measured on its host, and the sum over all that are here. */
+struct host_use agents_use(const struct agents *a, uint32_t agent);
+struct host_use agents_use_sum(const struct agents *a);
 uint32_t agents_here_count(const struct agents *a);
 uint32_t agents_links_count(const struct agents *a);
 /* Adds the alarms about agents; only a current leader has any. Their codes are valid until the next frame of an

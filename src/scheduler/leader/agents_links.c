@@ -28,9 +28,29 @@ void agents_here_set(struct agents *a, struct agent_link *l) {
     a->here_count++;
 }
 
+void agents_use_set(struct agents *a, const struct agent_link *l, struct host_use use) {
+    if (agents_link_here(a, l->agent) != l) return;
+    struct host_use *old = &agents_soft(a, l->agent)->use;
+    a->use_sum.cpu_milli += use.cpu_milli - old->cpu_milli;
+    a->use_sum.processors += use.processors - old->processors;
+    a->use_sum.mem_used_mb += use.mem_used_mb - old->mem_used_mb;
+    a->use_sum.mem_mb += use.mem_mb - old->mem_mb;
+    *old = use;
+}
+
+struct host_use agents_use(const struct agents *a, uint32_t agent) {
+    const struct agent_soft *soft = slab_get(&a->soft, agent);
+    return soft ? soft->use : (struct host_use){0};
+}
+
+struct host_use agents_use_sum(const struct agents *a) {
+    return a->use_sum;
+}
+
 void agents_here_end(struct agents *a, struct agent_link *l) {
     if (agents_link_here(a, l->agent) != l) return;
     struct agent_soft *soft = agents_soft(a, l->agent);
+    agents_use_set(a, l, (struct host_use){0});
     soft->here = NULL;
     soft->away_since_ms = clock_mono_ms();
     soft->asked_ms = 0;

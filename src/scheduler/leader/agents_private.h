@@ -78,6 +78,7 @@ struct agent_soft {
     struct agent_link *here; /* welcome in this term */
     uint64_t away_since_ms;  /* monotonic: without a link since; 0 while here */
     uint64_t asked_ms;       /* when the process here was pinged because another one wants its place; 0: none does */
+    struct host_use use;     /* while it is here */
     bool proposing;          /* one of the commands of agents_absent.c is in the log */
 };
 
@@ -108,6 +109,7 @@ struct agents {
     uint64_t full_logged_ms; /* of a link that was refused for want of room, at most one line a second */
     struct slab_table soft;  /* struct agent_soft by the agent's number */
     uint32_t here_count;
+    struct host_use use_sum;
     struct outsider outsiders[AGENTS_OUTSIDERS_MAX]; /* the newest */
     struct twin twins[AGENTS_TWINS_MAX];             /* the newest */
     uint64_t absent_look_ms;                         /* when the last look for absent agents began */
@@ -132,6 +134,8 @@ struct agent_link *agents_link_of(struct agents *a, uint32_t agent);
 /* Makes the link its agent's one in this term, or ends that. */
 void agents_here_set(struct agents *a, struct agent_link *l);
 void agents_here_end(struct agents *a, struct agent_link *l);
+/* Notes what the agent has measured, if this is its link. */
+void agents_use_set(struct agents *a, const struct agent_link *l, struct host_use use);
 /* Frees the link once its connection is closed and no proposal of it is under way. */
 void agents_link_drop(struct agent_link *l);
 
