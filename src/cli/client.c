@@ -287,12 +287,3 @@ int answer_message(const struct answer *a, const ProtobufCMessageDescriptor *typ
     if (a->status != 200) return err_set(err, ERR_IO, "the answer has HTTP status %d, not 200", a->status);
     return json_parse(type, a->body.data ? a->body.data : (const uint8_t *)"", a->body.len, arena, ret, err);
 }
-
-void url_component(const char *text, struct buf *ret) {
-    for (const unsigned char *p = (const unsigned char *)text; *p; p++) {
-        if (isalnum(*p) || strchr("-_.~", *p))
-            (void)buf_append_byte(ret, *p);
-        else
-            (void)buf_printf(ret, "%%%02X", *p);
-    }
-}

@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "cli/options.h"
+#include "net/http.h"
 #include "wire/arena.h"
 
 #define CLIENT_ANSWER_MAX (256u << 20) /* bytes of one answer */
@@ -66,8 +67,5 @@ bool client_leader_first(struct options *o);
 /* Reads the body of a 200 answer as a message into the arena. ERR_IO: another status; ERR_PARSE: another body. */
 int answer_message(const struct answer *a, const ProtobufCMessageDescriptor *type, struct arena *arena,
                    ProtobufCMessage **ret, struct err *err);
-
-/* Appends the text as one component of a URL, percent-encoded. */
-void url_component(const char *text, struct buf *ret);
 
 #endif

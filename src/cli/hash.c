@@ -10,6 +10,7 @@
 #include "cli/command.h"
 #include "cli/print.h"
 #include "conclave/admin.pb-c.h"
+#include "wire/cluster_view.h"
 
 #define HASH_ROUNDS 5 /* a master may not have a position yet, or no longer, when it is asked */
 
@@ -55,8 +56,6 @@ static uint64_t hash_common(Conclave__Admin__Hash *const answers[], size_t n) {
 
 static void hash_report(const struct hash_query *q, uint64_t position, Conclave__Admin__Hash *const answers[],
                         char error[MASTERS_MAX][160], Conclave__Admin__HashReport *ret) {
-    const char *first = NULL;
-    bool differ = false, missing = false;
     ret->has_position = position != 0;
     ret->position = position;
     ret->members = arena_alloc(q->arena, q->o->master_count * sizeof *ret->members);
@@ -69,15 +68,12 @@ static void hash_report(const struct hash_query *q, uint64_t position, Conclave_
         if (answers[i]) {
             m->id = answers[i]->node;
             m->hash = answers[i]->hash;
-            differ |= first && strcmp(first, m->hash);
-            first = first ? first : m->hash;
         } else {
             m->error = error[i];
-            missing = true;
         }
         ret->members[ret->n_members++] = m;
     }
-    ret->verdict = (char *)(differ ? "DIVERGED" : missing || !first ? "PARTIAL" : "AGREE");
+    hashes_judge(ret);
 }
 
 static void hash_print(const Conclave__Admin__HashReport *r) {

@@ -38,6 +38,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/err.h"
 #include "net/address.h"
 #include "net/net.h"
@@ -129,6 +130,8 @@ bool http_type_is(const char *value, const char *type);
 /* Percent-decodes text[0..len) into out[0..size), terminated; `plus` makes '+' a space (queries). Returns 0,
  * ERR_PARSE for a bad escape, an encoded NUL or a NUL, ERR_LIMIT when it does not fit. */
 int http_percent_decode(const char *text, size_t len, bool plus, char *out, size_t size);
+/* Appends the text as one component of a URL, percent-encoded. */
+void url_component(const char *text, struct buf *ret);
 /* Decodes the first value of `name` in a query ("a=1&b=x%20y"). As above, or ERR_NOT_FOUND; "name" without '=' is
  * found with an empty value. */
 int http_query_get(const char *query, const char *name, char *out, size_t size);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Reading a request: headers, escapes, queries. */
+#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
@@ -84,4 +85,13 @@ int http_query_get(const char *query, const char *name, char *out, size_t size) 
         query += len + (query[len] == '&');
     }
     return ERR_NOT_FOUND;
+}
+
+void url_component(const char *text, struct buf *ret) {
+    for (const unsigned char *p = (const unsigned char *)text; *p; p++) {
+        if (isalnum(*p) || strchr("-_.~", *p))
+            (void)buf_append_byte(ret, *p);
+        else
+            (void)buf_printf(ret, "%%%02X", *p);
+    }
 }

@@ -21,6 +21,7 @@
 #include "scheduler/api/api.h"
 #include "scheduler/api/event_streams.h"
 #include "scheduler/events/watch.h"
+#include "scheduler/api/series.h"
 #include "scheduler/leader/frameworks.h"
 #include "scheduler/leader/members.h"
 #include "scheduler/state/level.h"
@@ -315,6 +316,8 @@ void master_tick(struct master *m, uint64_t now_ms) {
     tls_poll(p->tls, now_ms, false);
     master_keep_snapshot(m, now_ms);
     capacity_tick(&p->capacity, m->lead.state, CAPACITY_PIECE);
+    freshness_tick(&p->freshness, &m->lead, now_ms);
+    if (p->series) series_tick(p->series, now_ms);
     if (m->stopping) master_stop_step(m, now_ms);
     if (!m->lead.current) return;
     sessions_tick(p->sessions, now_ms);
@@ -421,7 +424,8 @@ int master_open(const struct master_config *config, const struct master_process 
     m->lead.state = state_new();
     m->admitted = command_batch_new();
     p->net = net_open(loop);
-    if (!m->lead.state || !p->net) return err_set(err, ERR_NOMEM, "out of memory");
+    p->series = series_new(p);
+    if (!m->lead.state || !p->net || !p->series) return err_set(err, ERR_NOMEM, "out of memory");
     int rc = open_tls(m, err);
     if (rc == 0) rc = open_parts(m, err);
     if (rc == 0) rc = open_replica(m, err);
@@ -452,6 +456,8 @@ void master_close(struct master *m, void (*closed)(void *ctx), void *ctx) {
     m->closed_ctx = ctx;
     if (leader_step_down(&m->lead)) master_term_ended(m);
     event_streams_stop(m->parts.event_streams);
+    series_free(m->parts.series);
+    m->parts.series = NULL;
     reader_close(m->parts.reader);
     sessions_close(m->parts.sessions);
     offers_close(m->parts.offers);

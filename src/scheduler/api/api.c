@@ -12,6 +12,7 @@
 #include "scheduler/api/answer.h"
 #include "scheduler/api/call_parse.h"
 #include "scheduler/api/event_streams.h"
+#include "scheduler/api/relay.h"
 #include "scheduler/api/routes.h"
 
 #define RETRIES_MAX 50 /* held requests that one turn of the loop serves */
@@ -66,8 +67,14 @@ static void request_hold(struct api *api, const struct http_request *r) {
 
 /* ---- answering ---- */
 
-/* `index` is not 0 for a read with Conclave-Read. */
-static void request_answer(struct api *api, const struct http_request *r, const struct route *route, uint64_t index) {
+struct serving {
+    uint64_t index; /* not 0 for a read of this master's own state */
+    bool stale;
+    const char *leader; /* not NULL: the request is forwarded to it */
+};
+
+static void request_answer(struct api *api, const struct http_request *r, const struct route *route,
+                           struct serving how) {
     struct arena arena;
     struct call call = {.parts = api->parts,
                         .lead = api->lead,
@@ -75,23 +82,26 @@ static void request_answer(struct api *api, const struct http_request *r, const 
                         .x = r->exchange,
                         .principal = "",
                         .arena = &arena,
-                        .index = index,
+                        .index = how.index,
+                        .stale = how.stale,
                         .server = api->server,
                         .answers = api->answers};
     arena_init(&arena, CALL_ANSWER_MAX);
-    if (authorise(&call, route_right(route, r->method)))
-        route->handler(&call);
-    else
+    if (!authorise(&call, route_right(route, r->method)))
         call_reply_text(&call, 403, "You have no right to do this: ask an administrator of the cluster");
+    else if (how.leader)
+        relay_change(&call, how.leader);
+    else
+        route->handler(&call);
     arena_done(&arena);
 }
 
-static void read_now(struct api *api, const struct http_request *r, const struct route *route) {
+static void read_now(struct api *api, const struct http_request *r, const struct route *route, bool stale) {
     uint64_t index = api->parts->applied.entry; /* of an entry that is half applied the answer may lack commands */
     if (index == 0)
         reply_unavailable(r->exchange, "Nothing has been applied here yet");
     else
-        request_answer(api, r, route, index);
+        request_answer(api, r, route, (struct serving){.index = index, .stale = stale});
 }
 
 struct reading { /* waits until this master has applied what was committed before */
@@ -112,15 +122,18 @@ static void reading_done(void *ctx, int status) {
     if (status)
         reply_unavailable(reading.request->exchange, "No leader could be asked");
     else
-        read_now(reading.api, reading.request, reading.route);
+        read_now(reading.api, reading.request, reading.route, false);
 }
 
-/* A GET with Conclave-Read, which any master answers; false: the request has no such header. */
+/* Serves a read from this master's own state. False: the request is for the leader. */
 static bool read_serve(struct api *api, const struct http_request *r, const struct route *route) {
     const char *how = strcmp(r->method, "GET") ? NULL : http_request_header(r, "Conclave-Read");
+    const struct freshness *freshness = &api->parts->freshness;
+    if (!how && (route->flags & ROUTE_ANY) && !route_changes(route, r->method))
+        how = freshness->ever ? "local" : "linearizable"; /* right after its start the state may be of any age */
     if (!how) return false;
     if (!strcmp(how, "local")) {
-        read_now(api, r, route);
+        read_now(api, r, route, !freshness_holds(freshness, api->lead, clock_mono_ms()));
         return true;
     }
     if (strcmp(how, "linearizable")) {
@@ -138,6 +151,12 @@ static bool read_serve(struct api *api, const struct http_request *r, const stru
     return true;
 }
 
+/* A page cannot follow a redirect, because its browser may then send "Origin: null". */
+static bool is_forwarded(const struct http_request *r, const struct route *route) {
+    if (route->flags & ROUTE_LEADER) return false;
+    return (route->flags & ROUTE_ANY) || http_request_header(r, "Origin") || relay_brought(r);
+}
+
 /* Serves or refuses a request; true if it is still without an answer because no leader is known. */
 static bool request_serve(struct api *api, const struct http_request *r) {
     const struct route *route = route_find(r->path);
@@ -146,14 +165,14 @@ static bool request_serve(struct api *api, const struct http_request *r) {
         http_reply_text(r->exchange, 404, "Not found");
         return false;
     }
-    if ((route->flags & ROUTE_LEADER) && read_serve(api, r, route)) return false;
+    if ((route->flags & (ROUTE_LEADER | ROUTE_ANY)) && read_serve(api, r, route)) return false;
     bool leads = (route->flags & ROUTE_LEADER) || route_changes(route, r->method);
     enum gate gate = leads ? leader_gate(api->lead, &leader) : GATE_OPEN;
     if (gate == GATE_WAIT) return true;
-    if (gate == GATE_REDIRECT)
+    if (gate == GATE_REDIRECT && !is_forwarded(r, route))
         reply_redirect(r, leader);
     else
-        request_answer(api, r, route, 0);
+        request_answer(api, r, route, (struct serving){.leader = leader});
     return false;
 }
 

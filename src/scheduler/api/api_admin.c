@@ -23,10 +23,13 @@
 #include "scheduler/leader/events.h"
 #include "scheduler/leader/members.h"
 #include "scheduler/leader/offers.h"
+#include "scheduler/api/relay.h"
+#include "scheduler/reader/machines.h"
 #include "wire/json.h"
 
 #define LOG_COUNT_MAX       1000
 #define LOG_BYTES_MAX       (1u << 20) /* of a page: one to two milliseconds of the state thread */
+#define MACHINES_DEFAULT    200
 #define ADMIN_TASKS_DEFAULT 1000
 
 static char *arena_text(struct arena *arena, const char *text) {
@@ -65,6 +68,12 @@ static Conclave__Admin__Member *status_member(const struct master_parts *parts, 
         out->has_fsync_p99_us = out->has_snapshot_index = 1;
         out->fsync_p99_us = r->fsync_p99_us;
         out->snapshot_index = r->snapshot_index;
+    }
+    if (self && parts->tls) {
+        struct tls_stats tls;
+        tls_stats(parts->tls, &tls);
+        out->has_certificate_ends_s = 1;
+        out->certificate_ends_s = tls.expires_s;
     }
     if (r->role == REPLICA_LEADER) {
         uint64_t match = self ? r->last_index : p->match_index;
@@ -157,6 +166,8 @@ int admin_status_make(const struct call *call, Conclave__Admin__Status *ret) {
         s.has_agents_back = s.has_offers = s.has_first_commit_ms = 1;
         s.agents_back = agents_here_count(call->parts->agents);
         s.offers = offers_outstanding(call->parts->offers);
+        s.use = arena_alloc(arena, sizeof *s.use);
+        if (s.use) s.use = use_message(agents_use_sum(call->parts->agents), s.use);
         s.first_commit_ms = lead->first_commit_ms;
         s.has_first_offer_ms = offers_first_ms(call->parts->offers) >= 0;
         s.first_offer_ms = offers_first_ms(call->parts->offers);
@@ -270,7 +281,7 @@ static void rows_answer(struct call *call, struct question *q, char id[STATE_ID_
     uint64_t live = 0;
     if (!query_id(call, "find", id, &q->find)) return;
     *ret_by |= q->find;
-    if (!call_query_u64(call, "limit", &q->limit) || !call_query_u64(call, "live", &live)) return;
+    if (!call_query_page(call, q) || !call_query_u64(call, "live", &live)) return;
     q->live = live != 0;
     call_answer(call, q);
 }
@@ -287,6 +298,21 @@ void admin_frameworks(struct call *call) {
 
 void admin_tasks(struct call *call) {
     struct question q = {.kind = QUESTION_TASK_ROWS, .limit = ADMIN_TASKS_DEFAULT};
+    unsigned newest = 0;
+    if (!call_query_choice(call, "order", "oldest|newest", &newest) || !query_id(call, "agent", q.agent, &q.by_agent))
+        return;
+    q.order = newest ? ORDER_NEWEST : ORDER_USUAL;
     if (query_id(call, "task", q.task, &q.by_task) && query_id(call, "framework", q.framework, &q.by_framework))
         rows_answer(call, &q, q.task, &q.by_task);
+}
+
+static void machines_here(struct call *call) {
+    struct question q = {.kind = QUESTION_MACHINES, .limit = MACHINES_DEFAULT};
+    if (call_query_page(call, &q) && query_id(call, "agent", q.agent, &q.by_agent) &&
+        call_query_choice(call, "order", "trouble|name|cpus|mem", &q.order))
+        call_answer(call, &q);
+}
+
+void admin_machines(struct call *call) {
+    relay_read(call, machines_here);
 }

@@ -12,6 +12,15 @@ void call_reply_text(const struct call *call, int status, const char *text) {
     http_reply_text(call->x, status, text);
 }
 
+void call_reply_format(const struct call *call, int status, const char *fmt, ...) {
+    char text[1024];
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    http_reply_text(call->x, status, text);
+}
+
 void call_reply_json(const struct call *call, const struct buf *body) {
     char index[24];
     (void)snprintf(index, sizeof index, "%" PRIu64, call->index);
@@ -103,6 +112,35 @@ void call_reply_elsewhere(const struct call *call) {
         reply_redirect(call->request, leader);
     else
         reply_unavailable(call->x, "No leader elected");
+}
+
+bool call_query_text(const struct call *call, const char *name, char *ret, size_t size) {
+    int rc = http_query_get(call->request->query, name, ret, size);
+    if (rc == 0 || rc == ERR_NOT_FOUND) return true;
+    call_reply_format(call, 400, "%s: wants at most %zu bytes of percent-encoded text", name, size - 1);
+    return false;
+}
+
+bool call_query_choice(const struct call *call, const char *name, const char *choices, unsigned *ret) {
+    char word[32] = "";
+    unsigned place = 0;
+    if (!call_query_text(call, name, word, sizeof word)) return false;
+    if (!*word) return true;
+    for (const char *at = choices; *at; place++) {
+        size_t len = strcspn(at, "|");
+        if (len == strlen(word) && !memcmp(at, word, len)) {
+            *ret = place;
+            return true;
+        }
+        at += len + (at[len] == '|');
+    }
+    call_reply_format(call, 400, "%s: wants one of %s", name, choices);
+    return false;
+}
+
+bool call_query_page(const struct call *call, struct question *ret) {
+    return call_query_text(call, "search", ret->search, sizeof ret->search) &&
+           call_query_u64(call, "offset", &ret->offset) && call_query_u64(call, "limit", &ret->limit);
 }
 
 bool call_query_u64(const struct call *call, const char *name, uint64_t *ret) {

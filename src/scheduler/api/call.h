@@ -12,6 +12,7 @@
 #include "scheduler/leader/agents.h"
 #include "scheduler/leader/applied.h"
 #include "scheduler/leader/capacity.h"
+#include "scheduler/leader/freshness.h"
 #include "scheduler/leader/kept_snapshot.h"
 #include "scheduler/leader/leader.h"
 #include "scheduler/leader/members.h"
@@ -44,6 +45,13 @@ struct master_parts {
     struct applied applied;
     struct capacity capacity;
     struct kept_snapshot kept;
+    struct freshness freshness;
+    struct series *series; /* NULL once the master closes */
+
+    /* What waits for other processes. */
+    unsigned relayed_reads, relayed_changes; /* relay.c */
+    struct canvass *canvass;                 /* api_masters.c; NULL: none is under way */
+    bool comparing;                          /* api_diff.c */
     struct event_ring events;
     struct event_streams *event_streams; /* of the API, which sets it */
 
@@ -62,17 +70,25 @@ struct call {
     const char *principal;   /* whose call it is; never NULL, "" while requests prove no identity */
     struct arena *arena;     /* its memory lives until the handler returns */
     uint64_t index; /* not 0: sent as Conclave-Index, the position that a read with Conclave-Read was served at */
+    bool stale;     /* with an index: this master may have missed changes (freshness.h) */
     struct http_server *server;
     struct answers *answers;
 };
 
 void call_reply_text(const struct call *call, int status, const char *text);
+void call_reply_format(const struct call *call, int status, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* 200 with a JSON text, or 413 if the buffer took not all of it. */
 void call_reply_json(const struct call *call, const struct buf *body);
 /* 307 to the leader, or 503 while none is known. */
 void call_reply_elsewhere(const struct call *call);
 /* Leaves *ret alone when the query has no `name`; false, answered with 400, when it is not a number. */
 bool call_query_u64(const struct call *call, const char *name, uint64_t *ret);
+/* The same for a text, which must fit into `size` bytes. */
+bool call_query_text(const struct call *call, const char *name, char *ret, size_t size);
+/* The same for one of the words in `choices` ("a|b"); *ret is its place there, from 0. */
+bool call_query_choice(const struct call *call, const char *name, const char *choices, unsigned *ret);
+/* The same for what lists have in common: search, offset and limit. */
+bool call_query_page(const struct call *call, struct question *ret);
 /* Content types of the request's Accept headers: JSON first when acceptable, then protobuf; false: neither. */
 bool call_accepts(const struct http_request *request, enum encoding *ret);
 

@@ -27,6 +27,13 @@ void admin_log(struct call *call);
 void admin_agents(struct call *call);
 void admin_frameworks(struct call *call);
 void admin_tasks(struct call *call);
+void admin_machines(struct call *call);
+void admin_masters(struct call *call); /* api_masters.c */
+void admin_series(struct call *call);  /* series.c */
+void admin_diff(struct call *call);    /* api_diff.c */
+void sandbox_read(struct call *call);  /* api_sandbox.c */
+void sandbox_browse(struct call *call);
+void sandbox_download(struct call *call);
 void admin_config(struct call *call);  /* api_config.c */
 void admin_members(struct call *call); /* api_members.c */
 void admin_command(struct call *call); /* api_operate.c */

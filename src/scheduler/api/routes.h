@@ -7,7 +7,8 @@
 
 enum route_flags {
     ROUTE_LEADER = 1, /* only the leader answers: 307 or 503 elsewhere */
-    ROUTE_EXACT = 2   /* deeper paths are not found */
+    ROUTE_EXACT = 2,  /* deeper paths are not found */
+    ROUTE_ANY = 4 /* any master reads from its own state once it has caught up, and forwards changes to the leader */
 };
 
 struct route {

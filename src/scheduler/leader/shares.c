@@ -40,6 +40,10 @@ bool shares_tight(unsigned used, unsigned share) {
     return used >= share - share / 5;
 }
 
+unsigned shares_relays(const struct shares *shares) {
+    return 2 + (shares->kept > KEPT_LEAST ? (shares->kept - KEPT_LEAST) / 4 : 0);
+}
+
 unsigned shares_refused_at_once(unsigned share) {
     return (unsigned)at_most(share / 8 + 1, 8);
 }

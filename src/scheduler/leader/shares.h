@@ -36,6 +36,9 @@ void shares_make(uint64_t limit, uint64_t memory, struct shares *ret);
 /* Whether `used` connections are so near to their share that an alarm should say so. */
 bool shares_tight(unsigned used, unsigned share);
 
+/* How many reads, and how many changes, a master may hand on to others at once. They take kept descriptors. */
+unsigned shares_relays(const struct shares *shares);
+
 /* How many links above their share are accepted for a moment, to send them the reason of the refusal. */
 unsigned shares_refused_at_once(unsigned share);
 

@@ -9,17 +9,8 @@
 
 #include "scheduler/leader/events.h"
 #include "scheduler/reader/legacy.h"
+#include "scheduler/reader/machines.h"
 #include "scheduler/reader/rows.h"
-
-static void member_string(struct json_writer *w, const char *key, const char *value) {
-    json_key(w, key);
-    json_string(w, value);
-}
-
-static void member_u64(struct json_writer *w, const char *key, uint64_t value) {
-    json_key(w, key);
-    json_u64(w, value);
-}
 
 static void member_empty_list(struct json_writer *w, const char *key) {
     json_key(w, key);
@@ -130,6 +121,7 @@ static const struct {
     [QUESTION_AGENT_ROWS] = {rows_agents, SOFT_AGENTS},
     [QUESTION_TASK_ROWS] = {rows_tasks, 0},
     [QUESTION_FRAMEWORK_ROWS] = {rows_frameworks, 0},
+    [QUESTION_MACHINES] = {machines_write, SOFT_AGENTS},
 };
 
 unsigned answer_parts(const struct question *q) {

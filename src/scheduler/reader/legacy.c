@@ -116,7 +116,13 @@ void legacy_task(struct json_writer *w, const struct view *view, const struct ta
     arena_done(&arena);
 }
 
-static void legacy_attributes(struct json_writer *w, const Mesos__V1__AgentInfo *info) {
+void legacy_attributes(struct json_writer *w, const struct agent *agent) {
+    struct arena arena;
+    ProtobufCMessage *parsed = NULL;
+    arena_init(&arena, LEGACY_ARENA_MAX);
+    if (protobuf_parse(&mesos__v1__agent_info__descriptor, agent->info.data, agent->info.len, 0, &arena, &parsed, NULL))
+        parsed = NULL;
+    const Mesos__V1__AgentInfo *info = (const Mesos__V1__AgentInfo *)parsed;
     json_key(w, "attributes");
     json_begin_object(w);
     for (size_t i = 0; info && i < info->n_attributes; i++) {
@@ -129,6 +135,7 @@ static void legacy_attributes(struct json_writer *w, const Mesos__V1__AgentInfo 
             json_string(w, a->text->value);
     }
     json_end_object(w);
+    arena_done(&arena);
 }
 
 /* For Mesos an agent is drained when every end is acknowledged besides. */
@@ -146,11 +153,8 @@ static void legacy_drain(struct json_writer *w, const struct agent *agent) {
 }
 
 void legacy_slave(struct json_writer *w, const struct view *view, const struct agent *agent) {
-    struct arena arena;
     const struct soft_agent *soft = soft_agent(view->soft, agent->number);
-    ProtobufCMessage *info = NULL;
     char pid[300];
-    arena_init(&arena, LEGACY_ARENA_MAX);
     (void)snprintf(pid, sizeof pid, "slave(1)@%s", agent->http);
     char host[256];
     uint16_t port = address_split(agent->http, host);
@@ -159,9 +163,7 @@ void legacy_slave(struct json_writer *w, const struct view *view, const struct a
     legacy_string(w, "hostname", agent->hostname);
     json_key(w, "port");
     json_u64(w, port);
-    if (protobuf_parse(&mesos__v1__agent_info__descriptor, agent->info.data, agent->info.len, 0, &arena, &info, NULL))
-        info = NULL;
-    legacy_attributes(w, (const Mesos__V1__AgentInfo *)info);
+    legacy_attributes(w, agent);
     legacy_string(w, "pid", pid);
     legacy_seconds(w, "registered_time", agent->registered_wall_ms);
     json_key(w, "resources");
@@ -195,7 +197,6 @@ void legacy_slave(struct json_writer *w, const struct view *view, const struct a
     json_key(w, "offered_resources_full");
     resources_json_messages(w, &soft->offered);
     json_end_object(w);
-    arena_done(&arena);
 }
 
 void legacy_counts(struct json_writer *w, const struct state *state) {

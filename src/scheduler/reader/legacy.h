@@ -14,5 +14,6 @@ void legacy_counts(struct json_writer *w, const struct state *state);
 /* "version":.., and how the program was built. */
 void legacy_version(struct json_writer *w);
 void legacy_seconds(struct json_writer *w, const char *key, uint64_t wall_ms);
+void legacy_attributes(struct json_writer *w, const struct agent *agent); /* the member of that name */
 
 #endif

@@ -8,12 +8,35 @@
 
 #define SHORT_ROWS   100   /* written; a row of an agent or task has some 650 bytes */
 #define SHORT_PASSED 20000 /* looked at, and mostly left out */
+#define COMPARED     20    /* a record whose texts are compared costs as much as so many that are only passed */
 
 bool question_same(const struct question *a, const struct question *b) {
     return a->kind == b->kind && a->by_agent == b->by_agent && a->by_framework == b->by_framework &&
            a->by_task == b->by_task && a->find == b->find && a->ascending == b->ascending && a->live == b->live &&
            a->offset == b->offset && a->limit == b->limit && !strcmp(a->agent, b->agent) &&
-           !strcmp(a->framework, b->framework) && !strcmp(a->task, b->task);
+           !strcmp(a->framework, b->framework) && !strcmp(a->task, b->task) && !strcmp(a->search, b->search) &&
+           a->order == b->order;
+}
+
+bool question_finds(const struct question *q, const char *text) {
+    return !*q->search || strcasestr(text, q->search);
+}
+
+struct page question_page(const struct question *q) {
+    return (struct page){.skip = q->offset, .room = q->limit};
+}
+
+bool page_takes(struct page *page) {
+    if (page->skip) {
+        page->skip--;
+        return false;
+    }
+    if (page->room == 0) {
+        page->left_out++;
+        return false;
+    }
+    page->room--;
+    return true;
 }
 
 static int number_order(const void *a, const void *b) {
@@ -112,6 +135,10 @@ bool question_is_short(const struct question *q, const struct state *state) {
         written = agents;
         passed = 2 * agents;
         break;
+    case QUESTION_MACHINES:
+        written = agents;
+        passed = COMPARED * agents;
+        break;
     case QUESTION_FRAMEWORK_ROWS:
         written = frameworks_count(state);
         passed = 2 * (counts.frameworks_connected + counts.frameworks_disconnected);
@@ -120,6 +147,7 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_TASK_ROWS:
         written = q->by_task && !q->find ? 1 : tasks;
         passed = q->by_task && !q->find ? counts.tasks_completed : tasks;
+        if (*q->search || q->by_agent) passed *= COMPARED;
         break;
     }
     if (q->kind >= QUESTION_TASKS && written > q->limit) written = q->limit;

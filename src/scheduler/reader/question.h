@@ -9,26 +9,41 @@
 
 #include "scheduler/state/state.h"
 
-enum question_kind {                         /* Mesos' first: their plain form is for the leader alone */
-                     QUESTION_STATE,         /* GET /state */
-                     QUESTION_SUMMARY,       /* GET /state-summary */
-                     QUESTION_SLAVES,        /* GET /slaves */
-                     QUESTION_FRAMEWORKS,    /* GET /frameworks */
-                     QUESTION_TASKS,         /* GET /tasks */
-                     QUESTION_AGENT_ROWS,    /* GET /conclave/v1/agents */
-                     QUESTION_TASK_ROWS,     /* GET /conclave/v1/tasks */
-                     QUESTION_FRAMEWORK_ROWS /* GET /conclave/v1/frameworks */
+enum question_kind {                          /* Mesos' first: their plain form is for the leader alone */
+                     QUESTION_STATE,          /* GET /state */
+                     QUESTION_SUMMARY,        /* GET /state-summary */
+                     QUESTION_SLAVES,         /* GET /slaves */
+                     QUESTION_FRAMEWORKS,     /* GET /frameworks */
+                     QUESTION_TASKS,          /* GET /tasks */
+                     QUESTION_AGENT_ROWS,     /* GET /conclave/v1/agents */
+                     QUESTION_TASK_ROWS,      /* GET /conclave/v1/tasks */
+                     QUESTION_FRAMEWORK_ROWS, /* GET /conclave/v1/frameworks */
+                     QUESTION_MACHINES,       /* GET /conclave/v1/machines */
 };
+
+enum question_order { ORDER_USUAL, ORDER_NAME, ORDER_CPUS, ORDER_MEM, ORDER_NEWEST };
 
 struct question {
     enum question_kind kind;
     bool by_agent, by_framework, by_task; /* only what has this id */
     bool find;                            /* or, if none has it, what people may mean by it: enum match */
     char agent[STATE_ID_MAX + 1], framework[STATE_ID_MAX + 1], task[STATE_ID_MAX + 1];
-    bool ascending; /* tasks: the oldest first */
-    bool live;      /* without completed tasks, removed frameworks, and agents that were given up */
+    bool ascending;                /* tasks: the oldest first */
+    bool live;                     /* without completed tasks, removed frameworks, and agents that were given up */
+    char search[STATE_ID_MAX + 1]; /* question_finds */
+    unsigned order;                /* enum question_order */
     uint64_t offset, limit;
 };
+
+/* Whether the text contains what is searched for, in any case. Without a search every text does. */
+bool question_finds(const struct question *q, const char *text);
+
+struct page { /* counts the rows of a list while it is written */
+    uint64_t skip, room, left_out;
+};
+struct page question_page(const struct question *q);
+/* Whether the next row is written. One behind the page is counted as left out. */
+bool page_takes(struct page *page);
 
 /* The numbers of the tasks that it is about, ascending, without regard to offset and limit; the caller frees them.
  * NULL: out of memory. */

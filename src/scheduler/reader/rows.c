@@ -16,20 +16,9 @@
 struct rows { /* the list opens with its first row: an empty one is left out */
     struct json_writer *w;
     const char *key;
-    uint64_t limit; /* of rows */
+    struct page page;
     bool any;
-    uint64_t left_out;
 };
-
-/* Whether the next row is written; if not, it is counted. */
-static bool rows_room(struct rows *rows) {
-    if (rows->limit == 0) {
-        rows->left_out++;
-        return false;
-    }
-    rows->limit--;
-    return true;
-}
 
 static void rows_add(struct rows *rows, const ProtobufCMessage *row) {
     if (!rows->any) {
@@ -42,9 +31,9 @@ static void rows_add(struct rows *rows, const ProtobufCMessage *row) {
 
 static void rows_end(struct rows *rows) {
     if (rows->any) json_end_array(rows->w);
-    if (rows->left_out == 0) return;
+    if (rows->page.left_out == 0) return;
     json_key(rows->w, "left_out");
-    json_u64(rows->w, rows->left_out);
+    json_u64(rows->w, rows->page.left_out);
 }
 
 static char *resources_text(const struct resources *r, struct arena *arena) {
@@ -92,12 +81,12 @@ static enum match agent_asked(const struct question *q, const struct agent *a) {
 }
 
 void rows_agents(struct json_writer *w, const struct question *q, const struct view *view) {
-    struct rows rows = {.w = w, .key = "agents", .limit = q->limit};
+    struct rows rows = {.w = w, .key = "agents", .page = question_page(q)};
     enum match best = MATCH_BEGINS;
     for (const struct agent *a = NULL; q->by_agent && (a = state_agent_next(view->state, a ? a->number : 0));)
         if (agent_asked(q, a) > best) best = agent_asked(q, a);
     for (const struct agent *a = NULL; view_goes_on(view, w) && (a = state_agent_next(view->state, a ? a->number : 0));)
-        if (agent_asked(q, a) == best && rows_room(&rows)) agent_row(&rows, view, a);
+        if (agent_asked(q, a) == best && page_takes(&rows.page)) agent_row(&rows, view, a);
     rows_end(&rows);
 }
 
@@ -129,15 +118,16 @@ static bool framework_asked(const struct question *q, const struct framework *f,
 }
 
 void rows_frameworks(struct json_writer *w, const struct question *q, const struct view *view) {
-    struct rows rows = {.w = w, .key = "frameworks", .limit = q->limit};
+    struct rows rows = {.w = w, .key = "frameworks", .page = question_page(q)};
     bool known = q->by_framework && state_framework_by_id(view->state, q->framework);
     for (const struct framework *f = NULL;
          view_goes_on(view, w) && (f = state_framework_next(view->state, f ? f->number : 0));)
-        if (framework_asked(q, f, known ? MATCH_ID : MATCH_BEGINS) && rows_room(&rows)) framework_row(&rows, f);
+        if (framework_asked(q, f, known ? MATCH_ID : MATCH_BEGINS) && page_takes(&rows.page)) framework_row(&rows, f);
     rows_end(&rows);
 }
 
-static void task_row(struct rows *rows, const struct state *state, const struct task *t) {
+static void task_row(struct rows *rows, const struct view *view, const struct task *t) {
+    const struct state *state = view->state;
     Conclave__Admin__Task row = CONCLAVE__ADMIN__TASK__INIT;
     const struct framework *f = state_framework(state, t->framework);
     const struct agent *a = state_agent(state, t->agent);
@@ -152,6 +142,8 @@ static void task_row(struct rows *rows, const struct state *state, const struct 
     row.framework = f ? f->id : (char *)"";
     row.agent = a ? a->id : (char *)"";
     row.agent_http = a ? a->http : NULL;
+    row.host = a ? a->hostname : NULL;
+    row.message = view_task_message(view, t, &arena);
     row.state = (char *)task_state_name(t->state);
     row.resources = resources_text(&taken, &arena);
     resources_done(&taken);
@@ -169,13 +161,22 @@ static void task_row(struct rows *rows, const struct state *state, const struct 
     arena_done(&arena);
 }
 
+static bool task_asked(const struct question *q, const struct state *state, const struct task *t) {
+    const struct agent *a = state_agent(state, t->agent);
+    if (q->by_agent && (!a || match_agent(a, q->agent) < MATCH_HOST)) return false;
+    return question_finds(q, t->id) || question_finds(q, t->name) || question_finds(q, task_state_name(t->state)) ||
+           (a && question_finds(q, a->hostname));
+}
+
 void rows_tasks(struct json_writer *w, const struct question *q, const struct view *view) {
-    struct rows rows = {.w = w, .key = "tasks", .limit = q->limit};
+    struct rows rows = {.w = w, .key = "tasks", .page = question_page(q)};
     size_t n = 0;
     uint64_t *numbers = question_tasks(q, view->state, &n);
     if (!numbers) view_fail(w);
-    for (size_t i = 0; numbers && i < n && view_goes_on(view, w); i++)
-        if (rows_room(&rows)) task_row(&rows, view->state, state_task(view->state, numbers[i]));
+    for (size_t i = 0; numbers && i < n && view_goes_on(view, w); i++) {
+        const struct task *t = state_task(view->state, numbers[q->order == ORDER_NEWEST ? n - 1 - i : i]);
+        if (task_asked(q, view->state, t) && page_takes(&rows.page)) task_row(&rows, view, t);
+    }
     free(numbers);
     rows_end(&rows);
 }

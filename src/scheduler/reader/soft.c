@@ -67,6 +67,7 @@ static bool agent_copy(struct soft *s, const struct soft_sources *from) {
     copy->here = true;
     copy->offerable = agents_offerable(from->agents, agent->number);
     copy->containment = containment_place(s, agents_containment(from->agents, agent->number));
+    copy->use = agents_use(from->agents, agent->number);
     offers_of_agent(from->offers, agent->number, &copy->offered);
     return true;
 }

@@ -25,6 +25,7 @@ struct soft_agent {
     uint32_t number;
     bool here, offerable; /* has said hello to this leader; can start tasks */
     uint8_t containment;  /* place in soft.containments; 0: not told */
+    struct host_use use;
     struct resources offered;
 };
 

@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 
 #include "scheduler/reader/soft.h"
+#include "wire/arena.h"
 #include "wire/json_write.h"
 
 struct view { /* borrowed */
@@ -18,5 +19,17 @@ struct view { /* borrowed */
 bool view_goes_on(const struct view *view, const struct json_writer *w);
 /* The answer cannot be whole, for want of memory: it is refused rather than cut short. */
 void view_fail(struct json_writer *w);
+/* Returns how long it is until that cluster time, or 0. */
+uint64_t view_ms_until(const struct view *view, uint64_t cluster_ms);
+/* Returns the text that came with the task's state, or NULL. */
+char *view_task_message(const struct view *view, const struct task *task, struct arena *arena);
+
+/* Each writes one member of an object. The caller ends an array or an object. */
+void member_string(struct json_writer *w, const char *key, const char *value);
+void member_u64(struct json_writer *w, const char *key, uint64_t value);
+void member_bool(struct json_writer *w, const char *key, bool value);
+void member_message(struct json_writer *w, const char *key, const ProtobufCMessage *message);
+void member_array(struct json_writer *w, const char *key);
+void member_object(struct json_writer *w, const char *key);
 
 #endif

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * GET /conclave/v1/files/read, browse and download: the files of a task, fetched from its agent.
+ *
+ * The client names a task and never an address, so a master asks only its own agents. The agent keeps the path inside
+ * the task's sandbox. */
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "scheduler/api/handlers.h"
+#include "scheduler/api/relay.h"
+
+#define PATH_BYTES   3000
+#define TARGET_BYTES 16384
+#define SEARCHED_MAX 5000 /* frameworks in which a task is looked for */
+
+/* Returns the newest task of this id, or NULL. `framework` may be empty. */
+static const struct task *task_find(const struct state *state, const char *framework, const char *id) {
+    const struct framework *f = *framework ? state_framework_by_id(state, framework) : NULL;
+    const struct task *newest = NULL;
+    if (*framework) return f ? state_task_by_id(state, f->number, id) : NULL;
+    for (unsigned n = 0; n < SEARCHED_MAX && (f = state_framework_next(state, f ? f->number : 0)); n++) {
+        const struct task *t = state_task_by_id(state, f->number, id);
+        if (t && (!newest || t->number > newest->number)) newest = t;
+    }
+    return newest;
+}
+
+/* Hands a value of the query on to the agent, which checks it. */
+static bool value_pass(const struct call *call, const char *name, struct buf *target) {
+    char value[32] = "";
+    if (!call_query_text(call, name, value, sizeof value)) return false;
+    (void)buf_printf(target, "&%s=", name);
+    url_component(value, target);
+    return true;
+}
+
+static const char *file_name(const struct task *task, const char *path, char ret[128]) {
+    const char *slash = strrchr(path, '/');
+    (void)snprintf(ret, 128, "%.60s-%.58s", task->id, slash ? slash + 1 : path);
+    for (char *at = ret; *at; at++)
+        if (!isalnum((unsigned char)*at) && *at != '.' && *at != '-') *at = '_';
+    return ret;
+}
+
+static void sandbox_ask(const struct call *call, const char *verb) {
+    const struct state *state = call->lead->state;
+    char id[STATE_ID_MAX + 1] = "", framework[STATE_ID_MAX + 1] = "", path[PATH_BYTES] = "", name[128];
+    if (!call_query_text(call, "task", id, sizeof id) ||
+        !call_query_text(call, "framework", framework, sizeof framework) ||
+        !call_query_text(call, "path", path, sizeof path))
+        return;
+    const struct task *task = task_find(state, framework, id);
+    const struct framework *f = task ? state_framework(state, task->framework) : NULL;
+    const struct agent *agent = f ? state_agent(state, task->agent) : NULL;
+    if (!agent) {
+        call_reply_format(call, 404, "No machine is known to have a task '%s': check task= and framework=", id);
+        return;
+    }
+    const char *const parts[] = {"/frameworks/", f->id, "/executors/", id, "/runs/latest/", path};
+    struct buf target;
+    buf_init(&target, TARGET_BYTES);
+    (void)buf_printf(&target, "/files/%s?path=", verb);
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
+        url_component(parts[i], &target);
+    if (value_pass(call, "offset", &target) && value_pass(call, "length", &target)) {
+        if (buf_append_byte(&target, '\0'))
+            reply_unavailable(call->x, "Out of memory");
+        else
+            relay_agent(call, agent, (const char *)target.data,
+                        !strcmp(verb, "download") ? file_name(task, path, name) : NULL);
+    }
+    buf_done(&target);
+}
+
+void sandbox_read(struct call *call) {
+    sandbox_ask(call, "read");
+}
+
+void sandbox_browse(struct call *call) {
+    sandbox_ask(call, "browse");
+}
+
+void sandbox_download(struct call *call) {
+    sandbox_ask(call, "download");
+}

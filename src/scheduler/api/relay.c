@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/relay.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "net/http_client.h"
+
+#define FORWARDED   "Conclave-Forwarded"
+#define PATIENCE_MS 10000
+#define READ_MS     1500         /* is short, because this master can answer instead */
+#define CHANGE_MAX  (256u << 10) /* bytes of a request, and of a whole answer */
+#define ANSWER_MAX  (2u << 20)
+
+struct relay {
+    struct call call; /* its arena is gone */
+    struct http_client *client;
+    unsigned *count; /* of its kind */
+    void (*failed)(struct relay *r, const struct http_client_answer *answer);
+    void (*here)(struct call *call);
+    char host[128], disposition[160]; /* of an agent's file; the second is empty unless it is a download */
+    bool streaming;
+};
+
+static void relay_free(struct relay *r) {
+    --*r->count;
+    free(r);
+}
+
+static void on_closed(void *ctx) {
+    struct relay *r = ctx;
+    http_client_stop(r->client);
+    relay_free(r);
+}
+
+/* The type is never the agent's, so no file can become a page of this origin. */
+static void stream_begin(struct relay *r) {
+    const struct http_field fields[] = {
+        {"Content-Type", *r->disposition ? "application/octet-stream" : "application/json"},
+        {"Content-Disposition", r->disposition}};
+    if (!r->streaming) http_stream_begin(r->call.x, 200, fields, *r->disposition ? 2 : 1);
+    r->streaming = true;
+}
+
+static void on_drained(void *ctx) {
+    http_client_resume(((struct relay *)ctx)->client);
+}
+
+static void on_piece(void *ctx, const uint8_t *data, size_t len) {
+    struct relay *r = ctx;
+    stream_begin(r);
+    if (http_stream_chunk(r->call.x, data, len) == 0) http_stream_on_drained(r->call.x, on_drained, r);
+}
+
+static void on_answer(void *ctx, const struct http_client_answer *answer) {
+    struct relay *r = ctx;
+    struct http_exchange *x = r->call.x;
+    const struct http_field fields[] = {{"Content-Type", answer->status == 200 ? "application/json" : "text/plain"},
+                                        {"Retry-After", "1"}};
+    http_exchange_on_closed(x, NULL, NULL);
+    if (answer->status == 200 && *r->disposition) stream_begin(r); /* an empty file has no piece */
+    if (r->streaming && answer->err.code)
+        http_abort(x);
+    else if (r->streaming)
+        http_stream_end(x);
+    else if (answer->status < 200 || (r->here && answer->status >= 500))
+        r->failed(r, answer);
+    else
+        http_reply(x, answer->status, fields, answer->status == 503 ? 2 : 1, answer->body, answer->body_len);
+    relay_free(r);
+}
+
+/* False: there is no room for it, and the call is not answered. */
+static bool relay_start(const struct relay *wanted, const struct http_client_request *request) {
+    const struct master_parts *parts = wanted->call.parts;
+    struct relay *r = *wanted->count < shares_relays(&parts->shares) ? malloc(sizeof *r) : NULL;
+    if (!r) return false;
+    *r = *wanted;
+    r->call.arena = NULL;
+    r->client = http_client_start(parts->net, request, on_answer, r);
+    if (!r->client) {
+        free(r);
+        return false;
+    }
+    ++*r->count;
+    http_exchange_on_closed(r->call.x, on_closed, r);
+    return true;
+}
+
+/* ---- to the leader ---- */
+
+static const struct http_field to_leader[] = {{FORWARDED, "1"}, {"Content-Type", "application/json"}};
+
+static void change_failed(struct relay *r, const struct http_client_answer *answer) {
+    if (answer->sent)
+        reply_outcome_unknown(r->call.x);
+    else
+        reply_unavailable(r->call.x, "No leader elected");
+}
+
+bool relay_brought(const struct http_request *request) {
+    return http_request_header(request, FORWARDED) != NULL;
+}
+
+void relay_change(const struct call *call, const char *leader) {
+    const struct http_request *r = call->request;
+    const struct relay relay = {.call = *call, .count = &call->parts->relayed_changes, .failed = change_failed};
+    const struct http_client_request request = {.address = leader,
+                                                .method = r->method,
+                                                .target = r->target,
+                                                .fields = to_leader,
+                                                .field_n = 2,
+                                                .body = r->body,
+                                                .body_len = r->body_len,
+                                                .timeout_ms = PATIENCE_MS,
+                                                .answer_bytes_max = CHANGE_MAX};
+    if (relay_brought(r))
+        reply_unavailable(call->x, "No leader elected");
+    else if (r->body_len > CHANGE_MAX)
+        call_reply_text(call, 413, "The request is larger than 256 KiB");
+    else if (!relay_start(&relay, &request))
+        reply_unavailable(call->x, "Too many changes wait for the leader: try again");
+}
+
+static void read_failed(struct relay *r, const struct http_client_answer *answer) {
+    (void)answer;
+    r->here(&r->call);
+}
+
+void relay_read(struct call *call, void (*here)(struct call *call)) {
+    const struct relay relay = {
+        .call = *call, .count = &call->parts->relayed_reads, .failed = read_failed, .here = here};
+    struct http_client_request request = {.target = call->request->target,
+                                          .fields = to_leader,
+                                          .field_n = 1,
+                                          .timeout_ms = READ_MS,
+                                          .answer_bytes_max = ANSWER_MAX};
+    if (call->lead->current || relay_brought(call->request) || http_request_header(call->request, "Conclave-Read") ||
+        !leader_known(call->lead, &request.address, NULL) || !relay_start(&relay, &request))
+        here(call);
+}
+
+/* ---- to an agent ---- */
+
+static void agent_failed(struct relay *r, const struct http_client_answer *answer) {
+    call_reply_format(&r->call, 502, "The machine %s does not answer (%s). Its files can be read when it is back.",
+                      r->host, answer->err.text);
+}
+
+void relay_agent(const struct call *call, const struct agent *agent, const char *target, const char *file_name) {
+    struct relay relay = {.call = *call, .count = &call->parts->relayed_reads, .failed = agent_failed};
+    const struct http_client_request request = {
+        .address = agent->http, .target = target, .timeout_ms = PATIENCE_MS, .piece = on_piece};
+    (void)snprintf(relay.host, sizeof relay.host, "%s", agent->hostname);
+    if (file_name)
+        (void)snprintf(relay.disposition, sizeof relay.disposition, "attachment; filename=\"%.120s\"", file_name);
+    if (!relay_start(&relay, &request))
+        reply_unavailable(call->x, "Too many files are read through this master: try again");
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Answers a call with what the leader or an agent answers, so that a client needs to reach only one master.
+ *
+ * Each of the two kinds has its own bound (shares_relays), so slow downloads cannot hold up a change. A call beyond the
+ * bound gets 503. */
+#ifndef CONCLAVE_SCHEDULER_API_RELAY_H
+#define CONCLAVE_SCHEDULER_API_RELAY_H
+
+#include "scheduler/api/call.h"
+
+/* Whether another master has handed this request on. */
+bool relay_brought(const struct http_request *request);
+/* Hands a change to the leader. It is 503 if the leader does not answer, and the text says whether it may have
+ * happened. A request is handed on at most once. */
+void relay_change(const struct call *call, const char *leader);
+/* Hands a read to the leader. Calls `here` instead, now or later, if this master leads or no leader answers. */
+void relay_read(struct call *call, void (*here)(struct call *call));
+/* Gets `target` from an agent, or answers 502. With a file name the answer is a download of any length. */
+void relay_agent(const struct call *call, const struct agent *agent, const char *target, const char *file_name);
+
+#endif

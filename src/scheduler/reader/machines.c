@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/machines.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "scheduler/reader/legacy.h"
+#include "scheduler/state/drain.h"
+#include "wire/resources_mesos.h"
+
+#define BUSY_PERMILLE 900
+
+struct ranked {
+    const struct agent *agent;
+    uint64_t rank; /* the highest comes first */
+};
+
+Conclave__Admin__Use *use_message(struct host_use use, Conclave__Admin__Use *ret) {
+    conclave__admin__use__init(ret);
+    ret->cpus_used = (double)use.cpu_milli / 1000;
+    ret->cpus_total = use.processors;
+    ret->mem_used = use.mem_used_mb;
+    ret->mem_total = use.mem_mb;
+    return use.processors ? ret : NULL;
+}
+
+static uint64_t cpu_permille(const struct host_use *use) {
+    return use->processors ? use->cpu_milli / use->processors : 0;
+}
+
+static uint64_t mem_permille(const struct host_use *use) {
+    return use->mem_mb ? use->mem_used_mb * 1000 / use->mem_mb : 0;
+}
+
+static const char *reason_of(const struct view *view, const struct agent *a) {
+    const struct soft_agent *soft = soft_agent(view->soft, a->number);
+    if (agent_given_up(a)) return "";
+    if (a->status != AGENT_ACTIVE) return "It is unreachable: start its agent again, or forget it.";
+    if (view->soft->current && !soft->here) return "Its agent has no link to the leader.";
+    if (soft->here && !soft->offerable) return "It can start no tasks; its alarm says why.";
+    if (agent_overcommitted(a)) return "Its tasks were given more than it has now.";
+    if (agent_drains(a)) return a->task_count ? "It is being drained." : "It is drained, and takes no tasks.";
+    if (mem_permille(&soft->use) > BUSY_PERMILLE) return "More than 90 % of its memory is in use.";
+    if (cpu_permille(&soft->use) > BUSY_PERMILLE) return "Its processors are more than 90 % busy.";
+    return "";
+}
+
+static uint64_t rank_of(const struct question *q, const struct view *view, const struct agent *a) {
+    const struct host_use *use = &soft_agent(view->soft, a->number)->use;
+    if (q->order == ORDER_NAME || agent_given_up(a)) return 0;
+    if (q->order == ORDER_CPUS) return cpu_permille(use);
+    if (q->order == ORDER_MEM) return mem_permille(use);
+    return a->status != AGENT_ACTIVE ? 3 : *reason_of(view, a) ? 2 : 1;
+}
+
+static int ranked_order(const void *left, const void *right) {
+    const struct ranked *a = left, *b = right;
+    if (a->rank != b->rank) return a->rank > b->rank ? -1 : 1;
+    int order = strverscmp(a->agent->hostname, b->agent->hostname);
+    return order ? order : strverscmp(a->agent->id, b->agent->id);
+}
+
+static void amounts_write(struct json_writer *w, const struct resources *total, const struct resources *allocated) {
+    json_key(w, "total");
+    resources_json_summary(w, total);
+    json_key(w, "allocated");
+    resources_json_summary(w, allocated);
+}
+
+static void machine_write(struct json_writer *w, const struct view *view, const struct agent *a) {
+    const struct soft_agent *soft = soft_agent(view->soft, a->number);
+    Conclave__Admin__Use use;
+    json_begin_object(w);
+#define AGENT_MEMBER(number, name, kind) member_string(w, #name, a->name);
+    AGENT_SHOWN(AGENT_MEMBER)
+#undef AGENT_MEMBER
+    member_string(w, "status", agent_given_up(a) ? "gone" : a->status == AGENT_ACTIVE ? "active" : "unreachable");
+    member_bool(w, "drained", agent_drains(a));
+    if (a->evict_ms && !a->evicted) member_u64(w, "evict_in_ms", view_ms_until(view, a->evict_ms));
+    if (view->soft->current) member_bool(w, "connected", soft->here);
+    member_u64(w, "tasks", a->task_count);
+    legacy_attributes(w, a);
+    amounts_write(w, &a->total, &a->used);
+    if (use_message(soft->use, &use)) member_message(w, "use", &use.base);
+    member_string(w, "reason", reason_of(view, a));
+    json_end_object(w);
+}
+
+static bool is_asked(const struct question *q, const struct agent *a) {
+    if (q->by_agent && match_agent(a, q->agent) < MATCH_HOST) return false;
+    return question_finds(q, a->hostname) || question_finds(q, a->id) || question_finds(q, a->http);
+}
+
+void machines_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    struct page page = question_page(q);
+    size_t n = 0;
+    for (const struct agent *a = NULL; (a = state_agent_next(view->state, a ? a->number : 0));)
+        n++;
+    struct ranked *all = malloc((n + 1) * sizeof *all);
+    if (!all) {
+        view_fail(w);
+        return;
+    }
+    n = 0;
+    for (const struct agent *a = NULL; (a = state_agent_next(view->state, a ? a->number : 0));)
+        if (is_asked(q, a)) all[n++] = (struct ranked){a, rank_of(q, view, a)};
+    qsort(all, n, sizeof *all, ranked_order);
+    member_bool(w, "from_leader", view->soft->current);
+    member_array(w, "machines");
+    for (size_t i = 0; i < n && view_goes_on(view, w); i++)
+        if (page_takes(&page)) machine_write(w, view, all[i].agent);
+    json_end_array(w);
+    member_u64(w, "left_out", page.left_out);
+    free(all);
+}
+
+void machines_sum_write(struct json_writer *w, const struct state *state) {
+    struct resources total = {0}, allocated = {0};
+    struct state_counts counts;
+    uint64_t drained = 0;
+    state_counts(state, &counts);
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
+        if (a->status != AGENT_ACTIVE) continue;
+        drained += agent_drains(a);
+        resources_sum_add(&total, &a->total);
+        resources_sum_add(&allocated, &a->used);
+    }
+    member_object(w, "machines");
+    member_u64(w, "active", counts.agents_active);
+    member_u64(w, "unreachable", counts.agents_unreachable);
+    member_u64(w, "drained", drained);
+    member_u64(w, "gone", counts.agents_gone);
+    amounts_write(w, &total, &allocated);
+    json_end_object(w);
+    resources_done(&total);
+    resources_done(&allocated);
+}

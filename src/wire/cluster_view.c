@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "wire/cluster_view.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define ALARMS_MAX        32
+#define LAG_ALARM_ENTRIES 10000
+#define HEARD_MS          1000 /* a master runs if another one has heard it within this time */
+
+static Conclave__Admin__Member *member_of(Conclave__Admin__Status *s, uint64_t id) {
+    for (size_t i = 0; i < s->n_members; i++)
+        if (s->members[i]->id == id) return s->members[i];
+    return NULL;
+}
+
+static bool says_it_leads(const Conclave__Admin__Status *s) {
+    return s->leader && s->leader->id == s->node;
+}
+
+Conclave__Admin__Status *views_best(const struct views *v) {
+    Conclave__Admin__Status *best = NULL;
+    for (size_t i = 0; i < v->count; i++) {
+        Conclave__Admin__Status *s = v->items[i];
+        if (!best || s->term > best->term || (s->term == best->term && says_it_leads(s))) best = s;
+    }
+    return best;
+}
+
+static bool answered(const struct views *v, uint64_t id) {
+    for (size_t i = 0; i < v->count; i++)
+        if (v->items[i]->node == id) return true;
+    return false;
+}
+
+static bool is_full(const struct views *v, const Conclave__Admin__Member *m) {
+    for (size_t i = 0; m->http && i < v->n_full; i++)
+        if (!strcmp(v->full[i], m->http)) return true;
+    return false;
+}
+
+/* Tells whether the other masters refuse it. Starting it again does not help then. */
+static bool is_refused(const Conclave__Admin__Member *m) {
+    return !strcmp(m->state, "wiped") || !strcmp(m->state, "older-copy");
+}
+
+/* Tells whether it runs and the others do not speak with it, for a reason that they know. */
+static bool is_outside(const Conclave__Admin__Member *m) {
+    return m->fault && !m->connected;
+}
+
+static bool is_down(const Conclave__Admin__Member *m) {
+    return !strcmp(m->state, "down") || is_refused(m) || is_outside(m);
+}
+
+/* Finds the state of a master that does not answer us. The other masters know it, and our network may be at fault. */
+static const char *state_by_others(const Conclave__Admin__Status *best, const struct views *v, uint64_t id) {
+    const char *state = "down";
+    for (size_t i = 0; i < v->count; i++) {
+        const Conclave__Admin__Member *m = member_of(v->items[i], id);
+        if (!m) continue;
+        if (m->connected && m->contact_ms >= 0 && m->contact_ms < HEARD_MS)
+            return best->leader && best->leader->id == id ? "leader" : "follower";
+        if (m->state && is_refused(m)) state = m->state;
+    }
+    return state;
+}
+
+static void members_merge(Conclave__Admin__Status *best, const struct views *v) {
+    for (size_t i = 0; i < best->n_members; i++) {
+        Conclave__Admin__Member *row = best->members[i];
+        Conclave__Admin__Member *own = NULL;
+        for (size_t k = 0; k < v->count; k++)
+            if (v->items[k]->node == row->id) own = member_of(v->items[k], row->id);
+        if (!own) {
+            row->state = (char *)(uintptr_t)state_by_others(best, v, row->id);
+            continue;
+        }
+        row->http = own->http;
+        row->state = own->state;
+        row->version = own->version;
+        row->has_fsync_p99_us = own->has_fsync_p99_us;
+        row->fsync_p99_us = own->fsync_p99_us;
+        row->has_snapshot_index = own->has_snapshot_index;
+        row->snapshot_index = own->snapshot_index;
+        row->has_certificate_ends_s = own->has_certificate_ends_s;
+        row->certificate_ends_s = own->certificate_ends_s;
+    }
+}
+
+static void alarm_add(Conclave__Admin__Status *s, struct arena *arena, const char *code, const char *text,
+                      const char *next) {
+    Conclave__Admin__Alarm *a = arena_alloc(arena, sizeof *a);
+    if (!s->alarms) s->alarms = arena_alloc(arena, ALARMS_MAX * sizeof *s->alarms);
+    if (!a || !s->alarms || s->n_alarms == ALARMS_MAX) return;
+    *a = (Conclave__Admin__Alarm)CONCLAVE__ADMIN__ALARM__INIT;
+    a->code = (char *)code;
+    a->text = arena_strndup(arena, text, strlen(text));
+    a->next = arena_strndup(arena, next, strlen(next));
+    s->alarms[s->n_alarms++] = a;
+}
+
+/* Says since when the alarm at `before` exists, if it was added at all. */
+static void alarm_since(Conclave__Admin__Status *s, size_t before, int64_t since_ms) {
+    if (s->n_alarms > before && since_ms > 0) s->alarms[before]->since_ms = since_ms;
+}
+
+/* Takes the alarms that each master raises about itself. PEER_DISK is about another one, which raises its own. */
+static void alarms_merge(Conclave__Admin__Status *s, const struct views *v, struct arena *arena) {
+    struct views own = *v;
+    size_t counts[VIEWS_MAX];
+    Conclave__Admin__Alarm **alarms[VIEWS_MAX];
+    for (size_t i = 0; i < own.count; i++) { /* `s` is one of them, and loses its list below */
+        counts[i] = own.items[i]->n_alarms;
+        alarms[i] = own.items[i]->alarms;
+    }
+    s->n_alarms = 0;
+    s->alarms = NULL;
+    for (size_t i = 0; i < own.count; i++)
+        for (size_t k = 0; k < counts[i]; k++) {
+            char text[320];
+            const Conclave__Admin__Alarm *a = alarms[i][k];
+            if (!strcmp(a->code, "PEER_DISK")) continue;
+            (void)snprintf(text, sizeof text, "master %" PRIu64 ": %s", own.items[i]->node, a->text);
+            size_t before = s->n_alarms;
+            alarm_add(s, arena, a->code, text, a->next);
+            alarm_since(s, before, a->since_ms);
+        }
+}
+
+/* Returns for how long no majority of the voters has answered, or 0 if one answers or the time is not known. `may_die`
+ * voters may be silent, and the loss began with the next one. */
+static int64_t majority_lost_ms(const Conclave__Admin__Status *s, uint32_t may_die) {
+    int64_t silent[64];
+    size_t n = 0;
+    for (size_t i = 0; i < s->n_members && n < sizeof silent / sizeof *silent; i++) {
+        const Conclave__Admin__Member *m = s->members[i];
+        if (!is_down(m) || strcmp(m->role, "voter") != 0) continue;
+        size_t at = n++; /* sorted, the longest silence first */
+        for (; at > 0 && silent[at - 1] < m->contact_ms; at--)
+            silent[at] = silent[at - 1];
+        silent[at] = m->contact_ms;
+    }
+    return n > may_die ? silent[may_die] : 0;
+}
+
+static void alarm_of_down(Conclave__Admin__Status *s, const Conclave__Admin__Member *m, struct arena *arena) {
+    const char *peer = m->peer ? m->peer : "?";
+    char text[320], next[320];
+    if (!is_refused(m) && is_outside(m)) {
+        (void)snprintf(text, sizeof text, "master %" PRIu64 " (%s) runs, and is not let in: %s", m->id, peer, m->fault);
+        alarm_add(s, arena, "MASTER_DOWN", text, "correct its flags, and start it again; its own log says why, too");
+        return;
+    }
+    if (!is_refused(m)) {
+        (void)snprintf(text, sizeof text, "master %" PRIu64 " (%s) does not answer", m->id, peer);
+        alarm_add(s, arena, "MASTER_DOWN", text, "start it again; it catches up by itself");
+        return;
+    }
+    (void)snprintf(text, sizeof text, "master %" PRIu64 " (%s) is refused by the others: %s", m->id, peer,
+                   strcmp(m->state, "wiped") != 0 ? "its directory is an older copy"
+                                                  : "its directory was wiped or replaced");
+    (void)snprintf(next, sizeof next,
+                   "put its own newest directory back; if that is lost: conclave members remove %" PRIu64
+                   ", then conclave members add --peer %s, and start that one with an empty directory",
+                   m->id, peer);
+    alarm_add(s, arena, "MASTER_DOWN", text, next);
+}
+
+/* Adds an alarm for a master that others hear and we do not. It must not advise a restart, because the master runs. */
+static void alarm_of_silent(Conclave__Admin__Status *s, const struct views *v, const Conclave__Admin__Member *m,
+                            struct arena *arena) {
+    const char *http = m->http ? m->http : "?";
+    char text[200];
+    bool full = is_full(v, m);
+    (void)snprintf(text, sizeof text, "master %" PRIu64 " (%s) %s; the other masters hear it", m->id, http,
+                   full ? "accepts no more connections" : "does not answer here");
+    if (full)
+        alarm_add(s, arena, "CONNECTIONS", text,
+                  "find who keeps its connections open, or raise its limit on open files (ulimit -Hn, LimitNOFILE=)");
+    else
+        alarm_add(s, arena, "MASTER_SILENT", text, "check its HTTP port, and the network between here and there");
+}
+
+static void health_judge(Conclave__Admin__Status *s, const struct views *v, struct arena *arena) {
+    uint32_t voters = 0, down = 0;
+    char text[160];
+    alarms_merge(s, v, arena);
+    for (size_t i = 0; i < s->n_members; i++) {
+        const Conclave__Admin__Member *m = s->members[i];
+        size_t before = s->n_alarms;
+        voters += !strcmp(m->role, "voter");
+        down += is_down(m) && !strcmp(m->role, "voter");
+        if (is_down(m)) {
+            alarm_of_down(s, m, arena);
+            alarm_since(s, before, m->contact_ms);
+        } else if (!answered(v, m->id)) {
+            alarm_of_silent(s, v, m, arena);
+        } else if (m->has_lag_entries && m->lag_entries > LAG_ALARM_ENTRIES) {
+            (void)snprintf(text, sizeof text, "master %" PRIu64 " is %" PRId64 " entries behind", m->id,
+                           m->lag_entries);
+            alarm_add(s, arena, "MASTER_LAGS", text, "check its disk, and the network between it and the leader");
+            alarm_since(s, before, m->lag_ms);
+        }
+    }
+    uint32_t may_die = voters ? (voters - 1) / 2 : 0;
+    bool led = false;
+    for (size_t i = 0; i < s->n_members; i++)
+        led |= !strcmp(s->members[i]->state, "leader");
+    s->has_tolerance = 1;
+    s->tolerance = down < may_die ? may_die - down : 0;
+    if (s->agents && s->agents->unreachable) {
+        (void)snprintf(text, sizeof text, "%u agents are unreachable", s->agents->unreachable);
+        alarm_add(s, arena, "AGENTS_UNREACHABLE", text,
+                  "conclave agent ls names them: start each again; one that does not come back: conclave agent forget");
+    }
+    if (!led || down > may_die) {
+        size_t before = s->n_alarms;
+        alarm_add(
+            s, arena, "NO_QUORUM", "no leader that a majority follows",
+            "start masters until more than half of them run; if too many of their disks are lost for good: conclave "
+            "recover plan, on a host whose disk is left");
+        alarm_since(s, before, majority_lost_ms(s, may_die));
+        s->health = (char *)"no-quorum";
+    } else {
+        s->health = (char *)(s->n_alarms ? "degraded" : "healthy");
+    }
+}
+
+Conclave__Admin__Status *views_merge(const struct views *v, struct arena *arena) {
+    Conclave__Admin__Status *best = views_best(v);
+    if (!best) return NULL;
+    members_merge(best, v);
+    health_judge(best, v, arena);
+    return best;
+}
+
+void hashes_judge(Conclave__Admin__HashReport *report) {
+    const char *first = NULL;
+    bool differ = false, missing = false;
+    for (size_t i = 0; i < report->n_members; i++) {
+        const char *hash = report->members[i]->hash;
+        missing |= !hash;
+        differ |= first && hash && strcmp(first, hash) != 0;
+        if (!first) first = hash;
+    }
+    report->verdict = (char *)(differ ? "DIVERGED" : missing || !first ? "PARTIAL" : "AGREE");
+}
