@@ -76,7 +76,7 @@ static const struct verb commands[] = {
     {"state", "show", state_show_main, "[KIND [ID]]", .help = "show the state at a position of the log",
      .about = "KIND is globals, leader, config, member, agent, framework, role or task."},
     {"state", "diff", state_diff_main, "FROM TO", .help = "show what changed between two positions of the log",
-     .about = "FROM and TO are positions (INDEX or INDEX.N) or times (2027-01-31T22:00:00Z)."},
+     .about = "FROM and TO are INDEX, INDEX.N, a time in UTC such as 2026-12-18T10:30, an age such as 3d, or now."},
     {"snapshot", "save", snapshot_save_main, "FILE", .help = "back up the cluster to a file",
      .about = "Everything that was acknowledged until now is in it.", .like = "backup save"},
     {"snapshot", "ls", snapshot_ls_main, .help = "list the snapshots of a data directory or a master"},

@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave events tells what happened, one sentence an event. Ids are the same at every master. So when a master dies,
- * the command goes on at the next one and shows each event once. */
+ * the command goes on at the next one and shows each event once. Masters keep only recent events. Older ones
+ * are found by replaying the archive and the log. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "cli/client.h"
 #include "cli/command.h"
 #include "cli/interrupt.h"
 #include "cli/print.h"
+#include "cli/replay.h"
 #include "conclave/tools.pb-c.h"
 #include "net/http.h"
 #include "scheduler/events/query.h"
@@ -21,7 +24,9 @@
 
 struct events {
     struct options o;
-    struct buf filter; /* as a query, with a terminator */
+    struct buf filter;        /* as a query, with a terminator */
+    struct event_query query; /* the same, parsed */
+    const char *from;         /* a moment, or NULL */
     uint64_t count;
     bool follow;
     struct rows rows;
@@ -105,6 +110,38 @@ static int masters_read(struct events *e, struct err *err) {
     return masters_silent(&e->o, why.text, err);
 }
 
+static void on_replayed(void *ctx, const struct cluster_event *event) {
+    struct events *e = ctx;
+    struct buf line;
+    if (!event_query_match(&e->query, event)) return;
+    buf_init(&line, LINE_BYTES);
+    event_write(event, &line);
+    if (!line.failed) (void)on_line(e, (const char *)line.data, line.len - 1);
+    buf_done(&line);
+}
+
+static int history_read(struct events *e, struct err *err) {
+    struct event_watch watch = {.on_event = on_replayed, .ctx = e};
+    struct log_source *source = NULL;
+    struct replay replay = {0};
+    struct moment from;
+    if (*e->position) return err_set(err, ERR_INVALID, "--after cannot be used with --from, --data-dir or --export");
+    if (e->follow && (e->o.data_dir || e->o.export_file))
+        return err_set(err, ERR_INVALID, "--follow cannot be used with --data-dir or --export");
+    if (e->from && moment_parse(e->from, clock_wall_ms(), &from, err) != 0) return err_wrap(err, "--from");
+    int rc = log_source_open_history(&e->o, &source, err);
+    if (rc) return rc;
+    const struct log_position end = {.index = log_source_range(source)->last, .whole = true};
+    rc = replay_before(source, e->from ? &from : NULL, &replay, err);
+    replay.watch = &watch;
+    if (rc == 0) rc = replay_to(&replay, &end, NULL, NULL, err);
+    if (rc == 0) rc = log_source_damage(source, err);
+    (void)event_id_text(event_id_behind(end.index), e->position);
+    replay_done(&replay);
+    log_source_close(source);
+    return rc == 0 && e->follow ? masters_read(e, err) : rc;
+}
+
 static void filter_add(struct buf *filter, const char *name, const char *value) {
     if (!value) return;
     (void)buf_printf(filter, "&%s=", name);
@@ -120,6 +157,8 @@ int events_main(int argc, char **argv) {
         {"follow,f", FLAG_BOOL, &e.follow, 0, 0, false, NULL, "wait for new events and show them"},
         {"count,n", FLAG_U64, &e.count, 0, EVENT_LAST_MAX, false, "N", "begin with the last N events (20)"},
         {"after", FLAG_STRING, &after, 0, 64, false, "ID", "begin behind this event"},
+        {"from", FLAG_STRING, &e.from, 0, 64, false, "MOMENT", "show all since INDEX, a time in UTC, or an age: 3d"},
+        LOG_SOURCE_FLAGS(e.o),
         {"service", FLAG_STRING, &service, 0, 255, false, "SERVICE", "only events of this service and its copies"},
         {"task", FLAG_STRING, &task, 0, 255, false, "TASK", "only events of the task with this id"},
         {"agent", FLAG_STRING, &agent, 0, 255, false, "AGENT", "only events on this agent (id or host name)"},
@@ -128,7 +167,6 @@ int events_main(int argc, char **argv) {
         {"warnings", FLAG_BOOL, &warnings, 0, 0, false, NULL, "only warnings"},
         {0}};
     struct err err = {0};
-    struct event_query query;
     int rest, code;
     if (options_parse(table, &e.o, argc, argv, &rest, &code)) return code;
     buf_init(&e.filter, TARGET_BYTES / 2);
@@ -140,14 +178,14 @@ int events_main(int argc, char **argv) {
     filter_add(&e.filter, "type", type);
     int rc = buf_append_byte(&e.filter, 0)
                  ? err_set(&err, ERR_NOMEM, "out of memory")
-                 : event_query_parse((const char *)e.filter.data, http_query_get, &query, &err);
-    if (rc == 0 && after && !event_id_parse(after, UINT32_MAX, &query.after))
+                 : event_query_parse((const char *)e.filter.data, http_query_get, &e.query, &err);
+    if (rc == 0 && after && !event_id_parse(after, UINT32_MAX, &e.query.after))
         rc = err_set(&err, ERR_INVALID, "--after: '%.40s' is not the id of an event, such as 812.0.0", after);
     if (rc == 0) {
-        if (after) (void)event_id_text(query.after, e.position);
+        if (after) (void)event_id_text(e.query.after, e.position);
         interrupt_catch();
         if (e.o.output != OUTPUT_TABLE) rows_begin(&e.rows, e.o.output);
-        rc = masters_read(&e, &err);
+        rc = e.from || e.o.data_dir || e.o.export_file ? history_read(&e, &err) : masters_read(&e, &err);
         if (e.o.output != OUTPUT_TABLE) rows_end(&e.rows);
     }
     buf_done(&e.filter);

@@ -65,7 +65,7 @@ static int export_file(struct log_source *source, const struct log_filter *filte
 
 int log_export_main(int argc, char **argv) {
     struct options o = {0};
-    struct log_filter filter = {0};
+    struct log_filter filter = {.recent = true};
     const struct flag table[] = {OPTION_FLAGS(o),
                                  LOG_SOURCE_FLAGS(o),
                                  {"from", FLAG_STRING, &filter.from_text, 0, 64, false, "INDEX", "first entry"},

@@ -27,13 +27,14 @@ bool log_position_after(uint64_t index, uint32_t n, const struct log_position *p
 struct log_filter {
     const char *from_text, *to_text, *types, *task, *framework, *agent; /* values of the flags; NULL selects all */
     struct log_position from, to;
+    bool recent;                             /* the archive is read only if --from or --to is given */
     uint32_t framework_number, agent_number; /* 0 when not known */
 };
 
 /* Rows for a table of flags. */
 #define LOG_FILTER_FLAGS(f)                                                                                            \
-    {"from", FLAG_STRING, &(f).from_text, 0, 64, false, "POSITION", "first position: INDEX or INDEX.N"},               \
-        {"to", FLAG_STRING, &(f).to_text, 0, 64, false, "POSITION", "last position, which is included"},               \
+    {"from", FLAG_STRING, &(f).from_text, 0, 64, false, "MOMENT", "begin at INDEX[.N], a time in UTC, or an age: 3d"}, \
+        {"to", FLAG_STRING, &(f).to_text, 0, 64, false, "MOMENT", "end with this moment, which is included"},          \
         {"type", FLAG_STRING, &(f).types, 0, 1000, false, "LIST", "only these types: task_report,accept,..."},         \
         {"task", FLAG_STRING, &(f).task, 0, 255, false, "ID", "only commands about this task"},                        \
         {"framework", FLAG_STRING, &(f).framework, 0,                                                                  \

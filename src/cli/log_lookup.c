@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "cli/replay.h"
 
 static void framework_lookup(struct log_source *source, struct log_filter *filter) {
@@ -22,9 +23,32 @@ static void framework_lookup(struct log_source *source, struct log_filter *filte
     replay_done(&replay);
 }
 
+/* Takes a time out of the filter, which reads only positions. */
+static int time_take(const char *flag, const char **text, struct moment *ret, struct err *err) {
+    if (*text && moment_parse(*text, clock_wall_ms(), ret, err) != 0) return err_wrap(err, "%s", flag);
+    if (ret->is_time) *text = NULL;
+    return 0;
+}
+
 int log_open(const struct options *o, struct log_filter *filter, struct log_source **ret, struct err *err) {
-    int rc = log_filter_resolve(filter, err);
-    if (rc == 0) rc = log_source_open(o, ret, err);
-    if (rc == 0) framework_lookup(*ret, filter);
-    return rc;
+    struct moment from = {0}, to = {0};
+    bool history = !filter->recent || filter->from_text || filter->to_text;
+    int rc = time_take("--from", &filter->from_text, &from, err);
+    if (rc == 0) rc = time_take("--to", &filter->to_text, &to, err);
+    if (rc == 0 && from.is_time && to.is_time && from.wall_ms > to.wall_ms)
+        rc = err_set(err, ERR_INVALID, "--from is after --to");
+    if (rc == 0) rc = log_filter_resolve(filter, err);
+    if (rc == 0) rc = history ? log_source_open_history(o, ret, err) : log_source_open(o, ret, err);
+    if (rc) return rc;
+    rc = moment_find_begin(*ret, &from, err);
+    if (rc == 0) rc = moment_find_end(*ret, &to, err);
+    if (rc) {
+        log_source_close(*ret);
+        *ret = NULL;
+        return rc;
+    }
+    if (from.is_time) filter->from = from.position;
+    if (to.is_time) filter->to = to.position;
+    framework_lookup(*ret, filter);
+    return 0;
 }

@@ -29,6 +29,8 @@ struct log_source {
     struct log_reader *reader;
     FILE *export; /* of an export, else NULL */
     struct export_header header;
+    struct archive_source archive;
+    uint64_t log_first; /* entries before it come from the archive; 0: none do */
 };
 
 /* ---- live ---- */
@@ -161,8 +163,27 @@ int log_source_open(const struct options *o, struct log_source **ret, struct err
     return 0;
 }
 
+int log_source_open_history(const struct options *o, struct log_source **ret, struct err *err) {
+    struct log_source *s = NULL;
+    int rc = log_source_open(o, &s, err);
+    if (!s) return rc;
+    if (!s->export && s->range.first > 1) {
+        rc = log_source_cluster_id(s, s->archive.cluster_id, err);
+        if (rc) {
+            log_source_close(s);
+            return rc;
+        }
+        archive_source_list(&s->archive, &s->o);
+        s->log_first = s->range.first;
+        s->range.first = archived_files_reach(&s->archive.files, s->log_first);
+    }
+    *ret = s;
+    return 0;
+}
+
 void log_source_close(struct log_source *s) {
     if (!s) return;
+    archive_source_done(&s->archive);
     log_reader_close(s->reader);
     if (s->disk) disk_close(s->disk);
     if (s->export) (void)fclose(s->export);
@@ -179,6 +200,7 @@ int log_source_damage(const struct log_source *s, struct err *err) {
 }
 
 int log_source_refresh(struct log_source *s, struct err *err) {
+    s->log_first = 0;
     if (log_source_live(s)) return live_range(s, err);
     return s->disk ? directory_open(s, err) : 0;
 }
@@ -189,6 +211,10 @@ bool log_source_live(const struct log_source *s) {
 
 struct disk *log_source_disk(const struct log_source *s) {
     return s->disk;
+}
+
+const struct archive_source *log_source_archive(const struct log_source *s) {
+    return &s->archive;
 }
 
 const struct options *log_source_options(const struct log_source *s) {
@@ -220,8 +246,36 @@ int log_source_cluster_id(struct log_source *s, uint8_t ret[16], struct err *err
     return rc;
 }
 
+/* Finds where the log begins now, and what the archive has now. The range stays. */
+static int archive_look_again(struct log_source *s, struct err *err) {
+    const struct log_range range = s->range;
+    uint64_t before = s->log_first;
+    int rc = log_source_refresh(s, err);
+    s->log_first = s->range.first;
+    s->range = range;
+    if (rc == 0 && s->log_first != before) archive_source_list(&s->archive, &s->o);
+    return rc;
+}
+
+/* Reads from the archive until the log has entry *from. That may take so long that the log is cut meanwhile. */
+static int archive_entries(struct log_source *s, uint64_t *from, uint64_t to, log_entry_cb cb, void *ctx,
+                           struct err *err) {
+    int rc = 0;
+    while (rc == 0 && *from < s->log_first && *from <= to) {
+        uint64_t before = *from;
+        rc = archive_source_entries(&s->archive, from, to < s->log_first ? to : s->log_first - 1, cb, ctx, err);
+        if (rc == 0 && *from == before)
+            rc = err_set(err, ERR_BUSY, "entry %" PRIu64 " has left the log and is not in the archive: try again",
+                         before);
+        if (rc == 0 && *from <= to) rc = archive_look_again(s, err);
+    }
+    return rc;
+}
+
 int log_source_entries(struct log_source *s, uint64_t from, uint64_t to, log_entry_cb cb, void *ctx, struct err *err) {
     if (from < s->range.first) from = s->range.first;
+    int rc = archive_entries(s, &from, to < s->range.last ? to : s->range.last, cb, ctx, err);
+    if (rc || from == UINT64_MAX) return rc;
     if (s->disk)
         return log_reader_walk(s->reader, from, to, cb, ctx, err); /* it clips `to`, and reports damage after its end */
     if (to > s->range.last) to = s->range.last;

@@ -7,6 +7,7 @@
 #ifndef CONCLAVE_CLI_LOG_SOURCE_H
 #define CONCLAVE_CLI_LOG_SOURCE_H
 
+#include "cli/archive_source.h"
 #include "cli/log_filter.h"
 #include "cli/log_item.h"
 #include "cli/options.h"
@@ -23,17 +24,20 @@ struct log_range {
 /* Opens o->data_dir or o->export_file, or else asks the masters. Warns on stderr about a write that was never finished.
  * A damaged directory opens too; walking it then ends with ERR_CORRUPT after the last intact entry. */
 int log_source_open(const struct options *o, struct log_source **ret, struct err *err);
+/* Opens likewise, but the range reaches back as far as the archive leads to the log without a gap. */
+int log_source_open_history(const struct options *o, struct log_source **ret, struct err *err);
 void log_source_close(struct log_source *s); /* does nothing for NULL */
 
 const struct log_range *log_source_range(const struct log_source *s);
 /* Returns ERR_CORRUPT if the directory is damaged, and 0 otherwise. The range ends before the damage, so whoever needs
  * the whole log must ask. */
 int log_source_damage(const struct log_source *s, struct err *err);
-/* Updates the range to what the log has now. */
+/* Updates the range to what the log has now, without the archive. */
 int log_source_refresh(struct log_source *s, struct err *err);
 bool log_source_live(const struct log_source *s); /* entries come from masters */
 int log_source_cluster_id(struct log_source *s, uint8_t ret[16], struct err *err);
 struct disk *log_source_disk(const struct log_source *s); /* NULL unless the source is a directory */
+const struct archive_source *log_source_archive(const struct log_source *s);
 const struct options *log_source_options(const struct log_source *s);
 
 /* Calls cb for the entries from..to that are in the range, in order. */

@@ -192,7 +192,7 @@ static void stat_print(const Conclave__Tools__LogStat *out) {
 int log_stat_main(int argc, char **argv) {
     static struct stat stat = {.largest_wanted = 5}; /* too large for the stack */
     struct options o = {0};
-    struct log_filter filter = {0};
+    struct log_filter filter = {.recent = true};
     uint64_t largest = 5;
     const struct flag table[] = {
         OPTION_FLAGS(o),

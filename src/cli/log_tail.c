@@ -77,7 +77,7 @@ static int follow(struct log_source *source, const struct log_filter *filter, st
 
 int log_tail_main(int argc, char **argv) {
     struct options o = {0};
-    struct log_filter filter = {0};
+    struct log_filter filter = {.recent = true};
     uint64_t count = 10;
     bool following = false;
     const struct flag table[] = {

@@ -21,10 +21,40 @@ int replay_snapshots(struct log_source *source, struct archive_row ret[ARCHIVE_D
     return snapshots_fetch(log_source_options(source), ret, ret_n, ret_master, err);
 }
 
-static int base_read(struct log_source *source, size_t master, const struct archive_row *row, struct archive *ret,
+#define BASES_MAX (ARCHIVE_DIRECTORY_FILES + MASTERS_MAX * LOG_ARCHIVE_SNAPSHOTS_MAX)
+
+struct base { /* a snapshot to begin with */
+    struct archive_row row;
+    const struct archived_file *archived; /* NULL: it is one of the log's own */
+};
+
+static int base_compare(const void *left, const void *right) {
+    const struct base *a = left, *b = right;
+    return a->row.index > b->row.index ? -1 : a->row.index < b->row.index;
+}
+
+/* Lists the snapshots of the log and of the archive, newest first. */
+static int bases_list(struct log_source *source, struct base ret[BASES_MAX], size_t *ret_n, size_t *ret_master,
+                      struct err *err) {
+    const struct archived_files *files = &log_source_archive(source)->files;
+    struct archive_row rows[ARCHIVE_DIRECTORY_FILES];
+    int rc = replay_snapshots(source, rows, ret_n, ret_master, err);
+    if (rc) return rc;
+    for (size_t i = 0; i < *ret_n; i++)
+        ret[i] = (struct base){.row = rows[i]};
+    for (size_t i = 0; i < files->count && *ret_n < BASES_MAX; i++)
+        if (files->items[i].snapshot)
+            ret[(*ret_n)++] = (struct base){.row.index = files->items[i].last, .archived = &files->items[i]};
+    qsort(ret, *ret_n, sizeof *ret, base_compare);
+    return 0;
+}
+
+static int base_read(struct log_source *source, size_t master, const struct base *base, struct archive *ret,
                      struct fault *ret_fault, struct err *err) {
     uint8_t cluster[16];
+    const struct archive_row *row = &base->row;
     *ret_fault = (struct fault){0};
+    if (base->archived) return archive_source_snapshot(log_source_archive(source), base->archived, ret, err);
     if (log_source_live(source)) return snapshot_fetch(log_source_options(source), master, row, ret, err);
     int rc = log_source_cluster_id(source, cluster, err);
     return rc ? rc : archive_read(log_source_disk(source), cluster, row, ret, ret_fault, err);
@@ -65,20 +95,21 @@ static int unreachable(const struct log_source *source, uint64_t oldest, uint64_
 /* Restores the first snapshot that can be used, in the order wanted. Damaged ones are left out with a note. Returns 1
  * if no snapshot reaches the log. */
 static int base_choose(struct replay *r, uint64_t at, bool oldest, uint64_t *ret_oldest, struct err *err) {
-    struct archive_row rows[ARCHIVE_DIRECTORY_FILES];
+    struct base bases[BASES_MAX];
     const struct log_range *range = log_source_range(r->source);
     size_t n = 0, master = 0;
-    int rc = replay_snapshots(r->source, rows, &n, &master, err), last = 0;
+    int rc = bases_list(r->source, bases, &n, &master, err), last = 0;
     struct err why = {0};
     if (rc) return rc;
     for (size_t i = 0; i < n; i++)
-        if (range->first > 1 && reaches(range, &rows[i])) *ret_oldest = rows[i].index;
+        if (range->first > 1 && reaches(range, &bases[i].row)) *ret_oldest = bases[i].row.index;
     for (size_t k = 0; k < n; k++) {
-        const struct archive_row *row = &rows[oldest ? n - 1 - k : k];
+        const struct base *candidate = &bases[oldest ? n - 1 - k : k];
+        const struct archive_row *row = &candidate->row;
         struct archive base = {0};
         struct fault fault;
         if (row->index > at || !reaches(range, row)) continue;
-        rc = base_read(r->source, master, row, &base, &fault, &why);
+        rc = base_read(r->source, master, candidate, &base, &fault, &why);
         if (rc == 0) rc = base_restore(r, &base, &why);
         archive_done(&base);
         if (rc == 0 || (rc != ERR_CORRUPT && rc != ERR_NOT_FOUND)) {
@@ -146,12 +177,14 @@ static bool on_command(void *ctx, const struct log_item *item) {
     struct progress *p = ctx;
     struct replay *r = p->r;
     if (!item->command || log_position_after(item->index, item->n, p->to)) return true;
+    if (r->watch) event_watch_before(r->watch, r->state, item->command);
     p->rc = state_follow(r->state, r->batch, item->index, item->n, item->data, item->bytes, r->outcome, &r->effects,
                          p->err);
     if (p->rc) {
         (void)err_wrap(p->err, "position %" PRIu64 ".%" PRIu32, item->index, item->n);
         return false;
     }
+    if (r->watch) event_watch_after(r->watch, r->state, item->index, item->n, item->command, r->outcome);
     if (p->cb) p->cb(p->ctx, r, item, r->outcome);
     return true;
 }
@@ -194,5 +227,19 @@ int replay_at(struct log_source *source, const struct log_position *at, struct r
     rc = replay_open(source, to->whole ? to->index : to->index - 1, false, ret, err);
     if (rc == 0) rc = replay_to(ret, to, NULL, NULL, err);
     if (rc) replay_done(ret);
+    return rc;
+}
+
+int replay_before(struct log_source *source, struct moment *from, struct replay *ret, struct err *err) {
+    uint64_t last = log_source_range(source)->last;
+    int rc = from ? moment_find_begin(source, from, err) : 0;
+    if (rc) return rc;
+    uint64_t before = from ? from->position.index - 1 : 0;
+    if (before > last) before = last;
+    rc = before > 0 ? replay_at(source, &(struct log_position){.index = before, .whole = true}, ret, err)
+                    : ERR_NOT_FOUND;
+    if (rc == ERR_NOT_FOUND) rc = replay_open(source, last, true, ret, err);
+    if (rc == 0 && from && ret->index > before)
+        fprintf(stderr, "conclave: note: what happened up to entry %" PRIu64 " is no longer kept\n", ret->index);
     return rc;
 }

@@ -8,14 +8,17 @@
 #define CONCLAVE_CLI_REPLAY_H
 
 #include "cli/log_source.h"
+#include "cli/moment.h"
 #include "consensus/log/archive.h"
+#include "scheduler/events/watch.h"
 #include "scheduler/state/state.h"
 
 struct replay {
     struct log_source *source; /* borrowed */
     struct state *state;
-    uint64_t index, term;  /* of the last entry that is in the state; 0 when there is none */
-    struct archive before; /* its members and conf_index are those at `index`; its state is empty */
+    uint64_t index, term;      /* of the last entry that is in the state; 0 when there is none */
+    struct archive before;     /* its members and conf_index are those at `index`; its state is empty */
+    struct event_watch *watch; /* the caller may set it, to get the events of the commands */
     /* private */
     struct command_batch *batch;
     struct outcome *outcome;
@@ -37,6 +40,10 @@ void replay_done(struct replay *r);
 
 /* Opens the source and goes to `at`, or to the end of the log if it is NULL. */
 int replay_at(struct log_source *source, const struct log_position *at, struct replay *ret, struct err *err);
+
+/* Goes to just before the entry of `from`. If that is NULL or too early, it goes to the oldest state that can be
+ * rebuilt. */
+int replay_before(struct log_source *source, struct moment *from, struct replay *ret, struct err *err);
 
 /* Lists the snapshots of a directory, or of the first master that answers, newest first. An export has none.
  * *ret_master is the master's number in the options. */

@@ -69,7 +69,7 @@ static int page_fetch(const char *host, const char *path, int fd, size_t *ret_le
             if (answer.body.len && write(fd, answer.body.data, answer.body.len) != (ssize_t)answer.body.len)
                 rc = err_sys(err, errno, "writing a temporary file");
         } else if (status == 404) {
-            rc = err_set(err, ERR_NOT_FOUND, "%s has deleted that snapshot meanwhile: try again", host);
+            rc = err_set(err, ERR_NOT_FOUND, "%s has deleted that file meanwhile: try again", host);
         } else if (status && status != 503) {
             rc = err_set(err, ERR_IO, "%s: HTTP %d", host, status);
         }
@@ -78,7 +78,7 @@ static int page_fetch(const char *host, const char *path, int fd, size_t *ret_le
         interrupt_sleep_ms(BUSY_MS);
     }
     return err_set(err, interrupted() ? ERR_CLOSED : ERR_BUSY, "%s",
-                   interrupted() ? "interrupted" : "the master is busy with other snapshots: try again later");
+                   interrupted() ? "interrupted" : "the master is busy with other files: try again later");
 }
 
 /* Opens a temporary file without a name, which vanishes with the process. */
@@ -95,24 +95,32 @@ static int temporary_file(struct err *err) {
     return fd >= 0 ? fd : err_sys(err, errno, "making a temporary file in %.100s", dir);
 }
 
-int snapshot_fetch(const struct options *o, size_t master, const struct archive_row *row, struct archive *ret,
-                   struct err *err) {
-    char path[160];
-    uint8_t cluster[16];
-    struct fault fault;
+int file_fetch(const char *host, const char *target, uint64_t bytes, struct err *err) {
+    char path[192];
     int fd = temporary_file(err), rc = 0;
     if (fd < 0) return fd;
-    for (uint64_t offset = 0; rc == 0 && offset < row->bytes;) {
+    for (uint64_t offset = 0; rc == 0 && offset < bytes;) {
         size_t len = 0;
-        (void)snprintf(path, sizeof path, "/conclave/v1/snapshot?index=%" PRIu64 "&term=%" PRIu64 "&offset=%" PRIu64,
-                       row->index, row->term, offset);
-        rc = page_fetch(o->masters[master], path, fd, &len, err);
-        if (rc == 0 && (len == 0 || len > row->bytes - offset))
-            rc = err_set(err, ERR_IO, "the snapshot changed while it was read: try again");
+        (void)snprintf(path, sizeof path, "%s&offset=%" PRIu64, target, offset);
+        rc = page_fetch(host, path, fd, &len, err);
+        if (rc == 0 && (len == 0 || len > bytes - offset))
+            rc = err_set(err, ERR_IO, "the file changed while it was read: try again");
         offset += len;
     }
+    if (rc) (void)close(fd);
+    return rc ? rc : fd;
+}
+
+int snapshot_fetch(const struct options *o, size_t master, const struct archive_row *row, struct archive *ret,
+                   struct err *err) {
+    char path[128];
+    uint8_t cluster[16];
+    struct fault fault;
+    (void)snprintf(path, sizeof path, "/conclave/v1/snapshot?index=%" PRIu64 "&term=%" PRIu64, row->index, row->term);
+    int fd = file_fetch(o->masters[master], path, row->bytes, err);
+    if (fd < 0) return fd;
     (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
-    if (rc == 0) rc = archive_file_read(path, cluster, ret, &fault, err);
+    int rc = archive_file_read(path, cluster, ret, &fault, err);
     if (rc == ERR_CORRUPT) (void)err_wrap(err, "%s: the snapshot at %" PRIu64, o->masters[master], row->index);
     (void)close(fd);
     return rc;

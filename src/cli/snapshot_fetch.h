@@ -17,4 +17,8 @@ int snapshot_fetch(const struct options *o, size_t master, const struct archive_
 /* Asks the leader for a position that is not before anything acknowledged so far (ReadIndex). */
 int read_index_fetch(const struct options *o, uint64_t *ret_index, uint64_t *ret_node, struct err *err);
 
+/* Copies a file of a master, page by page. `target` is a path with a query. Returns the descriptor of a temporary file,
+ * or an error. */
+int file_fetch(const char *host, const char *target, uint64_t bytes, struct err *err);
+
 #endif

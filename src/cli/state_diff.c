@@ -6,17 +6,18 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "cli/command.h"
 #include "cli/interrupt.h"
-#include "cli/log_moment.h"
 #include "cli/print.h"
 #include "cli/record_changes.h"
 #include "cli/records.h"
 #include "cli/replay.h"
 #include "conclave/tools.pb-c.h"
 
-#define TEXT_MAX    (1u << 20)        /* bytes of an id */
-#define RECORDS_MAX ((size_t)4 << 30) /* bytes of all records of a state */
+#define TEXT_MAX     (1u << 20)        /* bytes of an id */
+#define RECORDS_MAX  ((size_t)4 << 30) /* bytes of all records of a state */
+#define NEAR_ENTRIES 100000
 
 /* All records of a state, in order. Each has its kind (1 byte), number (8), length (8) and bytes. */
 struct records {
@@ -118,37 +119,27 @@ static void diff_print(struct diff *d, struct records *before, struct records *a
 
 /* ---- the command ---- */
 
-/* A time has no position until it is resolved. */
-static int order_check(const struct log_moment moments[2], struct err *err) {
-    const struct log_position *a = &moments[0].position, *b = &moments[1].position;
-    if (b->index && (a->index > b->index || (a->index == b->index && !b->whole && (a->whole || a->n > b->n))))
+static int order_check(const struct log_position *a, const struct log_position *b, struct err *err) {
+    if (a->index > b->index || (a->index == b->index && !b->whole && (a->whole || a->n > b->n)))
         return err_set(err, ERR_INVALID, "the first position is after the second");
     return 0;
 }
 
-static int moments_parse(char *const *operands, int n, struct log_moment at[2], struct err *err) {
-    if (n != 2) return err_set(err, ERR_INVALID, "two positions are needed: conclave state diff A B");
-    int rc = log_moment_parse(operands[0], &at[0], err);
-    if (rc == 0) rc = log_moment_parse(operands[1], &at[1], err);
-    return rc ? rc : order_check(at, err);
-}
-
-static int states_take(const struct options *o, struct log_moment moments[2], struct records records[2],
-                       struct err *err) {
+static int states_take(const struct options *o, struct moment at[2], struct records records[2], struct err *err) {
+    const struct log_position *from = &at[0].position, *to = &at[1].position;
     struct log_source *source = NULL;
     struct replay replay = {0};
-    int rc = log_source_open(o, &source, err);
-    if (rc == 0) rc = log_moment_resolve(source, &moments[0], err);
-    if (rc == 0) rc = log_moment_resolve(source, &moments[1], err);
-    if (rc == 0) rc = order_check(moments, err);
-    const struct log_position at[2] = {moments[0].position, moments[1].position};
-    if (rc == 0) rc = replay_at(source, &at[0], &replay, err);
+    int rc = log_source_open_history(o, &source, err);
+    if (rc == 0) rc = moment_find_end(source, &at[0], err);
+    if (rc == 0) rc = moment_find_end(source, &at[1], err);
+    if (rc == 0) rc = order_check(from, to, err);
+    if (rc == 0) rc = replay_at(source, from, &replay, err);
     if (rc == 0) state_records(replay.state, on_record, &records[0]);
-    if (rc == 0 && at[0].whole) {
-        rc = replay_to(&replay, &at[1], NULL, NULL, err);
-    } else if (rc == 0) { /* the rest of an entry cannot be applied, so the state is rebuilt from the beginning */
+    if (rc == 0 && from->whole && to->index - from->index <= NEAR_ENTRIES) {
+        rc = replay_to(&replay, to, NULL, NULL, err);
+    } else if (rc == 0) { /* the rest of an entry cannot be applied, and a later snapshot may be a shorter way */
         replay_done(&replay);
-        rc = replay_at(source, &at[1], &replay, err);
+        rc = replay_at(source, to, &replay, err);
     }
     if (rc == 0) state_records(replay.state, on_record, &records[1]);
     if (rc == 0 && (records[0].bytes.failed || records[1].bytes.failed))
@@ -156,6 +147,13 @@ static int states_take(const struct options *o, struct log_moment moments[2], st
     replay_done(&replay);
     log_source_close(source);
     return rc;
+}
+
+static int positions_parse(char *const *operands, int n, struct moment at[2], struct err *err) {
+    if (n != 2) return err_set(err, ERR_INVALID, "two positions are needed: conclave state diff A B");
+    int rc = moment_parse(operands[0], clock_wall_ms(), &at[0], err);
+    if (rc == 0) rc = moment_parse(operands[1], clock_wall_ms(), &at[1], err);
+    return rc || at[0].is_time || at[1].is_time ? rc : order_check(&at[0].position, &at[1].position, err);
 }
 
 /* Takes "--index A --index B" as "A B". Returns the new argc. */
@@ -172,7 +170,7 @@ int state_diff_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), LOG_SOURCE_FLAGS(o), {0}};
     struct err err = {0};
-    struct log_moment at[2];
+    struct moment at[2] = {0};
     struct records records[2] = {0};
     int rest, code;
     argc = indexes_to_operands(argc, argv);
@@ -180,7 +178,7 @@ int state_diff_main(int argc, char **argv) {
     interrupt_catch();
     buf_init(&records[0].bytes, RECORDS_MAX);
     buf_init(&records[1].bytes, RECORDS_MAX);
-    int rc = moments_parse(argv + rest, argc - rest, at, &err);
+    int rc = positions_parse(argv + rest, argc - rest, at, &err);
     if (rc == 0) rc = states_take(&o, at, records, &err);
     struct diff diff = {.output = o.output};
     if (rc == 0) {

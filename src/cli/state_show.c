@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "cli/command.h"
 #include "cli/interrupt.h"
 #include "cli/print.h"
@@ -70,11 +71,12 @@ static void show_head(const struct replay *r) {
            c.tasks_live, c.tasks_completed);
 }
 
-static int show_state(const struct options *o, const struct log_position *at, struct show *s, struct err *err) {
+static int show_state(const struct options *o, struct moment *at, struct show *s, struct err *err) {
     struct log_source *source = NULL;
     struct replay replay = {0};
-    int rc = log_source_open(o, &source, err);
-    if (rc == 0) rc = replay_at(source, at, &replay, err);
+    int rc = at ? log_source_open_history(o, &source, err) : log_source_open(o, &source, err);
+    if (rc == 0 && at) rc = moment_find_end(source, at, err);
+    if (rc == 0) rc = replay_at(source, at ? &at->position : NULL, &replay, err);
     if (rc == 0) {
         if (o->output == OUTPUT_TABLE && !s->id) show_head(&replay);
         rows_begin(&s->rows, o->output == OUTPUT_TABLE ? OUTPUT_JSONL : o->output);
@@ -95,14 +97,14 @@ int state_show_main(int argc, char **argv) {
     const struct flag table[] = {
         OPTION_FLAGS(o),
         LOG_SOURCE_FLAGS(o),
-        {"index", FLAG_STRING, &index, 0, 64, false, "POSITION", "INDEX or INDEX.N; default: the end of the log"},
+        {"index", FLAG_STRING, &index, 0, 64, false, "MOMENT", "INDEX[.N], a time in UTC, or an age: 3d; default: now"},
         {0}};
     struct err err = {0};
-    struct log_position at;
+    struct moment at;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     struct show show = {.output = o.output};
-    int rc = index ? log_position_parse(index, &at, &err) : 0;
+    int rc = index ? moment_parse(index, clock_wall_ms(), &at, &err) : 0;
     if (rc == 0 && rest < argc && record_kind_parse(argv[rest], &show.kind))
         rc = err_set(&err, ERR_INVALID, "'%.40s' is not a kind of record; conclave state show --help lists the kinds",
                      argv[rest]);

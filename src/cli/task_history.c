@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "cli/command.h"
 #include "cli/interrupt.h"
 #include "cli/print.h"
@@ -31,6 +32,7 @@ struct watched {
 
 struct history {
     const char *task, *framework; /* `framework` is NULL for any */
+    const char *from;             /* a moment; NULL: as early as possible */
     enum output output;
     struct rows rows;
     struct watched watched[WATCHED_MAX];
@@ -199,7 +201,8 @@ static void begin_with(struct history *h, const struct replay *r) {
         e.cluster_ms = state_cluster_ms(r->state);
         e.wall = (char *)(uintptr_t)wall_text(task->changed_wall_ms, wall);
         e.type = (char *)(uintptr_t) "snapshot";
-        e.reason = (char *)(uintptr_t) "earlier commands are no longer in the log";
+        e.reason = (char *)(uintptr_t)(h->from ? "earlier commands are left out"
+                                               : "earlier commands are no longer in the log");
         e.framework = f->id;
         record_changes_init(&h->changes);
         changes_make(h, w, r->state, task);
@@ -212,10 +215,12 @@ static void begin_with(struct history *h, const struct replay *r) {
 static int history_print(const struct options *o, struct history *h, struct err *err) {
     struct log_source *source = NULL;
     struct replay replay = {0};
-    int rc = log_source_open(o, &source, err);
+    struct moment begin;
+    if (h->from && moment_parse(h->from, clock_wall_ms(), &begin, err) != 0) return err_wrap(err, "--from");
+    int rc = log_source_open_history(o, &source, err);
     if (rc) return rc;
     const struct log_position end = {.index = log_source_range(source)->last, .whole = true};
-    rc = replay_open(source, end.index, true, &replay, err);
+    rc = replay_before(source, h->from ? &begin : NULL, &replay, err);
     uint64_t from = replay.index + 1;
     if (rc == 0 && h->output != OUTPUT_TABLE) rows_begin(&h->rows, h->output);
     if (rc == 0 && replay.index) begin_with(h, &replay);
@@ -243,6 +248,7 @@ int task_history_main(int argc, char **argv) {
     const struct flag table[] = {
         OPTION_FLAGS(o),
         LOG_SOURCE_FLAGS(o),
+        {"from", FLAG_STRING, &history.from, 0, 64, false, "MOMENT", "begin at INDEX, a time in UTC, or an age: 3d"},
         {"framework", FLAG_STRING, &history.framework, 0, 255, false, "ID", "the task's framework (id or #N)"},
         {0}};
     int rest, code;

@@ -231,6 +231,7 @@ struct replica_status {
     uint64_t first_index, last_index, commit_index, applied_index, snapshot_index;
     int64_t leader_since_ms; /* how long this leader has been known here; -1 while none is */
     uint64_t log_bytes, disk_free_bytes;
+    uint64_t disk_soft_bytes; /* with less free than this, the alarm DISK_SOFT stands */
     enum replica_space space;
     uint64_t writes, fsync_p99_us; /* durable writes since start, and what 99 of 100 took at most */
     uint64_t pending_commands, pending_bytes;

@@ -53,6 +53,7 @@ void replica_status(struct replica *r, struct replica_status *ret) {
         ret->writes = store.syncs;
         if (store.sync_latency) ret->fsync_p99_us = latency_at(store.sync_latency, 990);
         ret->disk_free_bytes = r->space.found.free_bytes;
+        ret->disk_soft_bytes = r->space.found.soft_bytes;
         ret->space = r->space.level;
     }
     uint64_t changing = core_members_uncommitted_index(&r->local.core);

@@ -179,6 +179,7 @@ static void master_entry_applied(void *ctx, uint64_t index) {
     command_batch_clear(m->admitted);
     applied_hash_note(&m->parts.applied, index, hash);
     event_ring_reach(&m->parts.events, index);
+    archiver_applied(&m->parts.archiver, index);
     reader_entry_applied(m->parts.reader, index, hash);
 }
 
@@ -198,6 +199,7 @@ static void master_dropped(void *ctx, void *ticket) {
 
 static void master_snapshot_begin(void *ctx) {
     struct master *m = ctx;
+    archiver_snapshot_begins(&m->parts.archiver);
     reader_walk_yield(m->parts.reader);
     state_snapshot_begin(m->lead.state);
 }
@@ -315,6 +317,7 @@ void master_tick(struct master *m, uint64_t now_ms) {
     agents_tick(p->agents, now_ms);
     tls_poll(p->tls, now_ms, false);
     master_keep_snapshot(m, now_ms);
+    archiver_tick(&p->archiver, now_ms);
     capacity_tick(&p->capacity, m->lead.state, CAPACITY_PIECE);
     freshness_tick(&p->freshness, &m->lead, now_ms);
     if (p->series) series_tick(p->series, now_ms);
@@ -429,6 +432,7 @@ int master_open(const struct master_config *config, const struct master_process 
     int rc = open_tls(m, err);
     if (rc == 0) rc = open_parts(m, err);
     if (rc == 0) rc = open_replica(m, err);
+    if (rc == 0) archiver_open(&p->archiver, &m->lead, loop);
     if (rc == 0) *ret = m;
     return rc;
 }
@@ -474,6 +478,7 @@ void master_free(struct master *m) {
     tls_close(m->parts.tls);
     state_free(m->lead.state);
     kept_snapshot_done(&m->parts.kept);
+    archiver_done(&m->parts.archiver);
     event_ring_done(&m->parts.events);
     applied_done(&m->parts.applied);
     capacity_done(&m->parts.capacity);

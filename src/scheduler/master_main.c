@@ -20,7 +20,7 @@ struct master_flags {
     const char *data_dir, *cluster_id, *peers, *hostname, *advertise, *listen, *run_dir;
     uint64_t node, http_port, link_port, heartbeat_ms, election_ms, agent_timeout_ms, framework_timeout_ms,
         history_tasks, level;
-    uint64_t segment_mb, snapshot_mb;
+    uint64_t segment_mb, snapshot_mb, history_keep_ms, history_mb;
     struct tls_files tls;
     struct log_options log;
     bool chaos, reinstall, skip_hold, hold_ends, join;
@@ -78,6 +78,8 @@ static int config_make(const struct master_flags *f, struct master_config *ret, 
     ret->agent_timeout_ms = f->agent_timeout_ms;
     ret->framework_reregister_timeout_ms = f->framework_timeout_ms;
     ret->history_tasks = f->history_tasks;
+    ret->archive_keep_ms = f->history_keep_ms;
+    ret->archive_bytes = f->history_mb << 20;
     ret->level = f->level;
     ret->tls = f->tls;
     ret->chaos = f->chaos;
@@ -111,6 +113,8 @@ int master_main(int argc, char **argv) {
                              .agent_timeout_ms = 75000,
                              .framework_timeout_ms = 600000,
                              .history_tasks = 10000,
+                             .history_keep_ms = UINT64_C(7) * 86400000,
+                             .history_mb = 4096,
                              .segment_mb = 64,
                              .snapshot_mb = 64};
     const struct flag table[] = {
@@ -137,6 +141,9 @@ int master_main(int argc, char **argv) {
          "of a new cluster (the newest); `conclave config set level` raises it later"},
         {"segment-mb", FLAG_U64, &f.segment_mb, 1, 1024, false, "MB", "of a log segment (64)"},
         {"snapshot-mb", FLAG_U64, &f.snapshot_mb, 1, 65536, false, "MB", "of log between snapshots (64)"},
+        {"history-keep", FLAG_TIME, &f.history_keep_ms, 0, 0, false, "TIME",
+         "how long the archive keeps old entries of the log (7d); 0 deletes it"},
+        {"history-mb", FLAG_U64, &f.history_mb, 16, 65536, false, "MB", "the most that the archive takes (4096)"},
         {"join", FLAG_BOOL, &f.join, 0, 0, false, "",
          "wait to be added to a cluster (conclave members add prints id and flags); --peers may name this master only"},
         {"reinstall", FLAG_BOOL, &f.reinstall, 0, 0, false, "",

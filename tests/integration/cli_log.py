@@ -23,7 +23,7 @@ from scheduler_api import subscribe_and_leave  # noqa: E402
 from task_processes import task_processes  # noqa: E402
 
 WHERE = TOP / "build" / "cli-log-run" / str(os.getpid())
-MASTER_FLAGS = ("--segment-mb", "1", "--snapshot-mb", "1")
+MASTER_FLAGS = ("--segment-mb", "1", "--snapshot-mb", "1", "--history-keep", "0")     # a log that is cut; events.py has the archive
 OK, ERROR, CORRUPT, USAGE = 0, 1, 4, 64
 BLOCK = 4096
 

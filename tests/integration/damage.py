@@ -132,11 +132,11 @@ def shared_directory(f: Directories) -> None:
 def foreign_directory(f: Directories) -> None:
     for changed, what in (({"cluster_id": "f" * 32}, "cluster"), ({"node": "2"}, "node")):
         directory = f.copy()
-        before = {file.name: file.read_bytes() for file in directory.iterdir() if file.name != "LOCK"}
+        before = {file: file.read_bytes() for file in directory.rglob("*") if file.is_file() and file.name != "LOCK"}
         got = f.start(directory, **changed)
         check(got.returncode == USAGE, f"another {what}: exit {got.returncode}: {got.stderr[-300:]!r}")
         check(what in got.stderr, f"another {what}: it said {got.stderr[-300:]!r}")
-        after = {file.name: file.read_bytes() for file in directory.iterdir() if file.name != "LOCK"}
+        after = {file: file.read_bytes() for file in directory.rglob("*") if file.is_file() and file.name != "LOCK"}
         check(before == after, f"another {what}: the directory was changed")
 
 

@@ -48,7 +48,7 @@ class DirectoryGone:
         wait_until("a snapshot everywhere", 20, lambda: all(self._holds_snapshot(node) for node in self.cluster.masters))
         subscribe_and_leave(self.cluster, "young", 10, failover_timeout=3600)
         for node in self.cluster.masters:
-            shutil.rmtree(node.dir)
+            wait_until("it is deleted", 20, lambda node=node: shutil.rmtree(node.dir) is None)     # its master may add a file meanwhile
         wait_until("three alarms", 10, lambda: len(self._unadmitted()) == 3)
         got = self.cluster.conclave("status")
         check(got.returncode == DEGRADED and "snapshot save" in got.stdout, f"{got}")

@@ -16,7 +16,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, need_root, run  # noqa: E402
 from cluster import TOP, Cluster, request, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
-from scheduler_api import subscribe_once, task_info  # noqa: E402
+from scheduler_api import labels, subscribe_once, task_info  # noqa: E402
 
 WHERE = TOP / "build" / "disk-full-run" / str(os.getpid())
 DISK = 48 << 20         # bytes of a master's file system
@@ -204,6 +204,22 @@ def starts_full(cluster: Cluster) -> None:
     print(f"    service {time.monotonic() - begun:.1f} s after the space")
 
 
+def the_archive_goes_before_any_alarm(cluster: Cluster) -> None:
+    node = cluster.masters[0]
+    wait_until("no alarm", BACK, lambda: not any("DISK" in code for one in cluster.masters for code in codes(cluster, one)))
+    framework = Framework(cluster.leading().host, "large")
+
+    def archived() -> list:
+        subscribe_once(cluster.leading().host, "large", framework.id, failover_timeout=600, labels=labels(60_000))
+        return list(node.dir.glob("archive/entries-*"))
+    oldest = min(wait_until("an archive", 60, archived, pause=0))
+    alarms = node.log.read_text().count("disk_space")
+    fill(node, leave=7 << 20)       # less than twice the soft mark
+    wait_until("it is deleted", 30, lambda: not oldest.exists())
+    check(node.log.read_text().count("disk_space") == alarms, "an alarm came first")
+    free(node)
+
+
 def main() -> int:
     need_root("disk_full", "loop mounts")
     cluster = Cluster(WHERE, agents=1, master_flags=("--segment-mb", "1", "--snapshot-mb", "1"))
@@ -212,7 +228,7 @@ def main() -> int:
         cluster.start()
         cluster.ready()
         claims = [(function.__name__.replace("_", " "), lambda f=function: (f(cluster), all_alive(cluster)))
-                  for function in (full_follower, full_leader, soft, starts_full, log_runs_full)]
+                  for function in (full_follower, full_leader, soft, starts_full, log_runs_full, the_archive_goes_before_any_alarm)]
         status = run(claims)
         if status:
             print(cluster.tails(40))

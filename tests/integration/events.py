@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Events reach their reader exactly once while masters are killed, and the history of the cluster outlives its snapshots."""
 import contextlib
+import datetime
 import http.client
 import json
 import os
@@ -14,9 +15,11 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, equal, run_on  # noqa: E402
 from cluster import BINARY, HTTP, TOP, Cluster, request, wait_until  # noqa: E402
+from scheduler_api import subscribe_and_leave  # noqa: E402
 from short_tasks import ShortTasks  # noqa: E402
 
 WHERE = TOP / "build" / "events-run" / str(os.getpid())
+HISTORY_MB = 16
 PATH = "/conclave/v1/events"
 
 
@@ -39,6 +42,7 @@ class Events:
         self.cluster = cluster
         self.seen = []      # by the reader that followed through all faults
         self.last = 0       # the last entry that it saw
+        self.past = None    # what the tools told of that time while the log had it
 
     def _rows(self, *words) -> list:
         def answered():
@@ -132,8 +136,89 @@ class Events:
         node.start()
         self.cluster.leading()
 
+    def _snapshots(self, count: int) -> None:
+        """Fills the log until the leader has taken so many more snapshots."""
+        leader, taken = self.cluster.leading(), set()
+
+        def more() -> bool:
+            taken.add(max((file.name for file in leader.dir.glob("snapshot-*")), default=""))
+            with contextlib.suppress(AssertionError, EOFError):     # an election
+                subscribe_and_leave(self.cluster, "filler", 60_000)
+            wait_until("all have it", 60, self.cluster.same_applied, pause=0.002)     # nobody falls behind and gets a snapshot
+            return len(taken) > count
+        wait_until("snapshots", 120, more, pause=0)
+
+    def _without_gap(self):
+        return next(node for node in self.cluster.masters if "archive_gap" not in node.log.read_text())
+
+    def _past(self, *source) -> list:
+        """What the tools tell of the time of the first claim."""
+        event = [event for event in self.seen if event["type"] == "task_finished"][5]
+        when = datetime.datetime.fromtimestamp(0, datetime.timezone.utc) + datetime.timedelta(milliseconds=event["time_ms"])
+        moment = when.isoformat(timespec="milliseconds")
+        log = self._rows("log", "ls", "--to", str(self.last), "--limit", "1000000", *source)
+        index = [row["position"][:-2] for row in log if row["position"].endswith(".0") and row.get("wall", "9")[:23] <= moment[:23]][-1]
+        diff = self._rows("state", "diff", moment, str(self.last), *source)
+        equal(diff, self._rows("state", "diff", index, str(self.last), *source), "the diff since a time")
+        equal(self._rows("events", "--from", "1d", *source)[:len(self.seen)], self.seen, "replayed events")
+        history = self._rows("task", "history", event["task"], *source)
+        return [log, diff, [row for row in history if int(row["position"].split(".")[0]) <= self.last]]
+
+    def history_outlives_snapshots_and_a_master_that_missed_it(self) -> None:
+        self.past = self._past()
+        away = self._follower()
+        away.kill()
+        away.reap()
+        self._snapshots(2)
+        self._restart(self.cluster.leading())
+        self._snapshots(2)
+        away.start()
+        wait_until("all have caught up", 60, self.cluster.same_applied)
+        equal([line["type"] for line in lines_of(request(away.host, "GET", f"{PATH}?after=5&follow=0", timeout=30)[2])[:2]],
+              ["start", "reset"], "at the master that got a snapshot")
+        wait_until("a snapshot behind its gap", 30, lambda: list(away.dir.glob("archive/snapshot-*")))
+        wait_until("it leads", 60, lambda: self.cluster.conclave("members", "transfer", away.name[1:]) and self.cluster.leader() is away)
+        wait_until("all have caught up", 60, self.cluster.same_applied)
+        check(json.loads(request(away.host, "GET", "/conclave/v1/log?count=0")[2])["first"] > self.last, "the log was not cut")
+        equal(self._past(), self.past, "the past")
+        equal(request(away.host, "GET", "/conclave/v1/archive?file=../vote")[0], 400, "a file outside the archive")
+        equal({row["change"] for row in self._rows("state", "diff", "7d", "now") if row["kind"] == "agent"}, {"added"}, "since the beginning")
+
+    def a_directory_has_its_history_and_starts_with_a_damaged_one(self) -> None:
+        node = self._without_gap()
+        node.kill()
+        node.reap()
+        check(not (node.dir / f"log-{1:016x}").exists(), "the log was not cut")
+        equal(self._past("--data-dir", str(node.dir)), self.past, "the past")
+        oldest = min(node.dir.glob("archive/entries-*"))
+        oldest.write_bytes(oldest.read_bytes()[:-1])
+        told = self.cluster.conclave("log", "ls", "--data-dir", str(node.dir))
+        check(told.returncode == 4 and oldest.name in told.stderr and "delete that file" in told.stderr, told.stderr)
+        node.start()
+        wait_until("it has caught up", 60, self.cluster.same_applied)
+
+    def a_full_archive_drops_its_oldest_part_and_replays_the_rest(self) -> None:
+        node = self._without_gap()
+        wait_until("entry 1 is dropped", 90, lambda: self._snapshots(1) or not list(node.dir.glob(f"archive/entries-{1:016x}-*")))
+        node.kill()
+        node.reap()
+        size = sum(file.stat().st_size for file in node.dir.glob("archive/*"))
+        check(HISTORY_MB << 19 < size <= (HISTORY_MB + 1) << 20, f"it has {size} bytes")
+        oldest = min(node.dir.glob("archive/snapshot-*"))
+        check(not (node.dir / oldest.name).exists(), "the log has that snapshot too")
+        check(self._rows("state", "diff", str(int(oldest.name.split("-")[1], 16)), "now", "--data-dir", str(node.dir)), "no difference")
+        early = self.cluster.conclave("state", "diff", "7d", "now", "--data-dir", str(node.dir))
+        check(early.returncode == 1 and "the history begins at" in early.stderr, early.stderr)
+
+    def a_restore_sets_the_archive_aside(self) -> None:
+        self.cluster.stop()
+        directory, backup = self.cluster.masters[0].dir, str(WHERE / "backup")
+        self._rows("snapshot", "save", backup, "--data-dir", str(directory))
+        self._rows("snapshot", "restore", backup, "--set-aside", "--peers", "1=127.0.0.1", "--node", "1", "--data-dir", str(directory))
+        equal([path.parent.name for path in directory.rglob("archive")], ["before-restore-1"], "archives")
+
 
 if __name__ == "__main__":
     shutil.rmtree(WHERE, ignore_errors=True)
     sys.exit(run_on(Cluster(WHERE, agents=1, resources="cpus:1;mem:8192;disk:8192",
-                            master_flags=("--segment-mb", "1", "--snapshot-mb", "4")), Events))
+                            master_flags=("--segment-mb", "1", "--snapshot-mb", "2", "--history-mb", str(HISTORY_MB))), Events))

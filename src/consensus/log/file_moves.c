@@ -12,6 +12,7 @@
 
 #include "consensus/log/disk_file.h"
 #include "consensus/log/identity.h"
+#include "consensus/log/log_archive.h"
 #include "consensus/log/vote.h"
 
 int directory_sync(const char *path, struct err *err) {
@@ -49,6 +50,7 @@ int files_set_aside(const char *dir, const char *aside, struct err *err) {
     int rc = file_move(dir, aside, IDENTITY_FILE, err);
     if (rc == 0) rc = directory_sync(dir, err);
     if (rc == 0) rc = files_move(dir, aside, err);
+    if (rc == 0) rc = file_move(dir, aside, LOG_ARCHIVE_DIRECTORY, err);
     if (rc == 0) rc = directory_sync(aside, err);
     return rc == 0 ? directory_sync(dir, err) : rc;
 }

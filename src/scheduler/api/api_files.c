@@ -18,9 +18,6 @@
 #include "scheduler/api/handlers.h"
 #include "wire/json.h"
 
-#define FILE_PAGE      (1u << 20)
-#define FILE_READS_MAX 4 /* at once; further ones are answered 503 */
-
 /* ---- read ---- */
 
 struct read_wait {

@@ -11,6 +11,7 @@
 #include "scheduler/events/ring.h"
 #include "scheduler/leader/agents.h"
 #include "scheduler/leader/applied.h"
+#include "scheduler/leader/archiver.h"
 #include "scheduler/leader/capacity.h"
 #include "scheduler/leader/freshness.h"
 #include "scheduler/leader/kept_snapshot.h"
@@ -23,6 +24,8 @@
 #include "wire/arena.h"
 
 #define CALL_ANSWER_MAX (256u << 20) /* bytes of one answer, and of what it is made from */
+#define FILE_PAGE       (1u << 20)   /* bytes of a file in one answer */
+#define FILE_READS_MAX  4            /* at once; further ones are answered 503 */
 
 struct large_calls {
     struct queue waiting;
@@ -45,6 +48,9 @@ struct master_parts {
     struct applied applied;
     struct capacity capacity;
     struct kept_snapshot kept;
+    struct archiver archiver;
+    struct event_ring events;
+    struct event_streams *event_streams; /* of the API, which sets it */
     struct freshness freshness;
     struct series *series; /* NULL once the master closes */
 
@@ -52,11 +58,9 @@ struct master_parts {
     unsigned relayed_reads, relayed_changes; /* relay.c */
     struct canvass *canvass;                 /* api_masters.c; NULL: none is under way */
     bool comparing;                          /* api_diff.c */
-    struct event_ring events;
-    struct event_streams *event_streams; /* of the API, which sets it */
 
     /* Work on libuv's pool, which may end after the API. */
-    unsigned file_reads;            /* api_files.c */
+    unsigned file_reads;            /* api_files.c, api_archive.c */
     struct large_calls large_calls; /* call_parse.c */
 };
 

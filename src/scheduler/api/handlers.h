@@ -41,5 +41,6 @@ void admin_events(struct call *call);  /* event_streams.c */
 void admin_read(struct call *call);    /* api_files.c: what back-ups need */
 void admin_snapshots(struct call *call);
 void admin_snapshot(struct call *call);
+void admin_archive(struct call *call); /* api_archive.c */
 
 #endif

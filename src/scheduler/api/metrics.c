@@ -40,6 +40,8 @@ static void metrics_replica(const struct metrics *m, const struct master_parts *
     put(m, "conclave_applied_index", NULL, "gauge", "last applied entry", (double)r.applied_index);
     put(m, "conclave_snapshot_index", NULL, "gauge", "entry of the newest snapshot", (double)r.snapshot_index);
     put(m, "conclave_log_bytes", NULL, "gauge", "size of the log on disk", (double)r.log_bytes);
+    put(m, "conclave_archive_bytes", NULL, "gauge", "size of the archive behind the log",
+        (double)parts->archiver.bytes);
     put(m, "conclave_disk_free_bytes", NULL, "gauge", "room on the log's file system", (double)r.disk_free_bytes);
     put(m, "conclave_log_writes_total", NULL, "counter", "durable writes of the log", (double)r.writes);
     put(m, "conclave_pending_commands", NULL, "gauge", "proposed and not yet applied", (double)r.pending_commands);

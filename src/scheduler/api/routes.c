@@ -41,6 +41,7 @@ static const struct route routes[] = {
     {"/conclave/v1/read", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_read},
     {"/conclave/v1/snapshots", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_snapshots},
     {"/conclave/v1/snapshot", ROUTE_EXACT, RIGHT_ADMIN, RIGHT_NONE, admin_snapshot},
+    {"/conclave/v1/archive", ROUTE_EXACT, RIGHT_ADMIN, RIGHT_NONE, admin_archive},
     {"/conclave/v1/log", ROUTE_EXACT, RIGHT_ADMIN, RIGHT_NONE, admin_log},
 };
 

@@ -31,9 +31,10 @@ struct master_config { /* of the process, for its life */
     uint64_t agent_timeout_ms; /* seeds of the configuration record */
     uint64_t framework_reregister_timeout_ms;
     uint64_t history_tasks;
-    uint64_t level;      /* feature level of a new cluster; 0: the newest that this program knows */
-    bool chaos;          /* fault commands allowed */
-    const char *run_dir; /* for master_run.c: net/host_file.h */
+    uint64_t archive_keep_ms, archive_bytes; /* bounds of the archive; 0 bytes: it is never touched */
+    uint64_t level;                          /* feature level of a new cluster; 0: the newest that this program knows */
+    bool chaos;                              /* fault commands allowed */
+    const char *run_dir;                     /* for master_run.c: net/host_file.h */
 };
 
 /* Sessions and agents report here what offers must know. They call this table because offers.h is a layer above them.
