@@ -143,7 +143,8 @@ class Events:
         def more() -> bool:
             taken.add(max((file.name for file in leader.dir.glob("snapshot-*")), default=""))
             with contextlib.suppress(AssertionError, EOFError):     # an election
-                subscribe_and_leave(self.cluster, "filler", 60_000)
+                for _ in range(4):
+                    subscribe_and_leave(self.cluster, "filler", 60_000)
             wait_until("all have it", 60, self.cluster.same_applied, pause=0.002)     # nobody falls behind and gets a snapshot
             return len(taken) > count
         wait_until("snapshots", 120, more, pause=0)

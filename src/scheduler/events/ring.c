@@ -67,16 +67,16 @@ void event_ring_add(struct event_ring *ring, const struct cluster_event *event) 
     struct head head = {event->id, event->wall_ms, event->term, event->leader, (uint8_t)event->type, event->task_state,
                         {0}};
     uint8_t *begin = block->data + block->used, *at = begin + sizeof head;
+    memcpy(begin, &head, sizeof head);
     for (unsigned i = 0; i < EVENT_TEXTS; i++) {
         size_t len = event->texts[i] ? strnlen(event->texts[i], EVENT_TEXT_MAX) : 0;
         if (len == 0) continue;
-        head.lens[i] = (uint8_t)len;
-        memcpy(at, event->texts[i], len);
+        begin[offsetof(struct head, lens) + i] = (uint8_t)len;
+        memmove(at, event->texts[i], len); /* GCC would inline memcpy as `rep movs`, which is slow for short texts */
         at[len] = '\0';
         at += len + 1;
     }
     size_t size = (size_t)(at - begin) + 2;
-    memcpy(begin, &head, sizeof head);
     store_u16(at, (uint16_t)size);
     block->used += size;
     block->last = ring->newest = event->id;
