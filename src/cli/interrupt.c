@@ -18,6 +18,11 @@ void interrupt_catch(void) {
     (void)sigaction(SIGTERM, &action, NULL);
 }
 
+void interrupt_catch_hangup(void) {
+    if (signal(SIGHUP, on_signal) == SIG_IGN) (void)signal(SIGHUP, SIG_IGN);
+    (void)signal(SIGPIPE, on_signal);
+}
+
 bool interrupted(void) {
     return caught != 0;
 }

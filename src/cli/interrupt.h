@@ -7,6 +7,8 @@
 #include <stdbool.h>
 
 void interrupt_catch(void);
+/* Lets a closed pipe count as an interruption too, and a closed terminal unless the command runs under nohup. */
+void interrupt_catch_hangup(void);
 bool interrupted(void);
 /* Sleeps until the time is over or a signal comes. */
 void interrupt_sleep_ms(unsigned ms);

@@ -238,7 +238,7 @@ static size_t on_stream_body(char *data, size_t size, size_t n, void *ctx) {
             on_event(r, (const Mesos__V1__Scheduler__Event *)message);
         arena_done(&arena);
     }
-    return rc < 0 || r->ended || r->failed_for_good ? 0 : size * n;
+    return rc < 0 ? 0 : size * n;
 }
 
 static void output_copy(struct run *r) {
@@ -289,14 +289,14 @@ static void stream_read(struct run *r) {
             output_copy(r);
             r->next_output_ms = clock_mono_ms() + RUN_OUTPUT_MS;
         }
-        if (running) (void)curl_multi_poll(multi, NULL, 0, RUN_OUTPUT_MS, NULL);
+        if (running && !run_over(r)) (void)curl_multi_poll(multi, NULL, 0, RUN_OUTPUT_MS, NULL);
     }
-    curl_multi_remove_handle(multi, r->stream);
     r->subscribed = false;
-    if (run_over(r) && r->task.framework_id[0]) { /* the master still knows the stream, so it takes these calls */
+    if (run_over(r) && r->task.framework_id[0]) { /* the master takes calls only while the stream is open */
         if (!r->ended && r->launched) (void)run_kill(&r->task);
         r->torn_down = run_call(&r->task, "TEARDOWN") == 0;
     }
+    curl_multi_remove_handle(multi, r->stream);
     curl_easy_cleanup(r->stream);
     curl_multi_cleanup(multi);
     curl_slist_free_all(headers);
@@ -415,7 +415,9 @@ int run_main(int argc, char **argv) {
     r.deadline_ms = clock_mono_ms() + r.seconds * 1000;
     r.explain_ms = clock_mono_ms() + RUN_EXPLAIN_MS;
     r.state = MESOS__V1__TASK_STATE__TASK_STAGING;
+    interrupt_catch_hangup();
     code = run_loop(&r);
+    if (code == EXIT_INTERRUPTED) clearerr(stdout); /* a reader that has left, as head does, needs no message */
     resources_need_done(&r.need);
     return code;
 }

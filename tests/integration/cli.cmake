@@ -7,6 +7,9 @@ set_tests_properties(operator PROPERTIES LABELS integration TIMEOUT 120 ENVIRONM
 # What people type first, word by word.
 add_test(NAME first_words COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/first_words.py")
 set_tests_properties(first_words PROPERTIES LABELS integration TIMEOUT 180 ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
+# Habits from other tools, slips of the pen and awkward tasks.
+add_test(NAME stumbles COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/stumbles.py")
+set_tests_properties(stumbles PROPERTIES LABELS integration TIMEOUT 300 ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
 # conclave log tail -f, with masters that die, fall behind or are cut off.
 add_test(NAME log_tail COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/log_tail.py")
 set_tests_properties(log_tail PROPERTIES LABELS integration TIMEOUT 120 ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")

@@ -1,0 +1,59 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Habits from other tools, slips of the pen and awkward tasks. Each must work, or get an answer that leads on and does no harm."""
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+from claims import check, equal, run_on  # noqa: E402
+from cluster import BINARY, TOP, Cluster, request, wait_until  # noqa: E402
+from framework import Framework  # noqa: E402
+from task_processes import task_processes  # noqa: E402
+
+WHERE = TOP / "build" / "stumbles-run" / str(os.getpid())
+OK, ERROR, DEGRADED, NO_QUORUM, USAGE, INTERRUPTED = 0, 1, 2, 3, 64, 130
+AWAIT_GO = "until [ -e go ]; do sleep 0.1; done"
+
+
+class Stumbles:
+    def __init__(self, cluster: Cluster):
+        self._c, self._master = cluster, cluster.masters[0].host
+
+    def _start(self, line: str, **more: str) -> subprocess.Popen:
+        """Types `conclave LINE` into a shell. SIGHUP is not ignored there, even if the tests run under nohup."""
+        return subprocess.Popen(["env", "--default-signal", "bash", "-c", f'exec "$0" {line}', pathlib.Path(BINARY).resolve()], cwd=WHERE,
+                                env={**os.environ, "COLUMNS": "0", "CONCLAVE_MASTERS": self._c.http, **more}, text=True,
+                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+    def _says(self, line: str, status: int, *words: str, **more: str) -> str:
+        process = self._start(line, **more)
+        said = "".join(process.communicate(timeout=60))
+        check(process.returncode == status and all(word in said for word in words), f"{line}: status {process.returncode}: {said}")
+        return said
+
+    def _sandbox(self) -> pathlib.Path:
+        """Of the newest task."""
+        task = json.loads(self._says("task ls -o json", OK))[-1]["id"]
+        return next(WHERE.glob(f"a1/**/{task}/**/stdout")).parent
+
+    def run_leaves_no_framework_behind(self) -> None:
+        for _ in range(15):
+            self._says("run true", OK)
+        wait_until("no framework is left", 20, lambda: not json.loads(self._says("framework ls -o json", OK)))
+
+    def a_task_ends_with_its_pipe_or_terminal(self) -> None:
+        for leave in (lambda run: run.stdout.close()), (lambda run: run.send_signal(signal.SIGHUP)):
+            with self._start("run 'while :; do echo y; sleep 0.1; done'") as run:
+                equal(run.stdout.readline(), "y\n", "the first line")
+                leave(run)
+                equal((run.wait(timeout=30), run.stderr.read()), (INTERRUPTED, ""), "its end")
+            wait_until("the task has ended", 20, lambda: not task_processes(WHERE))
+
+
+if __name__ == "__main__":
+    WHERE.parent.mkdir(parents=True, exist_ok=True)
+    sys.exit(run_on(Cluster(WHERE, masters=1, agents=1, resources="cpus:4;mem:4096;disk:4096"), Stumbles))
