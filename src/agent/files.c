@@ -356,17 +356,19 @@ static void download_handle(struct agent_process *a, const struct http_request *
         status_reply(request->exchange, status ? status : 403);
         return;
     }
-    char gone[24];
+    char gone[24], size[24];
     int64_t first = file_gone(&file);
     (void)snprintf(gone, sizeof gone, "%" PRId64, first);
-    const struct http_field fields[] = {{"Content-Type", "application/octet-stream"}, {"Conclave-Gone", gone}};
+    (void)snprintf(size, sizeof size, "%" PRId64, (int64_t)file.st.st_size);
+    const struct http_field fields[] = {
+        {"Content-Type", "application/octet-stream"}, {"Conclave-Size", size}, {"Conclave-Gone", gone}};
     d->exchange = request->exchange;
     d->file = file;
     d->at = offset < first ? first : offset;
     (void)uv_timer_init(&a->loop, &d->timer);
     d->timer.data = d;
     http_exchange_on_closed(d->exchange, on_download_gone, d);
-    http_stream_begin(d->exchange, 200, fields, first > 0 ? 2 : 1);
+    http_stream_begin(d->exchange, 200, fields, first > 0 ? 3 : 2);
     (void)uv_timer_start(&d->timer, on_download_timer, 0, DOWNLOAD_PAUSE_MS);
 }
 

@@ -67,7 +67,9 @@ static void easy_finish(CURL *easy, CURLcode code, const char *host_port, struct
     curl_off_t connect = 0;
     curl_easy_getinfo(easy, CURLINFO_CONNECT_TIME_T, &connect);
     a->sent = connect > 0 && code != CURLE_COULDNT_CONNECT && code != CURLE_COULDNT_RESOLVE_HOST;
-    struct curl_header *gone;
+    struct curl_header *gone, *size;
+    bool sized = curl_easy_header(easy, "Conclave-Size", 0, CURLH_HEADER, -1, &size) == CURLHE_OK;
+    a->size = sized ? strtoull(size->value, NULL, 10) : UINT64_MAX;
     if (curl_easy_header(easy, "Conclave-Gone", 0, CURLH_HEADER, -1, &gone) == CURLHE_OK)
         a->gone = strtoull(gone->value, NULL, 10);
     if (next && !strncmp(next, "http://", 7))

@@ -19,6 +19,7 @@ struct answer {
     struct buf body;
     char location[HOST_PORT_MAX]; /* where the answer redirects to, if that was not followed; else "" */
     uint64_t gone;                /* header Conclave-Gone: bytes at the start of a task's output that were deleted */
+    uint64_t size;                /* header Conclave-Size: bytes of that whole file; UINT64_MAX without it */
 };
 
 void answer_done(struct answer *a);

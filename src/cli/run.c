@@ -64,7 +64,8 @@ struct run {
     uint64_t explain_ms, explain_pause_ms;
     bool room_seen; /* at the last look there was room for the task */
     char agent_http[160];
-    uint64_t out_offset, err_offset, next_output_ms;
+    struct output_copy out, err;
+    uint64_t next_output_ms;
 };
 
 /* ---- why nothing happens ---- */
@@ -245,8 +246,8 @@ static void output_copy(struct run *r) {
     const struct run_task *t = &r->task;
     struct err err;
     if (!r->launched || !t->framework_id[0]) return;
-    (void)task_logs_copy(r->agent_http, t->framework_id, t->name, "stdout", &r->out_offset, stdout, &err);
-    (void)task_logs_copy(r->agent_http, t->framework_id, t->name, "stderr", &r->err_offset, stderr, &err);
+    (void)task_logs_copy(r->agent_http, t->framework_id, t->name, "stdout", &r->out, stdout, &err);
+    (void)task_logs_copy(r->agent_http, t->framework_id, t->name, "stderr", &r->err, stderr, &err);
 }
 
 static CURL *stream_open(struct run *r, const char *body, struct curl_slist *headers) {
@@ -369,8 +370,16 @@ static const char *state_name(uint32_t state) {
     return v ? v->name : "TASK_UNKNOWN";
 }
 
+/* A command that succeeded fails here if its stdout has a gap, because a pipe must not take a part for the whole. */
+static int run_finished(const struct run *r) {
+    if (!r->out.missing && !r->out.skipped) return 0;
+    fprintf(stderr, "conclave: the command succeeded, but its output is not complete: %s\n",
+            r->out.missing ? "the file stdout in its directory was deleted" : "it wrote faster than it was read here");
+    return 1;
+}
+
 static int run_end(const struct run *r) {
-    if (r->ended && r->exit_status == 0 && r->state == MESOS__V1__TASK_STATE__TASK_FINISHED) return 0;
+    if (r->ended && r->exit_status == 0 && r->state == MESOS__V1__TASK_STATE__TASK_FINISHED) return run_finished(r);
     if (r->launched && !r->ended && !r->failed_for_good && !r->torn_down) return run_leaderless(r);
     if (r->stop == RUN_SIGNAL) return EXIT_INTERRUPTED;
     if (r->stop == RUN_TIMEOUT && r->launched)

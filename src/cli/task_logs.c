@@ -11,6 +11,7 @@
 #include "cli/command.h"
 #include "cli/interrupt.h"
 #include "cli/lookup.h"
+#include "cli/plain.h"
 #include "cli/status.h"
 #include "conclave/admin.pb-c.h"
 
@@ -19,9 +20,9 @@
 #define STATE_MS  1000       /* between looks whether the task has ended */
 #define SILENT_MS 30000      /* without an answer of its agent, until it gives up */
 
-/* Uses the download endpoint, because /files/read answers text only. */
-int task_logs_copy(const char *agent_http, const char *framework_id, const char *task_id, const char *file,
-                   uint64_t *offset, FILE *out, struct err *err) {
+/* Uses the download endpoint, because /files/read answers text only. ERR_BUSY: the file begins anew. */
+static int download(const char *agent_http, const char *framework_id, const char *task_id, const char *file,
+                    struct output_copy *at, FILE *out, struct err *err) {
     struct buf path;
     struct answer answer;
     if (!agent_http || !*agent_http) return err_set(err, ERR_NOT_FOUND, "the address of the task's agent is not known");
@@ -30,30 +31,46 @@ int task_logs_copy(const char *agent_http, const char *framework_id, const char 
     url_component(framework_id, &path);
     (void)buf_append_str(&path, "/executors/");
     url_component(task_id, &path);
-    (void)buf_printf(&path, "/runs/latest/%s&offset=%" PRIu64, file, *offset);
+    (void)buf_printf(&path, "/runs/latest/%s&offset=%" PRIu64, file, at->offset);
     (void)buf_append_byte(&path, '\0');
     const struct request request = {.method = "GET", .path = (char *)path.data, .timeout_ms = 10000};
     int rc = path.failed ? ERR_LIMIT : client_request(agent_http, &request, &answer);
     buf_done(&path);
     if (rc == ERR_LIMIT) return err_set(err, ERR_INVALID, "the id of the task or framework is too long");
+    at->missing = answer.status == 404;
     if (rc) {
-        *err = answer.err;
+        (void)err_set(err, rc, "the task's agent does not answer (%.150s); conclave agent ls shows its state",
+                      answer.err.text);
     } else if (answer.status == 404) {
         rc = 0;
     } else if (answer.status != 200) {
         rc = err_set(err, ERR_IO, "%s: HTTP %d", agent_http, answer.status);
+    } else if (answer.size < at->offset) {
+        (void)fprintf(stderr,
+                      "conclave: note: the task's %s was emptied, so lines may be missing; >/dev/%s does that, and "
+                      ">>/dev/%s does not\n",
+                      file, file, file);
+        at->offset = 0;
+        rc = ERR_BUSY;
     } else {
-        if (answer.gone > *offset) {
+        if (answer.gone > at->offset) {
             (void)fprintf(stderr, "conclave: note: the agent has deleted %" PRIu64 " bytes of older %s\n",
-                          answer.gone - *offset, file);
-            *offset = answer.gone;
+                          answer.gone - at->offset, file);
+            at->offset = answer.gone;
+            at->skipped = true;
         }
         (void)fwrite(answer.body.data, 1, answer.body.len, out);
         (void)fflush(out);
-        *offset += answer.body.len;
+        at->offset += answer.body.len;
     }
     answer_done(&answer);
     return rc;
+}
+
+int task_logs_copy(const char *agent_http, const char *framework_id, const char *task_id, const char *file,
+                   struct output_copy *at, FILE *out, struct err *err) {
+    int rc = download(agent_http, framework_id, task_id, file, at, out, err);
+    return rc == ERR_BUSY ? download(agent_http, framework_id, task_id, file, at, out, err) : rc;
 }
 
 /* Finds the newest task of that id, or the one whose id begins so. `framework` may be NULL. */
@@ -89,7 +106,7 @@ struct following {
     const struct options *o;
     const Conclave__Admin__Task *task;
     const char *file;
-    uint64_t offset;
+    struct output_copy at;
 };
 
 /* Tells whether the task has ended, as far as a leader can be asked. */
@@ -105,7 +122,7 @@ static bool has_ended(const struct following *f) {
 }
 
 static int copy(struct following *f, struct err *err) {
-    return task_logs_copy(f->task->agent_http, f->task->framework, f->task->id, f->file, &f->offset, stdout, err);
+    return task_logs_copy(f->task->agent_http, f->task->framework, f->task->id, f->file, &f->at, stdout, err);
 }
 
 /* Copies until the task has ended or a signal comes. */
@@ -124,6 +141,16 @@ static int follow(struct following *f, struct err *err) {
         }
         if (!ended) interrupt_sleep_ms(COPY_MS);
     }
+}
+
+/* Says where else to look when there was nothing to show. */
+static void nothing_tell(const struct following *f) {
+    char message[256];
+    (void)snprintf(message, sizeof message, "%s", f->task->message ? f->task->message : "");
+    text_plain(message);
+    fprintf(stderr, "conclave: note: nothing is in its %s%s; it is %s%s%s\n", f->file,
+            strcmp(f->file, "stdout") ? "" : " (--stderr shows the other stream)", f->task->state, *message ? ": " : "",
+            message);
 }
 
 int task_logs_main(int argc, char **argv) {
@@ -148,6 +175,7 @@ int task_logs_main(int argc, char **argv) {
     struct following f = {.o = &o, .task = task, .file = error_stream ? "stderr" : "stdout"};
     if (following) interrupt_catch();
     if (rc == 0) rc = following ? follow(&f, &err) : copy(&f, &err);
+    if (rc == 0 && !following && f.at.offset == 0) nothing_tell(&f);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
 }

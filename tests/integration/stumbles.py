@@ -53,6 +53,26 @@ class Stumbles:
                 equal((run.wait(timeout=30), run.stderr.read()), (INTERRUPTED, ""), "its end")
             wait_until("the task has ended", 20, lambda: not task_processes(WHERE))
 
+    def output_that_is_emptied_is_followed_anew(self) -> None:
+        with self._start(f"run 'echo a long line; {AWAIT_GO}; echo b >/dev/stdout; echo c'") as run:
+            equal(run.stdout.readline(), "a long line\n", "before")
+            (self._sandbox() / "go").touch()
+            equal(run.stdout.read(), "b\nc\n", "after")
+            check(">>/dev/stdout" in run.stderr.read(), "no note")
+
+    def output_with_a_gap_is_no_success(self) -> None:
+        self._says("run 'echo one; rm -rf ./*; echo two'", ERROR, "not complete", "deleted")
+        with self._start(f"run --disk 8M 'echo a; {AWAIT_GO}; yes | head -c 6000000'") as run:
+            equal(run.stdout.readline(), "a\n", "before")
+            run.send_signal(signal.SIGSTOP)
+            try:
+                (self._sandbox() / "go").touch()
+                wait_until("the task has ended", 30, lambda: "TASK_FINISHED" in self._says("task ls", OK), 0.1)
+            finally:
+                run.send_signal(signal.SIGCONT)
+            said = run.communicate(timeout=60)[1]
+            check(run.returncode == ERROR and "not complete" in said, f"status {run.returncode}: {said}")
+
 
 if __name__ == "__main__":
     WHERE.parent.mkdir(parents=True, exist_ok=True)
