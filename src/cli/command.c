@@ -19,7 +19,7 @@
 /* By the noun of OPERATOR_COMMANDS: what they are about. */
 #define OPERAND_agent     "AGENT"
 #define OPERAND_framework "FRAMEWORK"
-#define OPERAND_task      "TASK"
+#define OPERAND_task      "TASK [TASK...]"
 
 static int complete_main(int argc, char **argv);
 static int manual_main(int argc, char **argv);

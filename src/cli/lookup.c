@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "cli/plain.h"
 #include "conclave/admin.pb-c.h"
 
 /* Which rows are asked for. An error has room for four candidates. */
@@ -63,15 +64,28 @@ static int rows_ask(const struct options *o, const struct kind *kind, const char
     return 0;
 }
 
-/* Writes "ID (HOST, active), ID (HOST, gone) and 3 more". */
+/* An agent stays active for a while without a link, beside the new agent of its host. */
+static const char *state_text(const struct kind *kind, const ProtobufCMessage *row) {
+    const char *state = lookup_text(row, kind->shown[1]);
+    bool is_agent = row->descriptor == &conclave__admin__agent__descriptor;
+    return is_agent && !strcmp(state, "active") && !((const Conclave__Admin__Agent *)row)->connected ? "no link"
+                                                                                                     : state;
+}
+
+/* Writes "ID (HOST, active), ID (HOST, gone) and 3 more". Only whole candidates are written. */
 static void candidates_print(const struct kind *kind, const struct found *found, char *ret, size_t size) {
-    size_t at = 0;
-    ret[0] = '\0';
-    for (size_t i = 0; i < found->n && at < size; i++)
-        at += (size_t)snprintf(ret + at, size - at, "%s%.40s (%.20s, %.20s)", i ? ", " : "",
-                               lookup_text(found->rows[i], "id"), lookup_text(found->rows[i], kind->shown[0]),
-                               lookup_text(found->rows[i], kind->shown[1]));
-    if (found->left_out && at < size) (void)snprintf(ret + at, size - at, " and %" PRIu64 " more", found->left_out);
+    size_t at = 0, i = 0;
+    for (; i < found->n; i++) {
+        size_t len = (size_t)snprintf(ret + at, size - at, "%s%.40s (%.20s, %.20s)", i ? ", " : "",
+                                      lookup_text(found->rows[i], "id"), lookup_text(found->rows[i], kind->shown[0]),
+                                      state_text(kind, found->rows[i]));
+        if (at + len + sizeof " and 10000000 more" > size) break;
+        at += len;
+    }
+    uint64_t more = found->left_out + found->n - i;
+    ret[at] = '\0';
+    if (more) (void)snprintf(ret + at, size - at, " and %" PRIu64 " more", more);
+    text_plain(ret);
 }
 
 static int nobody(const struct options *o, const struct kind *kind, const char *text, const char *framework,

@@ -7,6 +7,8 @@
 #include "cli/agent_drain.h"
 #include "cli/command.h"
 #include "cli/lookup.h"
+#include "cli/status.h"
+#include "conclave/admin.pb-c.h"
 #include "wire/json_write.h"
 
 #define BODY_MAX  4096
@@ -31,7 +33,7 @@ static const struct {
 struct given { /* by flags */
     uint64_t times[TIME_COUNT];
     const char *framework;
-    bool wait;
+    bool wait, force;
 };
 
 /* Fills the table behind the flags that all commands have. */
@@ -51,6 +53,9 @@ static void flags_add(const struct operation *op, struct given *given, struct fl
                                 false,
                                 "ID",
                                 "the task's framework, if several have a task of that id"};
+    if (op->command == COMMAND_agent_gone)
+        *flag++ = (struct flag){
+            "force", FLAG_BOOL, &given->force, 0, 0, false, "", "even if the agent answers and runs tasks"};
     if (op->command == COMMAND_agent_drain)
         *flag = (struct flag){"wait", FLAG_BOOL, &given->wait, 0, 0, false, "", "return when no task runs there"};
 }
@@ -88,11 +93,44 @@ static int command_post(const struct options *o, const struct operation *op, con
     if (op->command == COMMAND_agent_drain) {
         /* agent_drain_follow tells more */
     } else if (o->output == OUTPUT_TABLE) {
-        printf("%s %s: done\n", op->words, lookup_text(row, "id"));
+        printf("%s %s: %s\n", op->words, lookup_text(row, "id"),
+               op->command == COMMAND_task_kill ? "it gets SIGTERM, and SIGKILL after its grace period" : "done");
     } else {
         printf("%.*s\n", (int)answer.body.len, answer.body.data ? (const char *)answer.body.data : "");
     }
     answer_done(&answer);
+    return 0;
+}
+
+/* The link of a host that has just lost power still counts as connected, so the agent is asked itself. */
+static bool agent_answers(const Conclave__Admin__Agent *agent) {
+    const struct request request = {.method = "GET", .path = "/health", .timeout_ms = 3000};
+    struct answer answer;
+    if (!agent->connected) return false;
+    bool answers = client_request(agent->http, &request, &answer) == 0;
+    answer_done(&answer);
+    return answers;
+}
+
+/* Refuses what is probably a mistake. The beginning of an id is not enough, or a kill of db-1 could hit db-10. */
+static int target_check(const struct operation *op, const struct given *given, const char *typed,
+                        const ProtobufCMessage *row, struct err *err) {
+    const Conclave__Admin__Agent *agent = strcmp(op->noun, "agent") ? NULL : (const Conclave__Admin__Agent *)row;
+    const char *id = lookup_text(row, "id"), *name = agent                      ? agent->hostname
+                                                     : strcmp(op->noun, "task") ? lookup_text(row, "name")
+                                                                                : id;
+    size_t len = strlen(typed);
+    if (!strncmp(id, typed, len) && id[len] && strcmp(name, typed) != 0)
+        return err_set(err, ERR_NOT_FOUND, "there is no %s %.60s; if you mean %.100s, give that whole id", op->noun,
+                       typed, id);
+    if (op->command == COMMAND_task_kill && task_state_ended(lookup_text(row, "state")))
+        return err_set(err, ERR_NOT_FOUND,
+                       "task %.80s has ended already; it is listed until its framework acknowledges that", id);
+    if (agent && op->command == COMMAND_agent_gone && !given->force && agent->running && agent_answers(agent))
+        return err_set(err, ERR_EXISTS,
+                       "%.40s answers and runs tasks, which would be told as lost and run on; end them first with "
+                       "conclave agent drain %.40s --within 0 --wait, or give --force",
+                       typed, typed);
     return 0;
 }
 
@@ -109,11 +147,14 @@ static int operate(const struct operation *op, int argc, char **argv) {
     flags_add(op, &given, table + common);
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = lookup(&o, op->noun, argv[rest], given.framework, &arena, &row, &err);
-    if (rc == 0) rc = command_post(&o, op, &given, row, &err);
-    code = rc ? fail(&err) : 0;
-    if (rc == 0 && op->command == COMMAND_agent_drain)
-        code = agent_drain_follow(&o, lookup_text(row, "id"), given.wait);
+    for (; rest < argc; rest++) {
+        int rc = lookup(&o, op->noun, argv[rest], given.framework, &arena, &row, &err);
+        if (rc == 0) rc = target_check(op, &given, argv[rest], row, &err);
+        if (rc == 0) rc = command_post(&o, op, &given, row, &err);
+        if (rc) code = fail(&err);
+        if (rc == 0 && op->command == COMMAND_agent_drain)
+            code = agent_drain_follow(&o, lookup_text(row, "id"), given.wait);
+    }
     arena_done(&arena);
     return code;
 }

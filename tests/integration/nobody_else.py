@@ -91,7 +91,7 @@ class Claims:
         check(all(f"orphan-{n}" in several for n in (1, 2, 3)), f"it does not name them: {several}")
         nobody = self._do("task", "kill", "orphan-9", want=ERROR)
         check("orphan-1" in nobody, f"it does not name those that are there: {nobody}")
-        equal(self._do("task", "kill", "orphan-1", "--grace", "1s"), "task kill orphan-1: done\n", "kill")
+        equal(self._do("task", "kill", "orphan-1", "--grace", "1s"), "task kill orphan-1: it gets SIGTERM, and SIGKILL after its grace period\n", "kill")
         wait_until("the task has ended", 15, lambda: "orphan-1" not in task_processes(self._c.where))
         wait_until("its resources are free", 10, lambda: self._agent("a1")["running"] == 2)
         asked = [json.loads(line) for line in self._do("log", "grep", "orphan-1", "--type", "task_kill", "-o", "jsonl").splitlines()]

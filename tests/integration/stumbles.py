@@ -73,6 +73,23 @@ class Stumbles:
             said = run.communicate(timeout=60)[1]
             check(run.returncode == ERROR and "not complete" in said, f"status {run.returncode}: {said}")
 
+    def only_what_is_named_in_full_is_ended(self) -> None:
+        with Framework(self._master, "shop") as f:
+            for name in "db-10", "db-20", "db-30":
+                f.run(name)
+            self._says("task kill db-1", ERROR, "no task db-1;", "db-10")
+            self._says("agent gone a1", ERROR, "runs tasks", "--force")
+            self._says("task kill db-20 nosuch db-30", ERROR, "db-20: it gets SIGTERM", "no task nosuch", "db-30: it gets SIGTERM")
+            wait_until("two have ended", 30, lambda: self._says("task ls", OK).count("TASK_KILLED") == 2, 0.1)
+            equal(list(task_processes(WHERE)), ["db-10"], "what runs")
+            self._says("task kill db-20", ERROR, "has ended already")
+            self._says("framework teardown shop", OK, f.id)
+            f.id = None
+
+    def an_error_passes_no_escape_to_the_terminal(self) -> None:
+        with Framework(self._master, "evil\x1b[31m\nx"):
+            self._says("framework teardown nosuch", ERROR, "evil?[31m?x")
+
 
 if __name__ == "__main__":
     WHERE.parent.mkdir(parents=True, exist_ok=True)

@@ -62,7 +62,8 @@ enum match match_agent(const struct agent *agent, const char *text) {
 }
 
 enum match match_framework(const struct framework *framework, const char *text) {
-    return match_id(framework->id, text);
+    enum match match = match_id(framework->id, text);
+    return match == MATCH_NONE && !strcmp(framework->name, text) ? MATCH_BEGINS : match;
 }
 
 /* The tasks of one id: the index has the newest, and the others are completed. So a million live ones do not matter. */

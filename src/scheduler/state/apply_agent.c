@@ -219,7 +219,7 @@ enum outcome_code apply_agent_forget(struct apply *a, const Conclave__Log__Agent
         return OUTCOME_NOT_FOUND;
     }
     if (agent->status == AGENT_ACTIVE)
-        return apply_refuse(a, "The agent is connected, or was a moment ago. Stop it and wait until it is unreachable; "
+        return apply_refuse(a, "The agent is connected, or was a moment ago. Stop it and wait for agent_timeout_ms; "
                                "or give it up at once, for good: conclave agent gone");
     if (agent->status == AGENT_FORGOTTEN_STATUS) return OUTCOME_NO_CHANGE;
     agent_turn(a, agent, AGENT_FORGOTTEN_STATUS);
