@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/command.h"
@@ -53,6 +54,9 @@ static int export_file(struct log_source *source, const struct log_filter *filte
     if (!strcmp(path, "-")) return export_to(source, filter, stdout, err);
     if (snprintf(temporary, sizeof temporary, "%s.tmp-%d", path, (int)getpid()) >= (int)sizeof temporary)
         return err_set(err, ERR_INVALID, "the file name is too long");
+    if (access(path, F_OK) == 0)
+        return err_set(err, ERR_EXISTS, "%.160s exists already: remove it, or give another name", path);
+    (void)umask(077); /* the log has the environments of tasks */
     FILE *out = fopen(temporary, "wxe");
     if (!out) return err_sys(err, errno, "making %.160s", temporary);
     int rc = export_to(source, filter, out, err);

@@ -158,6 +158,8 @@ static bool peer_normal(const char *text, char ret[ADDRESS_TEXT_MAX], struct err
     struct address address;
     if (!text) return err_set(err, ERR_INVALID, "--peer is required: the HOST[:PORT] of the new master") == 0;
     if (address_parse(text, MASTER_PEER_PORT, 0, &address, err)) return err_wrap(err, "--peer") == 0;
+    if (!strcmp(address.host, "0.0.0.0") || !strcmp(address.host, "::"))
+        return err_set(err, ERR_INVALID, "--peer must be an address at which the other masters reach the new one") == 0;
     (void)address_format(&address, ret);
     return true;
 }
@@ -183,7 +185,13 @@ static bool advertised_normal(struct member_options *p, char text[ADDRESS_TEXT_M
 static int member_add(struct member_options *p, const char *peer, struct arena *arena,
                       Conclave__Admin__MemberChanged **ret, struct err *err) {
     Conclave__Admin__MemberChange change = CONCLAVE__ADMIN__MEMBER_CHANGE__INIT;
-    Conclave__Admin__Members *m = NULL;
+    Conclave__Admin__Members *m = members_get(&p->o, true, arena, err);
+    for (size_t i = 0; m && i < m->n_members; i++) {
+        const Conclave__Admin__Member *other = m->members[i];
+        if ((other->http && !strcmp(other->http, peer)) || (other->link && !strcmp(other->link, peer)))
+            return err_set(err, ERR_INVALID, "master %" PRIu64 " uses %s; --peer is the address of the new master",
+                           other->id, peer);
+    }
     change.verb = (char *)"add";
     change.peer = (char *)peer;
     change.http = (char *)p->http;
@@ -191,7 +199,7 @@ static int member_add(struct member_options *p, const char *peer, struct arena *
     change.has_force = p->force;
     change.force = p->force;
     int rc = change_post(p, &change, MEMBERS_RETRY_MS, arena, ret, err);
-    if (rc == 0) m = members_get(&p->o, false, arena, err);
+    m = rc ? NULL : members_get(&p->o, false, arena, err);
     const Conclave__Admin__Member *added = m ? member_find(m, (*ret)->id) : NULL;
     if (added) {
         struct member_start start;
@@ -332,7 +340,8 @@ static int member_replace(struct member_options *p, uint64_t old, const char *pe
 }
 
 static bool id_parse(const char *text, uint64_t *ret, struct err *err) {
-    if (number_parse(text, strlen(text), UINT64_MAX, ret) && *ret > 0) return true;
+    const char *digits = text + (*text == 'm'); /* logs call master 1 "m1" */
+    if (number_parse(digits, strlen(digits), UINT64_MAX, ret) && *ret > 0) return true;
     return err_set(err, ERR_INVALID, "'%.40s' is not a master's id; conclave members ls shows the ids", text) == 0;
 }
 

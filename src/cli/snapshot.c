@@ -95,7 +95,10 @@ int snapshot_save_main(int argc, char **argv) {
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     interrupt_catch();
-    int rc = save(&o, before_damage, argv[rest], &err);
+    int rc = strcmp(argv[rest], "-")
+                 ? save(&o, before_damage, argv[rest], &err)
+                 : err_set(&err, ERR_INVALID, "a back-up cannot go to the standard output: name a file");
+    if (rc == ERR_NO_QUORUM) (void)err_wrap(&err, "only --data-dir DIR, on a master's host, can make a back-up now");
     if (interrupted()) return EXIT_INTERRUPTED;
     return rc ? fail(&err) : 0;
 }

@@ -155,7 +155,10 @@ static void alarm_of_down(Conclave__Admin__Status *s, const Conclave__Admin__Mem
     }
     if (!is_refused(m)) {
         (void)snprintf(text, sizeof text, "master %" PRIu64 " (%s) does not answer", m->id, peer);
-        alarm_add(s, arena, "MASTER_DOWN", text, "start it again; it catches up by itself");
+        (void)snprintf(next, sizeof next, "start it; if it was added by mistake: conclave members remove %" PRIu64,
+                       m->id);
+        alarm_add(s, arena, "MASTER_DOWN", text,
+                  strcmp(m->role, "voter") ? next : "start it again; it catches up by itself");
         return;
     }
     (void)snprintf(text, sizeof text, "master %" PRIu64 " (%s) is refused by the others: %s", m->id, peer,

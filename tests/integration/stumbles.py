@@ -90,6 +90,23 @@ class Stumbles:
         with Framework(self._master, "evil\x1b[31m\nx"):
             self._says("framework teardown nosuch", ERROR, "evil?[31m?x")
 
+    def files_are_neither_overwritten_nor_open_to_all(self) -> None:
+        self._says("snapshot save backup", OK)
+        self._says("log export backup", ERROR, "exists already")
+        self._says("snapshot verify backup", OK)
+        self._says("log export exported", OK)
+        equal((WHERE / "exported").stat().st_mode & 0o777, 0o600, "its mode")
+        self._says("snapshot save -", USAGE, "name a file")
+        self._says("snapshot save other --master 127.0.0.1:1", NO_QUORUM, "--data-dir")
+        self._says("snapshot restore backup --peers 1=127.0.0.1 --node 1 --data-dir a1 --set-aside", ERROR, "only if these are a master's")
+
+    def a_mistyped_master_is_refused_or_can_be_removed(self) -> None:
+        self._says("members add --peer 0.0.0.0", USAGE, "reach the new one")
+        self._says(f"members add --peer {self._master}:5050", USAGE, "master 1 uses")
+        self._says(f"members add --peer {self._master.rsplit('.', 1)[0]}.99", OK)
+        self._says("status", DEGRADED, "conclave members remove 2")
+        self._says("members remove m2", OK)
+
 
 if __name__ == "__main__":
     WHERE.parent.mkdir(parents=True, exist_ok=True)

@@ -57,8 +57,8 @@ static int expect_free(const char *path, struct err *err) {
     for (const struct dirent *e; rc == 0 && (e = readdir(d));)
         if (!is_neutral(e->d_name) && !(unfinished && is_part(e->d_name)))
             rc = err_set(err, ERR_EXISTS,
-                         "%.120s is there already and not empty (%.40s): give an empty directory, or --set-aside to "
-                         "keep a master's old files inside it",
+                         "%.120s is there already and not empty (%.40s): give an empty directory; --set-aside helps "
+                         "only if these are a master's files",
                          path, e->d_name);
     (void)closedir(d);
     return rc;
