@@ -38,8 +38,9 @@ static size_t hash_ask(const struct hash_query *q, uint64_t index, Conclave__Adm
             ret[i] = (Conclave__Admin__Hash *)message;
             answered++;
         } else if (answers[i].status) {
-            (void)err_set(&err, ERR_NOT_FOUND, "%.100s",
-                          answers[i].body.len ? (char *)answers[i].body.data : "no answer");
+            (void)err_set(&err, ERR_NOT_FOUND, "HTTP %d: %.*s", answers[i].status,
+                          (int)(answers[i].body.len < 100 ? answers[i].body.len : 100),
+                          answers[i].body.len ? (char *)answers[i].body.data : "");
         }
         (void)snprintf(error[i], 160, "%.159s", err.text);
         answer_done(&answers[i]);

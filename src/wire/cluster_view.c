@@ -186,10 +186,26 @@ static void alarm_of_silent(Conclave__Admin__Status *s, const struct views *v, c
         alarm_add(s, arena, "MASTER_SILENT", text, "check its HTTP port, and the network between here and there");
 }
 
+/* A back-up may have been restored while its cluster still runs. The status describes only one of the two then. */
+static void alarm_of_rival(Conclave__Admin__Status *s, const struct views *v, struct arena *arena) {
+    char text[320];
+    for (size_t i = 0; i < v->count; i++) {
+        const Conclave__Admin__Status *other = v->items[i];
+        bool foreign = s->cluster_id && other->cluster_id && strcmp(s->cluster_id, other->cluster_id) != 0;
+        if (!says_it_leads(s) || !says_it_leads(other) || (!foreign && other->incarnation == s->incarnation)) continue;
+        (void)snprintf(text, sizeof text, "%s leads too, in another %s, which is not shown here",
+                       other->leader->http ? other->leader->http : "?",
+                       foreign ? "cluster" : "incarnation of this cluster");
+        alarm_add(s, arena, "TWO_CLUSTERS", text,
+                  "stop the masters that shall not count, or leave them out of --master");
+    }
+}
+
 static void health_judge(Conclave__Admin__Status *s, const struct views *v, struct arena *arena) {
     uint32_t voters = 0, down = 0;
     char text[160];
     alarms_merge(s, v, arena);
+    alarm_of_rival(s, v, arena);
     for (size_t i = 0; i < s->n_members; i++) {
         const Conclave__Admin__Member *m = s->members[i];
         size_t before = s->n_alarms;
@@ -214,7 +230,8 @@ static void health_judge(Conclave__Admin__Status *s, const struct views *v, stru
     s->has_tolerance = 1;
     s->tolerance = down < may_die ? may_die - down : 0;
     if (s->agents && s->agents->unreachable) {
-        (void)snprintf(text, sizeof text, "%u agents are unreachable", s->agents->unreachable);
+        (void)snprintf(text, sizeof text, "%u %s unreachable", s->agents->unreachable,
+                       s->agents->unreachable == 1 ? "agent is" : "agents are");
         alarm_add(s, arena, "AGENTS_UNREACHABLE", text,
                   "conclave agent ls names them: start each again; one that does not come back: conclave agent forget");
     }

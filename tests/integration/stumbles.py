@@ -10,7 +10,7 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, equal, run_on  # noqa: E402
-from cluster import BINARY, TOP, Cluster, request, wait_until  # noqa: E402
+from cluster import BINARY, TOP, Cluster, Node, request, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from task_processes import task_processes  # noqa: E402
 
@@ -106,6 +106,28 @@ class Stumbles:
         self._says(f"members add --peer {self._master.rsplit('.', 1)[0]}.99", OK)
         self._says("status", DEGRADED, "conclave members remove 2")
         self._says("members remove m2", OK)
+
+    def a_back_up_that_runs_beside_its_cluster_is_an_alarm(self) -> None:
+        host, real = self._master.rsplit(".", 1)[0] + ".31", self._c.masters[0]
+        self._says(f"snapshot restore backup --peers 1={host} --node 1 --data-dir drill", OK)
+        drill = Node("drill", host, WHERE, [str(WHERE / "drill") if word == str(real.dir) else word.replace(real.host, host) for word in real.arguments])
+        drill.start()
+        try:
+            wait_until("the alarm", 30, lambda: "TWO_CLUSTERS" in self._c.conclave("status", "--master", f"{real.host},{host}").stdout, 0.1)
+            self._says(f"hash --master {real.host},{host}", DEGRADED, "No longer remembered here\n")
+        finally:
+            drill.kill()
+            drill.reap()
+
+    def a_state_near_its_bound_is_an_alarm(self) -> None:
+        self._says(f"config set state_bytes {16 << 20}", OK)
+        check("STATE_FULL" not in self._c.conclave("status").stdout, "an alarm for a small state")
+        for _ in range(260):
+            Framework(self._master, failover_timeout=3600, labels={"labels": [{"key": "k", "value": "v" * 60000}]}).close()
+        self._says("status", DEGRADED, "STATE_FULL", "config set state_bytes")
+        check(b"\nconclave_state_bytes 1" in request(self._master, "GET", "/metrics")[2], "no metric")
+        self._says(f"config set state_bytes {64 << 20}", OK)
+        check("STATE_FULL" not in self._c.conclave("status").stdout, "the alarm stays")
 
 
 if __name__ == "__main__":

@@ -104,6 +104,7 @@ static void metrics_tasks(const struct metrics *m, const struct state_counts *c)
       ended[] = {{TASK_FINISHED, "finished"}, {TASK_FAILED, "failed"},   {TASK_KILLED, "killed"}, {TASK_LOST, "lost"},
                  {TASK_ERROR, "error"},       {TASK_DROPPED, "dropped"}, {TASK_GONE, "gone"}};
     char name[NAME_BYTES], key[NAME_BYTES];
+    put(m, "conclave_state_bytes", NULL, "gauge", "size of the state, which state_bytes bounds", (double)c->bytes);
     put(m, "conclave_tasks_live", NULL, "gauge", "tasks not completed", (double)c->tasks_live);
     for (size_t i = 0; i < sizeof live / sizeof *live; i++) {
         (void)snprintf(name, sizeof name, "conclave_tasks{state=\"%s\"}", live[i].name);

@@ -113,6 +113,13 @@ void leader_alarms(const struct leader *lead, struct alarms *ret) {
                    "the state wants masters with %" PRIu64 " MiB of memory, a majority has %" PRIu64
                    ": no new frameworks and tasks are taken",
                    needed >> 20, memory >> 20);
+    struct state_counts counts;
+    state_counts(lead->state, &counts);
+    uint64_t bound = state_config(lead->state)->state_bytes;
+    if (lead->current && counts.bytes > bound / 10 * 9)
+        alarms_add(ret, "STATE_FULL", 0, "end frameworks or tasks, or raise the bound: conclave config set state_bytes",
+                   "the state takes %" PRIu64 " of %" PRIu64 " MiB; at that bound new frameworks and tasks are refused",
+                   counts.bytes >> 20, bound >> 20);
 }
 
 /* Whether the cluster's feature level allows it; if not, lead->refusal says why. */

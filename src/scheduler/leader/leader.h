@@ -68,7 +68,7 @@ struct leader {
     struct leader_private *own; /* of leader.c */
 };
 
-void leader_alarms(const struct leader *lead, struct alarms *ret); /* MEMORY_SHORT */
+void leader_alarms(const struct leader *lead, struct alarms *ret); /* MEMORY_SHORT, STATE_FULL */
 int leader_init(struct leader *lead, const struct master_config *config);
 void leader_done(struct leader *lead);
 
