@@ -39,6 +39,7 @@ static int refuse(struct preparation *p, int code, uint32_t state, int reason, c
 
 /* Who runs it, in numbers. An agent that is not root cannot change the user, and runs all tasks as its own. */
 static int user_find(const char *name, struct plan_host *host, uint32_t *groups, size_t groups_max, struct err *err) {
+    host->user = geteuid() == 0 ? name : getenv("USER");
     if (geteuid() != 0 || strcmp(name, "root") == 0) return 0;
     if (!*name) /* never root because nobody said otherwise */
         return err_set(err, ERR_INVALID,

@@ -181,6 +181,7 @@ static int env_plan(const Mesos__V1__TaskInfo *task, const struct launch_key *ke
                     struct arena *arena, struct spec_command *ret, struct workload_outcome *refusal) {
     const char *const own[][2] = {
         {"PATH", DEFAULT_PATH},
+        {"HOME", host->sandbox},
         {"MESOS_FRAMEWORK_ID", key->framework_id},
         {"MESOS_EXECUTOR_ID", key->task_id},
         {"MESOS_TASK_ID", key->task_id},
@@ -197,6 +198,7 @@ static int env_plan(const Mesos__V1__TaskInfo *task, const struct launch_key *ke
     bool ok = true;
     for (size_t i = 0; ok && i < sizeof own / sizeof own[0]; i++)
         ok = env_set(ret, arena, own[i][0], own[i][1]);
+    if (host->user) ok = ok && env_set(ret, arena, "USER", host->user) && env_set(ret, arena, "LOGNAME", host->user);
     ok = ok && ports_set(task, arena, ret);
     return ok ? variables_plan(task->command, arena, ret, refusal) : env_full(refusal);
 }

@@ -16,6 +16,7 @@ struct plan_host { /* facts of the agent; borrowed */
     const char *endpoint; /* HOST:PORT of its HTTP server */
     const char *sandbox;  /* absolute path of the task's sandbox */
     const char *container_id;
+    const char *user; /* who runs the task, or NULL if the name is not known */
     bool switch_user; /* the agent is root and the task's user is another */
     uint32_t uid, gid;
     const uint32_t *groups;

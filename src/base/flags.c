@@ -65,7 +65,11 @@ static int refuse(const struct flag *f, struct err *err, const char *fmt, ...) {
 
 static int number_read(const struct flag *f, const char *text, uint64_t *ret, struct err *err) {
     uint64_t v = 0;
-    if (!number_parse(text, strlen(text), UINT64_MAX, &v)) return refuse(f, err, "'%.40s' is not a number", text);
+    uint64_t unit_ms = !f->value ? 0 : !strcmp(f->value, "S") ? 1000 : !strcmp(f->value, "MS");
+    if (unit_ms && duration_parse(text, &v) && v % unit_ms == 0)
+        v /= unit_ms;
+    else if (!number_parse(text, strlen(text), UINT64_MAX, &v))
+        return refuse(f, err, "'%.40s' is not a number", text);
     if (v < f->min) return refuse(f, err, "%" PRIu64 " is below %" PRIu64, v, f->min);
     if (f->max && v > f->max) return refuse(f, err, "%" PRIu64 " is above %" PRIu64, v, f->max);
     *ret = v;

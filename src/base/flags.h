@@ -17,7 +17,7 @@
 
 enum flag_type {
     FLAG_STRING, /* target: const char *; borrowed from argv or the environment */
-    FLAG_U64,    /* target: uint64_t; min..max */
+    FLAG_U64,    /* target: uint64_t; min..max; a value called "S" or "MS" may have a unit, as in 5m */
     FLAG_TIME,   /* target: uint64_t, milliseconds; given as duration_parse (number.h) reads it; min..max */
     FLAG_BOOL,   /* target: bool */
     FLAG_ABSENT  /* no target: people expect it and it does not exist; `help` is the error, and says what to do */

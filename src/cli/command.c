@@ -41,12 +41,13 @@ static const struct verb commands[] = {
      .about = "The first part of the task's id is enough, if no other id begins with it.", .like = "logs cat"},
     {"task", "history", task_history_main, "TASK", .help = "show every command that changed a task"},
     {"agent", "ls", agent_ls_main, .help = "list the agents and their resources",
-     .like = "node nodes host hosts machines sinfo slaves"},
+     .like = "agents node nodes host hosts machines sinfo slaves"},
 #define OPERATOR_ROW(field, noun, verb, text) {#noun, #verb, noun##_##verb##_main, OPERAND_##noun, .help = text},
     OPERATOR_COMMANDS(OPERATOR_ROW)
 #undef OPERATOR_ROW
         {"agent", NULL, agent_main, .help = "run the agent of this host",
-         .about = "It runs tasks, which go on when it is stopped, restarted or killed."},
+         .about = "It runs tasks, which go on when it is stopped, restarted or killed.\n"
+                  "conclave help agent lists the commands that show, drain and forget agents."},
     {"framework", "ls", framework_ls_main, .help = "list the frameworks, and how many tasks each has",
      .like = "frameworks schedulers"},
     {"master", NULL, master_main, .help = "run a master", .about = "A cluster has three or five of them."},
@@ -140,9 +141,11 @@ static void list_print(FILE *out, const char *noun) {
     fprintf(out, "usage: conclave COMMAND [FLAGS]\n\n");
     for (size_t i = 0; i < COMMAND_COUNT; i++) {
         char name[VERB_NAME_MAX];
-        if (!commands[i].help || (noun && strcmp(commands[i].noun, noun) != 0)) continue;
-        verb_name(&commands[i], name);
-        fprintf(out, "  %-18s  %s\n", name, commands[i].help);
+        if (!verbs_noun_begins(&all_commands, &commands[i]) || (noun && strcmp(commands[i].noun, noun) != 0)) continue;
+        for (const struct verb *c = &commands[i]; c < commands + COMMAND_COUNT; c++) {
+            verb_name(c, name);
+            if (c->help && !strcmp(c->noun, commands[i].noun)) fprintf(out, "  %-18s  %s\n", name, c->help);
+        }
     }
     fprintf(out, "\nconclave COMMAND --help lists the flags of a command; conclave --version prints the version.\n"
                  "Exit: " USAGE_EXIT_TEXT "\n");
@@ -165,6 +168,7 @@ static bool has_verbs(const char *noun) {
 /* `word` is what stands behind the noun, or NULL. It is a wrong verb if the noun has verbs and takes no operand. */
 static const struct verb *command_find(const char *noun, const char *word) {
     const struct verb *alone = NULL;
+    if (word && !strcmp(word, "list")) word = "ls";
     for (size_t i = 0; i < COMMAND_COUNT; i++) {
         if (strcmp(commands[i].noun, noun)) continue;
         if (commands[i].verb && word && !strcmp(commands[i].verb, word)) return &commands[i];
@@ -212,7 +216,9 @@ static int unknown(const char *first, const char *second) {
         verb_name(meant[i], name);
         fprintf(stderr, "%s%s", i == 0 ? "did you mean conclave " : i + 1 < n ? ", " : " or ", name);
     }
-    fprintf(stderr, n ? "?\n" : known ? "see conclave %s --help\n" : "see conclave --help\n", first);
+    char verbs[VERB_LIST_MAX];
+    verbs_of_noun(&all_commands, first, verbs);
+    fprintf(stderr, n ? "?\n" : *verbs ? "there are %s\n" : "see conclave --help\n", verbs);
     return EXIT_USAGE;
 }
 
@@ -254,6 +260,10 @@ int command_main(int argc, char **argv) {
     if (is_one_of(noun, "--help", "-h", "help")) return help_main(argc - 1, argv + 1);
     const struct verb *command = command_find(noun, word);
     if (command) return command_run(command, argc - (command->verb ? 2 : 1), argv + (command->verb ? 2 : 1));
+    if (*noun == '-') {
+        fprintf(stderr, "conclave: %.60s: flags stand behind the command, as in conclave status --master HOST\n", noun);
+        return EXIT_USAGE;
+    }
     bool known = noun_known(noun);
     if (known && word && is_one_of(word, "--help", "-h", "help")) return help_main(2, argv);
     if (argc > 1 && (!known || (word && word[0] != '-'))) return unknown(noun, word && word[0] != '-' ? word : NULL);

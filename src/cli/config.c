@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/number.h"
 #include "cli/client.h"
 #include "cli/command.h"
 #include "cli/config.h"
@@ -105,6 +106,19 @@ int config_get_main(int argc, char **argv) {
     return rc ? fail(&err) : 0;
 }
 
+/* Reads a number. It may have a unit if the key ends in _ms (20s) or in _bytes (2G). */
+static bool number_read(const char *key, const char *value, uint64_t *ret) {
+    static const char units[] = "KMGT";
+    const char *end = strrchr(key, '_');
+    size_t len = strlen(value);
+    if (end && !strcmp(end, "_ms") && duration_parse(value, ret)) return true;
+    const char *unit = len && end && !strcmp(end, "_bytes") ? strchr(units, value[len - 1]) : NULL;
+    unsigned shift = unit ? 10 * (unsigned)(unit - units + 1) : 0;
+    if (!number_parse(value, unit ? len - 1 : len, UINT64_MAX >> shift, ret)) return false;
+    *ret <<= shift;
+    return true;
+}
+
 /* Writes the body that sets `key`. Returns false after an error message if the key cannot have this value. */
 static bool body_make(const char *key, const char *value, struct buf *ret) {
     if (!strcmp(key, "http_names")) {
@@ -121,11 +135,12 @@ static bool body_make(const char *key, const char *value, struct buf *ret) {
         (void)buf_append_str(ret, "\"]}");
         return true;
     }
-    if (!*value || strspn(value, "0123456789") != strlen(value) || strlen(value) > 19) {
+    uint64_t number;
+    if (!number_read(key, value, &number)) {
         fprintf(stderr, "conclave: %s must be a whole number, not '%.40s'\n", key, value);
         return false;
     }
-    (void)buf_printf(ret, "{\"%s\":%s}", key, value);
+    (void)buf_printf(ret, "{\"%s\":%" PRIu64 "}", key, number);
     return true;
 }
 

@@ -70,6 +70,7 @@ int masters_silent(const struct options *o, const char *why, struct err *err) {
 
 static int output_read(struct options *o, struct err *err) {
     static const char *const names[] = {"table", "json", "jsonl"};
+    if (o->json) o->output_text = "json";
     if (!o->output_text) return 0;
     if (!strcmp(o->output_text, "wide")) {
         print_wide();

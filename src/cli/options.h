@@ -28,6 +28,7 @@ enum masters_by {
 
 struct options {
     const char *output_text; /* value of --output */
+    bool json;               /* --json */
     enum output output;
     const char *masters_text; /* value of --master */
     enum masters_by masters_by;
@@ -41,7 +42,7 @@ struct options {
 /* The first rows in the table of a command with options: OPTION_FLAGS(o), then its own, then {0}. */
 #define OPTION_FLAGS(o)                                                                                                \
     {"output,o", FLAG_STRING, &(o).output_text, 0, 8, false, "FORMAT", "table, wide (with all columns), json, jsonl"}, \
-    {                                                                                                                  \
+        {"json", FLAG_BOOL, &(o).json, 0, 0, false, "", "the same as -o json"}, {                                      \
         "master", FLAG_STRING, &(o).masters_text, 0, 2000, false, "LIST",                                              \
             "HOST[:PORT],... of the masters; default: CONCLAVE_MASTERS, then the cluster of this host"                 \
     }

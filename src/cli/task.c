@@ -27,7 +27,7 @@ int task_ls_main(int argc, char **argv) {
     const struct flag table[] = {
         OPTION_FLAGS(o),
         {"framework", FLAG_STRING, &framework, 0, 255, false, "ID", "show only tasks of this framework"},
-        {"all", FLAG_BOOL, &all, 0, 0, false, "", "show completed tasks too"},
+        {"all,a", FLAG_BOOL, &all, 0, 0, false, "", "show completed tasks too"},
         {"limit", FLAG_U64, &limit, 1, 10000000, false, "N", "show at most N tasks (1000)"},
         {0}};
     static const char *const columns[] = {"TASK",      "STATE",     "FOR",    "NAME",  "AGENT",

@@ -21,7 +21,8 @@ struct resources_asked { /* by flags; NULL and 0: not given */
         {"mem,m", FLAG_STRING, &(asked).mem, 0, 40, false, "SIZE", "memory in MB, or as 64M or 1.5G (32M)"},           \
         {"disk", FLAG_STRING, &(asked).disk, 0, 40, false, "SIZE", "that its directory may take (no limit)"},          \
         {"ports", FLAG_U64, &(asked).ports, 1, 1000, false, "N", "ports of its own: $PORT0, $PORT1, ..."}, {           \
-        "resources", FLAG_STRING, &(asked).all, 0, 0, false, "LIST", "or all at once: 'cpus:1;mem:64M;licences:2'"     \
+        "resources", FLAG_STRING, &(asked).all, 0, 0, false, "LIST",                                                   \
+            "or all, no defaults: 'cpus:1;mem:64M;licences:2'"                                                         \
     }
 
 /* Each flag wins over what is usual, and adds to --resources. ERR_INVALID or ERR_LIMIT with the reason. */

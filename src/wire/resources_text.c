@@ -68,7 +68,7 @@ static bool take_milli(struct cursor *c, uint64_t *ret) {
     return milli <= (uint64_t)RESOURCES_MILLI_MAX;
 }
 
-/* Takes "M", "G" or "T", and turns what stands before it into MB. "MB" and "MiB" mean the same, as do small letters. */
+/* Takes "M", "G" or "T", and turns what stands before it into MB. "MB", "Mi", "MiB" and "m" mean the same. */
 static bool take_unit(struct cursor *c, uint64_t *milli) {
     static const char units[] = "mgt";
     if (c->p == c->end || !strchr("MGTmgt", *c->p)) return true;
@@ -77,7 +77,7 @@ static bool take_unit(struct cursor *c, uint64_t *milli) {
         *milli *= 1024;
     }
     c->p++;
-    if (c->end - c->p >= 2 && (c->p[0] | 0x20) == 'i' && (c->p[1] | 0x20) == 'b') c->p++;
+    if (c->p < c->end && (*c->p | 0x20) == 'i') c->p++;
     if (c->p < c->end && (*c->p | 0x20) == 'b') c->p++;
     return true;
 }

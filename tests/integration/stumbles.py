@@ -129,6 +129,21 @@ class Stumbles:
         self._says(f"config set state_bytes {64 << 20}", OK)
         check("STATE_FULL" not in self._c.conclave("status").stdout, "the alarm stays")
 
+    def habits_from_other_tools_work_or_lead_on(self) -> None:
+        self._says("--master 127.0.0.1 status", USAGE, "flags stand behind the command")
+        self._says("agents", USAGE, "did you mean conclave agent ls?")
+        self._says("agent resume a1", USAGE, "undrain")
+        self._says("agent --help", OK, "conclave help agent")
+        self._says("agent list --json", OK, '"hostname":"a1"')
+        self._says("task ls -a", OK, "TASK_FINISHED")
+        self._says("""run -t 5m -m 512Mi '[ "$HOME" = "$MESOS_SANDBOX" -a "$USER" = "$(id -un)" ]'""", OK)
+        self._says("run -t 1500ms true", USAGE)
+        for key, typed, value in ("offer_timeout_ms", "20s", 20000), ("state_bytes", "2G", 2 << 30):
+            self._says(f"config set {key} {typed}", OK)
+            self._says(f"config get {key}", OK, str(value))
+        for wrong in "state_bytes 16777217T", "state_bytes G", "state_bytes 20s", "history_tasks 1K":
+            self._says(f"config set {wrong}", USAGE, "whole number")
+
 
 if __name__ == "__main__":
     WHERE.parent.mkdir(parents=True, exist_ok=True)
