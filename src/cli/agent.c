@@ -19,7 +19,11 @@ static const char *status_text(const Conclave__Admin__Agent *a, char ret[48]) {
     bool active = !strcmp(a->status, "active");
     const char *drain = !a->drained ? "" : a->running ? "draining" : "drained";
     if (active && !a->drained) return a->overcommitted ? "OVERCOMMITTED" : a->status;
-    (void)snprintf(ret, 48, "%.20s%s%s", active ? "" : a->status, active || !*drain ? "" : ", ", drain);
+    char left[32];
+    if (active && a->running && a->has_evict_in_ms)
+        (void)snprintf(ret, 48, "draining, %.20s left", duration_text(a->evict_in_ms, left));
+    else
+        (void)snprintf(ret, 48, "%.20s%s%s", active ? "" : a->status, active || !*drain ? "" : ", ", drain);
     return ret;
 }
 

@@ -138,9 +138,14 @@ void lookup_each(const struct options *o, const char *noun, const char *begun,
         struct err err;
         if (strcasecmp(kind->noun, noun) != 0) continue;
         arena_init(&arena, CLIENT_ANSWER_MAX);
-        if (rows_ask(o, kind, *begun ? begun : NULL, NULL, MANY_LIVE, &arena, &found, &err) == 0 && !found.left_out)
-            for (size_t i = 0; i < found.n; i++)
-                each(ctx, lookup_text(found.rows[i], "id"), lookup_text(found.rows[i], kind->shown[1]));
+        bool hosts =
+            !strcmp(kind->shown[0], "hostname"); /* the leader finds only whole host names, so all are asked for */
+        if (rows_ask(o, kind, *begun && !hosts ? begun : NULL, NULL, MANY_LIVE, &arena, &found, &err) == 0 &&
+            !found.left_out)
+            for (size_t i = 0; i < found.n; i++) {
+                each(ctx, lookup_text(found.rows[i], "id"), state_text(kind, found.rows[i]));
+                if (hosts) each(ctx, lookup_text(found.rows[i], "hostname"), state_text(kind, found.rows[i]));
+            }
         arena_done(&arena);
     }
 }

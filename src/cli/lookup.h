@@ -15,8 +15,8 @@ int lookup(const struct options *o, const char *noun, const char *text, const ch
 int lookup_among_all(const struct options *o, const char *noun, const char *text, const char *framework,
                      struct arena *arena, ProtobufCMessage **ret, struct err *err);
 
-/* Calls `each` for all that `begun` may name; the case of `noun` does not matter. It calls nothing for an unknown noun,
- * without a leader, or if there are too many to choose from. */
+/* Calls `each` at least for all that `begun` begins; the case of `noun` does not matter. It calls nothing for an
+ * unknown noun, without a leader, or if there are too many to choose from. */
 void lookup_each(const struct options *o, const char *noun, const char *begun,
                  void (*each)(void *ctx, const char *id, const char *state), void *ctx);
 

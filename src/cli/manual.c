@@ -142,5 +142,7 @@ int manual_run(const struct verbs *all, int argc, char **argv) {
     struct err err = {0};
     int rest, rc = usage_parse(none, argc, argv, &rest, &err);
     if (rc) return rc < 0 ? usage_error(&err) : 0;
-    return pages_write(all, argv[rest], &err) ? fail(&err) : 0;
+    if (pages_write(all, argv[rest], &err)) return fail(&err);
+    printf("To read them: man -l %s/conclave.1\n", argv[rest]);
+    return 0;
 }

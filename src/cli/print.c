@@ -89,6 +89,8 @@ static size_t columns_fit(const struct table *t, size_t widths[COLUMNS_MAX]) {
     size_t limit = print_width(), used = 0;
     for (size_t i = 0; i < t->columns; i++) {
         widths[i] = column_width(t, i);
+        if (i == 0 && limit >= 60 && widths[0] > limit - 20)
+            widths[0] = limit / 2; /* one long id must not hide all else */
         if (limit && used + widths[i] > limit) {
             size_t left = limit > used ? limit - used : 0;
             if (left < CUT_LEAST && i > 0) return i;

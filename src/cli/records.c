@@ -75,6 +75,15 @@ static void resources_text(const struct record_value *value, struct buf *ret) {
     resources_done(&r);
 }
 
+/* Appends the message of a TaskStatus, which says why a task has ended. */
+static void message_text(const struct record_value *status, struct buf *ret) {
+    uint32_t number =
+        protobuf_c_message_descriptor_get_field_by_name(&mesos__v1__task_status__descriptor, "message")->id;
+    struct record_value message = {0};
+    if (status->len > 0 && record_value(status->data, status->len, number, &message) && message.len > 0)
+        (void)buf_printf(ret, "\"%.*s\", ", (int)message.len, (const char *)message.data);
+}
+
 static void value_text(const struct record_field *field, const struct record_value *value, struct buf *ret) {
     switch (field->kind) {
     case FIELD_U64:
@@ -124,6 +133,7 @@ static void value_text(const struct record_field *field, const struct record_val
     case FIELD_TASK_INFO:
     case FIELD_TASK_STATUS:
     case FIELD_TASK_VIEW:
+        if (field->kind == FIELD_TASK_STATUS) message_text(value, ret);
         if (value->len > 0)
             (void)buf_printf(ret, "%zu bytes, crc32c %08" PRIx32, value->len, crc32c(0, value->data, value->len));
         break;

@@ -9,6 +9,7 @@
 #include "cli/client.h"
 #include "cli/command.h"
 #include "cli/print.h"
+#include "cli/status.h"
 #include "conclave/admin.pb-c.h"
 
 /* Writes for how long a task has been in its state: "7 s", and from ten seconds on as duration_text does. */
@@ -30,7 +31,7 @@ int task_ls_main(int argc, char **argv) {
         {"all,a", FLAG_BOOL, &all, 0, 0, false, "", "show completed tasks too"},
         {"limit", FLAG_U64, &limit, 1, 10000000, false, "N", "show at most N tasks (1000)"},
         {0}};
-    static const char *const columns[] = {"TASK",      "STATE",     "FOR",    "NAME",  "AGENT",
+    static const char *const columns[] = {"TASK",      "STATE",     "FOR",    "HOST",  "NAME", "AGENT",
                                           "RESOURCES", "FRAMEWORK", "LAUNCH", "SINCE", NULL};
     struct err err = {0};
     struct arena arena;
@@ -57,20 +58,23 @@ int task_ls_main(int argc, char **argv) {
             const Conclave__Admin__Task *row = tasks->tasks[i];
             char since[32], age[32], state[64];
             (void)snprintf(state, sizeof state, "%s%s", row->state,
-                           !row->has_healthy ? ""
-                           : row->healthy    ? " healthy"
-                                             : " unhealthy");
+                           row->kill_wanted && !task_state_ended(row->state) ? " killing"
+                           : !row->has_healthy                               ? ""
+                           : row->healthy                                    ? " healthy"
+                                                                             : " unhealthy");
             if (!t)
                 rows_message(&rows, &row->base);
             else
-                table_row(t, (const char *const[]){row->id, state, age_text(row->changed_wall_ms, age), row->name,
-                                                   row->agent, row->resources, row->framework, row->launch,
+                table_row(t, (const char *const[]){row->id, state, age_text(row->changed_wall_ms, age), row->host,
+                                                   row->name, row->agent, row->resources, row->framework, row->launch,
                                                    wall_text(row->changed_wall_ms, since)});
         }
         if (t)
             table_print_free(t);
         else
             rows_end(&rows);
+        if (o.output == OUTPUT_TABLE && !all && tasks->n_tasks == 0 && print_width())
+            printf("No task runs; --all shows those that have ended.\n");
         if (tasks->left_out)
             fprintf(stderr, "conclave: %" PRIu64 " more tasks are not shown; --limit %" PRIu64 " shows all\n",
                     tasks->left_out, tasks->left_out + tasks->n_tasks);

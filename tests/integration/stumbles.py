@@ -144,6 +144,27 @@ class Stumbles:
         for wrong in "state_bytes 16777217T", "state_bytes G", "state_bytes 20s", "history_tasks 1K":
             self._says(f"config set {wrong}", USAGE, "whole number")
 
+    def lists_say_where_a_task_is_and_why_it_ends(self) -> None:
+        wait_until("the hint", 20, lambda: "--all" in self._says("task ls", OK, COLUMNS="80"))
+        with Framework(self._master) as f:
+            f.run("failing", f"echo oops >&2; {AWAIT_GO}; exit 3")
+            (self._sandbox() / "go").touch()
+            why = f.update("failing", "TASK_FAILED")["message"]
+            self._says("task logs failing", OK, "--stderr", why)
+            self._says("task history failing", OK, why)
+            f.run("x" * 200, f"trap '' TERM; touch deaf; {AWAIT_GO}")
+            sandbox = wait_until("it ignores SIGTERM", 20, lambda: next(WHERE.glob("a1/**/deaf"), None)).parent
+            self._says(f"task kill {'x' * 200} --grace 1h", OK)
+            self._says("task ls", OK, "TASK_RUNNING killing", " a1", COLUMNS="80")
+            self._says("agent drain a1 --within 1h", OK)
+            self._says("agent ls", OK, "min left")
+            wait_until("hosts are completed", 30, lambda: "a1\t" in self._says("complete agent undrain a", OK))
+            (sandbox / "go").touch()
+        self._c.agents[0].kill()
+        self._c.agents[0].reap()
+        self._says("task logs failing", ERROR, "agent does not answer")
+        wait_until("candidates are told apart", 20, lambda: "(a1, no link)" in self._says("agent drain nosuch", ERROR))
+
 
 if __name__ == "__main__":
     WHERE.parent.mkdir(parents=True, exist_ok=True)
