@@ -299,13 +299,15 @@ int dev_status_check(const struct dev_cluster *c, const Conclave__Admin__Status 
     return dev_address_taken(dev_master(c, s->node)->host, MASTER_HTTP_PORT, err);
 }
 
-/* Returns ERR_IO if a master that was started has ended. */
-static int masters_check(const struct dev_cluster *c, struct err *err) {
+/* Returns ERR_IO if a node that was started has ended. */
+static int nodes_check(const struct dev_cluster *c, struct err *err) {
     for (unsigned i = 0; i < DEV_NODES; i++) {
-        char why[200];
-        if (!c->nodes[i].master || !c->nodes[i].pid || dev_node_state(&c->nodes[i]) != DEV_DOWN) continue;
+        char why[1024];
+        if (!c->nodes[i].pid || dev_node_state(&c->nodes[i]) != DEV_DOWN) continue;
         last_words(&c->nodes[i], why, sizeof why);
-        return err_set(err, ERR_IO, "%s ended: %s; more is in %s.log", c->nodes[i].name, why, c->nodes[i].dir);
+        fprintf(stderr, "%s\n", why); /* an error has no room for a whole line of the log */
+        return err_set(err, ERR_IO, "%s ended; conclave dev clean begins anew, and more is in %s.log", c->nodes[i].name,
+                       c->nodes[i].dir);
     }
     return 0;
 }
@@ -321,7 +323,7 @@ int dev_wait_ready(const struct dev_cluster *c, unsigned agents, unsigned timeou
         bool ready = s && s->has_agents_back && s->agents_back >= agents && strcmp(s->health, "no-quorum");
         int rc = s ? dev_status_check(c, s, err) : 0;
         arena_done(&arena);
-        if (rc == 0) rc = masters_check(c, err);
+        if (rc == 0) rc = nodes_check(c, err);
         if (rc || ready) return rc;
         (void)usleep(20000);
     }

@@ -235,6 +235,11 @@ int dev_fault(struct dev_cluster *c, const char *target, enum dev_fault_kind kin
                              : kind == DEV_FAULT_STOP ? SIGTERM
                                                       : SIGSTOP,
                              &err);
+        if (rc == 0 && f.survivor_count <= DEV_MASTERS / 2)
+            rc = err_set(&err, ERR_NO_QUORUM,
+                         "%s %s: done. No majority of the masters runs now, and tasks run on; conclave dev resume %s "
+                         "brings it back",
+                         f.out.fault, f.node->name, f.node->name);
         while (rc == 0 && since(&f) < DEV_WAIT_MS && !fault_look(&f))
             (void)usleep(FAULT_POLL_MS * 1000);
         if (rc == 0) {

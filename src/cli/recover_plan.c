@@ -25,6 +25,7 @@ struct planning {
     size_t chosen;
     struct archive before; /* the old members */
     uint32_t wanted;       /* number of the new incarnation; 0: from the clock */
+    uint64_t last_wall_ms; /* of the newest command that is known */
     struct incarnation next;
     char hash[33], cluster[33];
     /* the message and what it points to */
@@ -88,6 +89,7 @@ static int state_read(struct planning *p, struct err *err) {
     int rc = survivor_replay(p->survivors[p->chosen].dir, &source, &replay, err);
     if (rc) return rc;
     p->before = replay.before;
+    p->last_wall_ms = replay.last_wall_ms ? replay.last_wall_ms : state_leader(replay.state)->wall_ms;
     hash128_hex(state_hash(replay.state), p->hash);
     uint64_t term = replay.term;
     for (size_t i = 0; i < p->n; i++)
@@ -186,6 +188,11 @@ static void plan_tell(const struct planning *p, const char *file) {
            "Will be kept: entries of master %" PRIu64
            " that no majority had. They may never have been acknowledged, and count as committed from now on.\n\n",
            m->chosen, m->last, m->state_hash, m->last, m->last_term, m->chosen);
+    char wall[32];
+    printf(
+        "The newest command found is of %s. If the cluster worked after that, look for a newer directory or back-up: "
+        "a master that was removed or cut off does not know what came later.\n\n",
+        wall_text(p->last_wall_ms, wall));
     printf("Incarnation %" PRIu32 " will have the voters", m->incarnation);
     for (size_t i = 0; i < m->n_members; i++) {
         printf(" %" PRIu64 "=", m->members[i]->id);

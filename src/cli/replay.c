@@ -185,6 +185,7 @@ static bool on_command(void *ctx, const struct log_item *item) {
         return false;
     }
     if (r->watch) event_watch_after(r->watch, r->state, item->index, item->n, item->command, r->outcome);
+    r->last_wall_ms = item->command->wall_ms;
     if (p->cb) p->cb(p->ctx, r, item, r->outcome);
     return true;
 }

@@ -19,6 +19,7 @@ struct replay {
     uint64_t index, term;      /* of the last entry that is in the state; 0 when there is none */
     struct archive before;     /* its members and conf_index are those at `index`; its state is empty */
     struct event_watch *watch; /* the caller may set it, to get the events of the commands */
+    uint64_t last_wall_ms;     /* of the last command that was applied; 0 if the snapshot had everything */
     /* private */
     struct command_batch *batch;
     struct outcome *outcome;

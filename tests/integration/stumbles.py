@@ -7,6 +7,7 @@ import pathlib
 import signal
 import subprocess
 import sys
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, equal, run_on  # noqa: E402
@@ -164,6 +165,20 @@ class Stumbles:
         self._c.agents[0].reap()
         self._says("task logs failing", ERROR, "agent does not answer")
         wait_until("candidates are told apart", 20, lambda: "(a1, no link)" in self._says("agent drain nosuch", ERROR))
+
+    def a_dev_cluster_and_a_plan_say_what_is_lost(self) -> None:
+        """It runs in namespaces of its own, because a dev cluster has fixed addresses."""
+        lines = """down() { until $0 dev status | grep "^$1 .* down"; do sleep 0.1; done; }
+                   ip link set lo up; $0 dev up || exit
+                   until $0 agent ls | grep gone; do $0 agent gone 127.0.0.21; sleep 0.1; done; down a1
+                   $0 dev up; $0 dev kill m1; $0 dev kill m2
+                   until $0 recover plan --data-dir dev/m2 --out plan; do sleep 0.2; done; $0 dev clean"""
+        begun = time.strftime("%FT%T", time.gmtime())
+        got = subprocess.run(["unshare", *(["--map-root-user"] if os.geteuid() else []), "--net", "--pid", "--fork", "--mount-proc", "--kill-child",
+                              "sh", "-c", lines, pathlib.Path(BINARY).resolve()], cwd=WHERE, capture_output=True, text=True, timeout=150,
+                             check=False, env={**os.environ, "CONCLAVE_DIR": str(WHERE / "dev"), "CONCLAVE_MASTERS": "127.0.0.11"})
+        check("a1 ended" in got.stderr and "kill m2: done. No majority" in got.stderr, f"{got}")
+        check(got.stdout.partition("newest command found is of ")[2] >= begun, got.stdout)
 
 
 if __name__ == "__main__":
