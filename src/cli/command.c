@@ -144,11 +144,14 @@ static void list_print(FILE *out, const char *noun) {
         if (!verbs_noun_begins(&all_commands, &commands[i]) || (noun && strcmp(commands[i].noun, noun) != 0)) continue;
         for (const struct verb *c = &commands[i]; c < commands + COMMAND_COUNT; c++) {
             verb_name(c, name);
-            if (c->help && !strcmp(c->noun, commands[i].noun)) fprintf(out, "  %-18s  %s\n", name, c->help);
+            if (c->help && !strcmp(c->noun, commands[i].noun))
+                usage_wrap(out, fprintf(out, "  %-18s  ", name), 22, c->help);
         }
     }
-    fprintf(out, "\nconclave COMMAND --help lists the flags of a command; conclave --version prints the version.\n"
-                 "Exit: " USAGE_EXIT_TEXT "\n");
+    fprintf(out, "\n");
+    usage_wrap(out, 0, 0,
+               "conclave COMMAND --help lists the flags of a command; conclave --version prints the version.\n"
+               "Exit: " USAGE_EXIT_TEXT);
 }
 
 /* ---- which command ---- */

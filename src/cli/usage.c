@@ -6,6 +6,9 @@
 
 #include "base/check.h"
 #include "base/exit_status.h"
+#include "cli/print.h"
+
+#define HELP_COLUMN 30 /* where the text of a flag begins on a terminal */
 
 static const struct verb *running;
 static struct { /* gets the flags instead of the help, during verb_flags_visit */
@@ -94,6 +97,29 @@ void verb_synopsis(const struct verb *c, const struct flag *flags, char ret[VERB
                    c->operands ? " " : "", c->operands ? c->operands : "");
 }
 
+void usage_wrap(FILE *out, int used, int indent, const char *text) {
+    int width = (int)print_width();
+    for (bool first = true; width && *text; first = false) {
+        int len = (int)strcspn(text, " \n");
+        if (!first && used + 1 + len > width)
+            used = fprintf(out, "\n%*s", indent, "") - 1;
+        else if (!first)
+            used += fprintf(out, " ");
+        used += fprintf(out, "%.*s", len, text);
+        text += len;
+        text += strspn(text, " \n");
+    }
+    fprintf(out, "%s\n", text);
+}
+
+static void flags_wrap(const struct flag *flags) {
+    char left[80];
+    for (const struct flag *f = flags; f->name; f++) {
+        flags_left(f, left, sizeof left);
+        if (f->type != FLAG_ABSENT) usage_wrap(stdout, printf("  %-*s ", HELP_COLUMN - 3, left), HELP_COLUMN, f->help);
+    }
+}
+
 static void help(const struct flag *flags) {
     char synopsis[VERB_SYNOPSIS_MAX];
     if (visitor.visit) {
@@ -102,9 +128,12 @@ static void help(const struct flag *flags) {
     }
     verb_synopsis(running, flags, synopsis);
     printf("usage: %s\n\n%c%s.\n", synopsis, toupper((unsigned char)*running->help), running->help + 1);
-    if (running->about) printf("%s\n", running->about);
+    if (running->about) usage_wrap(stdout, 0, 0, running->about);
     (void)putchar('\n');
-    flags_help(flags);
+    if (print_width())
+        flags_wrap(flags);
+    else
+        flags_help(flags);
 }
 
 void usage_begin(const struct verb *c) {

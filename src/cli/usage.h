@@ -45,6 +45,9 @@ bool verbs_noun_begins(const struct verbs *all, const struct verb *row);
 /* Writes "get, set" for "config", and "" for a noun without verbs. */
 void verbs_of_noun(const struct verbs *all, const char *noun, char ret[VERB_LIST_MAX]);
 
+/* Ends a line that has `used` columns with the text. On a terminal it wraps, and further lines begin at `indent`. */
+void usage_wrap(FILE *out, int used, int indent, const char *text);
+
 /* Says which command runs. All that follows is about this one. */
 void usage_begin(const struct verb *command);
 /* Reads the flags and counts the operands. The rest is as for flags_parse. */

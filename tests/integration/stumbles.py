@@ -180,6 +180,12 @@ class Stumbles:
         check("a1 ended" in got.stderr and "kill m2: done. No majority" in got.stderr, f"{got}")
         check(got.stdout.partition("newest command found is of ")[2] >= begun, got.stdout)
 
+    def help_fits_a_terminal(self) -> None:
+        for line in "--help", "run --help":
+            shown = self._says(line, OK, COLUMNS="80")
+            check(max(map(len, shown.splitlines())) <= 80, shown)
+            equal(shown.split(), self._says(line, OK).split(), "its words")
+
 
 if __name__ == "__main__":
     WHERE.parent.mkdir(parents=True, exist_ok=True)
