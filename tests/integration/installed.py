@@ -8,6 +8,7 @@ import pty
 import random
 import re
 import select
+import shutil
 import signal
 import socket
 import subprocess
@@ -149,5 +150,5 @@ class Installed:
 
 
 if __name__ == "__main__":
-    WHERE.parent.mkdir(parents=True, exist_ok=True)
+    shutil.rmtree(WHERE, ignore_errors=True)
     sys.exit(run_on(Cluster(WHERE, masters=1, agents=1), Installed))

@@ -4,6 +4,7 @@
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 import sys
@@ -188,5 +189,5 @@ class Stumbles:
 
 
 if __name__ == "__main__":
-    WHERE.parent.mkdir(parents=True, exist_ok=True)
+    shutil.rmtree(WHERE, ignore_errors=True)
     sys.exit(run_on(Cluster(WHERE, masters=1, agents=1, resources="cpus:4;mem:4096;disk:4096"), Stumbles))
