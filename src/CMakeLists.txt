@@ -1,5 +1,6 @@
 add_subdirectory(base)
 add_subdirectory(wire)
+add_subdirectory(services)
 add_subdirectory(net)
 add_subdirectory(consensus)
 add_subdirectory(scheduler)

@@ -43,50 +43,75 @@ int resources_need_read(const struct resources_asked *asked, struct resources_ne
     return rc;
 }
 
+int resources_need_of(const char *all, uint64_t ports, struct resources_need *ret, struct err *err) {
+    return resources_need_read(&(struct resources_asked){.all = all, .ports = ports}, ret, err);
+}
+
 void resources_need_done(struct resources_need *need) {
     resources_done(&need->amounts);
 }
 
 /* ---- offers ---- */
 
-/* Adds the n lowest ports of an offer. */
-static bool ports_take(const struct resources *offer, uint64_t n, struct resources *ret) {
+static uint64_t ports_count(const struct resources *r) {
+    const struct resource *ports = ports_of(r);
+    uint64_t n = 0;
+    for (uint32_t i = 0; ports && i < ports->amount.count; i++)
+        n += ports->amount.ranges[i].end - ports->amount.ranges[i].begin + 1;
+    return n;
+}
+
+/* Adds n ports of an offer, behind the `skip` lowest. */
+static bool ports_take(const struct resources *offer, uint64_t skip, uint64_t n, struct resources *ret) {
     const struct resource *ports = ports_of(offer);
     struct range taken[RESOURCES_RANGES_MAX];
     size_t count = 0;
-    if (n == 0) return true;
     for (uint32_t i = 0; ports && n > 0 && i < ports->amount.count; i++) {
         struct range range = ports->amount.ranges[i];
-        uint64_t size = range.end - range.begin + 1, part = size < n ? size : n;
-        taken[count++] = (struct range){range.begin, range.begin + part - 1};
+        uint64_t size = range.end - range.begin + 1;
+        if (skip >= size) {
+            skip -= size;
+            continue;
+        }
+        uint64_t part = size - skip < n ? size - skip : n;
+        taken[count++] = (struct range){range.begin + skip, range.begin + skip + part - 1};
         n -= part;
+        skip = 0;
     }
     return n == 0 && resources_put_ranges(ret, "ports", strlen("ports"), taken, count, NULL) == 0;
 }
 
-bool resources_need_take(const struct resources_need *need, const struct resources *offer, struct resources *ret) {
+const char *resources_need_short(const struct resources_need *need, const struct resources *offer) {
+    const char *missing = resources_short(offer, &need->amounts);
+    return missing || need->ports == 0 || ports_count(offer) >= need->ports ? missing : "ports";
+}
+
+bool resources_need_take_from(const struct resources_need *need, const struct resources *offer, uint64_t seed,
+                              struct resources *ret) {
     *ret = (struct resources){0};
-    if (!resources_contains(offer, &need->amounts)) return false;
+    if (resources_need_short(need, offer)) return false;
     resources_copy(ret, &need->amounts);
-    if (ports_take(offer, need->ports, ret)) return true;
+    if (need->ports == 0 || ports_take(offer, seed % (ports_count(offer) - need->ports + 1), need->ports, ret))
+        return true;
     resources_done(ret);
     return false;
+}
+
+bool resources_need_take(const struct resources_need *need, const struct resources *offer, struct resources *ret) {
+    return resources_need_take_from(need, offer, 0, ret);
 }
 
 /* ---- the largest machines ---- */
 
 void resources_most_see(const struct resources_need *need, const struct resources *machine,
                         struct resources_most *most) {
-    const struct resource *ports = ports_of(machine);
-    uint64_t n = 0;
+    uint64_t n = ports_count(machine);
     int64_t wanted;
     const char *name;
     for (uint32_t i = 0; (name = resources_figure(&need->amounts, i, &wanted)); i++) {
         int64_t has = resources_amount(machine, name);
         if (has > most->milli[i]) most->milli[i] = has;
     }
-    for (uint32_t i = 0; ports && i < ports->amount.count; i++)
-        n += ports->amount.ranges[i].end - ports->amount.ranges[i].begin + 1;
     if (n > most->ports) most->ports = n;
 }
 

@@ -15,6 +15,8 @@ struct resources_asked { /* by flags; NULL and 0: not given */
     uint64_t ports;
 };
 
+#define RESOURCES_PORTS_KEY "ports" /* by which the file of a service asks for ports */
+
 /* Rows for the table of flags (base/flags.h) of a command that starts a task. */
 #define RESOURCES_FLAGS(asked)                                                                                         \
     {"cpus,c", FLAG_STRING, &(asked).cpus, 0, 40, false, "N", "processors, or a part of one (0.1)"},                   \
@@ -27,10 +29,17 @@ struct resources_asked { /* by flags; NULL and 0: not given */
 
 /* Each flag wins over what is usual, and adds to --resources. ERR_INVALID or ERR_LIMIT with the reason. */
 int resources_need_read(const struct resources_asked *asked, struct resources_need *ret, struct err *err);
+/* The same from the text of --resources, which may be NULL, and a number of ports. */
+int resources_need_of(const char *all, uint64_t ports, struct resources_need *ret, struct err *err);
 void resources_need_done(struct resources_need *need);
 
 /* Makes what the task takes of an offer. False: that has not enough, and *ret is empty. */
 bool resources_need_take(const struct resources_need *need, const struct resources *offer, struct resources *ret);
+/* The same, but `seed` decides which ports it takes, instead of the lowest. */
+bool resources_need_take_from(const struct resources_need *need, const struct resources *offer, uint64_t seed,
+                              struct resources *ret);
+/* Returns the name of a resource that the offer has too little of, or NULL. It is borrowed from the need. */
+const char *resources_need_short(const struct resources_need *need, const struct resources *offer);
 
 /* The most that one machine has of each thing that is needed. An all-zero struct is that of no machine. */
 struct resources_most {

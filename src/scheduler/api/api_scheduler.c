@@ -16,6 +16,7 @@
 #include "scheduler/leader/validate.h"
 #include "wire/json.h"
 #include "wire/protobuf.h"
+#include "wire/task_view.h"
 
 #define CALL(name)          MESOS__V1__SCHEDULER__CALL__TYPE__##name
 #define ACCEPT_TASKS_MAX    OUTCOME_TASKS_MAX
@@ -194,24 +195,8 @@ static bool accept_gather(struct call *call, const Mesos__V1__Scheduler__Call__A
 
 /* Packs the fields of a Mesos Task that the state does not have. The result may be empty. */
 static int view_pack(const Mesos__V1__TaskInfo *t, struct buf *ret) {
-    if (!t->labels && !t->discovery && !t->container && !t->health_check && !t->kill_policy &&
-        !(t->command && t->command->user))
-        return 0;
-    Mesos__V1__TaskID id = MESOS__V1__TASK_ID__INIT;
-    Mesos__V1__FrameworkID framework = MESOS__V1__FRAMEWORK_ID__INIT;
-    Mesos__V1__AgentID agent = MESOS__V1__AGENT_ID__INIT;
-    Mesos__V1__Task view = MESOS__V1__TASK__INIT;
-    id.value = framework.value = agent.value = view.name = (char *)""; /* required by the schema, kept elsewhere */
-    view.task_id = &id;
-    view.framework_id = &framework;
-    view.agent_id = &agent;
-    view.labels = t->labels;
-    view.discovery = t->discovery;
-    view.container = t->container;
-    view.health_check = t->health_check;
-    view.kill_policy = t->kill_policy;
-    view.user = t->command ? t->command->user : NULL;
-    return protobuf_print(&view.base, ret);
+    struct task_view_message view;
+    return task_view_of(t, &view) ? protobuf_print(&view.task.base, ret) : 0;
 }
 
 static int arena_bytes(const struct buf *b, struct arena *arena, ProtobufCBinaryData *ret) {

@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "services/spec.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "wire/health_check.h"
+#include "wire/task_labels.h"
+
+#define LOWER_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
+
+/* Reads one key after the other. The first fault is kept, so that nobody has to test in between. */
+struct reading {
+    struct err *err;
+    int rc;
+    const char *section; /* what stands before the keys that are being read */
+};
+
+static void require(struct reading *r, bool holds, const char *key, const char *rule) {
+    if (!holds && r->rc == 0) r->rc = err_set(r->err, ERR_INVALID, "%s%s: %s", r->section, key, rule);
+}
+
+#define OR_DEFAULT(message, field, usual) ((message)->has_##field ? (message)->field : (usual))
+
+static uint64_t time_read(struct reading *r, const char *key, uint64_t ms, uint64_t least_ms) {
+    if ((ms < least_ms || ms > SPEC_TIME_MAX_MS) && r->rc == 0)
+        r->rc = err_set(r->err, ERR_INVALID, "%s%s: must be between %" PRIu64 "ms and 24h", r->section, key, least_ms);
+    return ms;
+}
+
+/* Returns the place of a word in a list such as "skip, queue, replace". */
+static unsigned choice_read(struct reading *r, const char *key, const char *word, const char *list, unsigned usual) {
+    if (!word) return usual;
+    const char *at = list;
+    for (unsigned place = 0; *at; place++) {
+        size_t len = strcspn(at, ",");
+        if (len == strlen(word) && !memcmp(at, word, len)) return place;
+        at += len + strspn(at + len, ", ");
+    }
+    if (r->rc == 0) r->rc = err_set(r->err, ERR_INVALID, "%s%s: '%.40s' is not one of %s", r->section, key, word, list);
+    return usual;
+}
+
+int service_name_check(const char *name, struct err *err) {
+    size_t len = strlen(name);
+    if (len > 0 && len <= SERVICE_NAME_MAX && strspn(name, LOWER_DIGITS "-") == len && name[0] != '-' &&
+        name[len - 1] != '-')
+        return 0;
+    return err_set(
+        err, ERR_INVALID,
+        "the name of a service is also its name in DNS: use 1 to %d lower-case letters, digits and inner hyphens",
+        SERVICE_NAME_MAX);
+}
+
+/* ---- constraints ---- */
+
+/* Copies a text without the spaces around it. False: nothing is left, or it does not fit. */
+static bool trimmed_copy(const char *begin, const char *end, char *ret, size_t size) {
+    while (begin < end && *begin == ' ')
+        begin++;
+    while (end > begin && end[-1] == ' ')
+        end--;
+    size_t len = (size_t)(end - begin);
+    if (len == 0 || len >= size) return false;
+    memcpy(ret, begin, len);
+    ret[len] = '\0';
+    return true;
+}
+
+static bool subject_read(const char *text, struct constraint *ret) {
+    static const char *const prefixes[] = {"node.attributes.", "node.labels."};
+    if (!strcmp(text, "node.hostname")) ret->subject = CONSTRAINT_HOSTNAME;
+    if (!strcmp(text, "node.id")) ret->subject = CONSTRAINT_ID;
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+        if (!strncmp(text, prefixes[i], strlen(prefixes[i])))
+            return trimmed_copy(text + strlen(prefixes[i]), text + strlen(text), ret->key, sizeof ret->key);
+    return ret->subject != CONSTRAINT_ATTRIBUTE;
+}
+
+int constraint_read(const char *text, struct constraint *ret, struct err *err) {
+    const char *sign = strpbrk(text, "=!");
+    struct constraint made = {.equal = sign && *sign == '='};
+    char subject[sizeof made.key + 32];
+    if (!sign || sign[1] != '=' || !trimmed_copy(text, sign, subject, sizeof subject) ||
+        !subject_read(subject, &made) || !trimmed_copy(sign + 2, text + strlen(text), made.value, sizeof made.value))
+        return err_set(err, ERR_INVALID,
+                       "'%.60s' is no constraint: write node.attributes.NAME, node.hostname or node.id, then == or !=, "
+                       "then a value",
+                       text);
+    *ret = made;
+    return 0;
+}
+
+/* ---- the sections ---- */
+
+static void pairs_read(struct reading *r, const char *key, Conclave__Services__Pair *const *pairs, size_t count) {
+    require(r, count <= SPEC_LIST_MAX, key, "has more than 256 entries");
+    for (size_t i = 0; i < count && r->rc == 0; i++) {
+        require(r, *pairs[i]->key && !strchr(pairs[i]->key, '='), key, "a name is empty or contains '='");
+        require(r, strncmp(pairs[i]->key, LABEL_PREFIX, strlen(LABEL_PREFIX)) != 0, key,
+                "names that begin with '" LABEL_PREFIX "' are reserved");
+    }
+}
+
+static void ports_read(struct reading *r, const Conclave__Services__Spec *spec) {
+    require(r, spec->n_port_names <= SPEC_PORTS_MAX, RESOURCES_PORTS_KEY, "a copy has at most 16 ports");
+    for (size_t i = 0; i < spec->n_port_names && r->rc == 0; i++) {
+        size_t len = strspn(spec->port_names[i], LOWER_DIGITS "-");
+        const char *rest = spec->port_names[i] + len;
+        require(r, len > 0 && len < SERVICE_NAME_MAX && (!*rest || !strcmp(rest, "/tcp") || !strcmp(rest, "/udp")),
+                RESOURCES_PORTS_KEY, "name a port by a number or in lower case, such as 8080, http or 53/udp");
+        for (size_t before = 0; before < i; before++)
+            require(r, strcmp(spec->port_names[before], spec->port_names[i]) != 0, RESOURCES_PORTS_KEY,
+                    "a port is named twice");
+    }
+}
+
+static void process_read(struct reading *r, const Conclave__Services__Spec *spec, struct policy *ret) {
+    bool line = spec->command && *spec->command, program = spec->n_arguments > 0 && *spec->arguments[0];
+    require(r, line || program, "command", "is missing: say what the copies run");
+    require(r, !spec->command || spec->n_arguments == 0, "command", "is a line or a list, not both");
+    require(r, spec->n_arguments <= SPEC_LIST_MAX, "command", "has more than 256 arguments");
+    pairs_read(r, "environment", spec->environment, spec->n_environment);
+    pairs_read(r, "labels", spec->labels, spec->n_labels);
+    require(r, !spec->user || (*spec->user && strlen(spec->user) < 256 && !strchr(spec->user, ':')), "user",
+            "must be the name of a user on the agents, without a group");
+    require(r, !spec->working_dir || label_working_dir_valid(spec->working_dir), "working_dir",
+            "must be an absolute path");
+    require(r, !spec->stop_signal || label_signal(spec->stop_signal) > 0, "stop_signal",
+            "must be one of " LABEL_SIGNALS);
+    ports_read(r, spec);
+    ret->stop_grace_ms = time_read(r, "stop_grace_period", OR_DEFAULT(spec, stop_grace_ms, 10000), 0);
+    ret->drain_ms = time_read(r, "x-drain", OR_DEFAULT(spec, drain_ms, spec->n_port_names ? 10000 : 0), 0);
+}
+
+static bool path_valid(const char *path) {
+    for (const char *at = path; *at; at++)
+        if ((unsigned char)*at <= ' ' || (unsigned char)*at > '~') return false;
+    return *path == '/' && strlen(path) <= HEALTH_CHECK_PATH_MAX;
+}
+
+static void health_read(struct reading *r, const Conclave__Services__Spec *spec, struct policy *ret) {
+    const Conclave__Services__Health *h = spec->health;
+    if (!h) return;
+    bool tcp = h->has_tcp && h->tcp;
+    require(r, (h->command != NULL) + (h->n_arguments > 0) + (h->http != NULL) + tcp == 1, "healthcheck",
+            "needs exactly one check: a command, an HTTP path or a TCP connection");
+    require(r, !(h->http || tcp) || spec->n_port_names > 0, "healthcheck",
+            "asks the first port, and the service has none");
+    require(r, !h->http || path_valid(h->http), "healthcheck", "the path must begin with '/' and contain no spaces");
+    r->section = "healthcheck.";
+    require(r, (!h->command || *h->command) && (h->n_arguments == 0 || *h->arguments[0]), "test", "is empty");
+    require(r, h->n_arguments <= SPEC_LIST_MAX, "test", "has more than 256 arguments");
+    ret->health.interval_ms = time_read(r, "interval", OR_DEFAULT(h, interval_ms, 5000), HEALTH_CHECK_PAUSE_LEAST);
+    ret->health.timeout_ms = time_read(r, "timeout", OR_DEFAULT(h, timeout_ms, 5000), 1);
+    ret->health.start_period_ms = time_read(r, "start_period", OR_DEFAULT(h, start_period_ms, 10000), 0);
+    ret->health.retries = OR_DEFAULT(h, retries, 3);
+    require(r, ret->health.retries > 0, "retries", "must be at least 1");
+}
+
+static void restart_read(struct reading *r, const Conclave__Services__Spec *spec, struct policy *ret) {
+    static const Conclave__Services__Restart unset = CONCLAVE__SERVICES__RESTART__INIT;
+    const Conclave__Services__Restart *from = spec->restart ? spec->restart : &unset;
+    r->section = "deploy.restart_policy.";
+    ret->restart.condition = (enum restart_condition)choice_read(
+        r, "condition", from->condition, "any, on-failure, none", spec->schedule ? RESTART_NONE : RESTART_ANY);
+    require(r, !spec->schedule || ret->restart.condition != RESTART_ANY, "condition",
+            "a run of a job must be able to end: use on-failure or none");
+    ret->restart.delay_ms = time_read(r, "delay", OR_DEFAULT(from, delay_ms, 1000), 100);
+    ret->restart.window_ms = time_read(r, "window", OR_DEFAULT(from, window_ms, 600000), 1000);
+    ret->restart.max_attempts = OR_DEFAULT(from, max_attempts, 0);
+}
+
+/* `usual` has the values of the keys that are not set. */
+static struct rollout rollout_read(struct reading *r, const Conclave__Services__Rollout *from, struct rollout usual,
+                                   const char *actions) {
+    struct rollout ret = usual;
+    if (!from) return ret;
+    if (from->has_parallelism) ret.parallelism = from->parallelism ? from->parallelism : SERVICE_COUNT_MAX;
+    ret.stop_first = choice_read(r, "order", from->order, "start-first, stop-first", usual.stop_first) == 1;
+    ret.pauses = choice_read(r, "failure_action", from->failure_action, actions, 1) == 0;
+    ret.monitor_ms = time_read(r, "monitor", OR_DEFAULT(from, monitor_ms, usual.monitor_ms), 0);
+    ret.delay_ms = time_read(r, "delay", OR_DEFAULT(from, delay_ms, usual.delay_ms), 0);
+    if (from->has_deadline_ms) ret.deadline_ms = time_read(r, "x-deadline", from->deadline_ms, 1000);
+    return ret;
+}
+
+static void deploy_read(struct reading *r, const Conclave__Services__Spec *spec, struct policy *ret) {
+    struct constraint constraint;
+    const struct rollout usual = {.parallelism = 1,
+                                  .monitor_ms = 5000,
+                                  .deadline_ms = 60000 + ret->health.start_period_ms + ret->health.interval_ms};
+    r->section = "deploy.update_config.";
+    ret->update = rollout_read(r, spec->update, usual, "pause, rollback");
+    r->section = "deploy.rollback_config.";
+    ret->rollback = rollout_read(r, spec->rollback, ret->update, "pause");
+    r->section = "deploy.placement.";
+    require(r, spec->n_constraints <= SPEC_CONSTRAINTS_MAX, "constraints", "there are more than 16");
+    for (size_t i = 0; i < spec->n_constraints && r->rc == 0; i++) {
+        struct err cause;
+        if (constraint_read(spec->constraints[i], &constraint, &cause)) require(r, false, "constraints", cause.text);
+    }
+}
+
+static void schedule_read(struct reading *r, const Conclave__Services__Schedule *from, struct policy *ret) {
+    if (!from) return;
+    r->section = "x-schedule.";
+    ret->overlap = (enum overlap)choice_read(r, "overlap", from->overlap, "skip, queue, replace", OVERLAP_SKIP);
+    ret->keep = OR_DEFAULT(from, keep, 10);
+    require(r, ret->keep >= 1 && ret->keep <= SPEC_KEEP_MAX, "keep", "must be between 1 and 1000");
+}
+
+static void need_read(struct reading *r, const Conclave__Services__Spec *spec, struct policy *ret) {
+    struct err cause;
+    r->section = "deploy.";
+    if (resources_need_of(spec->resources, spec->n_port_names, &ret->need, &cause))
+        require(r, false, "resources", cause.text);
+    require(r, !resources_empty(&ret->need.amounts), "resources", "a copy must take something");
+}
+
+int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct err *err) {
+    struct reading r = {.err = err, .section = ""};
+    struct policy policy = {0};
+    require(&r, conclave__services__spec__get_packed_size(spec) <= SPEC_BYTES_MAX, "command",
+            "together with the environment and the labels it is larger than 24 KiB");
+    process_read(&r, spec, &policy);
+    health_read(&r, spec, &policy);
+    restart_read(&r, spec, &policy);
+    deploy_read(&r, spec, &policy);
+    schedule_read(&r, spec->schedule, &policy);
+    need_read(&r, spec, &policy);
+    if (r.rc)
+        policy_done(&policy);
+    else
+        *ret = policy;
+    return r.rc;
+}
+
+void policy_done(struct policy *policy) {
+    resources_need_done(&policy->need);
+}

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Checks the specification of a service (services.proto) and fills in its defaults. Pure.
+ *
+ * Files, flags, HTTP and apply all ask here, so they accept the same. Apply decides by the defaults, so a changed
+ * default needs a new feature level. */
+#ifndef CONCLAVE_SERVICES_SPEC_H
+#define CONCLAVE_SERVICES_SPEC_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/err.h"
+#include "conclave/services.pb-c.h"
+#include "wire/resources_need.h"
+
+#define SERVICE_NAME_MAX      63 /* bytes of a DNS label */
+#define SERVICE_COUNT_MAX     100000
+#define SPEC_BYTES_MAX        24576 /* packed; a copy's TaskInfo and view together then fit into 64 KiB */
+#define SPEC_LIST_MAX         256   /* arguments, variables or labels */
+#define SPEC_PORTS_MAX        16
+#define SPEC_CONSTRAINTS_MAX  16
+#define SPEC_KEEP_MAX         1000
+#define SPEC_TIME_MAX_MS      86400000
+#define SPEC_RESTART_DELAY_MS 300000 /* the delay before a restart stops growing here */
+
+enum restart_condition { RESTART_ANY, RESTART_ON_FAILURE, RESTART_NONE };
+enum overlap { OVERLAP_SKIP, OVERLAP_QUEUE, OVERLAP_REPLACE };
+
+struct rollout {
+    uint32_t parallelism; /* at least 1 */
+    bool stop_first;
+    bool pauses; /* after a failure, instead of rolling back */
+    uint64_t monitor_ms, delay_ms, deadline_ms;
+};
+
+/* A specification as numbers, with every default filled in. */
+struct policy {
+    struct resources_need need; /* of one copy */
+    uint64_t stop_grace_ms;
+    uint64_t drain_ms; /* 0 by default for a service without ports, because it has no clients to wait for */
+    struct {
+        uint64_t interval_ms, timeout_ms, start_period_ms;
+        uint32_t retries;
+    } health;
+    struct {
+        enum restart_condition condition;
+        uint64_t delay_ms, window_ms;
+        uint32_t max_attempts; /* 0: any number */
+    } restart;
+    struct rollout update, rollback;
+    enum overlap overlap;
+    uint32_t keep;
+};
+
+/* ERR_INVALID: the text begins with the key as Compose has it, such as "deploy.update_config.order: ". The cron entry
+ * and the zone are not looked at, because only the leader's host knows zones. */
+int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct err *err);
+void policy_done(struct policy *policy);
+
+/* A name is a DNS label in lower case. ERR_INVALID with the rule. */
+int service_name_check(const char *name, struct err *err);
+
+/* "node.attributes.rack != r9" in its parts. node.labels.KEY is what Swarm calls node.attributes.KEY. */
+enum constraint_subject { CONSTRAINT_ATTRIBUTE, CONSTRAINT_HOSTNAME, CONSTRAINT_ID };
+struct constraint {
+    enum constraint_subject subject;
+    bool equal;
+    char key[128]; /* of an attribute */
+    char value[256];
+};
+int constraint_read(const char *text, struct constraint *ret, struct err *err);
+
+#endif

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Labels by which a task asks its agent for what TaskInfo has no field for. Any framework may set them. Pure. */
+#ifndef CONCLAVE_WIRE_TASK_LABELS_H
+#define CONCLAVE_WIRE_TASK_LABELS_H
+
+#include <stdbool.h>
+
+#define LABEL_PREFIX      "conclave."
+#define LABEL_WORKING_DIR LABEL_PREFIX "working_dir" /* where its command begins, instead of its sandbox */
+#define LABEL_STOP_SIGNAL LABEL_PREFIX "stop_signal" /* what asks it to end, instead of SIGTERM */
+
+#define LABEL_SIGNALS "SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH, SIGKILL"
+
+/* Returns the number of one of those signals, whose "SIG" may be left out; or 0. */
+int label_signal(const char *name);
+bool label_working_dir_valid(const char *path);
+
+#endif

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The view of a task: the part of its TaskInfo that masters keep for readers, as a mesos.v1.Task. Pure. */
+#ifndef CONCLAVE_WIRE_TASK_VIEW_H
+#define CONCLAVE_WIRE_TASK_VIEW_H
+
+#include <stdbool.h>
+
+#include "mesos/v1/mesos.pb-c.h"
+
+struct task_view_message { /* points into itself, so it must not be moved */
+    Mesos__V1__Task task;
+    Mesos__V1__TaskID id;
+    Mesos__V1__FrameworkID framework;
+    Mesos__V1__AgentID agent;
+};
+
+/* The view borrows from `info`. False: the task has nothing that a view would hold. */
+bool task_view_of(const Mesos__V1__TaskInfo *info, struct task_view_message *ret);
+
+#endif
