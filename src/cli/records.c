@@ -17,7 +17,7 @@
 #define ARENA_SIZE (64u << 20)
 
 int record_kind_parse(const char *text, enum record_kind *ret) {
-    for (unsigned kind = RECORD_GLOBALS; kind <= RECORD_TASK; kind++) {
+    for (unsigned kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
         const char *name = record_kind_name(kind);
         size_t len = strlen(name);
         if (strncmp(text, name, len) != 0 || (text[len] && strcmp(text + len, "s") != 0)) continue;
@@ -43,9 +43,9 @@ static bool is_set(const struct record *record, const struct record_field *field
 }
 
 static const char *status_text(enum field_kind kind, uint64_t status) {
-    static const char *const agents[] = {"?", "active", "unreachable", "gone"};
-    static const char *const frameworks[] = {"?", "connected", "disconnected", "removed"};
-    if (status > 3) return "?";
+    static const char *const agents[] = {"?", "active", "unreachable", "gone", "forgotten"};
+    static const char *const frameworks[] = {"?", "connected", "disconnected", "removed", "inner"};
+    if (status > 4) return "?";
     return kind == FIELD_AGENT_STATUS ? agents[status] : frameworks[status];
 }
 
@@ -130,6 +130,7 @@ static void value_text(const struct record_field *field, const struct record_val
         break;
     case FIELD_AGENT_INFO:
     case FIELD_FRAMEWORK_INFO:
+    case FIELD_SERVICE_SPEC:
     case FIELD_TASK_INFO:
     case FIELD_TASK_STATUS:
     case FIELD_TASK_VIEW:
@@ -142,7 +143,9 @@ static void value_text(const struct record_field *field, const struct record_val
 
 void record_id(const struct record *record, struct buf *ret) {
     for (const struct record_field *f = record_fields(record->kind); f->number; f++) {
-        if (strcmp(f->name, "id") != 0 || (f->kind != FIELD_TEXT && f->kind != FIELD_TASK_ID)) continue;
+        if (strcmp(f->name, record->kind == RECORD_SERVICE ? "name" : "id") != 0 ||
+            (f->kind != FIELD_TEXT && f->kind != FIELD_TASK_ID))
+            continue;
         struct record_value value = value_of(record, f);
         value_text(f, &value, ret);
     }
@@ -157,6 +160,8 @@ static const ProtobufCMessageDescriptor *message_of(enum field_kind kind) {
         return &mesos__v1__agent_info__descriptor;
     case FIELD_FRAMEWORK_INFO:
         return &mesos__v1__framework_info__descriptor;
+    case FIELD_SERVICE_SPEC:
+        return &conclave__services__spec__descriptor;
     case FIELD_TASK_INFO:
         return &mesos__v1__task_info__descriptor;
     case FIELD_TASK_STATUS:
@@ -267,6 +272,9 @@ int record_summary(const struct record *record, struct buf *ret) {
         [RECORD_FRAMEWORK] = " status name subscribed since ",
         [RECORD_ROLE] = " name ",
         [RECORD_TASK] = " state framework agent launch completed_seq ",
+        [RECORD_SERVICE] = " revision count version stopped ",
+        [RECORD_VERSION] = " service ordinal failure ",
+        [RECORD_SLOT] = " service index attempt task version ",
     };
     char wanted[64];
     const char *separator = "";

@@ -52,8 +52,8 @@ void snapshot_info_make(struct snapshot_info *ret, const char *file, uint64_t by
         m->n_members = i + 1;
     }
     m->kinds = ret->kind_pointers;
-    m->n_kinds = RECORD_TASK;
-    for (unsigned i = 0; i < RECORD_TASK; i++) {
+    m->n_kinds = RECORD_LAST;
+    for (unsigned i = 0; i < RECORD_LAST; i++) {
         ret->kind_pointers[i] = &ret->kinds[i];
         ret->kinds[i] = (Conclave__Tools__Count)CONCLAVE__TOOLS__COUNT__INIT;
         ret->kinds[i].name = (char *)(uintptr_t)record_kind_name(i + 1);

@@ -12,7 +12,7 @@ struct snapshot_info {
     /* private */
     char cluster[33], hash[33], applied[48], wall[32];
     Conclave__Tools__SnapshotMember members[ARCHIVE_MEMBERS_MAX], *member_pointers[ARCHIVE_MEMBERS_MAX];
-    Conclave__Tools__Count kinds[RECORD_TASK], *kind_pointers[RECORD_TASK];
+    Conclave__Tools__Count kinds[RECORD_LAST], *kind_pointers[RECORD_LAST];
 };
 
 /* Describes an archive and the state that was restored from it. `bytes` is the size of the file, or 0 if it is not

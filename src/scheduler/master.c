@@ -60,6 +60,7 @@ static void master_first_command(void *ctx, uint64_t term, struct buf *ret) {
 static void master_term_ended(struct master *m) {
     sessions_reset(m->parts.sessions);
     offers_reset(m->parts.offers);
+    planning_reset(m->parts.planning);
 }
 
 static void master_role_changed(void *ctx, enum replica_role role, uint64_t term, uint64_t leader_id) {
@@ -181,6 +182,7 @@ static void master_entry_applied(void *ctx, uint64_t index) {
     event_ring_reach(&m->parts.events, index);
     archiver_applied(&m->parts.archiver, index);
     reader_entry_applied(m->parts.reader, index, hash);
+    planning_wake(m->parts.planning);
 }
 
 static bool master_hash_at(void *ctx, uint64_t index, uint8_t ret[16]) {
@@ -324,6 +326,7 @@ void master_tick(struct master *m, uint64_t now_ms) {
     if (m->stopping) master_stop_step(m, now_ms);
     if (!m->lead.current) return;
     sessions_tick(p->sessions, now_ms);
+    planning_tick(p->planning, now_ms);
     offers_tick(p->offers, now_ms);
     if (members_tick(p->members, now_ms)) agents_members_changed(p->agents);
     frameworks_tick(&m->frameworks);
@@ -361,6 +364,8 @@ static int open_parts(struct master *m, struct err *err) {
     rc = agents_new(&m->lead, &links, &p->agents, err);
     if (rc) return rc;
     rc = offers_new(&m->lead, p->loop, p->sessions, p->agents, &p->offers);
+    p->zones = zones_new();
+    if (rc == 0) rc = planning_new(&m->lead, p->loop, p->agents, p->offers, p->zones, &p->planning);
     if (rc) return err_set(err, rc, "out of memory");
     const struct soft_sources soft = {.lead = &m->lead,
                                       .started_wall_ms = p->started_wall_ms,
@@ -464,12 +469,15 @@ void master_close(struct master *m, void (*closed)(void *ctx), void *ctx) {
     m->parts.series = NULL;
     reader_close(m->parts.reader);
     sessions_close(m->parts.sessions);
+    planning_close(m->parts.planning);
     offers_close(m->parts.offers);
     replica_close(m->lead.replica, on_replica_closed, m);
 }
 
 void master_free(struct master *m) {
     sessions_free(m->parts.sessions);
+    planning_free(m->parts.planning);
+    zones_free(m->parts.zones);
     offers_free(m->parts.offers);
     reader_free(m->parts.reader);
     members_free(m->parts.members);

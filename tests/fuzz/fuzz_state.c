@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "command_random.h"
+#include "service_random.h"
 
 #define STEPS_MAX   150
 #define CHECKED_ALL 30
@@ -65,8 +65,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct run r = {.state = state_new(), .outcome = malloc(sizeof *r.outcome)};
     CHECK(r.outcome);
     for (int i = 0; i < STEPS_MAX && in.len > 0; i++) {
-        if (input_below(&in, 16) != 15) {
-            struct made made = command_random(&draw, r.state);
+        uint32_t kind = input_below(&in, 16);
+        if (kind != 15) {
+            struct made made = kind < 8 ? command_random(&draw, r.state) : service_random(&draw, r.state);
             step(&r, made);
             continue;
         }

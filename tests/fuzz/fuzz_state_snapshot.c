@@ -39,7 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     buf_append_str(&framed, SNAPSHOT_MAGIC);
     for (size_t at = 0; at + 2 <= size && records < 100;) { /* kind, length, bytes */
         size_t len = data[at + 1] < size - at - 2 ? data[at + 1] : size - at - 2;
-        buf_append_byte(&framed, (uint8_t)(data[at] % RECORD_TASK + 1));
+        buf_append_byte(&framed, (uint8_t)(data[at] % RECORD_LAST + 1));
         buf_append_u32(&framed, (uint32_t)len);
         buf_append(&framed, data + at + 2, len);
         at += 2 + len;

@@ -1,4 +1,4 @@
-add_library(conclave_command_make STATIC ../lib/command_make.c ../lib/command_random.c)
+add_library(conclave_command_make STATIC ../lib/command_make.c ../lib/command_random.c ../lib/service_random.c)
 target_link_libraries(conclave_command_make PUBLIC conclave_core)
 target_include_directories(conclave_command_make PUBLIC ../lib)
 add_library(conclave_state_world STATIC ../lib/state_world.c)

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/rng.h"
-#include "command_random.h"
+#include "service_random.h"
 #include "state_world.h"
 
 static uint32_t below(void *ctx, uint32_t n) {
@@ -146,7 +146,7 @@ static void sliced_step(struct sliced *s, struct state *state, struct rng *rng) 
 
 static void a_snapshot_in_slices_is_the_state_when_it_began(void **unused) {
     (void)unused;
-    uint64_t seed = number_of("STATE_RANDOM_SEED", 20261128), steps = number_of("STATE_RANDOM_STEPS", 60000);
+    uint64_t seed = number_of("STATE_RANDOM_SEED", 20261128), steps = number_of("STATE_RANDOM_STEPS", 120000);
     print_message("seed %llu, %llu commands\n", (unsigned long long)seed, (unsigned long long)steps);
     struct rng rng;
     struct world w;
@@ -157,7 +157,7 @@ static void a_snapshot_in_slices_is_the_state_when_it_began(void **unused) {
     w.checked = false;
     for (uint64_t step = 0; step < steps; step++) {
         sliced_step(&sliced, w.state, &rng);
-        world_try(&w, command_random(&draw, w.state));
+        world_try(&w, service_random(&draw, w.state));
     }
     print_message("%llu taken, %llu of them while the state changed, %llu given up\n", (unsigned long long)sliced.taken,
                   (unsigned long long)sliced.with_changes, (unsigned long long)sliced.abandoned);
@@ -168,7 +168,7 @@ static void a_snapshot_in_slices_is_the_state_when_it_began(void **unused) {
 
 static void a_random_history_keeps_every_invariant_and_replicas_agree(void **unused) {
     (void)unused;
-    uint64_t seed = number_of("STATE_RANDOM_SEED", 20261123), steps = number_of("STATE_RANDOM_STEPS", 100000);
+    uint64_t seed = number_of("STATE_RANDOM_SEED", 20261123), steps = number_of("STATE_RANDOM_STEPS", 200000);
     print_message("seed %llu, %llu commands\n", (unsigned long long)seed, (unsigned long long)steps);
     struct rng rng;
     struct world w, follower;
@@ -178,8 +178,8 @@ static void a_random_history_keeps_every_invariant_and_replicas_agree(void **unu
     world_open(&w);
     world_open(&follower);
     for (uint64_t step = 0; step < steps; step++) {
-        struct made command = command_random(&draw, w.state);
-        w.checked = step < 20000 || step % 100 == 0;
+        struct made command = service_random(&draw, w.state);
+        w.checked = step < 40000 || step % 100 == 0;
         assert_int_equal(world_try(&w, command), 0);
         coverage_note(&coverage, &w);
         follower.index++;
@@ -210,8 +210,8 @@ static void a_damaged_snapshot_is_refused_and_changes_nothing(void **unused) {
     struct buf bytes;
     rng_seed(&rng, 5);
     world_open(&w);
-    for (int step = 0; step < 600; step++)
-        world_apply(&w, command_random(&draw, w.state));
+    for (int step = 0; step < 1200; step++)
+        world_apply(&w, service_random(&draw, w.state));
     buf_init(&bytes, 1u << 20);
     assert_int_equal(state_snapshot(w.state, &bytes), 0);
     struct state *victim = state_new();

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/rng.h"
-#include "command_random.h"
+#include "service_random.h"
 #include "scheduler/state/state_private.h"
 #include "state_world.h"
 #include "wire/canonical.h"
@@ -37,15 +37,16 @@ static bool once(void *ctx, enum record_kind kind, uint64_t number, const uint8_
 
 static void every_field_of_every_record_is_written_sometime(void **unused) {
     (void)unused;
-    static unsigned met[RECORD_TASK + 1][FIELDS_MAX];
+    static unsigned met[RECORD_LAST + 1][FIELDS_MAX];
     struct rng rng;
     struct world w;
     struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
     rng_seed(&rng, 7);
     world_open(&w);
     w.checked = false;
-    for (int step = 0; step < 20000; step++) {
-        assert_int_equal(world_try(&w, command_random(&draw, w.state)), 0);
+    for (int step = 0; step < 40000; step++) {
+        assert_int_equal(world_try(&w, service_random(&draw, w.state)), 0);
+        if (step % 1000 == 999) state_begin_incarnation(w.state, state_incarnation(w.state) + 1, w.index);
         if (step % 20 == 0) state_records(w.state, once, met);
     }
     /* What the random commands never set. */
@@ -58,7 +59,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&agent->machine_id, "machine");
     text_set(&framework->principal, "somebody");
     state_records(w.state, once, met);
-    for (enum record_kind kind = RECORD_GLOBALS; kind <= RECORD_TASK; kind++) {
+    for (enum record_kind kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
         const struct record_field *fields = record_fields(kind);
         for (unsigned i = 0; fields[i].number; i++)
             if (met[kind][i] == 0) fail_msg("%s of a %s was never written", fields[i].name, record_kind_name(kind));

@@ -109,10 +109,9 @@ static void items_reserve(struct offer_book *b) {
     b->items = base + b->gap;
 }
 
-struct offer *book_lend(struct offer_book *b, uint32_t framework, uint32_t role, uint32_t agent,
-                        const struct resources *resources, uint64_t now_ms) {
+static struct offer *offer_add(struct offer_book *b, uint32_t framework, uint32_t role, uint32_t agent,
+                               const struct resources *resources, uint64_t now_ms) {
     CHECK(framework != 0 && agent != 0 && role < 32);
-    if (b->count >= OFFERS_MAX) return NULL;
     items_reserve(b);
     struct agent_book *lender = agent_book(b, agent);
     struct offer *offer = calloc(1, sizeof *offer);
@@ -132,6 +131,18 @@ struct offer *book_lend(struct offer_book *b, uint32_t framework, uint32_t role,
     offer->made_ms = now_ms;
     CHECK(b->count == 0 || b->items[b->count - 1]->number < offer->number); /* book_place searches */
     b->items[b->count++] = offer;
+    return offer;
+}
+
+struct offer *book_lend(struct offer_book *b, uint32_t framework, uint32_t role, uint32_t agent,
+                        const struct resources *resources, uint64_t now_ms) {
+    return b->count < OFFERS_MAX ? offer_add(b, framework, role, agent, resources, now_ms) : NULL;
+}
+
+struct offer *book_reserve(struct offer_book *b, uint32_t framework, uint32_t agent, const struct resources *resources,
+                           uint64_t now_ms) {
+    struct offer *offer = offer_add(b, framework, 0, agent, resources, now_ms);
+    if (offer) offer->accepting = true;
     return offer;
 }
 

@@ -53,6 +53,10 @@ void book_done(struct offer_book *b);
 /* Makes an offer, with a copy of the resources. NULL: there are OFFERS_MAX offers, or too many ranges of ports. */
 struct offer *book_lend(struct offer_book *b, uint32_t framework, uint32_t role, uint32_t agent,
                         const struct resources *resources, uint64_t now_ms);
+/* Makes an offer that is accepted at once, for a copy of a service. OFFERS_MAX does not hold it back, because the
+ * planner has a bound of its own. */
+struct offer *book_reserve(struct offer_book *b, uint32_t framework, uint32_t agent, const struct resources *resources,
+                           uint64_t now_ms);
 /* The offer of this number, or NULL. */
 struct offer *book_offer(const struct offer_book *b, uint64_t number);
 /* Its place in `items`, or that of the next higher number. */

@@ -53,6 +53,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     http_server_stats(call->server, &http);
     alarm_of_share(&parts->shares, "clients", http.connections - http.idle, parts->shares.http, ret);
     agents_alarms(parts->agents, ret);
+    planning_alarms(parts->planning, ret);
     reader_alarms(parts->reader, ret);
 }
 

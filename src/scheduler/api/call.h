@@ -18,6 +18,7 @@
 #include "scheduler/leader/leader.h"
 #include "scheduler/leader/members.h"
 #include "scheduler/leader/offers.h"
+#include "scheduler/leader/planning.h"
 #include "scheduler/leader/sessions.h"
 #include "scheduler/leader/shares.h"
 #include "scheduler/reader/reader.h"
@@ -44,6 +45,8 @@ struct master_parts {
     struct sessions *sessions;
     struct agents *agents;
     struct offers *offers;
+    struct planning *planning;
+    struct zones *zones;
     struct reader *reader;
     struct applied applied;
     struct capacity capacity;

@@ -11,6 +11,7 @@
 #include "base/rng.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
+#include "scheduler/state/service_steps.h"
 
 #define SPARE_TICKETS_MAX 4096 /* kept for re-use */
 
@@ -88,7 +89,12 @@ static void envelope_fill(struct leader *lead, const struct command *command, co
  * is what ends tasks. */
 static bool command_grows(const struct state *state, const struct command *command) {
     const Conclave__Log__FrameworkSubscribe *c = command->message->framework_subscribe;
-    if (!c) return command->type == COMMAND_accept;
+    const Conclave__Log__ServiceStep *steps = command->message->service_step;
+    if (steps) return steps->n_steps == 1 && strcmp(steps->steps[0]->what, step_name(STEP_grow)) == 0;
+    if (!c)
+        return command->type == COMMAND_accept || command->type == COMMAND_service_put ||
+               command->type == COMMAND_service_restart || command->type == COMMAND_job_run ||
+               command->type == COMMAND_job_trigger;
     return growth_of_subscribe(c->framework_id ? state_framework_by_id(state, c->framework_id) : NULL, c) > 0;
 }
 

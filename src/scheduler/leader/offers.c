@@ -192,6 +192,10 @@ void offers_drop_agent(struct offers *o, uint32_t agent) {
 
 /* ---- reading ---- */
 
+struct offer_book *offers_book(struct offers *o) {
+    return &o->book;
+}
+
 uint64_t offers_outstanding(const struct offers *o) {
     return o->book.count;
 }

@@ -58,6 +58,8 @@ void offers_revive(struct offers *o, uint32_t framework, uint32_t roles);
 /* Rescinds all offers of an agent, because its link ended or its resources changed. */
 void offers_drop_agent(struct offers *o, uint32_t agent);
 
+/* Returns the book, in which the planner of services reserves what it launches. */
+struct offer_book *offers_book(struct offers *o);
 uint64_t offers_outstanding(const struct offers *o);
 /* Sums up what is offered of one agent now. The caller owns the result (resources_done). */
 void offers_of_agent(const struct offers *o, uint32_t agent, struct resources *ret);

@@ -91,7 +91,7 @@ void rows_agents(struct json_writer *w, const struct question *q, const struct v
 }
 
 static void framework_row(struct rows *rows, const struct framework *f) {
-    static const char *const names[] = {"", "connected", "disconnected", "removed"};
+    static const char *const names[] = {"", "connected", "disconnected", "removed", "inner"};
     Conclave__Admin__Framework row = CONCLAVE__ADMIN__FRAMEWORK__INIT;
     struct arena arena;
     arena_init(&arena, ROW_ARENA_MAX);

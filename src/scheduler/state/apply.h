@@ -21,9 +21,14 @@ void effect_ack(struct apply *a, const struct task *task, const uint8_t uuid[16]
 void effect_framework(struct apply *a, enum effect_type type, const struct framework *framework);
 void effect_agent(struct apply *a, enum effect_type type, const struct agent *agent);
 
-/* The framework of a command; or NULL and *ret_code: NOT_FOUND, or REFUSED if it has been removed. */
+/* The framework of a command; or NULL and *ret_code: NOT_FOUND, or REFUSED if it is removed or inner. */
 struct framework *apply_framework(struct apply *a, uint32_t number, enum outcome_code *ret_code);
+/* Makes the inner framework of a role and returns its number; or 0, with the reason set. */
+uint32_t apply_inner_framework(struct apply *a, const char *role);
+void apply_framework_remove(struct apply *a, struct framework *framework);
 
+/* The task's open update is acknowledged. If it was the last one, the task is completed. */
+void apply_acknowledge(struct apply *a, struct task *task);
 /* Where the task is now, whatever its framework has been told. Once it has ended its resources are free. True if that
  * is news. */
 bool apply_latest(struct apply *a, struct task *task, uint32_t latest);

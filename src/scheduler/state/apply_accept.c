@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/apply.h"
+#include "scheduler/state/apply_services.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
 
@@ -102,6 +102,8 @@ static struct verdict verdict_of(const struct accept *accept, const Conclave__Lo
     if (!id_valid(launch->task_id)) return verdict_error("Task id is not valid", false);
     const struct task *known = task_find(state, framework->number, launch->task_id);
     if (!accept->role) return verdict_without_offers(framework, known);
+    if ((framework->status == FRAMEWORK_INNER || launch->copy_of) && !copy_wanted(state, accept->c, launch))
+        return verdict_error("The copy is not wanted any more", false);
     if (known && !known->completed) return verdict_error("Task has duplicate id", false);
     if (launch_bytes(launch) > STATE_TASK_BYTES_MAX) return verdict_error("Task is larger than 64 KiB", false);
     if (accept->refusal) return verdict_error(accept->refusal, true);
@@ -164,7 +166,9 @@ static void task_decide(struct accept *accept, const Conclave__Log__TaskLaunch *
                                                            .state = verdict.state,
                                                            .reason = verdict.reason,
                                                            .mesos_reason = verdict.mesos_reason};
-    if (verdict.launch) effect_task(a, EFFECT_LAUNCH, task);
+    if (!verdict.launch) return;
+    if (launch->copy_of) copy_launched(a, launch->copy_of, task);
+    effect_task(a, EFFECT_LAUNCH, task);
 }
 
 static void container_decide(struct accept *accept, const Conclave__Log__Container *container) {
@@ -194,9 +198,10 @@ static uint32_t role_of(const struct state *state, const struct framework *frame
 
 enum outcome_code apply_accept(struct apply *a, const Conclave__Log__Accept *c) {
     enum outcome_code code = OUTCOME_OK;
-    const struct framework *framework = apply_framework(a, c->framework, &code);
+    const struct framework *framework = framework_get(a->state, c->framework);
     struct accept_walk walk = {0};
     size_t tasks = 0;
+    if (!framework || framework->status != FRAMEWORK_INNER) framework = apply_framework(a, c->framework, &code);
     if (!framework) return code;
     while (accept_next(c, &walk))
         tasks++;

@@ -124,7 +124,7 @@ enum outcome_code apply_framework_subscribe(struct apply *a, const Conclave__Log
     enum outcome_code code = texts_check(a, c);
     if (code == OUTCOME_OK) code = roles_check(a, c, &suppressed);
     if (code != OUTCOME_OK) return code;
-    if (framework && framework->status == FRAMEWORK_REMOVED) return apply_refuse(a, "Framework has been removed");
+    if (framework && !apply_framework(a, framework->number, &code)) return code;
     if (framework && *principal && *framework->principal && strcmp(principal, framework->principal) != 0)
         return apply_refuse(a, "Changing a framework's principal is not allowed");
     uint64_t growth = growth_of_subscribe(framework, c) + roles_new(a->state, c) * bounds_count(RECORD_ROLE, 1);
@@ -153,6 +153,16 @@ enum outcome_code apply_framework_subscribe(struct apply *a, const Conclave__Log
     return OUTCOME_OK;
 }
 
+/* Its user is nobody, so a service runs as root only if it says so. */
+uint32_t apply_inner_framework(struct apply *a, const char *role) {
+    char *roles[] = {(char *)role};
+    const Conclave__Log__FrameworkSubscribe c = {
+        .name = (char *)"services", .user = (char *)"nobody", .n_roles = 1, .roles = roles};
+    if (apply_framework_subscribe(a, &c) != OUTCOME_OK) return 0;
+    framework_set_status(a->state, framework_get(a->state, a->outcome->framework), FRAMEWORK_INNER);
+    return a->outcome->framework;
+}
+
 /* ---- the end ---- */
 
 enum outcome_code apply_framework_disconnected(struct apply *a, const Conclave__Log__FrameworkDisconnected *c) {
@@ -169,7 +179,7 @@ enum outcome_code apply_framework_disconnected(struct apply *a, const Conclave__
     return OUTCOME_OK;
 }
 
-static void remove_framework(struct apply *a, struct framework *framework) {
+void apply_framework_remove(struct apply *a, struct framework *framework) {
     framework_touch(a->state, framework);
     framework->since = a->index;
     framework->since_cluster_ms = a->state->cluster_ms;
@@ -196,7 +206,7 @@ enum outcome_code apply_framework_expire(struct apply *a, const Conclave__Log__F
     if (!framework) return code;
     uint64_t deadline = framework_deadline(a->state, framework, &since);
     if (deadline == UINT64_MAX || since != c->since || a->state->cluster_ms < deadline) return OUTCOME_NO_CHANGE;
-    remove_framework(a, framework);
+    apply_framework_remove(a, framework);
     return OUTCOME_OK;
 }
 
@@ -205,7 +215,7 @@ enum outcome_code apply_framework_teardown(struct apply *a, const Conclave__Log_
     const struct framework *known = framework_find(a->state, c->framework_id);
     struct framework *framework = apply_framework(a, known ? known->number : 0, &code);
     if (!framework) return code;
-    remove_framework(a, framework);
+    apply_framework_remove(a, framework);
     return OUTCOME_OK;
 }
 

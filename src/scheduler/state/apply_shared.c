@@ -55,6 +55,11 @@ void effect_agent(struct apply *a, enum effect_type type, const struct agent *ag
 
 struct framework *apply_framework(struct apply *a, uint32_t number, enum outcome_code *ret_code) {
     struct framework *framework = framework_get(a->state, number);
+    if (framework && framework->status == FRAMEWORK_INNER) {
+        *ret_code = apply_refuse(
+            a, "This framework runs the cluster's services: end those with conclave stop or conclave down");
+        return NULL;
+    }
     if (framework && framework->status != FRAMEWORK_REMOVED) return framework;
     apply_refuse(a, framework ? "Framework has been removed" : "Framework is not known");
     *ret_code = framework ? OUTCOME_REFUSED : OUTCOME_NOT_FOUND;

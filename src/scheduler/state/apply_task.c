@@ -131,6 +131,13 @@ enum outcome_code apply_task_report(struct apply *a, const Conclave__Log__TaskRe
 
 /* ---- acknowledge ---- */
 
+void apply_acknowledge(struct apply *a, struct task *task) {
+    effect_ack(a, task, task->uuid);
+    task_touch(a->state, task);
+    task->unacked = false;
+    if (task_state_terminal(task->state)) task_complete(a->state, task);
+}
+
 enum outcome_code apply_task_acknowledge(struct apply *a, const Conclave__Log__TaskAcknowledge *c) {
     enum outcome_code code = OUTCOME_OK;
     if (!apply_framework(a, c->framework, &code)) return code;
@@ -139,10 +146,7 @@ enum outcome_code apply_task_acknowledge(struct apply *a, const Conclave__Log__T
     if (!task->unacked || (c->has_agent && c->agent != task->agent)) return OUTCOME_NO_CHANGE;
     if (c->uuid.len != sizeof task->uuid || memcmp(c->uuid.data, task->uuid, sizeof task->uuid) != 0)
         return OUTCOME_NO_CHANGE;
-    effect_ack(a, task, task->uuid);
-    task_touch(a->state, task);
-    task->unacked = false;
-    if (task_state_terminal(task->state)) task_complete(a->state, task);
+    apply_acknowledge(a, task);
     return OUTCOME_OK;
 }
 

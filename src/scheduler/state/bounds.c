@@ -9,11 +9,14 @@
 #define TASK_LEAST  256u  /* a struct task, its places in indexes, and pieces of a few bytes each */
 #define OTHER_LEAST 1024u /* an agent or a framework; they are counted in whole KiB */
 #define TASK_FIXED  160u  /* of a task's record, beside what its launch brings */
+#define SPEC_TIMES  8u    /* a version is also kept parsed, where each short text takes a block of the heap */
 
 uint32_t bounds_count(enum record_kind kind, uint64_t len) {
+    bool small = kind == RECORD_TASK || kind == RECORD_SLOT;
+    if (kind == RECORD_VERSION) len *= SPEC_TIMES;
     uint64_t count = (len + OTHER_LEAST - 1) / OTHER_LEAST * OTHER_LEAST;
-    if (kind == RECORD_TASK) count = (len + BOUNDS_UNIT - 1) / BOUNDS_UNIT * BOUNDS_UNIT;
-    if (kind == RECORD_TASK && count < TASK_LEAST) count = TASK_LEAST;
+    if (small) count = (len + BOUNDS_UNIT - 1) / BOUNDS_UNIT * BOUNDS_UNIT;
+    if (small && count < TASK_LEAST) count = TASK_LEAST;
     CHECK(count <= UINT32_MAX);
     return (uint32_t)count;
 }

@@ -48,6 +48,31 @@ void task_touch(struct state *state, struct task *task) {
     task->touched = true;
 }
 
+static struct record_tally *tally_of(enum record_kind kind, void *record) {
+    if (kind == RECORD_SERVICE) return &((struct service *)record)->tally;
+    return kind == RECORD_VERSION ? &((struct version *)record)->tally : &((struct slot *)record)->tally;
+}
+
+void *tally_touch(struct state *state, enum record_kind kind, uint64_t number) {
+    void *record = slab_get(table_of(state, kind), number);
+    struct record_tally *tally = tally_of(kind, record);
+    if (tally->touched) return record;
+    if (state->epoch.active) epoch_save(state, kind, number);
+    touched_push(state, kind, record);
+    tally->touched = true;
+    return record;
+}
+
+void *tally_forget(struct state *state, enum record_kind kind, uint64_t number) {
+    void *record = slab_get(table_of(state, kind), number);
+    const struct record_tally *tally = tally_of(kind, record);
+    CHECK(!tally->touched);
+    if (state->epoch.active) epoch_save(state, kind, number);
+    state->hash = hash128_sub(state->hash, tally->hash);
+    state->bytes -= tally->bytes;
+    return record;
+}
+
 /* Returns what the record counts for now, which the state's sum has already; `before` is what it counted for. */
 static uint32_t renew(struct state *state, struct hash128 *hash, enum record_kind kind, const void *record,
                       uint32_t before) {
@@ -65,6 +90,7 @@ static void task_settle(struct state *state, struct task *task) {
     if (now == before) return;
     task->units = (uint16_t)(now / BOUNDS_UNIT);
     CHECK(task_bytes(task) == now);
+    if (task->completed && task->in_slot) return;
     uint64_t *sum = task->completed ? &state->history_bytes : &framework_get(state, task->framework)->bytes;
     *sum += (uint64_t)now - before;
 }
@@ -86,8 +112,12 @@ void state_settle(struct state *state) {
             struct role *role = touched->record;
             role->touched = false;
             role->record_bytes = renew(state, &role->hash, RECORD_ROLE, role, role->record_bytes);
-        } else {
+        } else if (touched->kind == RECORD_TASK) {
             task_settle(state, touched->record);
+        } else {
+            struct record_tally *tally = tally_of(touched->kind, touched->record);
+            tally->touched = false;
+            tally->bytes = renew(state, &tally->hash, touched->kind, touched->record, tally->bytes);
         }
     }
     state->settled_count = state->touched_count;
@@ -191,9 +221,23 @@ bool task_release(struct state *state, struct task *task) {
 
 static void task_enter_history(struct state *state, struct task *task, struct framework *framework) {
     queue_push(&framework->completed, &task->in_framework);
-    queue_push(&state->history, &task->in_history);
     state->tasks_completed++;
+    if (task->in_slot) {
+        state->tasks_kept++;
+        return;
+    }
+    queue_push(&state->history, &task->in_history);
     state->history_bytes += task_bytes(task);
+}
+
+static void task_leave_history(struct state *state, struct task *task) {
+    queue_remove(&task->in_framework);
+    queue_remove(&task->in_history);
+    state->tasks_completed--;
+    if (task->in_slot)
+        state->tasks_kept--;
+    else
+        state->history_bytes -= task_bytes(task);
 }
 
 void task_join(struct state *state, struct task *task, const struct resources *taken) {
@@ -297,16 +341,26 @@ void task_complete(struct state *state, struct task *task) {
 void task_forget(struct state *state, struct task *task) {
     CHECK(task->completed && !task->touched);
     if (state->epoch.active) epoch_save(state, RECORD_TASK, task->number);
-    queue_remove(&task->in_framework);
-    queue_remove(&task->in_history);
-    state->tasks_completed--;
-    state->history_bytes -= task_bytes(task);
+    task_leave_history(state, task);
     state->bytes -= task_bytes(task);
     state->hash = hash128_sub(state->hash, task->hash);
     map_drop(&state->task_ids, task_key_hash(task->framework, task->id), task->number); /* if it is the newest */
     role_leave(state, task_role(task));
     task_done(state, task);
     slab_drop(&state->tasks, task->number);
+}
+
+void task_leave_slot(struct state *state, struct task *task) {
+    if (!task->completed) {
+        task->in_slot = false;
+    } else if (!task->touched) {
+        task_forget(state, task);
+    } else { /* effects of this command may name it, so it goes by way of the common history */
+        task_leave_history(state, task);
+        task->in_slot = false;
+        task->grace_or_seq = state->sequence_next++;
+        task_enter_history(state, task, framework_get(state, task->framework));
+    }
 }
 
 /* ---- status of agents and frameworks ---- */
@@ -367,7 +421,8 @@ static void framework_forget(struct state *state, struct framework *framework) {
 
 void history_trim(struct state *state, bool bounds_changed) {
     if (!bounds_changed && state->completed_last == 0 && state->removed_last == 0) return;
-    while (state->tasks_completed > state->config.history_tasks || state->history_bytes > state->config.history_bytes)
+    while (state->tasks_completed - state->tasks_kept > state->config.history_tasks ||
+           state->history_bytes > state->config.history_bytes)
         task_forget(state, QUEUE_ENTRY(state->history.next, struct task, in_history));
     struct queue *at = state->removed.next;
     while (at != &state->removed && state->frameworks_by_status[FRAMEWORK_REMOVED] > state->config.history_frameworks) {

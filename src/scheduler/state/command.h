@@ -50,7 +50,16 @@
     X(agent_forget, AgentForget, 1)                                                                                    \
     X(agent_drain, AgentDrain, 1)                                                                                      \
     X(agent_undrain, AgentUndrain, 1)                                                                                  \
-    X(agent_evict, AgentEvict, 1)
+    X(agent_evict, AgentEvict, 1)                                                                                      \
+    X(service_put, ServicePut, 1)                                                                                      \
+    X(service_scale, ServiceScale, 1)                                                                                  \
+    X(service_restart, ServiceRestart, 1)                                                                              \
+    X(service_rollback, ServiceRollback, 1)                                                                            \
+    X(service_stop, ServiceStop, 1)                                                                                    \
+    X(service_remove, ServiceRemove, 1)                                                                                \
+    X(service_step, ServiceStep, 1)                                                                                    \
+    X(job_run, JobRun, 1)                                                                                              \
+    X(job_trigger, JobTrigger, 1)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
  * POST /conclave/v1/commands/FIELD (api/api_operate.c), `conclave NOUN VERB NAME` (cli/operate.c) and random tests. The

@@ -6,7 +6,7 @@
 
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
-#include "scheduler/state/state_private.h"
+#include "scheduler/state/service_change.h"
 
 /* ---- one record ---- */
 
@@ -70,7 +70,7 @@ const char *agent_use_fault(const struct agent *agent) {
 
 const char *framework_fault(const struct state *state, const struct framework *framework) {
     if (framework->number == 0 || framework->number >= state->framework_next) return "number";
-    if (framework->status < FRAMEWORK_CONNECTED || framework->status > FRAMEWORK_REMOVED) return "status";
+    if (framework->status < FRAMEWORK_CONNECTED || framework->status >= FRAMEWORK_STATUSES) return "status";
     if (!id_valid(framework->id)) return "id";
     if (!text_fits(framework->name) || !text_fits(framework->user) || !text_fits(framework->principal)) return "text";
     if (framework->info.len > STATE_INFO_MAX) return "info";
@@ -118,6 +118,8 @@ static const char *surroundings_fault(const struct state *state, const struct ta
     if (framework->status == FRAMEWORK_REMOVED && !task_unswept(state, task) &&
         (!task->kill_wanted || task->unacked || task_state_terminal(task->latest_state)))
         return "not being killed though its framework is removed";
+    if (framework->status == FRAMEWORK_INNER && !task->in_slot && !task_lost_by_master(task))
+        return "a copy without a slot"; /* invariant one_copy_per_slot */
     return NULL;
 }
 
@@ -178,7 +180,7 @@ const char *task_fault(const struct state *state, const struct task *task) {
 struct totals { /* re-derived while walking */
     struct hash128 hash;
     uint64_t bytes, history_bytes;
-    uint32_t agents[AGENT_STATUSES], frameworks[4];
+    uint32_t agents[AGENT_STATUSES], frameworks[FRAMEWORK_STATUSES];
     uint64_t tasks_now[TASK_STATES], live, completed, newest;
 };
 
@@ -282,7 +284,7 @@ static int task_check(const struct state *state, const struct task *task, struct
     if (!task->completed) totals->live++, totals->tasks_now[task->state]++;
     if (hash_add(state, totals, RECORD_TASK, task) != task_bytes(task))
         return broken(err, "task", task->number, "its size is not what it counts for");
-    if (task->completed) totals->history_bytes += task_bytes(task);
+    if (task->completed && !task->in_slot) totals->history_bytes += task_bytes(task);
     return 0;
 }
 
@@ -317,6 +319,15 @@ static int role_check(const struct state *state, const struct role *role, struct
     return 0;
 }
 
+static int services_check(const struct state *state, struct totals *totals, struct err *err) {
+    const char *fault = services_fault(state);
+    const void *record;
+    for (enum record_kind kind = RECORD_SERVICE; kind <= RECORD_SLOT; kind++)
+        for (uint64_t number = 0; (record = slab_next(table_of(state, kind), number, &number)); number++)
+            (void)hash_add(state, totals, kind, record);
+    return fault ? broken(err, "services", 0, fault) : 0;
+}
+
 int state_check_orders(const struct state *state, struct err *err) {
     for (uint32_t i = 0; i < TASK_STATES; i++)
         if (state->tasks_ever[i] < state->tasks_now[i]) return broken(err, "tasks_ever", i, "smaller than now");
@@ -334,7 +345,8 @@ int state_check_orders(const struct state *state, struct err *err) {
         last = framework->removed_seq;
         if (framework->task_count == 0) evictable++;
     }
-    if (count != state->tasks_completed || removed != state->frameworks_by_status[FRAMEWORK_REMOVED])
+    if (count + state->tasks_kept != state->tasks_completed ||
+        removed != state->frameworks_by_status[FRAMEWORK_REMOVED])
         return broken(err, "history", count, "does not hold what it counts");
     /* What the last command added is trimmed by the next one. */
     if (count > (uint64_t)state->config.history_tasks + state->completed_last)
@@ -377,6 +389,7 @@ int state_check(const struct state *state, struct err *err) {
         rc = task_check(state, t, &totals, err);
     for (const struct role *r = state_role_next(state, 0); r && rc == 0; r = state_role_next(state, r->number))
         rc = role_check(state, r, &totals, err);
+    if (rc == 0) rc = services_check(state, &totals, err);
     if (rc == 0) rc = state_check_orders(state, err);
     if (rc == 0) rc = totals_check(state, &totals, err);
     return rc;

@@ -165,6 +165,7 @@ static void roles_put(struct packer *p, uint32_t number, char *const *roles, uin
 #define PUT_AGENT_INFO(tag, name)       message_put(p, tag, r->name);
 #define PUT_FRAMEWORK_STATUS(tag, name) number_put(p, tag, r->name);
 #define PUT_FRAMEWORK_INFO(tag, name)   message_put(p, tag, r->name);
+#define PUT_SERVICE_SPEC(tag, name)     message_put(p, tag, r->name);
 #define PUT_TASK_ID(tag, name)          bytes_put(p, tag, r->name, strlen(r->name));
 #define PUT_TASK_NAME(tag, name)        bytes_put(p, tag, r->name, strlen(r->name));
 #define PUT_REASON_TEXT(tag, name)                                                                                     \
@@ -402,8 +403,9 @@ static void completed_seq_take(struct unpacker *u, uint32_t number, struct task 
 #define TAKE_RESOURCES(tag, name)        resources_take(u, tag, &r->name);
 #define TAKE_AGENT_STATUS(tag, name)     r->name = (enum agent_status)number_take(u, tag, AGENT_STATUSES - 1);
 #define TAKE_AGENT_INFO(tag, name)       message_take(u, tag, &r->name);
-#define TAKE_FRAMEWORK_STATUS(tag, name) r->name = (enum framework_status)number_take(u, tag, FRAMEWORK_REMOVED);
+#define TAKE_FRAMEWORK_STATUS(tag, name) r->name = (enum framework_status)number_take(u, tag, FRAMEWORK_STATUSES - 1);
 #define TAKE_FRAMEWORK_INFO(tag, name)   message_take(u, tag, &r->name);
+#define TAKE_SERVICE_SPEC(tag, name)     message_take(u, tag, &r->name);
 #define TAKE_TASK_ID(tag, name)          task_id_take(u, tag);
 #define TAKE_TASK_NAME(tag, name)        task_name_take(u, tag);
 #define TAKE_REASON_TEXT(tag, name)      r->name = reason_text_take(u, tag);
@@ -485,6 +487,7 @@ static void roles_done(char **roles, uint32_t count) {
 #define DONE_TEXT(name)           free(r->name);
 #define DONE_ROLES(name)          roles_done(r->name, r->role_count);
 #define DONE_RESOURCES(name)      resources_done(&r->name);
+#define DONE_SERVICE_SPEC(name)   bytes_done(&r->name);
 #define DONE_AGENT_INFO(name)     bytes_done(&r->name);
 #define DONE_FRAMEWORK_INFO(name) bytes_done(&r->name);
 
@@ -510,6 +513,21 @@ void role_done(struct role *r) {
 void framework_done(struct framework *r) {
     FRAMEWORK_RECORD(DONE)
     resources_done(&r->used);
+}
+
+void service_done(struct service *r) {
+    SERVICE_RECORD(DONE)
+    map_done(&r->machines);
+}
+
+void version_done(struct version *r) {
+    VERSION_RECORD(DONE)
+    conclave__services__spec__free_unpacked(r->parsed, NULL);
+    policy_done(&r->policy);
+}
+
+void slot_done(struct slot *r) {
+    SLOT_RECORD(DONE)
 }
 
 /* ---- the records that are few and always there: globals, leader, config, masters ---- */

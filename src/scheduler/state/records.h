@@ -24,16 +24,17 @@
     X(6, framework, FRAMEWORK, struct framework)                                                                       \
     X(7, role, ROLE, struct role)                                                                                      \
     X(8, task, TASK, struct task)                                                                                      \
+    X(9, service, SERVICE, struct service)                                                                             \
+    X(10, version, VERSION, struct version)                                                                            \
+    X(11, slot, SLOT, struct slot)                                                                                     \
     X(15, end, END, struct end_record)
 
 /* X(number, name): kinds that are to come. A snapshot that holds one is refused with its name. */
 #define RECORDS_RESERVED(X)                                                                                            \
-    X(9, service)                                                                                                      \
-    X(10, job)                                                                                                         \
-    X(11, principal)                                                                                                   \
-    X(12, token)                                                                                                       \
-    X(13, volume)                                                                                                      \
-    X(14, audit)
+    X(12, principal)                                                                                                   \
+    X(13, token)                                                                                                       \
+    X(14, volume)                                                                                                      \
+    X(16, audit)
 
 #define GLOBALS_RECORD(X)                                                                                              \
     X(1, applied_index, U64) /* position of the last command */                                                        \
@@ -51,7 +52,10 @@
     X(13, tasks_ever, COUNTS)  /* transitions into each state since the cluster began */                               \
     X(14, member_last, U64)    /* highest id ever given to a master, or known of one that was removed */               \
     X(15, role_next, U32)                                                                                              \
-    X(16, began_ms, U64) /* wall time of the first leader: two clusters may have been begun under one id */
+    X(16, began_ms, U64)     /* wall time of the first leader: two clusters may have been begun under one id */        \
+    X(17, service_last, U64) /* numbers that the newest records got */                                                 \
+    X(18, version_last, U64)                                                                                           \
+    X(19, slot_last, U64)
 
 /* The last leader_started. */
 #define LEADER_RECORD(X)                                                                                               \
@@ -193,6 +197,63 @@
     X(27, info, TASK_INFO)                                                                                             \
     X(28, status, TASK_STATUS) /* last: it is kept without what stands in the fields before */
 
+/* services.h explains these three. Their times are cluster time unless they say otherwise. */
+#define SERVICE_RECORD(X)                                                                                              \
+    X(1, number, U64)                                                                                                  \
+    X(2, name, TEXT)                                                                                                   \
+    X(3, framework, U32) /* the inner one of its role */                                                               \
+    X(4, revision, U64)  /* counts the changes of what is wanted */                                                    \
+    X(5, count, U32)     /* copies that are wanted; 0 for a job */                                                     \
+    X(6, version, U64)   /* that is wanted */                                                                          \
+    X(7, previous, U64)  /* the version that a failed update returns to; 0: no update */                               \
+    X(8, phase, U32)     /* enum service_phase */                                                                      \
+    X(9, proven, FLAG)   /* the wanted version is not on trial: empty slots take it at once */                         \
+    X(10, stopped, FLAG)                                                                                               \
+    X(11, removed, FLAG)      /* it is stopped too, and its record goes with its last copy */                          \
+    X(12, progress_ms, U64)   /* when the last replacement or run ended; 0: none has in this phase */                  \
+    X(13, attempt_floor, U64) /* new slots count on from the attempts of dropped ones */                               \
+    X(14, created_wall_ms, U64)                                                                                        \
+    X(15, changed_wall_ms, U64) /* of the revision or the phase */                                                     \
+    X(16, job, FLAG)                                                                                                   \
+    X(17, due_after, U64) /* all due times up to this one are dealt with; seconds since 1970 */                        \
+    X(18, next_due, U64)  /* the first one after it; 0: the leader has still to say */
+
+#define VERSION_RECORD(X)                                                                                              \
+    X(1, number, U64)                                                                                                  \
+    X(2, service, U64)                                                                                                 \
+    X(3, ordinal, U64) /* what people call it: 1, 2, 3 in each service */                                              \
+    X(4, spec, SERVICE_SPEC)                                                                                           \
+    X(5, created_wall_ms, U64)                                                                                         \
+    X(6, failure, TEXT)    /* why the update to it failed; "": it did not */                                           \
+    X(7, failed_task, U64) /* the copy that made it fail; 0: none. The state may have forgotten it */
+
+#define SLOT_RECORD(X)                                                                                                 \
+    X(1, number, U64)                                                                                                  \
+    X(2, service, U64)                                                                                                 \
+    X(3, index, U64)         /* from 1 in each service */                                                              \
+    X(4, attempt, U64)       /* of its newest task */                                                                  \
+    X(5, failures, U32)      /* in a row */                                                                            \
+    X(6, not_before_ms, U64) /* of the next launch */                                                                  \
+    X(7, result, U32)        /* enum slot_result */                                                                    \
+    X(8, task, U64)          /* its copy; 0: none */                                                                   \
+    X(9, version, U64)       /* of that copy, or of the next */                                                        \
+    X(10, ready_ms, U64)     /* since when the copy is ready; 0: it is not */                                          \
+    X(11, stop_ms, U64)      /* the copy has left discovery and is killed then; 0: it stays */                         \
+    X(12, replace_ms, U64)   /* since when it is being replaced; 0: it is not */                                       \
+    X(13, old_task, U64)     /* the copy that is being replaced; 0: none */                                            \
+    X(14, old_version, U64)                                                                                            \
+    X(15, old_stop_ms, U64)                                                                                            \
+    X(16, end0, U64) /* its last tasks that have ended, the newest first: slot_end */                                  \
+    X(17, end1, U64)                                                                                                   \
+    X(18, end2, U64)                                                                                                   \
+    X(19, label, TEXT) /* of a run, in the ids of its tasks: "20271031T003000Z" */                                     \
+    X(20, due, U64)    /* of a run; seconds since 1970 */                                                              \
+    X(21, late, FLAG)                                                                                                  \
+    X(22, missed, U64)        /* due times right before this one that had no run */                                    \
+    X(23, missed_from, U64)   /* the first of them */                                                                  \
+    X(24, cancelled, FLAG)    /* the run is to end */                                                                  \
+    X(25, last_attempt, FLAG) /* the run is from before a restore, and is not tried again */
+
 #define END_RECORD(X)                                                                                                  \
     X(1, records, U64)  /* how many stand before this one */                                                           \
     X(2, hash, BYTES16) /* state hash, low half first, little endian */
@@ -215,6 +276,7 @@
 #define MEMBER_AGENT_INFO(name)       struct bytes name; /* mesos.v1.AgentInfo */
 #define MEMBER_FRAMEWORK_STATUS(name) enum framework_status name;
 #define MEMBER_FRAMEWORK_INFO(name)   struct bytes name; /* mesos.v1.FrameworkInfo */
+#define MEMBER_SERVICE_SPEC(name)     struct bytes name; /* conclave.services.Spec */
 #define MEMBER_TASK_ID(name)          char *name;
 #define MEMBER_TASK_NAME(name)        char *name;
 #define MEMBER_REASON_TEXT(name)      char *name;
@@ -236,6 +298,7 @@ enum record_kind {
     RECORDS(RECORD_ENUM)
 #undef RECORD_ENUM
 };
+#define RECORD_LAST RECORD_SLOT /* from RECORD_AGENT to this one, each kind has a table by number */
 
 enum field_kind {
     FIELD_U64,
@@ -251,6 +314,7 @@ enum field_kind {
     FIELD_AGENT_INFO,
     FIELD_FRAMEWORK_STATUS,
     FIELD_FRAMEWORK_INFO,
+    FIELD_SERVICE_SPEC,
     FIELD_TASK_ID,
     FIELD_TASK_NAME,
     FIELD_REASON_TEXT,

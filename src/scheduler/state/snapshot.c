@@ -37,19 +37,13 @@ static void end_append(const struct state *state, uint64_t records, struct hash1
     one_append(state, RECORD_END, &end, ret);
 }
 
-static struct slab_table *table_of(struct state *state, enum record_kind kind) {
-    if (kind == RECORD_AGENT) return &state->agents;
-    if (kind == RECORD_FRAMEWORK) return &state->frameworks;
-    return kind == RECORD_ROLE ? &state->roles : &state->tasks;
-}
-
 /* ---- in one piece ---- */
 
 int state_snapshot(const struct state *state, struct buf *ret) {
     CHECK(state->touched_count == 0);
     uint64_t records = begin_append(state, ret);
-    for (enum record_kind kind = RECORD_AGENT; kind <= RECORD_TASK; kind++) {
-        const struct slab_table *table = table_of((struct state *)(uintptr_t)state, kind);
+    for (enum record_kind kind = RECORD_AGENT; kind <= RECORD_LAST; kind++) {
+        const struct slab_table *table = table_of(state, kind);
         uint64_t number = 0;
         for (const void *r = slab_next(table, 0, &number); r && !ret->failed;
              r = slab_next(table, number + 1, &number)) {
@@ -68,12 +62,10 @@ void state_snapshot_begin(struct state *state) {
     CHECK(!e->active && state->touched_count == 0);
     uint64_t round = e->round + 1;
     *e = (struct epoch){.active = true, .round = round, .kind = RECORD_AGENT, .hash = state_hash(state)};
-    e->end[RECORD_AGENT] = state->agent_next;
-    e->end[RECORD_FRAMEWORK] = state->framework_next;
-    e->end[RECORD_ROLE] = state->role_next;
-    e->end[RECORD_TASK] = state->task_next;
-    e->records = slab_count(&state->agents) + slab_count(&state->frameworks) + slab_count(&state->roles) +
-                 slab_count(&state->tasks);
+    for (enum record_kind kind = RECORD_AGENT; kind <= RECORD_LAST; kind++) {
+        e->end[kind] = table_end(state, kind);
+        e->records += slab_count(table_of(state, kind));
+    }
     buf_init(&e->ready, SIZE_MAX / 2);
     e->written = begin_append(state, &e->ready);
     /* Each record is written once, and has at most the bytes that it counts for (bounds.h). */
@@ -95,7 +87,7 @@ void epoch_save(struct state *state, enum record_kind kind, uint64_t number) {
 /* Writes the next record that nobody has written; false after the last one. */
 static bool epoch_step(struct state *state, struct buf *ret) {
     struct epoch *e = &state->epoch;
-    while (e->kind <= RECORD_TASK) {
+    while (e->kind <= RECORD_LAST) {
         struct slab_table *table = table_of(state, e->kind);
         uint64_t number = 0;
         const void *record = slab_next(table, e->next, &number);
@@ -165,8 +157,8 @@ void state_records(const struct state *state,
         uint64_t number = kind == RECORD_MEMBER ? ((const struct member_record *)record)->id : 0;
         more = cb(ctx, kind, number, state->scratch->data, len);
     }
-    for (kind = RECORD_AGENT; kind <= RECORD_TASK; kind++) {
-        const struct slab_table *table = table_of((struct state *)(uintptr_t)state, kind);
+    for (kind = RECORD_AGENT; kind <= RECORD_LAST; kind++) {
+        const struct slab_table *table = table_of(state, kind);
         uint64_t number = 0;
         for (record = slab_next(table, 0, &number); record && more; record = slab_next(table, number + 1, &number)) {
             size_t len = record_bytes(state, kind, record, false);

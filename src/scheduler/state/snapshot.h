@@ -3,7 +3,7 @@
  *
  *   8 bytes  "CNCLSTA4"
  *   records  {1 byte kind, 4 bytes length little endian, the record as records.h has it}
- *            globals, leader, config, masters; agents, frameworks, roles and tasks in any order; end
+ *            globals, leader, config, masters; all other records in any order; end
  *
  * One state gives one set of records. state_snapshot writes them by kind and number, so that one state gives one byte
  * string; a snapshot that was taken bit by bit has them in the order in which they were met. Restoring takes nothing

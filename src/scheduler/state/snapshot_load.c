@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
+#include "scheduler/state/service_change.h"
 #include "scheduler/state/snapshot.h"
 #include "scheduler/state/state_private.h"
 
@@ -125,6 +126,15 @@ static int task_take(struct state_loader *r, const uint8_t *data, size_t len) {
     return 0;
 }
 
+/* A service, a version or a slot. They name each other, so services_link judges them at the end. */
+static int service_part_take(struct state_loader *r, enum record_kind kind, const uint8_t *data, size_t len) {
+    uint64_t number = number_new(r, table_of(r->state, kind), table_end(r->state, kind), data, len);
+    if (!number) return ERR_CORRUPT;
+    if (kind == RECORD_SERVICE) return read_into(r, kind, service_put(r->state, number), data, len);
+    if (kind == RECORD_VERSION) return read_into(r, kind, version_put(r->state, number), data, len);
+    return read_into(r, kind, slot_put(r->state, number), data, len);
+}
+
 /* ---- the whole ---- */
 
 #define AHEAD 16 /* tasks whose places in the index are on their way from memory at once */
@@ -238,6 +248,7 @@ static int end_take(struct state_loader *r, const uint8_t *data, size_t len) {
     if (rc) return rc;
     if (end.records != r->records) return corrupt(r, "records are missing");
     const char *fault = roles_link(r->state);
+    if (!fault) fault = services_link(r->state);
     rc = fault ? corrupt(r, fault) : tasks_name(r);
     if (rc == 0) rc = tasks_enter(r);
     if (rc) return rc;
@@ -295,6 +306,11 @@ static int record_take(struct state_loader *r, enum record_kind kind, const uint
         break;
     case RECORD_TASK:
         rc = task_take(r, data, len);
+        break;
+    case RECORD_SERVICE:
+    case RECORD_VERSION:
+    case RECORD_SLOT:
+        rc = service_part_take(r, kind, data, len);
         break;
     case RECORD_END:
         rc = end_take(r, data, len);

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/state_private.h"
+#include "scheduler/state/service_change.h"
 
 static void state_init(struct state *state) {
     *state = (struct state){.agent_next = 1, .framework_next = 1, .task_next = 1, .role_next = 1, .sequence_next = 1};
@@ -18,6 +18,9 @@ static void state_init(struct state *state) {
     slab_init(&state->frameworks, sizeof(struct framework));
     slab_init(&state->roles, sizeof(struct role));
     slab_init(&state->tasks, sizeof(struct task));
+    slab_init(&state->services, sizeof(struct service));
+    slab_init(&state->versions, sizeof(struct version));
+    slab_init(&state->slots, sizeof(struct slot));
     queue_init(&state->history);
     queue_init(&state->removed);
     command_arena_init(&state->arena);
@@ -38,6 +41,7 @@ static void state_done(struct state *state) {
         agent_done(a);
     for (struct role *r = slab_next(&state->roles, 0, &number); r; r = slab_next(&state->roles, number + 1, &number))
         role_done(r);
+    services_done(state);
     slab_done(&state->tasks);
     slab_done(&state->roles);
     slab_done(&state->frameworks);
@@ -120,6 +124,7 @@ void state_begin_incarnation(struct state *state, uint32_t incarnation, uint64_t
     state->incarnation = incarnation;
     state->applied_index = index;
     state->applied_n = 0;
+    services_begin_incarnation(state);
 }
 
 void state_begin_members(struct state *state, bool (*keep)(void *ctx, uint64_t id, const char *peer), void *ctx,

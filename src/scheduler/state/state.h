@@ -138,7 +138,13 @@ struct agent {
     bool touched;
 };
 
-enum framework_status { FRAMEWORK_CONNECTED = 1, FRAMEWORK_DISCONNECTED = 2, FRAMEWORK_REMOVED = 3 };
+enum framework_status {
+    FRAMEWORK_CONNECTED = 1,
+    FRAMEWORK_DISCONNECTED = 2,
+    FRAMEWORK_REMOVED = 3,
+    FRAMEWORK_INNER = 4 /* its tasks are the copies of services, and the leader speaks for it (services.h) */
+};
+#define FRAMEWORK_STATUSES 5
 
 struct framework {
     FRAMEWORK_RECORD(RECORD_FIELD_MEMBER)
@@ -159,6 +165,7 @@ struct framework {
 struct task {
     TASK_RECORD(RECORD_FIELD_MEMBER)
     bool completed : 1; /* in the bounded history: nothing is owed for it any more */
+    bool in_slot : 1;   /* a copy of a service, or one of its last ends. The slot keeps those, not the common history */
     /* private */
     bool touched : 1;
     uint16_t units;        /* that its record counts for: task_bytes */
@@ -321,8 +328,8 @@ uint32_t state_incarnation_after(uint32_t before, uint64_t wall_ms);
 void state_begin_members(struct state *state, bool (*keep)(void *ctx, uint64_t id, const char *peer), void *ctx,
                          uint64_t highest);
 
-/* Every record in its bytes (records.h): globals, leader, config and masters, then agents, frameworks, roles and tasks
- * by number. cb returns false to stop; the bytes are borrowed. */
+/* Every record in its bytes (records.h): globals, leader, config and masters, then all others by kind
+ * and number. cb returns false to stop; the bytes are borrowed. */
 void state_records(const struct state *state,
                    bool (*cb)(void *ctx, enum record_kind kind, uint64_t number, const uint8_t *data, size_t len),
                    void *ctx);
@@ -416,6 +423,8 @@ bool framework_can(const struct framework *framework, uint32_t capability);
 int framework_role(const struct framework *framework, const char *role);
 /* By an operator: for the state nothing runs there any more. */
 bool agent_given_up(const struct agent *agent);
+/* Would the agent's free resources, and its room for port ranges, take this? */
+bool agent_fits(const struct agent *agent, const struct resources *wanted);
 /* Its tasks hold more of something than it has: it came back with less. */
 bool agent_overcommitted(const struct agent *agent);
 /* What remains of total when used is taken out, into `ret` (initialised; its old content is freed). */

@@ -15,6 +15,7 @@
 #include "scheduler/state/command.h"
 #include "scheduler/state/model.h"
 #include "scheduler/state/pool.h"
+#include "scheduler/state/services.h"
 #include "scheduler/state/state.h"
 
 struct end_record { /* the last of a snapshot */
@@ -44,9 +45,9 @@ struct told_status {
 struct epoch {
     bool active;
     uint64_t round;                /* of slab_mark; counts from 1 */
-    enum record_kind kind;         /* where the walk is: RECORD_AGENT to RECORD_TASK, then behind */
+    enum record_kind kind;         /* where the walk is: RECORD_AGENT to RECORD_LAST, then behind */
     uint64_t next;                 /* first number of `kind` that it has not passed */
-    uint64_t end[RECORD_TASK + 1]; /* by kind */
+    uint64_t end[RECORD_LAST + 1]; /* by kind */
     uint64_t records, written;     /* that there are, that are written */
     struct hash128 hash;           /* of the state when it began */
     struct buf ready;              /* records that changed, as they were; at most all that there are */
@@ -62,15 +63,16 @@ struct state {
     char cluster_name[9]; /* from cluster_id */
 
     /* records */
-    struct slab_table agents, frameworks, roles, tasks;
+    struct slab_table agents, frameworks, roles, tasks, services, versions, slots;
     struct queue history; /* struct task.in_history, oldest first */
     struct queue removed; /* struct framework.in_removed, oldest first */
 
     /* derived */
-    struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids;
-    uint32_t agents_by_status[AGENT_STATUSES], frameworks_by_status[4];
+    struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids, service_names, slot_tasks;
+    uint32_t agents_by_status[AGENT_STATUSES], frameworks_by_status[FRAMEWORK_STATUSES];
     uint64_t tasks_now[TASK_STATES];
     uint64_t tasks_live, tasks_completed;
+    uint64_t tasks_kept;           /* completed ones that slots keep */
     struct hash128 hash;           /* of all records but the first ones (head_record) */
     uint64_t bytes, history_bytes; /* that the same records count for, and completed tasks among them (bounds.h) */
 
@@ -115,6 +117,8 @@ void state_swap(struct state *a, struct state *b);
 
 /* ---- lookup.c: indexes ---- */
 void state_name_cluster(struct state *state); /* cluster_name from cluster_id */
+struct slab_table *table_of(const struct state *state, enum record_kind kind);
+uint64_t table_end(const struct state *state, enum record_kind kind); /* the number that its next record gets */
 uint64_t task_key_hash(uint32_t framework, const char *id);
 struct agent *agent_get(const struct state *state, uint32_t number);
 struct framework *framework_get(const struct state *state, uint32_t number);
@@ -178,6 +182,8 @@ void task_complete(struct state *state, struct task *task);
 /* The removal of its framework has still to touch it. */
 bool task_unswept(const struct state *state, const struct task *task);
 void task_forget(struct state *state, struct task *task); /* completed: out of the history and the state */
+/* Its slot keeps it no more. If it is completed it is forgotten. */
+void task_leave_slot(struct state *state, struct task *task);
 void framework_remove(struct state *state, struct framework *framework);
 /* Drops the oldest records over the bounds of the configuration; does nothing if the last command ended nothing and the
  * bounds are the same. */
@@ -188,9 +194,10 @@ void agent_touch(struct state *state, struct agent *agent);
 void framework_touch(struct state *state, struct framework *framework);
 void role_touch(struct state *state, struct role *role);
 void task_touch(struct state *state, struct task *task);
+/* The same for a service, version or slot; and before one of those is dropped. Both return the record. */
+void *tally_touch(struct state *state, enum record_kind kind, uint64_t number);
+void *tally_forget(struct state *state, enum record_kind kind, uint64_t number);
 void state_settle(struct state *state);
-/* Would the agent's free resources, and its room for port ranges, take this? */
-bool agent_fits(const struct agent *agent, const struct resources *wanted);
 /* Can it be counted among what the agent's tasks hold, be it more than the agent has? */
 bool agent_counts(const struct agent *agent, const struct resources *taken);
 bool framework_fits(const struct framework *framework, const struct resources *wanted);
@@ -258,6 +265,9 @@ void member_record_done(struct member_record *member);
 void agent_done(struct agent *agent);
 void framework_done(struct framework *framework);
 void role_done(struct role *role);
+void service_done(struct service *service);
+void version_done(struct version *version);
+void slot_done(struct slot *slot);
 /* The globals, the leader, the configuration and the masters, by their place from 0; false: there are no more. */
 bool head_record(const struct state *state, uint32_t i, enum record_kind *ret_kind, const void **ret);
 

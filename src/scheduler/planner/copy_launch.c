@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/planner/copy_launch.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "wire/resources_mesos.h"
+#include "wire/task_labels.h"
+#include "wire/task_view.h"
+
+#define FIRST_CHECK_MS 1000 /* a server gets so long to listen, so that it need not wait a whole interval */
+#define OWN_ENTRIES    4    /* variables or labels that are added to those of the specification */
+
+static void *memory(struct arena *arena, size_t size) {
+    void *ret = arena_alloc(arena, size);
+    CHECK(ret);
+    return ret;
+}
+
+static void *message_new(struct arena *arena, const ProtobufCMessageDescriptor *type) {
+    void *ret = memory(arena, type->sizeof_message);
+    protobuf_c_message_init(type, ret);
+    return ret;
+}
+#define MESOS(name) message_new(arena, &mesos__v1__##name##__descriptor)
+#define LOG(name)   message_new(arena, &conclave__log__##name##__descriptor)
+
+static void *list_of_one(struct arena *arena, void *item) {
+    void **list = memory(arena, sizeof *list);
+    *list = item;
+    return list;
+}
+
+static ProtobufCBinaryData packed(struct arena *arena, const ProtobufCMessage *message) {
+    uint8_t *data = memory(arena, protobuf_c_message_get_packed_size(message));
+    return (ProtobufCBinaryData){protobuf_c_message_pack(message, data), data};
+}
+
+/* ---- the TaskInfo ---- */
+
+static Mesos__V1__CommandInfo *command_of(struct arena *arena, char *line, char **arguments, size_t count) {
+    Mesos__V1__CommandInfo *command = MESOS(command_info);
+    command->has_shell = true;
+    command->shell = line != NULL;
+    command->value = line ? line : arguments[0];
+    command->arguments = arguments;
+    command->n_arguments = count;
+    return command;
+}
+
+static void variable_add(struct arena *arena, Mesos__V1__Environment *to, const char *name, char *value) {
+    Mesos__V1__Environment__Variable *variable = MESOS(environment__variable);
+    variable->name = (char *)name;
+    variable->value = value;
+    to->variables[to->n_variables++] = variable;
+}
+
+static char *number_text(struct arena *arena, uint64_t number) {
+    char *text = memory(arena, 21);
+    (void)snprintf(text, 21, "%" PRIu64, number);
+    return text;
+}
+
+static Mesos__V1__Environment *environment_of(struct arena *arena, const struct service *service,
+                                              const struct version *version, const struct slot *slot) {
+    const Conclave__Services__Spec *spec = version->parsed;
+    Mesos__V1__Environment *ret = MESOS(environment);
+    ret->variables = memory(arena, (spec->n_environment + OWN_ENTRIES) * sizeof *ret->variables);
+    variable_add(arena, ret, "CONCLAVE_SERVICE", service->name);
+    variable_add(arena, ret, "CONCLAVE_SERVICE_VERSION", number_text(arena, version->ordinal));
+    variable_add(arena, ret, "CONCLAVE_SLOT", number_text(arena, slot->index));
+    if (service->job) variable_add(arena, ret, "CONCLAVE_DUE", number_text(arena, slot->due));
+    for (size_t i = 0; i < spec->n_environment; i++)
+        variable_add(arena, ret, spec->environment[i]->key, spec->environment[i]->value);
+    return ret;
+}
+
+static void label_add(struct arena *arena, Mesos__V1__Labels *to, const char *key, char *value) {
+    if (!value) return;
+    Mesos__V1__Label *label = MESOS(label);
+    label->key = (char *)key;
+    label->value = value;
+    to->labels[to->n_labels++] = label;
+}
+
+static Mesos__V1__Labels *labels_of(struct arena *arena, const Conclave__Services__Spec *spec) {
+    Mesos__V1__Labels *ret = MESOS(labels);
+    ret->labels = memory(arena, (spec->n_labels + OWN_ENTRIES) * sizeof *ret->labels);
+    for (size_t i = 0; i < spec->n_labels; i++)
+        label_add(arena, ret, spec->labels[i]->key, spec->labels[i]->value);
+    label_add(arena, ret, LABEL_WORKING_DIR, spec->working_dir);
+    label_add(arena, ret, LABEL_STOP_SIGNAL, spec->stop_signal);
+    return ret->n_labels ? ret : NULL;
+}
+
+static Mesos__V1__HealthCheck *health_of(struct arena *arena, const struct version *version, uint16_t port) {
+    const Conclave__Services__Health *from = version->parsed->health;
+    uint64_t interval_ms = version->policy.health.interval_ms;
+    if (!from) return NULL;
+    Mesos__V1__HealthCheck *ret = MESOS(health_check);
+    ret->has_type = ret->has_delay_seconds = ret->has_interval_seconds = ret->has_timeout_seconds = true;
+    ret->has_grace_period_seconds = ret->has_consecutive_failures = true;
+    ret->delay_seconds = (double)(interval_ms < FIRST_CHECK_MS ? interval_ms : FIRST_CHECK_MS) / 1000;
+    ret->interval_seconds = (double)interval_ms / 1000;
+    ret->timeout_seconds = (double)version->policy.health.timeout_ms / 1000;
+    ret->grace_period_seconds = (double)version->policy.health.start_period_ms / 1000;
+    ret->consecutive_failures = version->policy.health.retries;
+    if (from->http) {
+        ret->type = MESOS__V1__HEALTH_CHECK__TYPE__HTTP;
+        ret->http = MESOS(health_check__httpcheck_info);
+        ret->http->port = port;
+        ret->http->path = from->http;
+    } else if (from->tcp) {
+        ret->type = MESOS__V1__HEALTH_CHECK__TYPE__TCP;
+        ret->tcp = MESOS(health_check__tcpcheck_info);
+        ret->tcp->port = port;
+    } else {
+        ret->type = MESOS__V1__HEALTH_CHECK__TYPE__COMMAND;
+        ret->command = command_of(arena, from->command, from->arguments, from->n_arguments);
+    }
+    return ret;
+}
+
+static Mesos__V1__TaskInfo *task_of(const struct state *state, const struct slot *slot, const struct resources *taken,
+                                    struct arena *arena) {
+    const struct service *service = state_service(state, slot->service);
+    const struct version *version = state_version(state, slot->version);
+    const Conclave__Services__Spec *spec = version->parsed;
+    Mesos__V1__TaskInfo *task = MESOS(task_info);
+    uint16_t port = 0;
+    task->name = service->name;
+    task->task_id = MESOS(task_id);
+    task->agent_id = MESOS(agent_id);
+    CHECK(resources_to_mesos(taken, service_role(state, service), arena, &task->n_resources, &task->resources) == 0);
+    (void)resources_mesos_ports(task->n_resources, task->resources, &port, 1);
+    task->command = command_of(arena, spec->command, spec->arguments, spec->n_arguments);
+    task->command->user = spec->user;
+    task->command->environment = environment_of(arena, service, version, slot);
+    task->labels = labels_of(arena, spec);
+    task->health_check = health_of(arena, version, port);
+    task->kill_policy = MESOS(kill_policy);
+    task->kill_policy->grace_period = MESOS(duration_info);
+    task->kill_policy->grace_period->nanoseconds = (int64_t)version->policy.stop_grace_ms * 1000000;
+    return task;
+}
+
+/* ---- the command ---- */
+
+static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const struct slot *slot,
+                                            const struct agent *agent, const struct resources *taken,
+                                            struct arena *arena) {
+    Mesos__V1__TaskInfo *task = task_of(state, slot, taken, arena);
+    Conclave__Log__TaskLaunch *launch = LOG(task_launch);
+    struct task_view_message view;
+    task->agent_id->value = agent->id;
+    task->task_id->value = launch->task_id = memory(arena, STATE_ID_MAX + 1);
+    launch->copy_of = LOG(copy_of);
+    launch->copy_of->slot = slot->number;
+    launch->copy_of->revision = state_service(state, slot->service)->revision;
+    launch->copy_of->version = slot->version;
+    launch->copy_of->attempt = slot_next_id(state, slot, launch->task_id);
+    launch->name = task->name;
+    launch->resources = resources_to_log(taken, &arena->allocator);
+    CHECK(launch->resources);
+    launch->info = packed(arena, &task->base);
+    launch->has_view = task_view_of(task, &view);
+    if (launch->has_view) launch->view = packed(arena, &view.task.base);
+    return launch;
+}
+
+Conclave__Log__Accept *copy_launch(const struct state *state, const struct slot *slot, const struct agent *agent,
+                                   const struct resources *taken, struct arena *arena) {
+    const struct service *service = state_service(state, slot->service);
+    Conclave__Log__Container *container = LOG(container);
+    Conclave__Log__Operation *operation = LOG(operation);
+    Conclave__Log__Accept *accept = LOG(accept);
+    container->n_tasks = operation->n_containers = accept->n_operations = 1;
+    container->tasks = list_of_one(arena, launch_of(state, slot, agent, taken, arena));
+    operation->type = MESOS__V1__OFFER__OPERATION__TYPE__LAUNCH;
+    operation->containers = list_of_one(arena, container);
+    accept->operations = list_of_one(arena, operation);
+    accept->framework = service->framework;
+    accept->has_agent = accept->offers_valid = true;
+    accept->agent = agent->number;
+    accept->role = (char *)service_role(state, service);
+    return accept;
+}

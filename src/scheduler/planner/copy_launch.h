@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Makes the ACCEPT that launches the next copy of a slot. For its agent that is a task like any other. Pure. */
+#ifndef CONCLAVE_SCHEDULER_PLANNER_COPY_LAUNCH_H
+#define CONCLAVE_SCHEDULER_PLANNER_COPY_LAUNCH_H
+
+#include "scheduler/state/services.h"
+#include "wire/arena.h"
+
+#define COPY_LAUNCH_ARENA_BYTES (4u << 20) /* more than the largest specification needs */
+
+/* `taken` is what the copy takes of the agent. The message lives in the arena and borrows from the state. */
+Conclave__Log__Accept *copy_launch(const struct state *state, const struct slot *slot, const struct agent *agent,
+                                   const struct resources *taken, struct arena *arena);
+
+#endif

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/planner/machines.h"
+
+#include "scheduler/planner/placement.h"
+
+/* Computes what is neither used nor offered. */
+static void unoffered(const struct machines *m, const struct agent *agent, struct resources *ret) {
+    bool unsure;
+    const struct resources *offered = book_offered(m->view->book, agent->number, &unsure);
+    *ret = (struct resources){0};
+    if (unsure) return;
+    agent_free_resources(agent, ret);
+    if (offered) resources_remain(ret, offered);
+}
+
+static bool needs_its_offers(const struct machines *m, const struct agent *agent) {
+    struct resources free_now;
+    unoffered(m, agent, &free_now);
+    bool is_short = resources_need_short(&m->version->policy.need, &free_now) != NULL;
+    resources_done(&free_now);
+    return is_short;
+}
+
+void machines_collect(struct machines *m, const struct planner_view *view, const struct version *version,
+                      const struct slab_table *launching, uint32_t *cursor) {
+    const struct service *service = state_service(view->state, version->service);
+    const struct agent *first = NULL;
+    m->view = view;
+    m->version = version;
+    for (m->count = m->looked = m->rescinded = 0; m->looked < MACHINES_MAX; m->looked++) {
+        const struct agent *agent = state_agent_next(view->state, *cursor);
+        if (!agent) agent = state_agent_next(view->state, 0);
+        if (!agent || agent == first) return;
+        if (!first) first = agent;
+        *cursor = agent->number;
+        const uint32_t *under_way = slab_get(launching, agent->number);
+        uint32_t tasks = agent->task_count + (under_way ? *under_way : 0);
+        bool ready = tasks < view->places(view->ctx, agent->number);
+        if (placement_judge(view->state, version, agent, ready, NULL).misfit != MISFIT_NONE) continue;
+        m->items[m->count++] = (struct machine){.agent = agent,
+                                                .copies = service_copies_on(service, agent->number),
+                                                .tasks = tasks,
+                                                .offered = needs_its_offers(m, agent)};
+    }
+}
+
+static struct machine *best_for(struct machines *m, const struct slot *slot, enum offered offered) {
+    const struct task *old = state_task(m->view->state, slot->old_task);
+    const struct task *failed = slot->failures ? slot_end(m->view->state, slot, 0) : NULL;
+    struct machine *best = NULL;
+    uint64_t best_rank = UINT64_MAX;
+    for (struct machine *at = m->items; at < m->items + m->count; at++) {
+        uint64_t staying = at->copies - (old && old->agent == at->agent->number);
+        uint64_t failed_there = failed && failed->agent == at->agent->number;
+        uint64_t rank = staying << 34 | (uint64_t)at->offered << 33 | failed_there << 32 | at->tasks;
+        if (rank >= best_rank || (at->offered && offered == OFFERED_PASS_OVER)) continue;
+        best = at;
+        best_rank = rank;
+    }
+    return best;
+}
+
+/* Each attempt gets other ports. So a client with an old address finds nobody instead of another service, and a port
+ * that a foreign process holds does not fail every attempt. */
+static bool take(const struct machines *m, const struct slot *slot, const struct agent *agent, struct resources *ret) {
+    const uint64_t seed[] = {slot->number, slot->attempt};
+    struct resources free_now;
+    unoffered(m, agent, &free_now);
+    bool fits = resources_need_take_from(&m->version->policy.need, &free_now, hash64_of(seed, sizeof seed), ret) &&
+                agent_fits(agent, ret);
+    resources_done(&free_now);
+    if (!fits) resources_done(ret);
+    return fits;
+}
+
+const struct agent *machines_choose(struct machines *m, const struct slot *slot, enum offered offered,
+                                    struct resources *ret_taken) {
+    const struct planner_view *view = m->view;
+    for (struct machine *best; (best = best_for(m, slot, offered));) {
+        const struct agent *agent = best->agent;
+        if (best->offered) {
+            if (offered == OFFERED_WAIT || m->rescinded == MACHINES_RESCIND_MAX) return NULL;
+            view->rescind(view->ctx, agent->number);
+            m->rescinded++;
+            best->offered = false;
+        }
+        bool taken = take(m, slot, agent, ret_taken);
+        best->copies++;
+        best->tasks++;
+        if (!taken || best->copies == m->version->parsed->max_per_machine ||
+            best->tasks >= view->places(view->ctx, agent->number))
+            *best = m->items[--m->count];
+        if (taken) return agent;
+    }
+    return NULL;
+}
+
+bool machines_left(const struct machines *m) {
+    return m->count > 0;
+}

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Chooses machines for some copies of one version. Pure.
+ *
+ * It looks at MACHINES_MAX agents at a time, so its cost does not grow with the cluster. The best one has the fewest
+ * copies of the service. Among equals it is not on offer, not where the copy last failed, and has the fewest tasks. */
+#ifndef CONCLAVE_SCHEDULER_PLANNER_MACHINES_H
+#define CONCLAVE_SCHEDULER_PLANNER_MACHINES_H
+
+#include "scheduler/planner/planner.h"
+
+#define MACHINES_MAX         256
+#define MACHINES_RESCIND_MAX 16 /* agents whose offers are rescinded at a time */
+
+/* What becomes of a machine that has room only if its offers end. */
+enum offered { OFFERED_PASS_OVER, OFFERED_WAIT, OFFERED_RESCIND };
+
+struct machines {
+    unsigned looked, rescinded; /* agents */
+    /* private */
+    const struct planner_view *view;
+    const struct version *version;
+    unsigned count;
+    struct machine {
+        const struct agent *agent;
+        uint32_t copies, tasks; /* with those that are being launched */
+        bool offered;
+    } items[MACHINES_MAX];
+};
+
+/* Collects the machines that fit, from the agent behind *cursor on, and moves the cursor. `launching` has a uint32_t
+ * for each agent with launches under way. */
+void machines_collect(struct machines *m, const struct planner_view *view, const struct version *version,
+                      const struct slab_table *launching, uint32_t *cursor);
+/* Returns the machine for the slot's next copy, and what that takes of it. NULL: there is none now. */
+const struct agent *machines_choose(struct machines *m, const struct slot *slot, enum offered offered,
+                                    struct resources *ret_taken);
+/* Whether any machine fits, though it may be on offer. */
+bool machines_left(const struct machines *m);
+
+#endif

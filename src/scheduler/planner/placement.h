@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Says whether a copy of a service fits a machine, and if not, why. Pure.
+ *
+ * The planner places copies by this function, and `conclave why` shows its answers. So the two cannot disagree, and no
+ * reason has to be stored. */
+#ifndef CONCLAVE_SCHEDULER_PLANNER_PLACEMENT_H
+#define CONCLAVE_SCHEDULER_PLANNER_PLACEMENT_H
+
+#include "scheduler/state/services.h"
+
+enum misfit {
+    MISFIT_NONE,
+    MISFIT_UNREACHABLE, /* or given up */
+    MISFIT_CONSTRAINT,  /* `what` is the constraint */
+    MISFIT_TOO_SMALL,   /* even if it were empty; `what` is the resource */
+    MISFIT_DRAINED,
+    MISFIT_PER_MACHINE, /* it has as many copies as one machine may have */
+    MISFIT_FULL,        /* other tasks use it; `what` is the resource */
+    MISFIT_NOT_READY    /* the agent has no link to the leader, or says that it can start nothing */
+};
+
+struct placement {
+    enum misfit misfit;
+    const char *what; /* borrowed from the version; NULL where the misfit has none */
+};
+
+/* `ready` is what only the leader knows about the agent; other masters say true. `leaving` is a copy on this agent
+ * that would make room, or NULL. */
+struct placement placement_judge(const struct state *state, const struct version *version, const struct agent *agent,
+                                 bool ready, const struct task *leaving);
+
+#endif

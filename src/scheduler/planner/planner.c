@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/planner/planner.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "scheduler/planner/copy_launch.h"
+#include "scheduler/planner/job_clock.h"
+#include "scheduler/planner/machines.h"
+#include "scheduler/planner/placement.h"
+#include "scheduler/state/bounds.h"
+#include "scheduler/state/service_steps.h"
+
+/* Work is counted, not timed, so that it is the same in the simulator. A look at one slot counts 1. */
+#define PIECE_WORK   6000
+#define WORK_SERVICE 3
+#define WORK_AGENT   10
+#define WORK_DUE     10
+#define WORK_COMMAND 60
+
+#define VISIT_SLOTS    2000
+#define VISIT_LAUNCHES 64
+#define RETRY_MS       500   /* after a refused command, and after a search that found no machine */
+#define ZONE_LOOK_MS   60000 /* a due time is computed again so often, because tzdata may have changed */
+
+/* What the planner remembers of a service. Its times are monotonic. */
+struct memory {
+    uint64_t revision;  /* that the times below are about */
+    uint32_t under_way; /* commands */
+    uint64_t next_slot; /* where the next visit goes on; 0: at the first */
+    uint64_t retry_ms, zone_ms;
+    uint64_t waiting_ms;            /* since when a copy has found no machine; 0: none waits */
+    uint32_t agent, looked;         /* where the search for machines stands, and how many it has seen in vain */
+    uint64_t unplaced, unplaced_ms; /* a version that fitted nowhere, and when to look again */
+    bool needed_machine;            /* in this walk over the slots */
+};
+
+struct planner {
+    struct slab_table memories;  /* by service */
+    struct slab_table launching; /* by agent: the number of launches under way */
+    uint64_t service;            /* the pass goes on behind this one */
+    uint32_t agent;              /* where the last search for machines ended */
+    uint32_t under_way;
+    unsigned work; /* of this piece */
+    struct machines machines;
+};
+
+struct visit {
+    struct planner *planner;
+    const struct planner_view *view;
+    const struct service *service;
+    struct memory *memory;
+    unsigned step_count, launch_count;
+    Conclave__Log__Step steps[SERVICE_STEP_SLOTS];
+    const struct slot *launches[VISIT_LAUNCHES]; /* all of one version */
+};
+
+struct planner *planner_new(void) {
+    struct planner *planner = calloc(1, sizeof *planner);
+    CHECK(planner);
+    slab_init(&planner->memories, sizeof(struct memory));
+    slab_init(&planner->launching, sizeof(uint32_t));
+    return planner;
+}
+
+void planner_free(struct planner *planner) {
+    if (!planner) return;
+    slab_done(&planner->memories);
+    slab_done(&planner->launching);
+    free(planner);
+}
+
+static void *get_or_put(struct slab_table *table, uint64_t number) {
+    void *found = slab_get(table, number);
+    return found ? found : slab_put(table, number);
+}
+
+/* ---- commands ---- */
+
+/* `offer` reserves the resources of a launch; NULL for other commands. */
+static bool propose(struct visit *v, const struct command *command, const struct offer *offer) {
+    const struct planner_ticket ticket = {v->service->number, offer ? offer->number : 0, offer ? offer->agent : 0};
+    v->planner->work += WORK_COMMAND;
+    if (v->view->propose(v->view->ctx, command, ticket)) {
+        v->memory->retry_ms = v->view->mono_ms + RETRY_MS;
+        return false;
+    }
+    v->memory->under_way++;
+    v->planner->under_way++;
+    if (offer) ++*(uint32_t *)get_or_put(&v->planner->launching, offer->agent);
+    return true;
+}
+
+void planner_settle(struct planner *planner, struct offer_book *book, struct planner_ticket ticket,
+                    const struct outcome *outcome, uint64_t mono_ms) {
+    struct memory *memory = slab_get(&planner->memories, ticket.service);
+    bool taken = outcome && outcome->code == OUTCOME_OK && (!ticket.agent || outcome->tasks[0].launched);
+    CHECK(memory && memory->under_way > 0);
+    memory->under_way--;
+    planner->under_way--;
+    if (!taken) memory->retry_ms = mono_ms + RETRY_MS;
+    if (!ticket.agent) return;
+    struct offer *offer = book_offer(book, ticket.offer);
+    if (offer) book_end(book, offer);
+    if (--*(uint32_t *)slab_get(&planner->launching, ticket.agent) == 0) slab_drop(&planner->launching, ticket.agent);
+}
+
+static void step_add(struct visit *v, enum step what, const struct slot *slot) {
+    CHECK(v->step_count < SERVICE_STEP_SLOTS);
+    Conclave__Log__Step *step = &v->steps[v->step_count++];
+    conclave__log__step__init(step);
+    step->what = (char *)step_name(what);
+    step->has_slot = slot != NULL;
+    step->slot = slot ? slot->number : 0;
+}
+
+static bool steps_propose(struct visit *v) {
+    Conclave__Log__Step *steps[SERVICE_STEP_SLOTS];
+    size_t count = v->step_count;
+    for (size_t i = 0; i < count; i++)
+        steps[i] = &v->steps[i];
+    v->step_count = 0;
+    return count > 0 && propose(v,
+                                COMMAND(service_step, .name = v->service->name, .revision = v->service->revision,
+                                        .n_steps = count, .steps = steps),
+                                NULL);
+}
+
+/* The resources stay reserved until the command is applied, as those of any ACCEPT (invariant no_overcommit). */
+static bool launch_propose(struct visit *v, const struct slot *slot, const struct agent *agent,
+                           const struct resources *taken) {
+    const struct state *state = v->view->state;
+    struct offer *offer = book_reserve(v->view->book, v->service->framework, agent->number, taken, v->view->mono_ms);
+    struct accept_walk walk = {0};
+    struct arena arena;
+    if (!offer) return false;
+    arena_init(&arena, COPY_LAUNCH_ARENA_BYTES);
+    Conclave__Log__Accept *accept = copy_launch(state, slot, agent, taken, &arena);
+    uint64_t bytes = growth_of_launch(accept_next(accept, &walk));
+    bool proposed = !growth_refusal(state, state_framework(state, v->service->framework), bytes) &&
+                    propose(v, COMMAND_OF(accept, accept), offer);
+    arena_done(&arena);
+    if (!proposed) book_end(v->view->book, offer);
+    return proposed;
+}
+
+/* ---- machines for copies ---- */
+
+static uint64_t waited_ms(const struct visit *v) {
+    return v->memory->waiting_ms ? v->view->mono_ms - v->memory->waiting_ms : 0;
+}
+
+/* Services that hold more than an equal share leave frameworks their offers, until offer_timeout_ms is over. */
+static enum offered offered_rule(const struct visit *v, const struct state_counts *counts) {
+    const struct framework *inner = state_framework(v->view->state, v->service->framework);
+    const struct resources_share equal = {1, (int64_t)counts->frameworks_connected + 1};
+    uint64_t timeout_ms = state_config(v->view->state)->offer_timeout_ms;
+    if (resources_share_compare(resources_share(&inner->used, &v->view->book->total), equal) <= 0)
+        return waited_ms(v) >= PLANNER_PATIENCE_MS ? OFFERED_RESCIND : OFFERED_WAIT;
+    return timeout_ms && waited_ms(v) >= timeout_ms ? OFFERED_RESCIND : OFFERED_PASS_OVER;
+}
+
+static bool fits_in_old_place(const struct visit *v, const struct slot *slot) {
+    const struct state *state = v->view->state;
+    const struct task *old = slot->old_stop_ms ? NULL : state_task(state, slot->old_task);
+    if (!old) return false;
+    bool ready = v->view->places(v->view->ctx, old->agent) > 0;
+    return placement_judge(state, state_version(state, slot->version), state_agent(state, old->agent), ready, old)
+               .misfit == MISFIT_NONE;
+}
+
+/* No machine of the whole cluster takes the copies of this visit. */
+static void search_failed(struct visit *v) {
+    v->memory->looked = 0;
+    v->memory->unplaced = v->launches[0]->version;
+    v->memory->unplaced_ms = v->view->mono_ms + RETRY_MS;
+    for (unsigned i = 0; i < v->launch_count && waited_ms(v) >= PLANNER_PATIENCE_MS; i++)
+        if (fits_in_old_place(v, v->launches[i])) step_add(v, STEP_make_room, v->launches[i]);
+}
+
+/* Returns how many launches it has proposed. */
+static unsigned launches_place(struct visit *v, enum offered offered) {
+    unsigned placed = 0;
+    for (; placed < v->launch_count; placed++) {
+        struct resources taken;
+        const struct agent *agent = machines_choose(&v->planner->machines, v->launches[placed], offered, &taken);
+        if (!agent) break;
+        bool proposed = launch_propose(v, v->launches[placed], agent, &taken);
+        resources_done(&taken);
+        if (!proposed) break;
+    }
+    return placed;
+}
+
+static void launches_plan(struct visit *v) {
+    struct planner *planner = v->planner;
+    struct memory *memory = v->memory;
+    struct state_counts counts;
+    state_counts(v->view->state, &counts);
+    if (memory->looked == 0) memory->agent = planner->agent;
+    machines_collect(&planner->machines, v->view, state_version(v->view->state, v->launches[0]->version),
+                     &planner->launching, &memory->agent);
+    planner->agent = memory->agent;
+    planner->work += WORK_AGENT * planner->machines.looked;
+    memory->looked = machines_left(&planner->machines) ? 0 : memory->looked + planner->machines.looked;
+    bool all = launches_place(v, offered_rule(v, &counts)) == v->launch_count;
+    if (planner->machines.rescinded || (!all && !memory->waiting_ms)) memory->waiting_ms = v->view->mono_ms;
+    if (memory->looked >= counts.agents_active + counts.agents_unreachable + counts.agents_gone) search_failed(v);
+}
+
+/* ---- one service ---- */
+
+static void job_plan(struct visit *v) {
+    const struct service *job = v->service;
+    const struct planner_view *view = v->view;
+    const Conclave__Services__Schedule *schedule = state_version(view->state, job->version)->parsed->schedule;
+    const struct zone *zone = NULL;
+    struct cron cron;
+    struct job_due due;
+    if (!schedule->cron || job->stopped || !view->clock_agreed) return;
+    if (job->next_due > view->wall_s && view->mono_ms < v->memory->zone_ms) return;
+    v->planner->work += WORK_COMMAND;
+    v->memory->zone_ms = view->mono_ms + ZONE_LOOK_MS;
+    if (cron_read(schedule->cron, &cron, NULL) || !view->zone(view->ctx, schedule->zone, &zone)) {
+        v->memory->retry_ms = view->mono_ms + RETRY_MS;
+        return;
+    }
+    if (!job_clock(job, &cron, zone, view->wall_s, &due)) return;
+    v->planner->work += WORK_DUE * (unsigned)due.command.missed;
+    if (!due.command.label || !slot_growth_refusal(view->state))
+        (void)propose(v, COMMAND_OF(job_run, &due.command), NULL);
+}
+
+/* Notes a slot that needs a machine. False: it has to wait for the next visit. */
+static bool launch_note(struct visit *v, const struct slot *slot) {
+    bool in_vain = slot->version == v->memory->unplaced && v->view->mono_ms < v->memory->unplaced_ms;
+    v->memory->needed_machine = true;
+    if (v->view->agents_return || (in_vain && !slot->replace_ms)) return true;
+    if (v->launch_count == VISIT_LAUNCHES || (v->launch_count && v->launches[0]->version != slot->version))
+        return false;
+    v->launches[v->launch_count++] = slot;
+    return true;
+}
+
+/* Notes what is due for the next slots. */
+static void slots_look(struct visit *v) {
+    const struct state *state = v->view->state;
+    const struct slot *slot = state_slot(state, v->memory->next_slot);
+    uint32_t replacing = v->service->replacing, most = service_rollout(state, v->service)->parallelism;
+    if (!slot) {
+        slot = service_slot_after(v->service, NULL);
+        if (!v->memory->needed_machine) v->memory->waiting_ms = 0;
+        v->memory->needed_machine = false;
+    }
+    for (unsigned n = 0; slot && n < VISIT_SLOTS && v->step_count + VISIT_LAUNCHES < SERVICE_STEP_SLOTS; n++) {
+        enum step step = slot_step(state, slot, v->view->cluster_ms);
+        if (step == STEP_launch && !launch_note(v, slot)) break;
+        if (step == STEP_begin && replacing++ >= most) step = STEP_none;
+        if (step != STEP_launch && step != STEP_none) step_add(v, step, slot);
+        v->planner->work++;
+        slot = service_slot_after(v->service, slot);
+    }
+    v->memory->next_slot = slot ? slot->number : 0;
+}
+
+/* True: the service has more slots to look at now. */
+static bool service_visit(struct visit *v) {
+    struct memory *memory = v->memory;
+    if (memory->under_way) return false;
+    if (memory->revision != v->service->revision) *memory = (struct memory){.revision = v->service->revision};
+    if (v->view->mono_ms < memory->retry_ms) return false;
+    enum step step = service_step(v->view->state, v->service, v->view->cluster_ms);
+    if (step != STEP_none) step_add(v, step, NULL);
+    if (steps_propose(v)) return false;
+    slots_look(v);
+    if (v->launch_count) launches_plan(v);
+    (void)steps_propose(v);
+    if (v->service->job) job_plan(v);
+    return memory->next_slot != 0 && !memory->under_way;
+}
+
+/* ---- a pass ---- */
+
+/* Forgets the services that are gone, from where the pass stands up to `end`. */
+static void memories_forget(struct planner *planner, uint64_t end) {
+    const struct memory *memory;
+    for (uint64_t number = planner->service + 1;
+         (memory = slab_next(&planner->memories, number, &number)) && number < end; number++)
+        if (!memory->under_way) slab_drop(&planner->memories, number);
+}
+
+bool planner_run(struct planner *planner, const struct planner_view *view) {
+    struct visit v = {.planner = planner, .view = view};
+    for (planner->work = 0; planner->work < PIECE_WORK; planner->work += WORK_SERVICE) {
+        if (planner->under_way >= PLANNER_UNDER_WAY_MAX) return false;
+        v.service = state_service_next(view->state, planner->service);
+        memories_forget(planner, v.service ? v.service->number : UINT64_MAX);
+        if (!v.service) {
+            planner->service = 0;
+            return false;
+        }
+        v.memory = get_or_put(&planner->memories, v.service->number);
+        v.launch_count = 0;
+        if (!service_visit(&v)) planner->service = v.service->number;
+    }
+    return true;
+}

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * A slot follows its copies. Apply acknowledges their updates itself, which saves an entry of the log for each. */
+#include <stdio.h>
+#include <string.h>
+
+#include "scheduler/state/apply_services.h"
+
+/* ---- phases ---- */
+
+struct service *service_revise(struct apply *a, uint64_t number) {
+    struct service *service = service_change(a->state, number);
+    service->revision++;
+    service->changed_wall_ms = a->wall_ms;
+    return service;
+}
+
+void service_phase_set(struct apply *a, struct service *service, enum service_phase phase) {
+    service->phase = phase;
+    service->proven = phase == SERVICE_STEADY || phase == SERVICE_ROLLING_BACK;
+    if (service->proven) service->previous = 0;
+    if (!service->job) service->progress_ms = 0;
+    service->changed_wall_ms = a->wall_ms;
+}
+
+void update_fail(struct apply *a, const struct service *service, uint64_t task, const char *why) {
+    struct version *version = version_change(a->state, service->version);
+    struct service *changed = service_revise(a, service->number);
+    text_set(&version->failure, why);
+    version->failed_task = task;
+    if (!version->policy.update.pauses) changed->version = changed->previous;
+    service_phase_set(a, changed, version->policy.update.pauses ? SERVICE_PAUSED : SERVICE_ROLLING_BACK);
+}
+
+/* ---- launch ---- */
+
+bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
+                 const Conclave__Log__TaskLaunch *launch) {
+    const Conclave__Log__CopyOf *of = launch->copy_of;
+    const struct slot *slot = of ? state_slot(state, of->slot) : NULL;
+    char id[STATE_ID_MAX + 1];
+    if (!slot || slot->version != of->version || slot_step(state, slot, state->cluster_ms) != STEP_launch) return false;
+    const struct service *service = state_service(state, slot->service);
+    uint32_t most = state_version(state, slot->version)->parsed->max_per_machine;
+    return service->framework == accept->framework && service->revision == of->revision &&
+           slot_next_id(state, slot, id) == of->attempt && strcmp(id, launch->task_id) == 0 &&
+           (most == 0 || service_copies_on(service, accept->agent) < most);
+}
+
+void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struct task *task) {
+    struct slot *slot = slot_change(a->state, of->slot);
+    slot_take(a->state, slot, task->number);
+    slot->attempt = of->attempt;
+    slot->not_before_ms = 0;
+    slot_changed(a->state, slot);
+}
+
+/* ---- the end ---- */
+
+/* Says how a copy has ended. `killed`: somebody wanted that. */
+static enum slot_result end_of(const struct task *task, bool killed) {
+    if (task->state == TASK_FINISHED && !killed) return SLOT_FINISHED;
+    if (task->state == TASK_LOST || task->state == TASK_DROPPED || task->state == TASK_GONE) return SLOT_LOST;
+    return killed ? SLOT_CANCELLED : SLOT_FAILED;
+}
+
+static uint64_t restart_delay_ms(const struct policy *policy, uint32_t failures) {
+    uint64_t first = policy->restart.delay_ms, doubled = first << (failures < 20 ? failures : 20);
+    if (first > SPEC_RESTART_DELAY_MS) return first;
+    return doubled < SPEC_RESTART_DELAY_MS ? doubled : SPEC_RESTART_DELAY_MS;
+}
+
+/* Decides whether and when the slot launches again. */
+static void restart_decide(const struct state *state, struct slot *slot, const struct task *task,
+                           enum slot_result end) {
+    const struct policy *policy = &state_version(state, slot->version)->policy;
+    bool job = state_service(state, slot->service)->job;
+    bool machine_lost = end == SLOT_LOST && task->mesos_reason != MESOS_REASON_NONE;
+    if (slot->stop_ms && !job) return; /* the planner ended it, so the restart policy has no say */
+    bool again = policy->restart.condition == RESTART_ANY ||
+                 (policy->restart.condition == RESTART_ON_FAILURE && end != SLOT_FINISHED);
+    if (again && !job && (machine_lost || end == SLOT_CANCELLED)) return; /* not its fault: it starts again at once */
+    if (!again || end == SLOT_CANCELLED || slot->last_attempt ||
+        (policy->restart.max_attempts && slot->failures >= policy->restart.max_attempts)) {
+        slot->result = end;
+        return;
+    }
+    slot->not_before_ms = time_add(state->cluster_ms, restart_delay_ms(policy, slot->failures));
+    if (slot->failures < UINT32_MAX) slot->failures++;
+}
+
+static void copy_ended(struct apply *a, struct slot *slot, const struct task *task, bool killed) {
+    const struct service *service = state_service(a->state, slot->service);
+    enum slot_result end = end_of(task, killed || slot->stop_ms);
+    bool stays_up = state_version(a->state, slot->version)->policy.restart.condition == RESTART_ANY;
+    restart_decide(a->state, slot, task, end);
+    slot->task = slot->stop_ms = 0;
+    if (service->job) service_change(a->state, service->number)->progress_ms = slot_time(a->state->cluster_ms);
+    if (service->phase != SERVICE_UPDATING || slot->version != service->version) return;
+    if (end == SLOT_FAILED || (end == SLOT_FINISHED && stays_up)) {
+        char why[STATE_ID_MAX + 64];
+        snprintf(why, sizeof why, "%s %s", task->id,
+                 task->has_healthy && !task->healthy ? "failed its health check" : "exited");
+        update_fail(a, service, task->number, why);
+    }
+}
+
+static void old_copy_ended(const struct apply *a, struct slot *slot) {
+    if (slot->old_stop_ms) slot->replace_ms = slot_time(a->state->cluster_ms); /* the new copy's deadline begins anew */
+    slot->old_task = slot->old_version = slot->old_stop_ms = 0;
+}
+
+static void copy_follow(struct apply *a, struct task *task) {
+    const struct slot *found = state_slot_of_task(a->state, task->number);
+    bool killed = task->kill_wanted || (task->state == TASK_KILLED && task->mesos_reason != MESOS_REASON_NONE);
+    if (task->unacked) apply_acknowledge(a, task);
+    if (task->number != found->task && task->number != found->old_task) return;
+    struct slot *slot = slot_change(a->state, found->number);
+    uint64_t window_ms = state_version(a->state, slot->version)->policy.restart.window_ms;
+    bool job = state_service(a->state, slot->service)->job; /* a long run that fails must still use up its attempts */
+    if (!job && slot->ready_ms && a->state->cluster_ms >= time_add(slot->ready_ms, window_ms)) slot->failures = 0;
+    if (task_state_terminal(task->state)) {
+        if (task->number == slot->task)
+            copy_ended(a, slot, task, killed);
+        else
+            old_copy_ended(a, slot);
+        slot_end_add(a->state, slot, task->number);
+    }
+    slot_changed(a->state, slot);
+}
+
+void copies_follow(struct apply *a) {
+    for (size_t i = 0; i < a->state->touched_count; i++) {
+        const struct touched_record touched = a->state->touched[i];
+        if (touched.kind == RECORD_TASK && ((const struct task *)touched.record)->in_slot)
+            copy_follow(a, touched.record);
+    }
+}

@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What operators want of services and jobs. These commands only change what is wanted, so each is short whatever the
+ * number of copies. The planner's steps then bring the slots there. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "scheduler/state/apply_services.h"
+#include "scheduler/state/bounds.h"
+
+#define EXPECTED(c) ((c)->has_if_revision ? &(c)->if_revision : NULL)
+
+static enum outcome_code revision_check(struct apply *a, const struct service *service, const uint64_t *expected) {
+    uint64_t revision = service ? service->revision : 0;
+    if (!expected || *expected == revision) return OUTCOME_OK;
+    (void)apply_refuse(a, "The service has revision %" PRIu64 ", not %" PRIu64 ": look at it again, then repeat this",
+                       revision, *expected);
+    return OUTCOME_CONFLICT;
+}
+
+/* Returns the service that a command names; or NULL, and *ret_code says why. */
+static const struct service *service_named(struct apply *a, const char *name, const uint64_t *expected,
+                                           enum outcome_code *ret_code) {
+    const struct service *service = state_service_by_name(a->state, name);
+    if (!service || service->removed) {
+        (void)apply_refuse(a, "There is no service or job '%.63s': conclave ps lists them", name);
+        *ret_code = OUTCOME_NOT_FOUND;
+        return NULL;
+    }
+    *ret_code = revision_check(a, service, expected);
+    return *ret_code == OUTCOME_OK ? service : NULL;
+}
+
+/* ---- versions ---- */
+
+static bool spec_equal(struct bytes a, struct bytes b) {
+    return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
+}
+
+static bool text_equal(const char *a, const char *b) {
+    return strcmp(a ? a : "", b ? b : "") == 0;
+}
+
+static void versions_trim(struct state *state, const struct service *service) {
+    const struct version *next = service_version_after(service, NULL);
+    for (const struct version *version; (version = next) && service->version_count > SERVICE_VERSIONS;) {
+        next = service_version_after(service, version);
+        bool wanted = version->number == service->version || version->number == service->previous;
+        if (!wanted && version->slots == 0 && version->old_slots == 0) version_drop(state, version->number);
+    }
+}
+
+/* Makes a version the wanted one. Copies that run are replaced in `phase`. */
+static void version_want(struct apply *a, struct service *service, const struct version *version,
+                         enum service_phase phase) {
+    const struct version *before = state_version(a->state, service->version);
+    if (service->job && before) {
+        const Conclave__Services__Schedule *from = before->parsed->schedule, *to = version->parsed->schedule;
+        if (!text_equal(from->cron, to->cron) || !text_equal(from->zone, to->zone)) service->next_due = 0;
+    }
+    if (!service->previous) service->previous = service->version; /* never a version that is on trial */
+    service->version = version->number;
+    service_phase_set(a, service,
+                      service->job || service->stopped || service->slot_count == 0 ? SERVICE_STEADY : phase);
+}
+
+static void version_add(struct apply *a, struct service *service, struct bytes spec) {
+    struct version *version = version_put(a->state, ++a->state->version_last);
+    version->service = service->number;
+    version->ordinal = 1;
+    for (const struct version *other = NULL; (other = service_version_after(service, other));)
+        version->ordinal = other->ordinal + 1;
+    version->created_wall_ms = a->wall_ms;
+    bytes_set(&version->spec, spec.data, spec.len);
+    CHECK(version_parse(version));
+    version_join(a->state, version);
+    version_want(a, service, version, SERVICE_UPDATING);
+    versions_trim(a->state, service);
+}
+
+static enum outcome_code room_check(struct apply *a, struct bytes spec) {
+    const char *full = growth_refusal(a->state, NULL, bounds_count(RECORD_VERSION, spec.len));
+    return full ? apply_refuse(a, "%s", full) : OUTCOME_OK;
+}
+
+/* ---- put ---- */
+
+static enum outcome_code count_check(struct apply *a, bool job, uint32_t count) {
+    if (job) return apply_refuse(a, "A job has one task in each run, so it takes no number of copies");
+    return count > SERVICE_COUNT_MAX ? apply_refuse(a, "A service has at most %d copies", SERVICE_COUNT_MAX)
+                                     : OUTCOME_OK;
+}
+
+static enum outcome_code put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct service *known) {
+    struct policy policy;
+    struct err err;
+    bool job = c->spec->schedule != NULL;
+    if (service_name_check(c->name, &err) || spec_read(c->spec, &policy, &err)) return apply_refuse(a, "%s", err.text);
+    policy_done(&policy);
+    if (c->has_count && c->count > 1 && count_check(a, job, c->count) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (!known && state_service_count(a->state) >= STATE_SERVICES_MAX)
+        return apply_refuse(a, "There are %d services and jobs already: remove some with conclave down",
+                            STATE_SERVICES_MAX);
+    if (known && known->removed)
+        return apply_refuse(a, "%s is being removed: try again when its copies have ended", known->name);
+    if (known && known->job != job)
+        return apply_refuse(a, "%s is a %s: choose another name, or remove it first with conclave down", known->name,
+                            known->job ? "job" : "service");
+    if (known && c->role && strcmp(c->role, service_role(a->state, known)) != 0)
+        return apply_refuse(a, "The role of %s cannot change: remove it first with conclave down", known->name);
+    return revision_check(a, known, EXPECTED(c));
+}
+
+/* NULL: the role is refused. */
+static const struct service *service_make(struct apply *a, const Conclave__Log__ServicePut *c) {
+    const char *role = c->role ? c->role : "*";
+    const struct service *other = state_service_next(a->state, 0);
+    while (other && strcmp(service_role(a->state, other), role) != 0)
+        other = state_service_next(a->state, other->number);
+    uint32_t framework = other ? other->framework : apply_inner_framework(a, role);
+    if (!framework) return NULL;
+    struct service *service = service_put(a->state, ++a->state->service_last);
+    text_set(&service->name, c->name);
+    service->framework = framework;
+    service->job = c->spec->schedule != NULL;
+    service->count = service->job ? 0 : 1;
+    service->created_wall_ms = a->wall_ms;
+    service_join(a->state, service);
+    return service;
+}
+
+enum outcome_code apply_service_put(struct apply *a, const Conclave__Log__ServicePut *c) {
+    const struct service *known = state_service_by_name(a->state, c->name);
+    uint8_t packed[SPEC_BYTES_MAX];
+    enum outcome_code code = put_check(a, c, known);
+    if (code != OUTCOME_OK) return code;
+    const struct bytes spec = {packed, conclave__services__spec__pack(c->spec, packed)};
+    bool differs = !known || !spec_equal(spec, state_version(a->state, known->version)->spec);
+    bool counts = c->has_count && !c->spec->schedule, runs = differs && c->spec->schedule && !c->spec->schedule->cron;
+    if (!differs && !known->stopped && !(counts && c->count != known->count)) return OUTCOME_NO_CHANGE;
+    if (differs && room_check(a, spec) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (runs && slot_growth_refusal(a->state)) return apply_refuse(a, "%s", slot_growth_refusal(a->state));
+    if (!known) known = service_make(a, c);
+    if (!known) return OUTCOME_REFUSED;
+    struct service *service = service_revise(a, known->number);
+    if (differs) version_add(a, service, spec);
+    if (counts) service->count = c->count;
+    service->stopped = false;
+    if (runs) job_run_now(a, service);
+    return OUTCOME_OK;
+}
+
+/* ---- the others ---- */
+
+enum outcome_code apply_service_scale(struct apply *a, const Conclave__Log__ServiceScale *c) {
+    enum outcome_code code;
+    const struct service *known = service_named(a, c->name, EXPECTED(c), &code);
+    if (!known) return code;
+    if (count_check(a, known->job, c->count) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (known->count == c->count && !known->stopped) return OUTCOME_NO_CHANGE;
+    struct service *service = service_revise(a, known->number);
+    service->count = c->count;
+    service->stopped = false;
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_service_restart(struct apply *a, const Conclave__Log__ServiceRestart *c) {
+    enum outcome_code code;
+    const struct service *known = service_named(a, c->name, EXPECTED(c), &code);
+    if (!known) return code;
+    if (known->stopped) {
+        service_revise(a, known->number)->stopped = false;
+        return OUTCOME_OK;
+    }
+    if (known->job)
+        return apply_refuse(a, "%s is a job, and not stopped: conclave job run starts a run now", known->name);
+    const struct bytes spec = state_version(a->state, known->version)->spec;
+    if (room_check(a, spec) != OUTCOME_OK) return OUTCOME_REFUSED;
+    version_add(a, service_revise(a, known->number), spec);
+    return OUTCOME_OK;
+}
+
+/* Versions that failed are passed over, and so are those that a restart has only repeated. */
+static const struct version *rollback_target(const struct state *state, const struct service *service,
+                                             const Conclave__Log__ServiceRollback *c) {
+    const struct version *wanted = state_version(state, service->version), *target = NULL;
+    if (!c->has_version && service->previous) return state_version(state, service->previous);
+    for (const struct version *version = NULL; (version = service_version_after(service, version));)
+        if (c->has_version
+                ? version->ordinal == c->version
+                : version->ordinal < wanted->ordinal && !*version->failure && !spec_equal(version->spec, wanted->spec))
+            target = version;
+    return target;
+}
+
+enum outcome_code apply_service_rollback(struct apply *a, const Conclave__Log__ServiceRollback *c) {
+    enum outcome_code code;
+    const struct service *known = service_named(a, c->name, EXPECTED(c), &code);
+    if (!known) return code;
+    const struct version *target = rollback_target(a->state, known, c);
+    if (!target)
+        return apply_refuse(a, "%s has no %s version to return to: conclave history lists its versions", known->name,
+                            c->has_version ? "such" : "earlier");
+    if (target->number == known->version) return OUTCOME_NO_CHANGE;
+    version_want(a, service_revise(a, known->number), target, SERVICE_ROLLING_BACK);
+    return OUTCOME_OK;
+}
+
+static enum outcome_code service_end(struct apply *a, const char *name, const uint64_t *expected, bool remove) {
+    enum outcome_code code;
+    const struct service *known = service_named(a, name, expected, &code);
+    if (!known) return code;
+    if (known->stopped && !remove) return OUTCOME_NO_CHANGE;
+    struct service *service = service_revise(a, known->number);
+    service->stopped = true;
+    service->removed = remove;
+    service->next_due = 0; /* what is due while a job is stopped is not made up */
+    service_phase_set(a, service, SERVICE_STEADY);
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_service_stop(struct apply *a, const Conclave__Log__ServiceStop *c) {
+    return service_end(a, c->name, EXPECTED(c), false);
+}
+
+enum outcome_code apply_service_remove(struct apply *a, const Conclave__Log__ServiceRemove *c) {
+    return service_end(a, c->name, EXPECTED(c), true);
+}
+
+enum outcome_code apply_job_trigger(struct apply *a, const Conclave__Log__JobTrigger *c) {
+    enum outcome_code code;
+    const struct service *known = service_named(a, c->name, EXPECTED(c), &code);
+    if (!known) return code;
+    if (!known->job)
+        return apply_refuse(a, "%s is a service, not a job: conclave restart replaces its copies", known->name);
+    if (known->stopped) return apply_refuse(a, "%s is stopped: conclave restart lets it run again", known->name);
+    if (slot_growth_refusal(a->state)) return apply_refuse(a, "%s", slot_growth_refusal(a->state));
+    job_run_now(a, service_revise(a, known->number));
+    return OUTCOME_OK;
+}

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the apply functions of services share. A file calls only those below it:
+ *
+ *   apply_service.c   what operators want of a service or job
+ *   apply_job.c       runs
+ *   apply_step.c      the steps of the planner
+ *   apply_copy.c      copies begin, turn healthy and end; updates fail */
+#ifndef CONCLAVE_SCHEDULER_APPLY_SERVICES_H
+#define CONCLAVE_SCHEDULER_APPLY_SERVICES_H
+
+#include "scheduler/state/apply.h"
+#include "scheduler/state/service_change.h"
+#include "scheduler/state/service_steps.h"
+
+/* ---- apply_job.c ---- */
+/* Adds a run that an operator asked for. The state has room for it. */
+void job_run_now(struct apply *a, const struct service *job);
+
+/* ---- apply_copy.c ---- */
+/* Returns the service with its next revision, so that what was planned for the last one has no effect. */
+struct service *service_revise(struct apply *a, uint64_t number);
+/* The service, which is being changed, enters a phase. */
+void service_phase_set(struct apply *a, struct service *service, enum service_phase phase);
+/* The update fails: the service returns to its previous version, or pauses. `task` may be 0. */
+void update_fail(struct apply *a, const struct service *service, uint64_t task, const char *why);
+
+/* Whether a launch for an inner framework is still wanted, on this agent. */
+bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
+                 const Conclave__Log__TaskLaunch *launch);
+void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struct task *task);
+/* Lets slots follow what the command did to their tasks. It runs after every command, so none can forget it. */
+void copies_follow(struct apply *a);
+
+#endif

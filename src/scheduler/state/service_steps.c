@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/state/service_steps.h"
+
+#include "scheduler/state/bounds.h"
+#include "scheduler/state/service_change.h"
+
+const char *step_name(enum step step) {
+#define STEP_NAME(name) #name,
+    static const char *const names[] = {STEPS(STEP_NAME)};
+#undef STEP_NAME
+    return names[step];
+}
+
+const struct rollout *service_rollout(const struct state *state, const struct service *service) {
+    const struct policy *policy = &state_version(state, service->version)->policy;
+    return service->phase == SERVICE_ROLLING_BACK ? &policy->rollback : &policy->update;
+}
+
+static bool all_slots_updated(const struct state *state, const struct service *service) {
+    return state_version(state, service->version)->slots == service->slot_count;
+}
+
+/* ---- a slot ---- */
+
+struct look {
+    const struct state *state;
+    const struct service *service;
+    const struct slot *slot;
+    uint64_t now;
+    bool outdated; /* the slot is to take the wanted version */
+};
+
+/* Whether there is a copy, and nothing has begun to end it. */
+static bool lives_on(const struct look *l, uint64_t number) {
+    const struct task *task = state_task(l->state, number);
+    return task && !task->kill_wanted && !task_state_terminal(task->latest_state);
+}
+
+static bool on_drained_machine(const struct look *l, uint64_t number) {
+    return lives_on(l, number) && state_agent(l->state, state_task(l->state, number)->agent)->drained != 0;
+}
+
+static bool kill_due(const struct look *l, uint64_t task, uint64_t stop_ms) {
+    return stop_ms && stop_ms <= l->now && lives_on(l, task);
+}
+
+static enum step launch_step(const struct look *l) {
+    const struct slot *slot = l->slot;
+    return !slot->task && slot->result == SLOT_OPEN && l->now >= slot->not_before_ms ? STEP_launch : STEP_none;
+}
+
+/* A copy of a stopped service does not wait for its clients, because they have no other copy to go to. */
+static bool must_leave(const struct look *l, uint64_t task, uint64_t stop_ms) {
+    return task && (!stop_ms || (l->service->stopped && stop_ms > l->now));
+}
+
+static enum step unwanted_step(const struct look *l) {
+    const struct slot *slot = l->slot;
+    if (must_leave(l, slot->task, slot->stop_ms) || must_leave(l, slot->old_task, slot->old_stop_ms))
+        return STEP_retire;
+    if (slot->task || slot->old_task) return STEP_none;
+    if (l->service->job) return slot->result == SLOT_OPEN ? STEP_retire : STEP_none;
+    return slot->replace_ms || slot->failures || slot->result != SLOT_OPEN ? STEP_retire : STEP_none;
+}
+
+/* A run waits until all earlier ones have ended: invariant runs_do_not_overlap. */
+static enum step run_step(const struct look *l) {
+    if (launch_step(l) == STEP_none) return STEP_none;
+    for (const struct slot *run = NULL; l->service->open > 1 && (run = service_slot_after(l->service, run)) != l->slot;)
+        if (run->result == SLOT_OPEN) return STEP_none;
+    return STEP_launch;
+}
+
+/* Another version is wanted than the one that was to replace the old copy. */
+static enum step overtaken_step(const struct look *l) {
+    const struct slot *slot = l->slot;
+    if (slot->old_version == l->service->version && lives_on(l, slot->old_task)) return STEP_undo;
+    if (!slot->task) return STEP_retarget;
+    if (!slot->old_task) return STEP_finish;
+    return slot->old_stop_ms || slot->stop_ms ? STEP_none : STEP_discard;
+}
+
+static enum step replacing_step(const struct look *l) {
+    const struct slot *slot = l->slot;
+    const struct rollout *rollout = service_rollout(l->state, l->service);
+    bool updating = l->service->phase == SERVICE_UPDATING;
+    bool passed = slot->result == SLOT_FINISHED ||
+                  (slot->ready_ms && !slot->stop_ms && l->now >= time_add(slot->ready_ms, rollout->monitor_ms));
+    if (slot->old_task && !slot->old_stop_ms) {
+        bool moving = slot->old_version == slot->version && lives_on(l, slot->old_task);
+        if (moving && !slot->task && !on_drained_machine(l, slot->old_task)) return STEP_undo;
+        if (passed || rollout->stop_first) return STEP_withdraw;
+    }
+    /* Outside an update a sick copy holds on to its turn only to protect the copies that are still to be replaced. */
+    if (!slot->old_task && (passed || (!updating && all_slots_updated(l->state, l->service)))) return STEP_finish;
+    if (updating && !passed && !slot->ready_ms && !slot->old_stop_ms &&
+        l->now >= time_add(slot->replace_ms, rollout->deadline_ms))
+        return STEP_time_out;
+    return slot->old_task && rollout->stop_first ? STEP_none : launch_step(l);
+}
+
+static bool wants_replacing(const struct look *l) {
+    const struct slot *slot = l->slot;
+    if (slot->stop_ms) return false;
+    /* A slot that only lacks a machine would make a good update fail. Slots with a copy try the version first. */
+    if (l->outdated)
+        return slot->task || slot->failures || slot->result != SLOT_OPEN || map_count(&l->service->machines) == 0;
+    bool rolling = l->service->phase == SERVICE_UPDATING || l->service->phase == SERVICE_ROLLING_BACK;
+    return !rolling && on_drained_machine(l, slot->task);
+}
+
+static bool may_begin(const struct look *l) {
+    const struct rollout *rollout = service_rollout(l->state, l->service);
+    uint64_t last = l->service->progress_ms;
+    return l->service->replacing < rollout->parallelism && (!last || l->now >= time_add(last, rollout->delay_ms));
+}
+
+enum step slot_step(const struct state *state, const struct slot *slot, uint64_t cluster_ms) {
+    const struct service *service = state_service(state, slot->service);
+    const struct look l = {.state = state,
+                           .service = service,
+                           .slot = slot,
+                           .now = slot_time(cluster_ms),
+                           .outdated = slot->version != service->version && service->phase != SERVICE_PAUSED};
+    if (kill_due(&l, slot->task, slot->stop_ms) || kill_due(&l, slot->old_task, slot->old_stop_ms)) return STEP_kill;
+    if (!slot_wanted(service, slot)) return unwanted_step(&l);
+    if (service->job) return run_step(&l);
+    if (slot->replace_ms) return l.outdated ? overtaken_step(&l) : replacing_step(&l);
+    if (l.outdated && !slot->task && service->proven) return STEP_retarget;
+    return wants_replacing(&l) && may_begin(&l) ? STEP_begin : launch_step(&l);
+}
+
+/* ---- a service ---- */
+
+/* Only the last slot of a service goes, so its indexes have no gaps. A job keeps its last run to count on from. */
+const struct slot *service_spare_slot(const struct state *state, const struct service *service) {
+    const struct slot *last = service_slot_last(service);
+    if (!last) return NULL;
+    if (service->removed || (!service->job && last->index > service->count))
+        return last->task || last->old_task ? NULL : last;
+    if (!service->job || service->slot_count - service->open <= state_version(state, service->version)->policy.keep)
+        return NULL;
+    for (const struct slot *run = NULL; (run = service_slot_after(service, run)) != last;)
+        if (run->result != SLOT_OPEN) return run;
+    return NULL;
+}
+
+const char *slot_growth_refusal(const struct state *state) {
+    if (state_slot_count(state) >= STATE_SLOTS_MAX)
+        return "The cluster has 1,000,000 copies and runs: scale services down, or let jobs keep fewer runs";
+    return growth_refusal(state, NULL, bounds_count(RECORD_SLOT, 1));
+}
+
+enum step service_step(const struct state *state, const struct service *service, uint64_t cluster_ms) {
+    if (service_spare_slot(state, service)) return STEP_shrink;
+    if (service->removed) return service->slot_count == 0 ? STEP_forget : STEP_none;
+    if (service->job) {
+        bool once = !state_version(state, service->version)->parsed->schedule->cron;
+        bool over = once && service->open == 0 && cluster_ms >= time_add(service->progress_ms, JOB_ONCE_KEPT_MS);
+        return over ? STEP_expire : STEP_none;
+    }
+    if (!service->stopped && service->slot_count < service->count && !slot_growth_refusal(state)) return STEP_grow;
+    bool rolling = service->phase == SERVICE_UPDATING || service->phase == SERVICE_ROLLING_BACK;
+    return rolling && service->replacing == 0 && all_slots_updated(state, service) ? STEP_complete : STEP_none;
+}

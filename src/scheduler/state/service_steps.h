@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Says what is due for a service and for each of its slots, from the state and cluster time alone. Pure.
+ *
+ * The leader's planner asks here and proposes the step. Apply asks again, and takes the step only if it is still due.
+ * So a late or repeated command does no harm, and a new leader continues an update wherever it stands.
+ *
+ * A copy is replaced in these steps, for an update, a rollback, or because its machine is drained:
+ *
+ *   BEGIN -> LAUNCH -> (healthy for `monitor`) -> WITHDRAW -> (`drain`) -> KILL -> (the old copy ends) -> FINISH
+ *
+ * WITHDRAW comes before LAUNCH if the order is stop-first, or if the new copy fits only in the old one's place. */
+#ifndef CONCLAVE_SCHEDULER_SERVICE_STEPS_H
+#define CONCLAVE_SCHEDULER_SERVICE_STEPS_H
+
+#include "scheduler/state/services.h"
+
+#define SERVICE_STEP_SLOTS 200      /* that one command changes, makes or drops */
+#define JOB_ONCE_KEPT_MS   86400000 /* a job without a cron entry is removed so long after its end */
+
+/* X(name): the log has these names, so that `conclave log show` explains itself. */
+#define STEPS(X)                                                                                                       \
+    X(none)                                                                                                            \
+    /* of a slot */                                                                                                    \
+    X(launch)    /* it needs a copy: the planner answers with an ACCEPT */                                             \
+    X(begin)     /* its copy becomes the old one */                                                                    \
+    X(withdraw)  /* the old copy leaves discovery */                                                                   \
+    X(make_room) /* the same while `launch` is due, because the new copy fits nowhere else */                          \
+    X(kill)      /* a copy that left discovery has had its time */                                                     \
+    X(finish)    /* the replacement is over */                                                                         \
+    X(undo)      /* the old copy is wanted after all, and the new one goes */                                          \
+    X(discard)   /* the new copy goes, because yet another version is wanted */                                        \
+    X(retarget)  /* it has no copy, and takes the wanted version */                                                    \
+    X(retire)    /* it is not wanted any more, and its copies go */                                                    \
+    X(time_out)  /* its new copy was not healthy in time, so the update fails */                                       \
+    /* of a service */                                                                                                 \
+    X(grow)     /* it gets more slots */                                                                               \
+    X(shrink)   /* it drops empty slots, or old runs */                                                                \
+    X(complete) /* its update or rollback is over */                                                                   \
+    X(expire)   /* a job that ran once is removed */                                                                   \
+    X(forget)   /* it was removed and nothing of it is left, so its record goes */
+
+enum step {
+#define STEP_ENUM(name) STEP_##name,
+    STEPS(STEP_ENUM)
+#undef STEP_ENUM
+};
+const char *step_name(enum step step);
+
+enum step slot_step(const struct state *state, const struct slot *slot, uint64_t cluster_ms);
+enum step service_step(const struct state *state, const struct service *service, uint64_t cluster_ms);
+
+/* Returns the rules by which the service's copies are replaced now. */
+const struct rollout *service_rollout(const struct state *state, const struct service *service);
+/* Returns a slot that the service needs no more, or NULL. */
+const struct slot *service_spare_slot(const struct state *state, const struct service *service);
+/* Returns why the state has no room for one more slot (static text), or NULL. */
+const char *slot_growth_refusal(const struct state *state);
+
+#endif

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Everything that only reads the records of services. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "scheduler/state/service_change.h"
+
+const struct service *state_service(const struct state *state, uint64_t number) {
+    return slab_get(&state->services, number);
+}
+
+const struct version *state_version(const struct state *state, uint64_t number) {
+    return slab_get(&state->versions, number);
+}
+
+const struct slot *state_slot(const struct state *state, uint64_t number) {
+    return slab_get(&state->slots, number);
+}
+
+const struct service *state_service_next(const struct state *state, uint64_t number) {
+    return slab_next(&state->services, number + 1, &number);
+}
+
+uint64_t state_service_count(const struct state *state) {
+    return slab_count(&state->services);
+}
+
+uint64_t state_slot_count(const struct state *state) {
+    return slab_count(&state->slots);
+}
+
+/* ---- indexes ---- */
+
+static bool has_name(const void *ctx, const void *key, uint64_t value) {
+    return strcmp(state_service(ctx, value)->name, key) == 0;
+}
+
+const struct service *state_service_by_name(const struct state *state, const char *name) {
+    return state_service(state, map_get(&state->service_names, hash64_of(name, strlen(name)), has_name, state, name));
+}
+
+static bool has_task(const void *ctx, const void *key, uint64_t value) {
+    const struct slot *slot = state_slot(ctx, value);
+    const uint64_t tasks[] = SLOT_TASKS(slot);
+    for (size_t i = 0; i < sizeof tasks / sizeof *tasks; i++)
+        if (tasks[i] == *(const uint64_t *)key) return true;
+    return false;
+}
+
+const struct slot *state_slot_of_task(const struct state *state, uint64_t task) {
+    return state_slot(state, map_get(&state->slot_tasks, number_hash(task), has_task, state, &task));
+}
+
+static bool has_agent(const void *ctx, const void *key, uint64_t value) {
+    (void)ctx;
+    return value >> 32 == *(const uint32_t *)key;
+}
+
+uint32_t service_copies_on(const struct service *service, uint32_t agent) {
+    return (uint32_t)map_get(&service->machines, number_hash(agent), has_agent, NULL, &agent);
+}
+
+const struct slot *service_slot_after(const struct service *service, const struct slot *slot) {
+    const struct queue *next = slot ? slot->in_service.next : service->slots.next;
+    return next == &service->slots ? NULL : QUEUE_ENTRY(next, struct slot, in_service);
+}
+
+const struct slot *service_slot_last(const struct service *service) {
+    return queue_empty(&service->slots) ? NULL : QUEUE_ENTRY(service->slots.prev, struct slot, in_service);
+}
+
+const struct version *service_version_after(const struct service *service, const struct version *version) {
+    const struct queue *next = version ? version->in_service.next : service->versions.next;
+    return next == &service->versions ? NULL : QUEUE_ENTRY(next, struct version, in_service);
+}
+
+/* ---- what the records mean ---- */
+
+const char *service_role(const struct state *state, const struct service *service) {
+    return state_framework(state, service->framework)->roles[0];
+}
+
+const char *service_phase_name(uint32_t phase) {
+    static const char *const names[] = {"steady", "updating", "rolling-back", "paused"};
+    return phase < sizeof names / sizeof *names ? names[phase] : "unknown";
+}
+
+const char *slot_result_name(uint32_t result) {
+    static const char *const names[] = {"open", "finished", "failed", "lost", "skipped", "cancelled"};
+    return result < sizeof names / sizeof *names ? names[result] : "unknown";
+}
+
+bool copy_ready(const struct state *state, uint64_t task, uint64_t version) {
+    const struct task *copy = state_task(state, task);
+    return copy && copy->state == TASK_RUNNING && copy->latest_state == TASK_RUNNING && !copy->kill_wanted &&
+           (copy->healthy || !state_version(state, version)->parsed->health);
+}
+
+bool slot_wanted(const struct service *service, const struct slot *slot) {
+    return !service->stopped && (service->job ? !slot->cancelled : slot->index <= service->count);
+}
+
+const struct task *slot_endpoint(const struct state *state, const struct slot *slot) {
+    if (!slot_wanted(state_service(state, slot->service), slot)) return NULL;
+    if (!slot->old_stop_ms && copy_ready(state, slot->old_task, slot->old_version))
+        return state_task(state, slot->old_task);
+    return slot->ready_ms && !slot->stop_ms ? state_task(state, slot->task) : NULL;
+}
+
+const struct task *slot_end(const struct state *state, const struct slot *slot, unsigned i) {
+    const uint64_t ends[SLOT_ENDS] = {slot->end0, slot->end1, slot->end2};
+    return i < SLOT_ENDS ? state_task(state, ends[i]) : NULL;
+}
+
+/* An earlier service of the same name may have left a task on a lost machine. Its id is passed over. */
+uint64_t slot_next_id(const struct state *state, const struct slot *slot, char ret[STATE_ID_MAX + 1]) {
+    const struct service *service = state_service(state, slot->service);
+    for (uint64_t attempt = slot->attempt + 1;; attempt++) {
+        if (!service->job)
+            snprintf(ret, STATE_ID_MAX + 1, "%s.%" PRIu64 ".%" PRIu64, service->name, slot->index, attempt);
+        else if (attempt == 1)
+            snprintf(ret, STATE_ID_MAX + 1, "%s.%s", service->name, slot->label);
+        else
+            snprintf(ret, STATE_ID_MAX + 1, "%s.%s.%" PRIu64, service->name, slot->label, attempt);
+        if (!task_find(state, service->framework, ret)) return attempt;
+    }
+}

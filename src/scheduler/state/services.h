@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Services and jobs as records of the state. Pure.
+ *
+ *   service   has a name, a number of copies and a wanted version. A job is a service with a schedule.
+ *   version   is one specification of a service. It never changes.
+ *   slot      is the place of one copy, or one run of a job. It outlives its tasks and counts their attempts.
+ *
+ * A copy is an ordinary task. It belongs to the inner framework of the service's role, to which nobody can subscribe.
+ * While a copy is replaced its slot has two: the new one in `task`, and `old_task`. service_steps.h has the steps. */
+#ifndef CONCLAVE_SCHEDULER_SERVICES_H
+#define CONCLAVE_SCHEDULER_SERVICES_H
+
+#include "base/map.h"
+#include "scheduler/state/state.h"
+#include "services/spec.h"
+
+#define STATE_SERVICES_MAX 10000
+#define STATE_SLOTS_MAX    1000000
+#define SERVICE_VERSIONS   10 /* are kept, besides those that are in use */
+#define JOB_QUEUE_MAX      10 /* runs that have not ended; further ones are skipped */
+#define SLOT_ENDS          3
+#define SLOT_LABEL_MAX     31
+
+enum service_phase {
+    SERVICE_STEADY,
+    SERVICE_UPDATING,
+    SERVICE_ROLLING_BACK,
+    SERVICE_PAUSED /* an update has failed, and an operator must decide */
+};
+
+/* Why a slot launches nothing more. */
+enum slot_result {
+    SLOT_OPEN,
+    SLOT_FINISHED,
+    SLOT_FAILED,
+    SLOT_LOST,     /* with its machine, or with the cluster that was restored */
+    SLOT_SKIPPED,  /* a run, because earlier ones had not ended */
+    SLOT_CANCELLED /* by a newer run or by an operator */
+};
+
+/* What a record adds to the state's hash and size. */
+struct record_tally {
+    struct hash128 hash;
+    uint32_t bytes;
+    bool touched;
+};
+
+struct service {
+    SERVICE_RECORD(RECORD_FIELD_MEMBER)
+    /* derived */
+    struct queue slots, versions; /* oldest first */
+    uint32_t slot_count, version_count;
+    uint32_t replacing; /* slots whose copy is being replaced */
+    uint32_t open;      /* slots without a result */
+    /* private */
+    struct map machines; /* service_copies_on */
+    struct record_tally tally;
+};
+
+struct version {
+    VERSION_RECORD(RECORD_FIELD_MEMBER)
+    /* derived */
+    Conclave__Services__Spec *parsed; /* of `spec` */
+    struct policy policy;
+    uint32_t slots, old_slots; /* that have it as `version`, and as `old_version` */
+    /* private */
+    struct queue in_service;
+    struct record_tally tally;
+};
+
+struct slot {
+    SLOT_RECORD(RECORD_FIELD_MEMBER)
+    /* private */
+    struct queue in_service;
+    struct record_tally tally;
+};
+
+/* Each returns NULL when there is none. */
+const struct service *state_service(const struct state *state, uint64_t number);
+const struct service *state_service_by_name(const struct state *state, const char *name);
+const struct service *state_service_next(const struct state *state, uint64_t number); /* 0 begins */
+const struct version *state_version(const struct state *state, uint64_t number);
+const struct slot *state_slot(const struct state *state, uint64_t number);
+/* The slot that has the task as a copy or among its ends. */
+const struct slot *state_slot_of_task(const struct state *state, uint64_t task);
+uint64_t state_service_count(const struct state *state);
+uint64_t state_slot_count(const struct state *state);
+
+/* These walk from the oldest to the newest. NULL begins, and NULL is the end. */
+const struct slot *service_slot_after(const struct service *service, const struct slot *slot);
+const struct version *service_version_after(const struct service *service, const struct version *version);
+const struct slot *service_slot_last(const struct service *service);
+
+/* Returns how many copies of the service are on the agent. Lost ones do not count. */
+uint32_t service_copies_on(const struct service *service, uint32_t agent);
+const char *service_role(const struct state *state, const struct service *service);
+const char *service_phase_name(uint32_t phase); /* "steady", "updating", "rolling-back", "paused" */
+const char *slot_result_name(uint32_t result);  /* "open", "finished", "failed", "lost", "skipped", "cancelled" */
+
+/* Whether a copy runs, is healthy if its version has a check, and is not being killed. Task 0 is not ready. */
+bool copy_ready(const struct state *state, uint64_t task, uint64_t version);
+/* Whether the slot is to have a copy: its service is not stopped, and was not scaled below it. */
+bool slot_wanted(const struct service *service, const struct slot *slot);
+/* Returns the one copy of the slot to which clients are sent, or NULL. A new copy takes the place of the old one when
+ * it has been healthy for the time of `monitor`. */
+const struct task *slot_endpoint(const struct state *state, const struct slot *slot);
+/* Returns the i-th last task that has ended in the slot or was lost, from 0; or NULL. */
+const struct task *slot_end(const struct state *state, const struct slot *slot, unsigned i);
+/* Writes the id of the slot's next task, and returns its attempt. */
+uint64_t slot_next_id(const struct state *state, const struct slot *slot, char ret[STATE_ID_MAX + 1]);
+
+#endif

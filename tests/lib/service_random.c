@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "service_random.h"
+
+#include <stdio.h>
+
+#include "scheduler/planner/copy_launch.h"
+#include "scheduler/state/command.h"
+#include "scheduler/state/service_steps.h"
+
+#define MAKE(...)       make_packed(COMMAND(__VA_ARGS__)->message)
+#define ONE_OF(choices) ((char *)(choices)[below(draw, sizeof(choices) / sizeof *(choices))])
+
+static const char *const names[] = {"web", "db", "job"};
+
+static uint32_t below(struct draw *draw, uint32_t n) {
+    return draw->below(draw->ctx, n);
+}
+
+static struct made random_put(struct draw *draw, char *name) {
+    static const char *const conditions[] = {NULL, NULL, NULL, "on-failure", "none"};
+    static const char *const overlaps[] = {"skip", "queue", "replace"}, *const roles[] = {NULL, NULL, "a/b", "-"};
+    Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
+    Conclave__Services__Restart restart = CONCLAVE__SERVICES__RESTART__INIT;
+    Conclave__Services__Rollout update = CONCLAVE__SERVICES__ROLLOUT__INIT;
+    Conclave__Services__Schedule schedule = CONCLAVE__SERVICES__SCHEDULE__INIT;
+    spec.has_drain_ms = spec.has_max_per_machine = restart.has_delay_ms = schedule.has_keep = true;
+    update.has_monitor_ms = update.has_deadline_ms = update.has_parallelism = true;
+    spec.command = (char *)"sleep 1";
+    spec.drain_ms = 300 * below(draw, 3);
+    spec.max_per_machine = below(draw, 3);
+    restart.condition = ONE_OF(conditions);
+    restart.delay_ms = 100;
+    update.monitor_ms = 10 * below(draw, 3);
+    update.deadline_ms = 3000;
+    update.parallelism = below(draw, 3);
+    update.order = below(draw, 4) ? NULL : (char *)"stop-first";
+    update.failure_action = below(draw, 4) ? NULL : (char *)"pause";
+    schedule.cron = below(draw, 4) ? (char *)"* * * * *" : NULL;
+    schedule.overlap = ONE_OF(overlaps);
+    schedule.keep = 1 + below(draw, 3);
+    spec.restart = &restart;
+    spec.update = &update;
+    spec.schedule = *name == 'j' ? &schedule : NULL;
+    uint32_t count = below(draw, 4);
+    return MAKE(service_put, .name = name, .spec = &spec, .role = ONE_OF(roles), .has_count = count > 1,
+                .count = count);
+}
+
+static struct made random_wish(struct draw *draw, char *name) {
+    uint32_t kind = below(draw, 16), number = below(draw, 5);
+    if (kind == 0) return MAKE(service_remove, .name = name);
+    if (kind == 1) return MAKE(service_stop, .name = name);
+    if (kind < 4) return MAKE(service_restart, .name = name, .has_if_revision = number == 1, .if_revision = 1);
+    if (kind < 6) return MAKE(service_rollback, .name = name, .has_version = number > 2, .version = number);
+    if (kind < 9) return MAKE(service_scale, .name = name, .count = number);
+    return kind == 9 ? MAKE(job_trigger, .name = name) : random_put(draw, name);
+}
+
+static struct made random_run(struct draw *draw, const struct service *job) {
+    char label[SLOT_LABEL_MAX + 1];
+    uint64_t missed = below(draw, 3), due = (job->next_due ? job->next_due : job->due_after) + missed;
+    (void)snprintf(label, sizeof label, "%u", (unsigned)due);
+    return MAKE(job_run, .name = job->name, .revision = job->revision, .due = job->next_due, .due_after = due,
+                .next_due = due + below(draw, 8), .label = job->next_due ? label : NULL, .has_late = true,
+                .late = missed > 0, .has_missed = true, .missed = missed);
+}
+
+static struct made make_step(const struct service *service, const struct slot *slot, enum step what) {
+    Conclave__Log__Step step = CONCLAVE__LOG__STEP__INIT, *steps[] = {&step, &step};
+    step.what = (char *)step_name(what);
+    step.has_slot = slot != NULL;
+    step.slot = slot ? slot->number : 0;
+    return MAKE(service_step, .name = service->name, .revision = service->revision, .n_steps = slot ? 2 : 1,
+                .steps = steps);
+}
+
+static struct made random_launch(struct draw *draw, const struct state *state, const struct slot *slot) {
+    const struct agent *chosen = NULL;
+    struct arena arena;
+    for (const struct agent *agent = NULL; (agent = state_agent_next(state, agent ? agent->number : 0));)
+        if (!chosen || (agent->status == AGENT_ACTIVE && below(draw, 2))) chosen = agent;
+    if (!chosen) return command_random(draw, state);
+    arena_init(&arena, COPY_LAUNCH_ARENA_BYTES);
+    const struct resources *taken = &state_version(state, slot->version)->policy.need.amounts;
+    struct made made = make_packed(COMMAND_OF(accept, copy_launch(state, slot, chosen, taken, &arena))->message);
+    arena_done(&arena);
+    return made;
+}
+
+static struct made random_report(struct draw *draw, const struct state *state, const struct task *task) {
+    static const uint32_t ends[] = {TASK_FAILED, TASK_FINISHED, TASK_LOST};
+    uint32_t kind = below(draw, 48), now = task->kill_wanted ? TASK_KILLED : kind < 3 ? ends[kind] : TASK_RUNNING;
+    return make_report(task->agent, state_framework(state, task->framework)->id, task->id, task->launch, now, now,
+                       (uint8_t)below(draw, 200));
+}
+
+static struct made random_for_slot(struct draw *draw, const struct state *state, const struct service *service) {
+    const struct slot *slot = service_slot_after(service, NULL);
+    for (uint32_t skip = below(draw, service->slot_count); skip > 0; skip--)
+        slot = service_slot_after(service, slot);
+    enum step step =
+        below(draw, 8) ? slot_step(state, slot, state_cluster_ms(state)) : (enum step)below(draw, STEP_forget + 1);
+    const struct task *task = state_task(state, slot->old_task && below(draw, 2) ? slot->old_task : slot->task);
+    if (step == STEP_launch) return random_launch(draw, state, slot);
+    return step == STEP_none && task ? random_report(draw, state, task) : make_step(service, slot, step);
+}
+
+struct made service_random(struct draw *draw, const struct state *state) {
+    if (below(draw, 2) == 0 || !state_leader(state)->index) return command_random(draw, state);
+    char *name = ONE_OF(names);
+    const struct service *service = state_service_by_name(state, name);
+    if (!service || below(draw, 24) == 0) return random_wish(draw, name);
+    if (service->job && below(draw, 10) == 0) return random_run(draw, service);
+    enum step step = service_step(state, service, state_cluster_ms(state));
+    if (service->slot_count == 0 || (step != STEP_none && below(draw, 2))) return make_step(service, NULL, step);
+    return random_for_slot(draw, state, service);
+}
