@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The tokens of JSON (RFC 8259) over borrowed bytes. Strings are checked in full when they are met (UTF-8, escapes,
- * surrogate pairs, no NUL), so that taking their text out afterwards cannot fail. Private to src/wire.
+ * surrogate pairs, no NUL), so that taking their text out afterwards cannot fail.
  * A function that returns text returns NULL for success, else what is wrong with the bytes at `p`. */
 #ifndef CONCLAVE_WIRE_JSON_LEX_H
 #define CONCLAVE_WIRE_JSON_LEX_H

@@ -1,0 +1,455 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Reads services from the tree of a document (compose_tree.h) by the table of keys (compose_keys.h). */
+#include "services/compose.h"
+
+#include <stdio.h>
+#include <strings.h>
+
+#include "base/nearest.h"
+#include "base/number.h"
+#include "services/compose_keys.h"
+#include "services/compose_tree.h"
+#include "services/compose_time.h"
+#include "wire/resources_compose.h"
+#include "services/compose_variables.h"
+#include "wire/utf8.h"
+
+#define TEXTS_MAX (4 * SPEC_BYTES_MAX) /* bytes that are read for one service, however often aliases repeat them */
+
+typedef Conclave__Services__Pair Pair;
+
+struct reader {
+    const struct compose_host *host; /* NULL for a body or for flags */
+    struct arena *arena;
+    struct err *err;
+    struct compose_service *service;
+    size_t text_bytes;
+    unsigned line;  /* of the key that is being read; 0 for flags */
+    char path[128]; /* of that key */
+};
+
+/* ---- errors ---- */
+
+/* Puts the line and the key before the text of an error. */
+static int locate(const struct reader *r, int rc) {
+    if (rc == 0) return 0;
+    if (r->path[0]) (void)err_wrap(r->err, "%s", r->path);
+    if (r->line) (void)err_wrap(r->err, "line %u", r->line);
+    return r->err->code = rc == ERR_LIMIT ? ERR_LIMIT : ERR_PARSE;
+}
+
+static int refuse(const struct reader *r, const char *why) {
+    return err_set(r->err, ERR_PARSE, "%s", why);
+}
+
+static int too_large(const struct reader *r) {
+    return err_set(r->err, ERR_LIMIT, "the service is too large; it may have %d bytes", SPEC_BYTES_MAX);
+}
+
+/* Returns the length of the path before. After an error nobody leaves, so the reader still knows where it was. */
+static size_t enter(struct reader *r, const char *key, unsigned line) {
+    size_t len = strlen(r->path);
+    (void)snprintf(r->path + len, sizeof r->path - len, "%s%.60s", len ? "." : "", key);
+    r->line = line;
+    return len;
+}
+
+/* Returns NULL, with the error set, for a key that is unknown or refused. */
+static const struct compose_key *key_find(const struct reader *r, const struct compose_key *key, const char *name) {
+    const char *meant = NULL;
+    for (unsigned best = NEAREST_FAR; key->name && strcmp(key->name, name) != 0; key++) {
+        unsigned distance = nearest_distance(name, strlen(name), key->name, strlen(key->name));
+        if (!strncmp(key->name, "x-", 2) && !strcmp(key->name + 2, name)) distance = 0;
+        if (distance < best && key->kind != KEY_REFUSED) best = distance, meant = key->name;
+    }
+    if (key->name && key->kind != KEY_REFUSED) return key;
+    if (meant && !key->name)
+        (void)err_set(r->err, ERR_PARSE, "there is no such key; did you mean %s?", meant);
+    else
+        (void)refuse(r, key->name ? key->field : "this key is not supported; docs/SERVICES.md lists those that are");
+    return NULL;
+}
+
+/* ---- single values ---- */
+
+static int text_keep(struct reader *r, const char *text, size_t len, char **ret) {
+    r->text_bytes += len;
+    if (r->text_bytes > TEXTS_MAX || !(*ret = arena_strndup(r->arena, text, len))) return too_large(r);
+    return utf8_text_valid((const uint8_t *)*ret, len) ? 0 : refuse(r, "the text is not UTF-8");
+}
+
+static int text_read(struct reader *r, const struct tree *node, char **ret) {
+    struct buf text;
+    if (node->kind != TREE_TEXT) return refuse(r, "a single value is expected here; put quotes around a text");
+    size_t len = strlen(node->text);
+    if (!r->host || !strchr(node->text, '$')) return text_keep(r, node->text, len, ret);
+    r->text_bytes += len;
+    buf_init(&text, SPEC_BYTES_MAX);
+    int rc = variables_replace(node->text, r->host, &text, r->err);
+    if (rc == 0) rc = text.failed ? too_large(r) : text_keep(r, (const char *)text.data, text.len, ret);
+    buf_done(&text);
+    return rc;
+}
+
+static int number_read(const struct reader *r, const char *text, uint32_t max, uint32_t *ret) {
+    uint64_t number;
+    if (!number_parse(text, strlen(text), max, &number))
+        return err_set(r->err, ERR_PARSE, "'%.40s' is not a whole number from 0 to %u", text, max);
+    *ret = (uint32_t)number;
+    return 0;
+}
+
+static int switch_read(const struct reader *r, const char *text, protobuf_c_boolean *ret) {
+    *ret = !strcasecmp(text, "true");
+    if (*ret || !strcasecmp(text, "false")) return 0;
+    return err_set(r->err, ERR_PARSE, "'%.40s' is neither true nor false", text);
+}
+
+static int field_read(const struct reader *r, enum key_kind kind, char *text, struct key_place place) {
+    if (place.field->type == PROTOBUF_C_TYPE_STRING) {
+        *(char **)place.value = text;
+        return 0;
+    }
+    *(protobuf_c_boolean *)place.quantifier = true;
+    if (kind == KEY_NUMBER) return number_read(r, text, UINT32_MAX, place.value);
+    if (kind == KEY_SWITCH) return switch_read(r, text, place.value);
+    if (compose_time_read(text, place.value)) return 0;
+    return err_set(r->err, ERR_PARSE, "'%.40s' is not a duration such as 500ms, 10s or 1m30s", text);
+}
+
+static int single_read(struct reader *r, const struct compose_key *key, const struct tree *node, ProtobufCMessage *to) {
+    protobuf_c_boolean disable;
+    char *text = NULL;
+    int rc = text_read(r, node, &text);
+    if (rc) return rc;
+    switch (key->kind) {
+    case KEY_AMOUNT:
+        return resources_compose_set(&r->service->spec->resources, key->field, text, r->arena, r->err);
+    case KEY_COUNT:
+        r->service->has_count = true;
+        return number_read(r, text, SERVICE_COUNT_MAX, &r->service->count);
+    case KEY_ROLE:
+        r->service->role = text;
+        return strlen(text) > TREE_KEY_MAX ? refuse(r, "a role has at most 255 bytes") : 0;
+    case KEY_DISABLE:
+        rc = switch_read(r, text, &disable);
+        if (disable) r->service->spec->health = NULL;
+        return rc;
+    default:
+        return field_read(r, key->kind, text, key_place(to, key->field));
+    }
+}
+
+/* ---- lists ---- */
+
+static int port_read(struct reader *r, const struct tree *node, char **ret) {
+    static const char host_side[] = "a fixed port of the host is not supported yet; name one port, as in \"8080\", and "
+                                    "let the command listen on $PORT";
+    if (tree_find(node, "published")) return refuse(r, host_side);
+    if (node->kind == TREE_MAP) return refuse(r, "only the short form is supported, as in \"8080\" or \"53/udp\"");
+    int rc = text_read(r, node, ret);
+    return rc == 0 && strchr(*ret, ':') ? refuse(r, host_side) : rc;
+}
+
+static int list_read(struct reader *r, enum key_kind kind, const struct tree *node, struct key_place place) {
+    if (node->kind != TREE_LIST) return refuse(r, "a list is expected here, as in [a, b]");
+    char **texts = arena_alloc(r->arena, node->count * sizeof *texts);
+    if (!texts) return too_large(r);
+    *(char ***)place.value = texts;
+    *(size_t *)place.quantifier = node->count;
+    int rc = 0;
+    for (const struct tree_item *item = node->first; item && rc == 0; item = item->next) {
+        r->line = item->line;
+        rc = kind == KEY_PORTS ? port_read(r, item->value, texts++) : text_read(r, item->value, texts++);
+    }
+    return rc;
+}
+
+static void field_unset(struct key_place place) {
+    if (place.field->label == PROTOBUF_C_LABEL_REPEATED)
+        *(size_t *)place.quantifier = 0;
+    else if (place.field->quantifier_offset)
+        *(protobuf_c_boolean *)place.quantifier = false;
+    else
+        *(void **)place.value = NULL;
+    if (place.field->type == PROTOBUF_C_TYPE_BOOL) *(protobuf_c_boolean *)place.value = false;
+}
+
+static int command_read(struct reader *r, const struct tree *node, ProtobufCMessage *to) {
+    struct key_place line = key_place(to, "command"), words = key_place(to, "arguments");
+    field_unset(line);
+    field_unset(words);
+    if (node->kind == TREE_NULL) return 0;
+    return node->kind == TREE_LIST ? list_read(r, KEY_LIST, node, words) : text_read(r, node, line.value);
+}
+
+static int test_read(struct reader *r, const struct tree *node, ProtobufCMessage *to) {
+    if (node->kind != TREE_LIST) return command_read(r, node, to);
+    const char *form = node->first ? node->first->value->text : NULL;
+    if (form && node->count == 1 && !strcmp(form, "NONE")) {
+        r->service->spec->health = NULL;
+        return 0;
+    }
+    if (form && node->count == 2 && !strcmp(form, "CMD-SHELL")) return command_read(r, node->first->next->value, to);
+    if (form && node->count >= 2 && !strcmp(form, "CMD"))
+        return command_read(r, &(struct tree){TREE_LIST, .first = node->first->next, .count = node->count - 1}, to);
+    return refuse(r, "a list must be [CMD, PROGRAM, ARG...], [CMD-SHELL, LINE] or [NONE]");
+}
+
+/* ---- variables and labels ---- */
+
+/* Finds where the key is or belongs. Pairs are sorted, so that another order in a file makes no new version. */
+static bool pair_find(struct key_place place, const char *key, size_t *ret) {
+    Pair **pairs = *(Pair ***)place.value;
+    int order = 1;
+    for (*ret = 0; *ret < *(size_t *)place.quantifier && (order = strcmp(pairs[*ret]->key, key)) < 0;)
+        ++*ret;
+    return order == 0;
+}
+
+/* A variable without a value takes that of the caller's environment, as in Compose. */
+static int pair_put(struct reader *r, enum key_kind kind, const char *key, const char *value, struct key_place place) {
+    Pair ***pairs = place.value;
+    size_t *count = place.quantifier, at;
+    if (!*key || strlen(key) > TREE_KEY_MAX) return refuse(r, "a name must have 1 to 255 bytes");
+    if (!value) value = kind == KEY_LABELS ? "" : r->host ? r->host->variable(r->host->arg, key) : NULL;
+    if (!value) return err_set(r->err, ERR_PARSE, "the variable %.60s is not set; give it a value", key);
+    if (!pair_find(place, key, &at)) {
+        if (*count == SPEC_LIST_MAX) return err_set(r->err, ERR_PARSE, "there are more than %d", SPEC_LIST_MAX);
+        if (*count == 0) *pairs = arena_alloc(r->arena, SPEC_LIST_MAX * sizeof **pairs);
+        if (!*pairs) return too_large(r);
+        memmove(*pairs + at + 1, *pairs + at, (*count - at) * sizeof **pairs);
+        ++*count;
+    }
+    Pair *pair = (*pairs)[at] = arena_alloc(r->arena, sizeof *pair);
+    if (!pair) return too_large(r);
+    conclave__services__pair__init(pair);
+    int rc = text_keep(r, key, strlen(key), &pair->key);
+    return rc ? rc : text_keep(r, value, strlen(value), &pair->value);
+}
+
+static int pair_remove(const struct reader *r, const char *key, struct key_place place) {
+    Pair **pairs = *(Pair ***)place.value;
+    size_t *count = place.quantifier, at;
+    if (!pair_find(place, key, &at)) return err_set(r->err, ERR_PARSE, "%.60s is not set", key);
+    --*count;
+    memmove(pairs + at, pairs + at + 1, (*count - at) * sizeof *pairs);
+    return 0;
+}
+
+static int pairs_read(struct reader *r, enum key_kind kind, const struct tree *node, struct key_place place) {
+    int rc = node->kind == TREE_TEXT ? refuse(r, "a mapping is expected here, or a list of KEY=VALUE") : 0;
+    for (const struct tree_item *item = node->first; item && rc == 0; item = item->next) {
+        char *value = NULL;
+        r->line = item->line;
+        if (!item->key || item->value->kind != TREE_NULL) rc = text_read(r, item->value, &value);
+        if (rc) return rc;
+        const char *key = item->key ? item->key : strsep(&value, "=");
+        rc = pair_put(r, kind, key, value, place);
+    }
+    return rc;
+}
+
+static int env_file_read(struct reader *r, const struct tree *node, struct key_place place) {
+    struct buf content;
+    char *path = NULL;
+    if (!r->host) return refuse(r, "only conclave up reads files; give the variables under environment");
+    int rc = text_read(r, node, &path);
+    if (rc) return rc;
+    buf_init(&content, COMPOSE_FILE_MAX);
+    rc = r->host->file(r->host->arg, path, &content, r->err);
+    if (rc == 0 && buf_append_byte(&content, '\0')) rc = too_large(r);
+    if (rc == 0 && memchr(content.data, '\0', content.len - 1)) rc = refuse(r, "the file is not UTF-8 text");
+    struct env_line line = {.rest = (char *)content.data};
+    while (rc == 0 && (rc = variables_line_next(&line, r->err)) == 1)
+        rc = pair_put(r, KEY_VARIABLES, line.key, line.value, place);
+    buf_done(&content);
+    return rc && line.number ? err_wrap(r->err, "%.80s", path) : rc;
+}
+
+static int env_files_read(struct reader *r, const struct tree *node, struct key_place place) {
+    int rc = 0;
+    if (node->kind != TREE_LIST) return env_file_read(r, node, place);
+    for (const struct tree_item *item = node->first; item && rc == 0; item = item->next) {
+        r->line = item->line;
+        rc = env_file_read(r, item->value, place);
+    }
+    return rc;
+}
+
+/* ---- keys ---- */
+
+/* Returns the message that has the fields of the key's own keys, and makes it if it is missing. NULL: no room. */
+static ProtobufCMessage *message_below(struct reader *r, const struct compose_key *key, ProtobufCMessage *outer) {
+    if (key->kind == KEY_GROUP) return outer;
+    struct key_place place = key_place(outer, key->field);
+    const ProtobufCMessageDescriptor *type = place.field->descriptor;
+    void **inner = place.value;
+    if (!*inner && (*inner = arena_alloc(r->arena, type->sizeof_message))) protobuf_c_message_init(type, *inner);
+    return *inner;
+}
+
+static int keys_read(struct reader *r, const struct compose_key *keys, const struct tree *node, ProtobufCMessage *to);
+
+static int key_read(struct reader *r, const struct compose_key *key, const struct tree *node, ProtobufCMessage *to) {
+    switch (key->kind) {
+    case KEY_LIST:
+    case KEY_PORTS:
+        return list_read(r, key->kind, node, key_place(to, key->field));
+    case KEY_VARIABLES:
+    case KEY_LABELS:
+        return pairs_read(r, key->kind, node, key_place(to, key->field));
+    case KEY_ENV_FILE:
+        return env_files_read(r, node, key_place(to, key->field));
+    case KEY_COMMAND:
+        return command_read(r, node, to);
+    case KEY_TEST:
+        return test_read(r, node, to);
+    case KEY_MESSAGE:
+    case KEY_GROUP:
+        to = message_below(r, key, to);
+        return to ? keys_read(r, key->keys, node, to) : too_large(r);
+    default:
+        return single_read(r, key, node, to);
+    }
+}
+
+static int keys_read(struct reader *r, const struct compose_key *keys, const struct tree *node, ProtobufCMessage *to) {
+    if (node->kind != TREE_MAP)
+        return err_set(r->err, ERR_PARSE, "a mapping is expected here, with keys such as %s", keys->name);
+    for (const struct tree_item *item = node->first; item; item = item->next) {
+        size_t len = enter(r, item->key, item->line);
+        if (!key_find(r, keys, item->key)) return ERR_PARSE;
+        r->path[len] = '\0';
+    }
+    for (const struct compose_key *key = keys; key->name; key++) {
+        const struct tree_item *item = tree_find(node, key->name);
+        if (!item || item->value->kind == TREE_NULL) continue;
+        size_t len = enter(r, key->name, item->line);
+        int rc = key_read(r, key, item->value, to);
+        if (rc) return rc;
+        r->path[len] = '\0';
+    }
+    return 0;
+}
+
+/* ---- services ---- */
+
+/* Returns the line of the key with which the text of an error begins, or of the nearest key above it. */
+static unsigned error_line(const struct tree_item *item, const char *text) {
+    char path[128];
+    (void)snprintf(path, sizeof path, "%.*s", (int)strcspn(text, ":[ "), text);
+    for (char *rest = path; rest;) {
+        const struct tree_item *inner = tree_find(item->value, strsep(&rest, "."));
+        if (!inner) break;
+        item = inner;
+    }
+    return item->line;
+}
+
+static int service_read(struct reader *r, const struct tree_item *item) {
+    Conclave__Services__Spec *spec = r->service->spec = arena_alloc(r->arena, sizeof *spec);
+    if (!spec) return too_large(r);
+    conclave__services__spec__init(spec);
+    int rc = keys_read(r, compose_keys, item->value, &spec->base);
+    if (rc) return rc;
+    rc = compose_finish(r->service, r->arena, r->err);
+    if (rc) r->line = error_line(item, r->err->text);
+    return rc;
+}
+
+int compose_body_read(const void *text, size_t len, struct arena *arena, struct compose_service *ret, struct err *err) {
+    static const struct tree_bounds bounds = {COMPOSE_BODY_MAX, 5 * SPEC_LIST_MAX, SPEC_LIST_MAX + 1};
+    struct compose_service service = {.line = 1};
+    struct reader r = {.arena = arena, .err = err, .service = &service, .line = 1};
+    struct tree_item top = {.line = 1};
+    int rc = tree_read(text, len, &bounds, arena, &top.value, err);
+    if (rc == 0) rc = locate(&r, service_read(&r, &top));
+    if (rc == 0) *ret = service;
+    return rc;
+}
+
+/* Compose itself ignores `version`, and keys with x- are where files keep their anchors. */
+static int services_find(const struct tree *top, const struct tree **ret, struct err *err) {
+    const struct tree_item *services = tree_find(top, "services");
+    if (!services || services->value->kind != TREE_MAP || !services->value->count)
+        return err_set(err, ERR_PARSE, "line %u: the file needs the key services, with the name of a service below it",
+                       services ? services->line : 1);
+    for (const struct tree_item *item = top->first; item; item = item->next)
+        if (item != services && strcmp(item->key, "version") && strcmp(item->key, "name") &&
+            strncmp(item->key, "x-", 2))
+            return err_set(err, ERR_PARSE, "line %u: %.60s: this key is not supported; a file has only services",
+                           item->line, item->key);
+    *ret = services->value;
+    return 0;
+}
+
+int compose_file_read(const void *text, size_t len, const struct compose_host *host, struct arena *arena,
+                      struct compose_file *ret, struct err *err) {
+    static const struct tree_bounds bounds = {COMPOSE_FILE_MAX, 100 * COMPOSE_FILE_SERVICES, COMPOSE_FILE_SERVICES};
+    const struct tree *top = NULL, *services = NULL;
+    int rc = tree_read(text, len, &bounds, arena, &top, err);
+    if (rc == 0) rc = services_find(top, &services, err);
+    if (rc) return rc;
+    struct compose_file file = {.services = arena_alloc(arena, services->count * sizeof *file.services)};
+    if (!file.services) return err_set(err, ERR_LIMIT, "the file is too large");
+    for (const struct tree_item *item = services->first; item; item = item->next) {
+        struct reader r = {host, arena, err, &file.services[file.count++], .line = item->line};
+        *r.service = (struct compose_service){.name = item->key, .line = item->line};
+        rc = service_name_check(item->key, err);
+        if (rc == 0 && host) rc = service_read(&r, item);
+        if (rc) return locate(&r, rc);
+    }
+    *ret = file;
+    return 0;
+}
+
+int compose_file_names(const void *text, size_t len, struct arena *arena, struct compose_file *ret, struct err *err) {
+    return compose_file_read(text, len, NULL, arena, ret, err);
+}
+
+/* ---- one key ---- */
+
+static int key_unset(struct reader *r, const struct compose_key *key, ProtobufCMessage *from) {
+    int rc = 0;
+    if (key->kind == KEY_COMMAND || key->kind == KEY_TEST) return command_read(r, &(struct tree){0}, from);
+    if (key->kind == KEY_AMOUNT)
+        return resources_compose_set(&r->service->spec->resources, key->field, NULL, r->arena, r->err);
+    for (const struct compose_key *inner = key->keys; key->kind == KEY_GROUP && inner->name && rc == 0; inner++)
+        rc = key_unset(r, inner, from);
+    if (key->field && key->kind != KEY_REFUSED && key->kind != KEY_ENV_FILE) field_unset(key_place(from, key->field));
+    return rc;
+}
+
+static int key_set(struct reader *r, const struct compose_key *key, const char *const *values, size_t count,
+                   ProtobufCMessage *to) {
+    struct tree *texts = arena_alloc(r->arena, count * sizeof *texts);
+    struct tree_item *items = arena_alloc(r->arena, count * sizeof *items);
+    if (!texts || !items) return too_large(r);
+    for (size_t i = 0; i < count; i++) {
+        texts[i] = (struct tree){TREE_TEXT, .text = values[i]};
+        items[i] = (struct tree_item){.next = i + 1 < count ? &items[i + 1] : NULL, .value = &texts[i]};
+    }
+    const struct tree list = {TREE_LIST, .first = items, .count = count};
+    bool many =
+        key->kind == KEY_LIST || key->kind == KEY_PORTS || key->kind == KEY_VARIABLES || key->kind == KEY_LABELS;
+    return key_read(r, key, many || count > 1 ? &list : texts, to);
+}
+
+int compose_set(struct compose_service *service, const char *path, const char *const *values, size_t count,
+                struct arena *arena, struct err *err) {
+    struct reader r = {.arena = arena, .err = err, .service = service};
+    ProtobufCMessage *to = &service->spec->base;
+    char *rest = arena_strndup(arena, path, strlen(path));
+    for (const struct compose_key *key = compose_keys; rest && to; key = key->keys) {
+        key = key_find(&r, key, strsep(&rest, "."));
+        if (!key) return ERR_PARSE;
+        if (!rest) return count ? key_set(&r, key, values, count, to) : key_unset(&r, key, to);
+        if (!count && (key->kind == KEY_VARIABLES || key->kind == KEY_LABELS))
+            return pair_remove(&r, rest, key_place(to, key->field));
+        if (!key->keys) return err_set(err, ERR_PARSE, "%s has no keys below it", key->name);
+        if (!count && key->kind == KEY_MESSAGE && !*(void **)key_place(to, key->field).value) return 0;
+        to = message_below(&r, key, to);
+    }
+    return too_large(&r);
+}

@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Completes a service from a file, from flags or from HTTP: it gets the ports that it uses, and is checked. */
+#include <stdio.h>
+
+#include "services/compose_variables.h"
+
+#define SHELL_PLAIN "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-+=.,:/@%"
+
+static int too_large(struct err *err) {
+    return err_set(err, ERR_LIMIT, "the service is too large");
+}
+
+/* Returns how many ports the text needs, but at least `count`. */
+static size_t ports_used(const char *text, size_t count) {
+    for (struct port_use use; text && variables_port_find(text, &use); text = use.begin + 1)
+        if (use.index >= count) count = use.index + 1;
+    return count;
+}
+
+/* Appends one argument for the shell, in which nothing but the ports is replaced. */
+static void word_quote(const char *word, struct buf *ret) {
+    const char *quote = *word && !word[strspn(word, SHELL_PLAIN)] ? "" : "\"";
+    struct port_use use;
+    bool found = variables_port_find(word, &use);
+    (void)buf_printf(ret, " %s", quote);
+    for (const char *at = word; *at && !ret->failed; at++) {
+        if (found && at > use.begin) found = variables_port_find(at, &use);
+        if (strchr("$`\"\\", *at) && !(found && at == use.begin && use.len)) (void)buf_append_byte(ret, '\\');
+        (void)buf_append_byte(ret, (uint8_t)*at);
+    }
+    (void)buf_append_str(ret, quote);
+}
+
+static int arguments_join(char **command, char *const *arguments, size_t *count, struct arena *arena, struct err *err) {
+    struct buf line;
+    size_t ports = 0;
+    for (size_t i = 0; i < *count; i++)
+        ports = ports_used(arguments[i], ports);
+    if (!ports) return 0;
+    buf_init(&line, SPEC_BYTES_MAX);
+    (void)buf_append_str(&line, "exec");
+    for (size_t i = 0; i < *count && !line.failed; i++)
+        word_quote(arguments[i], &line);
+    *command = line.failed ? NULL : arena_strndup(arena, (const char *)line.data, line.len);
+    *count = 0;
+    buf_done(&line);
+    return *command ? 0 : too_large(err);
+}
+
+static int ports_add(Conclave__Services__Spec *spec, struct arena *arena, struct err *err) {
+    const Conclave__Services__Health *health = spec->health;
+    size_t count = ports_used(spec->command, health ? ports_used(health->command, health->http || health->tcp) : 0);
+    if (count <= spec->n_port_names) return 0;
+    if (count > SPEC_PORTS_MAX)
+        return err_set(err, ERR_INVALID, "ports: $PORT%zu is used, but a copy has at most %d ports", count - 1,
+                       SPEC_PORTS_MAX);
+    char **ports = arena_alloc(arena, count * sizeof *ports);
+    if (!ports) return too_large(err);
+    for (size_t i = 0; i < count; i++) {
+        char name[32];
+        (void)snprintf(name, sizeof name, COMPOSE_PORT_NAME, i);
+        ports[i] = i < spec->n_port_names ? spec->port_names[i] : arena_strndup(arena, name, strlen(name));
+        if (!ports[i]) return too_large(err);
+    }
+    spec->port_names = ports;
+    spec->n_port_names = count;
+    return 0;
+}
+
+int compose_finish(struct compose_service *service, struct arena *arena, struct err *err) {
+    Conclave__Services__Spec *spec = service->spec;
+    Conclave__Services__Health *health = spec->health;
+    struct policy policy;
+    for (size_t i = 0; i < spec->n_environment; i++)
+        if (ports_used(spec->environment[i]->value, 0))
+            return err_set(err, ERR_INVALID,
+                           "environment.%.60s: $PORT is not replaced in a variable; set the variable in the command",
+                           spec->environment[i]->key);
+    if (spec->schedule && service->has_count && service->count > 1)
+        return err_set(err, ERR_INVALID, "deploy.replicas: each run of a job is one task");
+    if (spec->schedule) service->has_count = false;
+    int rc = arguments_join(&spec->command, spec->arguments, &spec->n_arguments, arena, err);
+    if (rc == 0 && health) rc = arguments_join(&health->command, health->arguments, &health->n_arguments, arena, err);
+    if (rc == 0) rc = ports_add(spec, arena, err);
+    if (rc == 0) rc = spec_read(spec, &policy, err);
+    if (rc == 0) policy_done(&policy);
+    return rc;
+}

@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "services/compose_keys.h"
+
+#include "base/check.h"
+#include "wire/resources_compose.h"
+
+#define AMOUNT(key, resource)                                                                                          \
+    { key, KEY_AMOUNT, .field = resource }
+#define NO_IMAGES "images are not supported yet; give a command that the machines have"
+
+static const struct compose_key health[] = {
+    {"test", KEY_TEST, .field = NULL},
+    {"x-http", KEY_TEXT, .field = "http"},
+    {"x-tcp", KEY_SWITCH, .field = "tcp"},
+    {"interval", KEY_TIME, .field = "interval_ms"},
+    {"timeout", KEY_TIME, .field = "timeout_ms"},
+    {"start_period", KEY_TIME, .field = "start_period_ms"},
+    {"retries", KEY_NUMBER, .field = "retries"},
+    {"disable", KEY_DISABLE, .field = NULL},
+    {0},
+};
+
+static const struct compose_key reservations[] = {
+    {"x-resources", KEY_RESOURCES, .field = "resources"},
+    RESOURCES_COMPOSE_AMOUNTS(AMOUNT),
+    {"generic_resources", KEY_REFUSED, .field = "this key is not supported; list all resources under x-resources"},
+    {0},
+};
+
+static const struct compose_key resources[] = {
+    {"reservations", KEY_GROUP, .keys = reservations},
+    {"limits", KEY_REFUSED, .field = "limits are not supported yet; say what a copy needs under reservations"},
+    {0},
+};
+
+static const struct compose_key placement[] = {
+    {"constraints", KEY_LIST, .field = "constraints"},
+    {"max_replicas_per_node", KEY_NUMBER, .field = "max_per_machine"},
+    {"preferences", KEY_REFUSED, .field = "this key is not supported; copies are always spread over the machines"},
+    {0},
+};
+
+static const struct compose_key restart[] = {
+    {"condition", KEY_TEXT, .field = "condition"},
+    {"delay", KEY_TIME, .field = "delay_ms"},
+    {"max_attempts", KEY_NUMBER, .field = "max_attempts"},
+    {"window", KEY_TIME, .field = "window_ms"},
+    {0},
+};
+
+static const struct compose_key rollout[] = {
+    {"parallelism", KEY_NUMBER, .field = "parallelism"},
+    {"order", KEY_TEXT, .field = "order"},
+    {"monitor", KEY_TIME, .field = "monitor_ms"},
+    {"delay", KEY_TIME, .field = "delay_ms"},
+    {"failure_action", KEY_TEXT, .field = "failure_action"},
+    {"x-deadline", KEY_TIME, .field = "deadline_ms"},
+    {"max_failure_ratio", KEY_REFUSED, .field = "this key is not supported; one failed copy fails the update"},
+    {0},
+};
+
+static const struct compose_key deploy[] = {
+    {"replicas", KEY_COUNT, .field = NULL},
+    {"resources", KEY_GROUP, .keys = resources},
+    {"placement", KEY_GROUP, .keys = placement},
+    {"restart_policy", KEY_MESSAGE, "restart", restart},
+    {"update_config", KEY_MESSAGE, "update", rollout},
+    {"rollback_config", KEY_MESSAGE, "rollback", rollout},
+    {"mode", KEY_REFUSED, .field = "this key is not supported; use replicas and placement.max_replicas_per_node"},
+    {0},
+};
+
+static const struct compose_key schedule[] = {
+    {"cron", KEY_TEXT, .field = "cron"},
+    {"zone", KEY_TEXT, .field = "zone"},
+    {"overlap", KEY_TEXT, .field = "overlap"},
+    {"keep", KEY_NUMBER, .field = "keep"},
+    {0},
+};
+
+const struct compose_key compose_keys[] = {
+    {"command", KEY_COMMAND, .field = NULL},
+    {"env_file", KEY_ENV_FILE, .field = "environment"},
+    {"environment", KEY_VARIABLES, .field = "environment"},
+    {"labels", KEY_LABELS, .field = "labels"},
+    {"user", KEY_TEXT, .field = "user"},
+    {"working_dir", KEY_TEXT, .field = "working_dir"},
+    {"stop_signal", KEY_TEXT, .field = "stop_signal"},
+    {"stop_grace_period", KEY_TIME, .field = "stop_grace_ms"},
+    {RESOURCES_COMPOSE_PORTS, KEY_PORTS, .field = "port_names"},
+    {"healthcheck", KEY_MESSAGE, "health", health},
+    {"deploy", KEY_GROUP, .keys = deploy},
+    {"x-drain", KEY_TIME, .field = "drain_ms"},
+    {"x-role", KEY_ROLE, .field = NULL},
+    {"x-schedule", KEY_MESSAGE, "schedule", schedule},
+    {"image", KEY_REFUSED, .field = NO_IMAGES},
+    {"build", KEY_REFUSED, .field = NO_IMAGES},
+    {"entrypoint", KEY_REFUSED, .field = NO_IMAGES},
+    {"volumes", KEY_REFUSED, .field = "volumes are not supported yet; a command sees the files of its machine"},
+    {"restart", KEY_REFUSED, .field = "this key is not supported; copies restart by deploy.restart_policy"},
+    {"replicas", KEY_REFUSED, .field = "this key belongs under deploy"},
+    {"depends_on", KEY_REFUSED, .field = "this key is not supported; a copy that starts too early is started again"},
+    {0},
+};
+
+struct key_place key_place(ProtobufCMessage *message, const char *field) {
+    const ProtobufCFieldDescriptor *f = protobuf_c_message_descriptor_get_field_by_name(message->descriptor, field);
+    CHECK(f);
+    return (struct key_place){(char *)message + f->offset, (char *)message + f->quantifier_offset, f};
+}

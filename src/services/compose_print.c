@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Prints a service in the form of Compose, and the difference between two services. */
+#include <stdio.h>
+
+#include "services/compose.h"
+#include "services/compose_keys.h"
+#include "services/compose_tree.h"
+#include "services/compose_time.h"
+#include "wire/resources_compose.h"
+
+struct printer {
+    struct json_writer *w;
+    const struct compose_service *service;
+    bool amounts;                       /* the resources are written as cpus, memory and x-disk */
+    const char *groups[TREE_DEPTH_MAX]; /* that were entered and are not written yet, because they may stay empty */
+    size_t group_count;
+};
+
+static struct json_writer *key_print(struct printer *p, const struct compose_key *key) {
+    for (size_t i = 0; i < p->group_count; i++)
+        json_key(p->w, p->groups[i]), json_begin_object(p->w);
+    p->group_count = 0;
+    json_key(p->w, key->name);
+    return p->w;
+}
+
+static void text_print(struct printer *p, const struct compose_key *key, const char *text) {
+    if (text) json_string(key_print(p, key), text);
+}
+
+static void list_print(struct printer *p, const struct compose_key *key, struct key_place place) {
+    size_t count = *(size_t *)place.quantifier;
+    if (!count) return;
+    json_begin_array(key_print(p, key));
+    if (key->kind == KEY_TEST) json_string(p->w, "CMD");
+    for (size_t i = 0; i < count; i++)
+        json_string(p->w, (*(char ***)place.value)[i]);
+    json_end_array(p->w);
+}
+
+static void pairs_print(struct printer *p, const struct compose_key *key, struct key_place place) {
+    Conclave__Services__Pair **pairs = *(Conclave__Services__Pair ***)place.value;
+    size_t count = *(size_t *)place.quantifier;
+    if (!count) return;
+    json_begin_object(key_print(p, key));
+    for (size_t i = 0; i < count; i++)
+        json_key(p->w, pairs[i]->key), json_string(p->w, pairs[i]->value);
+    json_end_object(p->w);
+}
+
+static void number_print(struct printer *p, const struct compose_key *key, struct key_place place) {
+    char text[32];
+    if (!*(protobuf_c_boolean *)place.quantifier) return;
+    if (key->kind == KEY_NUMBER) json_u64(key_print(p, key), *(uint32_t *)place.value);
+    if (key->kind == KEY_SWITCH) json_bool(key_print(p, key), *(protobuf_c_boolean *)place.value);
+    if (key->kind == KEY_TIME) text_print(p, key, compose_time_text(*(uint64_t *)place.value, text));
+}
+
+static void amount_print(struct printer *p, const struct compose_key *key) {
+    struct buf text;
+    buf_init(&text, 64);
+    resources_compose_print(p->service->spec->resources, key->field, &text);
+    if (text.len) json_string_len(key_print(p, key), (const char *)text.data, text.len);
+    buf_done(&text);
+}
+
+static void keys_print(struct printer *p, const struct compose_key *key, ProtobufCMessage *message) {
+    for (ProtobufCMessage *inner; key->name; key++) {
+        switch (key->kind) {
+        case KEY_TEXT:
+            text_print(p, key, *(char **)key_place(message, key->field).value);
+            break;
+        case KEY_NUMBER:
+        case KEY_TIME:
+        case KEY_SWITCH:
+            number_print(p, key, key_place(message, key->field));
+            break;
+        case KEY_LIST:
+        case KEY_PORTS:
+            list_print(p, key, key_place(message, key->field));
+            break;
+        case KEY_VARIABLES:
+        case KEY_LABELS:
+            pairs_print(p, key, key_place(message, key->field));
+            break;
+        case KEY_COMMAND:
+        case KEY_TEST:
+            text_print(p, key, *(char **)key_place(message, "command").value);
+            list_print(p, key, key_place(message, "arguments"));
+            break;
+        case KEY_MESSAGE:
+            inner = *(void **)key_place(message, key->field).value;
+            if (!inner) break;
+            json_begin_object(key_print(p, key));
+            keys_print(p, key->keys, inner);
+            json_end_object(p->w);
+            break;
+        case KEY_GROUP:
+            p->groups[p->group_count++] = key->name;
+            keys_print(p, key->keys, message);
+            if (p->group_count)
+                p->group_count--;
+            else
+                json_end_object(p->w);
+            break;
+        case KEY_RESOURCES:
+            if (!p->amounts) text_print(p, key, p->service->spec->resources);
+            break;
+        case KEY_AMOUNT:
+            if (p->amounts) amount_print(p, key);
+            break;
+        case KEY_COUNT:
+            if (p->service->has_count) json_u64(key_print(p, key), p->service->count);
+            break;
+        case KEY_ROLE:
+            text_print(p, key, p->service->role);
+            break;
+        case KEY_ENV_FILE:
+        case KEY_DISABLE:
+        case KEY_REFUSED:
+            break;
+        }
+    }
+}
+
+void compose_print(struct json_writer *w, const struct compose_service *service) {
+    const char *resources = service->spec->resources;
+    struct printer p = {.w = w, .service = service, .amounts = resources && resources_compose_suffices(resources)};
+    json_begin_object(w);
+    keys_print(&p, compose_keys, &service->spec->base);
+    json_end_object(w);
+}
+
+/* ---- differences ---- */
+
+static bool values_equal(const struct tree *a, const struct tree *b) {
+    if (a->kind != b->kind || a->count != b->count) return false;
+    for (const struct tree_item *x = a->first, *y = b->first; x; x = x->next, y = y->next)
+        if (!values_equal(x->value, y->value)) return false;
+    return a->kind != TREE_TEXT || !strcmp(a->text, b->text);
+}
+
+/* A text gets quotes if it would be invisible or break the line. */
+static void value_append(const struct tree *value, bool quoted, struct buf *ret) {
+    if (value->kind == TREE_TEXT) {
+        if (quoted || !*value->text || strpbrk(value->text, "\n\r\t"))
+            (void)json_append_string(ret, value->text, strlen(value->text));
+        else
+            (void)buf_append_str(ret, value->text);
+        return;
+    }
+    for (const struct tree_item *item = value->first; item; item = item->next) {
+        (void)buf_append_str(ret, item == value->first ? "[" : ", ");
+        value_append(item->value, true, ret);
+    }
+    (void)buf_append_str(ret, value->first ? "]" : "{}");
+}
+
+static unsigned trees_diff(const char *outer, const char *key, const struct tree *a, const struct tree *b,
+                           struct buf *ret) {
+    char path[2 * TREE_KEY_MAX];
+    unsigned lines = 0;
+    (void)snprintf(path, sizeof path, "%.200s%s%s", outer, *outer ? "." : "", key);
+    for (const struct tree_item *item = b && b->kind == TREE_MAP ? b->first : NULL; item; item = item->next) {
+        const struct tree_item *old = tree_find(a, item->key);
+        lines += trees_diff(path, item->key, old ? old->value : NULL, item->value, ret);
+    }
+    for (const struct tree_item *item = a && a->kind == TREE_MAP ? a->first : NULL; item; item = item->next)
+        if (!tree_find(b, item->key)) lines += trees_diff(path, item->key, item->value, NULL, ret);
+    if (lines || (a && b && (a->kind == TREE_MAP || values_equal(a, b)))) return lines;
+    (void)buf_printf(ret, "%c %s: ", !a ? '+' : !b ? '-' : '~', path);
+    if (a) value_append(a, false, ret);
+    if (a && b) (void)buf_append_str(ret, " -> ");
+    if (b) value_append(b, false, ret);
+    (void)buf_append_byte(ret, '\n');
+    return 1;
+}
+
+static int service_tree(const struct compose_service *service, struct arena *arena, const struct tree **ret) {
+    static const struct tree_bounds bounds = {COMPOSE_BODY_MAX, SIZE_MAX, SIZE_MAX};
+    struct json_writer w;
+    struct buf json;
+    buf_init(&json, COMPOSE_BODY_MAX);
+    json_writer_init(&w, &json);
+    compose_print(&w, service);
+    int rc = json.failed ? ERR_LIMIT : tree_read(json.data, json.len, &bounds, arena, ret, NULL);
+    buf_done(&json);
+    return rc;
+}
+
+unsigned compose_diff(const struct compose_service *before, const struct compose_service *after, struct buf *ret) {
+    const struct tree *a = NULL, *b = NULL;
+    struct arena arena;
+    unsigned lines = 1;
+    arena_init(&arena, COMPOSE_BODY_ARENA);
+    if ((before && service_tree(before, &arena, &a)) || service_tree(after, &arena, &b))
+        (void)buf_append_str(ret, "~ the specifications are too large to compare\n");
+    else
+        lines = trees_diff("", "", a, b, ret);
+    arena_done(&arena);
+    return lines;
+}

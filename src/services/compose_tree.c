@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "services/compose_tree.h"
+
+#include <string.h>
+
+#include <yaml.h>
+
+#include "wire/json_lex.h"
+
+#define TAG_DIRECTIVES_MAX 16
+
+struct builder {
+    const struct tree_bounds *bounds;
+    struct arena *arena;
+    struct err *err;
+    const uint8_t *text;
+    size_t len, items;
+    unsigned line;
+    /* JSON */
+    struct json_lexer lexer;
+    const uint8_t *counted; /* `line` is that of this byte */
+    /* YAML */
+    yaml_parser_t parser;
+    yaml_event_t event;
+    struct tree anchors;
+};
+
+static int refuse(const struct builder *b, const char *why) {
+    return err_set(b->err, ERR_PARSE, "line %u: %s", b->line, why);
+}
+
+static int too_large(const struct builder *b) {
+    return err_set(b->err, ERR_LIMIT, "line %u: there are too many values", b->line);
+}
+
+const struct tree_item *tree_find(const struct tree *map, const char *key) {
+    if (!map || map->kind != TREE_MAP) return NULL;
+    for (const struct tree_item *item = map->first; item; item = item->next)
+        if (item->key && !strcmp(item->key, key)) return item;
+    return NULL;
+}
+
+static struct tree *tree_new(struct builder *b) {
+    struct tree *tree = arena_alloc(b->arena, sizeof *tree);
+    if (tree) *tree = (struct tree){0};
+    return tree;
+}
+
+static int item_add(struct builder *b, struct tree *to, const char *key, unsigned line, const struct tree *value) {
+    struct tree_item *item = arena_alloc(b->arena, sizeof *item);
+    if (!item || ++b->items > b->bounds->items || ++to->count > b->bounds->width) return too_large(b);
+    if (key && strlen(key) > TREE_KEY_MAX) return refuse(b, "a key is longer than 255 bytes");
+    if (key && tree_find(to, key)) return err_set(b->err, ERR_PARSE, "line %u: %.60s is given twice", line, key);
+    *item = (struct tree_item){.key = key, .line = line, .value = value};
+    *(to->last ? &to->last->next : &to->first) = item;
+    to->last = item;
+    return 0;
+}
+
+static void lines_count(struct builder *b, const uint8_t *until) {
+    for (; b->counted < until; b->counted++)
+        b->line += *b->counted == '\n';
+}
+
+/* ---- JSON: libyaml refuses some of it, such as the escapes of emoji. The text is known to be valid. ---- */
+
+static const char *json_text_take(struct builder *b) {
+    struct json_text token = {0};
+    if (json_take_word(&b->lexer, "true")) return "true";
+    if (json_take_word(&b->lexer, "false")) return "false";
+    if (*b->lexer.p == '"' ? json_lex_string(&b->lexer, &token) : json_lex_number(&b->lexer, &token)) return NULL;
+    char *text = arena_strndup(b->arena, (const char *)token.data, token.len);
+    if (text && token.escaped) text[json_unescape(&token, text)] = '\0';
+    return text;
+}
+
+static int json_node(struct builder *b, const struct tree **ret) {
+    struct tree *tree = tree_new(b);
+    if (!tree) return too_large(b);
+    *ret = tree;
+    (void)json_peek(&b->lexer);
+    if (json_take_word(&b->lexer, "null")) return 0;
+    tree->kind = json_take(&b->lexer, '{') ? TREE_MAP : json_take(&b->lexer, '[') ? TREE_LIST : TREE_TEXT;
+    if (tree->kind == TREE_TEXT) return (tree->text = json_text_take(b)) ? 0 : too_large(b);
+    while (!json_take(&b->lexer, tree->kind == TREE_MAP ? '}' : ']')) {
+        const struct tree *value = NULL;
+        const char *key = NULL;
+        lines_count(b, b->lexer.p);
+        unsigned line = b->line;
+        if (tree->kind == TREE_MAP && !(key = json_text_take(b))) return too_large(b);
+        (void)json_take(&b->lexer, ':');
+        int rc = json_node(b, &value);
+        if (rc == 0) rc = item_add(b, tree, key, line, value);
+        if (rc) return rc;
+        (void)json_take(&b->lexer, ',');
+    }
+    return 0;
+}
+
+/* ---- YAML ---- */
+
+static int syntax_refuse(struct builder *b) {
+    const yaml_parser_t *p = &b->parser;
+    if (p->error == YAML_MEMORY_ERROR) return err_set(b->err, ERR_NOMEM, "out of memory");
+    b->line = (unsigned)p->problem_mark.line + 1;
+    if (p->error == YAML_READER_ERROR) lines_count(b, b->text + (p->problem_offset < b->len ? p->problem_offset : 0));
+    if (p->error == YAML_SCANNER_ERROR && p->buffer.pointer < p->buffer.last && *p->buffer.pointer == '\t')
+        return refuse(b, "YAML does not allow a tab here; indent with spaces");
+    if (!p->context) return err_set(b->err, ERR_PARSE, "line %u: this is not valid YAML: %s", b->line, p->problem);
+    return err_set(b->err, ERR_PARSE, "line %u: this is not valid YAML: %s %s from line %zu", b->line, p->problem,
+                   p->context, p->context_mark.line + 1);
+}
+
+static int event_next(struct builder *b) {
+    yaml_event_delete(&b->event);
+    if (!yaml_parser_parse(&b->parser, &b->event)) return syntax_refuse(b);
+    b->line = (unsigned)b->event.start_mark.line + 1;
+    return 0;
+}
+
+static int scalar_read(struct builder *b, struct tree *tree) {
+    const char *text = (const char *)b->event.data.scalar.value;
+    size_t len = b->event.data.scalar.length;
+    if (memchr(text, '\0', len)) return refuse(b, "a text cannot contain the character 0");
+    bool null = !len || !strcmp(text, "~") || !strcmp(text, "null") || !strcmp(text, "Null") || !strcmp(text, "NULL");
+    tree->kind = null && b->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE ? TREE_NULL : TREE_TEXT;
+    return (tree->text = arena_strndup(b->arena, text, len)) ? 0 : too_large(b);
+}
+
+/* An anchor is known only after its node has ended, so no node can contain itself. The last one of a name counts. */
+static int alias_read(struct builder *b, const struct tree **ret) {
+    const char *name = (const char *)b->event.data.alias.anchor;
+    *ret = NULL;
+    for (const struct tree_item *anchor = b->anchors.first; anchor; anchor = anchor->next)
+        if (!strcmp(anchor->key, name)) *ret = anchor->value;
+    return *ret ? 0 : err_set(b->err, ERR_PARSE, "line %u: no anchor &%.60s ends before this alias", b->line, name);
+}
+
+static int map_merge(struct builder *b, struct tree *map, const struct tree *from) {
+    int rc = from->kind == TREE_MAP ? 0 : refuse(b, "<< takes a mapping, or a list of mappings");
+    if (rc == 0 && ++b->items > b->bounds->items) rc = too_large(b);
+    for (const struct tree_item *item = from->first; item && rc == 0; item = item->next) {
+        if (tree_find(map, item->key))
+            b->items++; /* the search was work too */
+        else
+            rc = item_add(b, map, item->key, item->line, item->value);
+    }
+    return rc;
+}
+
+static int yaml_node(struct builder *b, unsigned depth, const struct tree **ret);
+
+static int key_read(struct builder *b, unsigned depth, const char **ret) {
+    const struct tree *key = NULL;
+    int rc = yaml_node(b, depth, &key);
+    if (rc) return rc;
+    *ret = key->text;
+    return key->text ? event_next(b) : refuse(b, "a key must be a text; put quotes around a value that has braces");
+}
+
+static int items_read(struct builder *b, unsigned depth, struct tree *tree) {
+    struct tree_item merge = {0};
+    int rc;
+    while ((rc = event_next(b)) == 0 && b->event.type != YAML_MAPPING_END_EVENT &&
+           b->event.type != YAML_SEQUENCE_END_EVENT) {
+        struct tree_item item = {.line = b->line};
+        if (tree->kind == TREE_MAP) rc = key_read(b, depth, &item.key);
+        if (rc == 0) rc = yaml_node(b, depth, &item.value);
+        if (rc) return rc;
+        if (!item.key || strcmp(item.key, "<<") != 0)
+            rc = item_add(b, tree, item.key, item.line, item.value);
+        else if (merge.value)
+            rc = refuse(b, "<< is given twice; write <<: [*a, *b]");
+        else
+            merge = item;
+        if (rc) return rc;
+    }
+    if (rc || !merge.value) return rc;
+    b->line = merge.line;
+    if (merge.value->kind != TREE_LIST) return map_merge(b, tree, merge.value);
+    for (const struct tree_item *item = merge.value->first; item && rc == 0; item = item->next)
+        rc = map_merge(b, tree, item->value);
+    return rc;
+}
+
+/* Reads the node that begins with the current event. */
+static int yaml_node(struct builder *b, unsigned depth, const struct tree **ret) {
+    const yaml_event_t *e = &b->event;
+    if (e->type == YAML_ALIAS_EVENT) return alias_read(b, ret);
+    if (depth > TREE_DEPTH_MAX) return refuse(b, "the values are nested too deeply");
+    /* The events of scalars, lists and maps all begin with the anchor and the tag. */
+    if (e->data.scalar.tag) return refuse(b, "tags are not supported; put quotes around a value that begins with !");
+    const char *anchor = (const char *)e->data.scalar.anchor;
+    struct tree *tree = tree_new(b);
+    if (!tree || (anchor && !(anchor = arena_strndup(b->arena, anchor, strlen(anchor))))) return too_large(b);
+    *ret = tree;
+    tree->kind = e->type == YAML_MAPPING_START_EVENT ? TREE_MAP : TREE_LIST;
+    int rc = e->type == YAML_SCALAR_EVENT ? scalar_read(b, tree) : items_read(b, depth + 1, tree);
+    if (rc || !anchor) return rc;
+    if (b->anchors.count == TREE_ANCHORS_MAX) return refuse(b, "there are more than 256 anchors");
+    return item_add(b, &b->anchors, anchor, b->line, tree);
+}
+
+static int document_read(struct builder *b, const struct tree **ret) {
+    int rc = event_next(b); /* the stream begins */
+    if (rc == 0) rc = event_next(b);
+    if (rc == 0 && b->event.type != YAML_DOCUMENT_START_EVENT) return refuse(b, "the document is empty");
+    if (rc == 0) rc = event_next(b);
+    if (rc == 0) rc = yaml_node(b, 0, ret);
+    if (rc == 0) rc = event_next(b); /* the document ends */
+    if (rc == 0) rc = event_next(b);
+    return rc || b->event.type == YAML_STREAM_END_EVENT ? rc : refuse(b, "a second document is not supported");
+}
+
+/* libyaml compares each %TAG directive with all earlier ones before it returns an event. */
+static bool has_many_directives(const uint8_t *at, const uint8_t *end) {
+    unsigned count = 0;
+    for (; (at = memmem(at, (size_t)(end - at), "%TAG", 4)); at += 4)
+        count += at + 4 < end && (at[4] == ' ' || at[4] == '\t');
+    return count > TAG_DIRECTIVES_MAX;
+}
+
+int tree_read(const void *text, size_t len, const struct tree_bounds *bounds, struct arena *arena,
+              const struct tree **ret, struct err *err) {
+    struct builder b = {.bounds = bounds, .arena = arena, .err = err, .text = text, .len = len, .line = 1};
+    if (len > bounds->bytes) return err_set(err, ERR_LIMIT, "the document has more than %zu bytes", bounds->bytes);
+    if (len == 0) return refuse(&b, "the document is empty");
+    if (len >= 3 && !memcmp(text, "\xEF\xBB\xBF", 3)) b.text += 3, b.len -= 3;
+    b.counted = b.text;
+    b.lexer = (struct json_lexer){b.text, b.text + b.len};
+    struct json_lexer trial = b.lexer;
+    if (!json_skip(&trial, TREE_DEPTH_MAX) && json_peek(&trial) < 0) return json_node(&b, ret);
+    if (has_many_directives(b.text, b.text + b.len)) return refuse(&b, "%TAG is not supported");
+    if (!yaml_parser_initialize(&b.parser)) return err_set(err, ERR_NOMEM, "out of memory");
+    yaml_parser_set_encoding(&b.parser, YAML_UTF8_ENCODING);
+    yaml_parser_set_input_string(&b.parser, b.text, b.len);
+    int rc = document_read(&b, ret);
+    yaml_event_delete(&b.event);
+    yaml_parser_delete(&b.parser);
+    return rc;
+}

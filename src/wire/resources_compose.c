@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "wire/resources_compose.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <strings.h>
+
+#include "base/number.h"
+
+#define TEXT_MAX 16384
+#define MEGABYTE (UINT64_C(1) << 20)
+
+/* Appends the value as the text of resources has it, which knows neither bytes nor kilobytes. */
+static int value_append(const char *name, const char *value, struct buf *ret, struct err *err) {
+    size_t len = strspn(value, "0123456789.");
+    const char *unit = value + len;
+    bool size = strcmp(name, "cpus") != 0, kilo = !strcasecmp(unit, "k") || !strcasecmp(unit, "kb");
+    uint64_t count;
+    if (!len || unit[strspn(unit, size ? "bBkKmMgGtTi" : "")])
+        return err_set(err, ERR_PARSE, "'%.40s' is not %s", value, size ? "a size such as 256M" : "a number");
+    if (!size || (!kilo && *unit && strcasecmp(unit, "b") != 0)) {
+        (void)buf_printf(ret, "%s%s", *value == '.' ? "0" : "", value);
+        return 0;
+    }
+    uint64_t per_megabyte = kilo ? MEGABYTE / 1024 : MEGABYTE;
+    if (!number_parse(value, len, INT64_MAX, &count) || count < per_megabyte)
+        return err_set(err, ERR_PARSE, "'%.40s' is less than a megabyte; give a unit, as in 256M", value);
+    (void)buf_printf(ret, "%" PRIu64, (count + per_megabyte - 1) / per_megabyte);
+    return 0;
+}
+
+/* Appends the resources in their one order and unit, and a NUL. NULL stands for those of a small command. */
+static int canonical_append(const char *resources, struct buf *ret, struct err *err) {
+    struct resources_need need;
+    int rc = resources_need_read(&(struct resources_asked){.all = resources}, &need, err);
+    if (rc) return rc;
+    (void)resources_print_text(&need.amounts, ret);
+    resources_need_done(&need);
+    return buf_append_byte(ret, '\0') ? err_set(err, ERR_LIMIT, "the resources are too long") : 0;
+}
+
+/* Appends the part of that name, or all other parts. Each ends with a semicolon. */
+static int parts_append(const char *resources, const char *name, bool others, struct buf *ret, struct err *err) {
+    struct buf all;
+    size_t len = strlen(name);
+    buf_init(&all, TEXT_MAX);
+    int rc = canonical_append(resources, &all, err);
+    for (char *rest = rc ? NULL : (char *)all.data, *part; (part = strsep(&rest, ";")) && *part;)
+        if ((!strncmp(part, name, len) && part[len] == ':') != others) (void)buf_printf(ret, "%s;", part);
+    buf_done(&all);
+    return rc;
+}
+
+int resources_compose_set(char **resources, const char *name, const char *value, struct arena *arena, struct err *err) {
+    struct buf text, made;
+    if (!value && !*resources) return 0;
+    buf_init(&text, TEXT_MAX);
+    buf_init(&made, TEXT_MAX);
+    int rc = parts_append(*resources, name, true, &text, err);
+    if (value) (void)buf_printf(&text, "%s:", name);
+    if (rc == 0) rc = value ? value_append(name, value, &text, err) : parts_append(NULL, name, false, &text, err);
+    if (rc == 0 && buf_append_byte(&text, '\0')) rc = err_set(err, ERR_LIMIT, "the resources are too long");
+    if (rc == 0) rc = canonical_append((const char *)text.data, &made, err);
+    if (rc == 0 && !(*resources = arena_strndup(arena, (const char *)made.data, made.len)))
+        rc = err_set(err, ERR_LIMIT, "the resources are too long");
+    buf_done(&text);
+    buf_done(&made);
+    return rc;
+}
+
+bool resources_compose_suffices(const char *resources) {
+    struct resources parsed;
+    struct buf text;
+    size_t parts = 1;
+    if (resources_parse_text(resources, &parsed, NULL)) return false;
+    for (const char *at = resources; (at = strchr(at, ';')); at++)
+        parts++;
+    buf_init(&text, TEXT_MAX);
+    bool suffice = resources_amount(&parsed, "cpus") && resources_amount(&parsed, "mem") &&
+                   parts == (resources_amount(&parsed, "disk") ? 3u : 2u) &&
+                   canonical_append(resources, &text, NULL) == 0 && !strcmp((const char *)text.data, resources);
+    buf_done(&text);
+    resources_done(&parsed);
+    return suffice;
+}
+
+void resources_compose_print(const char *resources, const char *name, struct buf *ret) {
+    struct resources parsed;
+    if (resources_parse_text(resources, &parsed, NULL)) return;
+    int64_t milli = resources_amount(&parsed, name);
+    resources_done(&parsed);
+    if (milli) resources_print_milli(ret, milli);
+    if (milli && strcmp(name, "cpus") != 0) (void)buf_append_byte(ret, 'M');
+}
+
+/* ---- flags ---- */
+
+bool resources_asked_any(const struct resources_asked *asked) {
+    return asked->cpus || asked->mem || asked->disk || asked->all || asked->ports;
+}
+
+int resources_compose_flags(char **resources, const struct resources_asked *asked, struct arena *arena,
+                            uint64_t *ret_ports, struct err *err) {
+    const char *const flags[][3] = {{"cpus", asked->cpus, ""}, {"mem", asked->mem, "M"}, {"disk", asked->disk, "M"}};
+    if (asked->all && !(*resources = arena_strndup(arena, asked->all, strlen(asked->all))))
+        return err_set(err, ERR_LIMIT, "the resources are too long");
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
+        const char *name = flags[i][0], *value = flags[i][1], *unit = flags[i][2];
+        char text[64];
+        if (!value) continue;
+        (void)snprintf(text, sizeof text, "%s%s", value, value[strspn(value, "0123456789.")] ? "" : unit);
+        if (resources_compose_set(resources, name, text, arena, err)) return err_wrap(err, "--%s", name);
+    }
+    *ret_ports = asked->ports;
+    return 0;
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Resources as Compose writes them. A service keeps them as one text; NULL stands for a small command. Pure. */
+#ifndef CONCLAVE_WIRE_RESOURCES_COMPOSE_H
+#define CONCLAVE_WIRE_RESOURCES_COMPOSE_H
+
+#include "wire/arena.h"
+#include "wire/resources_need.h"
+
+/* X(key below deploy.resources.reservations, name of the resource) */
+#define RESOURCES_COMPOSE_AMOUNTS(X) X("cpus", "cpus"), X("memory", "mem"), X("x-disk", "disk")
+#define RESOURCES_COMPOSE_PORTS      "ports"
+
+/* Sets one of these amounts. A size without a unit is in bytes. A value of NULL restores the default. */
+int resources_compose_set(char **resources, const char *name, const char *value, struct arena *arena, struct err *err);
+/* Tells whether resources_compose_set alone can make exactly this text. */
+bool resources_compose_suffices(const char *resources);
+/* Appends "0.5" or "256M", or nothing if there is none of it. */
+void resources_compose_print(const char *resources, const char *name, struct buf *ret);
+
+bool resources_asked_any(const struct resources_asked *asked);
+/* Sets what flags ask for, and returns their number of ports. A size without a unit is in megabytes here. */
+int resources_compose_flags(char **resources, const struct resources_asked *asked, struct arena *arena,
+                            uint64_t *ret_ports, struct err *err);
+
+#endif

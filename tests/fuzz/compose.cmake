@@ -1,0 +1,1 @@
+conclave_fuzzer(fuzz_compose SOURCES fuzz_compose.c LIBS conclave_services)

@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Compose files and bodies: what they mean, what is refused and on which line, and that printing loses nothing.
+ * JSON is written with backticks for its quotes here. */
+#include "../lib/cmocka_all.h"
+
+#include "services/compose.h"
+
+#define WEB  "services:\n web:\n"
+#define WEB3 WEB "  command: x\n" /* the next line is the fourth */
+
+static struct arena arena;
+static struct buf text;
+static struct err err;
+
+static const char *variable(void *arg, const char *name) {
+    (void)arg;
+    return !strcmp(name, "N") || !strcmp(name, "PORT") ? "7"
+           : !strcmp(name, "EMPTY")                    ? ""
+           : !strcmp(name, "RAW")                      ? "\xff"
+                                                       : NULL;
+}
+
+static int file(void *arg, const char *path, struct buf *ret, struct err *ret_err) {
+    (void)arg;
+    if (!strcmp(path, "bad")) return buf_append_str(ret, "A=1\nB=\"open\n");
+    if (strcmp(path, "good") != 0) return err_set(ret_err, ERR_NOT_FOUND, "%s is missing", path);
+    return buf_append_str(ret, "\xEF\xBB\xBF# note\r\nexport A=1 # why\r\n\r\nB='x # $y'\nC=old\nN");
+}
+
+static const struct compose_host host = {NULL, variable, file};
+
+static char *quoted(const char *json) {
+    char *copy = arena_strndup(&arena, json, strlen(json));
+    for (char *at = copy; (at = strchr(at, '`'));)
+        *at = '"';
+    return copy;
+}
+
+static const char *text_take(void) {
+    const char *copy = arena_strndup(&arena, (const char *)text.data, text.len);
+    assert_false(text.failed);
+    buf_clear(&text);
+    return copy;
+}
+
+static struct compose_service body(const char *json) {
+    struct compose_service service = {0};
+    if (compose_body_read(quoted(json), strlen(json), &arena, &service, &err)) fail_msg("%.200s: %s", json, err.text);
+    return service;
+}
+
+static void assert_prints(struct compose_service service, const char *json) {
+    struct json_writer w;
+    json_writer_init(&w, &text);
+    compose_print(&w, &service);
+    assert_string_equal(text_take(), quoted(json));
+}
+
+static void assert_means(const char *yaml, const char *json) {
+    struct compose_file all = {0};
+    if (compose_file_read(yaml, strlen(yaml), &host, &arena, &all, &err)) fail_msg("%s: %s", yaml, err.text);
+    assert_int_equal(all.count, 1);
+    for (size_t i = 0; i < all.count; i++)
+        assert_prints(all.services[i], json);
+    assert_prints(body(json), json);
+}
+
+static void assert_refused(const char *yaml, const char *begin) {
+    struct compose_file all;
+    assert_int_not_equal(compose_file_read(yaml, strlen(yaml), &host, &arena, &all, &err), 0);
+    if (strncmp(err.text, begin, strlen(begin)) != 0) fail_msg("'%s' does not begin with '%s'", err.text, begin);
+}
+
+static void every_key_has_its_field(void **state) {
+    (void)state;
+    const char *json =
+        "{`command`:[`a`,`$B \\ud83d\\ude00`],`environment`:{`<<`:`null`},`labels`:{`a.b`:``},`user`:`www`,"
+        "`working_dir`:`/srv`,`stop_signal`:`SIGINT`,`stop_grace_period`:`90s`,`ports`:[`53/udp`],"
+        "`healthcheck`:{`test`:[`CMD`,`t`],`interval`:`2s`,`timeout`:`3s`,`start_period`:`4s`,`retries`:5},"
+        "`deploy`:{`replicas`:0,`resources`:{`reservations`:{`cpus`:`0.5`,`memory`:`256M`,`x-disk`:`9M`}},"
+        "`placement`:{`constraints`:[`node.id == 1`],`max_replicas_per_node`:6},"
+        "`restart_policy`:{`condition`:`none`,`delay`:`7s`,`max_attempts`:8,`window`:`9m`},"
+        "`update_config`:{`parallelism`:2,`order`:`stop-first`,`monitor`:`1ms`,`delay`:`0s`,`failure_action`:`pause`,"
+        "`x-deadline`:`1h`},`rollback_config`:{}},`x-drain`:`11s`,`x-role`:`shop`}";
+    const Conclave__Services__Spec *spec = body(json).spec;
+    assert_prints(body(json), json);
+    assert_string_equal(spec->arguments[1], "$B \xF0\x9F\x98\x80");
+    assert_string_equal(spec->resources, "cpus:0.5;disk:9;mem:256");
+    assert_true(spec->stop_grace_ms == 90000 && spec->drain_ms == 11000 && spec->max_per_machine == 6);
+    assert_true(spec->health->interval_ms == 2000 && spec->health->timeout_ms == 3000);
+    assert_true(spec->restart->delay_ms == 7000 && spec->restart->window_ms == 540000);
+    assert_true(spec->update->monitor_ms == 1 && spec->update->deadline_ms == 3600000);
+    assert_means(WEB3 "  x-schedule: {keep: 3, overlap: queue, zone: UTC, cron: '@daily'}",
+                 "{`command`:`x`,`x-schedule`:{`cron`:`@daily`,`zone`:`UTC`,`overlap`:`queue`,`keep`:3}}");
+}
+
+static void the_forms_of_compose_are_read(void **state) {
+    (void)state;
+    assert_means("\xEF\xBB\xBFversion: '3'\r\nservices:\r\n web:\r\n  command: |\r\n   a\r\n   b\r\n",
+                 "{`command`:`a\\nb\\n`}");
+    assert_means("x-a: &a {command: a, user: a}\nx-b: &b {user: b, x-drain: 1m1.5s}\n" WEB
+                 "  <<: [*a, *b]\n  command: c",
+                 "{`command`:`c`,`user`:`a`,`x-drain`:`61500ms`}");
+    assert_means(WEB3 "  environment: [Z=a=b, C=new, EMPTY]\n  env_file: good",
+                 "{`command`:`x`,`environment`:{`A`:`1`,`B`:`x # $y`,`C`:`new`,`EMPTY`:``,`N`:`7`,`Z`:`a=b`}}");
+    assert_means(WEB3 "  healthcheck: {test: [CMD-SHELL, a b]}", "{`command`:`x`,`healthcheck`:{`test`:`a b`}}");
+    assert_means(WEB3 "  healthcheck: {test: [NONE], retries: 1}", "{`command`:`x`}");
+    assert_means(WEB3 "  healthcheck: {test: a, disable: true}\n  ports:\n  deploy: {}", "{`command`:`x`}");
+    assert_means(
+        WEB3 "  deploy: {resources: {reservations: {memory: 2097153, x-disk: 1.5gb}}}",
+        "{`command`:`x`,`deploy`:{`resources`:{`reservations`:{`cpus`:`0.1`,`memory`:`3M`,`x-disk`:`1536M`}}}}");
+    assert_means(WEB3 "  deploy: {resources: {reservations: {cpus: 2, x-resources: 'gpus:1'}}}",
+                 "{`command`:`x`,`deploy`:{`resources`:{`reservations`:{`x-resources`:`cpus:2;gpus:1`}}}}");
+}
+
+static void variables_are_replaced_and_ports_are_not(void **state) {
+    (void)state;
+    assert_means(WEB "  command: $N ${N}x $$N ${U:-${N}a} ${EMPTY:-b}${EMPTY-c} ${N:+d}${U+e} ${N:?no} $(f) $1 $",
+                 "{`command`:`7 7x $N 7a b d 7 $(f) $1 $`}");
+    assert_means(WEB "  command: a $PORT ${PORT2} $PORTS $$PORTAL9\n  ports: [80]",
+                 "{`command`:`a $PORT ${PORT2} $PORTS $PORTAL9`,`ports`:[`80`,`port1`,`port2`]}");
+    assert_means(WEB3 "  healthcheck: {x-http: /}", "{`command`:`x`,`ports`:[`port0`],`healthcheck`:{`x-http`:`/`}}");
+    struct compose_service listed = body("{command: x, healthcheck: {test: [CMD, get, 'h:$PORT/$X;${PORT1}', '']}}");
+    assert_string_equal(listed.spec->health->command, "exec get \"h:$PORT/\\$X;${PORT1}\" \"\"");
+    assert_int_equal(listed.spec->n_port_names, 2);
+}
+
+static void errors_name_the_line_and_the_key(void **state) {
+    (void)state;
+    static const char *const cases[][2] = {
+        {"", "line 1: the document is empty"},
+        {"web: {command: x}", "line 1: the file needs the key services"},
+        {WEB3 "networks: {}", "line 4: networks: this key is not supported"},
+        {WEB3 " My_App: {command: x}", "line 4: the name"},
+        {WEB3 " other: {user: x}", "line 4: command: is missing"},
+        {WEB3 "  image: nginx", "line 4: image: images are not supported"},
+        {WEB3 "  entrypoint: a", "line 4: entrypoint: "},
+        {WEB3 "  volumes: [a]", "line 4: volumes: "},
+        {WEB3 "  deploy:\n   resources:\n    limits: {}", "line 6: deploy.resources.limits: "},
+        {WEB3 "  ports:\n  - 80\n  - 8080:80", "line 6: ports: a fixed port"},
+        {WEB3 "  ports: [{target: 1, published: 2}]", "line 4: ports: a fixed port"},
+        {WEB3 "  x-shedule: {}", "line 4: x-shedule: there is no such key; did you mean x-schedule?"},
+        {WEB3 "  deploy:\n   update_config:\n    order: up\n  user: u", "line 6: deploy.update_config.order: 'up'"},
+        {WEB3 "  deploy: {replicas: -1}", "line 4: deploy.replicas: '-1' is not"},
+        {WEB3 "  deploy: {update_config: {parallelism: 25%}}", "line 4: deploy.update_config.parallelism: '25%'"},
+        {WEB3 "  deploy: {resources: {reservations: {memory: 256}}}", "line 4: deploy.resources.reservations.memory: "},
+        {WEB3 "  deploy: {resources: {reservations: {cpus: '1;a:2'}}}", "line 4: deploy.resources.reservations.cpus: "},
+        {WEB3 "  x-drain: 10", "line 4: x-drain: '10' is not a duration"},
+        {WEB3 "  user: $U", "line 4: user: the variable U is not set"},
+        {WEB3 "  user: ${EMPTY:?say who}", "line 4: user: the variable EMPTY is required: say who"},
+        {WEB3 "  user: ${N", "line 4: user: ${ needs"},
+        {WEB3 "  user: $RAW", "line 4: user: the text is not UTF-8"},
+        {WEB3 "  user: \"a\\0\"", "line 4: a text cannot contain"},
+        {WEB3 "  user: \xff", "line 4: this is not valid YAML"},
+        {WEB3 "  user: !!binary a", "line 4: tags"},
+        {WEB3 "  environment:\n   A: $PORT", "line 5: environment.A: $PORT is not replaced"},
+        {WEB3 "  env_file: bad", "line 4: env_file: bad: its line 2"},
+        {WEB3 "  env_file: [good, none]", "line 4: env_file: none is missing"},
+        {WEB3 "  command: y", "line 4: command is given twice"},
+        {WEB3 "\tuser: y", "line 4: YAML does not allow a tab"},
+        {WEB3 "  labels: &a {x: *a}", "line 4: no anchor &a"},
+        {WEB3 "---\na: b", "line 4: a second document"},
+        {WEB "  command: $PORT16", "line 2: ports: $PORT16"},
+        {"{\"services\":\n{\"a\":{\n\"image\":1}}}", "line 3: image: "},
+    };
+    struct compose_file all;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        assert_refused(cases[i][0], cases[i][1]);
+    assert_int_equal(compose_file_names(WEB "  user: $U", strlen(WEB "  user: $U"), &arena, &all, &err), 0);
+    assert_string_equal(all.services[0].name, "web");
+}
+
+static void repeat(const char *piece, unsigned count) {
+    while (count--)
+        (void)buf_append_str(&text, piece);
+}
+
+static void assert_body_refused(const char *part) {
+    struct compose_service service;
+    const char *made = text_take();
+    assert_int_not_equal(compose_body_read(made, strlen(made), &arena, &service, &err), 0);
+    if (!strstr(err.text, part)) fail_msg("'%s' does not have '%s'", err.text, part);
+}
+
+static void hostile_documents_meet_a_bound(void **state) {
+    (void)state;
+    repeat("[", 100000), assert_body_refused("nested too deeply");
+    repeat(" ", COMPOSE_BODY_MAX + 1), assert_body_refused("more than");
+    repeat("- a\n", 30000), assert_body_refused("too many values");
+    repeat("%TAG !a! b\n", 10000), assert_body_refused("%TAG is not supported");
+    repeat("{command: x, env_file: /etc/shadow}", 1), assert_body_refused("only conclave up reads files");
+    repeat("command: [&a ", 1), repeat("x", 20000), repeat(", *a", 250), repeat("]", 1),
+        assert_body_refused("too large");
+    repeat(WEB "  command: ", 1), repeat("${U:-", 100), repeat("}", 100);
+    assert_refused(text_take(), "line 3: command: the variables are nested too deeply");
+    repeat("x-0: &a0 [x]\n", 1);
+    for (int i = 1; i < 100; i++) /* 2^99 values, if aliases were copied */
+        (void)buf_printf(&text, "x-%d: &a%d [*a%d, *a%d]\n", i, i, i - 1, i - 1);
+    repeat(WEB "  command: *a99", 1);
+    assert_refused(text_take(), "line 100: command: a single value");
+    repeat("{`command`:`", 1), repeat("\\u0001", SPEC_BYTES_MAX - 4), repeat("`}", 1);
+    const char *largest = text_take();
+    assert_prints(body(largest), largest);
+}
+
+static void single_keys_change_and_the_difference_shows(void **state) {
+    (void)state;
+    const char *json = "{command: a, environment: {A: 1, B: 2}, healthcheck: {test: t}, deploy: {replicas: 2}}";
+    struct compose_service before = body(json), after = body(json);
+    assert_int_equal(compose_diff(&before, &after, &text), 0);
+    assert_int_equal(compose_set(&after, "command", (const char *[]){"b", "c"}, 2, &arena, &err), 0);
+    assert_int_equal(compose_set(&after, "environment", (const char *[]){"C="}, 1, &arena, &err), 0);
+    assert_int_equal(compose_set(&after, "deploy.replicas", (const char *[]){"5"}, 1, &arena, &err), 0);
+    assert_int_equal(compose_set(&after, "environment.A", NULL, 0, &arena, &err), 0);
+    assert_int_equal(compose_set(&after, "healthcheck", NULL, 0, &arena, &err), 0);
+    assert_int_equal(compose_set(&after, "x-schedule.zone", NULL, 0, &arena, &err), 0);
+    assert_int_equal(compose_set(&after, "environment.A", NULL, 0, &arena, &err), ERR_PARSE);
+    assert_int_equal(compose_set(&after, "user.name", NULL, 0, &arena, &err), ERR_PARSE);
+    assert_int_equal(compose_diff(&before, &after, &text), 5);
+    assert_string_equal(text_take(), quoted("~ command: a -> [`b`, `c`]\n+ environment.C: ``\n- environment.A: 1\n"
+                                            "~ deploy.replicas: 2 -> 5\n- healthcheck.test: t\n"));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_key_has_its_field),
+        cmocka_unit_test(the_forms_of_compose_are_read),
+        cmocka_unit_test(variables_are_replaced_and_ports_are_not),
+        cmocka_unit_test(errors_name_the_line_and_the_key),
+        cmocka_unit_test(hostile_documents_meet_a_bound),
+        cmocka_unit_test(single_keys_change_and_the_difference_shows),
+    };
+    arena_init(&arena, COMPOSE_FILE_ARENA);
+    buf_init(&text, COMPOSE_FILE_MAX);
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    arena_done(&arena);
+    buf_done(&text);
+    return failed;
+}
