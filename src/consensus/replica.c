@@ -134,6 +134,11 @@ uint64_t replica_memory(const struct replica *r) {
     return peer_healths_memory(&r->healths);
 }
 
+bool replica_clock_agreed(const struct replica *r, uint64_t wall_ms) {
+    CHECK_MAGIC(r, REPLICA_MAGIC);
+    return peer_healths_clock_agreed(&r->healths, wall_ms);
+}
+
 void replica_read(struct replica *r, void (*cb)(void *ctx, int status), void *ctx) {
     CHECK_MAGIC(r, REPLICA_MAGIC);
     reads_add(&r->reads, cb, ctx);

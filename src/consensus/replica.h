@@ -155,6 +155,9 @@ bool replica_may_grow(const struct replica *replica);
 /* Returns the largest memory limit that this node and a majority of the voters all reach; UINT64_MAX: not known. */
 uint64_t replica_memory(const struct replica *replica);
 
+/* Whether `wall_ms`, just read from our clock, is within 30 s of the median of a majority's clocks. */
+bool replica_clock_agreed(const struct replica *replica, uint64_t wall_ms);
+
 /* Linearizable read: cb(ctx, 0) once this node has applied everything that was committed anywhere before the call; or
  * cb(ctx, ERR_NO_QUORUM | ERR_CLOSED). Called exactly once, at most 1 s later, never inside the call. The leader asks a
  * majority, a follower asks its leader; without a leader it waits for one. */

@@ -104,6 +104,7 @@ static void on_ping(void *ctx, struct peer_health *ret) {
     ret->space = r->space.level;
     ret->free_bytes = r->space.found.free_bytes;
     ret->memory_bytes = r->local.config.memory_bytes;
+    ret->wall_ms = clock_wall_ms();
     ret->hash_kind = r->local.config.hash_kind;
     ret->status = admission_status(&r->admission);
     ret->held = history_held(&r->history);

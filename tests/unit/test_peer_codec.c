@@ -310,6 +310,7 @@ static void a_ping_comes_back_and_may_say_more(void **state) {
         health.marks[i].index = 10 + i;
         memset(health.marks[i].hash, (int)(20 + i), sizeof health.marks[i].hash);
     }
+    health.wall_ms = UINT64_C(1800000000123);
     peer_ping_encode(77, &health, bytes);
     for (size_t len = 0; len <= PEER_PING_MAX + 1; len++) {
         bool good = len >= PEER_PING_BYTES && len <= PEER_PING_MAX;

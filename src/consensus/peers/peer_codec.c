@@ -76,6 +76,7 @@ void peer_ping_encode(uint64_t number, const struct peer_health *health, uint8_t
     store_u64(ret + 104, health->held.index);
     store_u64(ret + 112, health->held.term);
     store_u64(ret + 120, health->memory_bytes);
+    store_u64(ret + 128, health->wall_ms);
 }
 
 int peer_ping_decode(const uint8_t *data, size_t len, uint64_t *ret_number, struct peer_health *ret) {
@@ -91,6 +92,7 @@ int peer_ping_decode(const uint8_t *data, size_t len, uint64_t *ret_number, stru
     ret->status = load_u32(data + 96);
     ret->held = (struct log_place){load_u64(data + 104), load_u64(data + 112)};
     ret->memory_bytes = load_u64(data + 120);
+    ret->wall_ms = load_u64(data + 128);
     ret->process = 0;
     return 0;
 }

@@ -95,7 +95,7 @@ struct peer_hello {
 };
 
 /* What members report of themselves with every PING. */
-#define PEER_PING_BYTES 128u /* what we send, and the least that we take */
+#define PEER_PING_BYTES 136u /* what we send, and the least that we take */
 #define PEER_PING_MAX   512u /* later programs may say more behind it, which is not read */
 #define PEER_MARKS      3u
 
@@ -117,6 +117,7 @@ struct peer_health {
     uint32_t status;       /* bits PEER_STATUS_* */
     struct log_place held; /* committed entries up to here are on its disk */
     uint64_t memory_bytes; /* that the process may use; 0: not known */
+    uint64_t wall_ms;      /* its wall clock */
     uint64_t process;      /* the nonce of its hello: not in the PING, the receiver knows it */
 };
 

@@ -2,12 +2,14 @@
 #include "consensus/replica/peer_healths.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "consensus/log/store.h"
 #include "consensus/replica/agreement.h"
+#include "consensus/replica/clocks.h"
 
 void peer_healths_init(struct peer_healths *p, struct local *local, const struct applier *applier) {
     *p = (struct peer_healths){.local = local, .applier = applier};
@@ -88,6 +90,7 @@ void peer_healths_note(struct peer_healths *p, uint64_t id, const struct peer_he
     }
     if (!item) return;
     item->health = *health;
+    item->heard_ms = clock_mono_ms();
     compare_states(p);
 }
 
@@ -113,7 +116,43 @@ uint64_t peer_healths_memory(const struct peer_healths *p) {
     return best == 0 || own < best ? own : best;
 }
 
+/* ---- whether the clocks agree ---- */
+
+static struct clock_reading clock_of(const struct peer_healths *p, uint64_t id) {
+    for (unsigned i = 0; i < p->count; i++)
+        if (p->items[i].id == id) return (struct clock_reading){p->items[i].health.wall_ms, p->items[i].heard_ms};
+    return (struct clock_reading){0};
+}
+
+static enum clocks_verdict clocks_compare(const struct peer_healths *p, uint64_t wall_ms, int64_t *ret_ahead_ms) {
+    const struct raft_configuration *members = core_members(&p->local->core);
+    struct clock_reading own = {wall_ms, clock_mono_ms()}, voters[PEERS_MAX + 1];
+    unsigned count = 0;
+    for (unsigned i = 0; i < members->n && count <= PEERS_MAX; i++) {
+        uint64_t id = members->servers[i].id;
+        if (members->servers[i].role == RAFT_VOTER) voters[count++] = id == p->local->id ? own : clock_of(p, id);
+    }
+    return clocks_judge(own, voters, count, ret_ahead_ms);
+}
+
+bool peer_healths_clock_agreed(const struct peer_healths *p, uint64_t wall_ms) {
+    int64_t ahead_ms;
+    return clocks_compare(p, wall_ms, &ahead_ms) == CLOCKS_AGREE;
+}
+
+/* ---- alarms ---- */
+
+static void clock_alarm(const struct peer_healths *p, struct alarms *ret) {
+    int64_t ahead_ms;
+    if (p->count == 0 || clocks_compare(p, clock_wall_ms(), &ahead_ms) != CLOCKS_DIFFER) return;
+    alarms_add(ret, "CLOCK", 0,
+               "compare `date -u` on the masters and set the wrong clock; each job's latest missed run is made up",
+               "its clock is %lld s %s the other masters, so no scheduled run of a job begins while it leads",
+               llabs(ahead_ms / 1000), ahead_ms > 0 ? "ahead of" : "behind");
+}
+
 void peer_healths_alarms(const struct peer_healths *p, struct alarms *ret) {
+    clock_alarm(p, ret);
     for (unsigned i = 0; i < p->count; i++) {
         const struct peer_health_item *item = &p->items[i];
         if (item->health.space >= REPLICA_SPACE_SOFT)

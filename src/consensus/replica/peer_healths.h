@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What the other members report of themselves with their PINGs: the room on their disks, whether they may vote, and
- * hashes of their states. Whether the states agree is judged here (agreement.h). */
+ * What the other members report of themselves with their PINGs: the room on their disks, whether they may vote, their
+ * clocks, and hashes of their states. Whether states and clocks agree is judged here (agreement.h, clocks.h). */
 #ifndef CONCLAVE_CONSENSUS_PEER_HEALTHS_H
 #define CONCLAVE_CONSENSUS_PEER_HEALTHS_H
 
@@ -17,6 +17,7 @@ struct peer_healths {
     struct peer_health_item {
         uint64_t id;
         struct peer_health health;
+        uint64_t heard_ms;
         uint64_t differs_index, differs_ms; /* where its state differed from ours, and since when; 0: it does not */
     } items[PEERS_MAX];
     unsigned count;
@@ -31,6 +32,7 @@ const struct peer_health *peer_healths_of(const struct peer_healths *p, uint64_t
 void peer_healths_marks(struct peer_healths *p, struct peer_mark ret[PEER_MARKS]);
 /* The memory that we and more than half of the voters may use at least. Who does not say is not in the way. */
 uint64_t peer_healths_memory(const struct peer_healths *p);
+bool peer_healths_clock_agreed(const struct peer_healths *p, uint64_t wall_ms);
 void peer_healths_alarms(const struct peer_healths *p, struct alarms *ret);
 
 #endif

@@ -84,7 +84,7 @@ static void piece_run(struct planning *p) {
                                       .cluster_ms = leader_cluster_ms(p->lead),
                                       .mono_ms = clock_mono_ms(),
                                       .wall_s = wall_ms / 1000,
-                                      .clock_agreed = true,
+                                      .clock_agreed = replica_clock_agreed(p->lead->replica, wall_ms),
                                       .agents_return = leader_current_for_ms(p->lead) < AGENTS_RETURN_MS &&
                                                        agents_here_count(p->agents) < counts.agents_active,
                                       .ctx = p,
