@@ -47,7 +47,8 @@ static uint64_t range_take(const char **at, const struct field *field) {
         ++*at;
     } else {
         first = value_take(at, field);
-        if (**at != '/') last = first;
+        if (field == &fields[CRON_WEEKDAY]) last = 6; /* "mon/2" must not reach 7, which is Sunday again */
+        if (**at != '/' || first > last) last = first;
         if (**at == '-') {
             ++*at;
             last = value_take(at, field);
@@ -73,18 +74,20 @@ static uint64_t list_read(const char *at, const char *end, const struct field *f
     }
 }
 
+static const char *field_after(const char *at) {
+    at += strcspn(at, SPACES);
+    return at + strspn(at, SPACES);
+}
+
 static const char *word_expand(const char *text) {
     static const char *const words[][2] = {
         {"@hourly", "0 * * * *"},  {"@daily", "0 0 * * *"},  {"@midnight", "0 0 * * *"}, {"@weekly", "0 0 * * 0"},
         {"@monthly", "0 0 1 * *"}, {"@yearly", "0 0 1 1 *"}, {"@annually", "0 0 1 1 *"}};
+    size_t len = strcspn(text, SPACES);
+    if (*field_after(text)) return text;
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (!strcmp(text, words[i][0])) return words[i][1];
+        if (strlen(words[i][0]) == len && !strncmp(text, words[i][0], len)) return words[i][1];
     return text;
-}
-
-static const char *field_after(const char *at) {
-    at += strcspn(at, SPACES);
-    return at + strspn(at, SPACES);
 }
 
 int cron_read(const char *text, struct cron *ret, struct err *err) {

@@ -89,6 +89,7 @@ static bool rule_read(const uint8_t *data, size_t len, struct zone *zone) {
     char line[RULE_MAX] = "";
     if (len < 2 || len > sizeof line || data[0] != '\n' || data[len - 1] != '\n') return false;
     memcpy(line, data + 1, len - 2);
+    if (strlen(line) != len - 2) return false;
     struct text t = {.at = line};
     zone->has_rule = *line != '\0';
     if (!zone->has_rule) return true;
