@@ -8,6 +8,7 @@
 #include "wire/health_check.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_use.h"
+#include "wire/task_labels.h"
 
 #define MEM_MIN_BYTES      (32ull << 20) /* as in Mesos: less than a shell and some tools need helps nobody */
 #define CPU_OVERHEAD_MILLI 100
@@ -217,6 +218,16 @@ static int check_plan(const Mesos__V1__TaskInfo *task, struct arena *arena, stru
     return rc ? rc : variables_plan(check.command, arena, &ret->check, refusal);
 }
 
+static int labels_plan(const Mesos__V1__TaskInfo *task, struct spec *ret, struct workload_outcome *refusal) {
+    struct task_labels labels;
+    struct err err = {0};
+    if (task_labels_read(task, &labels, &err) != 0)
+        return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "%s", err.text);
+    ret->working_dir = labels.working_dir;
+    ret->stop_signal = labels.stop_signal;
+    return 0;
+}
+
 uint64_t plan_output_bytes(uint64_t disk_bytes) {
     uint64_t quarter = disk_bytes > 0 ? disk_bytes / 4 : OUTPUT_KEEP_MAX;
     return quarter < OUTPUT_KEEP_MIN ? OUTPUT_KEEP_MIN : quarter < OUTPUT_KEEP_MAX ? quarter : OUTPUT_KEEP_MAX;
@@ -241,6 +252,7 @@ int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, con
         rc = uri_plan(task->command->uris[i], ret, refusal);
     if (rc == 0) rc = env_plan(task, key, host, arena, &ret->command, refusal);
     if (rc == 0) rc = check_plan(task, arena, ret, refusal);
+    if (rc == 0) rc = labels_plan(task, ret, refusal);
     if (rc) return rc;
     limits_plan(resources, host, ret);
     ret->sandbox = host->sandbox;

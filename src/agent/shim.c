@@ -218,7 +218,7 @@ static void signals_take(struct shim *s) {
         if (info.ssi_signo == SIGCHLD) {
             children_reap(s);
         } else if (info.ssi_signo == SHIM_TERMINATE && is_order(s, &info)) {
-            task_signal(s, SIGTERM);
+            task_signal(s, spec.stop_signal ? spec.stop_signal : SIGTERM);
         } else if (info.ssi_signo == SHIM_FORCE && is_order(s, &info)) {
             task_signal(s, SIGKILL);
         } else if (info.ssi_signo == SHIM_CHECK && is_order(s, &info)) {

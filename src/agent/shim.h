@@ -20,7 +20,7 @@
  * reboot the agent's journal, which was synced before the shim was spawned, says that this launch may have started.
  *
  * Orders are signals, which need no connection and so survive the agent:
- *   SIGTERM  pass SIGTERM to every process of the task
+ *   SIGTERM  pass the task's stop signal, usually SIGTERM, to every process of the task
  *   SIGUSR1  pass SIGKILL to every process of the task
  *   SIGUSR2  run the task's health check once (shim_check.h)
  * An init obeys only senders outside of its namespace, because the task itself can send these signals too. File

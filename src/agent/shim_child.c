@@ -88,6 +88,12 @@ static void rights_drop(const struct spec *spec, int status_fd) {
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 }
 
+/* It comes after rights_drop, so a task never begins in a directory that its user cannot reach. */
+static void working_dir_enter(const struct spec *spec, int status_fd) {
+    if (spec->working_dir && chdir(spec->working_dir) != 0)
+        fail(status_fd, "cannot enter the working directory", spec->working_dir, errno);
+}
+
 /* `environ` is the command's. */
 static _Noreturn void command_run(const struct spec_command *command, int status_fd) {
     for (int sig = 1; sig < NSIG; sig++)
@@ -109,6 +115,7 @@ _Noreturn void shim_child_run(const struct spec *spec, const struct shim_files *
     rights_drop(spec, status_fd);
     for (size_t i = 0; i < spec->uri_n; i++)
         uri_copy(&spec->uris[i], files);
+    working_dir_enter(spec, status_fd);
     environ = (char **)(void *)spec->command.env;
     command_run(&spec->command, status_fd);
 }
@@ -118,6 +125,7 @@ _Noreturn void shim_child_check(const struct spec *spec, int output_fd) {
     if (dup2(output_fd, STDOUT_FILENO) < 0 || dup2(output_fd, STDERR_FILENO) < 0)
         fail(output_fd, "cannot redirect", "the output", errno);
     rights_drop(spec, output_fd);
+    working_dir_enter(spec, output_fd);
     environ = (char **)(void *)spec->command.env;
     for (size_t i = 0; i < spec->check.env_n; i++)
         (void)putenv((char *)(uintptr_t)spec->check.env[i]);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/spec.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,6 +45,8 @@ int spec_encode(const struct spec *s, struct buf *ret, struct err *err) {
     static const uint8_t head[HEAD];
     (void)buf_append(ret, head, HEAD);
     put(ret, "sandbox", s->sandbox);
+    if (s->working_dir) put(ret, "working-dir", s->working_dir);
+    if (s->stop_signal) put_u64(ret, "stop-signal", (uint64_t)s->stop_signal);
     put_command(ret, &s->command, "file", "arg", "env");
     put_command(ret, &s->check, "check-file", "check-arg", "check-env");
     if (s->check_timeout_ms) put_u64(ret, "check-timeout", s->check_timeout_ms);
@@ -107,6 +110,7 @@ static int number_take(struct spec *s, const char *key, const char *value) {
     if (strcmp(key, "pids") == 0) return s->pids = v, 0;
     if (strcmp(key, "output") == 0) return s->output_bytes = v, 0;
     if (strcmp(key, "check-timeout") == 0) return s->check_timeout_ms = v, 0;
+    if (strcmp(key, "stop-signal") == 0) return s->stop_signal = (int)v, v < NSIG ? 0 : ERR_CORRUPT;
     if (strcmp(key, "group") != 0) return ERR_INCOMPATIBLE;
     if (s->group_n == sizeof s->groups / sizeof s->groups[0]) return ERR_LIMIT;
     s->groups[s->group_n++] = (uint32_t)v;
@@ -115,6 +119,7 @@ static int number_take(struct spec *s, const char *key, const char *value) {
 
 static int pair_take(struct spec *s, const char *key, const char *value) {
     if (strcmp(key, "sandbox") == 0) return s->sandbox = value, 0;
+    if (strcmp(key, "working-dir") == 0) return s->working_dir = value, 0;
     struct spec_command *c = strncmp(key, "check-", 6) == 0 ? &s->check : &s->command;
     const char *part = c == &s->check ? key + 6 : key;
     if (strcmp(part, "file") == 0) return c->file = value, 0;

@@ -42,7 +42,9 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     struct spec_command command;
     struct spec_command check; /* of the task's health; its `env` comes on top of the task's; no `file`: none */
     uint64_t check_timeout_ms; /* 0: it may take any time */
-    const char *sandbox;       /* absolute path of the working directory, which gets stdout and stderr */
+    const char *sandbox;       /* absolute path of the directory that gets stdout, stderr and the URIs */
+    const char *working_dir;   /* of the command and its check; NULL: the sandbox */
+    int stop_signal;           /* asks the task to end; 0: SIGTERM */
     struct spec_uri uris[SPEC_URIS_MAX];
     size_t uri_n;
     bool switch_user; /* set uid, gid and groups */

@@ -21,3 +21,29 @@ int label_signal(const char *name) {
 bool label_working_dir_valid(const char *path) {
     return *path == '/' && strlen(path) <= PATH_BYTES_MAX;
 }
+
+/* Returns what is wrong with the label, or NULL. */
+static const char *label_read(const char *key, const char *value, struct task_labels *ret) {
+    if (!strcmp(key, LABEL_WORKING_DIR)) {
+        if (ret->working_dir) return "is set twice";
+        ret->working_dir = value;
+        return label_working_dir_valid(value) ? NULL : "must be an absolute path of at most 4095 bytes";
+    }
+    if (!strcmp(key, LABEL_STOP_SIGNAL)) {
+        if (ret->stop_signal) return "is set twice";
+        ret->stop_signal = label_signal(value);
+        return ret->stop_signal ? NULL : "must be one of " LABEL_SIGNALS;
+    }
+    if (strncmp(key, LABEL_PREFIX, strlen(LABEL_PREFIX)) != 0) return NULL;
+    return "is not known: use " LABEL_WORKING_DIR ", " LABEL_STOP_SIGNAL " or another prefix";
+}
+
+int task_labels_read(const Mesos__V1__TaskInfo *task, struct task_labels *ret, struct err *err) {
+    *ret = (struct task_labels){0};
+    for (size_t i = 0; task->labels && i < task->labels->n_labels; i++) {
+        const Mesos__V1__Label *label = task->labels->labels[i];
+        const char *wrong = label_read(label->key, label->value ? label->value : "", ret);
+        if (wrong) return err_set(err, ERR_INVALID, "Task's label '%.80s' %s", label->key, wrong);
+    }
+    return 0;
+}

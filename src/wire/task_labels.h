@@ -5,6 +5,9 @@
 
 #include <stdbool.h>
 
+#include "base/err.h"
+#include "mesos/v1/mesos.pb-c.h"
+
 #define LABEL_PREFIX      "conclave."
 #define LABEL_WORKING_DIR LABEL_PREFIX "working_dir" /* where its command begins, instead of its sandbox */
 #define LABEL_STOP_SIGNAL LABEL_PREFIX "stop_signal" /* what asks it to end, instead of SIGTERM */
@@ -14,5 +17,13 @@
 /* Returns the number of one of those signals, whose "SIG" may be left out; or 0. */
 int label_signal(const char *name);
 bool label_working_dir_valid(const char *path);
+
+struct task_labels {
+    const char *working_dir; /* borrowed; NULL: the sandbox */
+    int stop_signal;         /* 0: SIGTERM */
+};
+
+/* ERR_INVALID: a label with our prefix is unknown, is repeated, or has a wrong value. */
+int task_labels_read(const Mesos__V1__TaskInfo *task, struct task_labels *ret, struct err *err);
 
 #endif

@@ -125,6 +125,24 @@ class Containment:
         self.framework.update("stopped", "TASK_KILLED")
         check(not sleepers(), f"told as killed, {len(sleepers())} of its processes run on")
 
+    def working_dir_and_stop_signal_outlast_the_agent(self) -> None:
+        home = WHERE / "home"
+        home.mkdir()
+        labels = [{"key": "conclave.working_dir", "value": str(home)}, {"key": "conclave.stop_signal", "value": "SIGUSR1"}]
+        health = {"type": "COMMAND", "command": {"value": "touch checked"}, "delay_seconds": 0, "interval_seconds": 1}
+        self.framework.run("labels", "trap 'touch stopped; exit' USR1; touch ready; while :; do sleep 1; done",
+                           {"labels": {"labels": labels}, "health_check": health})
+        wait_until("command and check run in the directory", 30, lambda: (home / "ready").exists() and (home / "checked").exists())
+        self.agent.kill()
+        self.agent.reap()
+        self.agent.start()
+        self.framework.must("KILL", {"task_id": {"value": "labels"}, "kill_policy": {"grace_period": {"nanoseconds": 30 * 10**9}}})
+        self.framework.update("labels", "TASK_KILLED", timeout=60)
+        self.framework.must("TEARDOWN")     # the offers that it has kept were rescinded
+        self.framework.close()
+        self.framework = Framework(self.cluster.leading().host, "keeper")
+        check((home / "stopped").exists(), "it did not get its stop signal")
+
     def _spec(self, task_id: str) -> bytes:
         return (next(self.agent.dir.glob(f"containers/*/*/tasks/{task_id}")).parent.parent / "spec").read_bytes()
 

@@ -351,6 +351,20 @@ static void an_agent_of_another_protocol_is_refused_with_both_numbers(void **sta
     assert_int_equal(hello_protocol_check(&hello, &err), 0);
 }
 
+#define LABEL(key, value)   "{\"key\":\"" key "\",\"value\":\"" value "\"}"
+#define LABELS_SAID(labels) task_said("t", CPU, TASK_COMMAND ",\"labels\":{\"labels\":[" labels "]}")
+
+static void labels_with_our_prefix_must_be_known_and_right(void **state) {
+    (void)state;
+    assert_fine(LABELS_SAID(LABEL("conclave.working_dir", "/srv") "," LABEL("conclave.stop_signal", "QUIT")));
+    assert_fine(LABELS_SAID(LABEL("conclave", "x")));
+    assert_said(LABELS_SAID(LABEL("conclave.workdir", "/srv")), "'conclave.workdir' is not known");
+    assert_said(LABELS_SAID(LABEL("conclave.working_dir", "srv")), "absolute path");
+    assert_said(LABELS_SAID("{\"key\":\"conclave.working_dir\"}"), "absolute path");
+    assert_said(LABELS_SAID(LABEL("conclave.stop_signal", "SIGSTOP")), "one of SIGTERM");
+    assert_said(LABELS_SAID(LABEL("conclave.stop_signal", "INT") "," LABEL("conclave.stop_signal", "HUP")), "twice");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, arena_setup, arena_teardown)
 
 int main(void) {
@@ -358,6 +372,7 @@ int main(void) {
         TEST(a_call_needs_its_type_its_body_and_a_framework),
         TEST(subscribe_names_one_framework_id),
         TEST(accept_needs_an_offer_kill_an_id_acknowledge_16_bytes),
+        TEST(labels_with_our_prefix_must_be_known_and_right),
         TEST(a_framework_has_a_sound_timeout_and_bounded_texts),
         TEST(a_framework_and_an_agent_say_64_kib_of_themselves_at_most),
         TEST(an_agent_of_another_protocol_is_refused_with_both_numbers),

@@ -9,6 +9,7 @@
 #include "wire/names.h"
 #include "wire/resources_mesos.h"
 #include "wire/task_fields.h"
+#include "wire/task_labels.h"
 
 #define CALL(name)           MESOS__V1__SCHEDULER__CALL__TYPE__##name
 #define FAILOVER_SECONDS_MAX 9223372036.0 /* what fits into 64 bits of nanoseconds, as Mesos has it */
@@ -185,6 +186,9 @@ int validate_task(const Mesos__V1__TaskInfo *t, const char *agent_id, struct res
         return err_set(err, ERR_INVALID, "Task's 'max_completion_time' must be non-negative");
     struct health_check check;
     rc = t->health_check ? health_check_read(t->health_check, &check, err) : 0;
+    if (rc) return rc;
+    struct task_labels labels;
+    rc = task_labels_read(t, &labels, err);
     if (rc) return rc;
     if (t->n_resources == 0) return err_set(err, ERR_INVALID, "Task uses no resources");
     struct resources r = {0};
