@@ -32,7 +32,9 @@ struct shim {
     int status_fd; /* read end: the child's reason for not exec'ing, or end of file when it did; -1 once read */
     pid_t child;
     struct shim_check check;
-    bool ended; /* the child was reaped */
+    bool ended;    /* the child was reaped */
+    bool stopping; /* the task has had its stop signal, and no SIGKILL yet */
+    bool others;   /* some process of the task was left after the last reaping */
     int wait_status;
     struct exit_record record;
 };
@@ -193,10 +195,11 @@ static void children_reap(struct shim *s) {
     pid_t pid;
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
         shim_check_reaped(&s->check, pid, &spec, &s->group);
-        if (pid != s->child) continue;
+        if (pid != s->child || s->ended) continue;
         s->ended = true;
         s->wait_status = status;
     }
+    s->others = pid == 0;
 }
 
 /* Signals every process of the task. kill(-1) misses none in a PID namespace; outside of one it would end the host. */
@@ -212,14 +215,20 @@ static bool is_order(const struct shim *s, const struct signalfd_siginfo *info) 
     return !s->init || (info->ssi_code == SI_USER && info->ssi_pid == 0);
 }
 
+static int stop_signal(void) {
+    return spec.stop_signal ? spec.stop_signal : SIGTERM;
+}
+
 static void signals_take(struct shim *s) {
     struct signalfd_siginfo info;
     while (read(s->signal_fd, &info, sizeof info) == (ssize_t)sizeof info) {
         if (info.ssi_signo == SIGCHLD) {
             children_reap(s);
         } else if (info.ssi_signo == SHIM_TERMINATE && is_order(s, &info)) {
-            task_signal(s, spec.stop_signal ? spec.stop_signal : SIGTERM);
+            s->stopping = true;
+            task_signal(s, stop_signal());
         } else if (info.ssi_signo == SHIM_FORCE && is_order(s, &info)) {
+            s->stopping = false;
             task_signal(s, SIGKILL);
         } else if (info.ssi_signo == SHIM_CHECK && is_order(s, &info)) {
             shim_check_start(&s->check, &spec, &s->group);
@@ -227,8 +236,13 @@ static void signals_take(struct shim *s) {
     }
 }
 
+/* In `sh -c server` the stop signal ends the shell at once. The server must still get its grace period. */
+static bool in_grace(const struct shim *s) {
+    return s->stopping && s->others && WIFSIGNALED(s->wait_status) && WTERMSIG(s->wait_status) == stop_signal();
+}
+
 static void child_wait(struct shim *s) {
-    while (!s->ended || s->status_fd >= 0) {
+    while (!s->ended || s->status_fd >= 0 || in_grace(s)) {
         struct pollfd fds[2] = {{.fd = s->signal_fd, .events = POLLIN}, {.fd = s->status_fd, .events = POLLIN}};
         (void)poll(fds, s->status_fd >= 0 ? 2 : 1, output_trim_wait_ms(&s->output, clock_mono_ms()));
         output_trim_look(&s->output, clock_mono_ms());

@@ -113,6 +113,13 @@ class Containment:
         check(got.returncode == 0 and not directory.exists(), f"the directory is still there: {got}")
         check(shim.poll() == -signal.SIGUSR1, "a task runs on without its directory")
 
+    def a_server_below_a_shell_gets_its_grace_period(self) -> None:
+        self.framework.run("polite", f"""cd {WHERE}; sh -c 'trap "sleep 0.3; touch done; exit" TERM; touch up; while :; do sleep 1; done'; true""")
+        wait_until("it is up", 30, (WHERE / "up").exists)
+        self.framework.must("KILL", {"task_id": {"value": "polite"}, "kill_policy": {"grace_period": {"nanoseconds": 600 * 10**9}}})
+        self.framework.update("polite", "TASK_KILLED", timeout=60)
+        check((WHERE / "done").exists(), "it was killed with its shell")
+
     def a_killed_shim_takes_its_task_with_it(self) -> None:
         os.kill(self._launch_sleepers("orphan"), signal.SIGKILL)
         status = self.framework.update("orphan", "TASK_FAILED")
