@@ -7,13 +7,22 @@
 #include <string.h>
 
 #include "base/rng.h"
-#include "command_random.h"
 #include "net/http.h"
 #include "scheduler/events/cursor.h"
 #include "scheduler/events/watch.h"
+#include "scheduler/state/services.h"
+#include "service_random.h"
 #include "state_world.h"
 
 /* ---- the events of commands ---- */
+
+#define TOLD_MAX 32
+
+struct told { /* what a reader knows of a service from its events alone */
+    char name[64];
+    uint64_t count, version;
+    bool stopped, removed, changing;
+};
 
 struct watched {
     struct world w;
@@ -21,11 +30,56 @@ struct watched {
     struct event_watch watch;
     struct buf lines; /* of the last command, with a terminator */
     uint64_t counts[EVENT_TYPE_COUNT];
+    struct told services[TOLD_MAX];
 };
+
+static struct told *told_of(struct watched *m, const char *name) {
+    struct told *told = m->services;
+    while (*told->name && strcmp(told->name, name) != 0)
+        assert_true(++told < m->services + TOLD_MAX);
+    (void)snprintf(told->name, sizeof told->name, "%s", name);
+    return told;
+}
+
+static uint64_t number_behind(const struct cluster_event *event, const char *word) {
+    const char *at = strstr(event->texts[EVENT_DETAIL], word);
+    return at ? strtoull(at + strlen(word), NULL, 10) : 0;
+}
+
+static void told_follow(struct told *told, const struct cluster_event *event) {
+    enum cluster_event_type type = event->type;
+    if (type == EVENT_service_created) {
+        told->count = number_behind(event, "with ");
+        told->version = 1;
+        told->stopped = told->removed = false;
+    }
+    assert_true(told->version > 0); /* also a copy names a service that was created */
+    if (type == EVENT_service_scaled) told->count = number_behind(event, "to ");
+    if (type == EVENT_service_updated || type == EVENT_service_rolled_back) {
+        told->version = number_behind(event, "version ");
+        told->changing = true;
+    }
+    if (type == EVENT_service_stopped || type == EVENT_service_removed) told->stopped = true;
+    if (type == EVENT_service_started) told->stopped = false;
+    if (type == EVENT_service_removed) told->removed = true;
+    if (type == EVENT_service_update_done || told->stopped) told->changing = false;
+}
+
+static void told_check(struct watched *m) {
+    for (const struct service *s = NULL; (s = state_service_next(m->w.state, s ? s->number : 0));) {
+        const struct told *told = told_of(m, s->name);
+        assert_int_equal(told->count, s->count);
+        assert_int_equal(told->version, state_version(m->w.state, s->version)->ordinal);
+        assert_int_equal(told->stopped, s->stopped);
+        assert_int_equal(told->removed, s->removed);
+        assert_int_equal(told->changing, s->phase != SERVICE_STEADY);
+    }
+}
 
 static void on_event(void *ctx, const struct cluster_event *event) {
     struct watched *m = ctx;
     m->counts[event->type]++;
+    if (event->texts[EVENT_SERVICE]) told_follow(told_of(m, event->texts[EVENT_SERVICE]), event);
     event_write(event, &m->lines);
 }
 
@@ -82,7 +136,7 @@ static uint32_t below(void *ctx, uint32_t n) {
     return (uint32_t)rng_below(ctx, n);
 }
 
-static void a_master_that_loads_snapshots_finds_the_same_events(void **unused) {
+static void events_tell_the_state_and_are_the_same_after_a_snapshot(void **unused) {
     (void)unused;
     struct watched a, b;
     struct rng rng;
@@ -91,15 +145,18 @@ static void a_master_that_loads_snapshots_finds_the_same_events(void **unused) {
     rng_seed(&rng, 7);
     watched_open(&a);
     watched_open(&b);
-    for (unsigned i = 1; i <= 40000; i++) {
-        struct made made = command_random(&draw, a.w.state);
+    for (unsigned i = 1; i <= 100000; i++) {
+        struct made made = service_random(&draw, a.w.state);
         assert_string_equal(events_of(&a, made), events_of(&b, made));
+        told_check(&a);
         if (i % 500) continue;
         buf_clear(&b.lines);
         assert_int_equal(state_snapshot(a.w.state, &b.lines), 0);
         assert_int_equal(state_restore(b.w.state, b.lines.data, b.lines.len, &b.w.err), 0);
     }
     state_counts(a.w.state, &counts);
+    for (enum cluster_event_type type = EVENT_service_created; type <= EVENT_job_cancelled; type++)
+        if (a.counts[type] == 0) fail_msg("never %s", event_type_name(type));
     assert_true(counts.tasks_ever[TASK_FINISHED] > 0);
     assert_int_equal(a.counts[EVENT_task_finished], counts.tasks_ever[TASK_FINISHED]);
     assert_int_equal(a.counts[EVENT_task_killed], counts.tasks_ever[TASK_KILLED]);
@@ -245,7 +302,7 @@ static void a_wrong_query_names_its_parameter(void **unused) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_agent_comes_first_and_then_its_tasks),
-        cmocka_unit_test(a_master_that_loads_snapshots_finds_the_same_events),
+        cmocka_unit_test(events_tell_the_state_and_are_the_same_after_a_snapshot),
         READING(a_reader_goes_on_behind_its_id_and_waits_for_a_master_that_is_behind),
         READING(the_last_events_are_found_in_bounded_steps),
         READING(a_gap_is_always_told),

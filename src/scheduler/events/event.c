@@ -83,6 +83,7 @@ static void sentence_fill(struct sentence *s, const struct cluster_event *event,
         (void)snprintf(leader, sizeof leader, "%" PRIu64, event->leader);
         text = leader;
     }
+    if (mark == 'k') text = event->job ? "Job" : "Service";
     if (mark == ':' && text && *text) sentence_add(s, ": ", 2);
     sentence_add(s, text, EVENT_TEXT_MAX);
 }

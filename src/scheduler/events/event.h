@@ -16,7 +16,7 @@
 #include "base/buf.h"
 
 /* X(type, whether it is a warning, sentence). In a sentence $t is the task, $s the service, $h the host, $l the leader
- * and $d the detail. $: is a colon and the detail, if there is one. */
+ * and $d the detail. $: is a colon and the detail, if there is one. $k is "Service" or "Job". */
 #define EVENT_TYPES(X)                                                                                                 \
     X(leader_elected, false, "Master $l became the leader")                                                            \
     X(config_changed, false, "The configuration was changed$:")                                                        \
@@ -33,6 +33,22 @@
     X(framework_subscribed, false, "Framework $d subscribed")                                                          \
     X(framework_disconnected, false, "Framework $d disconnected")                                                      \
     X(framework_removed, false, "Framework $d was removed")                                                            \
+    X(service_created, false, "$k $s was created$d")                                                                   \
+    X(service_updated, false, "$k $s is being updated to $d")                                                          \
+    X(service_update_done, false, "$k $s now has $d")                                                                  \
+    X(service_update_paused, true, "The update of $s is paused$:")                                                     \
+    X(service_rolled_back, true, "$k $s is being rolled back to $d")                                                   \
+    X(service_scaled, false, "$k $s was scaled $d")                                                                    \
+    X(service_gave_up, true, "Copy $d of $s is not started again, as its restart policy says")                         \
+    X(service_stopped, false, "$k $s was stopped")                                                                     \
+    X(service_started, false, "$k $s was started again")                                                               \
+    X(service_removed, false, "$k $s was removed")                                                                     \
+    X(job_started, false, "Job $s began its run $d")                                                                   \
+    X(job_skipped, true, "Job $s skipped its run $d, because earlier runs have not ended")                             \
+    X(job_missed, true, "Job $s missed $d")                                                                            \
+    X(job_finished, false, "Run $d of job $s finished")                                                                \
+    X(job_failed, true, "Run $d of job $s failed")                                                                     \
+    X(job_cancelled, false, "Run $d of job $s was cancelled")                                                          \
     X(task_launched, false, "Task $t was placed on $h")                                                                \
     X(task_refused, true, "Task $t was refused$:")                                                                     \
     X(task_starting, false, "Task $t is starting on $h")                                                               \
@@ -72,6 +88,7 @@ struct cluster_event {
     uint64_t wall_ms, term, leader;
     enum cluster_event_type type;
     uint8_t task_state;             /* after the event, if it has a task */
+    bool job;                       /* its service is a job; it matters only where the sentence has $k */
     const char *texts[EVENT_TEXTS]; /* borrowed; NULL: none */
 };
 

@@ -11,7 +11,8 @@
 struct head {
     struct event_id id;
     uint64_t wall_ms, term, leader;
-    uint8_t type, task_state;
+    uint8_t type;
+    unsigned task_state : 7, job : 1;
     uint8_t lens[EVENT_TEXTS]; /* a text of length 0 is left out */
 };
 
@@ -64,7 +65,13 @@ static void block_begin(struct event_ring *ring) {
 void event_ring_add(struct event_ring *ring, const struct cluster_event *event) {
     if (!ring->tail || ring->tail->used + STORED_MAX > sizeof ring->tail->data) block_begin(ring);
     struct event_block *block = ring->tail;
-    struct head head = {event->id, event->wall_ms, event->term, event->leader, (uint8_t)event->type, event->task_state,
+    struct head head = {event->id,
+                        event->wall_ms,
+                        event->term,
+                        event->leader,
+                        (uint8_t)event->type,
+                        event->task_state & 0x7fu,
+                        event->job,
                         {0}};
     uint8_t *begin = block->data + block->used, *at = begin + sizeof head;
     memcpy(begin, &head, sizeof head);
@@ -87,7 +94,8 @@ static size_t stored_read(const uint8_t *begin, struct cluster_event *ret) {
     struct head head;
     size_t size = sizeof head;
     memcpy(&head, begin, sizeof head);
-    *ret = (struct cluster_event){head.id, head.wall_ms, head.term, head.leader, head.type, head.task_state, {0}};
+    *ret = (struct cluster_event){head.id,   head.wall_ms,    head.term, head.leader,
+                                  head.type, head.task_state, head.job,  {0}};
     for (unsigned i = 0; i < EVENT_TEXTS; i++) {
         if (head.lens[i] == 0) continue;
         ret->texts[i] = (const char *)begin + size;

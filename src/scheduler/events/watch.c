@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/state/services.h"
 #include "wire/canonical.h"
 
 /* Keys of the first fields of mesos.v1.TaskStatus. */
@@ -46,11 +47,16 @@ static const char *task_reason(const struct state *state, const struct task *tas
 
 static void tell_task(struct event_watch *w, const struct state *state, const struct task *task,
                       enum cluster_event_type type) {
-    char reason[EVENT_TEXT_MAX + 1];
+    char reason[EVENT_TEXT_MAX + 1], service[STATE_ID_MAX + 1];
     const struct framework *framework = state_framework(state, task->framework);
     name_agent(w, state_agent(state, task->agent));
     w->next.texts[EVENT_TASK] = task->id;
     w->next.texts[EVENT_FRAMEWORK] = framework->id;
+    if (framework->status ==
+        FRAMEWORK_INNER) { /* the id names the service, also when a lost copy has outlived its slot */
+        (void)snprintf(service, sizeof service, "%.*s", (int)strcspn(task->id, "."), task->id);
+        w->next.texts[EVENT_SERVICE] = service;
+    }
     w->next.task_state = task->state;
     tell(w, type, event_type_warns(type) || type == EVENT_task_killed ? task_reason(state, task, reason) : NULL);
 }
@@ -89,6 +95,77 @@ static void task_events(struct event_watch *w, const struct state *state, const 
     if (task->has_healthy && (!before.has_healthy || task->healthy != before.healthy))
         tell_task(w, state, task, task->healthy ? EVENT_task_healthy : EVENT_task_unhealthy);
     if (task->kill_wanted && !before.kill_wanted) tell_task(w, state, task, EVENT_task_kill_requested);
+}
+
+/* ---- services and jobs ---- */
+
+__attribute__((format(printf, 4, 5))) static void tell_service(struct event_watch *w, const struct service *service,
+                                                               enum cluster_event_type type, const char *fmt, ...) {
+    char detail[EVENT_TEXT_MAX + 1];
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(detail, sizeof detail, fmt, ap);
+    va_end(ap);
+    w->next.texts[EVENT_SERVICE] = service->name;
+    w->next.job = service->job;
+    tell(w, type, detail);
+}
+
+static void version_events(struct event_watch *w, const struct state *state, const struct service *s,
+                           const Conclave__Log__Command *c) {
+    const struct version *wanted = state_version(state, s->version), *left = state_version(state, s->before.version);
+    bool moved = s->version != s->before.version, turned = s->phase != s->before.phase;
+    if (moved && c->service_rollback)
+        tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 " by an operator", wanted->ordinal);
+    else if (moved && left && !c->service_put && !c->service_restart)
+        tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 ": %s", wanted->ordinal, left->failure);
+    else if (moved)
+        tell_service(w, s, EVENT_service_updated, "version %" PRIu64 "%s", wanted->ordinal,
+                     c->service_restart ? ", which only restarts its copies" : "");
+    if (turned && s->phase == SERVICE_PAUSED) tell_service(w, s, EVENT_service_update_paused, "%s", wanted->failure);
+    if (s->phase == SERVICE_STEADY && (moved || (turned && !s->stopped)))
+        tell_service(w, s, EVENT_service_update_done, "version %" PRIu64, wanted->ordinal);
+}
+
+static void service_events(struct event_watch *w, const struct state *state, const struct service *s,
+                           const Conclave__Log__Command *c) {
+    const char *copies = s->count == 1 ? "copy" : "copies";
+    if (!s->before.version) {
+        if (s->job)
+            tell_service(w, s, EVENT_service_created, "%s", "");
+        else
+            tell_service(w, s, EVENT_service_created, " with %" PRIu32 " %s", s->count, copies);
+        return;
+    }
+    version_events(w, state, s, c);
+    if (s->count != s->before.count)
+        tell_service(w, s, EVENT_service_scaled, "from %" PRIu32 " to %" PRIu32 " %s", s->before.count, s->count,
+                     copies);
+    if (s->removed != s->before.removed)
+        tell_service(w, s, EVENT_service_removed, "%s", "");
+    else if (s->stopped != s->before.stopped)
+        tell_service(w, s, s->stopped ? EVENT_service_stopped : EVENT_service_started, "%s", "");
+}
+
+static void slot_events(struct event_watch *w, const struct state *state, const struct slot *slot,
+                        struct slot_before before) {
+    if (before.existed && (slot->result == before.result || slot->result == SLOT_OPEN)) return;
+    const struct service *s = state_service(state, slot->service);
+    bool failed = slot->result == SLOT_FAILED || slot->result == SLOT_LOST;
+    if (!s->job) {
+        if (failed) tell_service(w, s, EVENT_service_gave_up, "%" PRIu64, slot->index);
+    } else if (before.existed) {
+        enum cluster_event_type end = slot->result == SLOT_FINISHED ? EVENT_job_finished : EVENT_job_cancelled;
+        tell_service(w, s, failed ? EVENT_job_failed : end, "%s", slot->label);
+    } else {
+        if (slot->missed)
+            tell_service(w, s, EVENT_job_missed, "at least %" PRIu64 " of its runs before %s", slot->missed,
+                         slot->label);
+        if (slot->result == SLOT_SKIPPED)
+            tell_service(w, s, EVENT_job_skipped, "%s", slot->label);
+        else
+            tell_service(w, s, EVENT_job_started, "%s%s", slot->label, slot->late ? " late" : "");
+    }
 }
 
 /* ---- agents and frameworks ---- */
@@ -187,8 +264,12 @@ void event_watch_after(struct event_watch *w, const struct state *state, uint64_
     w->next.leader = leader->node;
     if (!command->task_report && !command->task_acknowledge) /* most commands are one of these */
         command_events(w, state, command, outcome);
-    struct task_before before;
-    size_t at = 0;
-    for (const struct task *task; (task = state_changed_task(state, &at, &before));)
-        task_events(w, state, task, before);
+    size_t count;
+    const struct touched_record *changed = state_changed(state, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct touched_record *one = &changed[i];
+        if (one->kind == RECORD_TASK) task_events(w, state, one->record, one->before.task);
+        if (one->kind == RECORD_SLOT) slot_events(w, state, one->record, one->before.slot);
+        if (one->kind == RECORD_SERVICE) service_events(w, state, one->record, command);
+    }
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Finds the events of a command by looking at the state before and after it is applied. The command's own event comes
- * first, then those of the tasks that it changed. A command that is refused has none. */
+ * first, then those of the tasks, services and runs that it changed. A command that is refused has none. */
 #ifndef CONCLAVE_SCHEDULER_EVENTS_WATCH_H
 #define CONCLAVE_SCHEDULER_EVENTS_WATCH_H
 

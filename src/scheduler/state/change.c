@@ -43,7 +43,7 @@ void task_touch(struct state *state, struct task *task) {
     if (task->touched) return;
     if (state->epoch.active) epoch_save(state, RECORD_TASK, task->number);
     touched_push(state, RECORD_TASK, task);
-    state->touched[state->touched_count - 1].before =
+    state->touched[state->touched_count - 1].before.task =
         (struct task_before){task->state, task->has_healthy, task->healthy, task->kill_wanted};
     task->touched = true;
 }
@@ -53,12 +53,23 @@ static struct record_tally *tally_of(enum record_kind kind, void *record) {
     return kind == RECORD_VERSION ? &((struct version *)record)->tally : &((struct slot *)record)->tally;
 }
 
+static void before_note(struct touched_record *touched) {
+    if (touched->kind == RECORD_SLOT) {
+        const struct slot *slot = touched->record;
+        touched->before.slot = (struct slot_before){slot->service != 0, (uint8_t)slot->result};
+    } else if (touched->kind == RECORD_SERVICE) {
+        struct service *s = touched->record;
+        s->before = (struct service_before){s->version, s->count, s->phase, s->stopped, s->removed};
+    }
+}
+
 void *tally_touch(struct state *state, enum record_kind kind, uint64_t number) {
     void *record = slab_get(table_of(state, kind), number);
     struct record_tally *tally = tally_of(kind, record);
     if (tally->touched) return record;
     if (state->epoch.active) epoch_save(state, kind, number);
     touched_push(state, kind, record);
+    before_note(&state->touched[state->touched_count - 1]);
     tally->touched = true;
     return record;
 }
@@ -125,14 +136,9 @@ void state_settle(struct state *state) {
     state->told.task = NULL;
 }
 
-const struct task *state_changed_task(const struct state *state, size_t *at, struct task_before *ret_before) {
-    while (*at < state->settled_count) {
-        const struct touched_record *touched = &state->touched[(*at)++];
-        if (touched->kind != RECORD_TASK) continue;
-        *ret_before = touched->before;
-        return touched->record;
-    }
-    return NULL;
+const struct touched_record *state_changed(const struct state *state, size_t *ret_count) {
+    *ret_count = state->settled_count;
+    return state->touched;
 }
 
 /* ---- new records ---- */

@@ -45,6 +45,12 @@ struct record_tally {
     bool touched;
 };
 
+struct service_before { /* a service as the last command that changed it found it (state_changed) */
+    uint64_t version;   /* 0: that command made it */
+    uint32_t count, phase;
+    bool stopped, removed;
+};
+
 struct service {
     SERVICE_RECORD(RECORD_FIELD_MEMBER)
     /* derived */
@@ -52,6 +58,7 @@ struct service {
     uint32_t slot_count, version_count;
     uint32_t replacing; /* slots whose copy is being replaced */
     uint32_t open;      /* slots without a result */
+    struct service_before before;
     /* private */
     struct map machines; /* service_copies_on */
     struct record_tally tally;

@@ -275,13 +275,25 @@ int state_apply(struct state *state, uint64_t index, uint32_t n, const struct co
 int state_follow(struct state *state, struct command_batch *batch, uint64_t index, uint32_t n, const uint8_t *data,
                  size_t len, struct outcome *outcome, struct effects *effects, struct err *err);
 
-struct task_before { /* of a task, as it was before the last command; meaningless if that command made the task */
+struct task_before { /* meaningless if the command made the task */
     uint8_t state;
     bool has_healthy, healthy, kill_wanted;
 };
-/* Returns the next task that the last command made or changed, in the same order on every master, or NULL at the end.
- * *at begins as 0. Ask right after state_apply. */
-const struct task *state_changed_task(const struct state *state, size_t *at, struct task_before *ret_before);
+struct slot_before {
+    bool existed;
+    uint8_t result;
+};
+/* A record that a command made or changed, with something of what it was before. A service keeps that itself. */
+struct touched_record {
+    enum record_kind kind;
+    union {
+        struct task_before task;
+        struct slot_before slot;
+    } before;
+    void *record;
+};
+/* Returns those of the last command, in the same order on every master. Ask right after state_apply. */
+const struct touched_record *state_changed(const struct state *state, size_t *ret_count);
 
 /* Canonical bytes of the whole state (snapshot.h), and back. One state, one byte string. */
 int state_snapshot(const struct state *state, struct buf *ret);

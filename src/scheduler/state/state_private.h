@@ -22,12 +22,6 @@ struct end_record { /* the last of a snapshot */
     END_RECORD(RECORD_FIELD_MEMBER)
 };
 
-struct touched_record {
-    enum record_kind kind;
-    struct task_before before; /* of a task */
-    void *record;
-};
-
 struct scratch { /* for the encoding of one record */
     uint8_t *data;
     size_t cap;
