@@ -10,6 +10,10 @@ target_link_libraries(state_bench PRIVATE conclave_command_make)
 add_executable(turn_bench turn_bench.c ../lib/fake_stream.c)
 target_link_libraries(turn_bench PRIVATE conclave_scheduler conclave_command_make)
 
+# measures the planner of services over the pure core
+add_executable(planner_bench planner_bench.c)
+target_link_libraries(planner_bench PRIVATE conclave_state_world)
+
 # The loads of the benches; run by tests/bench/bench.py, never by ctest.
 foreach(load commit_load register_load soak_load)
   add_executable(${load} ${load}.c load_hello.c)

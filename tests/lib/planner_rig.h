@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * A planner over a real state, with a clock of its own and agents that answer at the next tick.
+ *
+ * A copy does what its command says: "exit" fails at once, "true" finishes at once, and any other runs until it is
+ * killed. No copy ever passes a health check. Include cmocka_all.h first. */
+#ifndef CONCLAVE_TESTS_PLANNER_RIG_H
+#define CONCLAVE_TESTS_PLANNER_RIG_H
+
+#include "scheduler/planner/planner.h"
+#include "state_world.h"
+
+#define RIG_TICK_MS 50
+#define RIG_WALL_S  1800000000 /* 15 January 2027, 08:00:00 UTC */
+
+struct rig {
+    struct world w;
+    struct planner *planner;
+    struct offer_book book;
+    uint64_t now_ms;
+    bool clock_wrong;
+    bool forgetful;                 /* a new planner takes over after each piece, and every command is applied twice */
+    void (*watch)(struct rig *rig); /* after each command; may be NULL */
+    /* measured */
+    uint64_t commands, rescinded, piece_us_max, apply_us_max;
+    /* private */
+    struct buf proposed, orders;
+};
+
+void rig_open(struct rig *rig, uint32_t agents, struct make_amount each);
+void rig_close(struct rig *rig);
+enum outcome_code rig_apply(struct rig *rig, struct made command);
+#define RIG_DO(rig, ...) rig_apply((rig), make_packed(COMMAND(__VA_ARGS__)->message))
+/* `json` is a conclave.services.Spec, with ' for ". */
+enum outcome_code rig_put(struct rig *rig, const char *name, uint32_t count, const char *json);
+void rig_report(struct rig *rig, const struct task *task, uint32_t state);
+/* Lets time pass, with one pass of the planner at each tick. */
+void rig_run(struct rig *rig, uint64_t ms);
+
+#endif

@@ -1,0 +1,400 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Services and jobs as their owners see them: the planner and apply together, without a log or a network. */
+#include "../lib/cmocka_all.h"
+
+#include "planner_rig.h"
+#include "scheduler/state/service_steps.h"
+
+#define WEB          (char *)"web"
+#define SERVER(more) "{'port_names':['http']," more "}"
+#define V1           SERVER("'command':'v1'")
+#define V2           SERVER("'command':'v2'")
+
+static const struct make_amount machine = {.cpus = 4, .mem = 4000, .port_begin = 31000, .port_end = 31099};
+static struct rig rig;
+
+static int set_up(void **unused) {
+    (void)unused;
+    rig_open(&rig, 3, machine);
+    return 0;
+}
+
+static int tear_down(void **unused) {
+    (void)unused;
+    rig_close(&rig);
+    return 0;
+}
+
+static const struct service *web(void) {
+    return state_service_by_name(rig.w.state, WEB);
+}
+
+/* Counts from 1. */
+static const struct slot *nth(unsigned n) {
+    const struct slot *slot = service_slot_after(web(), NULL);
+    while (--n > 0)
+        slot = service_slot_after(web(), slot);
+    return slot;
+}
+
+static const struct task *copy(unsigned n) {
+    return state_task(rig.w.state, nth(n)->task);
+}
+
+static uint64_t live(void) {
+    struct state_counts counts;
+    state_counts(rig.w.state, &counts);
+    return counts.tasks_live;
+}
+
+/* Counts the copies in discovery whose command begins so. */
+static unsigned serving(const char *command) {
+    unsigned count = 0;
+    for (const struct slot *slot = NULL; (slot = service_slot_after(web(), slot));) {
+        const struct task *task = slot_endpoint(rig.w.state, slot);
+        if (!task) continue;
+        const struct version *version =
+            state_version(rig.w.state, task->number == slot->task ? slot->version : slot->old_version);
+        count += !strncmp(version->parsed->command, command, strlen(command));
+    }
+    return count;
+}
+
+static void put(uint32_t count, const char *json, uint64_t then_ms) {
+    assert_int_equal(rig_put(&rig, WEB, count, json), OUTCOME_OK);
+    rig_run(&rig, then_ms);
+}
+
+static void three_serve_and_four_run_at_most(struct rig *unused) {
+    (void)unused;
+    assert_int_equal(serving("v"), 3);
+    assert_in_range(live(), 3, 4);
+}
+
+static void two_serve_and_three_run_at_most(struct rig *unused) {
+    (void)unused;
+    assert_in_range(serving("v"), 2, 3);
+    assert_in_range(live(), 2, 3);
+}
+
+static void assert_steady_and_spread(const char *command) {
+    assert_int_equal(web()->phase, SERVICE_STEADY);
+    assert_int_equal(serving(command), 3);
+    for (uint32_t agent = 1; agent <= 3; agent++)
+        assert_int_equal(service_copies_on(web(), agent), 1);
+    uint64_t commands = rig.commands;
+    rig_run(&rig, 70000);
+    assert_int_equal(rig.commands, commands);
+}
+
+/* ---- copies ---- */
+
+static void copies_are_spread_and_the_same_wish_changes_nothing(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    assert_string_equal(copy(2)->id, "web.2.1");
+    assert_int_equal(rig_put(&rig, WEB, 3, V1), OUTCOME_NO_CHANGE);
+    assert_steady_and_spread("v1");
+}
+
+static void the_delay_doubles_up_to_five_minutes_and_three_ends_are_kept(void **unused) {
+    (void)unused;
+    static const uint64_t seconds[] = {1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300};
+    struct state_counts counts;
+    put(1, "{'command':'exit'}", 3 * RIG_TICK_MS);
+    for (size_t i = 0; i < sizeof seconds / sizeof *seconds; i++) {
+        rig_run(&rig, seconds[i] * 1000 - RIG_TICK_MS);
+        assert_int_equal(nth(1)->attempt, i + 1);
+        rig_run(&rig, 2 * RIG_TICK_MS);
+        assert_int_equal(nth(1)->attempt, i + 2);
+    }
+    state_counts(rig.w.state, &counts);
+    assert_int_equal(counts.tasks_completed, 3);
+    assert_int_equal(counts.history_bytes, 0);
+}
+
+static void ten_good_minutes_forgive_failures_and_attempts_run_out(void **unused) {
+    (void)unused;
+    put(1, "{'command':'v1','restart':{'max_attempts':1}}", 500);
+    rig_report(&rig, copy(1), TASK_FAILED);
+    rig_run(&rig, 602000);
+    rig_report(&rig, copy(1), TASK_FAILED);
+    rig_run(&rig, 1200);
+    rig_report(&rig, copy(1), TASK_FAILED);
+    rig_run(&rig, 10000);
+    assert_int_equal(nth(1)->result, SLOT_FAILED);
+    assert_int_equal(RIG_DO(&rig, service_restart, .name = WEB), OUTCOME_OK);
+    rig_run(&rig, 500);
+    assert_int_equal(serving("v1"), 1);
+}
+
+static void a_lost_copy_starts_elsewhere_and_ends_when_its_machine_returns(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    uint32_t agent = copy(1)->agent;
+    (void)rig_apply(&rig, make_unreachable(agent, state_agent(rig.w.state, agent)->since));
+    assert_int_equal(serving("v1"), 2);
+    rig_run(&rig, 200);
+    assert_true(serving("v1") == 3 && live() == 4);
+    (void)rig_apply(&rig, make_returned(agent));
+    rig_run(&rig, 200);
+    assert_true(serving("v1") == 3 && live() == 3);
+}
+
+static void a_drain_moves_copies_first(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    rig.watch = three_serve_and_four_run_at_most;
+    (void)rig_apply(&rig, make_drain(1, -1));
+    rig_run(&rig, 16000);
+    assert_true(service_copies_on(web(), 1) == 0 && live() == 3);
+}
+
+static void a_copy_with_nowhere_to_go_stays_on_its_drained_machine(void **unused) {
+    (void)unused;
+    put(3, SERVER("'command':'v1','max_per_machine':1"), 500);
+    rig.watch = three_serve_and_four_run_at_most;
+    (void)rig_apply(&rig, make_drain(1, -1));
+    rig_run(&rig, 100000);
+    (void)rig_apply(&rig, make_undrain(1));
+    rig_run(&rig, 500);
+    assert_int_equal(web()->replacing, 0);
+    assert_steady_and_spread("v1");
+}
+
+static void scaling_down_drains_and_stopping_does_not(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    put(1, V1, 9900);
+    assert_true(serving("v1") == 1 && live() == 3);
+    rig_run(&rig, 500);
+    assert_true(web()->slot_count == 1 && live() == 1);
+    put(2, V1, 500);
+    assert_string_equal(copy(2)->id, "web.2.2");
+    assert_int_equal(RIG_DO(&rig, service_stop, .name = WEB), OUTCOME_OK);
+    rig_run(&rig, 200);
+    assert_int_equal(live(), 0);
+    assert_int_equal(RIG_DO(&rig, service_remove, .name = WEB), OUTCOME_OK);
+    rig_run(&rig, 200);
+    assert_null(web());
+    assert_null(state_task_next(rig.w.state, 0));
+}
+
+static void the_one_machine_that_fits_is_found_among_many(void **unused) {
+    (void)unused;
+    rig_close(&rig);
+    rig_open(&rig, 1000, machine);
+    put(3, "{'command':'v1','max_per_machine':2,'constraints':['node.id == 30313233-0-S900']}", 2000);
+    assert_true(service_copies_on(web(), 900) == 2 && live() == 2);
+}
+
+static void offers_are_rescinded_after_a_second_unless_services_have_their_share(void **unused) {
+    (void)unused;
+    uint32_t framework = world_framework(&rig.w, 0, 0);
+    for (uint32_t agent = 1; agent <= 3; agent++) {
+        const struct resources *all = &state_agent(rig.w.state, agent)->total;
+        assert_non_null(book_lend(&rig.book, framework, 0, agent, all, rig.now_ms));
+        resources_sum_add(&rig.book.total, all);
+    }
+    put(2, "{'command':'v1','resources':'cpus:4'}", 1000);
+    assert_true(rig.rescinded == 0 && live() == 0);
+    rig_run(&rig, 200);
+    assert_true(rig.rescinded == 2 && live() == 2);
+    put(3, "{'command':'v1','resources':'cpus:4'}", 29000);
+    assert_int_equal(live(), 2);
+    rig_run(&rig, 2000);
+    assert_int_equal(live(), 3);
+}
+
+/* ---- updates ---- */
+
+static void an_update_goes_on_though_the_leader_changes_at_every_step(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    rig.watch = three_serve_and_four_run_at_most;
+    rig.forgetful = true;
+    put(3, V2, 4900);
+    assert_int_equal(serving("v2"), 0);
+    rig_run(&rig, 10000);
+    assert_true(serving("v2") == 1 && live() == 4);
+    rig_run(&rig, 32000);
+    assert_steady_and_spread("v2");
+    assert_int_equal(RIG_DO(&rig, service_rollback, .name = WEB), OUTCOME_OK);
+    rig_run(&rig, 47000);
+    assert_steady_and_spread("v1");
+}
+
+static void a_bad_update_goes_back_and_touches_no_good_copy(void **unused) {
+    (void)unused;
+    static const char *const bad[][2] = {{SERVER("'command':'exit'"), "exited"},
+                                         {SERVER("'command':'sick','health':{'tcp':true}"), "not healthy within 75 s"},
+                                         {SERVER("'command':'big','resources':'cpus:5'"), "no machine took"}};
+    put(3, V1, 500);
+    rig.watch = three_serve_and_four_run_at_most;
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
+        put(3, bad[i][0], 0);
+        const struct version *version = state_version(rig.w.state, web()->version);
+        rig_run(&rig, 76000);
+        assert_non_null(strstr(version->failure, bad[i][1]));
+        assert_string_equal(copy(1)->id, "web.1.1");
+        assert_steady_and_spread("v1");
+    }
+}
+
+static void a_failure_while_the_old_copy_drains_brings_that_back(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    put(3, V2, 8000);
+    rig_report(&rig, copy(1), TASK_FAILED);
+    rig_run(&rig, 500);
+    assert_string_equal(copy(1)->id, "web.1.1");
+    assert_steady_and_spread("v1");
+}
+
+static void a_late_failure_takes_back_the_copies_that_were_updated(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    put(3, V2, 33000);
+    assert_int_equal(serving("v2"), 2);
+    rig_report(&rig, copy(1), TASK_FAILED);
+    rig_run(&rig, 25000);
+    assert_steady_and_spread("v1");
+}
+
+static void an_update_during_an_update_returns_to_the_last_good_version(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    rig.watch = three_serve_and_four_run_at_most;
+    put(3, V2, 18000);
+    put(3, SERVER("'command':'exit','update':{'failure_action':'pause'}"), 100000);
+    assert_true(web()->phase == SERVICE_PAUSED && serving("v2") == 1);
+    assert_int_equal(RIG_DO(&rig, service_rollback, .name = WEB), OUTCOME_OK);
+    rig_run(&rig, 25000);
+    assert_steady_and_spread("v1");
+}
+
+static void the_old_copy_goes_first_if_that_is_wanted_or_needed(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    rig.watch = two_serve_and_three_run_at_most;
+    put(3, SERVER("'command':'v2','max_per_machine':1"), 52000);
+    assert_steady_and_spread("v2");
+    put(3, SERVER("'command':'v3','update':{'order':'stop-first'}"), 47000);
+    assert_steady_and_spread("v3");
+}
+
+/* ---- jobs ---- */
+
+#define JOB(command, more) "{'command':'" command "','schedule':{'cron':'* * * * *'" more "}}"
+
+static void each_due_time_runs_once_and_the_last_runs_are_kept(void **unused) {
+    (void)unused;
+    rig.forgetful = true;
+    put(1, JOB("true", ",'keep':2"), 58900);
+    assert_int_equal(web()->slot_count, 0);
+    rig_run(&rig, 250000);
+    assert_true(web()->slot_count == 2 && nth(2)->index == 5 && nth(2)->result == SLOT_FINISHED && !nth(2)->late);
+    assert_string_equal(slot_end(rig.w.state, nth(2), 0)->id, "web.20270115T080500Z");
+}
+
+static void only_the_latest_missed_run_is_made_up_and_none_after_a_restore(void **unused) {
+    (void)unused;
+    put(1, JOB("true", ""), 500);
+    rig.clock_wrong = true;
+    rig_run(&rig, 200000);
+    rig.clock_wrong = false;
+    rig_run(&rig, 500);
+    assert_true(web()->slot_count == 1 && nth(1)->late && nth(1)->due == RIG_WALL_S + 180);
+    assert_true(nth(1)->missed == 2 && nth(1)->missed_from == RIG_WALL_S + 60);
+    assert_int_equal(RIG_DO(&rig, job_trigger, .name = WEB), OUTCOME_OK);
+    state_begin_incarnation(rig.w.state, 7, rig.w.index);
+    rig.now_ms += 600000;
+    rig_run(&rig, 500);
+    assert_true(web()->slot_count == 2 && nth(2)->result == SLOT_LOST && nth(2)->attempt == 0);
+}
+
+static void a_run_that_overlaps_is_skipped_or_queued_or_replaces(void **unused) {
+    (void)unused;
+    put(1, JOB("v1", ""), 120000);
+    assert_true(nth(2)->result == SLOT_SKIPPED && live() == 1);
+    put(1, JOB("v1", ",'overlap':'queue'"), 60000);
+    assert_true(nth(3)->result == SLOT_OPEN && !copy(3));
+    rig_report(&rig, copy(1), TASK_FINISHED);
+    rig_run(&rig, 200);
+    assert_non_null(copy(3));
+    put(1, JOB("v1", ",'overlap':'replace'"), 60000);
+    assert_true(nth(3)->result == SLOT_CANCELLED && copy(4) && live() == 1);
+}
+
+static void a_single_run_has_its_attempts_and_goes_a_day_later(void **unused) {
+    (void)unused;
+    put(1, "{'command':'exit','schedule':{},'restart':{'condition':'on-failure','max_attempts':2}}", 60000);
+    assert_true(nth(1)->result == SLOT_FAILED && nth(1)->attempt == 3);
+    rig.now_ms += JOB_ONCE_KEPT_MS;
+    rig_run(&rig, 500);
+    assert_null(web());
+}
+
+/* ---- refusals ---- */
+
+static void nobody_else_speaks_for_the_inner_framework(void **unused) {
+    (void)unused;
+    put(1, V1, 500);
+    const struct framework *inner = state_framework(rig.w.state, web()->framework);
+    assert_int_equal(rig_apply(&rig, make_subscribe(inner->id, 0, 0)), OUTCOME_REFUSED);
+    assert_int_equal(rig_apply(&rig, make_teardown_of(inner->id)), OUTCOME_REFUSED);
+    (void)rig_apply(&rig, make_accept(inner->number, 1, "web.2.1", (struct make_amount){.cpus = 1}));
+    assert_int_equal(live(), 1);
+}
+
+static void a_bad_wish_is_refused_with_its_key_and_changes_nothing(void **unused) {
+    (void)unused;
+    static const char *const bad[][2] = {{"{}", "command: is missing"},
+                                         {"{'command':'x','health':{'tcp':true}}", "healthcheck: asks the first port"},
+                                         {"{'command':'x','resources':'cpus:0'}", "deploy.resources: "},
+                                         {"{'command':'x','constraints':['rack = 1']}", "is no constraint"},
+                                         {"{'command':'x','update':{'order':'start'}}", "deploy.update_config.order: "},
+                                         {"{'command':'x','restart':{'delay_ms':0}}", "restart_policy.delay: "},
+                                         {"{'command':'x','stop_signal':'SIGSTOP'}", "stop_signal: "},
+                                         {JOB("x", ""), "web is a service"}};
+    put(1, V1, 0);
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
+        assert_int_equal(rig_put(&rig, WEB, 1, bad[i][0]), OUTCOME_REFUSED);
+        if (!strstr(rig.w.outcome->reason, bad[i][1])) fail_msg("%s", rig.w.outcome->reason);
+    }
+    assert_int_equal(rig_put(&rig, "Web", 1, V1), OUTCOME_REFUSED);
+    assert_int_equal(rig_put(&rig, WEB, SERVICE_COUNT_MAX + 1, V1), OUTCOME_REFUSED);
+    assert_int_equal(RIG_DO(&rig, service_rollback, .name = WEB), OUTCOME_REFUSED);
+    assert_int_equal(RIG_DO(&rig, service_stop, .name = WEB, .has_if_revision = true, .if_revision = 2),
+                     OUTCOME_CONFLICT);
+    assert_int_equal(web()->revision, 1);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(copies_are_spread_and_the_same_wish_changes_nothing),
+        TEST(the_delay_doubles_up_to_five_minutes_and_three_ends_are_kept),
+        TEST(ten_good_minutes_forgive_failures_and_attempts_run_out),
+        TEST(a_lost_copy_starts_elsewhere_and_ends_when_its_machine_returns),
+        TEST(a_drain_moves_copies_first),
+        TEST(a_copy_with_nowhere_to_go_stays_on_its_drained_machine),
+        TEST(scaling_down_drains_and_stopping_does_not),
+        TEST(the_one_machine_that_fits_is_found_among_many),
+        TEST(offers_are_rescinded_after_a_second_unless_services_have_their_share),
+        TEST(an_update_goes_on_though_the_leader_changes_at_every_step),
+        TEST(a_bad_update_goes_back_and_touches_no_good_copy),
+        TEST(a_failure_while_the_old_copy_drains_brings_that_back),
+        TEST(a_late_failure_takes_back_the_copies_that_were_updated),
+        TEST(an_update_during_an_update_returns_to_the_last_good_version),
+        TEST(the_old_copy_goes_first_if_that_is_wanted_or_needed),
+        TEST(each_due_time_runs_once_and_the_last_runs_are_kept),
+        TEST(only_the_latest_missed_run_is_made_up_and_none_after_a_restore),
+        TEST(a_run_that_overlaps_is_skipped_or_queued_or_replaces),
+        TEST(a_single_run_has_its_attempts_and_goes_a_day_later),
+        TEST(nobody_else_speaks_for_the_inner_framework),
+        TEST(a_bad_wish_is_refused_with_its_key_and_changes_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
