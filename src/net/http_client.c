@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/check.h"
 #include "net/http_response.h"
@@ -23,7 +24,7 @@ struct http_client {
     uv_connect_t connect;
     uv_timer_t timer;
     unsigned timeout_ms;
-    struct buf request, body;
+    struct buf request, fields, body;
     struct http_response response;
     struct err err;
     void (*piece)(void *ctx, const uint8_t *data, size_t len);
@@ -38,6 +39,7 @@ static void release(struct http_client *c) {
     struct net *net = c->net;
     uv_freeaddrinfo(c->addresses);
     buf_done(&c->request);
+    buf_done(&c->fields);
     buf_done(&c->body);
     c->magic = 0;
     free(c);
@@ -87,6 +89,17 @@ static void fail(struct http_client *c, int code, const char *why) {
 }
 
 /* ---- the answer ---- */
+
+const char *http_client_header(const struct http_client *c, const char *name) {
+    const char *key = NULL;
+    for (size_t at = 0; at < c->fields.len && memchr(c->fields.data + at, '\0', c->fields.len - at);) {
+        const char *text = (const char *)c->fields.data + at;
+        if (key && !strcasecmp(key, name)) return text;
+        key = key ? NULL : text;
+        at += strlen(text) + 1;
+    }
+    return NULL;
+}
 
 static void piece_deliver(struct http_client *c) {
     (void)net_stream_read(&c->stream, false);
@@ -211,7 +224,9 @@ struct http_client *http_client_start(struct net *net, const struct http_client_
     c->timer.data = c->connect.data = c->resolve.data = c;
     buf_init(&c->request, HEAD_BYTES_MAX + r->body_len);
     buf_init(&c->body, r->answer_bytes_max + (r->piece ? NET_RECEIVE_BYTES : 0));
+    buf_init(&c->fields, HTTP_RESPONSE_HEAD_MAX);
     http_response_init(&c->response);
+    c->response.fields = &c->fields;
     c->response.body = &c->body;
     request_write(r, &c->request);
     (void)uv_timer_start(&c->timer, on_timer, c->timeout_ms, 0);

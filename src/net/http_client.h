@@ -36,6 +36,8 @@ typedef void (*http_client_done)(void *ctx, const struct http_client_answer *ans
 /* `done` is called once, later, from the loop. Returns NULL without memory, and then it is never called. */
 struct http_client *http_client_start(struct net *net, const struct http_client_request *request, http_client_done done,
                                       void *ctx);
+/* Returns a header of the answer, or NULL. It is valid from the first piece until `done` returns. */
+const char *http_client_header(const struct http_client *client, const char *name);
 void http_client_resume(struct http_client *client);
 /* Gives the request up. It is allowed only before `done`, which is not called any more. */
 void http_client_stop(struct http_client *client);

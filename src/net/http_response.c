@@ -9,6 +9,16 @@ static int on_headers_complete(llhttp_t *p) {
     return p->status_code == 101 ? UPGRADES : 0;
 }
 
+static int on_field(llhttp_t *p, const char *data, size_t len) {
+    const struct http_response *r = p->data;
+    if (r->fields && len) (void)buf_append(r->fields, data, len);
+    return 0;
+}
+
+static int on_field_end(llhttp_t *p) {
+    return on_field(p, "", 1);
+}
+
 static int on_body(llhttp_t *p, const char *data, size_t len) {
     const struct http_response *r = p->data;
     if (r->body) (void)buf_append(r->body, data, len);
@@ -21,8 +31,13 @@ static int on_message_complete(llhttp_t *p) {
     return r->status ? HPE_PAUSED : 0;
 }
 
-static const llhttp_settings_t settings = {
-    .on_headers_complete = on_headers_complete, .on_body = on_body, .on_message_complete = on_message_complete};
+static const llhttp_settings_t settings = {.on_header_field = on_field,
+                                           .on_header_field_complete = on_field_end,
+                                           .on_header_value = on_field,
+                                           .on_header_value_complete = on_field_end,
+                                           .on_headers_complete = on_headers_complete,
+                                           .on_body = on_body,
+                                           .on_message_complete = on_message_complete};
 
 void http_response_init(struct http_response *r) {
     *r = (struct http_response){0};

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Reads the answer of an HTTP server. The bytes may come from anybody, in pieces of any size.
- * Headers are thrown away, and so is the body unless it has a buffer. Inside src/net only. */
+ * Headers and body are thrown away unless the caller gives them a buffer. Inside src/net only. */
 #ifndef CONCLAVE_NET_HTTP_RESPONSE_H
 #define CONCLAVE_NET_HTTP_RESPONSE_H
 
@@ -17,10 +17,11 @@
 struct http_response {
     llhttp_t parser;
     size_t head_bytes;
-    int status;       /* 0 until its headers are complete; one of 1xx only announces another, but for 101 */
-    bool done;        /* there is nothing more to read */
-    bool whole;       /* and the body has ended as it should */
-    struct buf *body; /* the caller may set it; NULL: the body is not kept */
+    int status;         /* 0 until its headers are complete; one of 1xx only announces another, but for 101 */
+    bool done;          /* there is nothing more to read */
+    bool whole;         /* and the body has ended as it should */
+    struct buf *fields; /* names and values in turn, each with a terminator; may be NULL */
+    struct buf *body;   /* may be NULL */
 };
 
 void http_response_init(struct http_response *r);

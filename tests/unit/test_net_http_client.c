@@ -27,7 +27,7 @@ static void on_request(void *ctx, const struct http_request *r) {
     } else if (!strcmp(r->path, "/long")) {
         http_reply(x, 200, NULL, 0, zeroes, sizeof zeroes);
     } else {
-        http_stream_begin(x, 200, NULL, 0);
+        http_stream_begin(x, 200, (struct http_field[]){{"Empty", ""}, {"A", "B"}, {"B", "7"}}, 3);
         (void)http_stream_chunk(x, "half", 4);
         unfinished = x;
     }
@@ -112,6 +112,8 @@ static void half_an_answer_is_a_failure(void **state) {
     (void)state;
     struct http_client *client = START(.target = "/half", .piece = on_piece);
     assert_true(test_loop_until(&loop, is_set, &piece_bytes, WAIT_MS));
+    assert_string_equal(http_client_header(client, "b"), "7");
+    assert_null(http_client_header(client, "7"));
     http_abort(unfinished);
     unfinished = NULL;
     http_client_resume(client);

@@ -36,10 +36,12 @@ static void on_closed(void *ctx) {
 
 /* The type is never the agent's, so no file can become a page of this origin. */
 static void stream_begin(struct relay *r) {
+    const char *gone = http_client_header(r->client, "Conclave-Gone");
     const struct http_field fields[] = {
         {"Content-Type", *r->disposition ? "application/octet-stream" : "application/json"},
-        {"Content-Disposition", r->disposition}};
-    if (!r->streaming) http_stream_begin(r->call.x, 200, fields, *r->disposition ? 2 : 1);
+        {"Content-Disposition", r->disposition},
+        {"Conclave-Gone", gone}};
+    if (!r->streaming) http_stream_begin(r->call.x, 200, fields, !*r->disposition ? 1 : gone ? 3 : 2);
     r->streaming = true;
 }
 
