@@ -127,6 +127,7 @@ static void status_print(const Conclave__Admin__Status *s) {
     if (s->agents)
         printf("agents      %u active (%" PRIu64 " connected), %u unreachable, %u gone\n", s->agents->active,
                s->agents_back, s->agents->unreachable, s->agents->gone);
+    if (s->services) printf("services    %" PRIu64 ", jobs included: conclave ps lists them\n", s->services);
     printf("frameworks  %" PRIu64 " connected\ntasks       %" PRIu64 " live", s->frameworks, s->tasks_live);
     status_print_tasks(s, false, ": ");
     status_print_tasks(s, true, "; ended so far: ");

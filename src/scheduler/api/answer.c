@@ -26,6 +26,7 @@ struct long_read {
     bool leader_only;               /* the answer of a master that leads no longer is another's to give */
     struct reader_request *request; /* until there is an answer */
     struct reader_answer *answer;   /* then */
+    const char *type;
     size_t sent;
     uint64_t begun_ms; /* of sending */
 };
@@ -39,7 +40,7 @@ static bool answer_now(const struct call *call, const struct question *q) {
                                          .offers = call->parts->offers};
     struct soft soft;
     struct buf body;
-    const struct view view = {.state = call->lead->state, .soft = &soft};
+    const struct view view = {.state = call->lead->state, .soft = &soft, .index = call->parts->applied.entry};
     if (soft_begin(&soft, &sources, answer_parts(q))) {
         reply_unavailable(call->x, "Out of memory");
         return true;
@@ -48,7 +49,7 @@ static bool answer_now(const struct call *call, const struct question *q) {
     buf_init(&body, SHORT_BYTES);
     answer_write(q, &view, &body);
     bool whole = !body.failed;
-    if (whole) call_reply_json(call, &body);
+    if (whole) call_reply_body(call, answer_type(q), &body);
     buf_done(&body);
     soft_done(&soft);
     return whole;
@@ -122,7 +123,7 @@ static void on_answer(void *ctx, int rc, const char *why, struct reader_answer *
     }
     char index[24];
     (void)snprintf(index, sizeof index, "%" PRIu64, answer->index);
-    const struct http_field fields[] = {{"Content-Type", "application/json"}, {"Conclave-Index", index}};
+    const struct http_field fields[] = {{"Content-Type", read->type}, {"Conclave-Index", index}};
     read->answer = answer;
     read->begun_ms = clock_mono_ms();
     if (!strcmp(call->request->method, "HEAD")) read->sent = answer->len;
@@ -136,6 +137,7 @@ void call_answer(struct call *call, const struct question *q) {
     if (read) {
         queue_init(&read->on_list);
         read->call = *call;
+        read->type = answer_type(q);
         read->leader_only = !call->index && q->kind < QUESTION_AGENT_ROWS;
         read->request = reader_ask(call->parts->reader, q, on_answer, read);
     }

@@ -105,6 +105,8 @@ static int status_tasks(const struct leader *lead, Conclave__Admin__Status *ret,
     state_counts(lead->state, &counts);
     ret->has_tasks_live = 1;
     ret->tasks_live = counts.tasks_live;
+    ret->has_services = 1;
+    ret->services = state_service_count(lead->state);
     ret->has_frameworks = 1;
     ret->frameworks = counts.frameworks_connected;
     ret->agents = ARENA_MESSAGE(arena, Conclave__Admin__AgentCounts, CONCLAVE__ADMIN__AGENT_COUNTS__INIT);

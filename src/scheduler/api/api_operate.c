@@ -56,12 +56,7 @@ static void operation_begin(struct call *call, const struct command *command) {
     int rc = operation ? leader_propose(call->lead, call->principal, command, operation_done, operation) : ERR_NOMEM;
     if (rc == 0) return;
     free(operation);
-    if (rc == ERR_LEVEL)
-        call_reply_text(call, 409, call->lead->refusal);
-    else if (rc == ERR_LIMIT)
-        call_reply_text(call, 413, "The command is larger than 1 MiB in the log");
-    else
-        reply_unavailable(call->x, err_text(rc));
+    call_reply_not_proposed(call, rc);
 }
 
 void admin_command(struct call *call) {

@@ -22,9 +22,13 @@ void call_reply_format(const struct call *call, int status, const char *fmt, ...
 }
 
 void call_reply_json(const struct call *call, const struct buf *body) {
+    call_reply_body(call, "application/json", body);
+}
+
+void call_reply_body(const struct call *call, const char *type, const struct buf *body) {
     char index[24];
     (void)snprintf(index, sizeof index, "%" PRIu64, call->index);
-    const struct http_field fields[] = {{"Content-Type", "application/json"}, {"Conclave-Index", index}};
+    const struct http_field fields[] = {{"Content-Type", type}, {"Conclave-Index", index}};
     if (body->failed)
         http_reply_text(call->x, 413, "The answer is too large: ask for a part of it");
     else
@@ -112,6 +116,15 @@ void call_reply_elsewhere(const struct call *call) {
         reply_redirect(call->request, leader);
     else
         reply_unavailable(call->x, "No leader elected");
+}
+
+void call_reply_not_proposed(const struct call *call, int rc) {
+    if (rc == ERR_LEVEL)
+        call_reply_text(call, 409, call->lead->refusal);
+    else if (rc == ERR_LIMIT)
+        call_reply_text(call, 413, "The command is larger than 1 MiB in the log");
+    else
+        reply_unavailable(call->x, err_text(rc));
 }
 
 bool call_query_text(const struct call *call, const char *name, char *ret, size_t size) {

@@ -86,6 +86,9 @@ void call_reply_text(const struct call *call, int status, const char *text);
 void call_reply_format(const struct call *call, int status, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* 200 with a JSON text, or 413 if the buffer took not all of it. */
 void call_reply_json(const struct call *call, const struct buf *body);
+void call_reply_body(const struct call *call, const char *type, const struct buf *body); /* of any Content-Type */
+/* Says why leader_propose has returned `rc`. */
+void call_reply_not_proposed(const struct call *call, int rc);
 /* 307 to the leader, or 503 while none is known. */
 void call_reply_elsewhere(const struct call *call);
 /* Leaves *ret alone when the query has no `name`; false, answered with 400, when it is not a number. */

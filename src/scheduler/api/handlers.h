@@ -21,6 +21,12 @@ void api_health(struct call *call);
 void api_metrics(struct call *call); /* metrics.c */
 void api_metrics_snapshot(struct call *call);
 
+void admin_services(struct call *call); /* api_services.c */
+void admin_overview(struct call *call);
+void admin_http_sd(struct call *call);
+void api_apps(struct call *call);
+void api_metrics_services(struct call *call);
+
 void admin_status(struct call *call); /* api_admin.c: /conclave/v1, like the following */
 void admin_hash(struct call *call);
 void admin_log(struct call *call);

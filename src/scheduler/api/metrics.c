@@ -201,6 +201,8 @@ static void metrics_write(const struct metrics *m, const struct call *call) {
     replica_counters(parts->lead->replica, metrics_loop, (void *)m);
     metrics_clients(m, parts, &counts);
     metrics_tasks(m, &counts);
+    put(m, "conclave_services", NULL, "gauge", "services and jobs; /metrics/services has each one",
+        (double)state_service_count(parts->lead->state));
     metrics_resources(m, parts);
     metrics_tls(m, parts);
     metrics_http(m, call);

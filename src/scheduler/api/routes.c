@@ -14,6 +14,8 @@ static const struct route routes[] = {
     {"/redirect", ROUTE_EXACT, RIGHT_ANYBODY, RIGHT_NONE, api_redirect},
     {"/metrics", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, api_metrics},
     {"/metrics/snapshot", 0, RIGHT_VIEW, RIGHT_NONE, api_metrics_snapshot},
+    {"/metrics/services", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, api_metrics_services},
+    {"/v2/apps", ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, api_apps},
 
     {"/api/v1/scheduler", ROUTE_LEADER, RIGHT_RUN, RIGHT_RUN, api_scheduler},
     {"/state", ROUTE_LEADER, RIGHT_VIEW, RIGHT_NONE, api_state},
@@ -26,6 +28,9 @@ static const struct route routes[] = {
     {"/conclave/v1/agents", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_agents},
     {"/conclave/v1/frameworks", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_frameworks},
     {"/conclave/v1/tasks", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_tasks},
+    {"/conclave/v1/services", ROUTE_ANY, RIGHT_VIEW, RIGHT_RUN, admin_services},
+    {"/conclave/v1/http_sd", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, admin_http_sd},
+    {"/conclave/v1/overview", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, admin_overview},
     {"/conclave/v1/machines", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, admin_machines},
     {"/conclave/v1/masters", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_masters},
     {"/conclave/v1/series", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_series},

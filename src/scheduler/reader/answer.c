@@ -11,6 +11,9 @@
 #include "scheduler/reader/legacy.h"
 #include "scheduler/reader/machines.h"
 #include "scheduler/reader/rows.h"
+#include "scheduler/reader/discovery.h"
+#include "scheduler/reader/service_rows.h"
+#include "wire/prometheus.h"
 
 static void member_empty_list(struct json_writer *w, const char *key) {
     json_key(w, key);
@@ -112,26 +115,39 @@ static void write_summary(struct json_writer *w, const struct question *q, const
 static const struct {
     void (*write)(struct json_writer *w, const struct question *q, const struct view *view);
     unsigned parts;
+    const char *type; /* of an answer that `write` makes as a whole; NULL: it writes the members of a JSON object */
 } answers[] = {
-    [QUESTION_STATE] = {write_state, SOFT_AGENTS | SOFT_FRAMEWORKS},
-    [QUESTION_SUMMARY] = {write_summary, SOFT_AGENTS | SOFT_FRAMEWORKS},
-    [QUESTION_SLAVES] = {write_slaves, SOFT_AGENTS},
-    [QUESTION_FRAMEWORKS] = {write_frameworks, SOFT_FRAMEWORKS},
-    [QUESTION_TASKS] = {write_tasks, 0},
-    [QUESTION_AGENT_ROWS] = {rows_agents, SOFT_AGENTS},
-    [QUESTION_TASK_ROWS] = {rows_tasks, 0},
-    [QUESTION_FRAMEWORK_ROWS] = {rows_frameworks, 0},
-    [QUESTION_MACHINES] = {machines_write, SOFT_AGENTS},
+    [QUESTION_STATE] = {write_state, SOFT_AGENTS | SOFT_FRAMEWORKS, NULL},
+    [QUESTION_SUMMARY] = {write_summary, SOFT_AGENTS | SOFT_FRAMEWORKS, NULL},
+    [QUESTION_SLAVES] = {write_slaves, SOFT_AGENTS, NULL},
+    [QUESTION_FRAMEWORKS] = {write_frameworks, SOFT_FRAMEWORKS, NULL},
+    [QUESTION_TASKS] = {write_tasks, 0, NULL},
+    [QUESTION_AGENT_ROWS] = {rows_agents, SOFT_AGENTS, NULL},
+    [QUESTION_TASK_ROWS] = {rows_tasks, 0, NULL},
+    [QUESTION_FRAMEWORK_ROWS] = {rows_frameworks, 0, NULL},
+    [QUESTION_MACHINES] = {machines_write, SOFT_AGENTS, NULL},
+    [QUESTION_SERVICES] = {services_write, SOFT_AGENTS, NULL},
+    [QUESTION_SERVICE] = {service_write, SOFT_AGENTS, NULL},
+    [QUESTION_WHY] = {why_write, SOFT_AGENTS, NULL},
+    [QUESTION_OVERVIEW] = {overview_write, SOFT_AGENTS | SOFT_MEMBERS, NULL},
+    [QUESTION_SERVICE_METRICS] = {service_metrics_write, SOFT_AGENTS, PROMETHEUS_CONTENT_TYPE},
+    [QUESTION_ENDPOINTS] = {endpoints_write, 0, NULL},
+    [QUESTION_TARGETS] = {targets_write, 0, "application/json"},
+    [QUESTION_APPS] = {apps_write, 0, NULL},
 };
 
 unsigned answer_parts(const struct question *q) {
     return answers[q->kind].parts;
 }
 
+const char *answer_type(const struct question *q) {
+    return answers[q->kind].type ? answers[q->kind].type : "application/json";
+}
+
 void answer_write(const struct question *q, const struct view *view, struct buf *ret) {
     struct json_writer w;
     json_writer_init(&w, ret);
-    json_begin_object(&w);
+    if (!answers[q->kind].type) json_begin_object(&w);
     answers[q->kind].write(&w, q, view);
-    json_end_object(&w);
+    if (!answers[q->kind].type) json_end_object(&w);
 }

@@ -9,6 +9,7 @@
 
 /* Parts of struct soft that the question needs. */
 unsigned answer_parts(const struct question *q);
+const char *answer_type(const struct question *q); /* its Content-Type */
 /* Appends the answer; ret->failed says that it did not fit. */
 void answer_write(const struct question *q, const struct view *view, struct buf *ret);
 

@@ -118,7 +118,7 @@ static int commands_apply(struct copy *c, const struct buf *bytes) {
 }
 
 static void job_answer(struct copy *c, struct copy_job *job) {
-    const struct view view = {.state = c->state, .soft = &job->soft, .stop = &c->stop};
+    const struct view view = {.state = c->state, .soft = &job->soft, .stop = &c->stop, .index = job->index};
     uint64_t begun = clock_mono_us(), left = memory_left();
     uint64_t room = left > c->spare + LOOK_BYTES ? left - c->spare : LOOK_BYTES;
     if (room < job->body.cap) room = job->body.cap; /* taken already */

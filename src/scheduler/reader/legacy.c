@@ -266,7 +266,7 @@ static void legacy_framework_tasks(struct json_writer *w, const struct view *vie
 
 void legacy_framework(struct json_writer *w, const struct view *view, const struct framework *f, bool full) {
     const struct soft_framework *soft = soft_framework(view->soft, f->number);
-    bool connected = f->status == FRAMEWORK_CONNECTED && soft->connected;
+    bool connected = f->status == FRAMEWORK_INNER || (f->status == FRAMEWORK_CONNECTED && soft->connected);
     json_begin_object(w);
     legacy_string(w, "id", f->id);
     legacy_string(w, "name", f->name);

@@ -15,11 +15,27 @@ bool question_same(const struct question *a, const struct question *b) {
            a->by_task == b->by_task && a->find == b->find && a->ascending == b->ascending && a->live == b->live &&
            a->offset == b->offset && a->limit == b->limit && !strcmp(a->agent, b->agent) &&
            !strcmp(a->framework, b->framework) && !strcmp(a->task, b->task) && !strcmp(a->search, b->search) &&
-           a->order == b->order;
+           a->order == b->order && !strcmp(a->service, b->service) && a->sort == b->sort && a->copies == b->copies &&
+           a->stale == b->stale;
 }
 
 bool question_finds(const struct question *q, const char *text) {
     return !*q->search || strcasestr(text, q->search);
+}
+
+static bool service_asked(const struct question *q, const struct service *s) {
+    return (q->sort == SORT_ALL || s->job == (q->sort == SORT_JOBS)) && question_finds(q, s->name);
+}
+
+const struct service *question_service_after(const struct question *q, const struct state *state,
+                                             const struct service *service) {
+    if (*q->service) {
+        const struct service *named = service ? NULL : state_service_by_name(state, q->service);
+        return named && service_asked(q, named) ? named : NULL;
+    }
+    while ((service = state_service_next(state, service ? service->number : 0)))
+        if (service_asked(q, service)) break;
+    return service;
 }
 
 struct page question_page(const struct question *q) {
@@ -112,6 +128,23 @@ static uint64_t frameworks_count(const struct state *state) {
     return n;
 }
 
+/* Any service may have a copy that waits, and then its reason needs a verdict on every machine. */
+static bool services_are_short(const struct question *q, const struct state *state, uint64_t agents) {
+    const struct service *one = *q->service ? state_service_by_name(state, q->service) : NULL;
+    uint64_t services = one ? 1 : state_service_count(state), slots = one ? one->slot_count : state_slot_count(state);
+    uint64_t paged = slots < q->limit ? slots : q->limit, written = services;
+    if (q->kind == QUESTION_ENDPOINTS) return paged <= SHORT_ROWS && slots <= SHORT_PASSED;
+    if (q->kind == QUESTION_TARGETS || q->kind == QUESTION_APPS) return services + slots <= SHORT_ROWS;
+    if (q->kind == QUESTION_WHY) written += agents;
+    if (q->kind == QUESTION_SERVICES && q->copies) written += slots;
+    if (q->kind == QUESTION_SERVICE && one) {
+        written += paged;
+        for (const struct version *v = NULL; written <= SHORT_ROWS && (v = service_version_after(one, v));)
+            written += 1 + v->spec.len / 256; /* it is written twice */
+    }
+    return written <= SHORT_ROWS && 4 * slots + COMPARED * agents * (services + 1) <= SHORT_PASSED;
+}
+
 bool question_is_short(const struct question *q, const struct state *state) {
     struct state_counts counts;
     state_counts(state, &counts);
@@ -136,6 +169,15 @@ bool question_is_short(const struct question *q, const struct state *state) {
         written = agents;
         passed = 2 * agents;
         break;
+    case QUESTION_SERVICES:
+    case QUESTION_SERVICE:
+    case QUESTION_WHY:
+    case QUESTION_OVERVIEW:
+    case QUESTION_SERVICE_METRICS:
+    case QUESTION_ENDPOINTS:
+    case QUESTION_TARGETS:
+    case QUESTION_APPS:
+        return services_are_short(q, state, agents);
     case QUESTION_MACHINES:
         written = agents;
         passed = COMPARED * agents;

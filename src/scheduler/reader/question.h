@@ -7,36 +7,53 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "scheduler/state/state.h"
+#include "scheduler/state/services.h"
 
-enum question_kind {                          /* Mesos' first: their plain form is for the leader alone */
-                     QUESTION_STATE,          /* GET /state */
-                     QUESTION_SUMMARY,        /* GET /state-summary */
-                     QUESTION_SLAVES,         /* GET /slaves */
-                     QUESTION_FRAMEWORKS,     /* GET /frameworks */
-                     QUESTION_TASKS,          /* GET /tasks */
-                     QUESTION_AGENT_ROWS,     /* GET /conclave/v1/agents */
-                     QUESTION_TASK_ROWS,      /* GET /conclave/v1/tasks */
-                     QUESTION_FRAMEWORK_ROWS, /* GET /conclave/v1/frameworks */
-                     QUESTION_MACHINES,       /* GET /conclave/v1/machines */
+enum question_kind {                           /* Mesos' first: their plain form is for the leader alone */
+                     QUESTION_STATE,           /* GET /state */
+                     QUESTION_SUMMARY,         /* GET /state-summary */
+                     QUESTION_SLAVES,          /* GET /slaves */
+                     QUESTION_FRAMEWORKS,      /* GET /frameworks */
+                     QUESTION_TASKS,           /* GET /tasks */
+                     QUESTION_AGENT_ROWS,      /* GET /conclave/v1/agents */
+                     QUESTION_TASK_ROWS,       /* GET /conclave/v1/tasks */
+                     QUESTION_FRAMEWORK_ROWS,  /* GET /conclave/v1/frameworks */
+                     QUESTION_MACHINES,        /* GET /conclave/v1/machines */
+                     QUESTION_SERVICES,        /* GET /conclave/v1/services */
+                     QUESTION_SERVICE,         /* GET /conclave/v1/services/NAME */
+                     QUESTION_WHY,             /* GET /conclave/v1/services/NAME/why */
+                     QUESTION_OVERVIEW,        /* GET /conclave/v1/overview */
+                     QUESTION_SERVICE_METRICS, /* GET /metrics/services */
+                     QUESTION_ENDPOINTS,       /* GET /conclave/v1/services/NAME/endpoints */
+                     QUESTION_TARGETS,         /* GET /conclave/v1/http_sd */
+                     QUESTION_APPS,            /* GET /v2/apps */
 };
 
 enum question_order { ORDER_USUAL, ORDER_NAME, ORDER_CPUS, ORDER_MEM, ORDER_NEWEST };
+enum question_sort { SORT_ALL, SORT_SERVICES, SORT_JOBS };
 
 struct question {
     enum question_kind kind;
     bool by_agent, by_framework, by_task; /* only what has this id */
     bool find;                            /* or, if none has it, what people may mean by it: enum match */
     char agent[STATE_ID_MAX + 1], framework[STATE_ID_MAX + 1], task[STATE_ID_MAX + 1];
-    bool ascending;                /* tasks: the oldest first */
-    bool live;                     /* without completed tasks, removed frameworks, and agents that were given up */
-    char search[STATE_ID_MAX + 1]; /* question_finds */
-    unsigned order;                /* enum question_order */
+    bool ascending;                     /* tasks: the oldest first */
+    bool live;                          /* without completed tasks, removed frameworks, and agents that were given up */
+    char search[STATE_ID_MAX + 1];      /* question_finds */
+    unsigned order;                     /* enum question_order */
+    char service[SERVICE_NAME_MAX + 1]; /* only this one; "": all */
+    unsigned sort;                      /* enum question_sort */
+    bool copies;                        /* a list of services has their copies too */
+    bool stale;                         /* the answer says that this master may have missed changes */
     uint64_t offset, limit;
 };
 
 /* Whether the text contains what is searched for, in any case. Without a search every text does. */
 bool question_finds(const struct question *q, const char *text);
+
+/* Walks the services that it is about. NULL begins, and NULL is the end. */
+const struct service *question_service_after(const struct question *q, const struct state *state,
+                                             const struct service *service);
 
 struct page { /* counts the rows of a list while it is written */
     uint64_t skip, room, left_out;

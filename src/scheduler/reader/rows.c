@@ -142,6 +142,8 @@ static void task_row(struct rows *rows, const struct view *view, const struct ta
     row.framework = f ? f->id : (char *)"";
     row.agent = a ? a->id : (char *)"";
     row.agent_http = a ? a->http : NULL;
+    const struct slot *slot = state_slot_of_task(state, t->number);
+    row.service = slot ? state_service(state, slot->service)->name : NULL;
     row.host = a ? a->hostname : NULL;
     row.message = view_task_message(view, t, &arena);
     row.state = (char *)task_state_name(t->state);

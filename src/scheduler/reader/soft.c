@@ -8,12 +8,22 @@
 
 #define AT_ONCE 32 /* records between two looks at the clock */
 
+/* A follower's state has only the time of the last command. Its clock says how long the leader has led since. */
+static uint64_t cluster_ms_guess(const struct leader *lead, uint64_t wall_ms) {
+    const struct leader_record *leader = state_leader(lead->state);
+    uint64_t known = state_cluster_ms(lead->state), guess = leader->cluster_ms + (wall_ms - leader->wall_ms);
+    return leader_known(lead, NULL, NULL) && wall_ms > leader->wall_ms && guess > known ? guess : known;
+}
+
 static void master_copy(struct soft *s, const struct soft_sources *from) {
     const char *leader = from->lead->config->http_advertise;
     (void)leader_known(from->lead, &leader, NULL);
     s->current = from->lead->current;
     s->term = from->lead->term;
-    s->cluster_ms = s->current ? leader_cluster_ms(from->lead) : state_cluster_ms(from->lead->state);
+    s->node = from->lead->config->replica.node_id;
+    s->leader = from->lead->leader_id;
+    s->wall_ms = clock_wall_ms();
+    s->cluster_ms = s->current ? leader_cluster_ms(from->lead) : cluster_ms_guess(from->lead, s->wall_ms);
     s->started_wall_ms = from->started_wall_ms;
     leader_master_id(from->lead, s->master_id, sizeof s->master_id);
     (void)snprintf(s->http, sizeof s->http, "%s", from->lead->config->http_advertise);
@@ -26,8 +36,13 @@ int soft_begin(struct soft *s, const struct soft_sources *from, unsigned parts) 
     state_counts(from->lead->state, &counts);
     *s = (struct soft){0};
     master_copy(s, from);
+    if (parts & SOFT_MEMBERS) {
+        struct replica_status status;
+        replica_status(from->lead->replica, &status);
+        s->member_count = members_view(from->lead, &status, s->members);
+    }
     if (!from->lead->current) return 0;
-    s->parts = parts;
+    s->parts = parts & (SOFT_AGENTS | SOFT_FRAMEWORKS);
     if (parts & SOFT_AGENTS) s->agent_room = counts.agents_active + counts.agents_unreachable + counts.agents_gone;
     if (parts & SOFT_FRAMEWORKS) s->framework_room = counts.frameworks_connected;
     s->agents = calloc(s->agent_room + 1, sizeof *s->agents);

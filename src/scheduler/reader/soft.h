@@ -6,6 +6,7 @@
 
 #include "scheduler/leader/agents.h"
 #include "scheduler/leader/leader.h"
+#include "scheduler/leader/members.h"
 #include "scheduler/leader/offers.h"
 #include "scheduler/leader/sessions.h"
 
@@ -19,7 +20,7 @@ struct soft_sources { /* borrowed; the last three may be NULL where nobody leads
     struct offers *offers;
 };
 
-enum soft_parts { SOFT_AGENTS = 1, SOFT_FRAMEWORKS = 2 };
+enum soft_parts { SOFT_AGENTS = 1, SOFT_FRAMEWORKS = 2, SOFT_MEMBERS = 8 };
 
 struct soft_agent {
     uint32_t number;
@@ -38,7 +39,11 @@ struct soft_framework {
 struct soft {
     bool current; /* this master leads; all lists are empty when it does not */
     uint64_t term, started_wall_ms;
-    uint64_t cluster_ms; /* cluster time when the copy began, as far as this master knows it */
+    uint64_t cluster_ms;   /* cluster time when the copy began, as far as this master knows it */
+    uint64_t wall_ms;      /* and this master's clock */
+    uint64_t node, leader; /* ids; 0: no leader is known */
+    struct member_view members[REPLICA_MEMBERS_MAX];
+    unsigned member_count;
     char master_id[96], http[REPLICA_ADDRESS_MAX], leader_http[REPLICA_ADDRESS_MAX], hostname[256];
     char containments[SOFT_CONTAINMENTS][48];
     struct soft_agent *agents; /* by number */

@@ -26,6 +26,11 @@ void member_string(struct json_writer *w, const char *key, const char *value) {
     json_string(w, value);
 }
 
+void member_text(struct json_writer *w, const char *key, const struct buf *text) {
+    json_key(w, key);
+    json_string_len(w, text->len ? (const char *)text->data : "", text->len);
+}
+
 void member_u64(struct json_writer *w, const char *key, uint64_t value) {
     json_key(w, key);
     json_u64(w, value);

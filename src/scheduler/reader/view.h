@@ -12,6 +12,7 @@
 struct view { /* borrowed */
     const struct state *state;
     const struct soft *soft;
+    uint64_t index;          /* the newest entry that the state has as a whole */
     const atomic_bool *stop; /* ends the writing early, with an answer that is cut off; NULL: nobody will */
 };
 
@@ -26,6 +27,7 @@ char *view_task_message(const struct view *view, const struct task *task, struct
 
 /* Each writes one member of an object. The caller ends an array or an object. */
 void member_string(struct json_writer *w, const char *key, const char *value);
+void member_text(struct json_writer *w, const char *key, const struct buf *text);
 void member_u64(struct json_writer *w, const char *key, uint64_t value);
 void member_bool(struct json_writer *w, const char *key, bool value);
 void member_message(struct json_writer *w, const char *key, const ProtobufCMessage *message);

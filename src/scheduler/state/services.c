@@ -66,6 +66,16 @@ const struct slot *service_slot_after(const struct service *service, const struc
     return next == &service->slots ? NULL : QUEUE_ENTRY(next, struct slot, in_service);
 }
 
+const struct slot *service_slot_before(const struct service *service, const struct slot *slot) {
+    const struct queue *before = slot ? slot->in_service.prev : service->slots.prev;
+    return before == &service->slots ? NULL : QUEUE_ENTRY(before, struct slot, in_service);
+}
+
+const struct version *service_version_before(const struct service *service, const struct version *version) {
+    const struct queue *before = version ? version->in_service.prev : service->versions.prev;
+    return before == &service->versions ? NULL : QUEUE_ENTRY(before, struct version, in_service);
+}
+
 const struct slot *service_slot_last(const struct service *service) {
     return queue_empty(&service->slots) ? NULL : QUEUE_ENTRY(service->slots.prev, struct slot, in_service);
 }

@@ -96,6 +96,9 @@ uint64_t state_slot_count(const struct state *state);
 /* These walk from the oldest to the newest. NULL begins, and NULL is the end. */
 const struct slot *service_slot_after(const struct service *service, const struct slot *slot);
 const struct version *service_version_after(const struct service *service, const struct version *version);
+/* These walk the other way. */
+const struct slot *service_slot_before(const struct service *service, const struct slot *slot);
+const struct version *service_version_before(const struct service *service, const struct version *version);
 const struct slot *service_slot_last(const struct service *service);
 
 /* Returns how many copies of the service are on the agent. Lost ones do not count. */

@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/service_writes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "conclave/catalog.pb-c.h"
+#include "scheduler/state/services.h"
+#include "services/compose.h"
+#include "services/zones.h"
+#include "wire/json.h"
+
+#define CHANGE_BYTES 1024 /* of the body of a verb */
+
+struct change {
+    const struct leader *lead;
+    struct http_exchange *x;
+    char name[SERVICE_NAME_MAX + 1];
+    uint64_t if_revision, dry_run;
+    bool conditional; /* it has if_revision */
+    bool runs;        /* it may start a run of a job */
+};
+
+/* The fields that all these commands have. */
+#define OF(c) .name = (c)->name, .has_if_revision = (c)->conditional, .if_revision = (c)->if_revision
+
+static void changed_reply(struct change *c, bool changed) {
+    const struct state *state = c->lead->state;
+    const struct service *service = state_service_by_name(state, c->name);
+    Conclave__Catalog__Changed out = CONCLAVE__CATALOG__CHANGED__INIT;
+    out.name = c->name;
+    out.changed = changed;
+    out.applied = state_applied_index(state);
+    if (service) {
+        out.has_revision = out.has_version = 1;
+        out.revision = service->revision;
+        out.version = state_version(state, service->version)->ordinal;
+        if (changed && c->runs && service->slot_count) out.run = service_slot_last(service)->label;
+    }
+    reply_message(c->x, &out.base);
+}
+
+static void on_applied(void *ctx, int status, const struct outcome *outcome) {
+    struct change *c = ctx;
+    if (status)
+        reply_outcome_unknown(c->x);
+    else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE)
+        changed_reply(c, outcome->code == OUTCOME_OK);
+    else
+        http_reply_text(c->x,
+                        outcome->code == OUTCOME_NOT_FOUND  ? 404
+                        : outcome->code == OUTCOME_CONFLICT ? 412
+                                                            : 409,
+                        outcome->reason);
+    free(c);
+}
+
+static void propose(const struct call *call, struct change *c, const struct command *command) {
+    if (c->dry_run) {
+        changed_reply(c, false);
+        return;
+    }
+    struct change *kept = malloc(sizeof *kept);
+    if (kept) *kept = *c;
+    int rc = kept ? leader_propose(call->lead, call->principal, command, on_applied, kept) : ERR_NOMEM;
+    if (rc == 0) return;
+    free(kept);
+    call_reply_not_proposed(call, rc);
+}
+
+static void put(const struct call *call, struct change *c) {
+    char role[STATE_ID_MAX + 1] = "";
+    struct compose_service s = {0};
+    struct arena arena;
+    struct err err = {0};
+    if (!call_query_text(call, "role", role, sizeof role)) return;
+    arena_init(&arena, COMPOSE_BODY_ARENA);
+    int rc = compose_body_read(call->request->body, call->request->body_len, &arena, &s, &err);
+    if (rc == 0 && s.spec->schedule && zones_check(call->parts->zones, s.spec->schedule, &err)) rc = ERR_INVALID;
+    if (rc) {
+        call_reply_text(call, err_http_status(rc), err.text);
+    } else {
+        c->runs = s.spec->schedule && !s.spec->schedule->cron;
+        propose(call, c,
+                COMMAND(service_put, OF(c), .spec = s.spec, .has_count = s.has_count, .count = s.count,
+                        .role = *role ? role : (char *)s.role));
+    }
+    arena_done(&arena);
+}
+
+static int body_read(const struct call *call, const char *verb, Conclave__Catalog__Change *ret, struct err *err) {
+    const struct http_request *r = call->request;
+    ProtobufCMessage *parsed = NULL;
+    if (r->body_len > CHANGE_BYTES) return err_set(err, ERR_LIMIT, "The body has more than %d bytes", CHANGE_BYTES);
+    int rc = r->body_len ? json_parse_exact(ret->base.descriptor, r->body, r->body_len, call->arena, &parsed, err) : 0;
+    if (rc) return rc;
+    if (parsed) *ret = *(Conclave__Catalog__Change *)parsed;
+    if (ret->has_count != !strcmp(verb, "scale"))
+        return err_set(err, ERR_INVALID, "count: scale needs it, and nothing else takes it");
+    if (ret->has_version && strcmp(verb, "rollback") != 0)
+        return err_set(err, ERR_INVALID, "version: only rollback takes it");
+    return 0;
+}
+
+static void verb_serve(const struct call *call, struct change *c, const char *verb) {
+    Conclave__Catalog__Change body = CONCLAVE__CATALOG__CHANGE__INIT;
+    struct err err = {0};
+    int rc = body_read(call, verb, &body, &err);
+    if (body.has_if_revision) c->if_revision = body.if_revision;
+    c->conditional |= body.has_if_revision;
+    c->runs = !strcmp(verb, "run");
+    if (rc)
+        call_reply_text(call, err_http_status(rc), err.text);
+    else if (!*verb)
+        propose(call, c, COMMAND(service_remove, OF(c)));
+    else if (!strcmp(verb, "scale"))
+        propose(call, c, COMMAND(service_scale, OF(c), .count = body.count));
+    else if (!strcmp(verb, "restart"))
+        propose(call, c, COMMAND(service_restart, OF(c)));
+    else if (!strcmp(verb, "rollback"))
+        propose(call, c, COMMAND(service_rollback, OF(c), .has_version = body.has_version, .version = body.version));
+    else if (!strcmp(verb, "stop"))
+        propose(call, c, COMMAND(service_stop, OF(c)));
+    else if (c->runs)
+        propose(call, c, COMMAND(job_trigger, OF(c)));
+    else
+        call_reply_text(call, 404, "There is no such change: POST to scale, restart, rollback, stop or run");
+}
+
+void service_change_serve(struct call *call, const char *name, const char *verb) {
+    const char *method = call->request->method;
+    struct change c = {.lead = call->lead, .x = call->x};
+    (void)snprintf(c.name, sizeof c.name, "%s", name);
+    c.conditional = http_query_get(call->request->query, "if_revision", (char[1]){0}, 1) != ERR_NOT_FOUND;
+    if (!call_query_u64(call, "if_revision", &c.if_revision) || !call_query_u64(call, "dry_run", &c.dry_run)) return;
+    if (!*verb && !strcmp(method, "PUT"))
+        put(call, &c);
+    else if (!strcmp(method, *verb ? "POST" : "DELETE"))
+        verb_serve(call, &c, verb);
+    else
+        call_reply_text(call, 405, "PUT or DELETE services/NAME, or POST to services/NAME/VERB");
+}

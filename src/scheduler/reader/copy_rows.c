@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/copy_rows.h"
+
+#include <string.h>
+
+#include "scheduler/leader/events.h"
+#include "wire/resources_mesos.h"
+#include "wire/resources_need.h"
+
+#define ROW_ARENA_MAX (4u << 20)
+
+bool whereabouts_find(const struct state *state, const struct slot *slot, const struct task *task,
+                      struct whereabouts *ret) {
+    if (!task) return false;
+    *ret = (struct whereabouts){
+        .task = task,
+        .agent = state_agent(state, task->agent),
+        .version = state_version(state, task->number == slot->old_task ? slot->old_version : slot->version)};
+    struct resources taken = task_resources(task);
+    Mesos__V1__Resource **parts = NULL;
+    struct arena arena;
+    size_t n = 0;
+    (void)address_split(ret->agent->http, ret->address);
+    arena_init(&arena, ROW_ARENA_MAX);
+    if (resources_to_mesos(&taken, NULL, &arena, &n, &parts) == 0)
+        ret->port_count = resources_mesos_ports(n, parts, ret->numbers, ret->version->parsed->n_port_names);
+    arena_done(&arena);
+    resources_done(&taken);
+    return true;
+}
+
+const char *whereabouts_protocol(const struct whereabouts *at, size_t port) {
+    const char *slash = strchr(at->version->parsed->port_names[port], '/');
+    return slash ? slash + 1 : "tcp";
+}
+
+void whereabouts_write(struct json_writer *w, const struct whereabouts *at) {
+    member_string(w, "address", at->address);
+    member_array(w, RESOURCES_PORTS_KEY);
+    for (size_t i = 0; i < at->port_count; i++) {
+        json_begin_object(w);
+        member_string(w, "name", at->version->parsed->port_names[i]);
+        member_u64(w, "port", at->numbers[i]);
+        member_string(w, "protocol", whereabouts_protocol(at, i));
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
+void run_write(struct json_writer *w, const char *key, const struct slot *run) {
+    member_object(w, key);
+    member_string(w, "label", run->label);
+    member_string(w, "result",
+                  run->result != SLOT_OPEN ? slot_result_name(run->result)
+                  : run->task              ? "running"
+                                           : "waiting");
+    member_u64(w, "due_wall_ms", run->due * 1000);
+    member_bool(w, "late", run->late);
+    if (run->missed) {
+        member_u64(w, "missed", run->missed);
+        member_u64(w, "missed_from_wall_ms", run->missed_from * 1000);
+    }
+    json_end_object(w);
+}
+
+static void task_members(struct json_writer *w, const struct state *state, const struct task *task) {
+    const struct agent *agent = state_agent(state, task->agent);
+    member_string(w, "task", task->id);
+    member_string(w, "state", task_state_name(task->state));
+    member_u64(w, "started_wall_ms", task->started_wall_ms ? task->started_wall_ms : task->created_wall_ms);
+    if (!agent) return;
+    member_string(w, "agent", agent->id);
+    member_string(w, "host", agent->hostname);
+}
+
+static void end_write(struct json_writer *w, const struct view *view, const struct task *task) {
+    struct arena arena;
+    arena_init(&arena, ROW_ARENA_MAX);
+    const char *message = view_task_message(view, task, &arena);
+    json_begin_object(w);
+    task_members(w, view->state, task);
+    member_string(w, "message", message ? message : "");
+    member_u64(w, "ended_wall_ms", task->changed_wall_ms);
+    json_end_object(w);
+    arena_done(&arena);
+}
+
+static const char *copy_status(const struct state *state, const struct slot *slot, const struct task *task, bool old) {
+    bool wanted = slot_wanted(state_service(state, slot->service), slot);
+    if (!task && slot->result != SLOT_OPEN) return slot_result_name(slot->result);
+    if (!task) return !wanted ? "stopped" : slot->failures ? "restarting" : "waiting";
+    if (!wanted || task->kill_wanted || (old ? slot->old_stop_ms : slot->stop_ms)) return "stopping";
+    if (task->has_healthy && !task->healthy) return "unhealthy";
+    return copy_ready(state, task->number, old ? slot->old_version : slot->version) ? "running" : "starting";
+}
+
+static void copy_write(struct json_writer *w, const struct view *view, const struct slot *slot, bool old) {
+    const struct state *state = view->state;
+    const struct service *service = state_service(state, slot->service);
+    const struct task *task = state_task(state, old ? slot->old_task : slot->task), *end = slot_end(state, slot, 0);
+    struct whereabouts at;
+    json_begin_object(w);
+    member_string(w, "service", service->name);
+    member_u64(w, "slot", slot->index);
+    member_u64(w, "version", state_version(state, old ? slot->old_version : slot->version)->ordinal);
+    member_string(w, "status", copy_status(state, slot, task, old));
+    member_bool(w, "ready", task && slot_endpoint(state, slot) == task);
+    member_u64(w, "failures", old ? 0 : slot->failures);
+    if (task || end) task_members(w, state, task ? task : end);
+    if (task && task->has_healthy) member_bool(w, "healthy", task->healthy);
+    if (whereabouts_find(state, slot, task, &at)) {
+        whereabouts_write(w, &at);
+    } else {
+        member_array(w, RESOURCES_PORTS_KEY);
+        json_end_array(w);
+    }
+    if (!task && slot->not_before_ms && slot->result == SLOT_OPEN && slot_wanted(service, slot))
+        member_u64(w, "next_try_ms", view_ms_until(view, slot->not_before_ms));
+    if (old) member_bool(w, "old", true);
+    member_array(w, "ends");
+    for (unsigned i = 0; !old && (end = slot_end(state, slot, i)); i++)
+        end_write(w, view, end);
+    json_end_array(w);
+    if (service->job) run_write(w, "run", slot);
+    json_end_object(w);
+}
+
+void copies_write(struct json_writer *w, const struct view *view, const struct service *service, struct page *page) {
+    const struct slot *(*next)(const struct service *, const struct slot *) =
+        service->job ? service_slot_before : service_slot_after;
+    for (const struct slot *slot = NULL; view_goes_on(view, w) && (slot = next(service, slot));) {
+        if (!page_takes(page)) continue;
+        copy_write(w, view, slot, false);
+        if (slot->old_task) copy_write(w, view, slot, true);
+    }
+}

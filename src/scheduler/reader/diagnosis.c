@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/diagnosis.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "scheduler/state/service_steps.h"
+
+#define REASON_BYTES   4096
+#define MESSAGE_BYTES  300
+#define STATUS_ARENA   (4u << 20)
+#define SETTLED_MS     60000   /* a copy that failed repeatedly has left its crash loop when it is ready for so long */
+#define ROLLED_BACK_MS 3600000 /* a failed update counts as trouble for so long */
+#define OVERDUE_S      30
+
+struct finding { /* slots with the same symptom */
+    uint32_t count;
+    const struct slot *example; /* the one with the most failures */
+};
+
+struct exam {
+    const struct view *view;
+    const struct service *service;
+    const struct version *wanted;
+    struct diagnosis *d;
+    int64_t *budget;
+    struct finding unplaced, crashing, unhealthy, given_up, unchecked;
+    uint32_t alive, finished;
+    const struct slot *last_ended; /* the newest run with an end of its own */
+};
+
+/* ---- looking at the slots ---- */
+
+static void finding_add(struct finding *f, const struct slot *slot) {
+    f->count++;
+    if (!f->example || slot->failures > f->example->failures) f->example = slot;
+}
+
+static bool is_running(const struct task *task) {
+    return task && task->state == TASK_RUNNING;
+}
+
+static bool is_crashing(const struct exam *e, const struct slot *slot) {
+    if (!slot->ready_ms) return slot->failures > 0 && !slot->stop_ms;
+    return slot->failures > 1 && e->view->soft->cluster_ms < slot->ready_ms + SETTLED_MS;
+}
+
+static void slot_examine(struct exam *e, const struct slot *slot) {
+    const struct state *state = e->view->state;
+    const struct task *task = state_task(state, slot->task);
+    e->alive += slot->task || slot->old_task;
+    e->d->running += is_running(task) || is_running(state_task(state, slot->old_task));
+    if (!slot_wanted(e->service, slot)) return;
+    e->d->ready += slot_endpoint(state, slot) != NULL;
+    e->d->updated += slot->version == e->service->version && !slot->replace_ms;
+    if (slot->result != SLOT_OPEN) {
+        e->finished += slot->result == SLOT_FINISHED;
+        if (slot->result != SLOT_SKIPPED) e->last_ended = slot;
+        if (slot->result != SLOT_FINISHED && !e->service->job) finding_add(&e->given_up, slot);
+        return;
+    }
+    if (!task && slot_step(state, slot, e->view->soft->cluster_ms) == STEP_launch) finding_add(&e->unplaced, slot);
+    if (is_crashing(e, slot)) finding_add(&e->crashing, slot);
+    if (is_running(task) && !slot->ready_ms && !task->kill_wanted && !task->healthy)
+        finding_add(task->has_healthy ? &e->unhealthy : &e->unchecked, slot);
+}
+
+/* ---- parts of sentences ---- */
+
+#define SAY(e, ...) (void)buf_printf(&(e)->d->reason, __VA_ARGS__)
+
+static void say_who(const struct exam *e, uint32_t count, const char *one, const char *many) {
+    if (e->service->job)
+        SAY(e, "The run %s", one);
+    else
+        SAY(e, "%" PRIu32 " %s %s", count, count == 1 ? "copy" : "copies", count == 1 ? one : many);
+}
+
+static void say_seconds(const struct exam *e, uint64_t seconds) {
+    if (seconds < 120)
+        SAY(e, "%" PRIu64 " s", seconds);
+    else if (seconds < 7200)
+        SAY(e, "%" PRIu64 " min", seconds / 60);
+    else
+        SAY(e, "%" PRIu64 " h", seconds / 3600);
+}
+
+/* Appends " (Command exited with status 1)". The task may be NULL. */
+static void say_witness(const struct exam *e, const struct task *task) {
+    struct arena arena;
+    if (!task) return;
+    arena_init(&arena, STATUS_ARENA);
+    const char *message = view_task_message(e->view, task, &arena);
+    if ((!message || !*message) && task_state_terminal(task->state)) message = task_state_name(task->state);
+    if (message && *message) SAY(e, " (%.*s)", MESSAGE_BYTES, message);
+    arena_done(&arena);
+    e->d->witness = task;
+}
+
+static void say_failure(const struct exam *e) {
+    SAY(e, ": %s", e->d->failed->failure);
+    say_witness(e, state_task(e->view->state, e->d->failed->failed_task));
+}
+
+/* ---- trouble: each returns the status, or NULL if it has nothing to say ---- */
+
+static const char *placing_trouble(const struct exam *e) {
+    struct misfits misfits;
+    if (!e->unplaced.example) return NULL;
+    if (*e->budget <= 0) {
+        say_who(e, e->unplaced.count, "waits", "wait");
+        SAY(e, " for a machine: conclave why %s says more", e->service->name);
+        return "waiting";
+    }
+    misfits_count(e->view, state_version(e->view->state, e->unplaced.example->version), true, &misfits);
+    *e->budget -= misfits.machines;
+    if (misfits.fit) return NULL;
+    say_who(e, e->unplaced.count, "cannot be placed: ", "cannot be placed: ");
+    misfits_say(&misfits, &e->d->reason);
+    e->d->misfits = malloc(sizeof misfits);
+    if (e->d->misfits) *e->d->misfits = misfits;
+    return "waiting";
+}
+
+static const char *failing_trouble(const struct exam *e) {
+    const struct state *state = e->view->state;
+    const struct slot *slot = e->crashing.example;
+    if (slot) {
+        uint64_t wait_ms = view_ms_until(e->view, slot->not_before_ms);
+        say_who(e, e->crashing.count, "has ended", "have ended");
+        if (slot->failures > 1) SAY(e, " %" PRIu32 " times in a row", slot->failures);
+        say_witness(e, slot_end(state, slot, 0));
+        SAY(e, "; %s", wait_ms ? "next try in " : "the next try is under way");
+        if (wait_ms) say_seconds(e, (wait_ms + 999) / 1000);
+    } else if (e->unhealthy.example) {
+        say_who(e, e->unhealthy.count, "is unhealthy", "are unhealthy");
+        say_witness(e, state_task(state, e->unhealthy.example->task));
+    } else if (e->given_up.example) {
+        say_who(e, e->given_up.count, "has ended", "have ended");
+        say_witness(e, slot_end(state, e->given_up.example, 0));
+        SAY(e, ", and the restart policy allows no further try");
+    } else {
+        return NULL;
+    }
+    return "failing";
+}
+
+/* Only the leader knows why it starts no run, so this tells from the due time that has passed. */
+static const char *clock_trouble(const struct exam *e) {
+    const struct service *job = e->service;
+    uint64_t now = e->view->soft->wall_ms / 1000, since = job->next_due ? job->next_due : job->changed_wall_ms / 1000;
+    if (!job->job || !e->wanted->parsed->schedule->cron || now <= since || now - since <= OVERDUE_S) return NULL;
+    SAY(e, "%s for ", job->next_due ? "A run is overdue" : "No run has been planned");
+    say_seconds(e, now - since);
+    SAY(e, ": conclave status tells whether a leader is missing or the masters' clocks disagree (alarm CLOCK)");
+    return "waiting";
+}
+
+static const char *room_trouble(const struct exam *e) {
+    bool grows = e->service->slot_count < e->service->count || e->service->next_due || e->unplaced.count;
+    const char *full = grows ? slot_growth_refusal(e->view->state) : NULL;
+    if (!full) return NULL;
+    SAY(e, "%s", full);
+    return "waiting";
+}
+
+static const char *update_trouble(const struct exam *e) {
+    if (!e->d->failed || e->service->phase == SERVICE_STEADY) return NULL;
+    SAY(e, "The update to version %" PRIu64 " has failed and is %s", e->d->failed->ordinal,
+        e->service->phase == SERVICE_PAUSED ? "paused until you roll back or update again" : "being rolled back");
+    say_failure(e);
+    return "failing";
+}
+
+static const char *last_run_trouble(const struct exam *e) {
+    const struct slot *run = e->service->job ? e->last_ended : NULL;
+    if (!run || (run->result != SLOT_FAILED && run->result != SLOT_LOST)) return NULL;
+    SAY(e, "The run %s %s", run->label, run->result == SLOT_LOST ? "was lost" : "has failed");
+    say_witness(e, slot_end(e->view->state, run, 0));
+    return e->service->open ? "running" : "failing";
+}
+
+/* ---- without trouble ---- */
+
+static const char *job_status(const struct exam *e) {
+    const struct slot *last = service_slot_last(e->service);
+    if (last && last->result == SLOT_SKIPPED)
+        SAY(e, "The run %s was skipped, because an earlier one had not ended", last->label);
+    else if (last && last->missed)
+        SAY(e, "%" PRIu64 " %s missed before the run %s", last->missed, last->missed == 1 ? "run was" : "runs were",
+            last->label);
+    if (e->service->open) return e->d->running ? "running" : "starting";
+    return e->wanted->parsed->schedule->cron ? "scheduled" : "finished";
+}
+
+static const char *service_status(const struct exam *e) {
+    const struct service *s = e->service;
+    bool complete = e->d->ready + e->finished >= s->count;
+    if (s->phase != SERVICE_STEADY) {
+        SAY(e, "The %s to version %" PRIu64 " is under way: %" PRIu32 " of %" PRIu32 " done",
+            s->phase == SERVICE_ROLLING_BACK ? "rollback" : "update", e->wanted->ordinal, e->d->updated, s->count);
+    } else if (e->d->failed) {
+        SAY(e, "Version %" PRIu64 " was rolled back", e->d->failed->ordinal);
+        say_failure(e);
+        e->d->trouble = e->view->soft->wall_ms < e->d->failed->created_wall_ms + ROLLED_BACK_MS;
+    } else if (!complete && e->unchecked.count && e->wanted->parsed->health) {
+        say_who(e, e->unchecked.count, "has not passed its health check yet", "have not passed their health check yet");
+    } else if (!complete) {
+        say_who(e, s->count - e->d->ready - e->finished, "is starting", "are starting");
+    }
+    return !complete ? "starting" : e->finished && e->finished == s->count ? "finished" : "running";
+}
+
+static const char *status_of(const struct exam *e) {
+    static const char *(*const troubles[])(const struct exam *) = {
+        update_trouble,  room_trouble,  placing_trouble,
+        failing_trouble, clock_trouble, last_run_trouble}; /* the first one that applies is told */
+    if (e->service->removed) return "removing";
+    if (e->service->stopped) return e->alive ? "stopping" : "stopped";
+    for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
+        const char *status = troubles[i](e);
+        e->d->trouble = status != NULL;
+        if (status) return status;
+    }
+    return e->service->job ? job_status(e) : service_status(e);
+}
+
+/* An operator may return to a version that has failed, and then its failure is history. */
+static const struct version *failed_version(const struct service *service) {
+    const struct version *newest = service_version_before(service, NULL);
+    return *newest->failure && (newest->number != service->version || service->phase == SERVICE_PAUSED) ? newest : NULL;
+}
+
+void diagnose(const struct view *view, const struct service *service, int64_t *budget, struct diagnosis *ret) {
+    struct exam e = {
+        .view = view, .service = service, .wanted = state_version(view->state, service->version), .d = ret};
+    e.budget = budget;
+    *ret = (struct diagnosis){.service = service, .failed = failed_version(service)};
+    buf_init(&ret->reason, REASON_BYTES);
+    for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));)
+        slot_examine(&e, slot);
+    ret->unhealthy = e.unhealthy.count;
+    ret->status = status_of(&e);
+    if (service->phase != SERVICE_STEADY) ret->status = service_phase_name(service->phase);
+    if (ret->reason.len) (void)buf_append_byte(&ret->reason, '.');
+}
+
+void diagnosis_done(struct diagnosis *d) {
+    buf_done(&d->reason);
+    free(d->misfits);
+}

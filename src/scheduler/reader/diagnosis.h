@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Says how a service or a job is doing, in one word and one sentence. None of it is stored. */
+#ifndef CONCLAVE_SCHEDULER_READER_DIAGNOSIS_H
+#define CONCLAVE_SCHEDULER_READER_DIAGNOSIS_H
+
+#include "scheduler/reader/misfits.h"
+
+/* Machines that one answer may judge. Beyond them a waiting service only points to `conclave why`. */
+#define DIAGNOSIS_BUDGET 500000
+
+struct diagnosis { /* borrows from the view */
+    const struct service *service;
+    const char *status; /* as Service in catalog.proto lists them */
+    bool trouble;
+    struct buf reason;            /* empty: there is nothing to say */
+    const struct task *witness;   /* whose output explains the reason; NULL: none */
+    const struct version *failed; /* of the last update; NULL: it has not failed */
+    uint32_t running, ready, unhealthy, updated;
+    struct misfits *misfits; /* NULL unless a copy finds no machine */
+};
+
+/* Takes the machines that it judges from *budget. */
+void diagnose(const struct view *view, const struct service *service, int64_t *budget, struct diagnosis *ret);
+void diagnosis_done(struct diagnosis *d);
+
+#endif

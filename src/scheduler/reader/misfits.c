@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/misfits.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "wire/resources_use.h"
+
+static const struct {
+    const char *name, *one, *many; /* `what` follows the last two */
+} words[] = {
+    [MISFIT_NONE] = {"fits", "has room for a copy", "have room for a copy"},
+    [MISFIT_UNREACHABLE] = {"unreachable", "is unreachable", "are unreachable"},
+    [MISFIT_CONSTRAINT] = {"constraint", "does not meet ", "do not meet "},
+    [MISFIT_TOO_SMALL] = {"too-small", "does not have enough ", "do not have enough "},
+    [MISFIT_DRAINED] = {"drained", "is drained", "are drained"},
+    [MISFIT_PER_MACHINE] = {"per-machine", "has as many copies as one machine may have",
+                            "have as many copies as one machine may have"},
+    [MISFIT_FULL] = {"full", "does not have enough free ", "do not have enough free "},
+    [MISFIT_NOT_READY] = {"not-ready", "cannot start tasks now", "cannot start tasks now"},
+};
+
+static struct placement judge(const struct view *view, const struct version *version, const struct agent *agent) {
+    bool ready = !view->soft->current || soft_agent(view->soft, agent->number)->offerable;
+    struct placement why = placement_judge(view->state, version, agent, ready, NULL);
+    if (!why.what) why.what = "";
+    return why;
+}
+
+static void kind_count(struct misfits *m, struct placement why, const struct agent *agent) {
+    unsigned i = 0;
+    while (i < m->count && (m->kinds[i].why.misfit != why.misfit || strcmp(m->kinds[i].why.what, why.what) != 0))
+        i++;
+    if (i == MISFIT_KINDS) return;
+    if (i == m->count) m->kinds[m->count++] = (struct misfit_kind){.why = why, .example = agent};
+    m->kinds[i].machines++;
+}
+
+void misfits_count(const struct view *view, const struct version *version, bool until_fit, struct misfits *ret) {
+    *ret = (struct misfits){.version = version};
+    for (const struct agent *a = NULL;
+         !(until_fit && ret->fit) && (a = state_agent_next(view->state, a ? a->number : 0));) {
+        if (agent_given_up(a)) continue;
+        const struct placement why = judge(view, version, a);
+        ret->machines++;
+        resources_most_see(&version->policy.need, &a->total, &ret->most);
+        if (why.misfit == MISFIT_NONE)
+            ret->fit++;
+        else
+            kind_count(ret, why, a);
+    }
+}
+
+void misfits_say(const struct misfits *m, struct buf *ret) {
+    if (m->machines == 0) {
+        (void)buf_append_str(ret, "the cluster has no machine; start an agent");
+        return;
+    }
+    if (resources_most_lacks(&m->version->policy.need, &m->most, ret)) return;
+    for (unsigned i = 0; i < m->count; i++) {
+        const struct misfit_kind *k = &m->kinds[i];
+        if (i) (void)buf_append_str(ret, "; ");
+        if (k->machines == 1)
+            (void)buf_printf(ret, "%.64s %s%.100s", k->example->hostname, words[k->why.misfit].one, k->why.what);
+        else
+            (void)buf_printf(ret, "%" PRIu32 " machines, such as %.64s, %s%.100s", k->machines, k->example->hostname,
+                             words[k->why.misfit].many, k->why.what);
+    }
+}
+
+static void verdict_write(struct json_writer *w, const struct version *version, const struct agent *agent,
+                          struct placement why) {
+    int64_t wanted = resources_amount(&version->policy.need.amounts, why.what),
+            has = resources_amount(&agent->total, why.what);
+    const char *unit = resources_base_units(why.what) > 1 ? " MB" : "";
+    struct buf text;
+    buf_init(&text, MISFIT_TEXT_BYTES);
+    (void)buf_printf(&text, "It %s%.100s", words[why.misfit].one, why.what);
+    if (why.misfit == MISFIT_FULL) has -= resources_amount(&agent->used, why.what);
+    if (wanted > 0) {
+        (void)buf_append_str(&text, ": it has ");
+        resources_print_milli(&text, has > 0 ? has : 0);
+        (void)buf_printf(&text, "%s, and a copy needs ", unit);
+        resources_print_milli(&text, wanted);
+        (void)buf_append_str(&text, unit);
+    }
+    (void)buf_append_byte(&text, '.');
+    member_string(w, "kind", words[why.misfit].name);
+    member_text(w, "text", &text);
+    buf_done(&text);
+}
+
+void misfits_write(struct json_writer *w, const struct misfits *m) {
+    member_array(w, "misfits");
+    for (unsigned i = 0; i < m->count; i++) {
+        const struct misfit_kind *k = &m->kinds[i];
+        json_begin_object(w);
+        verdict_write(w, m->version, k->example, k->why);
+        if (*k->why.what) member_string(w, "what", k->why.what);
+        member_u64(w, "machines", k->machines);
+        member_string(w, "example", k->example->hostname);
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
+void misfit_machine_write(struct json_writer *w, const struct view *view, const struct version *version,
+                          const struct agent *agent) {
+    json_begin_object(w);
+    member_string(w, "agent", agent->id);
+    member_string(w, "host", agent->hostname);
+    verdict_write(w, version, agent, judge(view, version, agent));
+    member_u64(w, "copies", service_copies_on(state_service(view->state, version->service), agent->number));
+    json_end_object(w);
+}

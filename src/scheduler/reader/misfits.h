@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Says in words why machines take no copy of a service. It asks the planner's own placement_judge. */
+#ifndef CONCLAVE_SCHEDULER_READER_MISFITS_H
+#define CONCLAVE_SCHEDULER_READER_MISFITS_H
+
+#include "scheduler/planner/placement.h"
+#include "scheduler/reader/view.h"
+
+#define MISFIT_KINDS      16 /* further kinds are not listed */
+#define MISFIT_TEXT_BYTES 256
+
+struct misfits { /* borrows from the view */
+    const struct version *version;
+    uint32_t machines, fit;
+    struct resources_most most;
+    unsigned count;
+    struct misfit_kind {
+        struct placement why;
+        uint32_t machines;
+        const struct agent *example;
+    } kinds[MISFIT_KINDS];
+};
+
+/* Judges the machines that are not given up. With `until_fit` it stops at the first one that fits. */
+void misfits_count(const struct view *view, const struct version *version, bool until_fit, struct misfits *ret);
+/* Appends "no machine has 100 CPUs; the largest has 4", or how many machines there are of each kind. */
+void misfits_say(const struct misfits *m, struct buf *ret);
+/* Writes the member `misfits`. */
+void misfits_write(struct json_writer *w, const struct misfits *m);
+/* Writes the verdict on one machine, as a Machine of catalog.proto. */
+void misfit_machine_write(struct json_writer *w, const struct view *view, const struct version *version,
+                          const struct agent *agent);
+
+#endif
