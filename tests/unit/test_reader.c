@@ -337,6 +337,31 @@ static void an_answer_waits_for_room_and_not_for_ever(void **state) {
     close_fixture(&f);
 }
 
+static void a_small_answer_passes_one_that_waits_for_room(void **state) {
+    (void)state;
+    struct fixture f;
+    struct asked held, waiting, passing;
+    const struct question small = {.kind = QUESTION_TASKS, .limit = 10},
+                          large = {.kind = QUESTION_TASKS, .limit = 8000};
+    open_fixture(&f);
+    while (f.tasks < 8000)
+        add_task(&f);
+    ask(&f, &large, &held);
+    await(&f, &held);
+    assert_int_equal(held.rc, 0);
+    f.limits.answers_bytes = 2 * held.answer->len - 1;
+    ask(&f, &large, &waiting);
+    ask(&f, &small, &passing);
+    await(&f, &passing);
+    assert_true(passing.rc == 0 && !waiting.done && reader_wants_room(f.reader));
+    reader_answer_release(passing.answer);
+    reader_answer_release(held.answer);
+    await(&f, &waiting);
+    assert_int_equal(waiting.rc, 0);
+    reader_answer_release(waiting.answer);
+    close_fixture(&f);
+}
+
 static void a_copy_that_falls_behind_is_given_up(void **state) {
     (void)state;
     struct fixture f;
@@ -549,6 +574,7 @@ int main(void) {
         cmocka_unit_test(a_copy_that_differs_is_loaded_anew_and_told),
         cmocka_unit_test(without_memory_the_reason_is_told),
         cmocka_unit_test(an_answer_waits_for_room_and_not_for_ever),
+        cmocka_unit_test(a_small_answer_passes_one_that_waits_for_room),
         cmocka_unit_test(a_copy_that_falls_behind_is_given_up),
         cmocka_unit_test(an_idle_copy_is_freed_and_comes_again),
         cmocka_unit_test(closing_answers_everybody_at_once),

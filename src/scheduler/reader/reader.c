@@ -29,6 +29,7 @@ struct reader_request {
     struct reader *reader;
     struct question question;
     uint64_t since_ms;
+    size_t room_least; /* its answer is not begun with less room */
     reader_done done;
     void *ctx;
 };
@@ -64,7 +65,6 @@ struct reader {
     bool job_given;       /* the copy has it; else its soft state is being copied */
     size_t held;          /* bytes of answers */
     struct buf spare;     /* of an answer that was sent: new memory costs page by page */
-    size_t room_least;    /* the next answer needs more than there was: so much; 0 not known */
     uint64_t used_ms;     /* last answer */
 
     struct copy *copy;
@@ -117,8 +117,12 @@ static void requests_expire(struct reader *r, uint64_t now_ms) {
 struct reader_request *reader_ask(struct reader *r, const struct question *question, reader_done done, void *ctx) {
     struct reader_request *request = r->closing ? NULL : malloc(sizeof *request);
     if (!request) return NULL;
-    *request = (struct reader_request){
-        .reader = r, .question = *question, .since_ms = clock_mono_ms(), .done = done, .ctx = ctx};
+    *request = (struct reader_request){.reader = r,
+                                       .question = *question,
+                                       .since_ms = clock_mono_ms(),
+                                       .room_least = ROOM_BYTES,
+                                       .done = done,
+                                       .ctx = ctx};
     queue_push(&r->waiting, &request->on_list);
     reader_wake(r);
     return request;
@@ -131,9 +135,17 @@ void reader_forget(struct reader_request *request) {
 
 /* ---- answers ---- */
 
+/* Returns the oldest request that has room for its answer, or the oldest that has none; or NULL. */
+static const struct reader_request *oldest_waiting(const struct reader *r, bool with_room) {
+    for (const struct queue *q = r->waiting.next; q != &r->waiting; q = q->next) {
+        const struct reader_request *request = QUEUE_ENTRY(q, struct reader_request, on_list);
+        if ((request->room_least <= r->limits->answers_bytes - r->held) == with_room) return request;
+    }
+    return NULL;
+}
+
 bool reader_wants_room(const struct reader *r) {
-    size_t least = r->room_least > ROOM_BYTES ? r->room_least : ROOM_BYTES;
-    return least > r->limits->answers_bytes - r->held && !queue_empty(&r->waiting);
+    return oldest_waiting(r, false) != NULL;
 }
 
 struct waste {
@@ -217,13 +229,13 @@ static void on_answered(void *ctx, struct copy_job *job) {
     struct reader *r = ctx;
     CHECK(job == r->job && r->job_given);
     r->used_ms = clock_mono_ms();
-    r->room_least = job->rc == ERR_LIMIT ? job->bytes_max + 1 : 0;
+    for (struct queue *q = r->asked.next; job->rc == ERR_LIMIT && q != &r->asked; q = q->next)
+        QUEUE_ENTRY(q, struct reader_request, on_list)->room_least = job->bytes_max + 1;
     if (job->rc == 0) {
         log_event(LOG_DEBUG, "long_read", "index=%" PRIu64 " bytes=%zu us=%" PRIu64, job->index, job->body.len,
                   job->us);
         answer_share(r, job);
     } else if (job->rc == ERR_LIMIT && job->bytes_max == r->limits->answers_bytes) {
-        r->room_least = 0;
         requests_end(&r->asked, ERR_LIMIT, "The answer is too large: ask for a part of it");
     } else if (job->rc == ERR_NOMEM) {
         requests_end(&r->asked, ERR_NOMEM, "This master has no memory for the answer: ask for a part of it");
@@ -233,10 +245,10 @@ static void on_answered(void *ctx, struct copy_job *job) {
     reader_wake(r);
 }
 
-/* The oldest question is next, once there is room for its answer. */
+/* The oldest question is next. One that waits for room lets others pass, so slow readers hold up no small answer. */
 static void job_begin(struct reader *r) {
-    if (queue_empty(&r->waiting) || reader_wants_room(r)) return;
-    const struct reader_request *oldest = QUEUE_ENTRY(r->waiting.next, struct reader_request, on_list);
+    const struct reader_request *oldest = oldest_waiting(r, true);
+    if (!oldest) return;
     r->job = calloc(1, sizeof *r->job);
     if (!r->job) return; /* tried again in the next turn */
     r->job->question = oldest->question;

@@ -9,7 +9,7 @@
  * (invariant `reads_are_one_position`).
  *
  * Bounds (struct reader_limits), and what happens there:
- *   answers_bytes   of answers whose clients still read: the next question waits for room
+ *   answers_bytes   of answers whose clients still read: a question waits for room, and smaller ones pass it
  *   wait_ms         a request that waits so long, for whatever reason, is answered ERR_BUSY
  *   feed_bytes      of commands that the copy has not applied: it is given up, and loaded anew
  *   spare_bytes     of memory that must be left: the copy is given up, and its requests are answered ERR_NOMEM
