@@ -22,6 +22,7 @@
 #define FILES_OWN       64 /* of the agent itself: its directory, links, measuring and removing */
 #define FILES_A_TASK    2  /* while it starts, and while its health is checked */
 #define FILES_LEAST     128
+#define FILES_DNS_MAX   1024
 #define STRAYS_MS       3000 /* between looks at strays, while there are any */
 
 static int send_update(void *ctx, const struct instance *task, const struct update *update) {
@@ -43,6 +44,7 @@ static void agent_stop(struct agent_process *a, int status) {
     uv_close((uv_handle_t *)&a->hup_signal, NULL);
     uv_close((uv_handle_t *)&a->tls_timer, NULL);
     uv_close((uv_handle_t *)&a->strays_timer, NULL);
+    dns_close(a->dns);
     engine_close(a->engine);
     a->parts = 2;
     master_link_close(a->masters, on_part_closed, a);
@@ -68,11 +70,13 @@ static void on_room_changed(void *ctx) {
 }
 
 static void on_welcome(void *ctx) {
-    engine_report_all(((struct agent_process *)ctx)->engine);
+    struct agent_process *a = ctx;
+    dns_linked(a->dns, true);
+    engine_report_all(a->engine);
 }
 
 static void on_lost(void *ctx) {
-    (void)ctx; /* nothing: tasks do not notice masters */
+    dns_linked(((struct agent_process *)ctx)->dns, false);
 }
 
 static void on_http_masters(void *ctx, char *const *masters, size_t n) {
@@ -189,16 +193,17 @@ static void containment_choose(struct agent_process *a) {
               containment_name(&a->containment), a->containment.tmp ? "own" : "shared", a->containment.notice);
 }
 
-/* HTTP gets a quarter of the descriptors at most, and tasks what is left: more could not be started. */
+/* HTTP and DNS get a quarter of the descriptors at most, and tasks what is left: more could not be started. */
 static int files_share_out(struct agent_process *a, struct err *err) {
     a->descriptors = descriptors_raise();
     if (a->descriptors < FILES_LEAST)
         return err_set(err, ERR_LIMIT, "this process may open %" PRIu64 " files, an agent needs %d: raise `ulimit -n`",
                        a->descriptors, FILES_LEAST);
     http_limits_default(&a->http_limits);
-    if (a->descriptors / 4 < a->http_limits.connections_max)
-        a->http_limits.connections_max = (unsigned)(a->descriptors / 4);
-    uint64_t places = (a->descriptors - a->http_limits.connections_max - FILES_OWN) / FILES_A_TASK;
+    a->dns_sockets = a->descriptors / 16 < FILES_DNS_MAX ? (unsigned)(a->descriptors / 16) : FILES_DNS_MAX;
+    uint64_t http = a->descriptors / 4 - a->dns_sockets;
+    if (http < a->http_limits.connections_max) a->http_limits.connections_max = (unsigned)http;
+    uint64_t places = (a->descriptors - a->http_limits.connections_max - a->dns_sockets - FILES_OWN) / FILES_A_TASK;
     a->few_files = places < a->config.tasks_max;
     if (!a->few_files) return 0;
     log_event(LOG_INFO, "few_files",
@@ -317,6 +322,7 @@ static int parts_open(struct agent_process *a, struct err *err) {
     bool changed;
     rc = strays_look(a, &changed, err); /* before a copied directory's tasks are taken for ended */
     if (rc) goto close_http;
+    names_open(a); /* before any task starts */
     rc = engine_start(a, err);
     if (rc) goto close_http;
     rc = masters_open(a, err);
@@ -326,6 +332,7 @@ static int parts_open(struct agent_process *a, struct err *err) {
 close_engine:
     engine_close(a->engine);
 close_http:
+    dns_close(a->dns);
     a->parts = 1;
     http_server_close(a->http, on_part_closed, a);
     return rc;
@@ -374,6 +381,7 @@ static int agent_run(struct agent_process *a, struct err *err) {
     if (rc == 0) http_masters_guess(a);
     (void)uv_run(&a->loop, UV_RUN_DEFAULT);
     if (a->engine) engine_free(a->engine);
+    dns_free(a->dns);
     host_file_free(a->host_file);
     tasks_scope_close(&a->scope);
     (void)uv_loop_close(&a->loop);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What the parts of the running agent share: agent.c (wiring), hello.c (Hello and task lists), orders.c (orders and
- * reports), api.c, metrics.c and files.c (HTTP). */
+ * reports), names.c (DNS), api.c, metrics.c and files.c (HTTP). */
 #ifndef CONCLAVE_AGENT_AGENT_PRIVATE_H
 #define CONCLAVE_AGENT_AGENT_PRIVATE_H
 
@@ -13,6 +13,7 @@
 #include "agent/store.h"
 #include "agent/strays.h"
 #include "agent/tasks_scope.h"
+#include "dns/dns.h"
 #include "net/host_file.h"
 #include "net/http.h"
 #include "net/net.h"
@@ -30,7 +31,9 @@ struct agent_process {
     struct master_link *masters;
     struct host_file *host_file; /* tells commands on this host where the masters are */
     struct http_server *http;
-    struct tls *tls; /* NULL: none */
+    struct dns *dns;      /* NULL: it is off */
+    unsigned dns_sockets; /* its share of the descriptors */
+    struct tls *tls;      /* NULL: none */
     uv_signal_t term_signal, int_signal, hup_signal;
     uv_timer_t tls_timer;     /* looks for new certificates */
     struct strays strays;     /* what runs here and is no longer ours to order */
@@ -56,6 +59,9 @@ void task_list_send(struct agent_process *a);
 void order_take(struct agent_process *a, uint16_t type, const uint8_t *payload, size_t len);
 /* One update to the leader: see engine_options.send. */
 int report_send(struct agent_process *a, const struct instance *task, const struct update *update);
+
+/* Starts the name server, and with --dns points tasks to it. What fails is logged, and the agent goes on. */
+void names_open(struct agent_process *a);
 
 /* Appends the text of /metrics. */
 void metrics_write(const struct agent_process *a, struct buf *ret);

@@ -11,6 +11,7 @@
 
 #include "base/flags.h"
 #include "base/hex.h"
+#include "dns/message.h"
 #include "net/host_file.h"
 #include "wire/resources_use.h"
 
@@ -18,7 +19,7 @@
 #define DISK_RESERVE_MB 5120u
 
 struct texts { /* flags as given */
-    const char *masters, *listen, *advertise, *resources, *attributes, *hostname, *cluster_id;
+    const char *masters, *listen, *advertise, *resources, *attributes, *hostname, *cluster_id, *dns_listen;
     struct log_options log;
 };
 
@@ -87,6 +88,16 @@ static int addresses_read(const struct texts *t, struct agent_config *c, struct 
     return 0;
 }
 
+static int dns_read(const char *text, struct agent_config *c, struct err *err) {
+    if (*text && address_parse(text, DNS_PORT, ADDRESS_NUMERIC, &c->dns_listen, err))
+        return err_wrap(err, "--dns-listen");
+    if (wildcard(c->dns_listen.host))
+        return err_set(err, ERR_INVALID, "--dns-listen: name one address of this host, not all of them");
+    if (c->dns && c->dns_listen.port != DNS_PORT)
+        return err_set(err, ERR_INVALID, "--dns needs --dns-listen on port 53, because resolv.conf cannot name a port");
+    return 0;
+}
+
 /* What there is on this host, less what it needs itself. */
 static void host_look(const char *work_dir, struct resources_host *ret) {
     struct sysinfo info;
@@ -123,6 +134,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
     struct agent_config c = {.cgroups = true, .tasks_max = 10000, .kept_max = 1000, .kept_age_s = 7 * 86400};
     struct texts t = {.masters = "",
                       .listen = "0.0.0.0",
+                      .dns_listen = "127.64.0.53",
                       .advertise = "",
                       .resources = "",
                       .attributes = "",
@@ -143,6 +155,9 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
         RUN_DIR_FLAG(c.run_dir),
         {"cgroups", FLAG_BOOL, &c.cgroups, 0, 0, false, NULL, "limit tasks by control groups where possible"},
         {"shared-tmp", FLAG_BOOL, &c.shared_tmp, 0, 0, false, NULL, "tasks see this host's /tmp, not one of their own"},
+        {"dns", FLAG_BOOL, &c.dns, 0, 0, false, NULL, "tasks get a resolv.conf that finds services as NAME.conclave"},
+        {"dns-listen", FLAG_STRING, &t.dns_listen, 0, 0, false, "HOST[:PORT]",
+         "address of the name server, empty for none; 127.64.0.53:53"},
         {"adopt", FLAG_BOOL, &c.adopt, 0, 0, false, NULL,
          "take over the work directory of another machine, whose agent is gone"},
         {"tasks-max", FLAG_U64, &c.tasks_max, 1, 15000, false, "N", "tasks at a time; 10000"},
@@ -160,6 +175,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
     if (rc == 0 && rest < argc) rc = err_set(err, ERR_INVALID, "'%.60s' is not expected", argv[rest]);
     if (rc == 0) rc = log_level_read(&t.log, &c.log_level, err);
     if (rc == 0) rc = addresses_read(&t, &c, err);
+    if (rc == 0) rc = dns_read(t.dns_listen, &c, err);
     if (rc == 0 && *t.cluster_id) rc = cluster_id_read(t.cluster_id, &c, err);
     if (rc == 0 && *t.hostname) (void)snprintf(c.hostname, sizeof c.hostname, "%.255s", t.hostname);
     if (rc == 0 && !*t.hostname && gethostname(c.hostname, sizeof c.hostname - 1) != 0)

@@ -33,9 +33,11 @@ struct agent_config {
     size_t attribute_n;
     bool cluster_id_set;
     uint8_t cluster_id[16];
-    struct tls_files tls; /* none: links without TLS */
-    bool cgroups;         /* use control groups where the host permits */
-    bool shared_tmp;      /* tasks see the host's /tmp */
+    struct tls_files tls;      /* none: links without TLS */
+    bool cgroups;              /* use control groups where the host permits */
+    bool shared_tmp;           /* tasks see the host's /tmp */
+    struct address dns_listen; /* of the name server; port 0: there is none */
+    bool dns;                  /* tasks get a resolv.conf that names it */
     uint64_t tasks_max, kept_max, kept_age_s;
     enum log_level log_level;
     bool adopt; /* the work directory may be another machine's */

@@ -15,6 +15,12 @@ static bool below(const char *path, const char *directory) {
     return strncmp(path, directory, len) == 0 && (path[len] == '/' || path[len] == '\0');
 }
 
+static int probe(const struct containment *c, const char *work, struct err *err) {
+    char directory[4096 + 8]; /* stands for a sandbox: the agent's own, so nothing is mounted below it */
+    (void)snprintf(directory, sizeof directory, "%s/meta", work);
+    return spawn_probe(c, work, directory, err);
+}
+
 void containment_find(bool shared_tmp, const char *work, struct containment *ret) {
     /* Root needs no user namespace, and could not change to the users of its tasks inside one. */
     struct containment c = {.namespaces = true,
@@ -24,14 +30,12 @@ void containment_find(bool shared_tmp, const char *work, struct containment *ret
                             .var_tmp = !shared_tmp && !below(work, "/var/tmp"),
                             .shm = !below(work, "/dev/shm")};
     struct err full = {0}, without_proc = {0};
-    char directory[4096 + 8]; /* stands for a sandbox: the agent's own, so nothing is mounted below it */
-    (void)snprintf(directory, sizeof directory, "%s/meta", work);
-    if (spawn_probe(&c, work, directory, &full) == 0) {
+    if (probe(&c, work, &full) == 0) {
         *ret = c;
         return;
     }
     c.own_proc = false;
-    if (spawn_probe(&c, work, directory, &without_proc) == 0) {
+    if (probe(&c, work, &without_proc) == 0) {
         (void)snprintf(c.notice, sizeof c.notice, "tasks see the processes of this host (%.150s)", full.text);
     } else {
         c = (struct containment){0};
@@ -42,6 +46,14 @@ void containment_find(bool shared_tmp, const char *work, struct containment *ret
             without_proc.text);
     }
     *ret = c;
+}
+
+int containment_resolv_conf(struct containment *c, const char *work, struct err *err) {
+    if (!c->namespaces) return err_set(err, ERR_FORBIDDEN, "this host permits no mount namespaces");
+    (void)snprintf(c->resolv_conf, sizeof c->resolv_conf, "%s/meta/resolv.conf", work);
+    int rc = probe(c, work, err);
+    if (rc) c->resolv_conf[0] = '\0';
+    return rc;
 }
 
 const char *containment_name(const struct containment *c) {

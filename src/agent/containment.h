@@ -5,8 +5,11 @@
 #ifndef CONCLAVE_AGENT_CONTAINMENT_H
 #define CONCLAVE_AGENT_CONTAINMENT_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <sys/types.h>
+
+#include "base/err.h"
 
 struct containment {
     bool namespaces;     /* false: none of those below; the shim then finds the task's processes by their parents */
@@ -14,12 +17,15 @@ struct containment {
     bool own_proc;       /* the task's /proc shows the task's processes alone */
     bool tmp, var_tmp;   /* these directories are the task's own, kept in its sandbox */
     bool shm;            /* so is /dev/shm, which goes with the task */
-    char notice[256];    /* what the host refused; "" when nothing is missing */
+    char resolv_conf[PATH_MAX]; /* the file that covers the host's resolv.conf; "": none */
+    char notice[256];           /* what the host refused; "" when nothing is missing */
 };
 
 /* Tries from the strongest to the weakest. `work` is the real path of the work directory. A /tmp or /dev/shm that holds
  * it stays the host's, or no task would find its sandbox. */
 void containment_find(bool shared_tmp, const char *work, struct containment *ret);
+/* Has tasks see meta/resolv.conf of the work directory as /etc/resolv.conf, if the host permits that. */
+int containment_resolv_conf(struct containment *c, const char *work, struct err *err);
 
 /* "full", "user namespace", "no own /proc", "user namespace, no own /proc" or "none". */
 const char *containment_name(const struct containment *c);

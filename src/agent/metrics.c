@@ -67,6 +67,15 @@ static void metrics_masters(struct buf *out, const struct master_link *masters) 
         m->other_cluster_refused);
 }
 
+static void metrics_dns(struct buf *out, const struct dns *dns) {
+    const struct dns_stats s = dns_stats(dns);
+    put(out, "dns", "gauge", "1 while the name server listens", dns != NULL);
+    put(out, "dns_fresh_total", "counter", "queries for services that got a current answer", s.fresh);
+    put(out, "dns_stale_total", "counter", "queries that got an old answer because no leader answered", s.stale);
+    put(out, "dns_failed_total", "counter", "queries that got SERVFAIL because no leader answered", s.failed);
+    put(out, "dns_forwarded_total", "counter", "queries for other names", s.forwarded);
+}
+
 static void metrics_alarms(struct buf *out, const struct room *room) {
     for (int i = 0; i < ROOM_LACKS; i++) {
         char name[NAME_BYTES];
@@ -80,6 +89,7 @@ void metrics_write(const struct agent_process *a, struct buf *ret) {
     struct process_usage usage;
     metrics_masters(ret, a->masters);
     metrics_tls(ret, a->tls);
+    metrics_dns(ret, a->dns);
     metrics_tasks(ret, a->engine);
     metrics_alarms(ret, engine_room(a->engine));
     process_usage(&usage);

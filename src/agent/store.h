@@ -10,6 +10,7 @@
  *   meta/machine      machine id of the host whose agent this is; none where the host has none
  *   meta/masters      HOST:PORT,... of the masters by the leader's last list
  *   meta/groups       the control groups that its tasks stand in, one a line: for who removes the directory
+ *   meta/resolv.conf  that of tasks, written at each start with --dns
  *   meta/launches     the journal (journal.h)
  *   containers/...    container_dir.h
  *

@@ -228,7 +228,7 @@ static void masters_text(const struct dev_cluster *c, bool ids, char *ret, size_
 }
 
 int dev_node_start(struct dev_cluster *c, struct dev_node *node, struct err *err) {
-    char log[600], id[16], peers[160], masters[160], listen[64];
+    char log[600], id[16], peers[160], masters[160], listen[64], dns[64];
     struct dev_tls_paths tls = {0};
     dev_tls_paths(c, node, &tls);
     const char *resources = c->resources[0] ? c->resources : RESOURCES_AGENT_USUAL;
@@ -265,6 +265,8 @@ int dev_node_start(struct dev_cluster *c, struct dev_node *node, struct err *err
                      listen,
                      (char *)"--resources",
                      (char *)resources,
+                     (char *)"--dns",
+                     dns,
                      (char *)"--run-dir=",
                      c->tls ? (char *)"--tls-ca" : NULL,
                      tls.ca,
@@ -277,6 +279,7 @@ int dev_node_start(struct dev_cluster *c, struct dev_node *node, struct err *err
     (void)snprintf(log, sizeof log, "%s.log", node->dir);
     (void)snprintf(id, sizeof id, "%u", node->id);
     (void)snprintf(listen, sizeof listen, "%s", node->host);
+    (void)snprintf(dns, sizeof dns, "--dns-listen=127.64.0.%u", 52 + node->id);
     masters_text(c, true, peers, sizeof peers);
     masters_text(c, false, masters, sizeof masters);
     pid_t pid = fork();

@@ -210,3 +210,13 @@ void resources_json_messages(struct json_writer *w, const struct resources *r) {
     json_end_array(w);
     arena_done(&arena);
 }
+
+size_t resources_mesos_ports_of(const struct resources *r, uint16_t *ret, size_t max) {
+    Mesos__V1__Resource **messages = NULL;
+    struct arena arena;
+    size_t n = 0, count = 0;
+    arena_init(&arena, 4u << 20);
+    if (resources_to_mesos(r, NULL, &arena, &n, &messages) == 0) count = resources_mesos_ports(n, messages, ret, max);
+    arena_done(&arena);
+    return count;
+}

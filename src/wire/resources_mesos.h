@@ -29,6 +29,8 @@ int resources_from_mesos(size_t n, Mesos__V1__Resource *const *messages, struct 
 /* The numbers of a task's ports in the order in which its framework gave them, which a set does not keep. Returns how
  * many there are, at most `max`. */
 size_t resources_mesos_ports(size_t n, Mesos__V1__Resource *const *messages, uint16_t *ret, size_t max);
+/* The same for the TaskInfo that resources_to_mesos makes of `r`. Returns 0 without memory. */
+size_t resources_mesos_ports_of(const struct resources *r, uint16_t *ret, size_t max);
 
 /* The parts as messages in the arena, in the order of the set. Role "*" and type are always set; allocation_info holds
  * `allocation_role` unless that is NULL. ERR_LIMIT or ERR_NOMEM if the arena refuses. *ret is NULL when *ret_n is 0. */

@@ -19,7 +19,7 @@ packages_of() {
         ;;
     unit) echo libcmocka-dev procps ;;
     lint) echo clang clang-format clang-tidy cppcheck libclang-rt-14-dev shellcheck git binutils ;;
-    integration) echo bash-completion zsh man-db chromium mmdebstrap util-linux mount iproute2 ;;
+    integration) echo bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap util-linux mount iproute2 ;;
     clients) echo ca-certificates curl procps ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
     bench) echo etcd-server nghttp2-client util-linux procps git ;;

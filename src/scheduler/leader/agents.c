@@ -189,6 +189,8 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         frame_report(a, l, payload, len, &arena);
     else if (type == FRAME(TASK_LIST) && ours)
         frame_task_list(a, l, payload, len, &arena);
+    else if (type == FRAME(LOOKUP) && ours)
+        agents_lookup_take(a, l, payload, len, &arena);
     else if (type == FRAME(PONG))
         frame_pong(l, payload, len, &arena);
     else if (l->state == LINK_NEW)

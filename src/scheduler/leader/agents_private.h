@@ -7,6 +7,7 @@
  *   agents_fence.c      agents that have obeyed newer masters than these
  *   agents_twins.c      two processes that claim to be one agent
  *   agents_condition.c  what an agent lacks
+ *   agents_lookup.c     where the copies of a service are, for DNS
  *   agents_absent.c     what time does to agents: those that stay away, and drained ones
  *   agents_orders.c     refusals, orders, who leads
  *   agents_links.c      which agent is on which link
@@ -25,6 +26,7 @@
 #include "base/slab.h"
 #include "conclave/link.pb-c.h"
 #include "scheduler/leader/agents.h"
+#include "wire/arena.h"
 
 #define AGENT_LINK_MAGIC      0x41474c4bu
 #define AGENTS_ARENA_MAX      (16u << 20)
@@ -33,6 +35,7 @@
 #define AGENTS_SILENT_PINGS   5
 #define AGENTS_SPARE_WAITING  4096
 #define AGENTS_OUTSIDERS_MAX  64
+#define AGENTS_LOOKUP_CURSORS 1024
 #define AGENTS_TWINS_MAX      16
 #define AGENTS_TWIN_MS        90000 /* a twin that is silent for so long has gone: it retries within 30 s */
 
@@ -119,6 +122,8 @@ struct agents {
     struct report_waiting *spare_waiting; /* kept for re-use */
     unsigned spare_count;
     uint64_t failure_logged_ms; /* of a handshake, at most one line a second */
+    uint64_t lookups_paid_us;   /* when the time that lookups have taken is within their share again */
+    uint64_t lookup_cursors[AGENTS_LOOKUP_CURSORS]; /* by service: the slot at which its last answer was full */
     void (*closed)(void *ctx);
     void *closed_ctx;
 };
@@ -163,6 +168,12 @@ void agents_merge(struct agents *a, struct agent_link *l, Conclave__Link__TaskKe
 void agents_condition_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len);
 /* Adds the alarms that agents report of themselves. */
 void agents_condition_alarms(struct agents *a, struct alarms *ret);
+
+/* ---- agents_lookup.c ---- */
+
+/* Answers a LOOKUP frame, unless lookups have used up their share of the thread. */
+void agents_lookup_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                        struct arena *arena);
 
 /* ---- agents_fence.c ---- */
 

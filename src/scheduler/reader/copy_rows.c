@@ -17,14 +17,8 @@ bool whereabouts_find(const struct state *state, const struct slot *slot, const 
         .agent = state_agent(state, task->agent),
         .version = state_version(state, task->number == slot->old_task ? slot->old_version : slot->version)};
     struct resources taken = task_resources(task);
-    Mesos__V1__Resource **parts = NULL;
-    struct arena arena;
-    size_t n = 0;
     (void)address_split(ret->agent->http, ret->address);
-    arena_init(&arena, ROW_ARENA_MAX);
-    if (resources_to_mesos(&taken, NULL, &arena, &n, &parts) == 0)
-        ret->port_count = resources_mesos_ports(n, parts, ret->numbers, ret->version->parsed->n_port_names);
-    arena_done(&arena);
+    ret->port_count = resources_mesos_ports_of(&taken, ret->numbers, ret->version->parsed->n_port_names);
     resources_done(&taken);
     return true;
 }

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Passes queries on to the host's name servers, one after the other, and keeps nothing.
+ *
+ * Each attempt has its own socket and a random id, which makes a response hard to forge. Equal queries share one
+ * attempt. That also ends a loop: a query that comes back to us waits for itself, and fails with it. */
+#ifndef CONCLAVE_DNS_FORWARDER_H
+#define CONCLAVE_DNS_FORWARDER_H
+
+#include "dns/listener.h"
+#include "dns/resolv_conf.h"
+
+struct dns_forwarder {
+    uv_loop_t *loop;
+    const char *own;
+    unsigned sockets, sockets_max, requests;
+    struct queue forwards;
+    struct resolv_servers servers;
+    uint64_t read_ms; /* when resolv.conf was read */
+};
+
+/* `own` is the host that must not be asked; it is borrowed. */
+void dns_forwarder_init(struct dns_forwarder *forwarder, uv_loop_t *loop, const char *own, unsigned sockets_max);
+/* Takes over the request. It gets SERVFAIL if no server helps, or if too many are under way. */
+void dns_forward(struct dns_forwarder *forwarder, struct dns_request *request);
+/* Fails what is under way. */
+void dns_forwarder_close(struct dns_forwarder *forwarder);
+
+#endif

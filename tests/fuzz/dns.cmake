@@ -1,0 +1,1 @@
+conclave_fuzzer(fuzz_dns SOURCES fuzz_dns.c LIBS conclave_dns)
