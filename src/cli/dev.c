@@ -173,7 +173,7 @@ static int dev_up(struct dev *d, const char *node) {
     nodes_message(&d->cluster, leader, d->o.output);
     if (d->o.output == OUTPUT_TABLE)
         printf("\n%u masters and %u agents are up after %" PRIu64 " ms; master %" PRIu64 " leads.\n"
-               "API: http://%s (other masters redirect to the leader)\n\nTry:\n"
+               "Web page and API: http://%s (or any other master)\n\nTry:\n"
                "  conclave run 'echo hello from $(hostname)'\n"
                "  conclave dev kill leader      # watch the fail-over; conclave dev up starts it again\n"
                "  conclave log ls --limit 20    # see what is in the replicated log\n",

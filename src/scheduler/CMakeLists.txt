@@ -18,3 +18,13 @@ if(CONCLAVE_TESTS)
   conclave_library(conclave_scheduler_test SOURCES ${CONCLAVE_SCHEDULER_SOURCES}
     LIBS conclave_core conclave_consensus_test conclave_wire conclave_net PkgConfig::UV)
 endif()
+
+# The web page. The script runs at every build, and touches only the files that have changed.
+set(page_dir "${PROJECT_BINARY_DIR}/page-files")
+set(page_files index.html main.js style.css icon.svg)
+list(TRANSFORM page_files PREPEND "${page_dir}/")
+set(CONCLAVE_PAGE_WORK "${PROJECT_SOURCE_DIR}/build/page" CACHE PATH "Where the web page is bundled, once for all presets")
+add_custom_target(page COMMAND bash "${PROJECT_SOURCE_DIR}/web/build.sh" "${CONCLAVE_PAGE_WORK}" "${page_dir}"
+  BYPRODUCTS ${page_files} COMMENT "Bundling the web page" VERBATIM)
+set_source_files_properties(api/api_page.c PROPERTIES
+  COMPILE_DEFINITIONS "PAGE_DIR=\"${page_dir}\"" OBJECT_DEPENDS "${page_files}")

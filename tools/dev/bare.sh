@@ -126,6 +126,10 @@ chmod 755 "$root/usr/sbin/policy-rc.d"
 SECONDS=0
 in_root 900 './dev up'
 say "bare: ./dev up took $SECONDS s"
+exec 3<>/dev/tcp/127.0.0.11/5050
+printf 'GET / HTTP/1.0\r\nHost: 127.0.0.11\r\nAccept: text/html\r\n\r\n' >&3
+timeout 20 grep -q /page/main.js <&3 || die "the master serves no web page: $(cat "$root$inside/build/page/fetch.log")"
+exec 3>&-
 in_root 60 'build/conclave dev down'
 if [ -z "$up_only" ]; then
     SECONDS=0

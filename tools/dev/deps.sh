@@ -22,7 +22,7 @@ packages_of() {
     integration) echo bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap util-linux mount iproute2 ;;
     clients) echo ca-certificates curl procps ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
-    bench) echo etcd-server nghttp2-client util-linux procps git ;;
+    bench) echo chromium etcd-server nghttp2-client util-linux procps git ;;
     bare) echo debootstrap ca-certificates git ;;
     *) usage_error "unknown set of packages '$1'" ;;
     esac
@@ -30,7 +30,9 @@ packages_of() {
 
 tools_of() {
     case $1 in
-    unit | bench) echo python ;;
+    build) echo npm-or-pip ;;
+    unit) echo python ;;
+    integration | bench) echo python node ;;
     lint) echo python go ;;
     clients) echo python node go ;;
     jepsen) echo go ;;
@@ -61,6 +63,12 @@ missing_tool_packages() {
             else
                 die "node $have is on PATH without npm, and Debian's npm cannot stand beside it: install the npm of your node"
             fi
+        fi
+        ;;
+    npm-or-pip) # without npm, web/build.sh fetches it with pip
+        if ! command -v npm >/dev/null; then
+            command -v python3 >/dev/null || echo python3
+            python3 -c 'import pip' 2>/dev/null || echo python3-pip-whl ca-certificates
         fi
         ;;
     go)

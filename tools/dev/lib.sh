@@ -36,6 +36,7 @@ build_preset() {
         say "building preset '$preset' failed; the whole output is in ${log#"$CONCLAVE_TOP"/}"
         return 1
     fi
+    sed -n '/^warning: the web page/p' "$log" >&2
     say "built: preset $preset"
 }
 

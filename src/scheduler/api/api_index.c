@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * GET /: a page without scripts that shows who leads and what runs, with links to more. */
+ * GET /: the web page for a browser. Other clients get a few lines of text about who leads and what runs. */
 #include "scheduler/api/handlers.h"
 
 #include <inttypes.h>
@@ -25,36 +25,36 @@ static void index_cluster(const struct master_parts *parts, struct buf *page) {
         c.tasks_ever[TASK_FINISHED], c.tasks_ever[TASK_FAILED], c.tasks_ever[TASK_KILLED], c.tasks_ever[TASK_LOST]);
 }
 
-void api_index(struct call *call) {
+static void index_text(struct call *call) {
     const struct leader *lead = call->lead;
     const char *leader = NULL;
     struct buf page;
     struct replica_status r;
     buf_init(&page, 64u << 10);
     replica_status(lead->replica, &r);
-    (void)buf_append_str(&page,
-                         "<!doctype html><meta charset=utf-8><meta http-equiv=refresh content=2><title>Conclave</title>"
-                         "<style>body{font:15px/1.5 monospace;margin:3em}</style><h1>Conclave</h1><pre>");
     (void)buf_printf(&page,
                      "master      %" PRIu64 " (%s), term %" PRIu64 ", applied %" PRIu64 " of %" PRIu64 " committed\n",
                      r.node_id, lead->current ? "leader" : "follower", r.term, r.applied_index, r.commit_index);
     if (leader_known(lead, &leader, NULL))
-        (void)buf_printf(&page, "leader      master %" PRIu64 " at <a href=\"http://%s/\">%s</a>\n", lead->leader_id,
-                         leader, leader);
+        (void)buf_printf(&page, "leader      master %" PRIu64 " at %s\n", lead->leader_id, leader);
     else
         (void)buf_append_str(&page, "leader      none known\n");
     index_cluster(call->parts, &page);
-    (void)buf_append_str(
-        &page,
-        "\n<a href=/conclave/v1/status>status</a>  <a href=/conclave/v1/tasks>tasks</a>  "
-        "<a href=/conclave/v1/agents>agents</a>  <a href=/conclave/v1/log>log</a>  <a href=/metrics>metrics</a>  "
-        "<a href=/state>state</a> (as Mesos has it)</pre>");
-    const struct http_field type = {"Content-Type", "text/html; charset=utf-8"};
+    (void)buf_append_str(&page, "\nA browser gets the web page here. Programs ask /conclave/v1/status and /metrics.\n");
+    const struct http_field type = {"Content-Type", "text/plain; charset=utf-8"};
     if (page.failed)
         reply_unavailable(call->x, "Out of memory");
     else
         http_reply(call->x, 200, &type, 1, page.data, page.len);
     buf_done(&page);
+}
+
+void api_index(struct call *call) {
+    const char *accept = http_request_header(call->request, "Accept");
+    if (accept && strstr(accept, "text/html"))
+        api_page(call);
+    else
+        index_text(call);
 }
 
 void api_health(struct call *call) {

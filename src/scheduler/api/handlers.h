@@ -15,7 +15,8 @@ void api_tasks(struct call *call);
 void api_version(struct call *call);
 void api_redirect(struct call *call);
 
-void api_index(struct call *call); /* api_index.c: the page */
+void api_page(struct call *call);  /* api_page.c */
+void api_index(struct call *call); /* api_index.c */
 void api_health(struct call *call);
 
 void api_metrics(struct call *call); /* metrics.c */

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads and changes, at whichever master the event stream is connected to (docs/API.md).
+import { signal } from '@preact/signals';
+import { useEffect, useState } from 'preact/hooks';
+import { withQuery } from './route.js';
+import { changes, origin, sleep } from './stream.js';
+
+const TIMEOUT_MS = 30000;
+const PAUSE_MS = 700;
+
+export const url = (path, query) => `${origin.peek()}/conclave/v1/${withQuery(path, query)}`;
+export const servicePath = (name) => `services/${encodeURIComponent(name)}`;
+
+// The masters' clock, so that "5 s ago" is right on a laptop whose own clock is wrong.
+export const now = signal(Date.now());
+let skew = 0;
+setInterval(() => (now.value = Date.now() + skew), 1000);
+
+async function ask(address, options, unanswered) {
+  const abort = new AbortController();
+  const timer = setTimeout(() => abort.abort(), TIMEOUT_MS);
+  const unsubscribe = origin.subscribe((current) => address.startsWith(current) || abort.abort());
+  let answer, text;
+  try {
+    answer = await fetch(address, { ...options, cache: 'no-store', signal: abort.signal });
+    text = (await answer.text()).trim();
+  } catch {
+    throw new Error(unanswered);
+  } finally {
+    clearTimeout(timer);
+    unsubscribe();
+  }
+  if (!answer.ok) throw Object.assign(new Error(text || answer.statusText), { status: answer.status });
+  const lines = answer.headers.get('Content-Type')?.includes('ndjson');
+  return lines ? text.split('\n').map((line) => JSON.parse(line)) : JSON.parse(text);
+}
+
+export async function read(path, query) {
+  const data = await ask(url(path, query), {}, 'The master does not answer.');
+  if (data.now_wall_ms) skew = data.now_wall_ms - Date.now();
+  return data;
+}
+
+// A change is never repeated by the page, because one without an answer may have happened.
+export async function change(method, path, body = {}, query = {}) {
+  const options = { method, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) };
+  const unknown = 'The master did not answer, so the outcome is unknown. Check the history before you try again.';
+  const answer = await ask(url(path, query), options, unknown);
+  changes.value++;
+  return answer;
+}
+
+// Keeps one answer fresh: it is read again after events, unless `live` is false, and every `every` milliseconds.
+// The old answer stays on the screen meanwhile, and while a master fails. Without a path nothing is read.
+export function useRead(path, query, { every = 4000, live = true } = {}) {
+  const key = path && withQuery(path, query);
+  const [result, setResult] = useState({});
+  useEffect(() => {
+    let wanted = Boolean(key);
+    (async () => {
+      for (let data, failures = 0; wanted; ) {
+        const seen = changes.peek(), begun = performance.now();
+        let error;
+        try {
+          data = await read(key);
+          failures = 0;
+        } catch (failure) {
+          const refused = failure.status < 500;
+          if (refused) data = undefined;
+          if (refused || ++failures > 2) error = failure;
+        }
+        if (wanted) setResult({ data, error });
+        // Slow answers are asked for less often, so that open pages do not add to a master's trouble.
+        await sleep(Math.min(5000, PAUSE_MS + 2 * (performance.now() - begun)));
+        const due = () => failures || performance.now() - begun > every || (live && changes.peek() !== seen);
+        while (wanted && (document.hidden || !due())) await sleep(200);
+      }
+    })();
+    return () => (wanted = false);
+  }, [key]);
+  return key ? result : {};
+}
+
+// The newest events that match, the newest first.
+export function useEvents(filter) {
+  const result = useRead(filter && 'events', { last: 50, ...filter, follow: 0 }, { every: 30000 });
+  return { ...result, data: result.data?.filter((line) => line.id).reverse() };
+}

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+// Everything that changes the cluster. Each action first says what it will do, and asks.
+import { useState } from 'preact/hooks';
+import { change, read, servicePath } from '../lib/api.js';
+import { count } from '../lib/format.js';
+import { html } from '../lib/html.js';
+import { link, serviceLink } from '../lib/route.js';
+import { Field, Form, open, tell } from './dialog.js';
+import { Difference, differences } from './difference.js';
+
+const post = (name, verb, body) => change('POST', `${servicePath(name)}/${verb}`, body);
+const command = (name, body) => change('POST', `commands/${name}`, body);
+
+function RunForm() {
+  const [kind, setKind] = useState('service');
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const act = async ({ name, command: line, copies, cpus, memory, cron }) => {
+    const spec = { command: line, deploy: { resources: { reservations: { cpus, memory: `${memory}M` } } } };
+    if (/\$\{?PORT\b/.test(line)) spec.ports = ['http'];
+    if (kind === 'service') spec.deploy.replicas = Number(copies);
+    else spec['x-schedule'] = cron ? { cron, zone } : {};
+    await change('PUT', servicePath(name), spec, { if_revision: 0 });
+    location.hash = serviceLink(name);
+  };
+  return html`
+    <${Form} title="Run a command" verb="Run" done="The command was accepted." act=${act}>
+      <${Field} label="Name" name="name" placeholder="web" required />
+      <${Field} label="Command" name="command" class="mono" placeholder="python3 -m http.server $PORT" required />
+      <label class="field">
+        <span>How</span>
+        <select value=${kind} onChange=${(event) => setKind(event.target.value)}>
+          <option value="service">As a service that is kept running</option>
+          <option value="once">Once, now</option>
+          <option value="cron">On a schedule</option>
+        </select>
+      </label>
+      ${kind === 'cron' && html`
+        <${Field} label="Schedule" name="cron" placeholder="30 2 * * *" hint="As in cron, in ${zone}." required />`}
+      <div class="fields">
+        ${kind === 'service' && html`
+          <${Field} label="Copies" name="copies" type="number" min="0" defaultValue="1" required />`}
+        <${Field} label="CPUs" name="cpus" type="number" min="0.01" step="any" defaultValue="0.1" required />
+        <${Field} label="Memory (MiB)" name="memory" type="number" min="1" defaultValue="128" required />
+      </div>
+    <//>`;
+}
+
+// The update carries the revision that the form was opened at, so it never overwrites a colleague's change.
+function UpdateForm({ service: { name, revision, role }, spec }) {
+  const [text, setText] = useState(JSON.stringify(spec, null, 2));
+  let preview;
+  try {
+    preview = html`<${Difference} fields=${differences(spec, JSON.parse(text))} same="You have changed nothing yet." />`;
+  } catch (error) {
+    preview = html`<p class="reason warn">This is not valid JSON: ${error.message}</p>`;
+  }
+  return html`
+    <${Form} title="Update ${name}" verb="Update" done="The update of ${name} has begun."
+      act=${() => change('PUT', servicePath(name), JSON.parse(text), { if_revision: revision, role })}>
+      <label class="field">
+        <span>Definition (a Compose service, as JSON)</span>
+        <textarea class="mono" rows="14" spellcheck=${false} value=${text}
+          onInput=${(event) => setText(event.target.value)} />
+      </label>
+      ${preview}
+    <//>`;
+}
+
+export const run = () => open(RunForm);
+
+export const update = ({ name }) => read(servicePath(name), { limit: 1 }).then(
+  ({ services, versions }) => open(UpdateForm, { service: services[0], spec: versions.find((one) => one.wanted).spec }),
+  (error) => tell(error.message));
+
+export const scale = ({ name, count: copies }) => open(Form, {
+  title: `Scale ${name}`, verb: 'Scale', done: `${name} was scaled.`,
+  children: html`<${Field} label="Copies" name="copies" type="number" min="0" defaultValue=${copies} required />`,
+  act: (form) => post(name, 'scale', { count: Number(form.copies) }),
+});
+
+export const rollBack = ({ name, revision }, from, to) => open(Form, {
+  title: `Roll ${name} back to version ${to.version}`, verb: 'Roll back', done: `${name} is being rolled back.`,
+  children: html`<${Difference} fields=${differences(from.spec, to.spec)} />`,
+  act: () => post(name, 'rollback', { version: to.version, if_revision: revision }),
+});
+
+export const restart = ({ name, stopped }) => open(Form, {
+  title: `${stopped ? 'Start' : 'Restart'} ${name}`, verb: stopped ? 'Start' : 'Restart', done: `${name} is starting.`,
+  text: stopped ? 'It runs again as it did before it was stopped.' : 'Every copy is replaced, as in an update.',
+  act: () => post(name, 'restart'),
+});
+
+export const runNow = ({ name }) => open(Form, {
+  title: `Run ${name} now`, verb: 'Run now', done: `A run of ${name} was requested.`,
+  text: 'Its schedule stays as it is.',
+  act: () => post(name, 'run'),
+});
+
+export const stop = ({ name }) => open(Form, {
+  title: `Stop ${name}`, verb: 'Stop', danger: true, done: `${name} is stopping.`,
+  text: 'All its tasks end. Its definition stays, so you can start it again.',
+  act: () => post(name, 'stop'),
+});
+
+export const remove = ({ name }) => open(Form, {
+  title: `Remove ${name}`, verb: 'Remove', danger: true, done: `${name} was removed.`,
+  text: 'Its definition and all its versions are deleted. This cannot be undone.',
+  act: () => change('DELETE', servicePath(name)).then(() => (location.hash = link('services'))),
+});
+
+export const kill = ({ id, framework, service }) => open(Form, {
+  title: `Kill ${id}`, verb: 'Kill', danger: true, done: `${id} is being killed.`,
+  text: service ? `The restart policy of ${service} decides whether it is replaced.` : 'Its framework is told.',
+  act: () => command('task_kill', { task_id: id, framework_id: framework }),
+});
+
+export const drain = ({ id, hostname, tasks }) => open(Form, {
+  title: `Drain ${hostname}`, verb: 'Drain', danger: true, done: `${hostname} is draining.`,
+  text: `It has ${count(tasks, 'task')} and gets no new ones. Copies of services move to other machines.`,
+  children: html`<${Field} label="Kill what still runs after (minutes)" name="minutes" type="number" min="0"
+    hint="Leave it empty to let tasks run until they end." />`,
+  act: ({ minutes }) => command('agent_drain', { agent_id: id, within_ms: minutes ? minutes * 60000 : undefined }),
+});
+
+export const undrain = ({ id, hostname }) => open(Form, {
+  title: `Undrain ${hostname}`, verb: 'Undrain', done: `${hostname} takes tasks again.`,
+  text: 'It gets new tasks again.',
+  act: () => command('agent_undrain', { agent_id: id }),
+});
+
+export const forget = ({ id, hostname }) => open(Form, {
+  title: `Forget ${hostname}`, verb: 'Forget', danger: true, done: `${hostname} was forgotten.`,
+  text: 'Its tasks count as gone and its record is deleted. Do this only if the machine is switched off for good.',
+  act: () => command('agent_forget', { agent_id: id }).then(() => (location.hash = link('machines'))),
+});

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+// Charts of the figures that each master keeps for two hours. A dashed line marks a change of leader.
+import { useState } from 'preact/hooks';
+import { useRead } from '../lib/api.js';
+import { number, percent, timeOfDay } from '../lib/format.js';
+import { html } from '../lib/html.js';
+
+const rise = (key) => (point, before) => before && Math.max(0, point[key] - before[key]);
+const shares = (kind) => ({
+  allocated: (point) => percent(point[`${kind}_allocated`], point[`${kind}_total`]),
+  used: (point) => point.use && percent(point.use[`${kind}_used`], point.use[`${kind}_total`]),
+});
+const commits = (point, before) => before && (1000 * rise('commit')(point, before)) / (point.wall_ms - before.wall_ms);
+
+const CHARTS = {
+  CPU: { unit: '%', top: 100, lines: shares('cpus') },
+  Memory: { unit: '%', top: 100, lines: shares('mem') },
+  Tasks: { lines: { live: (point) => point.tasks, 'just failed': rise('failed') } },
+  Commits: { lines: { 'a second': commits } },
+  'Disk sync': { unit: ' ms', lines: { p99: (point) => point.fsync_p99_us / 1000 } },
+};
+
+function roundUp(value) {
+  const power = 10 ** Math.floor(Math.log10(value));
+  return power * [1, 2, 5, 10].find((step) => step * power >= value);
+}
+
+function Chart({ title, points, unit = '', top, lines }) {
+  const [pointed, setPointed] = useState(null);
+  const last = points.length - 1, at = Math.min(pointed ?? last, last);
+  const series = Object.values(lines).map((line) => points.map((point, i) => line(point, points[i - 1])));
+  const most = top ?? roundUp(Math.max(1, ...series.flat().filter(Number.isFinite)));
+  const x = (i) => ((100 * i) / last).toFixed(2);
+  const point = (event) => {
+    const box = event.currentTarget.getBoundingClientRect();
+    setPointed(Math.max(0, Math.round((last * (event.clientX - box.left)) / box.width)));
+  };
+  const curve = (values, n) => {
+    const known = values.flatMap((value, i) => (Number.isFinite(value) ? [[x(i), 100 - (100 * value) / most]] : []));
+    return known.length > 0 && html`
+      <g class="line${n}">
+        ${n === 0 && html`<polygon points="${known[0][0]},100 ${known.join(' ')} ${known.at(-1)[0]},100" />`}
+        <polyline points=${known.join(' ')} />
+      </g>`;
+  };
+  const failovers = points.flatMap((one, i) => (points[i - 1]?.leader && one.term > points[i - 1].term ? [i] : []));
+  return html`
+    <section class="card chart">
+      <div class="card-head">
+        <h2>${title}</h2>
+        <div class="row">
+          ${Object.keys(lines).map((name, n) => Number.isFinite(series[n][at]) && html`
+            <span class="legend line${n}"><b>${number(series[n][at])}${unit}</b> ${name}</span>`)}
+        </div>
+      </div>
+      ${last < 1 ? html`<p class="empty">The first figures arrive within ten seconds.</p>` : html`
+        <div class="axis">${number(most)}${unit}</div>
+        <svg viewBox="0 0 100 100" preserveAspectRatio="none" role="img" aria-label="${title} over time"
+          onPointerMove=${point} onPointerLeave=${() => setPointed(null)}>
+          <path class="rule" d="M0 0H100M0 50H100M0 100H100" />
+          ${series.map(curve)}
+          ${failovers.map((i) => html`<path class="failover" d="M${x(i)} 0V100" />`)}
+          ${pointed !== null && html`<path class="cursor" d="M${x(at)} 0V100" />`}
+        </svg>
+        <div class="axis">
+          <span>${timeOfDay(points[0].wall_ms)}</span>
+          ${failovers.length > 0 && html`<span>dashed: a new leader</span>`}
+          <span>${timeOfDay(points[at].wall_ms)}</span>
+        </div>`}
+    </section>`;
+}
+
+export function Charts({ titles }) {
+  const points = useRead('series', {}, { every: 5000, live: false }).data?.points ?? [];
+  return html`
+    <div class="columns">${titles.map((title) => html`<${Chart} ...${{ title, points }} ...${CHARTS[title]} />`)}</div>`;
+}

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// A list of events. Each one links to what it is about.
+import { useEvents } from '../lib/api.js';
+import { moment } from '../lib/format.js';
+import { html } from '../lib/html.js';
+import { link, machineLink, serviceLink, taskLink } from '../lib/route.js';
+import { Card, Empty, Loaded } from './basics.js';
+
+function subject(event) {
+  if (event.task) return taskLink(event.task, event.framework);
+  if (event.service) return serviceLink(event.service);
+  if (event.agent) return machineLink(event.agent);
+  return link(event.framework ? 'frameworks' : 'masters');
+}
+
+const tone = (event) => (event.level === 'warning' ? 'warn' : event.task ? 'plain' : 'busy');
+
+export const whoLed = (event) => html`<span class="dim">master ${event.leader} led · ${event.id}</span>`;
+
+export function EventList({ events, aside }) {
+  if (!events.length) return html`<${Empty} text="There are no such events in the history that this master keeps." />`;
+  return html`
+    <ol class="events">
+      ${events.map((event) => html`
+        <li key=${event.id} data-id=${event.id} class=${tone(event)}>
+          <time>${moment(event.time_ms)}</time>
+          <a href=${subject(event)}>${event.text}</a>
+          ${aside && event.id && html`<div class="row">${aside(event)}</div>`}
+        </li>`)}
+    </ol>`;
+}
+
+export const EventCard = ({ title, filter, last = 10, aside }) => html`
+  <${Card} title=${title} aside=${html`<a href=${link('history', filter)}>Open in history</a>`}>
+    <${Loaded} from=${useEvents({ ...filter, last })}>
+      ${(events) => html`<${EventList} events=${events} aside=${aside} />`}
+    <//>
+  <//>`;

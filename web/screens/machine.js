@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// One machine: its load, its tasks and its history.
+import { useRead } from '../lib/api.js';
+import { duration, sentence } from '../lib/format.js';
+import { html } from '../lib/html.js';
+import { Card, Empty, Facts, Loaded, Notice, Title } from '../parts/basics.js';
+import { EventCard } from '../parts/events.js';
+import { Load, MachineButton, machineState, machineTone } from './machines.js';
+import { TaskTable } from './tasks.js';
+
+const About = ({ machine }) => html`
+  ${machine.reason && html`<${Notice} tone=${machineTone(machine)}>${sentence(machine.reason)}<//>`}
+  <${Card}>
+    <${Facts} of=${{
+      CPU: html`<${Load} of=${machine} kind="cpus" />`,
+      Memory: html`<${Load} of=${machine} kind="mem" />`,
+      GPUs: machine.total.gpus && `${machine.allocated.gpus} of ${machine.total.gpus} allocated`,
+      'Tasks are killed in': machine.evict_in_ms && duration(machine.evict_in_ms),
+      Address: machine.http,
+      Agent: machine.id,
+      Version: machine.version,
+      Attributes: Object.entries(machine.attributes).map((pair) => pair.join('=')).join(', '),
+    }} />
+  <//>
+  <${Card} title="Tasks">
+    <${TaskTable} query=${{ agent: machine.id, live: 1 }} empty=${html`<${Empty} text="Nothing runs here." />`} />
+  <//>`;
+
+export function Machine({ id }) {
+  const result = useRead('machines', { agent: id });
+  const machine = result.data?.machines[0];
+  return html`
+    <${Title} kind="Machine" text=${machine?.hostname ?? id} badge=${machine && machineState(machine)}>
+      ${machine && html`<${MachineButton} machine=${machine} />`}
+    <//>
+    <${Loaded} from=${result}>
+      ${() => (machine ? html`<${About} machine=${machine} />`
+        : html`<${Notice}>The masters have no record of this machine. It may have been forgotten.<//>`)}
+    <//>
+    <${EventCard} title="History" filter=${{ agent: id }} last=${15} />`;
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+// The masters: what `conclave status` and `conclave hash` print, and the changes of leader.
+import { useRead } from '../lib/api.js';
+import { count, duration, number, sentence } from '../lib/format.js';
+import { html } from '../lib/html.js';
+import { Badge, Card, Facts, Loaded, Notice, Table, Title, toneOf } from '../parts/basics.js';
+import { Charts } from '../parts/charts.js';
+import { EventCard } from '../parts/events.js';
+
+const VERDICTS = {
+  AGREE: ['good', 'All masters agree'],
+  PARTIAL: ['warn', 'Not all masters answer'],
+  DIVERGED: ['bad', 'The masters disagree'],
+};
+
+export const useMasters = () => useRead('masters', {}, { every: 1000, live: false });
+export const isDown = (member) => toneOf(member.state) === 'bad';
+
+export function lag(member) {
+  if (isDown(member)) return member.contact_ms > 0 ? `silent for ${duration(member.contact_ms)}` : 'does not answer';
+  if (member.lag_entries > 0) return `${count(member.lag_entries, 'entry', 'entries')} behind`;
+  return member.lag_entries === 0 || member.state === 'leader' ? 'up to date' : 'lag unknown';
+}
+
+export const Alarms = ({ alarms = [] }) => alarms.length > 0 && html`
+  <${Notice}>${alarms.map((alarm) => html`<p><b>${sentence(alarm.text)}</b> Next: ${alarm.next}</p>`)}<//>`;
+
+function certificate({ certificate_ends_s: seconds }) {
+  if (seconds === undefined) return 'no TLS';
+  return seconds > 0 ? `ends in ${duration(seconds * 1000)}` : 'has expired';
+}
+
+function Members({ status, hash }) {
+  const [tone, verdict] = VERDICTS[hash?.verdict] ?? VERDICTS.PARTIAL;
+  const ifUp = (cell) => (one) => (isDown(one) ? '–' : cell(one));
+  const columns = {
+    Master: (one) => html`<b>Master ${one.id}</b>`,
+    State: (one) => html`<${Badge} word=${one.state} /> ${one.role === 'learner' && html`<${Badge} word="learner" />`}`,
+    Address: (one) => one.http,
+    Log: lag,
+    'Disk sync (p99)': ifUp((one) => `${number((one.fsync_p99_us ?? 0) / 1000)} ms`),
+    Snapshot: ifUp((one) => (one.snapshot_index ? `at ${number(one.snapshot_index)}` : 'none yet')),
+    Certificate: ifUp(certificate),
+    Hash: (one) => html`<code>${hash?.members.find(({ id }) => id === one.id)?.hash?.slice(0, 8) ?? '–'}</code>`,
+    Version: (one) => one.version || '–',
+  };
+  return html`
+    <${Alarms} alarms=${status.alarms} />
+    <${Card}>
+      <${Facts} of=${{
+        Leader: status.leader?.id ? `Master ${status.leader.id}, for ${duration(status.leader.since_ms ?? 0)}` : 'None',
+        'Masters that may still fail': number(status.tolerance),
+        Term: number(status.term),
+        'Committed entries': number(status.commit),
+        'State hashes': html`<${Badge} word=${verdict} tone=${tone} />`,
+        Cluster: html`<code>${status.cluster_id}</code>`,
+      }} />
+    <//>
+    <${Card}>
+      <${Table} rows=${status.members} columns=${columns}
+        note=${(one) => one.fault && html`<p class="reason bad">${sentence(one.fault)}</p>`} />
+    <//>`;
+}
+
+export const Masters = () => html`
+  <${Title} text="Masters" />
+  <${Loaded} from=${useMasters()}>${(data) => html`<${Members} ...${data} />`}<//>
+  <${Charts} titles=${['Commits', 'Disk sync']} />
+  <${EventCard} title="Changes of leader" filter=${{ type: 'leader' }} />`;

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+// One service or job: its copies or runs, what changed, its logs, its versions, and where another copy would fit.
+import { servicePath, useRead } from '../lib/api.js';
+import { count, duration, moment, percent, resources, sentence, taskState } from '../lib/format.js';
+import { html } from '../lib/html.js';
+import { machineLink, serviceLink, taskLink } from '../lib/route.js';
+import * as actions from '../parts/actions.js';
+import { Ago, Badge, Bar, Card, Empty, Facts, Loaded, Notice, pageQuery, Pager, Table, Title } from '../parts/basics.js';
+import { Difference, differences } from '../parts/difference.js';
+import { EventCard } from '../parts/events.js';
+import { Logs } from '../parts/logs.js';
+import { Ready, Reason, troubleTone } from './services.js';
+
+const SlotPager = ({ copies, more }) => html`
+  <${Pager} shown=${new Set(copies.map((copy) => copy.slot)).size} more=${more} />`;
+
+function Copies({ service, copies, more }) {
+  // Machines in trouble come first in this list, and only they matter here.
+  const machines = useRead('machines', { limit: 100 }, { live: false }).data?.machines ?? [];
+  const columns = {
+    Task: ({ task, run, slot }) =>
+      (task ? html`<a class="name" href=${taskLink(task, service.framework)}>${task}</a>` : run?.label ?? `Copy ${slot}`),
+    State: (copy) => html`<${Badge} word=${copy.status} />${copy.old && html`<span class="dim"> being replaced</span>`}`,
+    Version: (copy) => copy.version,
+    Machine: (copy) => (copy.host ? html`<a href=${machineLink(copy.agent)}>${copy.host}</a>` : '–'),
+    ...(service.job ? { Due: ({ run }) => run && `${moment(run.due_wall_ms)}${run.late ? ', late' : ''}` }
+      : { Address: (copy) => copy.ports.map(({ port }) => `${copy.address}:${port}`).join(' ') || '–' }),
+    Started: (copy) => html`<${Ago} ms=${copy.started_wall_ms} />`,
+  };
+  const note = (copy) => {
+    const end = copy.failures > 0 && copy.ends[0];
+    const machine = machines.find((one) => one.id === copy.agent && one.reason);
+    return (end || machine) && html`
+      ${end && html`
+        <p class="reason bad">
+          ${count(copy.failures, 'failure')} in a row. ${sentence(end.message || taskState(end.state))}${' '}
+          ${copy.next_try_ms > 0 && `The next try is in ${duration(copy.next_try_ms)}. `}
+          <a href=${taskLink(end.task, service.framework)}>Show the output of ${end.task}</a>
+        </p>`}
+      ${machine && html`
+        <p class="reason warn">
+          ${machine.hostname}: ${sentence(machine.reason)} <a href=${machineLink(machine.id)}>Show what runs there</a>
+        </p>`}`;
+  };
+  return html`
+    <${Card} title=${service.job ? 'Runs' : 'Copies'}>
+      <${Table} rows=${copies} id=${(copy) => `${copy.slot} ${copy.old}`} columns=${columns} note=${note}
+        empty=${html`<${Empty} text=${service.job ? 'It has not run yet.' : 'It has no copies.'} />`} />
+      <${SlotPager} copies=${copies} more=${more} />
+    <//>`;
+}
+
+function Version({ service, versions, version }) {
+  const older = versions[versions.indexOf(version) + 1];
+  const rollBack = () => actions.rollBack(service, versions.find((one) => one.wanted), version);
+  const aside = html`
+    <span class="dim">${moment(version.created_wall_ms)} · ${count(version.copies, 'copy', 'copies')}</span>
+    ${version.wanted ? html`<${Badge} word="current" />` : html`<button onClick=${rollBack}>Use this version</button>`}`;
+  return html`
+    <${Card} title="Version ${version.version}${older ? `, compared with ${older.version}` : ''}" aside=${aside}>
+      ${version.failure && html`
+        <p class="reason bad">
+          <${Reason} service=${{ framework: service.framework, reason: version.failure, reason_task: version.failed_task }} />
+        </p>`}
+      <${Difference} fields=${differences(older?.spec ?? {}, version.spec)} same="A restart: the definition is the same." />
+    <//>`;
+}
+
+function Summary(props) {
+  const { service, versions } = props;
+  return html`
+    <${Card}>
+      <${Facts} of=${{
+        Ready: !service.job && html`<${Ready} service=${service} />`,
+        Schedule: service.cron && `${service.cron} (${service.zone ?? 'UTC'})`,
+        'Next run': service.next_due_wall_ms && moment(service.next_due_wall_ms),
+        Version: service.version,
+        'Each task gets': resources(versions.find((one) => one.wanted)?.stored.resources),
+        Role: service.role !== '*' && service.role,
+        Command: html`<code>${service.command}</code>`,
+      }} />
+    <//>
+    ${versions.length > 1 && html`<${Version} ...${props} version=${versions[0]} />`}
+    <${Copies} ...${props} />
+    <div class="columns">
+      <${EventCard} title="Changes" filter=${{ service: service.name, type: 'service' }} />
+      <${EventCard} title="What its tasks did" filter=${{ service: service.name, type: 'task' }} />
+    </div>`;
+}
+
+const Versions = (props) => props.versions.map((version) => html`<${Version} ...${props} version=${version} />`);
+
+const AllLogs = ({ service: { framework }, copies, more }) => html`
+  <${Logs} named sources=${copies.filter((copy) => copy.task).map(({ task }) => ({ task, framework }))}>
+    <${SlotPager} copies=${copies} more=${more} />
+  <//>`;
+
+function Placement({ service }) {
+  const columns = {
+    Machine: (one) => html`<a class="name" href=${machineLink(one.agent)}>${one.host}</a>`,
+    Verdict: (one) => html`<${Badge} word=${one.kind} tone=${one.kind === 'fits' ? 'good' : 'warn'} />`,
+    Copies: (one) => one.copies,
+    Why: (one) => one.text,
+  };
+  return html`
+    <${Loaded} from=${useRead(`${servicePath(service.name)}/why`, pageQuery())}>
+      ${({ fit, machines, left_out: more }) => html`
+        <${Card} title="${count(fit, 'machine')} would take one more copy">
+          <${Table} rows=${machines} id=${(one) => one.agent} columns=${columns}
+            empty=${html`<${Empty} text="The cluster has no machines." />`} />
+          <${Pager} shown=${machines.length} more=${more} />
+        <//>`}
+    <//>`;
+}
+
+const TABS = new Map([['summary', Summary], ['logs', AllLogs], ['versions', Versions], ['placement', Placement]]);
+
+function Buttons({ service, versions }) {
+  const wanted = versions.find((one) => one.wanted);
+  const previous = versions.find((one) => one.version < wanted?.version && !one.failure);
+  const button = (word, act) => html`<button onClick=${() => act(service, wanted, previous)}>${word}</button>`;
+  return html`
+    ${service.job ? button('Run now', actions.runNow) : button('Scale', actions.scale)}
+    ${button('Update', actions.update)}
+    ${previous && button('Roll back', actions.rollBack)}
+    ${service.stopped ? button('Start', actions.restart) : !service.job && button('Restart', actions.restart)}
+    ${service.stopped ? button('Remove', actions.remove) : button('Stop', actions.stop)}`;
+}
+
+const Deployment = ({ service: { phase, count: all, deployment: { to, done, replacing } } }) => html`
+  <${Notice} tone=${phase === 'updating' ? 'busy' : 'warn'}>
+    <b>${{ updating: 'Updating', paused: 'Paused on the way' }[phase] ?? 'Rolling back'} to version ${to}. </b>
+    ${done} of ${count(all, 'copy', 'copies')} done, ${replacing} under way.
+    <${Bar} share=${percent(done, all)} />
+  <//>`;
+
+export function Service({ id = '', tab = 'summary' }) {
+  const result = useRead(servicePath(id), pageQuery(), { every: 2000 });
+  const { services: [service] = [], copies, versions, slots_left_out: more } = result.data ?? {};
+  return html`
+    <${Title} kind=${service?.job ? 'Job' : 'Service'} text=${id} badge=${service?.status}>
+      ${service && html`<${Buttons} service=${service} versions=${versions} />`}
+    <//>
+    <${Loaded} from=${result}>
+      ${() => html`
+        ${service.reason && (service.trouble || !service.deployment) && html`
+          <${Notice} tone=${troubleTone(service)}><${Reason} service=${service} /><//>`}
+        ${service.deployment && html`<${Deployment} service=${service} />`}
+        <nav class="tabs" aria-label="Views of this service">
+          ${[...TABS.keys()].map((name) => html`
+            <a href=${serviceLink(id, name)} aria-current=${name === tab ? 'page' : null}>${name}</a>`)}
+        </nav>
+        <${TABS.get(tab) ?? Summary} ...${{ service, copies, versions, more }} />`}
+    <//>`;
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+// Services and jobs. Those in trouble come first, each with its reason.
+import { useEvents, useRead } from '../lib/api.js';
+import { moment, number, percent, sentence } from '../lib/format.js';
+import { html } from '../lib/html.js';
+import { serviceLink, taskLink } from '../lib/route.js';
+import * as actions from '../parts/actions.js';
+import { Ago, Badge, Bar, Card, Empty, Loaded, pageQuery, Pager, Search, Setting, Table, Title } from '../parts/basics.js';
+
+const DOTS_MAX = 8;
+const CHANGES = { service_created: 'Created', service_updated: 'Updated', service_update_done: 'Updated',
+  service_scaled: 'Scaled', service_rolled_back: 'Rolled back', service_stopped: 'Stopped' };
+
+export const troubleTone = ({ trouble, status }) => (!trouble ? 'plain' : status === 'failing' ? 'bad' : 'warn');
+
+export function Ready({ service: { job, ready, count, stopped, next_due_wall_ms: due } }) {
+  if (job) return html`<span class="dim">${due ? html`next run <${Ago} ms=${due} />` : 'job'}</span>`;
+  const dot = (_, i) => html`<i class=${i < ready ? 'on' : ''} />`;
+  return html`
+    <span class="ready">
+      <span>${number(ready)} of ${number(stopped ? 0 : count)}</span>
+      ${!stopped && (count > DOTS_MAX ? html`<${Bar} share=${percent(ready, count)} tone="good" />`
+        : html`<span class="dots" aria-hidden="true">${Array.from({ length: count }, dot)}</span>`)}
+    </span>`;
+}
+
+export const Reason = ({ service: { name, reason, reason_task: task, framework, misfits } }) => html`
+  <span>${sentence(reason)} </span>
+  ${task && html`<a href=${taskLink(task, framework)}>Show its output</a>${' '}`}
+  ${misfits?.length > 0 && html`<a href=${serviceLink(name, 'placement')}>Show what each machine lacks</a>`}`;
+
+export function ServiceTable({ services, filtered }) {
+  const changes = useEvents({ type: 'service', last: 100 }).data ?? [];
+  const lastChange = (service) => {
+    const event = changes.find((one) => one.service === service.name);
+    const ms = event?.time_ms ?? service.changed_wall_ms;
+    return html`
+      <span title=${event?.text}>${CHANGES[event?.type] ?? 'Changed'} ${moment(ms)}</span>
+      <span class="dim"> · <${Ago} ms=${ms} /></span>`;
+  };
+  const action = (word, act, one) => html`
+    <button class="link" aria-label="${word} ${one.name}" onClick=${() => act(one)}>${word}</button>`;
+  const columns = {
+    Name: (one) => html`<a class="name" href=${serviceLink(one.name)}>${one.name}</a>`,
+    State: (one) => html`<${Badge} word=${one.status} tone=${one.trouble ? troubleTone(one) : undefined} />`,
+    Ready: (one) => html`<${Ready} service=${one} />`,
+    Version: (one) => one.version,
+    'Last change': lastChange,
+    Actions: (one) => html`
+      <a href=${serviceLink(one.name, 'logs')} aria-label="Logs of ${one.name}">Logs</a>
+      ${one.job ? action('Run', actions.runNow, one) : action('Scale', actions.scale, one)}
+      ${action('Update', actions.update, one)}`,
+  };
+  const note = (one) => one.reason && html`<p class="reason ${troubleTone(one)}"><${Reason} service=${one} /></p>`;
+  const empty = filtered ? html`<${Empty} text="No service or job matches." />` : html`
+    <${Empty} text="There are no services yet. Choose “Run a command”, or type:"
+      type="conclave run --name web --count 3 'sleep 1000'" />`;
+  return html`<${Table} rows=${services} id=${(one) => one.name} ...${{ columns, note, empty }} />`;
+}
+
+export const Services = ({ search, kind }) => html`
+  <${Title} text="Services">
+    <${Search} label="Filter by name" />
+    <${Setting} label="Kind" name="kind" options=${{ '': 'Services and jobs', service: 'Services', job: 'Jobs' }} />
+    <button class="solid busy" onClick=${actions.run}>Run a command</button>
+  <//>
+  <${Card}>
+    <${Loaded} from=${useRead('services', { search, kind, ...pageQuery() })}>
+      ${({ services, left_out: more }) => html`
+        <${ServiceTable} services=${services} filtered=${search || kind} />
+        <${Pager} shown=${services.length} more=${more} />`}
+    <//>
+  <//>`;

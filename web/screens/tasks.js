@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// The tasks of all services and frameworks, the newest first.
+import { useRead } from '../lib/api.js';
+import { resources, sentence, taskState } from '../lib/format.js';
+import { html } from '../lib/html.js';
+import { adjust, machineLink, serviceLink, taskLink } from '../lib/route.js';
+import { Ago, Badge, Card, Empty, Loaded, pageQuery, Pager, Search, Setting, Table, Title, toneOf } from '../parts/basics.js';
+
+export const stateOf = ({ state, healthy }) =>
+  (state === 'TASK_RUNNING' && healthy === false ? 'unhealthy' : taskState(state));
+
+const COLUMNS = {
+  Task: (task) => html`<a class="name" href=${taskLink(task.id, task.framework)}>${task.id}</a>`,
+  State: (task) => html`<${Badge} word=${stateOf(task)} />`,
+  Name: (task) => (task.service ? html`<a href=${serviceLink(task.service)}>${task.service}</a>` : task.name),
+  Machine: (task) => (task.host ? html`<a href=${machineLink(task.agent)}>${task.host}</a>` : '–'),
+  Resources: (task) => html`<span class="dim">${resources(task.resources)}</span>`,
+  Started: (task) => html`<${Ago} ms=${task.created_wall_ms} />`,
+};
+
+const note = (task) =>
+  toneOf(stateOf(task)) === 'bad' && task.message && html`<p class="reason bad">${sentence(task.message)}</p>`;
+
+export const TaskTable = ({ query, empty }) => html`
+  <${Loaded} from=${useRead('tasks', { ...query, order: 'newest', ...pageQuery() }, { every: 30000 })}>
+    ${({ tasks = [], left_out: more }) => html`
+      <${Table} rows=${tasks} id=${(task) => task.launch} columns=${COLUMNS} note=${note} empty=${empty} />
+      <${Pager} shown=${tasks.length} more=${more} />`}
+  <//>`;
+
+export function Tasks({ search, live, framework }) {
+  const empty = search || live || framework ? html`<${Empty} text="No task matches." />`
+    : html`<${Empty} text="No task has run yet. To start one, type:" type="conclave run 'echo hello'" />`;
+  return html`
+    <${Title} text="Tasks">
+      ${framework && html`<button onClick=${() => adjust({ framework: '' })}>Only framework ${framework} ×</button>`}
+      <${Search} label="Name, state or machine" />
+      <${Setting} label="Which tasks" name="live" options=${{ '': 'Live and ended', 1: 'Live' }} />
+    <//>
+    <${Card}><${TaskTable} query=${{ search, live, framework }} empty=${empty} /><//>`;
+}
