@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start: measures Conclave beside etcd on this machine's disk; see docs/TESTING.md.
+"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page: measures Conclave beside etcd on this machine's disk; see docs/TESTING.md.
 
 Exit 0: measured (aims are judged by the reader). Exit 1: could not run, or a correctness counter is not 0.
 """
@@ -22,7 +22,7 @@ PEERS = ("conclave", "etcd")
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench", description=__doc__.split("\n", 1)[0])
-    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start"))
+    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start", "page"))
     parser.add_argument("--json", action="store_true", help="JSON Lines on stdout")
     parser.add_argument("--rounds", type=int, help="failover: kills (100); commit: turns (3); handover: hand-overs (50); start: tasks each (200)")
     parser.add_argument("--freezes", type=int, help="failover: SIGSTOPs (20)")
@@ -116,6 +116,11 @@ def run_start(options: argparse.Namespace, _names: list, printer: Printer) -> in
     return start.run(options, printer)
 
 
+def run_page(options: argparse.Namespace, _names: list, printer: Printer) -> int:
+    import page     # of our own cluster
+    return page.run(options, printer)
+
+
 def main() -> int:
     # So that the clusters are ended when the bench is.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
@@ -125,7 +130,7 @@ def main() -> int:
         printer = Printer(options.json, bench=options.bench, rev=revision(options.rehearsal), file_system=file_system(options.dir))
         names = [options.only] if options.only else list(PEERS)
         return {"failover": run_failover, "commit": run_commit, "snapshot": run_snapshot, "reads": run_reads, "catchup": run_endurance,
-                "soak": run_endurance, "handover": run_handover, "start": run_start}[options.bench](options, names, printer)
+                "soak": run_endurance, "handover": run_handover, "start": run_start, "page": run_page}[options.bench](options, names, printer)
     except (CannotMeasure, TimeoutError) as error:
         talk(f"./dev bench: {error}")
         return 1

@@ -31,6 +31,7 @@ sim) ctest_area sim dev sim ;;
 integration)
     # What tests fetch once a machine: in their namespaces they have no network.
     bash tools/dev/promtool.sh >/dev/null
+    bash tests/page/install.sh
     [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import systemd_host as s; s.debian_root()'
     python3 tools/dev/lanes.py integration build/dev 2
     ;;

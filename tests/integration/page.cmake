@@ -1,0 +1,3 @@
+# The web page in Chromium.
+add_test(NAME page COMMAND python3 "${PROJECT_SOURCE_DIR}/tests/page/screens.py")
+set_tests_properties(page PROPERTIES LABELS integration TIMEOUT 480 ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")

@@ -1,0 +1,316 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""The web page in Chromium, against real masters and agents: every screen, every action, hostile text and failovers.
+
+It is one story in one tab, which is loaded once. What an action did is asked of the leader, not of the page."""
+import itertools
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import urllib.parse
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+from chromium import LOOKS, expect, open_tab  # noqa: E402
+from claims import check, equal, run  # noqa: E402
+from cluster import HTTP, TOP, wait_until  # noqa: E402
+from framework import Framework  # noqa: E402
+from own_api import ask, get, get_when  # noqa: E402
+from shop import Shop, shop_spec, spec  # noqa: E402
+
+WHERE = TOP / "build" / "page-run" / str(os.getpid())
+MARKUP = "<img src=x onerror=window.ran=1>"
+
+
+class Screens:
+    def __init__(self, cluster: Shop, tab):
+        self.cluster, self.tab, self.page = cluster, tab, tab.page
+        self.looks = itertools.cycle(LOOKS)
+
+    def _accessible(self) -> None:
+        """Each call takes the next theme and width; screenshots.py checks every screen in all four."""
+        look = next(self.looks)
+        self.tab.look(*look)
+        equal(self.tab.flaws(), [], f"{self.page.url} {look}")
+
+    def _submit(self, button: str, **fields) -> None:
+        self.tab.click(button)
+        for label, value in fields.items():
+            self.page.locator("dialog").get_by_label(re.compile(f"^{label}")).fill(value)
+        self.page.locator("dialog .solid").click()
+
+    def _act(self, button: str, **fields) -> None:
+        """Tries again, as a person would, if the screen was a moment behind or an election came in between."""
+        def accepted() -> bool:
+            self._submit(button, **fields)
+            expect(self.page.locator("dialog:not(:has([role=alert]))")).to_have_count(0)
+            refusals = self.page.get_by_role("alert").all_inner_texts()
+            if refusals:
+                check(re.search("revision|No leader", refusals[0]), refusals[0])
+                self.tab.click("Cancel")
+            return not refusals
+        wait_until(button, 60, accepted, pause=0.5)
+
+    def _when(self, path: str, condition):
+        return get_when(self.cluster.leading(), path, condition)
+
+    def _own_master(self):
+        self.tab.sees("Live", ".connection")
+        origin = self.page.locator(".connection").get_attribute("title")
+        return next(node for node in self.cluster.masters if origin == f"http://{node.host}:{HTTP}")
+
+    def curl_gets_text_and_a_browser_gets_the_page(self) -> None:
+        node = self.cluster.masters[0]
+        _, headers, body = ask(node, "GET", "/", Accept="*/*")
+        check(headers["Content-Type"].startswith("text/plain") and b"leader" in body and b"<" not in body, body)
+        _, headers, body = ask(node, "GET", "/", Accept="text/html")
+        check(b"/page/main.js" in body, f"this program was built without the page: {body}")
+        check("unsafe" not in headers["Content-Security-Policy"], "the policy is not strict")
+        for path in ("/page", "/page/main.js/x", "/page/../state", "/page/" + "x" * 900):
+            equal(ask(node, "GET", path)[0], 404, path)
+
+    def a_build_without_network_says_what_is_missing(self) -> None:
+        offline = {"npm_config_offline": "true", "npm_config_cache": str(WHERE / "no-cache"), "PIP_NO_INDEX": "1"}
+        done = subprocess.run(["bash", TOP / "web" / "build.sh", WHERE / "work", WHERE / "out"], env={**os.environ, **offline},
+                              capture_output=True, text=True, check=True)
+        check("left out" in done.stderr and "could not fetch" in (WHERE / "out" / "index.html").read_text(), done.stderr)
+
+    def empty_screens_say_what_to_type(self) -> None:
+        leader = self.cluster.leading()
+        self.tab.load(next(node for node in self.cluster.masters if node is not leader).host)
+        for screen, text in (("Services", "conclave run --name"), ("Tasks", "conclave run 'echo"), ("Machines", "conclave agent"),
+                             ("Frameworks", "/api/v1/scheduler"), ("Overview", "survives the loss of 1 master")):
+            self.tab.click(screen, "link")
+            self.tab.sees(text)
+        self._accessible()
+        self.cluster.start_agents()
+        self.tab.sees("on 2 machines")
+
+    def a_service_is_run_scaled_updated_rolled_back_and_restarted(self) -> None:
+        self._submit("Run a command", Name="Not A Name", Command="true")
+        self.tab.sees("name", "[role=alert]")
+        self._accessible()
+        self.tab.click("Cancel")
+        self._act("Run a command", Name="shop", Command="echo port $PORT; sleep 1000", Copies="1")
+        check(self.cluster.service("shop", ready=1)["copies"][0]["ports"], "it has no port")
+        self._act("Scale", Copies="2")
+        self.tab.sees("2 of 2", ".ready")
+        for version, pool in ((2, 50), (3, 1)):
+            self._act("Update", Definition=json.dumps(shop_spec(2, pool)))
+            self.cluster.service("shop", version=version, phase="steady")
+        self.tab.sees("environment.DB_POOL− 50+ 1")
+        self._accessible()
+        self._act("Roll back")
+        told = self.cluster.service("shop", phase="steady", ready=2)
+        equal(next(one for one in told["versions"] if one["wanted"])["spec"]["environment"], {"DB_POOL": "50"})
+        self._act("Restart")
+        old = {copy["task"] for copy in told["copies"]}
+        self._when("services/shop", lambda now: not old & {copy.get("task") for copy in now["copies"]})
+        self.tab.click("versions", "link")
+        self.tab.sees("Version 3, compared with 2")
+
+    def an_update_does_not_overwrite_what_changed_meanwhile(self) -> None:
+        self.tab.click("Update")
+        self.page.locator("textarea").fill(json.dumps(shop_spec(2, 7)))
+        self.cluster.change("POST", "services/shop/scale", {"count": 3})
+        self.page.locator("dialog .solid").click()
+        self.tab.sees("revision", "[role=alert]")
+        self.tab.click("Cancel")
+
+    def logs_are_followed_filtered_and_downloaded(self) -> None:
+        copies = self.cluster.service("shop", ready=3, phase="steady")["copies"]
+        self.tab.click("logs", "link")
+        for copy in (one for one in copies if one["ready"]):
+            self.tab.sees(f"{copy['task']}listening on {copy['ports'][0]['port']}", ".log")
+        self.tab.click(copy["task"], "link")
+        self.tab.sees(re.compile(r"master \d led"))
+        self.tab.sees("listening", ".log")
+        lines = self.page.locator(".log .stdout")
+        lines.nth(lines.count()).wait_for()
+        self.page.get_by_label("Filter lines").fill("LISTEN")
+        expect(lines).to_have_count(1)
+        with self.page.expect_download() as download:
+            self.tab.click("Download stdout", "link")
+        check("GET /cart" in download.value.path().read_text(), "the download lacks the output")
+        self._accessible()
+
+    def a_task_is_killed_and_its_history_shows_what_changed(self) -> None:
+        self._act("Kill")
+        self.tab.sees("killed", ".title")
+        self.page.locator(".events li", has_text="was killed").get_by_text("What changed").click()
+        self.tab.sees("TASK_KILLED")
+        self._accessible()
+        self.tab.click("Clear")
+        self.page.get_by_role("button", name=re.compile(r"^From \d")).last.click()
+        self.page.get_by_role("button", name=re.compile(r"^To \d")).first.click()
+        self.tab.sees("TASK_KILLED")
+
+    def a_job_is_scheduled_and_run(self) -> None:
+        self.tab.go("services")
+        self.tab.click("Run a command")
+        self.page.locator("dialog select").select_option("cron")
+        for name, value in (("name", "backup"), ("command", "true"), ("cron", "0 3 29 2 *")):
+            self.page.locator(f"[name={name}]").fill(value)
+        self.page.keyboard.press("Enter")
+        self._act("Run now")
+        self.tab.sees("finished", "table")
+
+    def trouble_comes_first_and_its_cause_is_one_click_away(self) -> None:
+        self.cluster.add_trouble()
+        self.tab.go("overview")
+        expect(self.page.locator("td .name")).to_have_text(["mailer", "trainer", "backup", "shop"])
+        self.tab.sees("2 services are in trouble", "h1")
+        self._accessible()
+        self.page.locator("tbody", has_text="mailer").get_by_text("Show its output").click()
+        self.tab.sees("connection refused", ".log")
+        self.page.go_back()
+        self.tab.click("Show what each machine lacks", "link")
+        self.tab.sees("0 machines would take")
+
+    def the_keyboard_finds_a_service_which_is_stopped_and_removed(self) -> None:
+        self.page.keyboard.press("/")
+        self.page.get_by_role("combobox").press_sequentially("mail")
+        self.tab.sees("mailer", "#hits")
+        self._accessible()
+        self.page.keyboard.press("Enter")
+        self.tab.sees("mailer", "h1")
+        self._act("Stop")
+        self.cluster.service("mailer", status="stopped")
+        self._act("Remove")
+        self._when("services?search=mailer", lambda told: not told["services"])
+
+    def hostile_text_is_shown_and_never_run(self) -> None:
+        name, shown = f"{MARKUP}\u202eevil", f"{MARKUP}\\u202eevil"
+        task = f"{MARKUP}&id=#%".replace(" ", "_")
+        command = (f"printf '{name} \\033[2J \\377\\n' >&2; touch '{name}'; head -c 1000000 /dev/zero | tr '\\0' x; "
+                   "echo; echo the end; sleep 1000")
+
+        def harmless(screen: str, *texts) -> None:
+            self.tab.go(screen)
+            for text in texts:
+                self.tab.sees(text)
+            equal(self.tab.script(r"""[!!window.ran, document.images.length, /[\u202e\x1b]/.test(document.body.textContent),
+                document.body.textContent.length > 1e5, document.documentElement.scrollWidth > innerWidth]"""),
+                  [False, 0, False, False, False], screen)
+        self.tab.look("dark", 390)
+        self.cluster.put("labels", spec(f"true '{name}'", 0, labels={"note": name + "y" * 900}))
+        harmless("service?id=labels&tab=versions", f"labels.note+ {shown}")
+        with Framework(self.cluster.leading().host, name) as framework:
+            framework.run(task, command, {"name": name})
+            harmless("task?id=" + urllib.parse.quote(task), f"{shown} \\x1b[2J", "more characters)", "the end", f"{shown}0 B")
+            harmless("history?type=task", task)
+            for screen in ("frameworks", "tasks?live=1"):
+                harmless(screen, shown)
+                self._accessible()
+            self.tab.click(task, "link")
+            self.tab.sees("the end", ".log")
+        harmless("service?id=" + urllib.parse.quote(name), shown)
+        harmless("constructor?%", "no such screen")
+
+    def a_machine_is_drained_undrained_and_forgotten(self) -> None:
+        self.tab.go("machines")
+        self.tab.sees("% used", "table")
+        self._act("Drain a2")
+        self._when("machines?search=a2&order=name", lambda told: told["machines"][-1]["drained"])
+        self._accessible()
+        self.tab.click("a2", "link")
+        self.tab.sees("a2", "h1")
+        self._act("Undrain a2")
+        machine = self._when("machines?order=name", lambda told: not told["machines"][-1]["drained"])["machines"][-1]
+        self._accessible()
+        self.cluster.crash(self.cluster.agents[1])
+        self.cluster.change("POST", "commands/agent_gone", {"agent_id": machine["id"]})
+        self._act("Forget a2")
+        self.tab.go("history?type=agent_forgotten")
+        self.tab.sees("a2", ".events")
+
+    def masters_show_that_their_hashes_agree(self) -> None:
+        self.tab.go("masters")
+        self.tab.sees("All masters agree")
+        expect(self.page.locator(".chart polyline")).to_have_count(2)
+        self._accessible()
+        colour = "getComputedStyle(document.body).backgroundColor"
+        before = self.tab.script(colour)
+        self.tab.click("Switch between dark and light")
+        check(self.tab.script(colour) != before, "the theme has not changed")
+
+    def every_event_is_shown_once_while_masters_die(self) -> None:
+        self.tab.go("history")
+        first, values = get(self.cluster.leading(), "status")["commit"] + 1, itertools.count(100)
+
+        def make_events(node) -> str:
+            for value in itertools.islice(values, 10):
+                wait_until("a change", 60, lambda value=value: ask(node(), "PUT", "config", {"history_frameworks": value})[0] == 200)
+            return f"history_frameworks is {value}"
+        for victim in (self.cluster.leading, self._own_master):
+            make_events(self.cluster.leading)
+            node = victim()
+            self.cluster.crash(node)
+            self.tab.sees(make_events(self.cluster.leading))
+            node.start()
+        # A master that hangs keeps the page for some seconds, so these events certainly happen while it hears nothing.
+        make_events(self.cluster.leading)
+        node = self._own_master()
+        node.kill(signal.SIGSTOP)
+        others = itertools.cycle([one for one in self.cluster.masters if one is not node])
+        self.tab.sees(make_events(lambda: next(others)))
+        self.cluster.crash(node)
+
+        shown = self.tab.script("[...document.querySelectorAll('.events li')].map((row) => row.dataset.id).reverse()")
+        last = int(shown[-1].split(".")[0])
+        lines = map(json.loads, ask(self._own_master(), "GET", "events?after=0&follow=0")[2].splitlines())
+        told = [line["id"] for line in lines if "id" in line]
+        equal(shown, told[:told.index(shown[-1]) + 1][-300:], "the events on the screen")
+        log = self.cluster.conclave("log", "ls", "--from", str(first), "--to", str(last), "-o", "jsonl").stdout.splitlines()
+        logged = [row["position"] + ".0" for row in map(json.loads, log) if row["type"] in ("config_set", "leader_started")]
+        equal([one for one in shown if one in logged], logged, "the commands of the log")
+        check(len(logged) > 60, f"the log has only {logged}")
+
+    def actions_go_on_at_another_master_and_the_page_says_when_none_is_left(self) -> None:
+        self.tab.go("overview")
+        self.tab.sees("1 master is down", "h1")
+        self.tab.sees("Next: ")
+        self._act("Scale shop", Copies="1")
+        self.cluster.service("shop", count=1)
+        self.cluster.crash(self.cluster.leading())
+        self.tab.sees("There is no leader", "h1")
+        for node in self.cluster.masters:
+            self.cluster.crash(node)
+        self.tab.sees("No master has answered since")
+        self.tab.sees("shop", "table")
+        for node in self.cluster.masters:
+            node.start()
+        self.tab.sees("Live", ".connection")
+
+    def the_page_was_loaded_once_and_its_policy_holds(self) -> None:
+        equal(self.tab.errors, [], "errors")
+        equal(len(self.tab.loads), 1, "loads")
+        equal(self.tab.script("try { document.body.innerHTML = '<b>' } catch (error) { error.name }"), "TypeError", "markup")
+        equal(self.tab.script("""new Promise((done) => {
+            addEventListener('securitypolicyviolation', (event) => event.effectiveDirective === 'connect-src' && done(true));
+            fetch('http://127.0.0.1:5051/').catch(() => setTimeout(done, 30000, false)); })"""), True, "a request elsewhere")
+
+
+def main() -> int:
+    shutil.rmtree(WHERE, ignore_errors=True)
+    cluster = Shop(WHERE, agents=2)
+    try:
+        cluster.start_masters()
+        with open_tab() as tab:
+            test = Screens(cluster, tab)
+            status = run([(name, getattr(test, name)) for name in vars(Screens) if name[0] != "_"], story=True)
+            if status:
+                print(tab.page.url, tab.errors, tab.script("document.body.innerText")[:4000], cluster.tails(4), sep="\n")
+    finally:
+        cluster.stop()
+    if status == 0:
+        shutil.rmtree(WHERE)
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,135 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""screenshots.py [--no-axe]: pictures of every screen in build/screenshots, each checked by axe-core.
+
+The cluster is empty, busy and then in trouble. Each screen is taken in both themes, at 1,280 and 390 pixels.
+The three files readme-*.png are those of docs/images."""
+import os
+import pathlib
+import random
+import shutil
+import sys
+import threading
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+from chromium import LOOKS, open_tab  # noqa: E402
+from cluster import TOP  # noqa: E402
+from framework import Framework  # noqa: E402
+from shop import Shop, shop_spec, spec  # noqa: E402
+
+OUT = TOP / "build" / "screenshots"
+LISTS = {name: name for name in ("overview", "services", "tasks", "machines", "masters", "frameworks", "history")}
+
+
+def stage_processors(node, percent: int) -> None:
+    """Gives an agent a made-up /proc/stat. Otherwise all machines would show how busy Chromium keeps this host."""
+    path = node.dir.with_suffix(".stat")
+    file = os.open(path, os.O_CREAT | os.O_WRONLY, 0o644)
+    node.percent = percent
+    node.arguments = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/stat && exec "$@"', str(path), *node.arguments]
+
+    def count() -> None:
+        busy = idle = 0
+        while True:
+            now = min(100, max(0, node.percent + random.randint(-8, 8)))
+            busy, idle = busy + now, idle + 100 - now
+            os.pwrite(file, f"cpu  {busy} 0 0 {idle} 0 0 0 0 0 0\n".encode(), 0)
+            time.sleep(0.5)
+    threading.Thread(target=count, daemon=True).start()
+
+
+def take(tab, name: str) -> list:
+    flaws = []
+    for theme, width in LOOKS:
+        tab.look(theme, width)
+        tab.page.screenshot(path=OUT / f"{name}-{theme}-{width}.png", full_page=True)
+        if "--no-axe" not in sys.argv:
+            flaws += [f"{name}, {theme}, {width}: {flaw}" for flaw in tab.flaws()]
+    return flaws
+
+
+def tour(tab, scene: str, screens: dict) -> list:
+    flaws = []
+    for name, screen in screens.items():
+        tab.go(screen)
+        tab.page.wait_for_timeout(500)
+        flaws += take(tab, f"{scene}-{name}")
+    return flaws
+
+
+def details(cluster: Shop, name: str) -> dict:
+    copy = cluster.service(name)["copies"][0]
+    return {**{f"service-{tab}": f"service?id={name}&tab={tab}" for tab in ("summary", "logs", "versions", "placement")},
+            "task": f"task?id={copy['task']}", "machine": f"machine?id={copy['agent']}"}
+
+
+def for_readme(tab, name: str, screen: str, theme: str) -> None:
+    tab.look(theme, 1280)
+    tab.go(screen)
+    tab.page.mouse.move(0, 0)
+    tab.page.wait_for_timeout(2500)
+    tab.page.screenshot(path=OUT / f"readme-{name}.png")
+
+
+def busy(cluster: Shop, tab) -> list:
+    cluster.start_agents()
+    with Framework(cluster.leading().host, "analytics") as framework:
+        framework.run("clicks-by-hour", "sleep 3000")
+        framework.must("SUPPRESS")
+        cluster.put("shop", shop_spec(4, 20))
+        cluster.put("search", spec("sleep 3000", 6, 2, "1G"))
+        cluster.put("backup", {"command": "echo done", "x-schedule": {"cron": "0 3 * * *"}})
+        cluster.service("shop", ready=4)
+        before = cluster.status()["commit"]
+        cluster.put("shop", shop_spec(4, 50))
+        cluster.service("shop", ready=4, phase="steady")
+        flaws = tour(tab, "busy", {**LISTS, **details(cluster, "shop"), "job": "service?id=backup",
+                                   "comparison": f"history?from={before}&to={before + 1}"})
+    for_readme(tab, "service", "service?id=shop", "dark")
+    tab.go("services")
+    for name, button in (("run", "Run a command"), ("update", "Update shop"), ("find", "Find")):
+        tab.click(button)
+        tab.page.locator("dialog").wait_for()
+        flaws += take(tab, f"busy-{name}")
+        tab.page.keyboard.press("Escape")
+    return flaws
+
+
+def trouble(cluster: Shop, tab) -> list:
+    cluster.add_trouble()
+    for_readme(tab, "overview", "overview", "light")
+    cluster.crash(cluster.leading())
+    cluster.change("PUT", "config", {"agent_timeout_ms": 5000})
+    cluster.crash(cluster.agents[-1])
+    tab.sees("unreachable", "h1")
+    for_readme(tab, "masters", "masters", "light")
+    flaws = tour(tab, "trouble", {**LISTS, **details(cluster, "mailer"), "service-placement": "service?id=trainer&tab=placement"})
+    cluster.crash(cluster.leading())
+    tab.sees("No leader", "header")
+    flaws += tour(tab, "leaderless", {"overview": "overview", "masters": "masters"})
+    tab.go("overview")
+    cluster.stop()
+    tab.sees("Offline", "header")
+    return flaws + take(tab, "offline-overview")
+
+
+def main() -> int:
+    shutil.rmtree(OUT, ignore_errors=True)
+    cluster = Shop(OUT / "cluster", agents=6)
+    for number, node in enumerate(cluster.agents if os.geteuid() == 0 else []):
+        stage_processors(node, 12 + 5 * number)
+    try:
+        cluster.start_masters()
+        with open_tab() as tab:
+            tab.load(cluster.masters[0].host)
+            flaws = tour(tab, "empty", LISTS) + busy(cluster, tab) + trouble(cluster, tab) + tab.errors
+    finally:
+        cluster.stop()
+    shutil.rmtree(cluster.where)
+    print("\n".join([*flaws, f"{len(list(OUT.iterdir()))} pictures in {OUT}, {len(flaws)} flaws"]))
+    return 1 if flaws else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A cluster with the services of a small shop, for the page to show."""
+from claims import equal
+from cluster import Cluster
+from own_api import ask, get_when
+
+SERVE = 'echo "listening on $PORT"; while :; do echo "$(date +%T) GET /cart 200 $((600 / DB_POOL)) ms"; sleep 2; done'
+
+
+def spec(command: str, copies: int = 1, cpus: float = 0.5, memory: str = "512M", **more) -> dict:
+    quick = {"parallelism": 0, "monitor": "100ms"}
+    return {"command": command, "x-drain": "0s", **more,
+            "deploy": {"replicas": copies, "resources": {"reservations": {"cpus": str(cpus), "memory": memory}},
+                       "update_config": quick, "rollback_config": quick}}
+
+
+def shop_spec(copies: int, pool: int) -> dict:
+    return spec(SERVE, copies, 1, "1G", ports=["http"], environment={"DB_POOL": str(pool)})
+
+
+class Shop(Cluster):
+    def __init__(self, where, agents: int):
+        # A browser can starve the masters for a while. A killed leader is noticed at once all the same.
+        super().__init__(where, agents=agents, master_flags=("--election-ms", "2000"))
+
+    def start_masters(self) -> None:
+        agents, self.agents = self.agents, []
+        self.start()
+        self.ready()
+        self.agents = agents
+
+    def start_agents(self) -> None:
+        for node in self.agents:
+            node.start()
+        self.ready()
+
+    def change(self, method: str, path: str, body: dict) -> None:
+        status, _, text = ask(self.leading(), method, path, body)
+        equal(status, 200, f"{path}: {text}")
+
+    def put(self, name: str, body: dict) -> None:
+        self.change("PUT", f"services/{name}", body)
+
+    def service(self, name: str, **wanted) -> dict:
+        """All about a service, once it has these values."""
+        return get_when(self.leading(), f"services/{name}", lambda told: wanted.items() <= told["services"][0].items())
+
+    def add_trouble(self) -> None:
+        self.put("trainer", spec("python3 train.py", cpus=16))
+        self.put("mailer", spec("echo starting; echo 'smtp.example.com: connection refused' >&2; exit 1"))
+        self.service("trainer", trouble=True)
+        self.service("mailer", trouble=True)
+
+    def crash(self, node) -> None:
+        node.kill()
+        node.reap()
