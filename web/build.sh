@@ -9,6 +9,9 @@ cd "$work"
 exec 9>lock
 flock 9
 
+# npm installs the one program that fits this machine. It runs without Node.
+esbuild() { env NODE_PATH="$PWD/node_modules" node_modules/@esbuild/*/bin/esbuild "$@"; }
+
 fetch_packages() {
     local npm=(npm) pip=(-m pip)
     if ! command -v npm; then
@@ -21,7 +24,7 @@ fetch_packages() {
     cp "$web/package.json" "$web/package-lock.json" . &&
         timeout 120 "${npm[@]}" ci --ignore-scripts --prefer-offline --no-audit --no-fund --no-update-notifier \
             --fetch-retry-mintimeout 500 --fetch-retry-maxtimeout 1000 &&
-        node_modules/@esbuild/*/bin/esbuild --version && cp package-lock.json fetched
+        esbuild --version && cp package-lock.json fetched
 }
 
 bundle() {
@@ -29,7 +32,7 @@ bundle() {
     sources=$(find "$web" -name node_modules -prune -o -type f -exec sha256sum {} + | sort)
     [ "$sources" != "$(cat bundled 2>/dev/null)" ] || return 0
     rm -f bundled
-    NODE_PATH=$PWD/node_modules node_modules/@esbuild/*/bin/esbuild "$web/main.js" --bundle --minify --format=esm \
+    esbuild "$web/main.js" --bundle --minify --format=esm \
         --target=es2022 --log-level=warning --outfile=main.js
     # The licences of the libraries travel with their code.
     printf '/*\n%s\n*/\n' "$(tail -n +1 node_modules/{preact,@preact/signals,htm}/LICENSE)" >>main.js
