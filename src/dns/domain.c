@@ -23,7 +23,7 @@ static const char *label_take(char **text) {
 }
 
 static bool word_read(const char *label, char ret[DNS_LABEL_MAX + 1]) {
-    (void)snprintf(ret, DNS_LABEL_MAX + 1, "%s", label);
+    (void)snprintf(ret, DNS_LABEL_MAX + 1, "%.*s", DNS_LABEL_MAX, label);
     return *label && !strpbrk(label, "_?");
 }
 
