@@ -119,6 +119,15 @@ class Events:
         story = [event["type"] for event in self._rows("events", "--task", failed["task"])]
         equal([story[0], story[-1]], ["task_launched", "task_failed"], "its story")
 
+    def a_rollback_has_its_reason(self) -> None:
+        def change(method: str, body, awaited: str) -> dict:
+            wait_until(method, 30, lambda: request(self.cluster.leading().host, method, "/conclave/v1/services/web", body)[0] != 503)
+            return wait_until(awaited, 60, lambda: self._rows("events", "--service", "web", "--type", awaited), pause=0.1)[0]
+        equal(change("PUT", '{"command": "sleep 600"}', "task_running")["task"], "web.1.1", "the first copy")
+        told = change("PUT", '{"command": "exit 1"}', "service_rolled_back")["text"]
+        equal(told, "Service web is being rolled back to version 1: web.1.2 exited.", "the reason")
+        change("DELETE", None, "task_killed")
+
     def a_follower_passes_on_what_only_the_leader_knows(self) -> None:
         with stream(self._follower(), "now=1&type=master") as answer:
             status = read_until(answer, lambda line: line.get("from_leader"))["status"]
@@ -170,6 +179,7 @@ class Events:
         away = self._follower()
         away.kill()
         away.reap()
+        self._restart(*(node for node in self.cluster.masters if node is not away))     # who has heard it keeps the log for it
         self._snapshots(2)
         self._restart(self.cluster.leading())
         self._snapshots(2)
