@@ -43,8 +43,8 @@ class DirectoryGone:
         wait_until("no alarm", 10, lambda: self.cluster.conclave("status").returncode == 0)
 
     def deleted_directories_raise_an_alarm(self) -> None:
-        for number in range(40):
-            subscribe_and_leave(self.cluster, f"old{number}", 60_000, failover_timeout=3600)         # enough for a snapshot: the log alone does not have it all
+        for number in range(25):
+            subscribe_and_leave(self.cluster, f"old{number}", 60_000, failover_timeout=3600)         # for exactly one snapshot: a second one is held only a second later
         wait_until("a snapshot everywhere", 20, lambda: all(self._holds_snapshot(node) for node in self.cluster.masters))
         subscribe_and_leave(self.cluster, "young", 10, failover_timeout=3600)
         for node in self.cluster.masters:
@@ -82,9 +82,10 @@ class DirectoryGone:
             node.kill()
             node.reap()
             shutil.rmtree(node.dir, ignore_errors=True)
+        directories = [f"{node.name[1:]}={node.dir}" for node in self.cluster.masters]      # in one command: they need the same incarnation
+        got = self.cluster.conclave("snapshot", "restore", file, "--peers", peers, *directories)
+        check(got.returncode == 0, f"{got}")
         for node in self.cluster.masters:
-            got = self.cluster.conclave("snapshot", "restore", file, "--peers", peers, "--node", node.name[1:], "--data-dir", str(node.dir))
-            check(got.returncode == 0, f"{got}")
             node.start()
         self.cluster.ready()
         shown = self.cluster.conclave("state", "show", "frameworks", "-o", "json").stdout
