@@ -267,10 +267,18 @@ static void an_update_not_yet_acknowledged_survives_the_silence(void **unused) {
     world_report(&w, task, TASK_RUNNING, TASK_RUNNING, 4);
     world_apply(&w, make_unreachable(a->number, a->since));
     assert_false(task->unacked);
-    assert_int_equal(world_ack(&w, task, 4), OUTCOME_NO_CHANGE);
+    assert_int_equal(world_ack(&w, task, 5), OUTCOME_NO_CHANGE);
     world_apply(&w, make_returned(a->number));
     assert_int_equal(world_report(&w, task, TASK_RUNNING, TASK_RUNNING, 4), OUTCOME_OK);
     assert_true(task->unacked);
+    /* An acknowledgement counts during the silence too. */
+    world_apply(&w, make_unreachable(a->number, a->since));
+    assert_int_equal(world_ack(&w, task, 4), OUTCOME_OK);
+    world_apply(&w, make_returned(a->number));
+    assert_int_equal(task->state, TASK_RUNNING);
+    assert_int_equal(world_report(&w, task, TASK_RUNNING, TASK_RUNNING, 4), OUTCOME_NO_CHANGE);
+    assert_int_equal(world_effects(&w, EFFECT_UPDATE), 0);
+    assert_int_equal(world_effects(&w, EFFECT_ACK), 1);
     world_close(&w);
 }
 

@@ -138,14 +138,25 @@ void apply_acknowledge(struct apply *a, struct task *task) {
     if (task_state_terminal(task->state)) task_complete(a->state, task);
 }
 
+/* A master-generated status has replaced the update, and only its uuid is left. Its agent will repeat the update, which
+ * must not be shown again. */
+static enum outcome_code acknowledge_late(struct apply *a, struct task *task) {
+    static const uint8_t none[sizeof task->uuid];
+    if (task->completed || task->has_uuid || memcmp(task->uuid, none, sizeof none) == 0) return OUTCOME_NO_CHANGE;
+    task_touch(a->state, task);
+    task->has_uuid = true;
+    return OUTCOME_OK;
+}
+
 enum outcome_code apply_task_acknowledge(struct apply *a, const Conclave__Log__TaskAcknowledge *c) {
     enum outcome_code code = OUTCOME_OK;
     if (!apply_framework(a, c->framework, &code)) return code;
     struct task *task = task_find(a->state, c->framework, c->task_id);
     if (!task) return OUTCOME_NOT_FOUND;
-    if (!task->unacked || (c->has_agent && c->agent != task->agent)) return OUTCOME_NO_CHANGE;
+    if (c->has_agent && c->agent != task->agent) return OUTCOME_NO_CHANGE;
     if (c->uuid.len != sizeof task->uuid || memcmp(c->uuid.data, task->uuid, sizeof task->uuid) != 0)
         return OUTCOME_NO_CHANGE;
+    if (!task->unacked) return acknowledge_late(a, task);
     apply_acknowledge(a, task);
     return OUTCOME_OK;
 }

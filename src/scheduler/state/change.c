@@ -306,8 +306,7 @@ void task_set_generated(struct state *state, struct task *task, uint32_t new_sta
     task->has_healthy = task->healthy = false;
     if (task->unacked) {
         task->unacked = false;
-        task->has_uuid = false;
-        memset(task->uuid, 0, sizeof task->uuid);
+        task->has_uuid = false; /* The agent's repetition counts as new, unless acknowledge_late comes first. */
     }
 }
 

@@ -149,7 +149,7 @@ const char *task_own_fault(const struct state *state, const struct task *task) {
     if (!task->id || !id_valid(task->id)) return "id";
     if (task->launch.index == 0 || task->launch.index > state->applied_index) return "launch";
     if (task->state >= TASK_STATES || task->latest_state >= TASK_STATES) return "state";
-    if (!task->has_uuid && memcmp(task->uuid, zero, sizeof zero) != 0) return "uuid";
+    if (!task->confirmed && memcmp(task->uuid, zero, sizeof zero) != 0) return "uuid";
     if (task->healthy && !task->has_healthy) return "healthy without a check";
     if (task_status(state, task).len > STATE_TASK_BYTES_MAX || task_info(task).len > STATE_TASK_BYTES_MAX ||
         task_view(task).len > STATE_TASK_BYTES_MAX ||

@@ -187,7 +187,7 @@
     X(17, holds, FLAG)              /* its resources count against agent and framework */                              \
     X(18, kill_wanted, FLAG)                                                                                           \
     X(19, unacked, FLAG)     /* uuid and status await the framework's ACKNOWLEDGE */                                   \
-    X(20, has_uuid, FLAG)    /* uuid is valid: of the unacked or of the last acknowledged update */                    \
+    X(20, has_uuid, FLAG)    /* uuid is of the unacked or last acknowledged update, not of a replaced one */           \
     X(21, has_healthy, FLAG) /* a health check has said something */                                                   \
     X(22, healthy, FLAG)                                                                                               \
     X(23, role, TASK_ROLE)                                                                                             \
