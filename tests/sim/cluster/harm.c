@@ -104,6 +104,22 @@ static void damage(struct host *h, uint64_t how, uint64_t cut, uint64_t ms) {
     starts_in(h, ms);
 }
 
+static bool reinstalled_knows_voters(struct cluster *c) {
+    for (unsigned i = 0; i < c->host_count; i++)
+        if (c->hosts[i].up && harmed(&c->hosts[i]) && members_voters(&c->hosts[i]) > 0) return true;
+    return false;
+}
+
+/* An empty node votes for nobody. The dangerous moment is when it has got a snapshot back, but not the log after it. */
+static void election_half_way(struct cluster *c) {
+    for (unsigned i = 0; i < 3 && !cluster_until(c, reinstalled_knows_voters, 600); i++)
+        nemesis_restart(c, true);
+    struct host *leader = nemesis_leader(c);
+    if (nemesis_may(c, "the leader alone") && leader != NULL) wire_isolate(c, host_place(leader));
+    cluster_run(c, 1000);
+    wire_heal(c);
+}
+
 void harm_step(struct cluster *c) {
     uint64_t who = nemesis_pick(c, 0, 1000), how = nemesis_pick(c, 0, UINT32_MAX), ms = nemesis_pick(c, 1, 600);
     uint64_t slow = nemesis_pick(c, 0, 300), after = nemesis_pick(c, 1, 400);
@@ -114,6 +130,7 @@ void harm_step(struct cluster *c) {
     bool possible = may && !harmed(h) && !h->retired && is_member(c, h) && one_more_is_spared(c);
     if (possible && wiped) wipe(h, ms);
     if (possible && !wiped && medium_durable(h) > 0) damage(h, how, cut, ms);
+    if (!wiped && !bothered) election_half_way(c);
     if (wiped || !bothered) return;
     if (h->harm == HARM_DAMAGED) h->slow_us = slow * MS; /* it takes its time to write what it gets, */
     cluster_run(c, ms + after);                          /* and meanwhile there is an election */

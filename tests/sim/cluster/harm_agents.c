@@ -8,6 +8,7 @@
 #include "world.h"
 
 #define REST_MS       150000u
+#define OPENING_MS    10500u
 #define UNDRAIN_TRIES 50u
 
 static struct machine *machine_at(struct cluster *c, uint64_t n) {
@@ -202,6 +203,19 @@ static void ambush(struct cluster *c) {
     c->world->ambush = (enum step)step;
     c->world->ambush_us = us;
     c->world->ambush_cuts = cuts;
+}
+
+/* A new leader lets a rebooted agent wait for 10 s, and under the other faults hardly a term lasts so long. */
+void world_opening(struct cluster *c) {
+    struct world *w = c->world;
+    uint64_t us = nemesis_pick(c, 0, 200);
+    cluster_run(c, OPENING_MS);
+    if (nemesis_may(c, "the host of an agent loses power %u us after a launch", (unsigned)us)) {
+        w->ambush_agent = true;
+        w->ambush = STEP_LAUNCH;
+        w->ambush_us = us;
+    }
+    cluster_run(c, 2000);
 }
 
 void world_harm(struct cluster *c) {

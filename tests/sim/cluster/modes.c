@@ -129,7 +129,7 @@ static void knobs(struct cluster *c) {
     c->snapshot_bytes = snapshots[nemesis_pick(c, 0, 3)];
     c->delay_max_us = delays_us[nemesis_pick(c, 0, 3)]; /* a slow network has more on its way when a cut comes */
     c->call_us = calls_us[nemesis_pick(c, 0, 3)];       /* a slow machine applies in slices */
-    if (nemesis_one_in(c, 10)) {                        /* so large that whoever falls behind needs a train */
+    if (nemesis_one_in(c, 10)) {                        /* so large that whoever falls behind needs chunks */
         c->payload_max = 150u << 10;
         c->segment_bytes = 1u << 20;
         if (c->snapshot_bytes < 1u << 20) c->snapshot_bytes = 4u << 20;
@@ -145,7 +145,9 @@ static void nemesis_run(struct cluster *c) {
     for (unsigned i = 0; i < c->host_count && !c->red; i++)
         host_start(&c->hosts[i]);
     if (nemesis_one_in(c, 3)) nemesis_clocks(c);
-    for (unsigned round = 0; !c->red && cluster_ms(c) < RUN_MS; round++) {
+    if (c->cfg.mode == MODE_TASKS && c->cfg.seed % 4 == 0) world_opening(c);
+    uint64_t end_ms = cluster_ms(c) + RUN_MS;
+    for (unsigned round = 0; !c->red && cluster_ms(c) < end_ms; round++) {
         switch (c->cfg.mode) {
         case MODE_ISLANDS:
             island_round(c);

@@ -162,6 +162,8 @@ void fates_end(struct world *w);
 /* ---- harm_agents.c ---- */
 
 void world_harm(struct cluster *c);
+/* Lets one leader last, and then cuts the power of an agent that has just started a task. */
+void world_opening(struct cluster *c);
 void world_step(struct cluster *c, enum step step, const struct host *agent); /* has begun; NULL: not at an agent */
 void world_calm(struct cluster *c);                                           /* before nemesis_heal */
 /* After it: all tasks end, everybody is told, all resources are free again. */
