@@ -79,7 +79,8 @@ void crash_mark_catch(void) {
     static bool done;
     if (done) return;
     done = true;
-    stack_t stack = {.ss_size = STACK_BYTES, .ss_sp = malloc(STACK_BYTES)}; /* for a crash by a full stack */
+    static stack_t stack; /* static, so that leak checkers see that it is in use */
+    stack = (stack_t){.ss_size = STACK_BYTES, .ss_sp = malloc(STACK_BYTES)}; /* for a crash by a full stack */
     CHECK(stack.ss_sp && sigaltstack(&stack, NULL) == 0);
     struct sigaction action = {.sa_handler = on_crash, .sa_flags = SA_ONSTACK};
     for (size_t i = 0; i < sizeof caught / sizeof *caught; i++)
