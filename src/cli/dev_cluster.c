@@ -21,6 +21,7 @@
 #include "base/rng.h"
 #include "cli/client.h"
 #include "cli/status.h"
+#include "wire/resources_need.h"
 #include "wire/resources_use.h"
 
 #define CLUSTER_FILE_HEAD "conclave-dev 1"
@@ -228,10 +229,14 @@ static void masters_text(const struct dev_cluster *c, bool ids, char *ret, size_
 }
 
 int dev_node_start(struct dev_cluster *c, struct dev_node *node, struct err *err) {
-    char log[600], id[16], peers[160], masters[160], listen[64], dns[64];
+    char log[600], id[16], peers[160], masters[160], listen[64], dns[64], attributes[64];
+    struct buf resources;
     struct dev_tls_paths tls = {0};
     dev_tls_paths(c, node, &tls);
-    const char *resources = c->resources[0] ? c->resources : RESOURCES_AGENT_USUAL;
+    buf_init(&resources, 4096);
+    int rc = resources_ports_divide(c->resources[0] ? c->resources : RESOURCES_AGENT_USUAL, node->id, DEV_AGENTS,
+                                    &resources, err);
+    if (rc) return rc;
     char *master[] = {(char *)"conclave",
                       (char *)"master",
                       (char *)"--data-dir",
@@ -243,7 +248,8 @@ int dev_node_start(struct dev_cluster *c, struct dev_node *node, struct err *err
                       (char *)"--peers",
                       peers,
                       (char *)"--chaos",
-                      (char *)"--run-dir=", /* this host may belong to a real cluster */
+                      (char *)"--agent-timeout-ms=10000", /* the copies of a lost agent move while somebody watches */
+                      (char *)"--run-dir=",               /* this host may belong to a real cluster */
                       c->tls ? (char *)"--tls-ca" : NULL,
                       tls.ca,
                       (char *)"--tls-cert",
@@ -264,9 +270,10 @@ int dev_node_start(struct dev_cluster *c, struct dev_node *node, struct err *err
                      (char *)"--hostname",
                      listen,
                      (char *)"--resources",
-                     (char *)resources,
+                     (char *)resources.data,
                      (char *)"--dns",
                      dns,
+                     attributes,
                      (char *)"--run-dir=",
                      c->tls ? (char *)"--tls-ca" : NULL,
                      tls.ca,
@@ -280,11 +287,13 @@ int dev_node_start(struct dev_cluster *c, struct dev_node *node, struct err *err
     (void)snprintf(id, sizeof id, "%u", node->id);
     (void)snprintf(listen, sizeof listen, "%s", node->host);
     (void)snprintf(dns, sizeof dns, "--dns-listen=127.64.0.%u", 52 + node->id);
+    (void)snprintf(attributes, sizeof attributes, "--attributes=name:%s;rack:r%u", node->name, node->id);
     masters_text(c, true, peers, sizeof peers);
     masters_text(c, false, masters, sizeof masters);
     pid_t pid = fork();
-    if (pid < 0) return err_sys(err, errno, "starting %s", node->name);
     if (pid == 0) child_exec(log, node->master ? master : agent);
+    buf_done(&resources);
+    if (pid < 0) return err_sys(err, errno, "starting %s", node->name);
     node->pid = pid;
     if (!process_look(pid, &state, &node->start_time))
         return err_set(err, ERR_IO, "%s ended at once; %s says why", node->name, log);

@@ -137,3 +137,26 @@ bool resources_most_lacks(const struct resources_need *need, const struct resour
     (void)buf_printf(ret, "no machine has %" PRIu64 " ports; the largest number is %" PRIu64, need->ports, most->ports);
     return true;
 }
+
+/* ---- agents on one host ---- */
+
+int resources_ports_divide(const char *text, unsigned id, unsigned agents, struct buf *ret, struct err *err) {
+    struct resources own, rest = {0}, part;
+    struct resources_most most = {0};
+    int rc = resources_parse_agent(text, &(struct resources_host){0}, &own, err);
+    if (rc) return rc;
+    resources_copy(&rest, &own);
+    resources_most_see(&(struct resources_need){0}, &own, &most);
+    bool portless = most.ports + id <= agents;
+    for (unsigned i = 1; i <= agents; i++) {
+        (void)resources_need_take(&(struct resources_need){.ports = (most.ports + i - 1) / agents}, &rest, &part);
+        resources_remain(&rest, &part);
+        if (i != id) resources_remain(&own, &part);
+        resources_done(&part);
+    }
+    if (portless) (void)buf_append_str(ret, "ports:[];");
+    (void)resources_print_text(&own, ret);
+    resources_done(&own);
+    resources_done(&rest);
+    return buf_append_byte(ret, '\0') ? err_set(err, ERR_LIMIT, "--resources is too long") : 0;
+}

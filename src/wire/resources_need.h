@@ -15,7 +15,8 @@ struct resources_asked { /* by flags; NULL and 0: not given */
     uint64_t ports;
 };
 
-#define RESOURCES_PORTS_KEY "ports" /* by which the file of a service asks for ports */
+#define RESOURCES_PORTS_KEY     "ports"        /* by which the file of a service asks for ports */
+#define RESOURCES_PORTS_OF(row) ((row)->ports) /* that list in a row of catalog.proto */
 
 /* Rows for the table of flags (base/flags.h) of a command that starts a task. */
 #define RESOURCES_FLAGS(asked)                                                                                         \
@@ -50,5 +51,9 @@ void resources_most_see(const struct resources_need *need, const struct resource
                         struct resources_most *most);
 /* Appends "no machine has 100 CPUs; the largest has 4". False: there is enough of each thing. */
 bool resources_most_lacks(const struct resources_need *need, const struct resources_most *most, struct buf *ret);
+
+/* Divides the ports of --resources among agents that share a host. Appends the text for agent `id`,
+ * from 1, and a NUL. */
+int resources_ports_divide(const char *text, unsigned id, unsigned agents, struct buf *ret, struct err *err);
 
 #endif
