@@ -11,7 +11,7 @@
 #include "base/nearest.h"
 #include "base/number.h"
 
-#define FLAGS_MAX   64
+#define NO_COMMAND  (-1)
 #define FLAGS_SHOWN 8 /* so many names fit into an error */
 
 union flag_value {
@@ -30,7 +30,10 @@ struct parse {
     struct flag_found *found; /* one for each flag */
     char **argv;
     int argc, at; /* argv[at] is being read */
+    int own;      /* operands before another command, or NO_COMMAND */
     struct err *err;
+    struct flag_list listed;                /* the values of all lists, and ... */
+    struct flag_list *lists[FLAG_LIST_MAX]; /* ... where each belongs */
 };
 
 static void (*help_print)(const struct flag *flags) = flags_help;
@@ -102,6 +105,7 @@ static int value_read(const struct flag *f, const char *text, struct flag_found 
         value.truth = text[0] == 't' || text[0] == '1';
         break;
     case FLAG_STRING:
+    case FLAG_LIST:
         if (len > max) return refuse(f, err, "longer than %zu bytes", max);
         if (len < f->min || (f->required && len == 0)) return refuse(f, err, "too short");
         value.text = text;
@@ -121,7 +125,7 @@ static int environment_read(const struct flag *flags, struct flag_found *found, 
         for (const char *p = flags[i].name; *p && *p != ',' && n < sizeof name - 1; p++)
             name[n++] = *p == '-' ? '_' : (char)toupper((unsigned char)*p);
         name[n] = '\0';
-        const char *text = flags[i].type == FLAG_ABSENT ? NULL : getenv(name);
+        const char *text = flags[i].type == FLAG_ABSENT || flags[i].type == FLAG_LIST ? NULL : getenv(name);
         if (!text || !*text) continue;
         int rc = value_read(&flags[i], text, &found[i], err);
         if (rc) return err ? err_wrap(err, "in the environment") : rc;
@@ -153,13 +157,23 @@ static int unknown(const struct parse *p, const char *arg) {
     return err_set(p->err, ERR_INVALID, "%.60s: no such flag; there are %s--help", arg, names);
 }
 
+static bool value_left_out(const struct parse *p, const struct flag *f) {
+    if (!f->value || *f->value != '[') return false;
+    return p->at + (p->own == 0 ? 2 : 1) >= p->argc || *p->argv[p->at + 1] == '-';
+}
+
 /* Takes the value from behind the name, or from the next argument. */
 static int value_take(struct parse *p, int i, const char *text) {
     const struct flag *f = &p->flags[i];
     if (!text && f->type == FLAG_BOOL) text = "true";
-    if (!text && f->type == FLAG_ABSENT) text = "";
+    if (!text && (f->type == FLAG_ABSENT || value_left_out(p, f))) text = "";
     if (!text && ++p->at >= p->argc) return refuse(f, p->err, "a value is missing");
-    return value_read(f, text ? text : p->argv[p->at], &p->found[i], p->err);
+    int rc = value_read(f, text ? text : p->argv[p->at], &p->found[i], p->err);
+    if (rc || f->type != FLAG_LIST) return rc;
+    if (p->listed.count == FLAG_LIST_MAX) return refuse(f, p->err, "more than %d values are given", FLAG_LIST_MAX);
+    p->lists[p->listed.count] = f->target;
+    p->listed.items[p->listed.count++] = p->found[i].value.text;
+    return 0;
 }
 
 static int name_read(struct parse *p, const char *arg) {
@@ -192,13 +206,13 @@ static bool help_follows(const struct parse *p) {
     return false;
 }
 
-static int arguments_read(struct parse *p, bool before, int *ret_rest) {
+static int arguments_read(struct parse *p, int *ret_rest) {
     int operands = 0; /* they stand in argv[at - operands .. at) */
     for (p->at = 1; p->at < p->argc; p->at++) {
         char *arg = p->argv[p->at];
         int first = p->at;
         if (arg[0] != '-' || arg[1] == '\0') {
-            if (before) break;
+            if (operands == p->own) break;
             operands++;
             continue;
         }
@@ -215,12 +229,12 @@ static int arguments_read(struct parse *p, bool before, int *ret_rest) {
     return 0;
 }
 
-static int parse(const struct flag *flags, int argc, char **argv, bool before, int *ret_rest, struct err *err) {
+static int parse(const struct flag *flags, int argc, char **argv, int own, int *ret_rest, struct err *err) {
     struct flag_found found[FLAGS_MAX] = {0};
-    struct parse p = {.flags = flags, .found = found, .argc = argc, .argv = argv, .at = 1, .err = err};
+    struct parse p = {.flags = flags, .found = found, .argc = argc, .argv = argv, .own = own, .at = 1, .err = err};
     int rest = argc, rc = environment_read(flags, found, err);
     if (rc < 0 && help_follows(&p)) rc = FLAGS_HELP;
-    if (rc == 0) rc = arguments_read(&p, before, &rest);
+    if (rc == 0) rc = arguments_read(&p, &rest);
     if (rc == FLAGS_HELP) help_print(flags);
     if (rc) return rc;
     for (int i = 0; flags[i].name; i++)
@@ -234,16 +248,18 @@ static int parse(const struct flag *flags, int argc, char **argv, bool before, i
             *(uint64_t *)flags[i].target = found[i].value.number;
         if (flags[i].type == FLAG_BOOL) *(bool *)flags[i].target = found[i].value.truth;
     }
+    for (size_t i = 0; i < p.listed.count; i++)
+        p.lists[i]->items[p.lists[i]->count++] = p.listed.items[i];
     *ret_rest = rest;
     return 0;
 }
 
 int flags_parse(const struct flag *flags, int argc, char **argv, int *ret_rest, struct err *err) {
-    return parse(flags, argc, argv, false, ret_rest, err);
+    return parse(flags, argc, argv, NO_COMMAND, ret_rest, err);
 }
 
-int flags_parse_before(const struct flag *flags, int argc, char **argv, int *ret_rest, struct err *err) {
-    return parse(flags, argc, argv, true, ret_rest, err);
+int flags_parse_before(const struct flag *flags, int own, int argc, char **argv, int *ret_rest, struct err *err) {
+    return parse(flags, argc, argv, own, ret_rest, err);
 }
 
 /* ---- help ---- */

@@ -5,7 +5,10 @@
  * Every flag may be given as --name VALUE, --name=VALUE, or in the environment as CONCLAVE_NAME (upper case, '-' as
  * '_'); the command line wins. A flag whose name is written "name,n" may also be given as -n VALUE or -nVALUE. Switches
  * (FLAG_BOOL) take no value, or =true / =false, and their letters may stand together (-ab). "--" ends the flags. A flag
- * given twice takes the last. Nothing is changed unless everything is right. --help and -h are always there. */
+ * given twice takes the last. Nothing is changed unless everything is right. --help and -h are always there.
+ *
+ * A value that the help shows in brackets may be left out, and is then "". It counts as left out before another flag,
+ * and before the last word of a command line that ends with another command. */
 #ifndef CONCLAVE_BASE_FLAGS_H
 #define CONCLAVE_BASE_FLAGS_H
 
@@ -15,11 +18,20 @@
 
 #include "base/err.h"
 
+#define FLAGS_MAX     64  /* rows of a table */
+#define FLAG_LIST_MAX 256 /* values of all lists together */
+
+struct flag_list {
+    size_t count;
+    const char *items[FLAG_LIST_MAX];
+};
+
 enum flag_type {
     FLAG_STRING, /* target: const char *; borrowed from argv or the environment */
     FLAG_U64,    /* target: uint64_t; min..max; a value called "S" or "MS" may have a unit, as in 5m */
     FLAG_TIME,   /* target: uint64_t, milliseconds; given as duration_parse (number.h) reads it; min..max */
     FLAG_BOOL,   /* target: bool */
+    FLAG_LIST,   /* target: an empty struct flag_list; a FLAG_STRING that may be repeated, but not in the environment */
     FLAG_ABSENT  /* no target: people expect it and it does not exist; `help` is the error, and says what to do */
 };
 
@@ -39,8 +51,9 @@ struct flag {
  * is the index of the first one, or argc. Returns 0, FLAGS_HELP, or ERR_INVALID with a text such as "--port: 70000 is
  * above 65535". */
 int flags_parse(const struct flag *flags, int argc, char **argv, int *ret_rest, struct err *err);
-/* The same for a command that takes another command, whose flags are not ours: the first operand ends the flags. */
-int flags_parse_before(const struct flag *flags, int argc, char **argv, int *ret_rest, struct err *err);
+/* The same for a command that takes another command, whose flags are not ours: the flags end with the first operand
+ * after `own` operands. */
+int flags_parse_before(const struct flag *flags, int own, int argc, char **argv, int *ret_rest, struct err *err);
 
 /* The two parts of "name,n": the length of the first, and the letter or NUL. */
 int flag_name_len(const struct flag *flag);

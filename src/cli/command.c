@@ -26,19 +26,52 @@ static int manual_main(int argc, char **argv);
 
 /* To add a command, add a row. Help, errors, completion and manual follow from it and from its table of flags. */
 static const struct verb commands[] = {
-    {"run", NULL, run_main, "COMMAND [ARG...]", .help = "run one command on the cluster and show its output",
+    {"run", NULL, run_main, "COMMAND [ARG...]", .help = "run a command once, or with --name as a service that stays up",
      .about =
          "A single word is a line for the shell; several are a program and its arguments. Flags stand before them.\n"
          "Exits with the status of the command, or 128+N if signal N ended it; with 124 if --timeout did; and with\n"
-         "125 if there is no status, because the command was not started or its machine was lost.",
+         "125 if there is no status, because the command was not started or its machine was lost.\n"
+         "With --name it returns when the copies are up, or with 1 and the reason why they are not. Each copy finds "
+         "its\n"
+         "port in $PORT, so put the command in single quotes. -d without a name runs it once, in the background.",
      .like = "exec srun sbatch start submit"},
+    {"ps", NULL, ps_main, "[SERVICE]", .help = "list the services and jobs, or the copies of one",
+     .like = "service services apps"},
+    {"logs", NULL, logs_main, "SERVICE", .help = "show what the copies of a service wrote, or a job's last run",
+     .about = "SERVICE.2 is the second copy alone, and the id of a task is that task."},
+    {"why", NULL, why_main, "SERVICE", .help = "explain why copies fail, or find no machine",
+     .like = "describe explain"},
+    {"scale", NULL, scale_main, "SERVICE [COUNT]", .help = "change the number of copies",
+     .about = "SERVICE=COUNT means the same."},
+    {"update", NULL, update_main, "SERVICE [COMMAND...]", .help = "change a service or a job, one copy at a time",
+     .about =
+         "Flags stand before the command. What is not given stays. --env and --label add to what there is; --port and\n"
+         "--constraint replace it. Exits with 1 if the new version fails; the masters then roll back by themselves.",
+     .like = "edit"},
+    {"rollback", NULL, rollback_main, "SERVICE", .help = "return to an earlier version", .like = "revert undo"},
+    {"restart", NULL, restart_main, "SERVICE", .help = "replace all copies, or start what is stopped", .like = "start"},
+    {"stop", NULL, stop_main, "SERVICE", .help = "end all copies, and keep the service or job"},
+    {"history", NULL, history_main, "SERVICE", .help = "list the versions of a service, and what each changed"},
+    {"up", NULL, up_main, "[FILE]", .help = "make or update the services of a Compose file",
+     .about = "FILE is compose.yaml by default, and - is the standard input. Services that it does not name stay as "
+              "they are.",
+     .like = "apply deploy compose stack"},
+    {"down", NULL, down_main, "[FILE|SERVICE...]", .help = "end and remove services or jobs",
+     .about = "A word with a dot or a slash is a Compose file. The default is compose.yaml.", .like = "rm delete"},
+    {"job", "run", job_run_main, "COMMAND|JOB [ARG...]", .help = "make a job that runs by the clock, or run a job now",
+     .about = "conclave job run --name nightly --cron '0 3 * * *' COMMAND makes a job; conclave job run nightly runs "
+              "it now.\n"
+              "conclave logs, update, stop and down work for jobs too.",
+     .like = "cron schedule"},
+    {"job", "ls", job_ls_main, .help = "list the jobs, with their last and next runs", .like = "jobs"},
+    {"job", "history", job_history_main, "JOB", .help = "list the runs of a job, also missed ones"},
     {"status", NULL, status_main, .help = "show the leader, the masters, tasks and alarms",
      .like = "info health cluster"},
     {"events", NULL, events_main, .help = "show what happened, and with -f also what happens",
      .about = "A warning is marked with !. With -f it goes on at another master when one dies.", .like = "watch event"},
-    {"task", "ls", task_ls_main, .help = "list the tasks and their states", .like = "ps jobs top squeue queue"},
+    {"task", "ls", task_ls_main, .help = "list the tasks and their states", .like = "top squeue queue"},
     {"task", "logs", task_logs_main, "TASK", .help = "show what a task wrote to stdout or stderr",
-     .about = "The first part of the task's id is enough, if no other id begins with it.", .like = "logs cat"},
+     .about = "The first part of the task's id is enough, if no other id begins with it.", .like = "cat"},
     {"task", "history", task_history_main, "TASK", .help = "show every command that changed a task"},
     {"agent", "ls", agent_ls_main, .help = "list the agents and their resources",
      .like = "agents node nodes host hosts machines sinfo slaves"},

@@ -8,6 +8,7 @@
 
 #include "cli/config.h"
 #include "cli/lookup.h"
+#include "cli/service_client.h"
 
 #define CLUSTER_WAIT_S 2 /* for ids; the shell takes no key meanwhile */
 
@@ -17,6 +18,7 @@ static const struct {
 } values[] = {
     {"FILE", ":files"},
     {"PLAN", ":files"},
+    {"[WHEN]", "any|on-failure|none"},
     {"DIR", ":directories"},
     {"FORMAT", "table|wide|json|jsonl"},
     {"LEVEL", "debug|info|warn|error"},
@@ -70,7 +72,9 @@ static void ids_offer(struct line *l, const char *noun) {
     (void)fflush(stdout);
     (void)signal(SIGALRM, on_alarm);
     (void)alarm(CLUSTER_WAIT_S);
-    if (options_masters_read(&o, &err) == 0) lookup_each(&o, noun, l->typed + l->kept, offer, l);
+    bool known = options_masters_read(&o, &err) == 0;
+    if (known) lookup_each(&o, noun, l->typed + l->kept, offer, l);
+    if (known && (strstr(noun, "SERVICE") || strstr(noun, "JOB"))) service_each(&o, strstr(noun, "JOB"), offer, l);
     (void)alarm(0);
 }
 
@@ -113,8 +117,7 @@ static void arguments_offer(const struct flag *flags, void *ctx) {
     for (int i = 0; i < l->count; i++) {
         const char *word = l->words[i], *value = word;
         if (!open && (flags_ended || word[0] != '-' || !word[1])) {
-            operands++;
-            flags_ended |= verb_takes_command(l->command);
+            flags_ended |= operands++ == verb_command_at(l->command);
         } else if (!open) {
             flags_ended = !strcmp(word, "--");
             open = flag_with_value(flags, word);

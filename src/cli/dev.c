@@ -175,6 +175,7 @@ static int dev_up(struct dev *d, const char *node) {
         printf("\n%u masters and %u agents are up after %" PRIu64 " ms; master %" PRIu64 " leads.\n"
                "Web page and API: http://%s (or any other master)\n\nTry:\n"
                "  conclave run 'echo hello from $(hostname)'\n"
+               "  conclave run --name web --count 3 'python3 -m http.server $PORT'\n"
                "  conclave dev kill leader      # watch the fail-over; conclave dev up starts it again\n"
                "  conclave log ls --limit 20    # see what is in the replicated log\n",
                DEV_MASTERS, DEV_AGENTS, clock_mono_ms() - t0, leader, api);
@@ -327,7 +328,7 @@ static int dev_verb(int (*run)(struct dev *d, const char *node), int argc, char 
         OPTION_FLAGS(d.o),
         {"dir", FLAG_STRING, &d.dir, 0, 300, false, "DIR", "the cluster's directory (~/.local/state/conclave/dev)"},
         {"resources", FLAG_STRING, &d.resources, 0, 100, false, "LIST",
-         "resources of each agent (" RESOURCES_AGENT_USUAL ")"},
+         "of each agent; they divide the ports (" RESOURCES_AGENT_USUAL ")"},
         {"no-tls", FLAG_BOOL, &d.no_tls, 0, 0, false, "",
          "make a new cluster without certificates, whose links are plain"},
         {0}};

@@ -12,7 +12,6 @@
 #include "wire/json_write.h"
 
 #define BODY_MAX  4096
-#define FLAGS_MAX 8
 #define NOT_GIVEN UINT64_MAX
 
 struct operation { /* a row of OPERATOR_COMMANDS */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/options.h"
 
+#include <pwd.h>
+#include <unistd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,4 +94,11 @@ int options_parse(const struct flag *table, struct options *o, int argc, char **
     if (rc == 0) rc = options_masters_read(o, &err);
     if (rc < 0) *ret_exit = usage_error(&err);
     return rc;
+}
+
+const char *options_user(void) {
+    const char *name = getenv("USER");
+    if (name && *name) return name;
+    const struct passwd *entry = getpwuid(geteuid());
+    return entry ? entry->pw_name : "nobody";
 }

@@ -59,6 +59,9 @@ void options_dev_masters(struct options *o);
  * ERR_NO_QUORUM. */
 int masters_silent(const struct options *o, const char *why, struct err *err);
 
+/* Returns the name of the caller, under which commands run on the agents. */
+const char *options_user(void);
+
 /* Prints the error and returns the exit status that belongs to it. */
 int fail(const struct err *err);
 

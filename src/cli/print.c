@@ -11,6 +11,7 @@
 
 #include "base/buf.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/number.h"
 #include "wire/json.h"
 
@@ -172,6 +173,13 @@ const char *duration_text(int64_t ms, char ret[32]) {
         (void)snprintf(ret, 32, "%" PRId64 " h", ms / 3600000);
     else
         (void)snprintf(ret, 32, "%" PRId64 " d", ms / 86400000);
+    return ret;
+}
+
+const char *age_text(uint64_t since_wall_ms, char ret[32]) {
+    uint64_t now = clock_wall_ms(), ms = now > since_wall_ms ? now - since_wall_ms : 0;
+    if (ms >= 10000) return duration_text((int64_t)ms, ret);
+    (void)snprintf(ret, 32, "%" PRIu64 " s", ms / 1000);
     return ret;
 }
 

@@ -42,6 +42,8 @@ void rows_end(struct rows *r);
 
 /* Writes a duration as people read it: "950 ms", "42 s", "5 min", "3 h", "2 d", or "-" if it is negative. */
 const char *duration_text(int64_t ms, char ret[32]);
+/* Writes how long ago that was: "7 s", and from ten seconds on as duration_text does. */
+const char *age_text(uint64_t since_wall_ms, char ret[32]);
 /* Writes a time in UTC: "2026-01-02T03:04:05.678Z". */
 const char *wall_text(uint64_t wall_ms, char ret[32]);
 

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave run COMMAND is a framework for one task. It subscribes, accepts the first offer that is large enough,
  * launches the command, acknowledges its updates, copies its output, and ends with its exit status. While it waits, it
- * says why.
+ * says why. With --name or -d it makes a service or a job instead (service_put.h).
  *
  * When the stream ends, usually because the leader changed, it subscribes again with its id and asks for the task's
  * state. The first signal, or the end of --timeout, kills the task. The same signal again ends this process whatever
  * the masters say. If it has to end without a leader after the launch, it names the task, because that may run on. */
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,13 +23,13 @@
 #include "cli/command.h"
 #include "cli/interrupt.h"
 #include "cli/run.h"
+#include "cli/service_put.h"
 #include "cli/task_logs.h"
 #include "conclave/admin.pb-c.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "wire/json.h"
 #include "wire/recordio.h"
 #include "wire/resources_mesos.h"
-#include "wire/utf8.h"
 
 #define RUN_RECORD_MAX  (4u << 20)
 #define RUN_RETRY_MS    200
@@ -307,48 +306,39 @@ static void stream_read(struct run *r) {
 
 /* ---- the command line ---- */
 
-/* Whether this is no command but what container engines are given: "docker.io/library/nginx", "nginx:1.25". */
-static bool looks_like_image(const char *word) {
-    size_t first = strcspn(word, "/");
-    bool name = isalnum((unsigned char)*word) &&
-                word[strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:@")] == '\0';
-    return name && (strchr(word, ':') || (word[first] == '/' && memchr(word, '.', first)));
-}
-
-static int words_check(const struct run_task *t, struct err *err) {
-    const char *first = t->words[0];
-    for (int i = 0; i < t->word_count; i++)
-        if (!utf8_text_valid((const uint8_t *)t->words[i], strlen(t->words[i])))
-            return err_set(err, ERR_INVALID, "the command is no UTF-8 text");
-    if (!*first) return err_set(err, ERR_INVALID, "the command is empty");
-    if (looks_like_image(first))
-        return err_set(err, ERR_INVALID, "%.80s names an image; images are not supported yet, give a command", first);
-    if (t->word_count > 1 && t->words[1][0] == '-' && *first != '/' && strpbrk(first, " \t\n"))
-        return err_set(err, ERR_INVALID,
-                       "'%.60s' is a line for the shell, and '%.40s' follows it: put flags before the command", first,
-                       t->words[1]);
-    return 0;
-}
-
-static int run_read(struct run *r, int argc, char **argv, int *ret_exit) {
-    struct resources_asked asked = {0};
-    const struct flag table[] = {
-        OPTION_FLAGS(r->o),
-        RESOURCES_FLAGS(asked),
-        {"timeout,t", FLAG_U64, &r->seconds, 1, 31536000, false, "S", "kill the command after S seconds (a day)"},
-        {"name", FLAG_ABSENT, .help = "services that stay up are not there yet; conclave run runs a command once"},
-        {"count", FLAG_ABSENT, .help = "several copies are not there yet; conclave run runs a command once"},
-        {"detach,d", FLAG_ABSENT, .help = "a command cannot be left behind yet; it ends with conclave run"},
-        {0}};
+/* Returns true if the task is to run here. Otherwise the command is over, and *ret_exit is its exit status. */
+static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
+    static struct service_put p;
+    uint64_t seconds = 0;
+    struct flag table[FLAGS_MAX] = {
+        OPTION_FLAGS(p.client.o),
+        {"timeout,t", FLAG_U64, &seconds, 1, 31536000, false, "S", "kill the command after S seconds (a day)"},
+        {"name", FLAG_STRING, &p.name, 0, 0, false, "NAME", "make a service of it, which stays up"},
+        WAITING_FLAGS(p.waiting),
+        {"cron", FLAG_ABSENT, .help = "conclave job run --name NAME --cron ENTRY COMMAND makes a job"},
+    };
     struct err err = {0};
-    int rest, rc = options_parse(table, &r->o, argc, argv, &rest, ret_exit);
-    if (rc) return rc;
-    r->task.words = argv + rest;
+    int rest;
+    service_flags_add(&p.flags, FOR_SERVICE, table);
+    if (service_client_begin(&p.client, table, argc, argv, &rest, ret_exit)) return false;
+    r->o = p.client.o;
+    r->task.words = p.flags.words = argv + rest;
     r->task.word_count = argc - rest;
-    rc = words_check(&r->task, &err);
-    if (rc == 0) rc = resources_need_read(&asked, &r->need, &err);
+    p.flags.word_count = (size_t)r->task.word_count;
+    if (seconds) r->seconds = seconds;
+    bool stays = p.name || p.waiting.detach;
+    if (stays && !seconds) {
+        *ret_exit = service_client_end(&p.client, service_make(&p, !p.name));
+        return false;
+    }
+    const char *flag = service_flags_first(&p.flags);
+    int rc =
+        stays  ? err_set(&err, ERR_INVALID, "--timeout is only for a command without --name and -d")
+        : flag ? err_set(&err, ERR_INVALID, "--%.*s is for a service: give it a --name", (int)strcspn(flag, ","), flag)
+               : service_flags_check(&p.flags, &err);
+    if (rc == 0) rc = resources_need_read(&p.flags.resources, &r->need, &err);
     if (rc) *ret_exit = usage_error(&err);
-    return rc;
+    return rc == 0;
 }
 
 /* ---- the whole ---- */
@@ -417,7 +407,7 @@ int run_main(int argc, char **argv) {
     static struct run r = {.seconds = 86400, .exit_status = -1, .explain_pause_ms = 3000};
     uint32_t random;
     int code;
-    if (run_read(&r, argc, argv, &code)) return code;
+    if (!run_read(&r, argc, argv, &code)) return code;
     interrupt_catch();
     random_bytes(&random, sizeof random);
     (void)snprintf(r.task.name, sizeof r.task.name, "run-%08x", random);

@@ -24,7 +24,6 @@ static void value_object(struct json_writer *w, const char *key, const char *val
 
 void run_subscribe_body(const struct run_task *t, struct buf *ret) {
     struct json_writer w;
-    const char *user = getenv("USER");
     buf_init(ret, BODY_MAX);
     json_writer_init(&w, ret);
     json_begin_object(&w);
@@ -36,7 +35,7 @@ void run_subscribe_body(const struct run_task *t, struct buf *ret) {
     json_key(&w, "framework_info");
     json_begin_object(&w);
     json_key(&w, "user");
-    json_string(&w, user && *user ? user : "root");
+    json_string(&w, options_user());
     json_key(&w, "name");
     json_string(&w, t->name);
     json_key(&w, "failover_timeout");

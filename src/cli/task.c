@@ -5,20 +5,11 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "cli/client.h"
 #include "cli/command.h"
 #include "cli/print.h"
 #include "cli/status.h"
 #include "conclave/admin.pb-c.h"
-
-/* Writes for how long a task has been in its state: "7 s", and from ten seconds on as duration_text does. */
-static const char *age_text(uint64_t since_wall_ms, char ret[32]) {
-    uint64_t now = clock_wall_ms(), ms = now > since_wall_ms ? now - since_wall_ms : 0;
-    if (ms >= 10000) return duration_text((int64_t)ms, ret);
-    (void)snprintf(ret, 32, "%" PRIu64 " s", ms / 1000);
-    return ret;
-}
 
 int task_ls_main(int argc, char **argv) {
     struct options o = {0};

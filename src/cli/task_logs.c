@@ -163,7 +163,7 @@ int task_logs_main(int argc, char **argv) {
         {"stderr", FLAG_BOOL, &error_stream, 0, 0, false, "", "show stderr instead of stdout"},
         {"framework", FLAG_STRING, &framework, 0, 255, false, "ID",
          "the task's framework, if several have a task of that id"},
-        {"previous", FLAG_ABSENT, .help = "earlier copies are those of services, which are not there yet"},
+        {"previous", FLAG_ABSENT, .help = "conclave logs SERVICE --previous shows the earlier copies of a service"},
         {0}};
     struct err err = {0};
     struct arena arena;

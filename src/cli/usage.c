@@ -59,8 +59,12 @@ bool verb_operand(const struct verb *c, int i, char ret[VERB_NAME_MAX]) {
     return len > 0;
 }
 
-bool verb_takes_command(const struct verb *c) {
-    return c->operands && !strncmp(c->operands, "COMMAND", strlen("COMMAND"));
+int verb_command_at(const struct verb *c) {
+    const char *command = c->operands ? strstr(c->operands, "COMMAND") : NULL;
+    int before = 0;
+    for (const char *at = c->operands; command && at < command; at++)
+        before += *at == ' ';
+    return command ? before : -1;
 }
 
 static int operands_check(int count, char **operands, struct err *err) {
@@ -73,8 +77,9 @@ static int operands_check(int count, char **operands, struct err *err) {
 }
 
 int usage_parse(const struct flag *flags, int argc, char **argv, int *ret_rest, struct err *err) {
-    int rc = verb_takes_command(running) ? flags_parse_before(flags, argc, argv, ret_rest, err)
-                                         : flags_parse(flags, argc, argv, ret_rest, err);
+    int own = verb_command_at(running);
+    int rc = own >= 0 ? flags_parse_before(flags, own, argc, argv, ret_rest, err)
+                      : flags_parse(flags, argc, argv, ret_rest, err);
     return rc ? rc : operands_check(argc - *ret_rest, argv + *ret_rest, err);
 }
 

@@ -30,8 +30,8 @@ void verb_name(const struct verb *command, char ret[VERB_NAME_MAX]);
 void verb_synopsis(const struct verb *command, const struct flag *flags, char ret[VERB_SYNOPSIS_MAX]);
 /* Writes the name of operand number `i` without brackets and dots: "KIND". Returns false if there is none. */
 bool verb_operand(const struct verb *command, int i, char ret[VERB_NAME_MAX]);
-/* Whether the operands are another command, so that the first of them ends our flags. */
-bool verb_takes_command(const struct verb *command);
+/* Returns which operand begins another command, and so ends our flags; or -1. */
+int verb_command_at(const struct verb *command);
 /* Calls `visit` with the command's flags. Their table lives in the command's function, so this asks it for --help. */
 void verb_flags_visit(const struct verb *command, void (*visit)(const struct flag *flags, void *ctx), void *ctx);
 

@@ -87,7 +87,7 @@ const struct compose_key compose_keys[] = {
     {"working_dir", KEY_TEXT, .field = "working_dir"},
     {"stop_signal", KEY_TEXT, .field = "stop_signal"},
     {"stop_grace_period", KEY_TIME, .field = "stop_grace_ms"},
-    {RESOURCES_COMPOSE_PORTS, KEY_PORTS, .field = "port_names"},
+    {RESOURCES_PORTS_KEY, KEY_PORTS, .field = "port_names"},
     {"healthcheck", KEY_MESSAGE, "health", health},
     {"deploy", KEY_GROUP, .keys = deploy},
     {"x-drain", KEY_TIME, .field = "drain_ms"},

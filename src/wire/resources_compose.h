@@ -8,7 +8,6 @@
 
 /* X(key below deploy.resources.reservations, name of the resource) */
 #define RESOURCES_COMPOSE_AMOUNTS(X) X("cpus", "cpus"), X("memory", "mem"), X("x-disk", "disk")
-#define RESOURCES_COMPOSE_PORTS      "ports"
 
 /* Sets one of these amounts. A size without a unit is in bytes. A value of NULL restores the default. */
 int resources_compose_set(char **resources, const char *name, const char *value, struct arena *arena, struct err *err);

@@ -104,10 +104,7 @@ def a_timeout_is_told(_: Cluster) -> None:
 
 
 def what_is_not_there_yet_is_said(_: Cluster) -> None:
-    refused("conclave run --name web --count 3 'python3 -m http.server 8080'", "--name", "not there yet")
-    refused("conclave run -d 'sleep 1000'", "--detach", "yet")
     refused("conclave run docker.io/library/nginx", "images are not supported yet")
-    refused("conclave task logs T --previous", "not there yet")
     refused("conclave status --master https://10.0.0.1:5050", "HTTPS yet", "http://")
 
 
@@ -122,12 +119,12 @@ def who_waits_is_told_why(c: Cluster) -> None:
 
 
 def wrong_words_name_the_right_ones(_: Cluster) -> None:
-    refused("conclave ps", "no such command: ps; did you mean conclave task ls?")
+    refused("conclave squeue", "no such command: squeue; did you mean conclave task ls?")
     refused("conclave membres ls", "did you mean conclave members ls?")
     refused("conclave agent lss", "did you mean conclave agent ls?")
-    refused("conclave logs T", "did you mean conclave task logs?")
     refused("conclave status --jsn", "--jsn: no such flag; did you mean --json?")
     refused("conclave status --colour", "no such flag; there are --output, --json, --master, --help")
+    refused("conclave task logs T --previous", "conclave logs SERVICE --previous")
     refused("conclave run --tiemout 5 true", "did you mean --timeout?")
     refused("conclave task logs", "TASK is missing")
     refused("conclave run 'sleep 1' --timeout 5", "put flags before the command")

@@ -55,7 +55,7 @@ static void crc32c_matches_its_check_value_in_any_split(void **state) {
     (void)state;
     assert_int_equal(crc32c(0, "123456789", 9), 0xE3069283u);
     for (size_t k = 0; k <= 9; k++)
-        assert_int_equal(crc32c(crc32c(0, "123456789", k), "123456789" + k, 9 - k), 0xE3069283u);
+        assert_int_equal(crc32c(crc32c(0, "123456789", k), &"123456789"[k], 9 - k), 0xE3069283u);
 }
 
 /* Long ones are summed in three streams, and sums can be joined without their bytes. */
@@ -152,11 +152,31 @@ static int flags_of(const struct flag *table, bool before, const char *line, con
     (void)snprintf(text, sizeof text, "%s", line);
     for (char *word; (word = strsep(&at, " "));)
         argv[argc++] = word;
-    int rc = before ? flags_parse_before(table, argc, argv, &rest, err) : flags_parse(table, argc, argv, &rest, err);
+    int rc = before ? flags_parse_before(table, 0, argc, argv, &rest, err) : flags_parse(table, argc, argv, &rest, err);
     for (int i = rest; rc == 0 && i < argc; i++)
         (void)snprintf(left + strlen(left), sizeof left - strlen(left), "%s%s", i > rest ? " " : "", argv[i]);
     if (rc == 0) assert_string_equal(left, wanted);
     return rc;
+}
+
+static void flags_may_repeat_and_leave_their_value_out(void **state) {
+    (void)state;
+    struct flag_list ports = {0};
+    struct err err;
+    const struct flag table[] = {{"port,p", FLAG_LIST, &ports, 0, 0, false, "[NAME]", ""}, {0}};
+    assert_int_equal(flags_of(table, true, "-p a --nope x", "", &err), ERR_INVALID);
+    assert_int_equal(flags_of(table, true, "-p a --port --port=b -p command", "command", &err), 0);
+    assert_int_equal(ports.count, 4);
+    for (size_t i = 0; i < 4; i++)
+        assert_string_equal(ports.items[i], i == 0 ? "a" : i == 2 ? "b" : "");
+    char *argv[FLAG_LIST_MAX + 2] = {"x", "web", "-pc", "server", "-pd"};
+    int rest;
+    ports.count = 0;
+    assert_int_equal(flags_parse_before(table, 1, 5, argv, &rest, &err), 0);
+    assert_true(ports.count == 1 && rest == 2 && !strcmp(argv[2], "web") && !strcmp(argv[4], "-pd"));
+    for (size_t i = 1; i < FLAG_LIST_MAX + 2; i++)
+        argv[i] = "-pa";
+    assert_int_equal(flags_parse(table, FLAG_LIST_MAX + 2, argv, &rest, &err), ERR_INVALID);
 }
 
 static void flags_are_read_as_people_type_them(void **state) {
@@ -375,6 +395,7 @@ int main(void) {
         cmocka_unit_test(the_same_seed_gives_the_same_numbers),
         cmocka_unit_test(an_error_gains_context_and_keeps_its_code),
         cmocka_unit_test(flags_change_nothing_unless_all_are_right),
+        cmocka_unit_test(flags_may_repeat_and_leave_their_value_out),
         cmocka_unit_test(flags_are_read_as_people_type_them),
         cmocka_unit_test(a_mistyped_word_is_near_what_was_meant),
         cmocka_unit_test(numbers_are_read_strictly),

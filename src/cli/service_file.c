@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave up and conclave down apply and remove the services of a Compose file. All services are checked, here and by
+ * the masters, before the first one changes. */
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "cli/command.h"
+#include "cli/service_put.h"
+#include "services/compose_variables.h"
+
+#define DEFAULTS_MAX 1024
+
+struct project {
+    struct service_client client;
+    struct waiting waiting;
+    const char *path;
+    struct compose_file file;
+    struct env_line defaults[DEFAULTS_MAX]; /* from the file .env */
+    size_t default_count;
+    ServiceView *before[COMPOSE_FILE_SERVICES];
+    struct awaited awaited[COMPOSE_FILE_SERVICES];
+};
+
+/* ---- files and variables ---- */
+
+static int file_append(const char *path, struct buf *ret, struct err *err) {
+    FILE *f = strcmp(path, "-") ? fopen(path, "re") : stdin;
+    char piece[4096];
+    if (!f) return err_sys(err, errno, "%.160s", path);
+    for (size_t len; !ret->failed && (len = fread(piece, 1, sizeof piece, f)) > 0;)
+        (void)buf_append(ret, piece, len);
+    int rc = ferror(f) ? err_sys(err, errno, "%.160s", path) : 0;
+    if (f != stdin) (void)fclose(f);
+    return ret->failed ? err_set(err, ERR_LIMIT, "%.160s has more than %zu bytes", path, ret->max) : rc;
+}
+
+/* A relative path begins in the directory of the Compose file. */
+static int neighbour_append(void *arg, const char *path, struct buf *ret, struct err *err) {
+    const struct project *p = arg;
+    const char *slash = *path == '/' ? NULL : strrchr(p->path, '/');
+    char whole[2 * PATH_MAX];
+    (void)snprintf(whole, sizeof whole, "%.*s%s", slash ? (int)(slash + 1 - p->path) : 0, p->path, path);
+    return file_append(whole, ret, err);
+}
+
+static const char *variable_get(void *arg, const char *name) {
+    const struct project *p = arg;
+    const char *value = getenv(name);
+    for (size_t i = p->default_count; !value && i-- > 0;)
+        if (!strcmp(p->defaults[i].key, name)) value = p->defaults[i].value;
+    return value;
+}
+
+static int defaults_read(struct project *p, struct err *err) {
+    struct buf text;
+    buf_init(&text, COMPOSE_FILE_MAX);
+    int rc = neighbour_append(p, ".env", &text, err);
+    struct env_line line = {.rest = arena_strndup(&p->client.arena, (const char *)text.data, text.len)};
+    CHECK(line.rest);
+    buf_done(&text);
+    if (rc) return rc == ERR_NOT_FOUND ? 0 : rc;
+    while ((rc = variables_line_next(&line, err)) == 1) {
+        if (p->default_count == DEFAULTS_MAX)
+            return err_set(err, ERR_LIMIT, ".env has more than %d variables", DEFAULTS_MAX);
+        p->defaults[p->default_count++] = line;
+    }
+    return rc ? err_wrap(err, ".env") : 0;
+}
+
+static int project_read(struct project *p, bool names_only) {
+    static const char *const usual[] = {"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"};
+    const struct compose_host host = {p, variable_get, neighbour_append};
+    struct service_client *c = &p->client;
+    struct buf text;
+    for (size_t i = 0; !p->path && i < sizeof usual / sizeof *usual; i++)
+        if (access(usual[i], F_OK) == 0) p->path = usual[i];
+    if (!p->path) return err_set(&c->err, ERR_INVALID, "no file is named, and this directory has no compose.yaml");
+    buf_init(&text, COMPOSE_FILE_MAX);
+    int rc = file_append(p->path, &text, &c->err);
+    if (rc == 0 && !names_only) rc = defaults_read(p, &c->err);
+    if (rc == 0 && (names_only ? compose_file_names(text.data, text.len, &c->arena, &p->file, &c->err)
+                               : compose_file_read(text.data, text.len, &host, &c->arena, &p->file, &c->err)))
+        rc = err_wrap(&c->err, "%.60s", basename(p->path));
+    buf_done(&text);
+    return rc;
+}
+
+/* ---- up ---- */
+
+static void plan_json(const char *name, const char *action, const struct buf *changes) {
+    struct buf quoted;
+    buf_init(&quoted, CLIENT_ANSWER_MAX);
+    CHECK(json_append_string(&quoted, changes->len ? (const char *)changes->data : "", changes->len) == 0);
+    printf("{\"name\":\"%s\",\"action\":\"%s\",\"changes\":%.*s}\n", name, action, (int)quoted.len,
+           (char *)quoted.data);
+    buf_done(&quoted);
+}
+
+/* Has the masters check one service, and says what will happen to it. */
+static int service_plan(struct project *p, size_t i, bool plan_only) {
+    struct service_client *c = &p->client;
+    struct compose_service *service = &p->file.services[i];
+    struct buf changes;
+    uint64_t version;
+    int rc = service_look(c, service->name, &c->arena, &p->before[i]);
+    if (rc) return rc;
+    const ServiceRow *old = p->before[i] ? p->before[i]->services[0] : NULL;
+    buf_init(&changes, COMPOSE_FILE_MAX);
+    bool differs = service_compare(service, p->before[i], &changes);
+    const char *action = !old ? "create" : differs ? "update" : old->stopped ? "start" : "unchanged";
+    if (old && (old->job != (service->spec->schedule != NULL) || strcmp(old->role, service->role) != 0))
+        rc = err_set(&c->err, ERR_EXISTS,
+                     "it exists as a %s of role %s, and that cannot change; conclave down removes it",
+                     old->job ? "job" : "service", old->role);
+    else if (differs)
+        rc = service_send(c, &(struct service_change){CHANGE_PUT, p->before[i], service, .dry_run = true}, &version);
+    if (rc) {
+        (void)err_wrap(&c->err, "%.60s: line %u: %s", basename(p->path), service->line, service->name);
+        if (rc == ERR_INVALID) c->err.code = ERR_PARSE; /* the file is wrong, and not the command line */
+    } else if (plan_only && c->o.output != OUTPUT_TABLE) {
+        plan_json(service->name, action, &changes);
+    } else {
+        service_say(c, "%s: %s", service->name, action);
+        if (old || plan_only) service_say_lines(c, &changes);
+    }
+    buf_done(&changes);
+    return rc;
+}
+
+static int project_up(struct project *p, bool plan_only) {
+    struct service_client *c = &p->client;
+    int rc = project_read(p, false);
+    for (size_t i = 0; i < p->file.count && rc == 0; i++)
+        if (service_plan(p, i, plan_only)) rc = err_wrap(&c->err, "nothing was changed");
+    if (rc || plan_only) return rc;
+    for (size_t i = 0; i < p->file.count; i++) {
+        const struct service_change change = {CHANGE_PUT, p->before[i], .put = &p->file.services[i]};
+        p->awaited[i].name = change.put->name;
+        if (service_send(c, &change, &p->awaited[i].version))
+            return err_wrap(&c->err, "stopped at %s, after %zu of %zu services", change.put->name, i, p->file.count);
+    }
+    return service_wait(c, &p->waiting, p->awaited, p->file.count);
+}
+
+int up_main(int argc, char **argv) {
+    static struct project p;
+    bool plan_only = false;
+    const struct flag table[] = {OPTION_FLAGS(p.client.o),
+                                 WAITING_FLAGS(p.waiting),
+                                 {"plan", FLAG_BOOL, &plan_only, 0, 0, false, "", "only show what would change"},
+                                 {"file,f", FLAG_ABSENT, .help = "the file needs no flag: conclave up FILE"},
+                                 {0}};
+    int rest, code;
+    if (service_client_begin(&p.client, table, argc, argv, &rest, &code)) return code;
+    p.path = rest < argc ? argv[rest] : NULL;
+    return service_client_end(&p.client, project_up(&p, plan_only));
+}
+
+/* ---- down ---- */
+
+/* Finds the services that are to go. Those of a file may be gone already, but one that is named must exist. */
+static int down_find(struct project *p, char **names, size_t *count) {
+    bool of_file = *count == 0 || (*count == 1 && (strpbrk(names[0], "./") || !strcmp(names[0], "-")));
+    p->path = *count ? names[0] : NULL;
+    int rc = of_file ? project_read(p, true) : 0;
+    if (of_file) *count = p->file.count;
+    if (*count > COMPOSE_FILE_SERVICES)
+        return err_set(&p->client.err, ERR_INVALID, "give at most %d names at a time", COMPOSE_FILE_SERVICES);
+    for (size_t i = 0; i < *count && rc == 0; i++) {
+        const char *name = p->awaited[i].name = of_file ? p->file.services[i].name : names[i];
+        rc = of_file ? service_look(&p->client, name, &p->client.arena, &p->before[i])
+                     : service_need(&p->client, name, &p->before[i]);
+    }
+    return rc;
+}
+
+int down_main(int argc, char **argv) {
+    static struct project p;
+    struct service_client *c = &p.client;
+    const struct flag table[] = {OPTION_FLAGS(c->o), WAITING_FLAGS(p.waiting), {0}};
+    uint64_t version;
+    int rest, code;
+    if (service_client_begin(c, table, argc, argv, &rest, &code)) return code;
+    size_t count = (size_t)(argc - rest);
+    int rc = down_find(&p, argv + rest, &count);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        if (p.before[i] && strcmp(p.before[i]->services[0]->status, "removing") != 0)
+            rc = service_send(c, &(struct service_change){CHANGE_REMOVE, .before = p.before[i]}, &version);
+    return service_client_end(c, rc ? rc : service_wait(c, &p.waiting, p.awaited, count));
+}

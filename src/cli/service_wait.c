@@ -1,0 +1,218 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service_wait.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/crc32c.h"
+#include "cli/interrupt.h"
+#include "cli/print.h"
+#include "cli/service_logs.h"
+#include "cli/service_show.h"
+
+#define WAIT_MS         10000
+#define LOOK_MS         200
+#define STEADY_MS       1000 /* the same copies must run for so long, because one that exits at once also runs first */
+#define STEADY_AGAIN_MS 3000 /* the same after a copy has failed */
+#define EXPLAIN_MS      1000
+#define COPIES_SHOWN    20
+
+enum outcome { GOES_ON, SUCCEEDED, FAILED };
+
+struct watch {
+    struct service_client *c;
+    const struct waiting *how;
+    struct awaited awaited;
+    enum outcome outcome;
+    uint64_t since_ms;  /* the time limit counts from here */
+    uint64_t steady_ms; /* since when all copies are ready and have this checksum of their ids; 0: they are not */
+    uint32_t checksum;
+    bool update_failed;
+    char said[400];
+};
+
+static bool time_over(const struct watch *w, uint64_t more_ms) {
+    return clock_mono_ms() - w->since_ms >= (w->how->ms ? w->how->ms : WAIT_MS + more_ms);
+}
+
+/* Prints a line of progress, unless it is the same as the last one. */
+static void progress_say(struct watch *w, const char *text) {
+    if (!strncmp(w->said, text, sizeof w->said - 1)) return;
+    (void)snprintf(w->said, sizeof w->said, "%s", text);
+    service_say(w->c, "%s: %s", w->awaited.name, text);
+}
+
+static enum outcome give_up(const struct watch *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static enum outcome give_up(const struct watch *w, const char *fmt, ...) {
+    char text[1000];
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    text_plain(text);
+    fprintf(stderr, "conclave: %s: %s\n", w->awaited.name, text);
+    return FAILED;
+}
+
+/* ---- copies that are to end ---- */
+
+static enum outcome end_judge(struct watch *w, const ServiceView *view) {
+    if (!view || !strcmp(view->services[0]->status, "stopped")) {
+        service_say(w->c, "%s: %s", w->awaited.name, view ? "stopped; conclave restart starts it again" : "removed");
+        return SUCCEEDED;
+    }
+    if (!view->services[0]->stopped) return give_up(w, "somebody has started it again");
+    struct policy policy;
+    uint64_t grace_ms = 0;
+    if (spec_read(service_wanted(view).spec, &policy, &w->c->err) == 0) {
+        grace_ms = policy.stop_grace_ms;
+        policy_done(&policy);
+    }
+    if (clock_mono_ms() - w->since_ms >= EXPLAIN_MS) progress_say(w, "waiting for its copies to end");
+    if (!time_over(w, grace_ms)) return GOES_ON;
+    return give_up(w, "some copies have not ended yet; conclave ps %s shows them", w->awaited.name);
+}
+
+/* ---- updates ---- */
+
+/* Says what the first replacement waits for, because a copy takes many seconds. Returns "" if none is under way. */
+static const char *step_text(const ServiceView *view) {
+    if (view->services[0]->n_misfits) return view->services[0]->reason;
+    for (size_t i = 0; i < view->n_copies; i++)
+        if (view->copies[i]->old)
+            return strcmp(view->copies[i]->status, "stopping") ? "watching a new copy" : "draining an old copy";
+    return "";
+}
+
+static enum outcome update_judge(struct watch *w, const ServiceView *view) {
+    const ServiceRow *s = view->services[0];
+    const VersionRow *ours = service_version(view, w->awaited.version);
+    bool paused = !strcmp(s->phase, "paused");
+    char text[sizeof w->said];
+    if (!w->update_failed && (paused || s->version != w->awaited.version)) {
+        if (!paused && !(ours && ours->failure))
+            return give_up(w, "somebody has asked for version %" PRIu64 " meanwhile", s->version);
+        w->update_failed = true;
+        (void)give_up(w, "version %" PRIu64 " has failed: %s", w->awaited.version,
+                      ours && ours->failure ? ours->failure : s->reason);
+        service_last_output(w->c, s, ours ? ours->failed_task : NULL, stderr);
+    }
+    if (paused) return give_up(w, "the update is paused; go on with conclave update or conclave rollback");
+    if (!s->deployment)
+        return give_up(w, "rolled back to version %" PRIu64 "; %u of %u copies are up", s->version, s->ready, s->count);
+    (void)snprintf(text, sizeof text, "%s version %" PRIu64 ": %u of %u copies done%s%s",
+                   strcmp(s->phase, "updating") ? "rolling back to" : "updating to", s->version, s->deployment->done,
+                   s->count, *step_text(view) ? "; " : "", step_text(view));
+    progress_say(w, text);
+    if (!w->how->ms) w->since_ms = clock_mono_ms(); /* each step of an update has a deadline at the masters */
+    return time_over(w, 0) ? give_up(w, "the update goes on; conclave ps %s shows it", s->name) : GOES_ON;
+}
+
+/* ---- copies that are to run ---- */
+
+struct tally {
+    uint32_t checksum, finished;
+    bool has_failed, gave_up;
+};
+
+static struct tally copies_tally(const ServiceView *view) {
+    struct tally t = {0};
+    for (size_t i = 0; i < view->n_copies; i++) {
+        const CopyRow *copy = view->copies[i];
+        if (copy->slot > view->services[0]->count) continue;
+        if (copy->ready && copy->task) t.checksum = crc32c(t.checksum, copy->task, strlen(copy->task));
+        t.finished += !strcmp(copy->status, "finished");
+        t.gave_up |= !strcmp(copy->status, "failed");
+        t.has_failed |= copy->failures > 0;
+    }
+    return t;
+}
+
+static enum outcome start_judge(struct watch *w, const ServiceView *view) {
+    const ServiceRow *s = view->services[0];
+    const struct tally t = copies_tally(view);
+    uint64_t now = clock_mono_ms();
+    bool all = s->ready + t.finished >= s->count;
+    if (all && w->steady_ms && w->checksum == t.checksum) {
+        if (now - w->steady_ms < (t.has_failed ? STEADY_AGAIN_MS : STEADY_MS)) return GOES_ON;
+        service_say(w->c, "%s: %u of %u copies %s (version %" PRIu64 ")", s->name, t.finished ? t.finished : s->count,
+                    s->count, t.finished ? "have finished" : "are up", s->version);
+        return SUCCEEDED;
+    }
+    bool may_settle = all && !w->steady_ms;
+    w->steady_ms = all ? now : 0;
+    w->checksum = t.checksum;
+    if (!t.gave_up && (may_settle || !time_over(w, 0))) {
+        if (!all && *s->reason && !*w->said && now - w->since_ms >= EXPLAIN_MS) progress_say(w, s->reason);
+        return GOES_ON;
+    }
+    (void)give_up(w, "%u of %u copies are up: %s", s->ready, s->count,
+                  *s->reason ? s->reason : "the others are starting");
+    service_last_output(w->c, s, s->reason_task, stderr);
+    return give_up(w, "%s; conclave why %s says more, and conclave down %s removes it",
+                   t.gave_up ? "its restart policy allows no more attempts" : "the masters keep trying", s->name,
+                   s->name);
+}
+
+static enum outcome job_judge(const struct watch *w, const ServiceRow *job) {
+    char when[32];
+    if (!job->cron)
+        service_say(w->c, "%s: it runs once; conclave logs %s -f shows its output", job->name, job->name);
+    else if (job->next_due_wall_ms)
+        service_say(w->c, "%s: the next run is at %s", job->name, service_time_text(job->next_due_wall_ms, when));
+    else
+        return time_over(w, 0) ? give_up(w, "the leader has not planned its next run; see conclave status") : GOES_ON;
+    return SUCCEEDED;
+}
+
+static enum outcome judge(struct watch *w, const ServiceView *view) {
+    if (w->how->detach) {
+        service_say(w->c, "%s: accepted; conclave ps shows the progress", w->awaited.name);
+        return SUCCEEDED;
+    }
+    if (!w->awaited.version) return end_judge(w, view);
+    if (!view || view->services[0]->stopped) return give_up(w, "it is stopped or removed");
+    const ServiceRow *s = view->services[0];
+    if (s->job) return job_judge(w, s);
+    return s->deployment || s->version != w->awaited.version ? update_judge(w, view) : start_judge(w, view);
+}
+
+static int watch_look(struct watch *w, bool alone) {
+    struct arena arena;
+    ServiceView *view = NULL;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = service_look(w->c, w->awaited.name, &arena, &view);
+    if (rc == 0) w->outcome = judge(w, view);
+    if (w->outcome != GOES_ON && w->c->o.output != OUTPUT_TABLE) {
+        if (view) print_row(&view->services[0]->base);
+        if (!view) printf("{\"name\":\"%s\",\"status\":\"removed\"}\n", w->awaited.name);
+    } else if (w->outcome == SUCCEEDED && view && w->steady_ms && alone && view->n_copies <= COPIES_SHOWN) {
+        service_copies_print(view);
+    }
+    arena_done(&arena);
+    return rc;
+}
+
+int service_wait(struct service_client *c, const struct waiting *how, const struct awaited *services, size_t count) {
+    struct watch *watches = calloc(count + 1, sizeof *watches);
+    size_t open = count, failed = 0;
+    int rc = 0;
+    CHECK(watches);
+    interrupt_catch();
+    for (size_t i = 0; i < count; i++)
+        watches[i] = (struct watch){c, how, services[i], .since_ms = clock_mono_ms()};
+    while (open && rc == 0 && !interrupted()) {
+        for (size_t i = 0; i < count && rc == 0; i++) {
+            if (watches[i].outcome != GOES_ON) continue;
+            rc = watch_look(&watches[i], count == 1);
+            open -= watches[i].outcome != GOES_ON;
+            failed += watches[i].outcome == FAILED;
+        }
+        if (open) interrupt_sleep_ms(LOOK_MS);
+    }
+    free(watches);
+    if (open) fprintf(stderr, "conclave: the change is accepted and goes on; conclave ps shows the progress\n");
+    return open && interrupted() ? EXIT_INTERRUPTED : rc ? rc : failed > 0;
+}

@@ -1,0 +1,254 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""A first day with services, typed into a shell against the cluster of conclave dev: a web server, scale, update, break it, find out
+why, roll back, a nightly job, logs, and the Compose file of the manual. Each claim begins where the one before has ended."""
+import contextlib
+import http.client
+import http.server
+import json
+import os
+import pathlib
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import threading
+import urllib.request
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+from claims import check, equal, need_root, run  # noqa: E402
+from cluster import BINARY, TOP, wait_until  # noqa: E402
+from enclosed import enclose  # noqa: E402
+
+WHERE = TOP / "build" / "service-journey-run"
+ERROR, NO_QUORUM, USAGE = 1, 3, 64
+GATE = socket.socket(socket.AF_UNIX)    # new copies wait for its name, so that the leader is killed in the middle of an update
+SHELL = {"cwd": WHERE, "stdin": subprocess.DEVNULL, "text": True,
+         "env": {**{name: value for name, value in os.environ.items() if not name.startswith("CONCLAVE_") and name != "COLUMNS"},
+                 "PATH": f"{WHERE}:{os.environ['PATH']}", "XDG_STATE_HOME": str(WHERE / "state"), "USER": "root",
+                 "CONCLAVE_RUN_DIR": str(WHERE / "run"), "CONCLAVE_WAIT": "90s"}}     # a crowded machine may need more than 10 s
+
+
+def typed(line: str, *parts: str, status: int = 0) -> str:
+    """Checks the exit status and that all parts were printed. Returns stdout."""
+    got = subprocess.run(["bash", "-c", line], capture_output=True, timeout=120, check=False, **SHELL)
+    said = got.stdout + got.stderr
+    if "-v" in sys.argv and "-o json" not in line:
+        print(f"$ {line}\n{said}")
+    check(got.returncode == status and all(part in said for part in parts), f"{line}: wanted {status}, {parts}; got {got.returncode}\n{said}")
+    return got.stdout
+
+
+@contextlib.contextmanager
+def in_background(line: str):
+    """Gives the process, and a function that waits until it has printed a text."""
+    out = WHERE / "background"
+    with out.open("w") as file, subprocess.Popen(["bash", "-c", f"exec {line}"], stdout=file, stderr=file, **SHELL) as process:
+        try:
+            yield process, lambda text: wait_until(f"{line} prints {text!r}", 90, lambda: text in out.read_text())
+        finally:
+            process.kill()
+            print(f"$ {line}\n{out.read_text()[-1500:]}")
+
+
+def ps(name: str = "") -> dict:
+    return json.loads(typed(f"conclave ps {name} -o json"))
+
+
+def serving(name: str = "web") -> dict:
+    return {copy["task"]: copy for copy in ps(name)["copies"] if copy["ready"]}
+
+
+def pages(name: str = "web") -> list:
+    """Fetches / from each address that conclave ps prints."""
+    def fetch(address: str):
+        with contextlib.suppress(OSError), urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{address}/", timeout=20) as answer:
+            return answer.read().decode()
+        return None
+    return [wait_until(f"{address} answers", 60, lambda address=address: fetch(address), 0.1)
+            for address in re.findall(r"127\.0\.0\.2\d:\d+", typed(f"conclave ps {name}"))]
+
+
+def the_service_of_the_readme_has_three_copies_that_answer() -> None:
+    line = re.search(r"conclave run --name web .*'", (TOP / "README.md").read_text(encoding="utf-8"))[0]
+    typed("conclave dev up")
+    typed(line, "3 of 3 copies are up")
+    copies = serving()
+    equal((len(pages()), len({copy["agent"] for copy in copies.values()})), (3, 3), "answers and machines")
+    equal(len({copy["ports"][0]["port"] for copy in copies.values()}), 3, "ports on one host")
+    check({"name": "web", "role": "*", "count": 3, "running": 3, "reason": ""}.items() <= ps()["services"][0].items(), f"{ps()}")
+    equal([copy["state"] for copy in ps()["copies"]], ["TASK_RUNNING"] * 3)
+    typed("conclave logs web", *(f"{task} | 127.0.0.1 - -" for task in copies))
+    typed(line.replace("run", "run -d", 1))
+    typed("conclave run --name web 'sleep 1'", "exists already", "~ command:", status=ERROR)
+    equal(serving().keys(), copies.keys(), "the copies after all that")
+
+
+def mistakes_are_explained_and_change_nothing() -> None:
+    before = ps()["services"]
+    for line, part in (("run --count 3 true", "--name"), ("run --name Web true", "lower-case"), ("run --name a -p 8080:80 true", "$PORT"),
+                       ("run --name a --restart often true", "--restart: 'often'"), ("run --name a nginx:1.25", "images are not supported"),
+                       ("scale web many", "not a number"), ("update web", "give a new command"), ("update web --set deploi.a=1", "deploy?"),
+                       ("update web 'sleep 1' --count 2", "put flags before"), ("job run --cron @daily 'ls /'", "needs --name"),
+                       ("job run --name a --cron '61 * * * *' true", "cron"), ("job run --name a --cron @daily --zone Mars true", "Mars")):
+        typed(f"conclave {line}", part, status=USAGE)
+    for line, part in (("ps wbe", "did you mean web?"), ("down web nosuch", "no service or job nosuch"), ("rollback web", "no earlier version"),
+                       ("job run web", "not a job"), ("logs web --previous", "no earlier task"), ("up nosuch.yaml", "No such file")):
+        typed(f"conclave {line}", part, status=ERROR)
+    equal(ps()["services"], before)
+
+
+def an_update_goes_on_when_the_leader_is_killed() -> None:
+    fast = "--drain 0 --set deploy.update_config.monitor=0 --set deploy.update_config.parallelism=0"
+    health = "--health-http / --health-interval 300ms --set healthcheck.start_period=2m --set healthcheck.retries=100"
+    server = "until grep -q @go /proc/net/unix; do sleep 0.1; done; echo $PAGE | tee index.html; exec python3 -m http.server $PORT"
+    with in_background(f"conclave update web {fast} {health} -e PAGE=two '{server}'") as (update, printed):
+        printed("updating to version 2: 0 of 3")
+        typed("conclave dev kill leader && conclave dev up", "lost: 0, doubled: 0, restarted: 0")
+        GATE.bind("\0go")
+        equal(update.wait(timeout=120), 0, "update")
+    equal(pages(), ["two\n"] * 3)
+
+
+def logs_follow_the_copies_that_scaling_adds() -> None:
+    with in_background("conclave logs web -f") as (_, printed):
+        printed("web.3.2 | two")
+        typed("conclave scale web 4", "4 of 4 copies are up")
+        printed(f"{max(serving())} | two")
+    equal(len(typed("conclave logs web.2 --tail 1").splitlines()), 2, "one line of each stream")
+    typed("conclave scale web=2", "2 of 2 copies are up")
+
+
+def a_broken_update_goes_back_and_says_why() -> None:
+    before = serving().keys()
+    typed("conclave update web python3 -m http.sever '$PORT'", "version 3 has failed", "No module named http.sever", "rolled back to version 2",
+          status=ERROR)
+    equal(serving().keys(), before, "the copies that serve")
+    typed("conclave logs web --previous", "No module named http.sever")
+    typed("conclave why web", "No module named http.sever")
+    typed("conclave history web", "failed: ", "+ environment.PAGE: two")
+
+
+def a_rollback_brings_the_old_page_back() -> None:
+    typed("conclave update web -e PAGE=four", "~ environment.PAGE: two -> four")
+    equal(pages(), ["four\n"] * 2)
+    typed("conclave rollback web", "(version 2)")
+    equal(pages(), ["two\n"] * 2)
+
+
+def what_does_not_come_up_says_why() -> None:
+    # If the machine stalls for a second, even a short copy has run for that long. So there are several tries.
+    typed("for i in 1 2 3 4; do conclave run --name crash --wait 1s 'echo oops; sleep 0.5; exit 7' || exit; conclave down crash; done",
+          "conclave why crash", status=ERROR)
+    wait_until("the delay is shown", 60, lambda: re.search(r"next try in \d+ s; .*status 7", typed("conclave ps crash")), 0.1)
+    typed("conclave why crash", "| oops")
+    typed("conclave run --name big --wait 1ms --cpus 100 --constraint 'node.attributes.rack != r1' --port --restart 'sleep 9'", "0 of 1",
+          status=ERROR)
+    typed("conclave why big", "rack != r1", "127.0.0.23")
+    equal([machine["kind"] for machine in json.loads(typed("conclave why big --machine 127.0.0.22 -o json"))["machines"]], ["too-small"])
+    typed("conclave down crash big", "crash: removed", "big: removed")
+
+
+def jobs_run_by_the_clock_and_on_demand() -> None:
+    typed("conclave job run --name nightly --cron '0 3 29 2 *' --zone Europe/Berlin 'printf saved'", "-02-29T02:00:00Z")
+    typed("conclave job run nightly && conclave logs nightly -f", "| saved\n")
+    typed("conclave job history nightly", "finished")
+    typed("conclave update nightly --zone UTC && conclave job ls", "-02-29T03:00:00Z")
+    typed("name=$(conclave run -d -e WHO=me 'echo left by $WHO') && conclave logs -f $name && conclave down $name", "| left by me")
+
+
+class LosesAnswers(http.server.BaseHTTPRequestHandler):
+    """Passes requests on to a master, and drops the answer to each change that succeeds."""
+    lost = 0
+
+    def do_GET(self) -> None:
+        if self.path == "/redirect":    # the client is to stay here
+            self.send_error(404)
+            return
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.11", 5050, timeout=30)) as master:
+            headers = {name: value for name, value in self.headers.items() if name != "Host"}
+            master.request(self.command, self.path, self.rfile.read(int(self.headers["Content-Length"] or 0)) or None, headers)
+            answer = master.getresponse()
+            if self.command != "GET" and answer.status == 200:
+                LosesAnswers.lost += 1
+                return
+            self.send_response(answer.status)
+            self.end_headers()
+            self.wfile.write(answer.read())
+
+    do_PUT = do_POST = do_DELETE = do_GET
+
+    def log_message(self, *_) -> None:
+        pass
+
+
+def a_change_whose_answer_is_lost_is_made_once() -> None:
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), LosesAnswers) as proxy:
+        threading.Thread(target=proxy.serve_forever, args=(0.05,), daemon=True).start()
+        through = f"CONCLAVE_MASTERS=127.0.0.1:{proxy.server_port} conclave"
+        for line, version in (("run -d --name idle --count 0 true", 1), ("update -d idle false", 2), ("update -d idle ls", 3),
+                              ("restart -d idle", 4), ("rollback -d idle", 2), ("scale -d idle 1", 2), ("stop idle", 2)):
+            typed(f"{through} {line}")
+            equal(ps("idle")["services"][0]["version"], version, line)
+        typed(f"{through} down idle && {through} job run nightly -o json")
+        proxy.shutdown()
+    check(LosesAnswers.lost > 0, "no answer was lost")
+    equal(len(ps("nightly")["copies"]), 2, "runs")
+
+
+def the_file_of_the_manual_is_compose_and_runs() -> None:
+    examples = [text for page in (TOP / "README.md", *TOP.glob("docs/*.md"))
+                for text in re.findall(r"```yaml\n(.*?)```", page.read_text(encoding="utf-8"), re.S) if re.search("^services:", text, re.M)]
+    schema = ("/usr/bin/python3 -c 'import json, jsonschema, yaml; jsonschema.validate(yaml.safe_load(open(\"shop.yaml\")), "
+              "json.load(open(\"/usr/lib/python3/dist-packages/compose/config/compose_spec.json\")))'")
+    for text in examples:
+        (WHERE / "shop.yaml").write_text(text)
+        typed(f"{schema} && conclave up shop.yaml --plan")
+    shop = next(text for text in examples if "  shop:" in text)
+    (WHERE / "shop.yaml").write_text(shop.replace("x-schedule", "schedule"))
+    typed(f"set -o pipefail; {schema} 2>&1 | grep Error:", "'schedule'", status=ERROR)
+    typed("conclave up shop.yaml", "shop.yaml: line 19: schedule: ", status=ERROR)
+    (WHERE / "shop.yaml").write_text(shop)
+    typed("sed s/Berlin/Atlantis/ shop.yaml | conclave up -", "line 17: report", "nothing was changed", status=ERROR)
+    typed("conclave ps shop", "no service", status=ERROR)
+    typed("conclave up shop.yaml", "shop: 2 of 2 copies are up", "report: the next run")
+    equal(len(pages("shop")), 2)
+    equal(typed("echo GREETING=hi > .env; USER=other conclave up shop.yaml --plan"),
+          "shop: update\n  ~ environment.GREETING: hello -> hi\nreport: unchanged\n")
+    typed("conclave down shop.yaml", "shop: removed", "report: removed")
+
+
+def a_stopped_service_starts_again() -> None:
+    typed("conclave stop web", "stopped")
+    equal(pages(), [])
+    typed("conclave restart web", "2 of 2 copies are up")
+
+
+def services_are_shown_without_a_quorum() -> None:
+    pids = [master["pid"] for master in json.loads(typed("conclave dev up -o json"))["masters"]]
+    typed(f"kill -9 {pids[0]} {pids[1]}; conclave ps web", "web.1.", "out of date", status=NO_QUORUM)
+
+
+def main() -> int:
+    need_root("service_journey", "a network of its own")
+    enclose()
+    shutil.rmtree(WHERE, ignore_errors=True)
+    WHERE.mkdir(parents=True)
+    (WHERE / "conclave").symlink_to(pathlib.Path(BINARY).resolve())
+    claims = [the_service_of_the_readme_has_three_copies_that_answer, mistakes_are_explained_and_change_nothing,
+              an_update_goes_on_when_the_leader_is_killed, logs_follow_the_copies_that_scaling_adds, a_broken_update_goes_back_and_says_why,
+              a_rollback_brings_the_old_page_back, what_does_not_come_up_says_why, jobs_run_by_the_clock_and_on_demand,
+              a_change_whose_answer_is_lost_is_made_once, the_file_of_the_manual_is_compose_and_runs, a_stopped_service_starts_again,
+              services_are_shown_without_a_quorum]
+    status = run([(claim.__name__, claim) for claim in claims], story=True)
+    if status:
+        print(typed("tail -n 5 state/conclave/dev/*.log; true"))
+    else:
+        typed("conclave dev clean")
+        shutil.rmtree(WHERE)
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())
