@@ -17,9 +17,10 @@ packages_of() {
         echo gcc libc6-dev cmake ninja-build pkg-config libuv1-dev libraft-dev liblz4-dev libprotobuf-c-dev \
             protobuf-c-compiler node-llhttp libxxhash-dev libcurl4-openssl-dev libssl-dev libyaml-dev tzdata
         ;;
+    up) echo python3 ;; # for the first service; tasks do not have the PATH of the caller
     unit) echo libcmocka-dev procps ;;
     lint) echo clang clang-format clang-tidy cppcheck libclang-rt-14-dev shellcheck git binutils ;;
-    integration) echo bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap util-linux mount iproute2 ;;
+    integration) echo docker-compose bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap util-linux mount iproute2 ;;
     clients) echo ca-certificates curl procps ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
     bench) echo chromium etcd-server nghttp2-client util-linux procps git ;;
@@ -122,7 +123,7 @@ apt_retry() {
     die "apt-get $1 failed three times"
 }
 
-[ $# -gt 0 ] || set -- build unit lint integration clients jepsen bench bare
+[ $# -gt 0 ] || set -- build up unit lint integration clients jepsen bench bare
 command -v dpkg-query >/dev/null && command -v apt-get >/dev/null ||
     die "this needs Debian 12 (bookworm) or a child of it: dpkg and apt-get are not here"
 
