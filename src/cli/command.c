@@ -29,6 +29,8 @@ static const struct verb commands[] = {
     {"run", NULL, run_main, "COMMAND [ARG...]", .help = "run a command once, or with --name as a service that stays up",
      .about =
          "A single word is a line for the shell; several are a program and its arguments. Flags stand before them.\n"
+         "It starts in an empty directory of an agent, without your files and without standard input. Its output is\n"
+         "copied as it is, whatever --output says.\n"
          "Exits with the status of the command, or 128+N if signal N ended it; with 124 if --timeout did; and with\n"
          "125 if there is no status, because the command was not started or its machine was lost.\n"
          "With --name it returns when the copies are up, or with 1 and the reason why they are not. Each copy finds "

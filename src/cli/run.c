@@ -46,6 +46,7 @@ struct run {
     struct options o;
     struct run_task task;
     struct resources_need need;
+    const char *host;              /* --host, or NULL */
     uint64_t seconds, deadline_ms; /* --timeout */
     CURL *stream;
     struct recordio_decoder records;
@@ -64,6 +65,7 @@ struct run {
     bool room_seen; /* at the last look there was room for the task */
     char agent_http[160];
     struct output_copy out, err;
+    bool copied; /* the agent has answered after the task's end */
     uint64_t next_output_ms;
 };
 
@@ -71,7 +73,12 @@ struct run {
 
 /* Asks the leader for its agents, and finds the reason in them. */
 static void shortage_ask(struct run *r) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/agents", .timeout_ms = 2000};
+    struct buf path;
+    buf_init(&path, 1024);
+    (void)buf_printf(&path, "/conclave/v1/agents%s", r->host ? "?find=" : "");
+    if (r->host) url_component(r->host, &path);
+    (void)buf_append_byte(&path, '\0');
+    const struct request request = {.method = "GET", .path = (const char *)path.data, .timeout_ms = 2000};
     struct options leader = {.master_count = 1};
     struct arena arena;
     struct buf text;
@@ -88,6 +95,7 @@ static void shortage_ask(struct run *r) {
     else if (text.len && !text.failed)
         (void)snprintf(r->why, sizeof r->why, "%.*s", (int)text.len, (char *)text.data);
     buf_done(&text);
+    buf_done(&path);
     r->room_seen = room;
     arena_done(&arena);
 }
@@ -96,7 +104,8 @@ static void shortage_ask(struct run *r) {
 static void run_explain(struct run *r) {
     if (r->launched || clock_mono_ms() < r->explain_ms) return;
     if (r->subscribed) shortage_ask(r);
-    if (r->why[0] && strcmp(r->why, r->said) != 0) fprintf(stderr, "conclave: still waiting: %s\n", r->why);
+    if (r->why[0] && strcmp(r->why, r->said) != 0)
+        fprintf(stderr, "conclave: still waiting%s%s: %s\n", r->host ? " for " : "", r->host ? r->host : "", r->why);
     memcpy(r->said, r->why, sizeof r->said);
     r->explain_ms = clock_mono_ms() + r->explain_pause_ms;
     if (r->explain_pause_ms < RUN_EXPLAIN_MAX) r->explain_pause_ms *= 2;
@@ -122,10 +131,15 @@ static void run_watch(struct run *r) {
 
 /* ---- events ---- */
 
+static bool is_of_host(const Mesos__V1__Offer *offer, const char *host) {
+    const char *ip = offer->url && offer->url->address ? offer->url->address->ip : NULL;
+    return !strcmp(offer->hostname, host) || !strcmp(offer->agent_id->value, host) || (ip && !strcmp(ip, host));
+}
+
 static void on_offer(struct run *r, const Mesos__V1__Offer *offer) {
     struct resources has = {0}, taken = {0};
     struct err err = {0};
-    bool take = !r->launched && !r->stop &&
+    bool take = !r->launched && !r->stop && (!r->host || is_of_host(offer, r->host)) &&
                 resources_from_mesos(offer->n_resources, offer->resources, &has, &err) == 0 &&
                 resources_need_take(&r->need, &has, &taken);
     if (!take) {
@@ -170,14 +184,25 @@ static void exit_status_take(struct run *r, const Mesos__V1__TaskStatus *s) {
                     (!s->has_reason || s->reason == MESOS__V1__TASK_STATUS__REASON__REASON_COMMAND_EXECUTOR_FAILED);
 }
 
+static void output_copy(struct run *r) {
+    const struct run_task *t = &r->task;
+    struct err err;
+    if (!r->launched || r->copied || !t->framework_id[0]) return;
+    r->copied =
+        task_logs_copy(r->agent_http, t->framework_id, t->name, "stdout", &r->out, stdout, &err) == 0 && r->ended;
+    (void)task_logs_copy(r->agent_http, t->framework_id, t->name, "stderr", &r->err, stderr, &err);
+}
+
 static void on_update(struct run *r, const Mesos__V1__TaskStatus *s) {
     if (strcmp(s->task_id->value, r->task.name)) return;
     r->state = (uint32_t)s->state;
     if (s->message) (void)snprintf(r->message, sizeof r->message, "%.255s", s->message);
+    if (state_ended(s->state)) {
+        exit_status_take(r, s);
+        r->ended = true;
+        output_copy(r); /* the agent may remove the sandbox after the acknowledgement */
+    }
     if (s->has_uuid && s->agent_id) (void)run_acknowledge(&r->task, s);
-    if (!state_ended(s->state)) return;
-    exit_status_take(r, s);
-    r->ended = true;
 }
 
 static void on_event(struct run *r, const Mesos__V1__Scheduler__Event *e) {
@@ -239,14 +264,6 @@ static size_t on_stream_body(char *data, size_t size, size_t n, void *ctx) {
         arena_done(&arena);
     }
     return rc < 0 ? 0 : size * n;
-}
-
-static void output_copy(struct run *r) {
-    const struct run_task *t = &r->task;
-    struct err err;
-    if (!r->launched || !t->framework_id[0]) return;
-    (void)task_logs_copy(r->agent_http, t->framework_id, t->name, "stdout", &r->out, stdout, &err);
-    (void)task_logs_copy(r->agent_http, t->framework_id, t->name, "stderr", &r->err, stderr, &err);
 }
 
 static CURL *stream_open(struct run *r, const char *body, struct curl_slist *headers) {
@@ -313,6 +330,8 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
     struct flag table[FLAGS_MAX] = {
         OPTION_FLAGS(p.client.o),
         {"timeout,t", FLAG_U64, &seconds, 1, 31536000, false, "S", "kill the command after S seconds (a day)"},
+        {"host", FLAG_STRING, &r->host, 1, 255, false, "AGENT",
+         "run it there: a host's name or address, or an agent's id"},
         {"name", FLAG_STRING, &p.name, 0, 0, false, "NAME", "make a service of it, which stays up"},
         WAITING_FLAGS(p.waiting),
         {"cron", FLAG_ABSENT, .help = "conclave job run --name NAME --cron ENTRY COMMAND makes a job"},
@@ -327,13 +346,15 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
     p.flags.word_count = (size_t)r->task.word_count;
     if (seconds) r->seconds = seconds;
     bool stays = p.name || p.waiting.detach;
-    if (stays && !seconds) {
+    if (stays && !seconds && !r->host) {
         *ret_exit = service_client_end(&p.client, service_make(&p, !p.name));
         return false;
     }
+    r->task.variables = service_flags_take(&p.flags, "env,e");
     const char *flag = service_flags_first(&p.flags);
     int rc =
-        stays  ? err_set(&err, ERR_INVALID, "--timeout is only for a command without --name and -d")
+        stays  ? err_set(&err, ERR_INVALID, "--%s is only for a command without --name and -d",
+                        seconds ? "timeout" : "host")
         : flag ? err_set(&err, ERR_INVALID, "--%.*s is for a service: give it a --name", (int)strcspn(flag, ","), flag)
                : service_flags_check(&p.flags, &err);
     if (rc == 0) rc = resources_need_read(&p.flags.resources, &r->need, &err);
@@ -362,9 +383,11 @@ static const char *state_name(uint32_t state) {
 
 /* A command that succeeded fails here if its stdout has a gap, because a pipe must not take a part for the whole. */
 static int run_finished(const struct run *r) {
-    if (!r->out.missing && !r->out.skipped) return 0;
+    if (r->copied && !r->out.missing && !r->out.skipped) return 0;
     fprintf(stderr, "conclave: the command succeeded, but its output is not complete: %s\n",
-            r->out.missing ? "the file stdout in its directory was deleted" : "it wrote faster than it was read here");
+            !r->copied       ? "the HTTP port of its agent does not answer here"
+            : r->out.missing ? "the file stdout in its directory was deleted"
+                             : "it wrote faster than it was read here");
     return 1;
 }
 

@@ -11,8 +11,9 @@
 struct run_task {
     char *const *words; /* the command: a line for the shell, or a program and its arguments */
     int word_count;
-    char name[64];          /* of the framework and of its task */
-    char framework_id[256]; /* "" until subscribed */
+    struct flag_list variables; /* KEY=VALUE, or KEY for the caller's value */
+    char name[64];              /* of the framework and of its task */
+    char framework_id[256];     /* "" until subscribed */
     char stream_id[64];
     char leader[HOST_PORT_MAX]; /* the master that sends the stream */
 };

@@ -143,6 +143,25 @@ static void offer_ids(struct json_writer *w, const Mesos__V1__Offer *offer) {
     json_end_array(w);
 }
 
+static void environment_put(struct json_writer *w, const struct flag_list *variables) {
+    json_key(w, "environment");
+    json_begin_object(w);
+    json_key(w, "variables");
+    json_begin_array(w);
+    for (size_t i = 0; i < variables->count; i++) {
+        const char *item = variables->items[i];
+        size_t len = strcspn(item, "=");
+        const char *value = item[len] ? item + len + 1 : getenv(item);
+        if (!value) continue;
+        json_begin_object(w);
+        json_key(w, "name"), json_string_len(w, item, len);
+        json_key(w, "value"), json_string(w, value);
+        json_end_object(w);
+    }
+    json_end_array(w);
+    json_end_object(w);
+}
+
 /* One word is a line for the shell. Several are a program and its arguments, the first of which is its name. */
 static void command_object(struct json_writer *w, const struct run_task *t) {
     bool shell = t->word_count == 1;
@@ -151,6 +170,7 @@ static void command_object(struct json_writer *w, const struct run_task *t) {
     json_bool(w, shell);
     json_key(w, "value");
     json_string(w, t->words[0]);
+    if (t->variables.count) environment_put(w, &t->variables);
     if (!shell) {
         json_key(w, "arguments");
         json_begin_array(w);

@@ -152,6 +152,16 @@ const char *service_flags_first(const struct service_flags *flags) {
     return NULL;
 }
 
+struct flag_list service_flags_take(struct service_flags *flags, const char *flag) {
+    struct flag_list taken = {.count = 0};
+    for (size_t i = 0; i < ROW_COUNT; i++) {
+        if (strcmp(rows[i].flag, flag) != 0) continue;
+        taken = flags->values[i];
+        flags->values[i].count = 0;
+    }
+    return taken;
+}
+
 /* ---- the command ---- */
 
 /* Whether this is no command but what container engines are given: "docker.io/library/nginx", "nginx:1.25". */

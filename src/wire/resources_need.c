@@ -111,6 +111,8 @@ void resources_most_see(const struct resources_need *need, const struct resource
     for (uint32_t i = 0; (name = resources_figure(&need->amounts, i, &wanted)); i++) {
         int64_t has = resources_amount(machine, name);
         if (has > most->milli[i]) most->milli[i] = has;
+        for (uint32_t k = 0; has == 0 && k < machine->count; k++)
+            most->listed[i] |= machine->parts[k].kind != RESOURCE_SCALAR && !strcmp(machine->parts[k].name, name);
     }
     if (n > most->ports) most->ports = n;
 }
@@ -129,7 +131,9 @@ bool resources_most_lacks(const struct resources_need *need, const struct resour
         if (most->milli[i] >= wanted) continue;
         (void)buf_append_str(ret, "no machine has ");
         say(name, wanted, ret);
-        (void)buf_append_str(ret, most->milli[i] ? "; the largest has " : "; none has any");
+        (void)buf_append_str(ret, most->milli[i]    ? "; the largest has "
+                                  : most->listed[i] ? "; it is no number, so name what you want as {a} or [1-2]"
+                                                    : "; none has any");
         if (most->milli[i]) resources_print_milli(ret, most->milli[i]);
         return true;
     }

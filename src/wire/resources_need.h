@@ -22,6 +22,7 @@ struct resources_asked { /* by flags; NULL and 0: not given */
 #define RESOURCES_FLAGS(asked)                                                                                         \
     {"cpus,c", FLAG_STRING, &(asked).cpus, 0, 40, false, "N", "processors, or a part of one (0.1)"},                   \
         {"mem,m", FLAG_STRING, &(asked).mem, 0, 40, false, "SIZE", "memory in MB, or as 64M or 1.5G (32M)"},           \
+        {"gpus", FLAG_ABSENT, .help = "name them in the list: --resources 'cpus:1;mem:1G;gpus:1'"},                    \
         {"disk", FLAG_STRING, &(asked).disk, 0, 40, false, "SIZE", "that its directory may take (no limit)"},          \
         {"ports", FLAG_U64, &(asked).ports, 1, 1000, false, "N", "ports of its own: $PORT0, $PORT1, ..."}, {           \
         "resources", FLAG_STRING, &(asked).all, 0, 0, false, "LIST",                                                   \
@@ -45,6 +46,7 @@ const char *resources_need_short(const struct resources_need *need, const struct
 /* The most that one machine has of each thing that is needed. An all-zero struct is that of no machine. */
 struct resources_most {
     int64_t milli[RESOURCES_PARTS_MAX + 4];
+    bool listed[RESOURCES_PARTS_MAX + 4]; /* a machine has it as a set or as ranges */
     uint64_t ports;
 };
 void resources_most_see(const struct resources_need *need, const struct resources *machine,

@@ -75,6 +75,27 @@ class Stumbles:
             said = run.communicate(timeout=60)[1]
             check(run.returncode == ERROR and "not complete" in said, f"status {run.returncode}: {said}")
 
+    def run_takes_variables_and_a_host(self) -> None:
+        self._says("run -e A=1=2 -e MINE -e UNSET --host a1 'echo $A $MINE ${UNSET-none}'", OK, "1=2 own none\n", MINE="own")
+        self._says("run --gpus 1 true", USAGE, "gpus:1")
+        self._says("run --help", OK, "empty directory", "without standard input")
+        for line, why in ("--host nosuch", "for nosuch: no agent is connected"), ("--resources racks:1", "it is no number"):
+            with self._start(f"run -t 30 {line} true") as run:
+                check(any(why in said for said in run.stderr), f"{line}: it does not say {why}")
+                run.terminate()
+
+    def output_is_copied_before_the_sandbox_goes_or_its_loss_is_told(self) -> None:
+        for number, status, said in (2, OK, "hello\n"), (3, ERROR, "agent does not answer"):
+            agent = self._c.agent(number)
+            agent.arguments += ["--keep", "0"] if status == OK else ["--advertise", f"{agent.host}:1"]
+            agent.start()
+            try:
+                self._says(f"run --host {agent.name} echo hello", status, said)
+                self._says(f"agent gone {agent.name}", OK)
+            finally:
+                agent.kill()
+                agent.reap()
+
     def only_what_is_named_in_full_is_ended(self) -> None:
         with Framework(self._master, "shop") as f:
             for name in "db-10", "db-20", "db-30":
@@ -190,4 +211,4 @@ class Stumbles:
 
 if __name__ == "__main__":
     shutil.rmtree(WHERE, ignore_errors=True)
-    sys.exit(run_on(Cluster(WHERE, masters=1, agents=1, resources="cpus:4;mem:4096;disk:4096"), Stumbles))
+    sys.exit(run_on(Cluster(WHERE, masters=1, agents=1, resources="cpus:4;mem:4096;disk:4096;racks:{a,b}"), Stumbles))
