@@ -257,7 +257,7 @@ static void a_late_failure_takes_back_the_copies_that_were_updated(void **unused
     put(3, V2, 33000);
     assert_int_equal(serving("v2"), 2);
     rig_report(&rig, copy(1), TASK_FAILED);
-    rig_run(&rig, 25000);
+    rig_run(&rig, 27000); /* the third new copy drains for 10 s, and then the second is replaced */
     assert_steady_and_spread("v1");
 }
 

@@ -13,10 +13,10 @@ static uint64_t now_of(const struct apply *a) {
 
 /* ---- a slot ---- */
 
-/* Takes a copy out of discovery, and sets the time of its kill. It gets time to drain if clients may know it. */
-static void copy_leave(const struct apply *a, uint64_t task, uint64_t version, bool known, uint64_t *stop_ms) {
+/* Takes a copy out of discovery, and sets the time of its kill. Only a ready one has clients to wait for. */
+static void copy_leave(const struct apply *a, uint64_t task, uint64_t version, bool gently, uint64_t *stop_ms) {
     if (!task) return;
-    bool drains = known && copy_ready(a->state, task, version);
+    bool drains = gently && copy_ready(a->state, task, version);
     uint64_t at = time_add(now_of(a), drains ? state_version(a->state, version)->policy.drain_ms : 0);
     if (!*stop_ms || at < *stop_ms) *stop_ms = at;
 }
@@ -25,11 +25,6 @@ static void copy_kill_if_due(struct apply *a, uint64_t number, uint64_t stop_ms)
     struct task *task = slab_get(&a->state->tasks, number);
     if (task && stop_ms && stop_ms <= now_of(a) && !task->kill_wanted && !task_state_terminal(task->latest_state))
         (void)apply_kill(a, task, STATE_GRACE_DEFAULT);
-}
-
-/* Clients have not heard of a new copy as long as the old one serves them. */
-static bool new_copy_known(const struct apply *a, const struct slot *slot) {
-    return slot->old_stop_ms || !copy_ready(a->state, slot->old_task, slot->old_version);
 }
 
 static void failures_forget(struct slot *slot) {
@@ -59,7 +54,7 @@ static void slot_finish(struct apply *a, struct slot *slot) {
 
 static void slot_retire(struct apply *a, const struct service *service, struct slot *slot) {
     bool drains = !service->stopped && !service->job;
-    copy_leave(a, slot->task, slot->version, drains && new_copy_known(a, slot), &slot->stop_ms);
+    copy_leave(a, slot->task, slot->version, drains, &slot->stop_ms);
     copy_leave(a, slot->old_task, slot->old_version, drains, &slot->old_stop_ms);
     if (slot->task || slot->old_task) return;
     slot->replace_ms = 0;
@@ -95,7 +90,7 @@ static void slot_step_take(struct apply *a, const struct service *service, struc
         break;
     case STEP_undo:
     case STEP_discard:
-        copy_leave(a, slot->task, slot->version, new_copy_known(a, slot), &slot->stop_ms);
+        copy_leave(a, slot->task, slot->version, true, &slot->stop_ms);
         if (step == STEP_undo) copies_exchange(slot, slot->old_task, slot->old_version);
         break;
     case STEP_retarget:

@@ -74,6 +74,8 @@ static enum step run_step(const struct look *l) {
 /* Another version is wanted than the one that was to replace the old copy. */
 static enum step overtaken_step(const struct look *l) {
     const struct slot *slot = l->slot;
+    bool serves_alone = slot->ready_ms && !slot->stop_ms && !copy_ready(l->state, slot->old_task, slot->old_version);
+    if (slot->old_task && serves_alone) return slot->old_stop_ms ? STEP_none : STEP_withdraw;
     if (slot->old_version == l->service->version && lives_on(l, slot->old_task)) return STEP_undo;
     if (!slot->task) return STEP_retarget;
     if (!slot->old_task) return STEP_finish;
