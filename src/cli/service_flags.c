@@ -141,8 +141,8 @@ void service_flags_add(struct service_flags *flags, unsigned uses, struct flag t
     CHECK(n + ROW_COUNT + sizeof common / sizeof *common <= FLAGS_MAX);
     for (size_t i = 0; i < ROW_COUNT; i++)
         if (rows[i].uses & uses)
-            table[n++] = (struct flag){rows[i].flag,   FLAG_LIST, &flags->values[i], 0,
-                                       SPEC_BYTES_MAX, false,     rows[i].value,     rows[i].help};
+            table[n++] = (struct flag){rows[i].flag,    FLAG_LIST, &flags->values[i], 0,
+                                       SPEC_PACKED_MAX, false,     rows[i].value,     rows[i].help};
     memcpy(table + n, common, sizeof common);
 }
 

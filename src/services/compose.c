@@ -14,7 +14,7 @@
 #include "services/compose_variables.h"
 #include "wire/utf8.h"
 
-#define TEXTS_MAX (4 * SPEC_BYTES_MAX) /* bytes that are read for one service, however often aliases repeat them */
+#define TEXTS_MAX (4 * SPEC_PACKED_MAX) /* bytes that are read for one service, however often aliases repeat them */
 
 typedef Conclave__Services__Pair Pair;
 
@@ -43,7 +43,7 @@ static int refuse(const struct reader *r, const char *why) {
 }
 
 static int too_large(const struct reader *r) {
-    return err_set(r->err, ERR_LIMIT, "the service is too large; it may have %d bytes", SPEC_BYTES_MAX);
+    return err_set(r->err, ERR_LIMIT, "the service is too large; it may have %d bytes", SPEC_PACKED_MAX);
 }
 
 /* Returns the length of the path before. After an error nobody leaves, so the reader still knows where it was. */
@@ -84,7 +84,7 @@ static int text_read(struct reader *r, const struct tree *node, char **ret) {
     size_t len = strlen(node->text);
     if (!r->host || !strchr(node->text, '$')) return text_keep(r, node->text, len, ret);
     r->text_bytes += len;
-    buf_init(&text, SPEC_BYTES_MAX);
+    buf_init(&text, SPEC_PACKED_MAX);
     int rc = variables_replace(node->text, r->host, &text, r->err);
     if (rc == 0) rc = text.failed ? too_large(r) : text_keep(r, (const char *)text.data, text.len, ret);
     buf_done(&text);

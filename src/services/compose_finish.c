@@ -37,7 +37,7 @@ static int arguments_join(char **command, char *const *arguments, size_t *count,
     for (size_t i = 0; i < *count; i++)
         ports = ports_used(arguments[i], ports);
     if (!ports) return 0;
-    buf_init(&line, SPEC_BYTES_MAX);
+    buf_init(&line, SPEC_PACKED_MAX);
     (void)buf_append_str(&line, "exec");
     for (size_t i = 0; i < *count && !line.failed; i++)
         word_quote(arguments[i], &line);

@@ -221,7 +221,7 @@ static void need_read(struct reading *r, const Conclave__Services__Spec *spec, s
 int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct err *err) {
     struct reading r = {.err = err, .section = ""};
     struct policy policy = {0};
-    require(&r, conclave__services__spec__get_packed_size(spec) <= SPEC_BYTES_MAX, "command",
+    require(&r, conclave__services__spec__get_packed_size(spec) <= SPEC_PACKED_MAX, "command",
             "together with the environment and the labels it is larger than 24 KiB");
     process_read(&r, spec, &policy);
     health_read(&r, spec, &policy);

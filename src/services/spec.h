@@ -15,7 +15,7 @@
 
 #define SERVICE_NAME_MAX      63 /* bytes of a DNS label */
 #define SERVICE_COUNT_MAX     100000
-#define SPEC_BYTES_MAX        24576 /* packed; a copy's TaskInfo and view together then fit into 64 KiB */
+#define SPEC_PACKED_MAX       24576 /* packed; a copy's TaskInfo and view together then fit into 64 KiB */
 #define SPEC_LIST_MAX         256   /* arguments, variables or labels */
 #define SPEC_PORTS_MAX        16
 #define SPEC_CONSTRAINTS_MAX  16

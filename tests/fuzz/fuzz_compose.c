@@ -17,7 +17,7 @@ static int file(void *arg, const char *path, struct buf *ret, struct err *err) {
 }
 
 static void round_trip(const struct compose_service *service, const struct compose_service *other) {
-    static uint8_t before[SPEC_BYTES_MAX], after[SPEC_BYTES_MAX];
+    static uint8_t before[SPEC_PACKED_MAX], after[SPEC_PACKED_MAX];
     struct compose_service again;
     struct json_writer w;
     struct arena arena;

@@ -198,7 +198,7 @@ static void hostile_documents_meet_a_bound(void **state) {
         (void)buf_printf(&text, "x-%d: &a%d [*a%d, *a%d]\n", i, i, i - 1, i - 1);
     repeat(WEB "  command: *a99", 1);
     assert_refused(text_take(), "line 100: command: a single value");
-    repeat("{`command`:`", 1), repeat("\\u0001", SPEC_BYTES_MAX - 4), repeat("`}", 1);
+    repeat("{`command`:`", 1), repeat("\\u0001", SPEC_PACKED_MAX - 4), repeat("`}", 1);
     const char *largest = text_take();
     assert_prints(body(largest), largest);
 }

@@ -131,7 +131,7 @@ static const struct service *service_make(struct apply *a, const Conclave__Log__
 
 enum outcome_code apply_service_put(struct apply *a, const Conclave__Log__ServicePut *c) {
     const struct service *known = state_service_by_name(a->state, c->name);
-    uint8_t packed[SPEC_BYTES_MAX];
+    uint8_t packed[SPEC_PACKED_MAX];
     enum outcome_code code = put_check(a, c, known);
     if (code != OUTCOME_OK) return code;
     const struct bytes spec = {packed, conclave__services__spec__pack(c->spec, packed)};

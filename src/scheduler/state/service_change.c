@@ -90,7 +90,7 @@ struct slot *slot_put(struct state *state, uint64_t number) {
 
 bool version_parse(struct version *version) {
     const struct bytes spec = version->spec;
-    if (spec.len == 0 || spec.len > SPEC_BYTES_MAX) return false;
+    if (spec.len == 0 || spec.len > SPEC_PACKED_MAX) return false;
     version->parsed = conclave__services__spec__unpack(NULL, spec.len, spec.data);
     return version->parsed && spec_read(version->parsed, &version->policy, NULL) == 0;
 }
