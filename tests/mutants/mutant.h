@@ -34,7 +34,18 @@
     X(OFFER_KEPT, "offer-kept", "the offer of an ACCEPT that launched nothing is never given back")                    \
     X(LIST_CUT, "list-cut", "a part of an agent's list of tasks is merged as if it were the whole")                    \
     X(UPDATE_DROPPED, "update-dropped", "an agent forgets an update when it is sent, not when it is acknowledged")     \
-    X(JOURNAL_UNSYNCED, "journal-unsynced", "an agent starts a task before its journal is on disk")
+    X(JOURNAL_UNSYNCED, "journal-unsynced", "an agent starts a task before its journal is on disk")                    \
+    X(ALL_AT_ONCE, "all-at-once", "an update replaces all copies at the same time")                                    \
+    X(DRAIN_SKIPPED, "drain-skipped", "a copy is killed in the moment in which it leaves discovery")                   \
+    X(DELAY_SKIPPED, "delay-skipped", "a copy that has failed is launched again at once")                              \
+    X(WITHDRAWN_EARLY, "withdrawn-early", "the old copy goes when the new one is launched")                            \
+    X(HEALTH_IGNORED, "health-ignored", "a copy that runs counts as healthy")                                          \
+    X(DEADLINE_IGNORED, "deadline-ignored", "an update waits for its new copy for ever")                               \
+    X(DEADLINE_PASSES, "deadline-passes", "a copy that misses its deadline counts as replaced")                        \
+    X(RUN_REPEATED, "run-repeated", "a run that is lost or fails is started again")                                    \
+    X(QUEUE_IGNORED, "queue-ignored", "a run does not wait for the one before it")                                     \
+    X(MISSED_UNTOLD, "missed-untold", "runs that were missed are not counted")                                         \
+    X(CLOCK_BELIEVED, "clock-believed", "the leader starts runs by its own clock alone")
 
 enum mutant {
 #define MUTANT_ENUM(name, text, bug) MUTANT_##name,

@@ -2,11 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """./dev sim: the face of conclave_sim.
 
-  --seeds A..B --voters N --mode a|b|c|d|all   a range, in pieces, on --jobs processes; what the results file has already
+  --seeds A..B --voters N --mode a|b|c|d|e|all a range, in pieces, on --jobs processes; what the results file has already
                                              for this build is not run again
   --seed N ...                               one seed; --trace, --keep LIST, --shrink go to conclave_sim
   --mutants                                  every planted bug until its first red seed, at most --seeds of them
-  gate                                       10,000 valid seeds a size over the four modes; with --off: how red the core
+  gate                                       10,000 valid seeds a size over all modes; with --off: how red the core
                                              is with all corrections off
 Exit 0 green, 1 red (or a kind of fault that struck fewer than 1 % of the seeds, a mutant not found, a core without
 corrections that is not red enough), 2 more than 5 % invalid, 64 wrong usage."""
@@ -21,7 +21,7 @@ import sys
 
 TOP = os.environ.get("CONCLAVE_TOP") or os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SIM = os.environ.get("CONCLAVE_SIM") or os.path.join(TOP, "build/dev/conclave_sim")
-MODES = {"a": "islands", "b": "mix", "c": "hammer", "d": "tasks"}
+MODES = {"a": "islands", "b": "mix", "c": "hammer", "d": "tasks", "e": "services"}
 SHARE_MIN, SHARE_SEEDS = 0.01, 200  # a kind of fault must strike so many, judged from so many seeds on
 INVALID_MAX = 0.05
 GATE_VALID = 10000
@@ -30,6 +30,9 @@ OFF_SEEDS, OFF_MIN = 2000, {"a": 0.005, "c": 0.10}
 HUNT = [("b", 3, 3), ("a", 3, 1), ("c", 5, 1), ("b", 5, 1)]
 HUNT_TASKS = [("d", 3, 2), ("d", 5, 1)] # those of agents and offers: only mode d has either
 TASKS = ["offer-freed", "offer-kept", "list-cut", "update-dropped", "journal-unsynced"]
+HUNT_SERVICES = [("e", 3, 2), ("e", 5, 1)]
+SERVICES = ["all-at-once", "drain-skipped", "delay-skipped", "withdrawn-early", "health-ignored", "deadline-ignored",
+            "deadline-passes", "run-repeated", "queue-ignored", "missed-untold", "clock-believed"]
 # Corrections of the guard that a seed finds soon; the others have their directed test (tests/sim/test_directed.c).
 CORRECTIONS = ["guard-a", "guard-b", "guard-d", "guard-k", "guard-l", "guard-n"]
 
@@ -255,7 +258,7 @@ def do_off(args):
 
 def hunt(mutant, seeds):
     """The first red seed within so many, or None: (how many were run, mode, voters, verdict)."""
-    plan = HUNT_TASKS if mutant in TASKS else HUNT
+    plan = HUNT_TASKS if mutant in TASKS else HUNT_SERVICES if mutant in SERVICES else HUNT
     run, parts = 0, sum(share for _, _, share in plan)
     for mode, voters, share in plan:
         part = seeds * share // parts

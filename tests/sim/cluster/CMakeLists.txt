@@ -1,12 +1,13 @@
 # A cluster of real replicas in one thread. The linker puts the simulator between the replica and its store, and takes
 # its event loop, clocks, peers and disk instead of the real ones (cluster.h).
-add_library(conclave_cluster OBJECT agent.c cluster.c client.c exchange.c fates.c harm.c harm_agents.c host.c judge.c links.c
-  master.c medium.c members.c modes.c mutants.c nemesis.c pipe.c shim.c shrink.c tasks.c wire.c wire_file.c wire_link.c work.c world.c
+add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange.c fates.c harm.c harm_agents.c host.c judge.c links.c
+  master.c medium.c members.c modes.c mutants.c mutants_services.c nemesis.c owner.c pipe.c shim.c shrink.c tasks.c wire.c wire_file.c wire_link.c work.c world.c
   ../../lib/child_run.c ../../lib/event_queue.c ../../lib/sim_disk.c ../../lib/command_make.c ../../lib/command_random.c)
 target_include_directories(conclave_cluster PUBLIC ../../lib)
 target_link_libraries(conclave_cluster PUBLIC conclave_scheduler_test conclave_agent conclave_options)
 foreach(symbol store_append store_truncate store_set_term store_set_vote store_bootstrap store_load store_snapshot_put
                store_snapshot_begin replica_open state_new rng_seed_system abort
+               spec_read slot_step copy_ready job_clock replica_clock_agreed # mutants_services.c
                offers_accept offers_settle agents_merge report_send) # the last row: mutants.c
   target_link_options(conclave_cluster PUBLIC "LINKER:--wrap=${symbol}")
 endforeach()
@@ -27,7 +28,7 @@ add_test(NAME sim_smoke_tasks COMMAND conclave_sim --seeds 1..4 --mode d --voter
 set_tests_properties(sim_smoke sim_smoke_tasks PROPERTIES LABELS unit TIMEOUT 120)
 
 # Over 300 valid seeds: every mode and size. A red one prints its seed; `./dev sim --seed N ... --trace` shows it.
-foreach(mode a b c d)
+foreach(mode a b c d e)
   add_test(NAME sim_${mode}_3 COMMAND conclave_sim --seeds 1..105 --mode ${mode} --voters 3)
   add_test(NAME sim_${mode}_5 COMMAND conclave_sim --seeds 1..20 --mode ${mode} --voters 5)
   set_tests_properties(sim_${mode}_3 sim_${mode}_5 PROPERTIES LABELS sim TIMEOUT 400)

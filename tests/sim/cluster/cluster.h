@@ -45,7 +45,8 @@
 #define HEARTBEAT_MS    50u
 #define MS              1000u /* the clock counts microseconds */
 #define FAULTS_KEPT_MAX 4096u
-#define HANDLES_MAX     16u
+#define HANDLES_MAX     32u
+#define WALL_BEGIN_MS   UINT64_C(1700000000000)
 #define AGENTS_MAX      4u
 #define FRAMEWORKS_MAX  3u
 #define MACHINES_MAX    (HOSTS_MAX + AGENTS_MAX + FRAMEWORKS_MAX)
@@ -59,13 +60,14 @@ struct peers;
 struct pipe;
 struct world;
 
-enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS };
+enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_SERVICES };
 
 /* X(NAME, "name in figures", modes that have it): what a seed was struck by. */
 #define IN_A 1u
 #define IN_B 2u
 #define IN_C 4u
-#define IN_D 8u
+#define IN_E 16u
+#define IN_D (8u | IN_E) /* mode e has all faults of mode d */
 #define STRIKES(X)                                                                                                     \
     X(ISLAND, "island", IN_A | IN_B | IN_C | IN_D)                                                                     \
     X(ONE_WAY, "one-way", IN_A | IN_B | IN_D)                                                                          \
@@ -107,7 +109,16 @@ enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS };
     X(FRAMEWORK_CRASH, "framework-crash", IN_D)                                                                        \
     X(FRAMEWORK_PAUSE, "framework-pause", IN_D)                                                                        \
     X(AMBUSH, "leader-mid-step", IN_D)                                                                                 \
-    X(DRAIN, "drain", IN_D)
+    X(DRAIN, "drain", IN_D)                                                                                            \
+    X(CLOCK_AHEAD, "clock-ahead", IN_E)                                                                                \
+    X(AT_BEGIN, "crash-at-begin", IN_E)                                                                                \
+    X(AT_LAUNCH, "crash-at-launch", IN_E)                                                                              \
+    X(AT_WITHDRAW, "crash-at-withdraw", IN_E)                                                                          \
+    X(AT_KILL, "crash-at-kill", IN_E)                                                                                  \
+    X(AT_FINISH, "crash-at-finish", IN_E)                                                                              \
+    X(AT_TIME_OUT, "crash-at-time-out", IN_E)                                                                          \
+    X(AT_UNDO, "crash-at-undo", IN_E)                                                                                  \
+    X(AT_COMPLETE, "crash-at-complete", IN_E)
 
 enum strike {
 #define STRIKE_ENUM(name, text, modes) STRIKE_##name,
@@ -183,6 +194,7 @@ struct host {
     uint64_t rate_ppm;              /* 1,000,000: true */
     uint64_t busy_us, last_us;
     uint64_t paused_until_us;
+    uint64_t wall_ahead_ms; /* of true time, in mode e */
     /* its disk */
     struct sim_disk *disk;
     struct shadow *shadow;
@@ -378,6 +390,8 @@ void host_judge(struct replica_app *app);
 /* A client: commands and reads at a host that believes it leads. */
 void host_propose(struct host *h, unsigned count, uint64_t bytes);
 void host_read(struct host *h);
+/* Proposes a command of an operator, if the host leads. It may be NULL. */
+void host_command(struct host *h, Conclave__Log__Command *command);
 /* An operator at the leader: it drains the agent, whose tasks have so long; within_ms negative: it ends the drain. */
 void host_drain(struct host *h, const char *agent_id, int64_t within_ms);
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "world.h"
+#include "copies.h"
 
 #define NEVER_TOLD UINT32_MAX
 
@@ -32,7 +32,7 @@ struct fate *fate_find(struct world *w, const char *task_id) {
 
 /* ---- on the hosts ---- */
 
-void fate_start(struct machine *m, const char *task_id, const struct resources *all) {
+void fate_start(struct machine *m, const char *task_id) {
     struct cluster *c = m->h->c;
     struct fate *f = fate_find(c->world, task_id);
     CHECK(f != NULL);
@@ -48,13 +48,15 @@ void fate_start(struct machine *m, const char *task_id, const struct resources *
     if (f->told_for_good)
         cluster_red(c, "ended-starts", "task %s starts on %s; its framework was told %s", f->id, m->h->name,
                     task_state_name(f->told));
-    if (!resources_contains(&m->total, all))
-        cluster_red(c, "overcommitted", "with task %s the tasks of %s take more than it has", f->id, m->h->name);
 }
 
 void fate_end(struct machine *m, const char *task_id, bool well) {
     struct fate *f = fate_find(m->h->c->world, task_id);
     cluster_say(m->h->c, m->h, "task %s has ended", task_id);
+    if (f == NULL) {
+        copy_find(m->h->c->world, task_id)->runs = false;
+        return;
+    }
     f->runs = false;
     f->ended = true;
     f->well = well;
@@ -123,7 +125,7 @@ bool fate_excused(const struct world *w, const struct fate *f) {
 /* An agent has noted an update of the task. */
 void fate_made(struct world *w, const char *task_id, const uint8_t uuid[16]) {
     struct fate *f = fate_find(w, task_id);
-    if (f->made_count < sizeof f->made / sizeof f->made[0]) memcpy(f->made[f->made_count++], uuid, 16);
+    if (f != NULL && f->made_count < sizeof f->made / sizeof f->made[0]) memcpy(f->made[f->made_count++], uuid, 16);
 }
 
 void fates_doubt(const struct machine *m) {

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "scheduler/state/drain.h"
-#include "world.h"
+#include "copies.h"
 
 #define REST_MS       150000u
 #define OPENING_MS    10500u
@@ -230,6 +230,7 @@ void world_harm(struct cluster *c) {
     if (nemesis_one_in(c, 6)) framework_crashes(c);
     if (nemesis_one_in(c, 2)) ambush(c);
     if (nemesis_one_in(c, 4)) operator_drains(c);
+    if (c->world->copies != NULL) owner_round(c);
 }
 
 /* ---- rest ---- */
@@ -263,6 +264,10 @@ static void not_at_rest(struct cluster *c) {
 }
 
 void world_calm(struct cluster *c) {
+    if (c->world->copies != NULL) {
+        c->world->copies->step_crashes = 0;
+        cluster_run(c, 20); /* a last crash may be on its way */
+    }
     c->world->calm = true;
     c->world->ambush = STEP_NONE;
 }
@@ -282,6 +287,7 @@ void world_heal(struct cluster *c) {
         agent_start(m);
     }
     operator_undrains(c);
+    if (w->copies != NULL) owner_end(c);
     if (!cluster_until(c, at_rest, REST_MS) && !c->red) not_at_rest(c);
     w->rest_us = c->now_us;
     if (!c->red && !cluster_until(c, all_free, REST_MS) && !c->red)

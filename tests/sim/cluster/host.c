@@ -11,7 +11,7 @@
 #include "../../lib/sim_disk.h"
 #include "base/check.h"
 #include "scheduler/state/command.h"
-#include "world.h"
+#include "copies.h"
 
 #define TICKETS_MAX 48u /* commands that a host has out, unless bursts are longer */
 
@@ -22,7 +22,7 @@ static struct effects effects;
 
 static void envelope(struct cluster *c) {
     c->cluster_ms++;
-    make_time(c->cluster_ms, 1700000000000u + c->cluster_ms);
+    make_time(c->cluster_ms, WALL_BEGIN_MS + c->cluster_ms);
 }
 
 static void first_command(void *ctx, uint64_t term, struct buf *ret) {
@@ -178,6 +178,7 @@ static void judged_apply(void *ctx, uint64_t term, struct position at, const uin
     if (ticket != NULL && !ours) h->tickets++;
     if (ticket != NULL) acked(h, at.index);
     h->scheduler.apply(ctx, term, at, command, len, ours ? NULL : ticket);
+    copies_judge(h, at, command, len);
 }
 
 static void judged_entry_applied(void *ctx, uint64_t index) {
@@ -394,23 +395,19 @@ void host_propose(struct host *h, unsigned count, uint64_t bytes) {
     shim_enter(before);
 }
 
-void host_drain(struct host *h, const char *agent_id, int64_t within_ms) {
-    Conclave__Log__Command command = CONCLAVE__LOG__COMMAND__INIT;
-    Conclave__Log__AgentDrain drain = CONCLAVE__LOG__AGENT_DRAIN__INIT;
-    Conclave__Log__AgentUndrain undrain = CONCLAVE__LOG__AGENT_UNDRAIN__INIT;
-    if (!reachable(h) || !host_leads(h)) return;
+void host_command(struct host *h, Conclave__Log__Command *command) {
+    if (h == NULL || !reachable(h) || !host_leads(h)) return;
     struct host *before = shim_enter(h);
-    drain.agent_id = undrain.agent_id = (char *)agent_id;
-    drain.has_within_ms = 1;
-    drain.within_ms = (uint64_t)within_ms;
-    if (within_ms >= 0)
-        command.agent_drain = &drain;
-    else
-        command.agent_undrain = &undrain;
     envelope(h->c);
-    struct made made = make_packed(&command);
+    struct made made = make_packed(command);
     if (replica_propose(h->replica, made.data, made.len, (void *)(uintptr_t)++h->c->proposals) == 0) h->tickets++;
     shim_enter(before);
+}
+
+void host_drain(struct host *h, const char *agent_id, int64_t within_ms) {
+    const struct command *drain =
+        COMMAND(agent_drain, .agent_id = (char *)agent_id, .has_within_ms = 1, .within_ms = (uint64_t)within_ms);
+    host_command(h, (within_ms >= 0 ? drain : COMMAND(agent_undrain, .agent_id = (char *)agent_id))->message);
 }
 
 struct client_read {

@@ -33,8 +33,8 @@ struct options {
 
 static int usage(void) {
     fputs("usage: conclave_sim --seed N | --seeds A..B | --list-mutants\n"
-          "  --voters 3|5    --mode a|b|c|d (islands, mix, hammer, tasks)    --mutant NAME (guard-LETTERS: corrections "
-          "off)\n"
+          "  --voters 3|5    --mode a|b|c|d|e (islands, mix, hammer, tasks, services)\n"
+          "  --mutant NAME   a planted bug (guard-LETTERS: corrections off)\n"
           "  --keep N,N,..   only these faults happen (\"\": none)    --shrink  fewest faults that keep a seed red\n"
           "  --trace         every event, on stderr                 --stop    at the first red seed\n"
           "  --quiet         no line a red seed                     --rev TEXT    --json (it is always JSON)\n",
@@ -103,7 +103,7 @@ static bool parse_one(int c, struct options *o, bool *seed) {
         o->cfg.voters = (unsigned)n;
         return true;
     case 'm':
-        if (strlen(optarg) != 1 || *optarg < 'a' || *optarg > 'd') return false;
+        if (strlen(optarg) != 1 || *optarg < 'a' || *optarg > 'e') return false;
         o->cfg.mode = MODE_ISLANDS + (*optarg - 'a');
         return true;
     case 'o':

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The four ways of being unkind, and a whole seed from start to verdict.
+ * The five ways of being unkind, and a whole seed from start to verdict.
  *
  *   a islands   append, cut the leader (and perhaps a follower with it) off within 0-30 ms, heal or cut again; one way
  *   b mix       islands, and everything else: crashes of one, many, all; weather on the network; disks that fail, fill
  *               up and drag; clocks that drift; pauses, transfers, changes of the membership
  *   c hammer    one append, then a cut at once, over and over (Raft, figure 8), with phases of traffic in between
  *   d tasks     agents and frameworks around whole masters (world.h), and all of them are struck
+ *   e services  the same with services and a job, which their owner keeps changing (copies.h)
  *
  * In each of them masters crash, disks fail, clocks drift, and the membership changes: in a and c rarely, so that what
  * they are made for stays what they mostly do. */
-#include "world.h"
+#include "copies.h"
 
 #include <string.h>
 
@@ -141,7 +142,8 @@ static void knobs(struct cluster *c) {
 
 static void nemesis_run(struct cluster *c) {
     knobs(c);
-    if (c->cfg.mode == MODE_TASKS) world_new(c);
+    if (c->cfg.mode >= MODE_TASKS) world_new(c);
+    if (c->cfg.mode == MODE_SERVICES) owner_new(c);
     for (unsigned i = 0; i < c->host_count && !c->red; i++)
         host_start(&c->hosts[i]);
     if (nemesis_one_in(c, 3)) nemesis_clocks(c);
@@ -157,6 +159,7 @@ static void nemesis_run(struct cluster *c) {
             mix_round(c);
             break;
         case MODE_TASKS:
+        case MODE_SERVICES:
             tasks_round(c);
             break;
         default:

@@ -56,7 +56,9 @@ uint64_t clock_mono_ms(void) {
 }
 
 uint64_t clock_wall_ms(void) {
-    return 1700000000000u + (shim_host != NULL ? shim_now_us(shim_host) / MS : 0);
+    if (shim_host != NULL && shim_host->c->cfg.mode == MODE_SERVICES) /* jobs need clocks that are set */
+        return WALL_BEGIN_MS + cluster_ms(shim_host->c) + shim_host->wall_ahead_ms;
+    return WALL_BEGIN_MS + (shim_host != NULL ? shim_now_us(shim_host) / MS : 0);
 }
 
 uint64_t clock_cpu_us(void) {
@@ -273,8 +275,9 @@ void shim_work(struct host *h, void *data) {
 }
 
 void uv_close(uv_handle_t *handle, uv_close_cb cb) {
-    (void)handle;
-    (void)cb; /* processes end by being killed here */
+    (void)cb; /* its memory is left to the end of the run */
+    for (struct timer *t = shim_host->timers; t < shim_host->timers + HANDLES_MAX; t++)
+        if (t->handle == (uv_timer_t *)handle) *t = (struct timer){.generation = t->generation + 1};
 }
 
 void uv_update_time(uv_loop_t *loop) {

@@ -8,7 +8,8 @@
 #include "agent/runner.h"
 #include "agent/shim.h"
 #include "base/check.h"
-#include "world.h"
+#include "copies.h"
+#include "net/probe.h"
 
 struct shim {
     struct queue on_machine;
@@ -113,9 +114,15 @@ static void run(void *ctx) {
     s->runs = true;
     work_launch_up(s->files);
     resources_running(s->machine, &all);
-    fate_start(s->machine, s->task_id, &all);
+    if (!resources_contains(&s->machine->total, &all))
+        cluster_red(c, "overcommitted", "with task %s the tasks of %s take more than it has", s->task_id,
+                    s->machine->h->name);
     resources_done(&all);
-    end_at(s, rng_between(&c->rng, 1, most) * MS, EXIT_STATUS, rng_below(&c->rng, 8) == 0);
+    struct copy *copy = copy_find(c->world, s->task_id);
+    if (copy == NULL) fate_start(s->machine, s->task_id);
+    bool fails = rng_below(&c->rng, 8) == 0 || (copy != NULL && copy->of != OWNED_JOB);
+    uint64_t life_ms = copy == NULL ? rng_between(&c->rng, 1, most) : copy_start(s->machine, copy);
+    if (life_ms > 0) end_at(s, life_ms * MS, EXIT_STATUS, fails);
     if (s->signal != 0) signal_take(s, s->signal);
     if (s->watch != NULL) world_soon(s->machine->h, rng_between(&c->rng, 10, 2000), tell_up, s->watch);
 }
@@ -157,6 +164,14 @@ void tasks_power_lost(struct machine *m) {
         killed(QUEUE_ENTRY(m->shims.next, struct shim, on_machine));
 }
 
+void tasks_kill_strays(struct machine *m) {
+    for (struct queue *q = m->shims.next, *next; q != &m->shims; q = next) {
+        struct shim *s = QUEUE_ENTRY(q, struct shim, on_machine);
+        next = q->next;
+        if (work_launch(m->work, s->path) != s->files) killed(s);
+    }
+}
+
 void tasks_unwatch(struct machine *m) {
     for (struct queue *q = m->shims.next; q != &m->shims; q = q->next)
         QUEUE_ENTRY(q, struct shim, on_machine)->watch = NULL;
@@ -194,7 +209,7 @@ int runner_spawn(struct runner *r, struct instance *task, struct err *err) {
     struct machine *m = world_machine(shim_host);
     struct cluster *c = m->h->c;
     CHECK(task->watch == NULL && task->path != NULL);
-    if (rng_below(&c->rng, 300) == 0) return err_set(err, ERR_IO, "no process can be made");
+    if (rng_below(&c->rng, 300) == 0 && !c->world->closing) return err_set(err, ERR_IO, "no process can be made");
     struct shim *s = calloc(1, sizeof *s); /* left to the end of the run */
     CHECK(s != NULL);
     resources_copy(&s->taken, &task->resources);
@@ -236,6 +251,47 @@ void runner_end(struct instance *task) {
 uint32_t runner_command_pid(const struct instance *task, uint32_t inner) {
     (void)task;
     return inner;
+}
+
+/* ---- probe.h: a copy accepts connections on its port, unless it is sick ---- */
+
+struct probe {
+    uint16_t port;
+    void (*done)(void *ctx, const struct probe_answer *answer); /* NULL: it was stopped */
+    void *ctx;
+};
+
+static void probe_ends(void *ctx) {
+    const struct probe probe = *(struct probe *)ctx;
+    struct machine *m = world_machine(shim_host);
+    struct probe_answer answer = {.code = ERR_IO, .text = "connection refused"};
+    struct resources port;
+    char text[32];
+    free(ctx);
+    snprintf(text, sizeof text, "ports:[%u-%u]", probe.port, probe.port);
+    CHECK(resources_parse_text(text, &port, NULL) == 0);
+    for (struct queue *q = m->shims.next; q != &m->shims; q = q->next) {
+        const struct shim *s = QUEUE_ENTRY(q, const struct shim, on_machine);
+        const struct copy *copy =
+            s->runs && resources_contains(&s->taken, &port) ? copy_find(m->h->c->world, s->task_id) : NULL;
+        if (copy != NULL && strcmp(copy->command, "sick") != 0) answer.code = 0;
+    }
+    resources_done(&port);
+    if (probe.done != NULL) probe.done(probe.ctx, &answer);
+}
+
+struct probe *probe_start(struct net *net, const struct probe_target *target,
+                          void (*done)(void *ctx, const struct probe_answer *answer), void *ctx) {
+    struct probe *probe = malloc(sizeof *probe);
+    (void)net;
+    CHECK(probe != NULL);
+    *probe = (struct probe){target->port, done, ctx};
+    world_soon(shim_host, rng_between(&shim_host->c->rng, 50, 5000), probe_ends, probe);
+    return probe;
+}
+
+void probe_stop(struct probe *p) {
+    p->done = NULL;
 }
 
 /* ---- strays.h ---- */

@@ -18,11 +18,11 @@ static struct verdict seed(uint64_t number, unsigned voters, enum mode mode, uns
 
 static void the_same_seed_gives_the_same_trace(void **state) {
     (void)state;
-    static const enum mode modes[] = {MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS};
+    static const enum mode modes[] = {MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_SERVICES};
     for (uint64_t number = 1000; number < 1050; number++) {
-        unsigned voters = number % 5 == 0 ? 5 : 3;
-        struct verdict a = seed(number, voters, modes[number % 4], 0, 0);
-        struct verdict b = seed(number, voters, modes[number % 4], 0, 0);
+        unsigned voters = number % 4 == 0 ? 5 : 3;
+        struct verdict a = seed(number, voters, modes[number % 5], 0, 0);
+        struct verdict b = seed(number, voters, modes[number % 5], 0, 0);
         assert_int_equal(a.trace, b.trace);
         assert_int_equal(a.step, b.step);
         assert_false(a.red);
@@ -194,6 +194,9 @@ static void planted_bugs_are_found_by_the_invariant_that_is_meant_for_them(void 
         {MUTANT_RESTORE_SKIPPED, MODE_MIX, "diverged"},
         {MUTANT_OFFER_FREED, MODE_TASKS, "lent-twice"},
         {MUTANT_UPDATE_DROPPED, MODE_TASKS, "update-lost vanished"},
+        {MUTANT_ALL_AT_ONCE, MODE_SERVICES, "too-many"},
+        {MUTANT_WITHDRAWN_EARLY, MODE_SERVICES, "gap"},
+        {MUTANT_RUN_REPEATED, MODE_SERVICES, "run-twice"},
     };
     for (size_t i = 0; i < sizeof bugs / sizeof bugs[0]; i++) {
         bool found = false; /* In some seeds another invariant sees the damage first. */

@@ -103,7 +103,8 @@ void world_new(struct cluster *c) {
         m->h = machine_new(c, HOSTS_MAX + i, RUNS_AGENT, "a", i);
         queue_init(&m->shims);
         m->work = work_new(c);
-        CHECK(resources_parse_text(sizes[rng_below(&c->rng, 3)], &m->total, &err) == 0);
+        CHECK(resources_parse_text(sizes[rng_below(&c->rng, c->cfg.mode == MODE_SERVICES ? 2 : 3)], &m->total, &err) ==
+              0);
         agent_start(m);
     }
     for (unsigned i = 0; i < w->framework_count; i++) {

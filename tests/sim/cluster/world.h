@@ -42,6 +42,7 @@ struct world {
     unsigned machine_count;
     struct client *frameworks[FRAMEWORKS_MAX];
     unsigned framework_count;
+    struct copies *copies; /* copies.h; NULL in mode d */
     struct fate **fates;
     size_t fate_count, fate_cap;
     bool strays;                       /* a work directory was lost: an agent may offer less than before */
@@ -107,6 +108,7 @@ struct shim *work_launch_shim(const struct launch_files *f);
 
 uint32_t shim_pid(const struct shim *shim);
 void tasks_power_lost(struct machine *m);
+void tasks_kill_strays(struct machine *m);          /* those of a work directory that was lost */
 void tasks_kill_one(struct machine *m, uint64_t n); /* its shim, as the kernel does when memory is short */
 unsigned tasks_running(const struct machine *m);    /* shims that have not ended */
 void tasks_unwatch(struct machine *m);              /* the agent's process is gone */
@@ -146,8 +148,8 @@ struct fate {                       /* of one task; ids are never used twice */
 
 struct fate *fate_new(struct world *w, unsigned framework, unsigned generation);
 struct fate *fate_find(struct world *w, const char *task_id); /* NULL: none of ours */
-/* Its command runs now; `all`: what all tasks of the machine take. */
-void fate_start(struct machine *m, const char *task_id, const struct resources *all);
+/* Its command runs now. */
+void fate_start(struct machine *m, const char *task_id);
 void fate_end(struct machine *m, const char *task_id, bool well);
 /* An UPDATE event that was sent at `sent_us`; `uuid` NULL: it wants no acknowledgement. */
 void fate_told(struct world *w, struct fate *f, uint32_t state, bool by_master, const char *text, const uint8_t *uuid,

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Mode e: the world of mode d with two services and a job in it.
+ *
+ *   owner.c             updates, scales, stops and rolls back; strikes the leader at steps, and a master's clock
+ *   copies.c            the invariants, from a ledger of what each copy did on its host and in the log
+ *   mutants_services.c  the planted bugs
+ *
+ * "web" has a port and a health check, and starts new copies first. "db" stops the old one first. "job" runs every
+ * second second. The command of a version says how its copies behave: good, exit, sick or huge. */
+#ifndef CONCLAVE_TESTS_CLUSTER_COPIES_H
+#define CONCLAVE_TESTS_CLUSTER_COPIES_H
+
+#include "scheduler/state/command.h"
+#include "scheduler/state/services.h"
+#include "world.h"
+
+#define COPIES_DRAIN_MS 300
+#define COPIES_DELAY_MS 200 /* before the first restart */
+#define COPIES_PERIOD_S 2   /* of the job */
+#define COPIES_MAX      4096
+
+enum owned { OWNED_WEB, OWNED_DB, OWNED_JOB, OWNED_COUNT };
+extern const char *const owned_names[OWNED_COUNT];
+
+struct copy {
+    char id[64], command[8];
+    enum owned of;
+    uint64_t task, slot, version, revision, due;
+    /* on its host */
+    const struct machine *on; /* NULL: it has not started */
+    bool runs;
+    /* in the log; the times are cluster time */
+    bool over;   /* it has ended, or is lost */
+    bool leaves; /* it is being replaced or retired */
+    bool killed, listed;
+    uint64_t unlisted_ms, failed_ms;
+};
+
+struct copies {
+    struct position judged; /* the last command */
+    struct command_batch *batch;
+    struct copy items[COPIES_MAX];
+    unsigned count;
+    unsigned listed[OWNED_COUNT];
+    uint32_t phase[OWNED_COUNT];
+    uint64_t last_run, next_due; /* the job's newest slot, and the due time behind it; 0: not known */
+    unsigned step_crashes;       /* the leader crashes at so many of the next steps */
+};
+
+/* ---- copies.c ---- */
+
+struct copy *copy_find(struct world *w, const char *task_id); /* NULL: it is a task of a framework */
+/* Its command runs now. Returns after how many milliseconds it exits by itself; 0: never. */
+uint64_t copy_start(struct machine *m, struct copy *copy);
+/* The master has just applied this command. */
+void copies_judge(struct host *h, struct position at, const uint8_t *command, size_t len);
+
+/* ---- owner.c ---- */
+
+void owner_new(struct cluster *c);
+void owner_round(struct cluster *c);
+void owner_sees_step(struct cluster *c, const char *step);
+/* After healing: every service must come to its number of good copies. Then all are removed. */
+void owner_end(struct cluster *c);
+
+#endif

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Planted bugs of services and jobs. The linker puts these functions in front of the real ones (mutants.c). */
+#include "../../mutants/mutant.h"
+#include "consensus/replica.h"
+#include "scheduler/planner/job_clock.h"
+#include "scheduler/state/service_steps.h"
+
+__typeof__(spec_read) __real_spec_read, __wrap_spec_read;
+__typeof__(slot_step) __real_slot_step, __wrap_slot_step;
+__typeof__(copy_ready) __real_copy_ready, __wrap_copy_ready;
+__typeof__(job_clock) __real_job_clock, __wrap_job_clock;
+__typeof__(replica_clock_agreed) __real_replica_clock_agreed, __wrap_replica_clock_agreed;
+
+int __wrap_spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct err *err) {
+    int rc = __real_spec_read(spec, ret, err);
+    if (rc != 0) return rc;
+    if (MUTANT(ALL_AT_ONCE)) ret->update.parallelism = SERVICE_COUNT_MAX;
+    if (MUTANT(DRAIN_SKIPPED)) ret->drain_ms = 0;
+    if (MUTANT(DELAY_SKIPPED)) ret->restart.delay_ms = 0;
+    if (MUTANT(RUN_REPEATED) && spec->schedule != NULL) ret->restart.condition = RESTART_ON_FAILURE;
+    return 0;
+}
+
+enum step __wrap_slot_step(const struct state *state, const struct slot *slot, uint64_t cluster_ms) {
+    enum step step = __real_slot_step(state, slot, cluster_ms);
+    if (MUTANT(DEADLINE_IGNORED) && step == STEP_time_out) return STEP_none;
+    if (MUTANT(DEADLINE_PASSES) && step == STEP_time_out && slot->old_task == 0) return STEP_finish;
+    if (step != STEP_none) return step;
+    if (MUTANT(WITHDRAWN_EARLY) && slot->task != 0 && slot->old_task != 0 && slot->old_stop_ms == 0)
+        return STEP_withdraw;
+    if (MUTANT(QUEUE_IGNORED) && slot->due != 0 && slot->task == 0 && slot->result == SLOT_OPEN) return STEP_launch;
+    return step;
+}
+
+bool __wrap_copy_ready(const struct state *state, uint64_t task, uint64_t version) {
+    const struct task *copy = state_task(state, task);
+    if (MUTANT(HEALTH_IGNORED) && copy != NULL && copy->state == TASK_RUNNING && !copy->kill_wanted) return true;
+    return __real_copy_ready(state, task, version);
+}
+
+bool __wrap_job_clock(const struct service *job, const struct cron *cron, const struct zone *zone, uint64_t wall_s,
+                      struct job_due *ret) {
+    bool due = __real_job_clock(job, cron, zone, wall_s, ret);
+    if (MUTANT(MISSED_UNTOLD)) ret->command.missed = 0;
+    return due;
+}
+
+bool __wrap_replica_clock_agreed(const struct replica *replica, uint64_t wall_ms) {
+    return MUTANT(CLOCK_BELIEVED) || __real_replica_clock_agreed(replica, wall_ms);
+}
