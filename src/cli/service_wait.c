@@ -77,13 +77,12 @@ static enum outcome end_judge(struct watch *w, const ServiceView *view) {
 
 /* ---- updates ---- */
 
-/* Says what the first replacement waits for, because a copy takes many seconds. Returns "" if none is under way. */
+/* Says what the replacement waits for, because a copy takes many seconds. Returns "" if none is under way. */
 static const char *step_text(const ServiceView *view) {
-    if (view->services[0]->n_misfits) return view->services[0]->reason;
+    const ServiceRow *s = view->services[0];
     for (size_t i = 0; i < view->n_copies; i++)
-        if (view->copies[i]->old)
-            return strcmp(view->copies[i]->status, "stopping") ? "watching a new copy" : "draining an old copy";
-    return "";
+        if (view->copies[i]->old && !strcmp(view->copies[i]->status, "stopping")) return "draining an old copy";
+    return s->n_misfits ? s->reason : s->deployment->replacing ? "watching a new copy" : "";
 }
 
 static enum outcome update_judge(struct watch *w, const ServiceView *view) {
@@ -130,6 +129,24 @@ static struct tally copies_tally(const ServiceView *view) {
     return t;
 }
 
+/* While copies only start, the reason may still be about an update that was rolled back earlier. */
+static bool reason_is_current(const ServiceView *view) {
+    const ServiceRow *s = view->services[0];
+    return *s->reason && (!view->versions[0]->failure || !strcmp(s->status, "failing") || s->n_misfits);
+}
+
+static enum outcome start_give_up(const struct watch *w, const ServiceView *view, const struct tally *t) {
+    const ServiceRow *s = view->services[0];
+    bool current = reason_is_current(view);
+    (void)give_up(w, "%u of %u copies are up: %s", s->ready, s->count, current ? s->reason : "it is still starting");
+    if (current) service_last_output(w->c, s, s->reason_task, stderr);
+    if (t->has_failed && s->count > 1 && !service_wanted(view).spec->n_port_names)
+        (void)give_up(w, "if it is a server, let it listen on $PORT, and put the command in single quotes");
+    return give_up(w, "%s; conclave why %s says more, and conclave down %s removes it",
+                   t->gave_up ? "its restart policy allows no more attempts" : "the masters keep trying", s->name,
+                   s->name);
+}
+
 static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     const ServiceRow *s = view->services[0];
     const struct tally t = copies_tally(view);
@@ -145,15 +162,10 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     w->steady_ms = all ? now : 0;
     w->checksum = t.checksum;
     if (!t.gave_up && (may_settle || !time_over(w, 0))) {
-        if (!all && *s->reason && !*w->said && now - w->since_ms >= EXPLAIN_MS) progress_say(w, s->reason);
+        if (!all && reason_is_current(view) && !*w->said && now - w->since_ms >= EXPLAIN_MS) progress_say(w, s->reason);
         return GOES_ON;
     }
-    (void)give_up(w, "%u of %u copies are up: %s", s->ready, s->count,
-                  *s->reason ? s->reason : "the others are starting");
-    service_last_output(w->c, s, s->reason_task, stderr);
-    return give_up(w, "%s; conclave why %s says more, and conclave down %s removes it",
-                   t.gave_up ? "its restart policy allows no more attempts" : "the masters keep trying", s->name,
-                   s->name);
+    return start_give_up(w, view, &t);
 }
 
 static enum outcome job_judge(const struct watch *w, const ServiceRow *job) {

@@ -72,6 +72,7 @@ def pages(name: str = "web") -> list:
 
 def the_service_of_the_readme_has_three_copies_that_answer() -> None:
     line = re.search(r"conclave run --name web .*'", (TOP / "README.md").read_text(encoding="utf-8"))[0]
+    line = line.replace("run", "run --drain 0", 1)      # spares the first update 10 s
     typed("conclave dev up")
     typed(line, "3 of 3 copies are up")
     copies = serving()
@@ -100,7 +101,7 @@ def mistakes_are_explained_and_change_nothing() -> None:
 
 
 def an_update_goes_on_when_the_leader_is_killed() -> None:
-    fast = "--drain 0 --set deploy.update_config.monitor=0 --set deploy.update_config.parallelism=0"
+    fast = "--set deploy.update_config.monitor=0 --set deploy.update_config.parallelism=0"
     health = "--health-http / --health-interval 300ms --set healthcheck.start_period=2m --set healthcheck.retries=100"
     server = "until grep -q @go /proc/net/unix; do sleep 0.1; done; echo $PAGE | tee index.html; exec python3 -m http.server $PORT"
     with in_background(f"conclave update web {fast} {health} -e PAGE=two '{server}'") as (update, printed):
@@ -142,12 +143,16 @@ def what_does_not_come_up_says_why() -> None:
     typed("for i in 1 2 3 4; do conclave run --name crash --wait 1s 'echo oops; sleep 0.5; exit 7' || exit; conclave down crash; done",
           "conclave why crash", status=ERROR)
     wait_until("the delay is shown", 60, lambda: re.search(r"next try in \d+ s; .*status 7", typed("conclave ps crash")), 0.1)
-    typed("conclave why crash", "| oops")
+    wait_until("its output is shown", 60, lambda: "| oops" in typed("conclave why crash"), 0.1)
+    fixed = "--name fixed --count 3 --restart on-failure:1 --set deploy.restart_policy.delay=100ms 'python3 -m http.server 8080'"
+    typed(f"conclave run -d {fixed}")
+    wait_until("two copies give up", 90, lambda: sum(copy["status"] == "failed" for copy in ps("fixed")["copies"]) >= 2, 0.1)
+    typed(f"conclave run {fixed}", "Address already in use", "listen on $PORT", "no more attempts", status=ERROR)
     typed("conclave run --name big --wait 1ms --cpus 100 --constraint 'node.attributes.rack != r1' --port --restart 'sleep 9'", "0 of 1",
           status=ERROR)
     typed("conclave why big", "rack != r1", "127.0.0.23")
     equal([machine["kind"] for machine in json.loads(typed("conclave why big --machine 127.0.0.22 -o json"))["machines"]], ["too-small"])
-    typed("conclave down crash big", "crash: removed", "big: removed")
+    typed("conclave down crash big fixed", "crash: removed", "big: removed")
 
 
 def jobs_run_by_the_clock_and_on_demand() -> None:
