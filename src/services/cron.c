@@ -164,7 +164,7 @@ static int64_t moment_of_day(const struct cron *cron, const struct zone *zone, i
     if (before == after) return local == INT64_MAX ? local : local - before;
     int64_t change = change_between(zone, begin, end);
     if (local < change + before) return local - before;
-    if (local < change + after && from <= change) return change; /* the clocks jump over it */
+    if (local < change + after && from <= change && !cron->star[CRON_HOUR]) return change; /* the clocks jump over it */
     int64_t least = change + (before > after && !cron->star[CRON_HOUR] ? before : after);
     local = time_from(cron, day, from + after > least ? from + after : least);
     return local == INT64_MAX ? local : local - after;

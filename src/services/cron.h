@@ -2,8 +2,8 @@
  * A cron entry, and the moments at which it is due in a time zone. Pure. Moments are seconds since 1970.
  *
  * An entry has the five fields of crontab(5), or six with the seconds first, or is a word such as @daily.
- * A time that daylight saving leaves out is due right after the gap. A time that comes twice is due once if the entry
- * names the hour, and both times if its hour begins with a star. */
+ * A time that daylight saving leaves out is due right after the gap, and a time that comes twice is due once.
+ * But an entry whose hour begins with a star follows the clock, as in cron(8). So an hourly job stays hourly. */
 #ifndef CONCLAVE_SERVICES_CRON_H
 #define CONCLAVE_SERVICES_CRON_H
 

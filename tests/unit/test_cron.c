@@ -85,6 +85,11 @@ static void a_time_that_is_left_out_is_due_right_after_the_gap(void **state) {
     DUE("0 12 * * *", "Pacific/Apia", "2011-12-29 22:00", "2011-12-30 10:00", "2011-12-30 22:00"); /* a whole day */
 }
 
+static void an_hourly_entry_gets_no_extra_run_at_the_gap(void **state) {
+    (void)state;
+    DUE("30 * * * *", "Europe/Berlin", "2024-03-30 23:30", "2024-03-31 00:30", "2024-03-31 01:30");
+}
+
 static void a_time_that_comes_twice_is_due_twice_only_for_a_star(void **state) {
     (void)state;
     DUE("30 2 * * *", "Europe/Berlin", "2024-10-26 00:30", "2024-10-27 00:30", "2024-10-28 01:30");
@@ -114,9 +119,9 @@ static unsigned walk(const char *text, const struct zone *zone, uint64_t from, u
     unsigned count = 0;
     for (uint64_t at = from + 60; at <= to; at += 60) {
         time_t local = (time_t)at + zone_offset(zone, (time_t)at);
-        bool is_due = local <= highest && cron.star[CRON_HOUR] && matches(&cron, local);
+        bool is_due = cron.star[CRON_HOUR] && matches(&cron, local);
         for (; highest < local; highest += 60)
-            is_due |= matches(&cron, highest + 60);
+            is_due |= !cron.star[CRON_HOUR] && matches(&cron, highest + 60);
         if (!is_due) continue;
         if (cron_next(&cron, zone, last) != at || cron_next(&cron, zone, at - 1) != at ||
             cron_next(&cron, zone, rng_between(rng, last, at - 1)) != at)
@@ -169,6 +174,7 @@ int main(void) {
         cmocka_unit_test(wrong_entries_are_refused),
         cmocka_unit_test(nothing_is_due_after_the_calendar),
         cmocka_unit_test(a_time_that_is_left_out_is_due_right_after_the_gap),
+        cmocka_unit_test(an_hourly_entry_gets_no_extra_run_at_the_gap),
         cmocka_unit_test(a_time_that_comes_twice_is_due_twice_only_for_a_star),
         cmocka_unit_test(due_moments_are_those_of_a_walk),
     };
