@@ -98,10 +98,10 @@ class Node:
 class Cluster:
     def __init__(self, where: pathlib.Path, masters: int = 3, agents: int = 3,
                  resources: str = "cpus:8;mem:8192;disk:8192;ports:[31000-31999]", master_flags: tuple = (),
-                 tls: bool = False):
+                 tls: bool = False, net: str = ""):
         self.where = where
         where.mkdir(parents=True)
-        net = _free_net()
+        net = net or _free_net()
         self.cluster_id = secrets.token_hex(16)
         self.certificates = Certificates(BINARY, where / "tls", self.cluster_id) if tls or os.environ.get("CONCLAVE_TEST_TLS") else None
         hosts = [f"{net}.{11 + i}" for i in range(masters)]

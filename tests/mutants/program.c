@@ -2,6 +2,8 @@
  * conclave_mutant: the program with planted bugs, for ./dev jepsen mutants and tests/integration/forgotten.py. The
  * linker puts these functions in front of the real ones (-Wl,--wrap), so that no source of the program knows of them.
  * CONCLAVE_MUTANT in the environment names one; without it the program is the program. */
+#include "program.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -13,7 +15,7 @@
 #include "scheduler/state/command.h"
 #include "scheduler/state/state.h"
 
-static bool mutant(const char *name) {
+bool mutant(const char *name) {
     const char *wanted = getenv("CONCLAVE_MUTANT");
     return wanted && strcmp(wanted, name) == 0;
 }

@@ -1,0 +1,126 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Runs services, jobs or updates on real processes under faults (docs/TESTING.md). Needs root.
+
+A campaign has parts, each with a cluster in namespaces of its own. build/campaigns/NAME.jsonl gets a line for each.
+A part that has passed with the same programs is not run again, so a campaign goes on where it was stopped."""
+import argparse
+import collections
+import concurrent.futures
+import hashlib
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.insert(1, str(HERE.parent / "lib"))
+import jobs  # noqa: E402
+import services  # noqa: E402
+import updates  # noqa: E402
+from claims import need_root  # noqa: E402
+from cluster import BINARY, TOP  # noqa: E402
+from enclosed import enclose, groups  # noqa: E402
+
+CAMPAIGNS = {"services": services, "jobs": jobs, "updates": updates}
+RUNS = TOP / "build" / "campaigns"
+
+
+def part_inside(part, where: pathlib.Path) -> None:
+    """Whatever the part starts ends with its PID namespace. It goes before compilers, because some rules are about time."""
+    enclose()
+    for group in groups():
+        for name, weight in ("cpu.shares", "4096"), ("cpu.weight", "400"):
+            if (group / name).exists():
+                (group / name).write_text(weight)
+    (where / "verdict.json").write_text(json.dumps(part(where / "cluster")))
+
+
+def part_run(options, name: str) -> dict:
+    begun, where = time.monotonic(), pathlib.Path(tempfile.mkdtemp(prefix=f"{options.campaign}-{name}-", dir=RUNS))
+    with open(where / "output", "wb") as output:
+        subprocess.run([sys.executable, "-B", __file__, options.campaign, "--part", name, "--inside", where, *["--short"] * options.short],
+                       stdin=subprocess.DEVNULL, stdout=output, stderr=output, check=False)
+    if (where / "verdict.json").exists():
+        broken, figures = json.loads((where / "verdict.json").read_text())
+    else:
+        broken, figures = ["unfinished: " + (where / "output").read_text(errors="replace")[-3000:]], {}
+    if broken:
+        print(*broken[:10], f"The files of {name} are in {where}.", sep="\n", file=sys.stderr)
+    else:
+        shutil.rmtree(where)
+    return {"campaign": options.campaign, "part": name, "passed": not broken, "seconds": round(time.monotonic() - begun),
+            "broken": dict(collections.Counter(text.split(":")[0] for text in broken)), "figures": figures}
+
+
+def fingerprint() -> str:
+    digest = hashlib.sha256(os.environ.get("CONCLAVE_MUTANT", "").encode())
+    for path in pathlib.Path(BINARY), HERE / "task.c", *sorted(HERE.glob("*.py")):
+        digest.update(path.read_bytes())
+    return digest.hexdigest()[:16]
+
+
+def total_of(rows: list) -> dict:
+    figures, broken = {}, collections.Counter()
+    for row in rows:
+        broken.update(row["broken"])
+        for name, value in row["figures"].items():
+            figures[name] = (max if name.startswith("max_") else sum)((figures.get(name, 0), value))
+    return {**rows[0], "part": "total", "passed": not broken, "seconds": sum(row["seconds"] for row in rows), "broken": dict(broken),
+            "figures": figures}
+
+
+def show(options, row: dict) -> None:
+    verdict = "passed" if row["passed"] else f"FAILED {row['broken']}"
+    figures = ", ".join(f"{name} {value}" for name, value in row["figures"].items())
+    print((json.dumps(row) if options.json else f"{row['part']}: {verdict} ({row['seconds']} s) {figures}") + "\n", end="", flush=True)
+
+
+def campaign_run(options, names: list) -> int:
+    RUNS.mkdir(parents=True, exist_ok=True)
+    record, programs = RUNS / f"{options.campaign}{'-short' * options.short}.jsonl", fingerprint()
+    lines = record.read_text().splitlines() if record.exists() and not (options.fresh or options.short) else []
+    before = {row["part"]: row for row in map(json.loads, lines) if row["programs"] == programs}
+
+    def one(name: str) -> dict:
+        row = before.get(name)
+        if not row or not row["passed"]:
+            row = {**part_run(options, name), "programs": programs}
+            with open(record, "a", encoding="utf-8") as file:
+                file.write(json.dumps(row) + "\n")
+        show(options, row)
+        return row
+    with concurrent.futures.ThreadPoolExecutor(options.jobs or (len(names) if options.short else 1)) as pool:
+        rows = list(pool.map(one, names))
+    show(options, total_of(rows))
+    passed = sum(row["passed"] for row in rows)
+    print(f"{passed} passed, {len(rows) - passed} failed, 0 skipped", file=sys.stderr)
+    return 0 if passed == len(rows) else 1
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="./dev campaign", description=__doc__)
+    parser.add_argument("campaign", choices=CAMPAIGNS)
+    parser.add_argument("--short", action="store_true", help="the form that ./dev test runs: always fresh, and all parts at once")
+    parser.add_argument("--part", action="append", help="only this part; may be repeated")
+    parser.add_argument("--jobs", type=int, choices=range(1, 17), metavar="N", help="parts at a time (1)")
+    parser.add_argument("--fresh", action="store_true", help="also run the parts that have passed before")
+    parser.add_argument("--json", action="store_true", help="a JSON line for each part, and one for the total")
+    parser.add_argument("--inside", type=pathlib.Path, help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    parts = CAMPAIGNS[options.campaign].SHORT if options.short else CAMPAIGNS[options.campaign].FULL
+    if set(options.part or []) - set(parts):
+        parser.error(f"no such part; there are {', '.join(parts)}")
+    need_root(f"campaign_{options.campaign}", "network and PID namespaces")
+    if not options.inside:
+        return campaign_run(options, options.part or list(parts))
+    part_inside(parts[options.part[0]], options.inside)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The bugs of conclave_mutant (program.c) that ./dev campaign must find. docs/TESTING.md says which rule finds each. */
+#include "consensus/replica.h"
+#include "dns/cache.h"
+#include "program.h"
+#include "scheduler/state/state.h"
+#include "services/spec.h"
+
+bool __real_replica_clock_agreed(const struct replica *replica, uint64_t wall_ms);
+bool __wrap_replica_clock_agreed(const struct replica *replica, uint64_t wall_ms);
+
+bool __wrap_replica_clock_agreed(const struct replica *replica, uint64_t wall_ms) {
+    return mutant("clock-trusted") || __real_replica_clock_agreed(replica, wall_ms);
+}
+
+void __real_services_begin_incarnation(struct state *state);
+void __wrap_services_begin_incarnation(struct state *state);
+
+void __wrap_services_begin_incarnation(struct state *state) {
+    if (!mutant("restore-repeats")) __real_services_begin_incarnation(state);
+}
+
+struct cache_result __real_dns_cache_get(struct dns_cache *cache, const char *name, uint64_t waited, uint64_t now);
+struct cache_result __wrap_dns_cache_get(struct dns_cache *cache, const char *name, uint64_t waited, uint64_t now);
+
+struct cache_result __wrap_dns_cache_get(struct dns_cache *cache, const char *name, uint64_t waited, uint64_t now) {
+    struct cache_result result = __real_dns_cache_get(cache, name, waited, now);
+    if (result.verdict == CACHE_STALE && mutant("dns-forgets")) result.verdict = CACHE_FAIL;
+    return result;
+}
+
+int __real_spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct err *err);
+int __wrap_spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct err *err);
+
+int __wrap_spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct err *err) {
+    int rc = __real_spec_read(spec, ret, err);
+    if (rc == 0 && ret && mutant("drain-skipped")) ret->drain_ms = 0;
+    if (rc == 0 && ret && mutant("update-at-once")) ret->update.parallelism++;
+    return rc;
+}

@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: Apache-2.0
+# ./dev campaign services|jobs|updates [ARG...]: real processes under faults, judged by ledgers and clients' records.
+set -euo pipefail
+source "$CONCLAVE_TOP/tools/dev/lib.sh"
+bash tools/dev/deps.sh build unit integration
+build_preset dev
+export CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave${CONCLAVE_MUTANT:+_mutant}
+exec python3 -B tests/campaigns/campaign.py "$@"
