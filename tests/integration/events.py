@@ -15,6 +15,7 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, equal, run_on  # noqa: E402
 from cluster import BINARY, HTTP, TOP, Cluster, request, wait_until  # noqa: E402
+from faketime import clock_fake  # noqa: E402
 from scheduler_api import subscribe_and_leave  # noqa: E402
 from short_tasks import ShortTasks  # noqa: E402
 
@@ -220,6 +221,16 @@ class Events:
         check(self._rows("state", "diff", str(int(oldest.name.split("-")[1], 16)), "now", "--data-dir", str(node.dir)), "no difference")
         early = self.cluster.conclave("state", "diff", "7d", "now", "--data-dir", str(node.dir))
         check(early.returncode == 1 and "the history begins at" in early.stderr, early.stderr)
+
+    def a_wrong_clock_deletes_no_history(self) -> None:
+        node = next(node for node in self.cluster.masters if not node.alive())
+        second_newest = sorted(node.dir.glob("archive/snapshot-*"))[-2]
+        clock_fake(node, 365 * 86400)
+        node.start()
+        wait_until("the alarm CLOCK", 60, lambda: "CLOCK" in json.dumps(self.cluster.status(node)))
+        node.kill(signal.SIGTERM)
+        equal(node.reap(30), 0, "exit status")
+        check(second_newest.exists(), f"{second_newest.name} was deleted")
 
     def a_restore_sets_the_archive_aside(self) -> None:
         self.cluster.stop()

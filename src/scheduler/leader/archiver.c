@@ -17,7 +17,7 @@ static void job_work(uv_work_t *work) {
     struct archiver *a = work->data;
     struct archiver_job *job = &a->job;
     const struct replica_config *replica = &a->lead->config->replica;
-    job->status = log_archive_keep(replica->data_dir, replica->cluster_id, job->chunk, &job->bounds, clock_wall_ms(),
+    job->status = log_archive_keep(replica->data_dir, replica->cluster_id, job->chunk, &job->bounds, job->wall_ms,
                                    &job->bytes, &job->err);
 }
 
@@ -57,6 +57,7 @@ static void job_start(struct archiver *a) {
     a->job = (struct archiver_job){.work.data = a,
                                    .chunk = tends ? NULL : a->chunks[0],
                                    .bytes = a->bytes,
+                                   .wall_ms = a->wall_ms,
                                    .bounds = {.keep_ms = config->archive_keep_ms,
                                               .bytes = config->archive_bytes,
                                               .reserve_bytes = a->reserve_bytes}};
@@ -115,6 +116,8 @@ void archiver_tick(struct archiver *a, uint64_t now_ms) {
     struct replica_status r;
     if (!a->lead || now_ms - a->looked_ms < LOOK_MS) return;
     a->looked_ms = now_ms;
+    uint64_t wall_ms = clock_wall_ms();
+    if (replica_clock_agreed(a->lead->replica, wall_ms)) a->wall_ms = wall_ms;
     replica_status(a->lead->replica, &r);
     a->reserve_bytes = 2 * r.disk_soft_bytes; /* so the archive is gone well before the alarm DISK_SOFT */
     archiver_applied(a, r.applied_index);

@@ -23,14 +23,15 @@ struct archiver {   /* all zero: it does nothing */
     unsigned waiting;
     uint64_t reserve_bytes, snapshot_index;
     uint64_t looked_ms, tended_ms;
-    bool tend;    /* snapshots and bounds are to be looked at */
-    bool failing; /* the last fault was logged */
-    bool busy;    /* `job` is another thread's */
+    uint64_t wall_ms; /* the last time that the masters agreed with; a clock far ahead would call all files too old */
+    bool tend;        /* snapshots and bounds are to be looked at */
+    bool failing;     /* the last fault was logged */
+    bool busy;        /* `job` is another thread's */
     struct archiver_job {
         uv_work_t work;
         struct log_chunk *chunk; /* NULL: it only tends */
         struct log_archive_bounds bounds;
-        uint64_t bytes;
+        uint64_t bytes, wall_ms;
         int status;
         struct err err;
     } job;
