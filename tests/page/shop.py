@@ -23,6 +23,11 @@ class Shop(Cluster):
         # A browser can starve the masters for a while. A killed leader is noticed at once all the same.
         super().__init__(where, agents=agents, master_flags=("--election-ms", "2000"))
 
+    def leader(self):
+        """For a moment after a kill, the other masters still name the dead one."""
+        node = super().leader()
+        return node if node and node.alive() else None
+
     def start_masters(self) -> None:
         agents, self.agents = self.agents, []
         self.start()

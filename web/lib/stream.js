@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The page's one lasting connection: the event stream of a master.
-// Events have the same ids at every master. So when one fails, the stream resumes at the next without a gap or a repeat.
+// Events have the same ids at every master. When one fails, the stream resumes at the next without a gap or a repeat.
 import { batch, signal } from '@preact/signals';
 import { withQuery } from './route.js';
 

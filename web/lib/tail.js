@@ -23,7 +23,7 @@ export class Tail {
     const piece = await read('files/read', { ...file, offset: from, length: PIECE_BYTES });
     const lines = [];
     if (piece.offset > this.offset) {
-      const text = `… ${bytes(piece.offset - this.offset)} of ${this.path} are left out here. Download it to see more.`;
+      const text = `… ${bytes(piece.offset - this.offset)} of ${this.path} are left out. Download it to see more.`;
       lines.push({ tail: this, text, remark: true });
       this.open = null;
     }

@@ -14,8 +14,8 @@ const command = (name, body) => change('POST', `commands/${name}`, body);
 function RunForm() {
   const [kind, setKind] = useState('service');
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-  const act = async ({ name, command: line, copies, cpus, memory, cron }) => {
-    const spec = { command: line, deploy: { resources: { reservations: { cpus, memory: `${memory}M` } } } };
+  const act = async ({ name, command: line, copies, cpus, memory, cron, user }) => {
+    const spec = { command: line, user, deploy: { resources: { reservations: { cpus, memory: `${memory}M` } } } };
     if (/\$\{?PORT\b/.test(line)) spec.ports = ['http'];
     if (kind === 'service') spec.deploy.replicas = Number(copies);
     else spec['x-schedule'] = cron ? { cron, zone } : {};
@@ -41,6 +41,7 @@ function RunForm() {
           <${Field} label="Copies" name="copies" type="number" min="0" defaultValue="1" required />`}
         <${Field} label="CPUs" name="cpus" type="number" min="0.01" step="any" defaultValue="0.1" required />
         <${Field} label="Memory (MiB)" name="memory" type="number" min="1" defaultValue="128" required />
+        <${Field} label="User" name="user" defaultValue="nobody" required />
       </div>
     <//>`;
 }
@@ -50,7 +51,7 @@ function UpdateForm({ service: { name, revision, role }, spec }) {
   const [text, setText] = useState(JSON.stringify(spec, null, 2));
   let preview;
   try {
-    preview = html`<${Difference} fields=${differences(spec, JSON.parse(text))} same="You have changed nothing yet." />`;
+    preview = html`<${Difference} fields=${differences(spec, JSON.parse(text))} same="Nothing is changed yet." />`;
   } catch (error) {
     preview = html`<p class="reason warn">This is not valid JSON: ${error.message}</p>`;
   }

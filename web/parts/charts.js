@@ -73,5 +73,7 @@ function Chart({ title, points, unit = '', top, lines }) {
 export function Charts({ titles }) {
   const points = useRead('series', {}, { every: 5000, live: false }).data?.points ?? [];
   return html`
-    <div class="columns">${titles.map((title) => html`<${Chart} ...${{ title, points }} ...${CHARTS[title]} />`)}</div>`;
+    <div class="columns">
+      ${titles.map((title) => html`<${Chart} ...${{ title, points }} ...${CHARTS[title]} />`)}
+    </div>`;
 }

@@ -31,7 +31,8 @@ function health({ status: cluster, hash }, overview, machines) {
     troubled && `${count(troubled, 'service is', 'services are')} in trouble`,
     down && `${count(down, 'master is', 'masters are')} down`,
     unreachable && `${count(unreachable, 'machine is', 'machines are')} unreachable`,
-    strained && `${strained < MACHINES_MAX ? count(strained, 'machine needs', 'machines need') : 'many machines need'} a look`,
+    strained && `${machines[MACHINES_MAX - 1]?.reason ? 'at least ' : ''}` +
+      `${count(strained, 'machine needs', 'machines need')} a look`,
   ].filter(Boolean);
   const alarms = cluster.alarms?.length;
   if (troubles.length) return ['warn', sentence(LIST.format(troubles))];
@@ -40,7 +41,8 @@ function health({ status: cluster, hash }, overview, machines) {
 }
 
 function Health({ overview, machines }) {
-  const masters = useMasters().data, cluster = masters?.status;
+  const { data: masters, error } = useMasters(), cluster = masters?.status;
+  if (error?.status) return html`<div class="health warn"><h1>The health is unknown.</h1><p>${error.message}</p></div>`;
   if (!cluster) return html`<div class="health plain"><h1 class="loading">Asking the masters…</h1></div>`;
   const [tone, text] = health(masters, overview, machines);
   const { leader, tolerance, members } = cluster;
@@ -80,8 +82,8 @@ function Tile({ machine }) {
 
 function Totals({ machines }) {
   const all = { ...machines, use: status.value?.use };
-  return html`
-    <${Facts} of=${{ CPU: html`<${Load} of=${all} kind="cpus" />`, Memory: html`<${Load} of=${all} kind="mem" />` }} />`;
+  const load = (kind) => html`<${Load} of=${all} kind=${kind} />`;
+  return html`<${Facts} of=${{ CPU: load('cpus'), Memory: load('mem') }} />`;
 }
 
 // The tasks of one service get one line, and one more for a warning. Otherwise a crash loop would push out its cause.
@@ -101,7 +103,8 @@ const Happenings = () => html`
 export function Overview() {
   const overview = useRead('overview', { limit: SERVICES_MAX }, { every: 2000 });
   const machines = useRead('machines', { limit: MACHINES_MAX });
-  const more = ({ data }, screen) => data?.left_out > 0 && html`<a href=${link(screen)}>${number(data.left_out)} more</a>`;
+  const more = ({ data }, screen) =>
+    data?.left_out > 0 && html`<a href=${link(screen)}>${number(data.left_out)} more</a>`;
   return html`
     <${Health} overview=${overview.data} machines=${machines.data?.machines ?? []} />
     <${Card} title="Services" aside=${html`${more(overview, 'services')}<button onClick=${run}>Run a command</button>`}>

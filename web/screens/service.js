@@ -5,7 +5,9 @@ import { count, duration, moment, percent, resources, sentence, taskState } from
 import { html } from '../lib/html.js';
 import { machineLink, serviceLink, taskLink } from '../lib/route.js';
 import * as actions from '../parts/actions.js';
-import { Ago, Badge, Bar, Card, Empty, Facts, Loaded, Notice, pageQuery, Pager, Table, Title } from '../parts/basics.js';
+import {
+  Ago, Badge, Bar, Card, Empty, Facts, Loaded, Notice, pageQuery, Pager, Table, Title
+} from '../parts/basics.js';
 import { Difference, differences } from '../parts/difference.js';
 import { EventCard } from '../parts/events.js';
 import { Logs } from '../parts/logs.js';
@@ -19,8 +21,10 @@ function Copies({ service, copies, more }) {
   const machines = useRead('machines', { limit: 100 }, { live: false }).data?.machines ?? [];
   const columns = {
     Task: ({ task, run, slot }) =>
-      (task ? html`<a class="name" href=${taskLink(task, service.framework)}>${task}</a>` : run?.label ?? `Copy ${slot}`),
-    State: (copy) => html`<${Badge} word=${copy.status} />${copy.old && html`<span class="dim"> being replaced</span>`}`,
+      (task ? html`<a class="name" href=${taskLink(task, service.framework)}>${task}</a>`
+        : run?.label ?? `Copy ${slot}`),
+    State: (copy) => html`
+      <${Badge} word=${copy.status} />${copy.old && html`<span class="dim"> being replaced</span>`}`,
     Version: (copy) => copy.version,
     Machine: (copy) => (copy.host ? html`<a href=${machineLink(copy.agent)}>${copy.host}</a>` : '–'),
     ...(service.job ? { Due: ({ run }) => run && `${moment(run.due_wall_ms)}${run.late ? ', late' : ''}` }
@@ -55,14 +59,17 @@ function Version({ service, versions, version }) {
   const rollBack = () => actions.rollBack(service, versions.find((one) => one.wanted), version);
   const aside = html`
     <span class="dim">${moment(version.created_wall_ms)} · ${count(version.copies, 'copy', 'copies')}</span>
-    ${version.wanted ? html`<${Badge} word="current" />` : html`<button onClick=${rollBack}>Use this version</button>`}`;
+    ${version.wanted ? html`<${Badge} word="current" />`
+      : html`<button onClick=${rollBack}>Use this version</button>`}`;
   return html`
     <${Card} title="Version ${version.version}${older ? `, compared with ${older.version}` : ''}" aside=${aside}>
       ${version.failure && html`
         <p class="reason bad">
-          <${Reason} service=${{ framework: service.framework, reason: version.failure, reason_task: version.failed_task }} />
+          <${Reason} service=${{ framework: service.framework, reason: version.failure,
+            reason_task: version.failed_task }} />
         </p>`}
-      <${Difference} fields=${differences(older?.spec ?? {}, version.spec)} same="A restart: the definition is the same." />
+      <${Difference} fields=${differences(older?.spec ?? {}, version.spec)}
+        same="A restart: the definition is the same." />
     <//>`;
 }
 

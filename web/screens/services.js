@@ -5,11 +5,14 @@ import { moment, number, percent, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { serviceLink, taskLink } from '../lib/route.js';
 import * as actions from '../parts/actions.js';
-import { Ago, Badge, Bar, Card, Empty, Loaded, pageQuery, Pager, Search, Setting, Table, Title } from '../parts/basics.js';
+import {
+  Ago, Badge, Bar, Card, Empty, Loaded, pageQuery, Pager, Search, Setting, Table, Title
+} from '../parts/basics.js';
 
 const DOTS_MAX = 8;
 const CHANGES = { service_created: 'Created', service_updated: 'Updated', service_update_done: 'Updated',
-  service_scaled: 'Scaled', service_rolled_back: 'Rolled back', service_stopped: 'Stopped' };
+  service_scaled: 'Scaled', service_rolled_back: 'Rolled back', service_stopped: 'Stopped',
+  service_started: 'Started', service_update_paused: 'Paused', service_gave_up: 'Gave up' };
 
 export const troubleTone = ({ trouble, status }) => (!trouble ? 'plain' : status === 'failing' ? 'bad' : 'warn');
 

@@ -59,7 +59,7 @@ export function Task({ id, framework, dir, offset }) {
     <//>
     <${Loaded} from=${result}>
       ${() => (task ? html`<${About} task=${task} /><${Logs} sources=${[source]} />`
-        : html`<${Notice}>The masters have no record of this task. Records of ended tasks make room for newer ones.<//>`)}
+        : html`<${Notice}>The masters have no record of this task. They keep only the latest ended ones.<//>`)}
     <//>
     <${EventCard} title="History" filter=${{ task: id, framework }} last=${50}
       aside=${(event) => html`${whoLed(event)}<a href=${compare(event)}>What changed</a>`} />

@@ -4,7 +4,9 @@ import { useRead } from '../lib/api.js';
 import { resources, sentence, taskState } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { adjust, machineLink, serviceLink, taskLink } from '../lib/route.js';
-import { Ago, Badge, Card, Empty, Loaded, pageQuery, Pager, Search, Setting, Table, Title, toneOf } from '../parts/basics.js';
+import {
+  Ago, Badge, Card, Empty, Loaded, pageQuery, Pager, Search, Setting, Table, Title, toneOf
+} from '../parts/basics.js';
 
 export const stateOf = ({ state, healthy }) =>
   (state === 'TASK_RUNNING' && healthy === false ? 'unhealthy' : taskState(state));
