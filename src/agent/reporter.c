@@ -33,6 +33,8 @@ struct reporter *reporter_new(const struct reporter_options *options) {
 }
 
 void reporter_free(struct reporter *r) {
+    while (r && !queue_empty(&r->due)) /* The tasks outlive the head of this queue. */
+        queue_remove(r->due.next);
     free(r);
 }
 
