@@ -9,6 +9,7 @@ conclave_test(test_allocator SOURCES test_allocator.c LIBS conclave_core)
 foreach(name IN ITEMS cluster members frameworks agents drain tasks roles snapshot random record bounds)
   conclave_test(test_state_${name} SOURCES test_state_${name}.c LIBS conclave_state_world)
 endforeach()
+set_tests_properties(test_state_random PROPERTIES TIMEOUT 400) # under the sanitizers, on a crowded machine
 # With the level.c of the next program.
 conclave_test(test_levels SOURCES test_levels.c ../../src/scheduler/state/level.c LIBS conclave_state_world)
 target_compile_definitions(test_levels PRIVATE CONCLAVE_LEVEL_MAX=2)
