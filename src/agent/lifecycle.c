@@ -352,6 +352,8 @@ void lifecycle_free(struct lifecycle *l) {
     runner_free(l->runner);
     disk_limits_free(l->limits);
     checkups_free(l->checkups);
+    queue_remove(&l->due); /* The tasks outlive the heads of these queues. */
+    queue_remove(&l->to_start);
     free(l);
 }
 
