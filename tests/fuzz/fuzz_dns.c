@@ -7,13 +7,14 @@
 #include "dns/domain.h"
 #include "dns/resolv_conf.h"
 #include "wire/protobuf.h"
+#include "fuzz_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 
 static void as_resolv_conf(const uint8_t *data, size_t len) {
     struct resolv_servers servers;
     struct buf out;
-    char *text = strndup((const char *)data, len);
+    char *text = fuzz_text((const char *)data, len);
     CHECK(text);
     buf_init(&out, 2 * len + 256);
     resolv_conf_for_tasks(text, "::1", &out);

@@ -8,6 +8,7 @@
 #include "net/http.h"
 #include "scheduler/events/cursor.h"
 #include "wire/json.h"
+#include "fuzz_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 
@@ -47,7 +48,7 @@ static void read_all(const struct event_query *query, const char *name) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     struct event_query query;
     struct err err = {0};
-    char *text = strndup(len ? (const char *)data : "", len);
+    char *text = fuzz_text(len ? (const char *)data : "", len);
     CHECK(text);
     if (event_query_parse(text, http_query_get, &query, &err) == 0)
         read_all(&query, text);

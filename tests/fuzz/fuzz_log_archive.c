@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "cli/moment.h"
+#include "fuzz_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 
@@ -33,7 +34,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     struct moment moment;
     if (len == 0) return 0;
     as_chunk(data, len);
-    char *text = strndup((const char *)data, len);
+    char *text = fuzz_text((const char *)data, len);
     CHECK(text);
     if (archived_file_parse(text, &file)) CHECK(!strchr(text, '/') && file.first <= file.last);
     if (moment_parse(text, 1000000, &moment, NULL) == 0) CHECK(moment.is_time || moment.position.index > 0);

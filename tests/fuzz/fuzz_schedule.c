@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "services/calendar.h"
 #include "services/cron.h"
+#include "fuzz_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 
@@ -14,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     struct zone *zone = NULL;
     struct cron cron;
     struct err err;
-    char *text = strndup((const char *)data, len);
+    char *text = fuzz_text((const char *)data, len);
     CHECK(text);
     size_t used = strlen(text) + 1;
     if (used < len) (void)zone_read(data + used, len - used, &zone, &err);
