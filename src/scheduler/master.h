@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The master: the shell around the pure core. It turns what comes in (HTTP calls, agents' frames, time) into commands,
- * proposes them, applies what is committed, and acts on what follows: events to frameworks, orders to agents, offers.
+ * The master: the shell around the pure core. It turns HTTP calls, agents' frames and timeouts into commands, proposes
+ * them, and applies those that are committed. Then it sends the resulting events and offers to frameworks, and orders
+ * to agents.
  *
  *   api/ ------------\                        /---- leader/sessions.c  events to frameworks
  *   leader/agents.c --+--> leader_propose --> state_apply --+---- leader/agents.c    orders to agents

@@ -7,7 +7,7 @@
 #include "base/check.h"
 
 #define FAILED_KEPT_MS 60000 /* a failure this long after the last one counts as the first */
-#define OWED_KEPT_MS   60000 /* what is owed this long is forgotten: nobody wanted the agent */
+#define OWED_KEPT_MS   60000 /* book_owed ends after this time, because nobody wanted the agent */
 #define TICK_AGENTS    5000  /* that one book_tick looks at */
 
 static const uint64_t failed_ms[] = {1000, 2000, 4000, 5000}; /* 1 s is how often a Mesos master offers */
@@ -335,7 +335,8 @@ bool book_filtered(const struct offer_book *b, uint32_t framework, uint32_t role
 
 /* ---- frameworks that do not answer ---- */
 
-/* Of a framework that has answered an offer or let one run out: when it last let one run out; 0: it answered since. */
+/* Returns the framework's entry, and makes it if needed. It holds the time when the framework last let an offer run
+ * out, or 0 if it has answered since. */
 static uint64_t *unanswered_ms(struct offer_book *b, uint32_t framework) {
     uint64_t *found = slab_get(&b->answers, framework);
     return found ? found : slab_put(&b->answers, framework);

@@ -128,7 +128,7 @@ static void take_back_unanswered(struct round *r) {
         uint64_t may_ms = book_answers(book, offer->framework)            ? timeout_ms
                           : book_unanswered_since(book, offer->framework) ? lapsed_ms
                                                                           : first_ms;
-        if (age_ms < least(lapsed_ms, first_ms)) break; /* so are all behind it */
+        if (age_ms < least(lapsed_ms, first_ms)) break; /* all later offers are younger still */
         book->look_next = offer->number + 1;
         /* Before the full timeout, an offer is not rescinded for a rival that also leaves offers unanswered. */
         if (!offer->accepting && age_ms >= may_ms && wanted_elsewhere(r, offer, age_ms < timeout_ms, &looks))

@@ -41,8 +41,8 @@ struct offer_view {
 #define ROUND_AGENTS_MAX 5000 /* looked at */
 #define ROUND_OFFERS_MAX 500  /* made */
 
-/* The offers it makes have the highest numbers of the book, from the next_number of before. True: the pass over the
- * agents is not over, and another round should follow soon. */
+/* Runs one round. Its new offers are numbered from the value that book->next_number had before the call. True: the pass
+ * over the agents is not over, and another round should follow soon. */
 bool offer_round(struct offer_book *book, const struct offer_view *view, uint64_t now_ms);
 
 #endif

@@ -47,7 +47,8 @@ static void job_done(uv_work_t *work, int status) {
     job_start(a);
 }
 
-/* A snapshot is judged when the entries before it are written. Until then it would look like one behind a gap. */
+/* Starts the next job. It considers a snapshot only after the entries before it are written, because until then they
+ * would look like a gap. */
 static void job_start(struct archiver *a) {
     const struct master_config *config = a->lead->config;
     bool tends = a->tend && (a->waiting == 0 || a->chunks[0]->first > a->snapshot_index);

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What all active agents have together, and what tasks have of it: for whoever watches the cluster. Pure.
  *
- * The agents are summed in pieces, so that the state thread has time for other things between them. A cluster that fits
- * into one piece is told exactly; a larger one as it was within the last second, once a first pass is over. */
+ * The agents are summed in pieces, so that the state thread has time for other things between them. The sums are exact
+ * if all agents fit into one piece. Otherwise they come from the last complete pass, and are unknown until the first
+ * one is over. */
 #ifndef CONCLAVE_SCHEDULER_LEADER_CAPACITY_H
 #define CONCLAVE_SCHEDULER_LEADER_CAPACITY_H
 

@@ -168,7 +168,8 @@ static void event_attributes(const struct agent *agent, Mesos__V1__Offer *ret, s
 }
 
 /* executor_ids stays empty: it names executors that a framework brought and can put further tasks under. A command
- * task's is its agent's own, as in Mesos; and an offer must not cost what its agent's tasks are many. */
+ * task's executor belongs to its agent, as in Mesos. Listing those would make an offer's cost grow with the agent's
+ * tasks. */
 Mesos__V1__Offer *event_offer(const struct leader *lead, const struct offer *offer, struct arena *arena) {
     const struct agent *agent = state_agent(lead->state, offer->agent);
     const struct framework *framework = state_framework(lead->state, offer->framework);

@@ -12,7 +12,7 @@ struct frameworks {
     uint32_t swept; /* the number of its framework */
 };
 
-/* Ends the next of the tasks that a removed framework had, as long as there are any. */
+/* Proposes one sweep after another, until all tasks of a removed framework are dealt with. */
 void frameworks_sweep(struct frameworks *f, uint32_t framework);
 /* On a current leader, every tick. */
 void frameworks_tick(struct frameworks *f);

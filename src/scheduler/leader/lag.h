@@ -20,8 +20,9 @@ struct lag { /* all zeros: nothing is noted */
 
 /* Notes that everything up to `index` is applied at `now_ms` (monotonic). It may be called more often than needed. */
 void lag_note(struct lag *lag, uint64_t index, uint64_t now_ms);
-/* For how long something behind `has` has been applied, to LAG_STEP_MS and never too little: 0 when `applied` is all
- * that there is and the member has it; at most the age of the oldest note; -1 when nothing is noted. */
+/* Returns how long ago this master applied the first entry after `has`, which is the member's last. The result may be
+ * up to LAG_STEP_MS too high, and is capped at the age of the oldest note. It is 0 if the member has reached `applied`,
+ * and otherwise -1 if there is no note. */
 int64_t lag_of(const struct lag *lag, uint64_t has, uint64_t applied, uint64_t now_ms);
 
 #endif

@@ -85,8 +85,8 @@ static void envelope_fill(struct leader *lead, const struct command *command, co
     envelope->request_id = ++lead->own->request_ids;
 }
 
-/* What makes the state grow, and with it the snapshots. Everything else must go on when disks or memory are short: it
- * is what ends tasks. */
+/* Whether the command makes the state, and so the snapshots, grow. All other commands must pass when disks or memory
+ * are short, because they are needed to end tasks. */
 static bool command_grows(const struct state *state, const struct command *command) {
     const Conclave__Log__FrameworkSubscribe *c = command->message->framework_subscribe;
     const Conclave__Log__ServiceStep *steps = command->message->service_step;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What a framework must still be sent: a queue of small notes, not of events. Each event is made when it is sent, from
- * the state as it is then, so a reader that is slow costs bytes and not megabytes. Pure. */
+ * What a framework must still be sent: a queue of small notes, not of events. Each event is built from the current
+ * state when it is sent. So a slow reader costs bytes, not megabytes. Pure. */
 #ifndef CONCLAVE_SCHEDULER_LEADER_NOTES_H
 #define CONCLAVE_SCHEDULER_LEADER_NOTES_H
 

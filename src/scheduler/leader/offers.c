@@ -35,8 +35,8 @@ static void offers_round(struct offers *o);
 
 static void offers_on_timer(uv_timer_t *timer);
 
-/* Rounds may take a fifth of the thread, not more: it also replicates and answers. Those of one pass follow each other
- * sooner, and the pause comes behind the last. */
+/* Schedules the next round. Rounds take at most a fifth of the thread, because it also replicates and answers. The
+ * rounds of one pass follow each other closely, and the long pause comes after the last. */
 static void offers_plan(struct offers *o) {
     if (o->planned || !o->lead->current) return; /* a master that ends is not current */
     uint64_t now = clock_mono_ms();

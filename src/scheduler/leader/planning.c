@@ -22,7 +22,7 @@ struct planning {
     struct planner *planner;
     uint64_t resets; /* tells the proposals of this planner from those of an earlier one */
     uv_timer_t timer;
-    bool planned, passing, stale; /* a piece; the pass is not over; the state has changed since it began */
+    bool planned, passing, stale; /* the timer is set; a pass is under way; the state changed during the pass */
     uint64_t ended_ms;            /* when the last piece ended */
     uint64_t piece_us, pass_us;
     uint64_t zone_failed_ms;

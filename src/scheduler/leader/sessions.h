@@ -4,9 +4,9 @@
  * A session is one framework's current stream: id, encoding, heartbeat. It exists only on a current leader. It begins
  * when a FrameworkSubscribe is applied, and ends with the stream, the term, or a newer subscription. When a stream is
  * cut, the leader commits a FrameworkDisconnected. After a change of leader there is none, so the framework keeps its
- * time to come back. Each event is one RecordIO record in one chunk. A heartbeat follows SUBSCRIBED, then comes every
- * SESSIONS_HEARTBEAT_MS, and SESSIONS_BURST_MS after the last event of a burst: some clients see an event only when the
- * next one begins.
+ * time to come back. Each event is one RecordIO record in one chunk. A heartbeat follows SUBSCRIBED, and then comes
+ * every SESSIONS_HEARTBEAT_MS. One also comes SESSIONS_BURST_MS after a burst, because some clients see an event only
+ * when the next one begins.
  *
  * At most SESSIONS_BACKLOG_MAX bytes wait for a reader, or one event that is larger. Further events are kept as notes
  * (notes.h), and made from the state when the reader has taken everything. Until then its framework gets no offers. A

@@ -99,8 +99,8 @@ static bool session_behind(const struct session *session) {
 
 /* ---- pieces ---- */
 
-/* Returns the framework's next task, by number. If the task `after` has ended meanwhile, a framework with many tasks
- * has another one nearby, and one with few is searched from its first. */
+/* Returns the framework's next task by number. If the task `after` has ended, it first tries the next NEAR_MAX tasks of
+ * the state, which suits large frameworks. Then it searches the framework's own list from the start. */
 static const struct task *task_after(struct sessions *s, const struct framework *f, uint64_t after) {
     const struct state *state = s->lead->state;
     const struct task *task = after ? state_task(state, after) : NULL;

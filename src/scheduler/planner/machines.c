@@ -60,8 +60,8 @@ static struct machine *best_for(struct machines *m, const struct slot *slot, enu
     return best;
 }
 
-/* Each attempt gets other ports. So a client with an old address finds nobody instead of another service, and a port
- * that a foreign process holds does not fail every attempt. */
+/* Each attempt gets other ports. So a client with an old address does not reach another service. And a port that a
+ * foreign process holds does not fail every attempt. */
 static bool take(const struct machines *m, const struct slot *slot, const struct agent *agent, struct resources *ret) {
     const uint64_t seed[] = {slot->number, slot->attempt};
     struct resources free_now;

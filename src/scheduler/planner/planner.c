@@ -21,7 +21,7 @@
 #define VISIT_SLOTS    2000
 #define VISIT_LAUNCHES 64
 #define RETRY_MS       500   /* after a refused command, and after a search that found no machine */
-#define ZONE_LOOK_MS   60000 /* a due time is computed again so often, because tzdata may have changed */
+#define ZONE_LOOK_MS   60000 /* due times are recomputed at this interval, because tzdata may have changed */
 
 /* What the planner remembers of a service. Its times are monotonic. */
 struct memory {
@@ -150,7 +150,8 @@ static uint64_t waited_ms(const struct visit *v) {
     return v->memory->waiting_ms ? v->view->mono_ms - v->memory->waiting_ms : 0;
 }
 
-/* Services that hold more than an equal share leave frameworks their offers, until offer_timeout_ms is over. */
+/* Says whether a copy may take resources that are on offer. If its role's services hold more than an equal share, it
+ * waits offer_timeout_ms before offers are rescinded. */
 static enum offered offered_rule(const struct visit *v, const struct state_counts *counts) {
     const struct framework *inner = state_framework(v->view->state, v->service->framework);
     const struct resources_share equal = {1, (int64_t)counts->frameworks_connected + 1};

@@ -33,8 +33,8 @@ struct planner_view {
     const struct state *state;
     struct offer_book *book;
     uint64_t cluster_ms, mono_ms, wall_s;
-    bool clock_agreed;  /* with the other masters; else no run begins */
-    bool agents_return; /* to a new leader just now: copies wait, so that they are not all put on the first */
+    bool clock_agreed;  /* the wall clock agrees with the other masters'; otherwise no run begins */
+    bool agents_return; /* agents are still reconnecting: copies wait, or the first agent would get them all */
     void *ctx;
     uint32_t (*places)(void *ctx, uint32_t agent); /* tasks that it can hold; 0: it can start none now */
     void (*rescind)(void *ctx, uint32_t agent);    /* ends the offers that frameworks hold of it */

@@ -14,7 +14,7 @@
 #include "scheduler/state/command.h"
 
 #define COPY_MAGIC 0x434f5059u
-#define LOOK_BYTES (4u << 20) /* taken between two looks at the memory that is left; so little may always be taken */
+#define LOOK_BYTES (4u << 20) /* bytes allocated between two checks of free memory; always allowed */
 #define ENTRY_END  UINT32_MAX /* fed.len: no command, but the hash behind the entry */
 
 enum letter_kind { LETTER_SNAPSHOT, LETTER_SNAPSHOT_END, LETTER_COMMANDS, LETTER_JOB, LETTER_LOADED, LETTER_ENDED };
@@ -159,7 +159,7 @@ static int loader_finish(struct copy *c) {
     return 0;
 }
 
-/* Takes the letter; what a copy that stops does not deal with is freed, and its jobs go back. */
+/* Handles a letter and takes it over. A copy that is stopping frees it unread, and returns its job unanswered. */
 static void letter_handle(struct copy *c, struct letter *letter) {
     bool stops = c->err.code || atomic_load(&c->stop), for_later = letter->kind == LETTER_COMMANDS || letter->job;
     if (c->loader && for_later && !stops) {
@@ -224,7 +224,7 @@ static void on_closed(uv_handle_t *handle) {
     events.ended(events.ctx, &err);
 }
 
-/* The thread has done its last: letters that it did not see any more are dealt with here. */
+/* Joins the thread, and frees the letters that it has not read. Their jobs are answered with ERR_CLOSED. */
 static void copy_bury(struct copy *c) {
     CHECK(uv_thread_join(&c->thread) == 0);
     for (struct inbox_item *item = inbox_take(&c->to_thread), *next; item; item = next) {

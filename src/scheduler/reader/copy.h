@@ -2,9 +2,9 @@
  * A second copy of the state, on a thread of its own, from which long answers are written.
  *
  * The state thread feeds it: first the bytes of a snapshot, then each command that was applied since that snapshot
- * began. A job waits its turn among the commands, so its answer is that of the position at which it was given; while it
- * is written nothing is applied, so it is one position as a whole. All functions are called on the loop's thread, and
- * so are the events. None waits for the other thread.
+ * began. A job is queued among the commands, so its answer shows the position at which it was queued. No command is
+ * applied while the answer is written. All functions are called on the loop's thread, and so are the events. None waits
+ * for the other thread.
  *
  *   copy_open -> copy_snapshot.. (last) -> loaded -> copy_job -> answered ..
  *   copy_stop, or a failure -> answered for each job that is left (ERR_CLOSED) -> ended, and the copy is gone */

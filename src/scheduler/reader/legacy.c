@@ -138,7 +138,7 @@ void legacy_attributes(struct json_writer *w, const struct agent *agent) {
     arena_done(&arena);
 }
 
-/* For Mesos an agent is drained when every end is acknowledged besides. */
+/* Mesos calls an agent DRAINED only when all terminal updates are acknowledged too. */
 static void legacy_drain(struct json_writer *w, const struct agent *agent) {
     json_key(w, "drain_info");
     json_begin_object(w);
@@ -222,7 +222,7 @@ static void legacy_capabilities(struct json_writer *w, uint32_t bits) {
     json_end_array(w);
 }
 
-/* What its SUBSCRIBE said of where people find it. */
+/* Writes the host name, web address and labels from its FrameworkInfo. */
 static void legacy_framework_info(struct json_writer *w, const struct framework *f, bool full) {
     struct arena arena;
     ProtobufCMessage *message = NULL;

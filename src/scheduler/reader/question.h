@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What can be asked of the state as a whole. Requests with the same question share one answer, so everything that an
- * answer depends on is a field here; what a principal may see will be one too. */
+ * answer depends on must be a field here. That will include what a principal may see. */
 #ifndef CONCLAVE_SCHEDULER_READER_QUESTION_H
 #define CONCLAVE_SCHEDULER_READER_QUESTION_H
 
@@ -66,16 +66,16 @@ bool page_takes(struct page *page);
  * NULL: out of memory. */
 uint64_t *question_tasks(const struct question *q, const struct state *state, size_t *ret_count);
 
-/* How well a text names a record: not at all, by the beginning of its id, by the name or address of its host (agents),
- * by its id. Those that it names best are meant. */
+/* How well a text matches a record, from worst to best. It may be a prefix of the id, an agent's host name or address,
+ * or the whole id. Only the best matches are selected. */
 enum match { MATCH_NONE, MATCH_BEGINS, MATCH_HOST, MATCH_ID };
 enum match match_agent(const struct agent *agent, const char *text);
 enum match match_framework(const struct framework *framework, const char *text);
 
 bool question_same(const struct question *a, const struct question *b);
 
-/* Whether the state thread can answer within a millisecond or two, told from counts: at most some 64 KiB are written,
- * and few records are passed over to find them. */
+/* Estimates from counts whether the state thread can answer within a millisecond or two. Such an answer has at most
+ * about 64 KiB, and scans few records. */
 bool question_is_short(const struct question *q, const struct state *state);
 
 #endif

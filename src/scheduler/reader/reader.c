@@ -289,7 +289,7 @@ static void job_prepare(struct reader *r) {
 
 /* ---- the copy ---- */
 
-/* It goes, and with it a walk of ours that is under way; its requests wait for the next one. */
+/* Drops the copy, and cancels the reader's walk over the state if one is under way. Requests wait for the next copy. */
 static void copy_drop(struct reader *r, uint64_t pause_ms) {
     if (r->stage == STAGE_NONE || r->stage == STAGE_ENDS) return;
     if (r->stage == STAGE_WALK) state_snapshot_end(r->state);

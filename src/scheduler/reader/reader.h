@@ -14,8 +14,8 @@
  *   feed_bytes      of commands that the copy has not applied: it is given up, and loaded anew
  *   spare_bytes     of memory that must be left: the copy is given up, and its requests are answered ERR_NOMEM
  *
- * Only one walk over the state can be under way, and the replica's snapshots go first: they begin at the entry that the
- * Raft core means. The reader waits for their end, or begins anew.
+ * Only one walk over the state can be under way. The replica's snapshots have priority, because they must begin at the
+ * entry that the Raft core chose. The reader waits for their end, or begins anew.
  *
  * The copy's hash is compared with the state's behind each entry. If they differ, one of the two was damaged in memory:
  * the copy is loaded anew, and the alarm READER_DIFFERS stays until the process ends. */

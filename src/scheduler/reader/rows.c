@@ -73,8 +73,8 @@ static void agent_row(struct rows *rows, const struct view *view, const struct a
     arena_done(&arena);
 }
 
-/* A host that was lost and set up anew has an agent that was given up, and one that people mean. A whole id
- * always means its own agent, or a command for S1 would hit S10. */
+/* A reinstalled host has two agents, and its name means the one that is not given up. A full id always means its own
+ * agent, or a command for S1 would hit S10. */
 static enum match agent_asked(const struct question *q, const struct agent *a) {
     enum match match = q->by_agent ? match_agent(a, q->agent) : MATCH_BEGINS;
     return q->live && agent_given_up(a) && match != MATCH_ID ? MATCH_NONE : match;

@@ -29,8 +29,8 @@ void apply_framework_remove(struct apply *a, struct framework *framework);
 
 /* The task's open update is acknowledged. If it was the last one, the task is completed. */
 void apply_acknowledge(struct apply *a, struct task *task);
-/* Where the task is now, whatever its framework has been told. Once it has ended its resources are free. True if that
- * is news. */
+/* Sets the task's latest state, whatever its framework has been told. A terminal state frees its resources. Returns
+ * true if the latest state has changed. */
 bool apply_latest(struct apply *a, struct task *task, uint32_t latest);
 /* The agent that an operator names; or NULL and *ret_code: NOT_FOUND, or REFUSED if an operator has given it up. */
 struct agent *apply_agent_named(struct apply *a, const char *id, enum outcome_code *ret_code);
@@ -47,8 +47,8 @@ void apply_orphan(struct apply *a, struct task *task);
 void apply_finish(struct apply *a, struct task *task, uint32_t state, int mesos_reason, const char *reason);
 /* What a framework is told of a task that is lost: `aware` if it is PARTITION_AWARE, else LOST. */
 uint32_t lost_state(const struct framework *framework, uint32_t aware);
-/* The agent will not report on this task any more. Ends it as far as the state says how, and returns true; false: its
- * end is for the caller to choose. */
+/* Ends a task on which its agent will report no more, if the state already knows how it ended. Otherwise it returns
+ * false, and the caller must choose the terminal state. */
 bool apply_end_known(struct apply *a, struct task *task, int mesos_reason, const char *reason);
 
 #endif

@@ -69,8 +69,8 @@ static struct verdict verdict_lost(const struct framework *framework, int mesos_
         .state = lost_state(framework, TASK_DROPPED), .mesos_reason = mesos_reason, .reason = reason};
 }
 
-/* An ACCEPT whose offers are not known to the leader, perhaps because an earlier leader took it and died before the
- * answer: a task that is in the state was accepted then and is never declared dropped. */
+/* Decides a task whose offers this leader does not know. An earlier leader may have committed the ACCEPT and died
+ * before answering. So a task that is in the state is never reported as dropped. */
 static struct verdict verdict_without_offers(const struct framework *framework, const struct task *known) {
     if (!known) return verdict_lost(framework, MESOS_REASON_INVALID_OFFERS, "Task launched with invalid offers");
     return (struct verdict){.state = known->state,

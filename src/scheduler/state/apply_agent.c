@@ -229,8 +229,8 @@ enum outcome_code apply_agent_forget(struct apply *a, const Conclave__Log__Agent
     return OUTCOME_OK;
 }
 
-/* In two steps, so that frameworks can still be told whose tasks end: while the agent has tasks, this ends them; the
- * next one drops the record. An update that its framework has not acknowledged keeps the record until it has. */
+/* An agent expires in two commands: the first ends its tasks, and the second drops its record. So the updates of those
+ * tasks can still name the agent. The record stays until the frameworks have acknowledged all updates. */
 enum outcome_code apply_agent_expire(struct apply *a, const Conclave__Log__AgentExpire *c) {
     static const struct end end = {TASK_GONE, MESOS_REASON_AGENT_REMOVED,
                                    "Agent was out of reach for so long that it is forgotten"};

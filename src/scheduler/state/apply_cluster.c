@@ -37,7 +37,7 @@ enum outcome_code apply_leader_started(struct apply *a, const Conclave__Log__Lea
     if (c->term < state->leader.term) return apply_refuse(a, "The term of this leader is over");
     if (state->cluster_set && memcmp(state->cluster_id, c->cluster_id.data, sizeof state->cluster_id) != 0)
         return apply_refuse(a, "A leader of another cluster than %s", state->cluster_name);
-    /* A seed that is not sound must not keep the cluster without a leader: the defaults stand in, at its level. */
+    /* An invalid seed must not leave the cluster without a leader. The defaults replace it, but its level is kept. */
     if (!state->config.set && (!c->seed || config_merge(a, c->seed) != OUTCOME_OK)) {
         defaults.has_level = c->seed && c->seed->has_level && c->seed->level > 0;
         defaults.level = defaults.has_level ? c->seed->level : 1;

@@ -12,7 +12,7 @@ bool agent_evict_due(const struct agent *agent, uint64_t cluster_ms) {
     return agent->evict_ms != 0 && !agent->evicted && agent->evict_ms <= cluster_ms;
 }
 
-/* Draining it again keeps the time that it was given, unless there is a new one. */
+/* A repeated drain keeps the agent's deadline, unless the command gives a new one. */
 enum outcome_code apply_agent_drain(struct apply *a, const Conclave__Log__AgentDrain *c) {
     enum outcome_code code = OUTCOME_OK;
     struct agent *agent = apply_agent_named(a, c->agent_id, &code);
@@ -48,7 +48,7 @@ void apply_drain_end(struct apply *a, struct agent *agent) {
     agent->evicted = false;
 }
 
-/* A task of an agent that is out of reach is killed when that is back. */
+/* The tasks of an unreachable agent are killed when it returns. */
 enum outcome_code apply_agent_evict(struct apply *a, const Conclave__Log__AgentEvict *c) {
     struct agent *agent = agent_get(a->state, c->agent);
     if (!agent) return OUTCOME_NOT_FOUND;

@@ -64,7 +64,7 @@ static void id_of_number(const struct state *state, uint32_t number, char ret[64
     snprintf(ret, 64, "%s-%" PRIu32 "-%04" PRIu32, state->cluster_name, state->incarnation, number);
 }
 
-/* An id that this incarnation of the cluster gives out itself: its number. 0: another id. */
+/* Returns the number in an id of the form that this incarnation assigns, or 0 for any other id. */
 static uint32_t number_of_id(const struct state *state, const char *id) {
     const char *digits = strrchr(id, '-');
     if (!digits || strlen(digits + 1) > 10 || strspn(digits + 1, "0123456789") != strlen(digits + 1)) return 0;
@@ -75,8 +75,8 @@ static uint32_t number_of_id(const struct state *state, const char *id) {
     return strcmp(id, canonical) == 0 ? (uint32_t)number : 0;
 }
 
-/* A framework that is not known is made anew with the id it brings, unless that id can only be a removed one or a
- * guess: ids that we count are never used twice. */
+/* An unknown framework is created with the id that it brings. But an id of the form that this incarnation assigns is
+ * refused, because those are never reused. It is either a removed framework's or a guess. */
 static enum outcome_code new_check(struct apply *a, const char *id) {
     struct state *state = a->state;
     uint32_t connected = state->frameworks_by_status[FRAMEWORK_CONNECTED];
@@ -103,7 +103,7 @@ static struct framework *framework_make(struct apply *a, const char *id, const c
     return framework;
 }
 
-/* The new ones are used before the old ones are left, so that a role that stays keeps its record. */
+/* Joins the new roles before it leaves the old ones, so that a role in both keeps its record. */
 static void roles_set(struct state *state, struct framework *framework, const Conclave__Log__FrameworkSubscribe *c) {
     for (size_t i = 0; i < c->n_roles; i++)
         (void)role_use(state, c->roles[i]);

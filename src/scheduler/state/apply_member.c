@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Masters that come and go. An id is given here, so that no two leaders can give the same, and none is given twice: not
- * that of a master that was removed, nor one that was given and never used. */
+ * Masters that come and go. Apply assigns their ids, so two leaders cannot assign the same one. An id is never reused,
+ * even if its master was removed or never joined. */
 #include <string.h>
 
 #include "scheduler/state/apply.h"
@@ -16,7 +16,7 @@ enum outcome_code apply_member_add(struct apply *a, const Conclave__Log__MemberA
         return apply_refuse(a, "An address of a master has between 1 and %d bytes", STATE_ADDRESS_MAX);
     uint64_t last = c->highest > state->member_last ? c->highest : state->member_last;
     if (last >= STATE_MEMBER_ID_MAX) return apply_refuse(a, "No id for another master is left");
-    /* One that was to be added at this address before and never came in makes room. */
+    /* The new record replaces that of an earlier master at this address, which never joined. */
     uint32_t old = 0;
     while (old < state->member_count && strcmp(state->members[old].peer, c->peer) != 0)
         old++;

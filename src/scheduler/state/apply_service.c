@@ -58,7 +58,7 @@ static void version_want(struct apply *a, struct service *service, const struct 
         const Conclave__Services__Schedule *from = before->parsed->schedule, *to = version->parsed->schedule;
         if (!text_equal(from->cron, to->cron) || !text_equal(from->zone, to->zone)) service->next_due = 0;
     }
-    if (!service->previous) service->previous = service->version; /* never a version that is on trial */
+    if (!service->previous) service->previous = service->version; /* an unfinished update keeps its fallback */
     service->version = version->number;
     service_phase_set(a, service,
                       service->job || service->stopped || service->slot_count == 0 ? SERVICE_STEADY : phase);

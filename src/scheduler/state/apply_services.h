@@ -17,7 +17,7 @@
 void job_run_now(struct apply *a, const struct service *job);
 
 /* ---- apply_copy.c ---- */
-/* Returns the service with its next revision, so that what was planned for the last one has no effect. */
+/* Raises the service's revision and returns the service. Commands planned for an older revision then have no effect. */
 struct service *service_revise(struct apply *a, uint64_t number);
 /* The service, which is being changed, enters a phase. */
 void service_phase_set(struct apply *a, struct service *service, enum service_phase phase);
@@ -28,7 +28,7 @@ void update_fail(struct apply *a, const struct service *service, uint64_t task, 
 bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
                  const Conclave__Log__TaskLaunch *launch);
 void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struct task *task);
-/* Lets slots follow what the command did to their tasks. It runs after every command, so none can forget it. */
+/* Updates the slots whose tasks the command has changed. state_apply calls it after every command. */
 void copies_follow(struct apply *a);
 
 #endif

@@ -97,8 +97,8 @@ bool apply_end_known(struct apply *a, struct task *task, int mesos_reason, const
     return true;
 }
 
-/* Nobody is left to acknowledge: what has ended goes to the history, the rest is to be killed and stays, with its
- * resources, until its agent says that it has ended. */
+/* Handles a task whose framework is removed and cannot acknowledge. An ended task goes to the history. Any other is
+ * killed, and holds its resources until its agent reports the end. */
 void apply_orphan(struct apply *a, struct task *task) {
     if (task->unacked) {
         effect_ack(a, task, task->uuid);

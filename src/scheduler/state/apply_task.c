@@ -3,9 +3,9 @@
  *
  *   STAGING --report--> STARTING, RUNNING, ... --report--> a terminal state --acknowledge--> history
  *
- * `state` is what the framework is told, one update at a time; `latest_state` is where the task really is at the end of
- * its agent's queue, and decides about resources. A task whose framework can hear of it no more (removed, or shown
- * LOST) is acknowledged by apply itself and goes to the history when its agent reports the end. */
+ * `state` is what the framework is told, one update at a time. `latest_state` is that of the newest update in the
+ * agent's queue, and decides when resources are freed. Apply itself acknowledges updates if the framework is removed,
+ * or was told that the task is LOST. Such a task goes to the history when its agent reports the end. */
 #include <string.h>
 
 #include "base/check.h"
@@ -43,7 +43,7 @@ static bool launch_equal(const struct task *task, const Conclave__Log__LaunchId 
     return task->launch.index == launch->index && task->launch.n == launch->n && task->launch.k == launch->k;
 }
 
-/* Nothing here waits for this update: its agent may forget it. */
+/* Acknowledges an update of a launch that the state does not know, so that the agent can forget it. */
 static enum outcome_code report_stale(struct apply *a, const Conclave__Log__TaskReport *c) {
     struct effect *effect = effect_add(a, EFFECT_ACK);
     effect->agent = c->agent;
@@ -91,7 +91,7 @@ static enum outcome_code report_apply(struct apply *a, struct task *task, const 
     const struct framework *framework = framework_get(a->state, task->framework);
     bool news = !task->confirmed;
     task_confirm(a->state, task);
-    /* A last update says where the task is, whatever came with it. */
+    /* A terminal update is the task's latest state, whatever latest_state says. */
     uint32_t latest = task_state_terminal(c->state) ? c->state : c->latest_state;
     if (apply_latest(a, task, latest)) news = true;
     bool same = task->has_uuid && memcmp(task->uuid, c->uuid.data, sizeof task->uuid) == 0;

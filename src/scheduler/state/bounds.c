@@ -30,8 +30,7 @@ uint64_t growth_of_launch(const Conclave__Log__TaskLaunch *launch) {
     return bounds_count(RECORD_TASK, len);
 }
 
-/* A record that stays within the KiB that it counts for does not grow: who comes back with another host name must be
- * able to. */
+/* Growth is counted in whole KiB. So an agent or framework can return with another host name when the state is full. */
 static uint64_t growth(enum record_kind kind, uint64_t len, uint32_t known) {
     uint32_t count = bounds_count(kind, len);
     return count > known ? count - known : 0;

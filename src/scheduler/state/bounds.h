@@ -16,7 +16,7 @@
 #define BOUNDS_MEMORY 3
 #define BOUNDS_UNIT   32u /* bytes: struct task counts in these */
 
-/* What a record of so many bytes counts for. */
+/* Returns the size that a record of `len` encoded bytes counts against the bounds. */
 uint32_t bounds_count(enum record_kind kind, uint64_t len);
 uint32_t task_bytes(const struct task *task);
 

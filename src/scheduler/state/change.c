@@ -84,7 +84,7 @@ void *tally_forget(struct state *state, enum record_kind kind, uint64_t number) 
     return record;
 }
 
-/* Returns what the record counts for now, which the state's sum has already; `before` is what it counted for. */
+/* Hashes the record again, and updates the state's hash and size. Returns its counted size; `before` is the old one. */
 static uint32_t renew(struct state *state, struct hash128 *hash, enum record_kind kind, const void *record,
                       uint32_t before) {
     uint32_t bytes;

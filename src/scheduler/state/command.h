@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  * One replicated command, and the table of all of them.
  *
- * A command is checked once where it is made (leader_propose) and once on every replica: state_admit decodes the
- * commands of an entry into a batch, and state_apply takes them out of it, one by one. Nobody looks at the bytes again.
+ * A command is checked once where it is made (leader_propose), and once on every replica. state_admit decodes the
+ * commands of an entry into a batch, and state_apply takes them one by one. Nobody looks at the bytes again.
  *
  * Decoding is total: any bytes give a command, ERR_INCOMPATIBLE (a field or command this program does not know: the
  * replica must stop) or ERR_CORRUPT. The commands of one entry never take more than COMMAND_ARENA_MAX bytes of memory.
  *
- * To add a command: its message and field in log.proto, a line in COMMANDS with the feature level it needs, and its
- * apply function in apply_*.c; a build without the function does not link. To add a field to a command that is there: a
- * line in LEVEL_FIELDS. level.h says who checks the levels. */
+ * A new command needs its message and field in log.proto, and a line in COMMANDS with its feature level. It also needs
+ * an apply function in apply_*.c, or the build does not link. To add a field to a command that is there: a line in
+ * LEVEL_FIELDS. level.h says who checks the levels. */
 #ifndef CONCLAVE_SCHEDULER_COMMAND_H
 #define CONCLAVE_SCHEDULER_COMMAND_H
 

@@ -158,8 +158,8 @@ size_t command_codec_encode(const Conclave__Log__Command *command, uint8_t *ret)
     if (command->principal) p = canonical_put_bytes(p, KEY_PRINCIPAL, command->principal, strlen(command->principal));
     if (command->has_request_id) p = canonical_put_number(p, KEY_REQUEST_ID, command->request_id);
     p = canonical_put_varint(p, (command->task_report ? FIELD_REPORT : FIELD_ACKNOWLEDGE) << 3 | 2);
-    /* The body's length stands before it and has one or more bytes: it is written where it will stand if that is two,
-     * as it is for nearly all, and else moved. */
+    /* The body follows its length, which is a varint and nearly always takes two bytes. So the body is written after
+     * two bytes, and moved if that was wrong. */
     uint8_t *body = p + 2;
     uint8_t *end = command->task_report ? report_write(body, command->task_report)
                                         : acknowledge_write(body, command->task_acknowledge);

@@ -11,7 +11,7 @@
 #include "conclave/log.pb-c.h"
 #include "wire/canonical.h"
 
-/* What a decoded command stands in; its texts follow each other in `texts`. */
+/* Storage for one decoded command. Its texts follow each other in `texts`. */
 struct command_room {
     Conclave__Log__Command command;
     union {

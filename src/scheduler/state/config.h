@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The configuration record: what apply depends on besides the rest of the state. Pure.
  *
- * Its keys are CONFIG_KEYS in records.h. It lives in the log (ConfigSet; flags only seed it when a cluster begins) and
- * remembers the position of its last change, so that it can be changed by compare-and-set: a linearizable register. */
+ * Its keys are CONFIG_KEYS in records.h. ConfigSet changes it, and flags only seed it when a cluster begins. It keeps
+ * the position of its last change, which makes it a linearizable register with compare-and-set. */
 #ifndef CONCLAVE_SCHEDULER_CONFIG_H
 #define CONCLAVE_SCHEDULER_CONFIG_H
 

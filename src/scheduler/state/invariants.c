@@ -107,7 +107,7 @@ static const char *completed_fault(const struct state *state, const struct task 
     return NULL;
 }
 
-/* Where the task's agent and framework stand says what the task can be. */
+/* Checks that the task's state is possible with the status of its agent and its framework. */
 static const char *surroundings_fault(const struct state *state, const struct task *task, const struct agent *agent,
                                       const struct framework *framework) {
     bool ended = task_state_terminal(task->state);
@@ -288,7 +288,7 @@ static int task_check(const struct state *state, const struct task *task, struct
     return 0;
 }
 
-/* What frameworks, tasks and the roles below make of one role. */
+/* Recomputes a role's uses and resources from frameworks, tasks and child roles, and compares them. */
 static int role_check(const struct state *state, const struct role *role, struct totals *totals, struct err *err) {
     const char *fault = role_fault(state, role);
     size_t len = strlen(role->name);

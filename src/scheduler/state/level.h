@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Feature levels: which program may apply which command. Pure.
  *
- * The state carries a feature level that only grows (Config.level). A command, and a field that came into a command
- * later, belongs to a level; the tables COMMANDS and LEVEL_FIELDS in command.h are the one place that says which.
- * Everything else that apply would decide differently from an older program asks state_config()->level, and so do new
- * fields of a snapshot: at a level, every program that knows it makes the same bytes. So programs of two versions can
- * stand in one cluster, with equal hashes, until the operator raises the level.
+ * The state carries a feature level that only grows (Config.level). Each command belongs to a level, and so does each
+ * field that was added later. Only COMMANDS and LEVEL_FIELDS in command.h say which. Any other new rule of apply, and
+ * any new field of a snapshot, must check state_config()->level. All programs that know a level then produce the same
+ * bytes at it. So programs of two versions can stand in one cluster, with equal hashes, until the operator raises the
+ * level.
  *
  * Who checks:
  *  - the leader before it proposes: what is above the state's level is refused with ERR_LEVEL and never gets into the
@@ -41,8 +41,8 @@ struct level_need {              /* what must be so that a command may be applie
 /* What a command needs. 0; ERR_INCOMPATIBLE: a field or command that the schema does not have, or above level_max().
  * *ret is set only on 0. */
 int level_of(const Conclave__Log__Command *command, struct level_need *ret, struct err *err);
-/* The same for a reader that takes no unknown fields: level_need_add with each message that it reads, whatever the
- * depth, and `need`, a struct level_need that begins as LEVEL_NEED_NOTHING; then level_of_known for the whole. */
+/* These two replace level_of for a decoder that rejects unknown fields. Start with `need` as LEVEL_NEED_NOTHING, and
+ * call level_need_add for each decoded message at any depth. Then call level_of_known for the whole command. */
 void level_need_add(void *need, const ProtobufCMessage *message);
 int level_of_known(const Conclave__Log__Command *command, struct level_need need, struct level_need *ret,
                    struct err *err);

@@ -32,10 +32,10 @@ struct hash128 obligation_digest(const struct state *state, const struct agent *
 /* One task's share of that digest; also used by the agent. */
 struct hash128 task_digest(const char *framework_id, const char *task_id, struct launch_id launch, uint32_t state);
 
-/* Merge of an agent's complete list with the log. Calls `cb` for each row and task about which
- * something is to be done: rows first, in the order of the list (`task` is NULL unless the verdict is SEND_KILL), then
- * tasks that no row names, by number (`row` is NULL). A task whose last update only lacks its acknowledgement needs
- * nothing. `cb` must not apply commands. */
+/* Merge of an agent's complete list with the log. Calls `cb` for each row and task that needs an action. Rows come
+ * first, in the order of the list, and `task` is NULL unless the verdict is SEND_KILL. Tasks that no row names follow
+ * by number, with `row` NULL. A task whose last update only lacks its acknowledgement needs nothing. `cb` must not
+ * apply commands. */
 enum merge_verdict {
     MERGE_SEND_LAUNCH, /* log yes, agent no, never confirmed */
     MERGE_VANISHED,    /* log yes, agent no, confirmed or kill wanted, not ended: propose TaskVanished */
@@ -61,7 +61,7 @@ uint64_t framework_deadline(const struct state *state, const struct framework *f
 
 /* Cluster time from which on AgentExpire takes effect on this agent, UINT64_MAX while it is active. */
 uint64_t agent_forget_at(const struct state *state, const struct agent *agent);
-/* Then: whether it would change anything. Updates that frameworks have not acknowledged keep the record. */
+/* Whether a due AgentExpire would change anything. Updates that frameworks have not acknowledged keep the record. */
 bool agent_forget_helps(const struct agent *agent);
 
 #endif

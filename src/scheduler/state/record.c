@@ -2,8 +2,8 @@
  * The bytes of records, written, read and hashed as the tables of records.h say. What a kind of field is in bytes
  * stands here, once for all records.
  *
- * The hash is taken over the same bytes with each Mesos message replaced by its hash: so a change of a task's state
- * does not go over its 64 KiB view again. */
+ * The hash covers the same bytes, with each Mesos message replaced by its own hash. So a task's 64 KiB view is not
+ * hashed again when its state changes. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +14,7 @@
 #include "scheduler/state/state_private.h"
 #include "wire/canonical.h"
 
-/* The only check that a table needs: a number that is used twice is a case that is there twice. */
+/* A field number that is used twice becomes a duplicate case, and does not compile. A table needs no other check. */
 #define RECORD_CASE(tag, name, ...) case tag:
 #define RECORD_NUMBERS(kind, kind_name, fields, type)                                                                  \
     static inline bool fields##_has(uint32_t number) {                                                                 \
@@ -33,7 +33,7 @@ struct packer {
     struct scratch *scratch;
     uint8_t *at, *end; /* there is always room for FIXED_MAX bytes */
     bool hashed;
-    int64_t replaced; /* bytes of messages more than of the hashes that stand for them */
+    int64_t replaced; /* bytes saved by writing hashes in place of messages */
 };
 
 static void room_more(struct packer *p, size_t len) {
@@ -58,7 +58,7 @@ static inline void number_put(struct packer *p, uint32_t number, uint64_t value)
     if (value) p->at = canonical_put_varint(key_put(p->at, number << 3), value);
 }
 
-/* What is there though it may be 0. */
+/* Writes an optional number. Unlike number_put, it also writes a 0. */
 static inline void present_put(struct packer *p, uint32_t number, uint64_t value, bool present) {
     if (present) p->at = canonical_put_varint(key_put(p->at, number << 3), value);
 }
@@ -79,7 +79,7 @@ static void bytes16_put(struct packer *p, uint32_t number, const uint8_t bytes[1
     if (load_u64(bytes) | load_u64(bytes + 8)) p->at = canonical_put_bytes(p->at, number << 3 | 2, bytes, 16);
 }
 
-/* For a message of so many bytes. */
+/* Writes a hash in place of a message of `len` bytes. */
 static void hash_put(struct packer *p, uint32_t number, struct hash128 hash, size_t len) {
     uint8_t bytes[16];
     hash_store(hash, bytes);
@@ -182,7 +182,7 @@ static void roles_put(struct packer *p, uint32_t number, char *const *roles, uin
     present_put(p, tag, task_kill_grace_ms(r), task_kill_grace_ms(r) != STATE_GRACE_DEFAULT);
 #define PUT_COMPLETED_SEQ(tag, name) number_put(p, tag, task_completed_seq(r));
 
-/* *ret_replaced: what the bytes of the hashed form lack of the others. */
+/* *ret_replaced says by how many bytes the hashed form is shorter than the full one. */
 static size_t pack(const struct state *state, enum record_kind kind, const void *record, bool hashed,
                    int64_t *ret_replaced) {
     uint8_t *begin = scratch_reserve(state->scratch, 2 * FIXED_MAX);
@@ -244,7 +244,7 @@ static inline uint64_t number_take(struct unpacker *u, uint32_t number, uint64_t
     return value;
 }
 
-/* What may be 0 if it is there. */
+/* Reads an optional number, which may be 0. Returns `otherwise` if it is absent. */
 static uint64_t present_take(struct unpacker *u, uint32_t number, uint64_t most, uint64_t otherwise) {
     if (!key_take(&u->c, number << 3)) return otherwise;
     uint64_t value = canonical_varint(&u->c);

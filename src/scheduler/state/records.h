@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The records of the state, a table each: X(number, name, kind).
  *
- * From a row follow the member of the C struct, the field's bytes in a snapshot, its part in the state hash, and what
- * `conclave state show`, `state diff` and `task history` print. So a new field is one row here, and its meaning in
- * apply. What a kind is, in memory and in bytes, stands in record.c; how people see it in src/cli/records.c.
+ * A row defines the member of the C struct, the field's bytes in a snapshot, and its part in the state hash. It also
+ * defines what `conclave state show`, `state diff` and `task history` print. So a new field is one row here, and its
+ * meaning in apply. What a kind is, in memory and in bytes, stands in record.c; how people see it in src/cli/records.c.
  *
  * The bytes of a record are a protobuf message in one canonical form: the fields in the order of their rows, and none
  * that is 0 or empty. Numbers may change until the first release; afterwards a number is never used again. */

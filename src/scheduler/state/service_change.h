@@ -35,9 +35,9 @@ struct version *version_change(struct state *state, uint64_t number);
 struct slot *slot_change(struct state *state, uint64_t number);
 void slot_changed(struct state *state, struct slot *slot);
 
-/* These two belong inside a change of the slot. The first gives it a copy that was just launched. */
+/* Gives the slot a copy that was just launched. Call it between slot_change and slot_changed. */
 void slot_take(struct state *state, struct slot *slot, uint64_t task);
-/* Puts one of its tasks first among its ends, and lets the oldest end go. */
+/* Records the task as the slot's newest ended one, and drops the oldest. It also needs slot_change first. */
 void slot_end_add(struct state *state, struct slot *slot, uint64_t task);
 
 /* Each drops a record that this command has not changed, and that nothing uses. A service takes its versions along. */
@@ -45,7 +45,7 @@ void slot_drop(struct state *state, uint64_t number);
 void version_drop(struct state *state, uint64_t number);
 void service_drop(struct state *state, uint64_t number);
 
-/* Makes sure that no run begins again in a restored cluster: the lost one may have run it after the back-up. */
+/* Keeps open runs from starting in a restored cluster. The lost cluster may have started them after the backup. */
 void services_begin_incarnation(struct state *state);
 void services_done(struct state *state); /* frees all three tables */
 

@@ -30,7 +30,7 @@ struct look {
     bool outdated; /* the slot is to take the wanted version */
 };
 
-/* Whether there is a copy, and nothing has begun to end it. */
+/* Whether the copy exists, has not ended, and is not being killed. */
 static bool lives_on(const struct look *l, uint64_t number) {
     const struct task *task = state_task(l->state, number);
     return task && !task->kill_wanted && !task_state_terminal(task->latest_state);
@@ -71,7 +71,7 @@ static enum step run_step(const struct look *l) {
     return STEP_launch;
 }
 
-/* Another version is wanted than the one that was to replace the old copy. */
+/* Returns the step of a slot whose replacement was under way when the wanted version changed. */
 static enum step overtaken_step(const struct look *l) {
     const struct slot *slot = l->slot;
     bool serves_alone = slot->ready_ms && !slot->stop_ms && !copy_ready(l->state, slot->old_task, slot->old_version);
@@ -93,7 +93,8 @@ static enum step replacing_step(const struct look *l) {
         if (moving && !slot->task && !on_drained_machine(l, slot->old_task)) return STEP_undo;
         if (passed || rollout->stop_first) return STEP_withdraw;
     }
-    /* Outside an update a sick copy holds on to its turn only to protect the copies that are still to be replaced. */
+    /* In a rollback or drain, an unhealthy copy blocks further replacements to protect the other copies. It stops
+     * blocking when all slots have the wanted version. */
     if (!slot->old_task && (passed || (!updating && all_slots_updated(l->state, l->service)))) return STEP_finish;
     if (updating && !passed && !slot->ready_ms && !slot->old_stop_ms &&
         l->now >= time_add(slot->replace_ms, rollout->deadline_ms))
@@ -104,7 +105,7 @@ static enum step replacing_step(const struct look *l) {
 static bool wants_replacing(const struct look *l) {
     const struct slot *slot = l->slot;
     if (slot->stop_ms) return false;
-    /* A slot that only lacks a machine would make a good update fail. Slots with a copy try the version first. */
+    /* Slots with a copy try the new version first. An empty slot that finds no machine would fail a good update. */
     if (l->outdated)
         return slot->task || slot->failures || slot->result != SLOT_OPEN || map_count(&l->service->machines) == 0;
     bool rolling = l->service->phase == SERVICE_UPDATING || l->service->phase == SERVICE_ROLLING_BACK;
@@ -134,7 +135,8 @@ enum step slot_step(const struct state *state, const struct slot *slot, uint64_t
 
 /* ---- a service ---- */
 
-/* Only the last slot of a service goes, so its indexes have no gaps. A job keeps its last run to count on from. */
+/* A service drops only its last slot, so its indexes have no gaps. A job keeps its newest run, because the next run's
+ * index follows from it. */
 const struct slot *service_spare_slot(const struct state *state, const struct service *service) {
     const struct slot *last = service_slot_last(service);
     if (!last) return NULL;

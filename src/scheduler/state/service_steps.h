@@ -14,8 +14,8 @@
 
 #include "scheduler/state/services.h"
 
-#define SERVICE_STEP_SLOTS 200      /* that one command changes, makes or drops */
-#define JOB_ONCE_KEPT_MS   86400000 /* a job without a cron entry is removed so long after its end */
+#define SERVICE_STEP_SLOTS 200      /* the most slots that one command changes, makes or drops */
+#define JOB_ONCE_KEPT_MS   86400000 /* a job without a cron entry is removed this long after its end */
 
 /* X(name): the log has these names, so that `conclave log show` explains itself. */
 #define STEPS(X)                                                                                                       \
@@ -24,8 +24,8 @@
     X(launch)    /* it needs a copy: the planner answers with an ACCEPT */                                             \
     X(begin)     /* its copy becomes the old one */                                                                    \
     X(withdraw)  /* the old copy leaves discovery */                                                                   \
-    X(make_room) /* the same while `launch` is due, because the new copy fits nowhere else */                          \
-    X(kill)      /* a copy that left discovery has had its time */                                                     \
+    X(make_room) /* it is withdrawn while `launch` is due, because the new copy fits nowhere else */                   \
+    X(kill)      /* the `drain` time of a withdrawn copy is over */                                                    \
     X(finish)    /* the replacement is over */                                                                         \
     X(undo)      /* the old copy is wanted after all, and the new one goes */                                          \
     X(discard)   /* the new copy goes, because yet another version is wanted */                                        \

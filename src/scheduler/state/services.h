@@ -16,7 +16,7 @@
 
 #define STATE_SERVICES_MAX 10000
 #define STATE_SLOTS_MAX    1000000
-#define SERVICE_VERSIONS   10 /* are kept, besides those that are in use */
+#define SERVICE_VERSIONS   10 /* older versions are dropped unless they are in use */
 #define JOB_QUEUE_MAX      10 /* runs that have not ended; further ones are skipped */
 #define SLOT_ENDS          3
 #define SLOT_LABEL_MAX     31
@@ -88,7 +88,7 @@ const struct service *state_service_by_name(const struct state *state, const cha
 const struct service *state_service_next(const struct state *state, uint64_t number); /* 0 begins */
 const struct version *state_version(const struct state *state, uint64_t number);
 const struct slot *state_slot(const struct state *state, uint64_t number);
-/* The slot that has the task as a copy or among its ends. */
+/* Returns the slot that has the task as a copy, or as one of its last ended tasks. */
 const struct slot *state_slot_of_task(const struct state *state, uint64_t task);
 uint64_t state_service_count(const struct state *state);
 uint64_t state_slot_count(const struct state *state);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Writing a snapshot: in one piece, a walk over the records; or bit by bit. Then the walk goes on a little at each
- * call. A record that is about to change or to end, and that the walk has not reached, is written at once as it still
- * is (epoch_save). So what is written is the state at the moment of state_snapshot_begin, in some order of its records,
- * and a change waits for the encoding of one record at most. */
+ * call. epoch_save writes a record just before it is changed or dropped, unless the walk has already reached it. So the
+ * snapshot is the state at the moment of state_snapshot_begin, with its records in any order. A change waits for the
+ * encoding of one record at most. */
 #include "scheduler/state/snapshot.h"
 
 #include "base/check.h"

@@ -5,11 +5,10 @@
  *   records  {1 byte kind, 4 bytes length little endian, the record as records.h has it}
  *            globals, leader, config, masters; all other records in any order; end
  *
- * One state gives one set of records. state_snapshot writes them by kind and number, so that one state gives one byte
- * string; a snapshot that was taken bit by bit has them in the order in which they were met. Restoring takes nothing
- * for granted: every length, range, reference and sum is checked on a state made aside, which replaces the old one only
- * when all of it, the hash included, is right. The order of the histories is in the records (completed_seq,
- * removed_seq). */
+ * One state gives one set of records. state_snapshot writes them by kind and number, so one state gives one byte
+ * string. An incremental snapshot has them in the order in which it met them. A restore builds a separate state, and
+ * checks every length, range, reference and sum, and the hash. The new state replaces the old one only if all checks
+ * pass. The order of the histories is in the records (completed_seq, removed_seq). */
 #ifndef CONCLAVE_SCHEDULER_SNAPSHOT_H
 #define CONCLAVE_SCHEDULER_SNAPSHOT_H
 

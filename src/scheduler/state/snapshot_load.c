@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Reading a snapshot: each record is decoded into a state made aside as its bytes come, in whatever order; what can
- * only be judged with all of them (references, sums, histories, the hash) is judged at the end. Then the tasks are
- * counted in: the completed ones in the order of their completion, the live ones by number, as they once came. */
+ * Reads a snapshot. Each record is decoded into a separate state as it arrives, in any order. References, sums,
+ * histories and the hash are checked at the end, because they need all records. Then the tasks are counted in: the
+ * completed ones in the order of their completion, the live ones by number, as they once came. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -137,15 +137,15 @@ static int service_part_take(struct state_loader *r, enum record_kind kind, cons
 
 /* ---- the whole ---- */
 
-#define AHEAD 16 /* tasks whose places in the index are on their way from memory at once */
+#define AHEAD 16 /* tasks whose index entries are prefetched together */
 
 struct named {
     const struct task *task;
     uint64_t hash;
 };
 
-/* Into the index of ids, which names the newest task of an id; the others must be completed. Called by number, so that
- * what the index has is older. */
+/* Adds a task to the index of ids, which holds the newest task of each id. Older tasks of that id must be completed.
+ * Tasks are added in the order of their numbers, so one that is in the index already is older. */
 static int task_name(struct state_loader *r, const struct named *named) {
     struct map *ids = &r->state->task_ids;
     const struct task *task = named->task, *older = task_find(r->state, task->framework, task->id);
@@ -157,7 +157,7 @@ static int task_name(struct state_loader *r, const struct named *named) {
     return 0;
 }
 
-/* All at the end, when it is known how many they are: the index is made once, in its size, and not grown. */
+/* Builds the index of task ids. This comes last, when the number of tasks is known, so the index never has to grow. */
 static int tasks_name(struct state_loader *r) {
     struct named ahead[AHEAD];
     uint64_t number = 0;
@@ -331,8 +331,8 @@ static int magic_refuse(struct state_loader *r, const uint8_t *magic) {
                    format, SNAPSHOT_MAGIC[SNAPSHOT_MAGIC_BYTES - 1]);
 }
 
-/* Takes what is whole at the beginning of the bytes; *ret_used says how much that was, *ret_wanted how many bytes the
- * next piece has (0: not known yet). */
+/* Reads all complete records at the start of the bytes. *ret_used is the number of bytes that were read. *ret_wanted is
+ * the size of the next piece: the magic, a record's header, or a whole record. */
 static int pieces_take(struct state_loader *r, const uint8_t *data, size_t len, size_t *ret_used, size_t *ret_wanted) {
     size_t at = 0;
     int rc = 0;

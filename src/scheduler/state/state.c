@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The life of a state: made, swapped with another, freed; and the one change that no command makes, the beginning of a
- * new incarnation of the cluster. */
+ * Creates, swaps and frees a state. It also begins a new incarnation of the cluster, which is the only change that no
+ * command makes. */
 #include <stdlib.h>
 #include <string.h>
 

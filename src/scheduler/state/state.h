@@ -28,7 +28,7 @@
 /* The newest feature level of this source; level_max() says what the program that is running can apply. Everything that
  * changes what apply does, and every new field of a snapshot record, is behind a level (level.h). */
 #define STATE_LEVEL_MAX 1
-/* Of state_hash: another number whenever the same state would get another hash. */
+/* Raise this whenever state_hash would give the same state a different hash. */
 #define STATE_HASH_KIND 4
 
 /* mesos.v1.TaskState, the numbers of the wire. */
@@ -74,7 +74,7 @@ enum mesos_reason {
     MESOS_REASON_AGENT_REREGISTERED = 32
 };
 
-/* Limits that apply keeps by itself: what would pass one is refused and changes nothing. */
+/* Apply enforces these limits itself. A command that would exceed one is refused and changes nothing. */
 #define STATE_AGENTS_MAX     100000   /* with a record: known and not forgotten */
 #define STATE_FRAMEWORKS_MAX 100000   /* not removed */
 #define STATE_TASKS_MAX      2000000  /* not completed */
@@ -87,7 +87,7 @@ enum mesos_reason {
 #define STATE_ID_MAX         ID_BYTES_MAX
 #define STATE_TASK_BYTES_MAX 65536 /* TaskInfo + view */
 #define STATE_SWEEP_TASKS    500   /* tasks of a removed framework that one command deals with */
-#define STATE_SWEEP_PLACES   4000  /* and numbers that it passes to find them */
+#define STATE_SWEEP_PLACES   4000  /* tasks of any framework that it scans to find them */
 #define STATE_MEMBERS_MAX    32    /* masters that were added and not removed */
 #define STATE_MEMBER_ID_MAX  (UINT64_C(1) << 60)
 #define STATE_ADDRESS_MAX    127        /* bytes of a master's address */
@@ -148,13 +148,13 @@ enum framework_status {
 
 struct framework {
     FRAMEWORK_RECORD(RECORD_FIELD_MEMBER)
-    /* derived from its tasks. That the kill of those from sweep_next to sweep_last is wanted follows from the removal:
-     * ask task_kill_wanted. */
+    /* derived from its tasks. The removal implies the kill of the tasks from sweep_next to sweep_last, although their
+     * records do not say so yet. task_kill_wanted knows that. */
     struct resources used;  /* sum over those that hold resources; no ports: they are an agent's own */
     struct queue tasks;     /* struct task.in_framework: not completed, by number */
     uint32_t task_count;    /* of `tasks` */
     uint32_t record_bytes;  /* that its record counts for (bounds.h) */
-    uint64_t bytes;         /* that, and the same of `tasks` */
+    uint64_t bytes;         /* record_bytes plus the counted bytes of `tasks` */
     struct queue completed; /* struct task.in_framework: in the history, oldest first */
     /* private */
     struct queue in_removed;
@@ -254,10 +254,10 @@ void effects_done(struct effects *effects);
 struct state *state_new(void);
 void state_free(struct state *state);
 
-/* Takes one packed command of a log entry into the batch (command.h), where state_apply finds it decoded. A replica
- * admits all commands of an entry before it applies the first. 0; ERR_INCOMPATIBLE: a command, field or feature level
- * that this program does not know, or a leader of another cluster; the text names who wrote it, and the caller stops
- * with exit 4. ERR_CORRUPT: no command at all. */
+/* Decodes one command of a log entry into the batch (command.h), for state_apply. A replica admits all commands of an
+ * entry before it applies the first. ERR_INCOMPATIBLE: this program does not know the command, a field or the feature
+ * level, or the leader belongs to another cluster. The text then names the writer, and the caller exits with 4.
+ * ERR_CORRUPT: the bytes are no command. */
 int state_admit(const struct state *state, struct command_batch *batch, const uint8_t *data, size_t len,
                 struct err *err);
 
@@ -270,8 +270,8 @@ int state_admit(const struct state *state, struct command_batch *batch, const ui
 int state_apply(struct state *state, uint64_t index, uint32_t n, const struct command *command, struct outcome *outcome,
                 struct effects *effects, struct err *err);
 
-/* Both, for one committed command by itself: for a state that follows the log without being a replica's. Clears
- * `batch`. */
+/* Admits and applies one committed command, and clears `batch`. It serves states that follow the log outside a
+ * replica. */
 int state_follow(struct state *state, struct command_batch *batch, uint64_t index, uint32_t n, const uint8_t *data,
                  size_t len, struct outcome *outcome, struct effects *effects, struct err *err);
 
@@ -283,7 +283,7 @@ struct slot_before {
     bool existed;
     uint8_t result;
 };
-/* A record that a command made or changed, with something of what it was before. A service keeps that itself. */
+/* A record that a command made or changed, with some of its earlier fields. A service has those in service.before. */
 struct touched_record {
     enum record_kind kind;
     union {
@@ -292,27 +292,29 @@ struct touched_record {
     } before;
     void *record;
 };
-/* Returns those of the last command, in the same order on every master. Ask right after state_apply. */
+/* Returns the records that the last command changed, in the same order on every master. Call it right after
+ * state_apply. */
 const struct touched_record *state_changed(const struct state *state, size_t *ret_count);
 
 /* Canonical bytes of the whole state (snapshot.h), and back. One state, one byte string. */
 int state_snapshot(const struct state *state, struct buf *ret);
 int state_restore(struct state *state, const uint8_t *data, size_t len, struct err *err);
 
-/* The same bit by bit, while the state goes on changing: what is written is the state as it is at the call of begin.
- * Its records come in the order in which they are met, so the bytes are not canonical; the state restored from them is.
- * One at a time; no command may be half applied. Memory: the encoding of the records that change meanwhile, until more
- * has handed it out; at most that of the whole state. A restore ends it. */
+/* Begins an incremental snapshot of the state as it is now, while commands go on changing it. The order of its records
+ * varies, so its bytes are not canonical, but they restore the same state. Only one may be under way, and no command
+ * may be half applied. Records that change meanwhile are kept encoded until state_snapshot_more hands them out. That
+ * takes at most the encoded size of the state. A restore cancels the snapshot. */
 void state_snapshot_begin(struct state *state);
-/* Appends what waits, and then further records until at least `bytes` bytes were appended or all are written; *ret_end
- * says that these were the last. The time it takes is that of encoding `bytes` and one record. ERR_CLOSED: none is
- * under way; ERR_LIMIT: `ret` is full, and the snapshot is spoilt (end it). */
+/* Appends the records that were saved before a change, and then further ones, until it has appended at least `bytes`.
+ * *ret_end says that the snapshot is complete. It takes as long as encoding `bytes` and one more record. ERR_CLOSED: no
+ * snapshot is under way. ERR_LIMIT: `ret` is full, and the caller must cancel the snapshot. */
 int state_snapshot_more(struct state *state, size_t bytes, struct buf *ret, bool *ret_end);
-/* Gives up what is under way; harmless otherwise. */
+/* Cancels the snapshot that is under way, if there is one. */
 void state_snapshot_end(struct state *state);
 bool state_snapshot_active(const struct state *state);
 
-/* Restoring bit by bit, aside: any thread may do this, for a loader shares nothing with any other state. */
+/* A loader restores a snapshot incrementally into a separate state. Any thread may use it, because it shares nothing
+ * with other states. */
 struct state_loader; /* opaque */
 struct state_loader *state_loader_new(void);
 /* The next bytes, in pieces of any size. ERR_CORRUPT, ERR_INCOMPATIBLE, ERR_NOMEM; then the loader can only be freed.
@@ -320,7 +322,8 @@ struct state_loader *state_loader_new(void);
 int state_loader_data(struct state_loader *loader, const uint8_t *data, size_t len, struct err *err);
 /* There are no more bytes. 0: all of it is there and every invariant holds. */
 int state_loader_end(struct state_loader *loader, struct err *err);
-/* After state_loader_end said 0: `state` becomes what was loaded, in no time; what it was goes with the loader. */
+/* Swaps the loaded state into `state` in constant time. state_loader_end must have returned 0. The old state is freed
+ * with the loader. */
 void state_loader_swap(struct state_loader *loader, struct state *state);
 void state_loader_free(struct state_loader *loader); /* NULL is harmless */
 /* The last leader_started of what was loaded; its index is 0 before the first. */
@@ -415,7 +418,7 @@ uint32_t task_role(const struct task *task);
 struct resources task_resources(const struct task *task);
 /* The mesos.v1.TaskInfo, until it is confirmed; empty afterwards. Borrowed until the next command. */
 struct bytes task_info(const struct task *task);
-/* The mesos.v1.Task with what readers want besides; may be empty. Borrowed likewise. */
+/* Returns a mesos.v1.Task with the fields that the record lacks. It may be empty, and is borrowed likewise. */
 struct bytes task_view(const struct task *task);
 uint64_t task_kill_grace_ms(const struct task *task); /* STATE_GRACE_DEFAULT: the task's own; once completed always */
 uint64_t task_completed_seq(const struct task *task); /* place in the order of completions; 0: not completed */
@@ -433,11 +436,11 @@ bool task_kill_wanted(const struct state *state, const struct task *task);
 bool framework_can(const struct framework *framework, uint32_t capability);
 /* Index of a role, or -1. */
 int framework_role(const struct framework *framework, const char *role);
-/* By an operator: for the state nothing runs there any more. */
+/* Whether an operator has marked the agent gone or forgotten. The state then assumes that nothing runs there. */
 bool agent_given_up(const struct agent *agent);
 /* Would the agent's free resources, and its room for port ranges, take this? */
 bool agent_fits(const struct agent *agent, const struct resources *wanted);
-/* Its tasks hold more of something than it has: it came back with less. */
+/* Whether its tasks hold more of a resource than it has, because it registered again with less. */
 bool agent_overcommitted(const struct agent *agent);
 /* What remains of total when used is taken out, into `ret` (initialised; its old content is freed). */
 void agent_free_resources(const struct agent *agent, struct resources *ret);

@@ -2,9 +2,9 @@
  * The inside of struct state, for the files of the pure core only: records, their indexes, and the few functions
  * through which every change goes. Nobody else includes this.
  *
- * Each function below keeps the indexes, sums and counters in step and notes the record as touched; state_settle then
- * gives every touched record its new hash, once a command. A record is touched *before* the first of its fields that
- * are encoded changes: a snapshot that is under way takes the record as it was. */
+ * Each function below keeps the indexes, sums and counters in step, and marks the record as touched. After each
+ * command, state_settle hashes the touched records again. A record must be touched *before* any encoded field changes,
+ * so that a running snapshot can save its old content. */
 #ifndef CONCLAVE_SCHEDULER_STATE_PRIVATE_H
 #define CONCLAVE_SCHEDULER_STATE_PRIVATE_H
 
@@ -27,8 +27,8 @@ struct scratch { /* for the encoding of one record */
     size_t cap;
 };
 
-/* The status that the command which is being applied brought, as it came: its record is hashed with it at the end of
- * the command, and need not be put together again for that. */
+/* The TaskStatus of the current command, as it arrived. The task is hashed with it when the command ends, which saves
+ * rebuilding it from the compact form. */
 struct told_status {
     const struct task *task; /* NULL: none */
     struct bytes status;     /* borrowed from the command */
@@ -100,13 +100,14 @@ char *text_copy(const char *text); /* CHECKs memory; NULL gives "" */
 void text_set(char **text, const char *value);
 void bytes_set(struct bytes *bytes, const uint8_t *data, size_t len);
 void bytes_done(struct bytes *bytes);
-/* Room for so many bytes; what was there is lost, or the first `len` bytes of it are kept. */
+/* Both make room for `room` bytes. scratch_reserve discards the content, and scratch_grow keeps the first `len`
+ * bytes. */
 uint8_t *scratch_reserve(struct scratch *scratch, size_t room);
 uint8_t *scratch_grow(struct scratch *scratch, size_t len, size_t room);
 void hash_store(struct hash128 hash, uint8_t ret[16]); /* low half first */
 
 /* ---- state.c: life ---- */
-/* Each becomes what the other was; a snapshot that is under way in either is given up. */
+/* Swaps two states, and cancels any snapshot that is under way in them. */
 void state_swap(struct state *a, struct state *b);
 
 /* ---- lookup.c: indexes ---- */
@@ -120,7 +121,7 @@ struct framework *framework_find(const struct state *state, const char *id);
 struct task *task_find(const struct state *state, uint32_t framework, const char *id);
 
 /* ---- task_storage.c: what a task owns outside its record ---- */
-/* Once in its life: id, number of its role, name (without its NUL) and resources, which are copied. */
+/* Copies the id, the role's number, the name (without its NUL) and the resources into a new task. Call it only once. */
 void task_launch_set(struct state *state, struct task *task, const char *id, uint32_t role, struct bytes name,
                      const struct resources *resources);
 /* The canonical bytes of its resources (wire/resources.h): these two, one behind the other; borrowed. */
@@ -137,9 +138,9 @@ void ended_drop(struct agent *agent, uint32_t framework);
 bool ended_sound(const struct agent *agent); /* the counts are those of its tasks */
 
 /* ---- task_status.c ---- */
-/* Takes the status of an update whose uuid the task has already; it is confirmed. */
+/* Stores the status of an update. The task must be confirmed, and must already have the update's uuid. */
 void task_status_set(struct state *state, struct task *task, const uint8_t *data, size_t len);
-/* For a confirmed task that is about to be completed: its status needs its agent's record no more. */
+/* Makes a confirmed task's status independent of its agent's record. Call it before the task is completed. */
 void task_status_complete(struct state *state, struct task *task);
 
 /* ---- change.c: changes ---- */
@@ -161,8 +162,8 @@ void agent_forget(struct state *state, struct agent *agent);
 void agent_set_status(struct state *state, struct agent *agent, enum agent_status status);
 void framework_set_status(struct state *state, struct framework *framework, enum framework_status status);
 
-/* State that apply gives by itself: no uuid, no status. `reason_text` may be NULL. What was unacknowledged is so no
- * more: the agent reports it again, and then it counts as new. */
+/* Gives the task a master-generated state, without uuid or status. `reason_text` may be NULL. An unacknowledged update
+ * is discarded. It counts as new when the agent repeats it. */
 void task_set_generated(struct state *state, struct task *task, uint32_t new_state, int mesos_reason,
                         const char *reason_text, uint64_t wall_ms);
 /* State that the agent reported; clears reason and message, leaves uuid and status to the caller. */
@@ -171,9 +172,9 @@ void task_set_state(struct state *state, struct task *task, uint32_t new_state, 
 bool task_release(struct state *state, struct task *task);
 /* Its launch is known to have reached the agent: TaskInfo is needed no more. */
 void task_confirm(struct state *state, struct task *task);
-/* Into the history; its state is terminal, its resources have been released. */
+/* Moves a task into the history. Its state must be terminal, and its resources released. */
 void task_complete(struct state *state, struct task *task);
-/* The removal of its framework has still to touch it. */
+/* Whether its framework is removed, and the sweep has not reached the task yet. */
 bool task_unswept(const struct state *state, const struct task *task);
 void task_forget(struct state *state, struct task *task); /* completed: out of the history and the state */
 /* Its slot keeps it no more. If it is completed it is forgotten. */
@@ -192,7 +193,7 @@ void task_touch(struct state *state, struct task *task);
 void *tally_touch(struct state *state, enum record_kind kind, uint64_t number);
 void *tally_forget(struct state *state, enum record_kind kind, uint64_t number);
 void state_settle(struct state *state);
-/* Can it be counted among what the agent's tasks hold, be it more than the agent has? */
+/* Whether the agent's sum of used resources can hold these too. The sum may exceed what the agent has. */
 bool agent_counts(const struct agent *agent, const struct resources *taken);
 bool framework_fits(const struct framework *framework, const struct resources *wanted);
 
@@ -200,7 +201,7 @@ bool framework_fits(const struct framework *framework, const struct resources *w
 struct role *role_get(const struct state *state, uint32_t number);
 struct role *role_find(const struct state *state, const char *name);
 uint32_t role_depth(const char *name); /* how many records it may need: its own, and of those above */
-/* One use more of the role, which is made if it is the first; and one use less. */
+/* These count a role's uses up and down. The first use creates its record, and the end of the last one drops it. */
 struct role *role_use(struct state *state, const char *name);
 void role_leave(struct state *state, uint32_t number);
 /* What the tasks under a role hold counts for it and for all above it. */
@@ -229,11 +230,12 @@ const char *members_fault(const struct state *state);
 /* NULL, or what is wrong (static text). */
 const char *globals_fault(const struct state *state);
 const char *agent_fault(const struct state *state, const struct agent *agent);
-/* With all its tasks counted in: NULL, or that a task was launched which the agent should not have got. */
+/* Returns a fault if a task was launched that the agent should not have got, or NULL. All its tasks must have
+ * joined. */
 const char *agent_use_fault(const struct agent *agent);
 const char *framework_fault(const struct state *state, const struct framework *framework);
 const char *role_fault(const struct state *state, const struct role *role);
-/* By itself; beside its agent and framework; both. */
+/* These check a task's own fields, their consistency with its agent and framework, and both. */
 const char *task_own_fault(const struct state *state, const struct task *task);
 const char *task_place_fault(const struct state *state, const struct task *task);
 const char *task_fault(const struct state *state, const struct task *task);
@@ -244,14 +246,14 @@ int state_check_orders(const struct state *state, struct err *err);
 /* Writes the record into state->scratch->data and returns its length. `hashed`: each Mesos message is replaced by its
  * hash. */
 size_t record_bytes(const struct state *state, enum record_kind kind, const void *record, bool hashed);
-/* And what it counts for (bounds.h). */
+/* Returns the record's hash. *ret_bytes is its counted size (bounds.h). */
 struct hash128 record_hash(const struct state *state, enum record_kind kind, const void *record, uint32_t *ret_bytes);
 /* Fills a record, new (task_put) or not, from bytes that may be anything; the scratch buffers are used. ERR_CORRUPT,
  * ERR_INCOMPATIBLE: a field that this program does not have. What was taken until then stays. */
 int record_read(struct state *state, enum record_kind kind, void *record, const uint8_t *data, size_t len,
                 struct err *err);
 uint64_t record_number(const uint8_t *data, size_t len); /* the first field, 0: none */
-/* Every field of a zeroed record as it is without bytes: texts are "". */
+/* Gives each field of a zeroed record its default, so texts become "". */
 void record_begin(struct state *state, enum record_kind kind, void *record);
 /* Free what a record owns, not the record. */
 void leader_record_done(struct leader_record *leader);

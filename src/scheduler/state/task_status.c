@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The status of a task without what stands in its record and its agent's anyway: its ids and the update's uuid are most
- * of what an agent sends, and a million tasks keep theirs.
+ * Stores a TaskStatus without the fields that the task's and the agent's records already have. The ids and the uuid are
+ * most of a status, and a million tasks each keep one.
  *
- * Kept is a row of parts that gives the bytes back exactly, whatever they are: COPY, a length and so many bytes; or a
- * mark that stands for one whole field. A field is left out only if it has, byte for byte, the form that is put back.
- * The form is no part of the state: records and hashes are made of the status itself.
+ * The stored form is a sequence of parts that reproduces any status exactly. A part is either COPY with a length and
+ * that many bytes, or a mark that stands for one whole field. A field is left out only if it has, byte for byte, the
+ * form that is put back. The form is no part of the state: records and hashes are made of the status itself.
  *
  * A completed task may outlive its agent's record, so its status names the agent in full. */
 #include <string.h>
@@ -66,7 +66,7 @@ static enum part part_of_key(uint8_t key) {
                                     : PART_COPY;
 }
 
-/* Length of the field that begins here; all that is left if it is none that we can step over. */
+/* Returns the length of the first field, or `len` if it is malformed or cannot be skipped. */
 static size_t field_length(const uint8_t *data, size_t len) {
     bool short_bytes = len >= 2 && (data[0] & 0x87) == 2 && data[1] < 0x80; /* as most are */
     if (short_bytes && 2u + data[1] <= len) return 2u + data[1];

@@ -5,8 +5,8 @@
  *    canonical bytes of its resources from the first port on, behind their length; both numbers as varints;
  *  - until it is confirmed its TaskInfo, then its last status (task_status.c): a varint with its length, the bytes.
  *
- * The pool has the rest: message, view, and in one entry the name with its NUL and the bytes of the resources before
- * the first port. Copies of a service have all that in common. */
+ * The pool has the message and the view. A third entry there has the name with its NUL, and the bytes of the resources
+ * before the first port. Copies of a service have all that in common. */
 #include <stdlib.h>
 #include <string.h>
 
