@@ -273,6 +273,14 @@ static void an_update_during_an_update_returns_to_the_last_good_version(void **u
     assert_steady_and_spread("v1");
 }
 
+static void a_waiting_copy_does_not_take_the_room_that_an_update_has_made(void **unused) {
+    (void)unused;
+    put(3, SERVER("'command':'v1','max_per_machine':1"), 500);
+    (void)rig_apply(&rig, make_gone(copy(1)->agent));
+    put(3, SERVER("'command':'v2','max_per_machine':1"), 100000);
+    assert_true(web()->phase == SERVICE_STEADY && serving("v2") == 2);
+}
+
 static void the_old_copy_goes_first_if_that_is_wanted_or_needed(void **unused) {
     (void)unused;
     put(3, V1, 500);
@@ -286,6 +294,13 @@ static void the_old_copy_goes_first_if_that_is_wanted_or_needed(void **unused) {
 /* ---- jobs ---- */
 
 #define JOB(command, more) "{'command':'" command "','schedule':{'cron':'* * * * *'" more "}}"
+
+static void an_update_mends_a_run_that_finds_no_machine(void **unused) {
+    (void)unused;
+    put(1, "{'command':'true','resources':'cpus:100','schedule':{'cron':'* * * * *'}}", 65000);
+    put(1, JOB("true", ""), 500);
+    assert_int_equal(nth(1)->result, SLOT_FINISHED);
+}
 
 static void each_due_time_runs_once_and_the_last_runs_are_kept(void **unused) {
     (void)unused;
@@ -388,7 +403,9 @@ int main(void) {
         TEST(a_failure_while_the_old_copy_drains_brings_that_back),
         TEST(a_late_failure_takes_back_the_copies_that_were_updated),
         TEST(an_update_during_an_update_returns_to_the_last_good_version),
+        TEST(a_waiting_copy_does_not_take_the_room_that_an_update_has_made),
         TEST(the_old_copy_goes_first_if_that_is_wanted_or_needed),
+        TEST(an_update_mends_a_run_that_finds_no_machine),
         TEST(each_due_time_runs_once_and_the_last_runs_are_kept),
         TEST(only_the_latest_missed_run_is_made_up_and_none_after_a_restore),
         TEST(a_run_that_overlaps_is_skipped_or_queued_or_replaces),

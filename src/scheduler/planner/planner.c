@@ -20,7 +20,8 @@
 
 #define VISIT_SLOTS    2000
 #define VISIT_LAUNCHES 64
-#define RETRY_MS       500   /* after a refused command, and after a search that found no machine */
+#define RETRY_MS       500 /* after a refused command */
+#define ROOM_KEPT_MS   1500
 #define ZONE_LOOK_MS   60000 /* due times are recomputed at this interval, because tzdata may have changed */
 
 /* What the planner remembers of a service. Its times are monotonic. */
@@ -29,10 +30,11 @@ struct memory {
     uint32_t under_way; /* commands */
     uint64_t next_slot; /* where the next visit goes on; 0: at the first */
     uint64_t retry_ms, zone_ms;
-    uint64_t waiting_ms;            /* since when a copy has found no machine; 0: none waits */
-    uint32_t agent, looked;         /* where the search for machines stands, and how many it has seen in vain */
-    uint64_t unplaced, unplaced_ms; /* a version that fitted nowhere, and when to look again */
-    bool needed_machine;            /* in this walk over the slots */
+    uint64_t waiting_ms;    /* since when a copy has found no machine; 0: none waits */
+    uint32_t agent, looked; /* where the search for machines stands, and how many it has seen in vain */
+    uint64_t unplaced;      /* a version that fitted nowhere in this walk over the slots */
+    uint64_t room_ms;       /* until then, what an old copy frees is kept for its successor */
+    bool needed_machine;    /* in this walk over the slots */
 };
 
 struct planner {
@@ -105,6 +107,11 @@ void planner_settle(struct planner *planner, struct offer_book *book, struct pla
     if (--*(uint32_t *)slab_get(&planner->launching, ticket.agent) == 0) slab_drop(&planner->launching, ticket.agent);
 }
 
+/* Other slots must not take the place of an old copy that ends before its successor is launched. */
+static void room_keep(struct visit *v, const struct slot *slot) {
+    if (slot->old_task && !slot->task) v->memory->room_ms = v->view->mono_ms + ROOM_KEPT_MS;
+}
+
 static void step_add(struct visit *v, enum step what, const struct slot *slot) {
     CHECK(v->step_count < SERVICE_STEP_SLOTS);
     Conclave__Log__Step *step = &v->steps[v->step_count++];
@@ -112,6 +119,7 @@ static void step_add(struct visit *v, enum step what, const struct slot *slot) {
     step->what = (char *)step_name(what);
     step->has_slot = slot != NULL;
     step->slot = slot ? slot->number : 0;
+    if (slot && (what == STEP_make_room || what == STEP_withdraw)) room_keep(v, slot);
 }
 
 static bool steps_propose(struct visit *v) {
@@ -174,7 +182,6 @@ static bool fits_in_old_place(const struct visit *v, const struct slot *slot) {
 static void search_failed(struct visit *v) {
     v->memory->looked = 0;
     v->memory->unplaced = v->launches[0]->version;
-    v->memory->unplaced_ms = v->view->mono_ms + RETRY_MS;
     for (unsigned i = 0; i < v->launch_count && waited_ms(v) >= PLANNER_PATIENCE_MS; i++)
         if (fits_in_old_place(v, v->launches[i])) step_add(v, STEP_make_room, v->launches[i]);
 }
@@ -234,9 +241,9 @@ static void job_plan(struct visit *v) {
 
 /* Notes a slot that needs a machine. False: it has to wait for the next visit. */
 static bool launch_note(struct visit *v, const struct slot *slot) {
-    bool in_vain = slot->version == v->memory->unplaced && v->view->mono_ms < v->memory->unplaced_ms;
+    bool waits = slot->version == v->memory->unplaced || v->view->mono_ms < v->memory->room_ms;
     v->memory->needed_machine = true;
-    if (v->view->agents_return || (in_vain && !slot->replace_ms)) return true;
+    if (v->view->agents_return || (waits && !slot->replace_ms)) return true;
     if (v->launch_count == VISIT_LAUNCHES || (v->launch_count && v->launches[0]->version != slot->version))
         return false;
     v->launches[v->launch_count++] = slot;
@@ -252,12 +259,14 @@ static void slots_look(struct visit *v) {
         slot = service_slot_after(v->service, NULL);
         if (!v->memory->needed_machine) v->memory->waiting_ms = 0;
         v->memory->needed_machine = false;
+        v->memory->unplaced = 0;
     }
     for (unsigned n = 0; slot && n < VISIT_SLOTS && v->step_count + VISIT_LAUNCHES < SERVICE_STEP_SLOTS; n++) {
         enum step step = slot_step(state, slot, v->view->cluster_ms);
         if (step == STEP_launch && !launch_note(v, slot)) break;
         if (step == STEP_begin && replacing++ >= most) step = STEP_none;
         if (step != STEP_launch && step != STEP_none) step_add(v, step, slot);
+        if (slot->old_stop_ms && slot->old_stop_ms <= v->view->cluster_ms) room_keep(v, slot);
         v->planner->work++;
         slot = service_slot_after(v->service, slot);
     }

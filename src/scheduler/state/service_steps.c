@@ -65,6 +65,7 @@ static enum step unwanted_step(const struct look *l) {
 
 /* A run waits until all earlier ones have ended: invariant runs_do_not_overlap. */
 static enum step run_step(const struct look *l) {
+    if (l->outdated && !l->slot->task && l->slot->result == SLOT_OPEN) return STEP_retarget; /* an update may mend it */
     if (launch_step(l) == STEP_none) return STEP_none;
     for (const struct slot *run = NULL; l->service->open > 1 && (run = service_slot_after(l->service, run)) != l->slot;)
         if (run->result == SLOT_OPEN) return STEP_none;
