@@ -13,13 +13,13 @@
 
 void output_trim_open(struct output_trim *t, const char *sandbox, uint64_t keep, uint64_t now_ms) {
     static const char *const names[OUTPUT_FILES] = {"stdout", "stderr"};
-    char path[256];
+    int directory = open(sandbox, O_PATH | O_DIRECTORY | O_CLOEXEC);
     *t = (struct output_trim){
         .keep = keep, .looked_ms = now_ms, .next_ms = now_ms + OUTPUT_PAUSE_MIN_MS, .pause_ms = OUTPUT_PAUSE_MIN_MS};
-    for (int i = 0; i < OUTPUT_FILES; i++) {
-        (void)snprintf(path, sizeof path, "%s/%s", sandbox, names[i]);
-        t->files[i].fd = keep ? open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_NOCTTY | O_CLOEXEC, 0644) : -1;
-    }
+    for (int i = 0; i < OUTPUT_FILES; i++)
+        t->files[i].fd =
+            keep ? openat(directory, names[i], O_RDWR | O_CREAT | O_NOFOLLOW | O_NOCTTY | O_CLOEXEC, 0644) : -1;
+    if (directory >= 0) (void)close(directory);
 }
 
 int output_trim_wait_ms(const struct output_trim *t, uint64_t now_ms) {

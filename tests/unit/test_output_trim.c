@@ -14,16 +14,16 @@
 
 #define KEEP (64u << 10)
 
-static char directory[64];
+static char directory[260]; /* a long task id makes a long path */
 static struct output_trim trim;
 static int writer;
 
 static int setup(void **state) {
     (void)state;
-    (void)snprintf(directory, sizeof directory, "/tmp/conclave-output-XXXXXX");
+    (void)snprintf(directory, sizeof directory, "/tmp/conclave-output-%0230d-XXXXXX", 0);
     if (!mkdtemp(directory)) return -1;
     output_trim_open(&trim, directory, KEEP, 1000);
-    char path[96];
+    char path[300];
     (void)snprintf(path, sizeof path, "%s/stdout", directory);
     writer = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
     return writer >= 0 ? 0 : -1;
