@@ -193,9 +193,9 @@ static int file_rewrite(struct journal *j, struct err *err) {
     return 0;
 }
 
-/* Goes on in the file as it is, if it has room and nothing but zeroes behind its last good group. */
+/* Goes on in the file as it is, if only zeroes follow its last good group. So an agent starts on a full disk. */
 static bool file_continue(struct journal *j, const struct buf *file) {
-    if (file->len < JOURNAL_FILE_BYTES || j->end > file->len / 2) return false;
+    if (file->len < JOURNAL_FILE_BYTES) return false;
     for (size_t at = j->end; at < file->len; at++)
         if (file->data[at]) return false; /* a torn write: cut it by writing the file anew */
     j->fd = openat(j->dir_fd, j->name, O_RDWR | O_CLOEXEC);

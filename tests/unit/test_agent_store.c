@@ -187,6 +187,26 @@ static void a_synced_launch_is_known_after_a_restart(void **state) {
     (void)close(fd);
 }
 
+static void a_journal_that_is_over_half_full_is_opened_without_a_new_file(void **state) {
+    (void)state;
+    struct journal *j;
+    struct stat before, after;
+    int fd = dir_fd();
+    assert_int_equal(journal_open(fd, "j", &j, &err), 0);
+    for (unsigned i = 0; i < JOURNAL_FILE_BYTES / 45; i++) {
+        struct launch_key key = key_of(i);
+        assert_int_equal(journal_start(j, &key), 0);
+    }
+    assert_int_equal(journal_sync(j, &err), 0);
+    journal_close(j);
+    assert_int_equal(fstatat(fd, "j", &before, 0), 0);
+    assert_int_equal(journal_open(fd, "j", &j, &err), 0);
+    assert_int_equal(fstatat(fd, "j", &after, 0), 0);
+    assert_int_equal(before.st_ino, after.st_ino);
+    journal_close(j);
+    (void)close(fd);
+}
+
 /* Two synced groups; returns the length of the first and of both. */
 static void two_groups(int fd, size_t *ret_first, size_t *ret_both) {
     struct journal *j;
@@ -602,6 +622,7 @@ int main(void) {
         T(another_boot_id_shows_as_a_reboot_until_it_is_saved),
         T(a_new_boot_id_needs_no_room_on_the_disk),
         T(a_synced_launch_is_known_after_a_restart),
+        T(a_journal_that_is_over_half_full_is_opened_without_a_new_file),
         T(a_journal_torn_at_each_byte_keeps_what_was_synced_before),
         T(a_flipped_bit_before_a_good_group_is_refused_with_its_place),
         T(a_full_journal_is_rewritten_and_keeps_everything_that_matters),
