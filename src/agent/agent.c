@@ -73,6 +73,8 @@ static void on_welcome(void *ctx) {
     struct agent_process *a = ctx;
     dns_linked(a->dns, true);
     engine_report_all(a->engine);
+    if (a->incarnation != a->store.fence.incarnation) engine_report_again(a->engine);
+    a->incarnation = a->store.fence.incarnation;
 }
 
 static void on_lost(void *ctx) {
@@ -274,6 +276,7 @@ static int masters_open(struct agent_process *a, struct err *err) {
         .on_fatal = on_masters_fatal,
         .ctx = a,
     };
+    a->incarnation = a->store.fence.incarnation;
     return master_link_open(&options, &a->masters, err);
 }
 

@@ -267,6 +267,11 @@ void engine_report_all(struct engine *e) {
     reporter_all(e->reporter);
 }
 
+void engine_report_again(struct engine *e) {
+    for (struct instance *task = NULL; (task = task_table_next(e->tasks, task));)
+        if (!engine_task_busy(task)) reporter_repeat(e->reporter, task);
+}
+
 /* ---- what is known ---- */
 
 bool engine_task_busy(const struct instance *task) {

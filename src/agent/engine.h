@@ -71,6 +71,8 @@ void engine_ack(struct engine *e, const struct launch_key *key, const uint8_t uu
 void engine_pump(struct engine *e);
 /* A new leader has sent its Welcome: the first update of every task is due again. */
 void engine_report_all(struct engine *e);
+/* Sends the last acknowledged updates again. A restored cluster has forgotten those since its back-up. */
+void engine_report_again(struct engine *e);
 
 /* The digest of link.proto, over the tasks that have sent updates and have had all of them acknowledged. */
 struct hash128 engine_digest(const struct engine *e);

@@ -66,6 +66,18 @@ static void a_leader_with_a_lower_fence_is_not_obeyed(void **state) {
     master_close(&other);
 }
 
+static void a_restored_cluster_hears_again_what_the_lost_one_acknowledged(void **state) {
+    (void)state;
+    master_launch(&master, "t0", 1, "sleep 60");
+    AWAIT(agent_metric("acknowledgements_total"), 1);
+    unsigned times = master_report(&master, "t0", TASK_RUNNING)->times;
+    master.incarnation++;
+    master_cut(&master);
+    AWAIT(master_report(&master, "t0", TASK_RUNNING)->times, times + 1);
+    master_kill(&master, "t0", 1, 0);
+    AWAIT(master_count(&master, TASK_KILLED), 1);
+}
+
 static void another_cluster_is_not_obeyed(void **state) {
     (void)state;
     master_open(&other, 99);
@@ -277,6 +289,7 @@ int main(int argc, char **argv) {
     if (argc > 1) cmocka_set_test_filter(argv[1]);
     const struct CMUnitTest tests[] = {
         T(a_leader_with_a_lower_fence_is_not_obeyed),
+        T(a_restored_cluster_hears_again_what_the_lost_one_acknowledged),
         T(another_cluster_is_not_obeyed),
         T(a_master_that_its_leader_never_named_ends_no_agent),
         T(a_new_leader_told_on_the_warm_link_is_taken_at_once),
