@@ -21,16 +21,17 @@
 struct merge {
     struct agents *a;
     struct agent_link *l;
+    bool refused; /* the log did not take what the merge found */
 };
 
-static void merge_vanished(struct agents *a, const struct task *task) {
+static int merge_vanished(struct agents *a, const struct task *task) {
     const struct framework *f = state_framework(a->lead->state, task->framework);
     Conclave__Log__LaunchId id = agents_launch_id(task->launch);
-    if (!f) return;
-    (void)leader_propose(
+    if (!f) return 0;
+    return leader_propose(
         a->lead, NULL,
         COMMAND(task_vanished, .agent = task->agent, .framework_id = f->id, .task_id = task->id, .launch = &id), NULL,
-        NULL); /* after a refusal the next Hello finds it again */
+        NULL);
 }
 
 static void merge_verdict_follow(void *ctx, enum merge_verdict verdict, const struct task *task,
@@ -42,7 +43,7 @@ static void merge_verdict_follow(void *ctx, enum merge_verdict verdict, const st
         agents_send_launch(merge->a, task);
         break;
     case MERGE_VANISHED:
-        merge_vanished(merge->a, task);
+        if (merge_vanished(merge->a, task)) merge->refused = true;
         break;
     case MERGE_SEND_KILL:
         agents_send_kill(merge->a, task);
@@ -73,6 +74,7 @@ void agents_merge(struct agents *a, struct agent_link *l, Conclave__Link__TaskKe
     if (agent && rows)
         merge_agent_tasks(a->lead->state, agent, rows, rows_from_keys(keys, n, rows), merge_verdict_follow, &merge);
     free(rows);
+    if (merge.refused) link_close(l->link); /* its next Hello merges again */
 }
 
 static int number_order(const void *a, const void *b) {

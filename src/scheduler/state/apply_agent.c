@@ -76,6 +76,9 @@ static void agent_back(struct apply *a, struct agent *agent, bool rebooted) {
         task_set_generated(a->state, task, task->latest_state, MESOS_REASON_AGENT_REREGISTERED, "Agent is back",
                            a->wall_ms);
         if (heard) effect_task(a, EFFECT_UPDATE, task);
+        /* The agent may have had its link all along, and then no Hello makes up for the orders that were held back. */
+        enum obligation owed = obligation_of_task(a->state, task);
+        if (owed != OWES_NOTHING) effect_task(a, owed == OWES_KILL ? EFFECT_KILL : EFFECT_LAUNCH, task);
     }
 }
 
