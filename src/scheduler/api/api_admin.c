@@ -192,7 +192,7 @@ void admin_status(struct call *call) {
 
 void admin_hash(struct call *call) {
     struct leader *lead = call->lead;
-    uint64_t applied = state_applied_index(lead->state), index = applied, oldest = applied;
+    uint64_t applied = call->parts->applied.entry, index = applied, oldest = applied;
     struct hash128 hash;
     while (applied_hash_at(&call->parts->applied, oldest - 1, &hash))
         oldest--;

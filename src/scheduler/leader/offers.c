@@ -211,8 +211,8 @@ void offers_of_agent(const struct offers *o, uint32_t agent, struct resources *r
     if (offered) resources_copy(ret, offered);
 }
 
-const struct offer *offers_after(const struct offers *o, uint64_t number) {
-    size_t place = book_place(&o->book, number + 1);
+const struct offer *offers_from(const struct offers *o, uint64_t number) {
+    size_t place = book_place(&o->book, number);
     return place < o->book.count ? o->book.items[place] : NULL;
 }
 

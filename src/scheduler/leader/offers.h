@@ -63,8 +63,8 @@ struct offer_book *offers_book(struct offers *o);
 uint64_t offers_outstanding(const struct offers *o);
 /* Sums up what is offered of one agent now. The caller owns the result (resources_done). */
 void offers_of_agent(const struct offers *o, uint32_t agent, struct resources *ret);
-/* Returns the outstanding offer with the next higher number, or NULL. */
-const struct offer *offers_after(const struct offers *o, uint64_t number);
+/* Returns the outstanding offer with this number or the next higher one, or NULL. */
+const struct offer *offers_from(const struct offers *o, uint64_t number);
 /* Returns the milliseconds from `current` to the first offer of this term, or -1. */
 int64_t offers_first_ms(const struct offers *o);
 

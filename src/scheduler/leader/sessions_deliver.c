@@ -137,7 +137,7 @@ static enum step asked_step(struct session *session) {
     if (!notes_first(&session->asked, &note)) return STEP_DONE;
     enum step step = STEP_DONE;
     if (note.kind == NOTE_ALL) {
-        session->all_waits = false;
+        if (session->all_shown == 0) session->all_waits = false;
         step = walk_step(session, &session->all_shown, true);
         if (step == STEP_DONE) session->all_shown = 0;
     } else if (note_send(session, &note) == ERR_BUSY) {

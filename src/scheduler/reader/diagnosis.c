@@ -5,10 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "scheduler/state/bounds.h"
 #include "scheduler/state/service_steps.h"
 
 #define REASON_BYTES   4096
 #define MESSAGE_BYTES  300
+#define LAUNCH_BYTES   1024
 #define STATUS_ARENA   (4u << 20)
 #define SETTLED_MS     60000   /* a copy that failed repeatedly has left its crash loop when it is ready for so long */
 #define ROLLED_BACK_MS 3600000 /* a failed update counts as trouble for so long */
@@ -160,6 +162,9 @@ static const char *clock_trouble(const struct exam *e) {
 static const char *room_trouble(const struct exam *e) {
     bool grows = e->service->slot_count < e->service->count || e->service->next_due || e->unplaced.count;
     const char *full = grows ? slot_growth_refusal(e->view->state) : NULL;
+    if (!full && e->unplaced.count) /* a launch holds its specification up to twice */
+        full = growth_refusal(e->view->state, state_framework(e->view->state, e->service->framework),
+                              2 * e->wanted->spec.len + LAUNCH_BYTES);
     if (!full) return NULL;
     SAY(e, "%s", full);
     return "waiting";

@@ -97,9 +97,9 @@ static bool framework_copy(struct soft *s, const struct soft_sources *from) {
 }
 
 static bool offer_copy(struct soft *s, const struct soft_sources *from) {
-    const struct offer *offer = offers_after(from->offers, s->next_number);
+    const struct offer *offer = offers_from(from->offers, s->next_number);
     if (!offer) return false;
-    s->next_number = offer->number;
+    s->next_number = offer->number + 1;
     const struct soft_framework *f = soft_framework(s, offer->framework);
     if (f->connected) resources_sum_add(&s->frameworks[f - s->frameworks].offered, &offer->resources);
     return true;
