@@ -167,7 +167,7 @@ static void on_strays_timer(uv_timer_t *timer) {
     if (a->strays.n == 0) (void)uv_timer_stop(timer);
 }
 
-/* Control groups are no part of the directory, so who removes that must know which ones to remove with it. */
+/* Lists the control groups in meta/groups, so that whoever removes the work directory can remove them too. */
 static void groups_note(struct agent_process *a) {
     char text[SPEC_CGROUPS_MAX * (CGROUP_PATH_MAX + 1) + 1] = "";
     size_t len = 0;

@@ -163,7 +163,7 @@ static void v2_limit(const struct cgroup *c, const struct spec *spec) {
     if (spec->pids) file_write_u64(dir, "pids.max", spec->pids);
 }
 
-/* With its parent, which may have been cleared away as empty since the agent made it. */
+/* Makes the directory and, if needed, its parent. The parent may have been removed while it was empty. */
 static bool dir_make(const char *path) {
     char parent[CGROUP_PATH_MAX];
     if (mkdir(path, 0755) == 0 || errno == EEXIST) return true;
@@ -174,7 +174,7 @@ static bool dir_make(const char *path) {
     return (mkdir(parent, 0755) == 0 || errno == EEXIST) && (mkdir(path, 0755) == 0 || errno == EEXIST);
 }
 
-/* The directories that `spec` names and `there` finds or makes. */
+/* Collects the directories of `spec` for which `there` succeeds. That callback either finds or makes one. */
 static void parts_take(struct cgroup *c, const struct spec *spec, bool (*there)(const char *path)) {
     *c = (struct cgroup){.ops = &none_ops};
     for (size_t i = 0; i < spec->cgroup_n; i++) {

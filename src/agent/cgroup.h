@@ -40,7 +40,7 @@ void cgroup_host_find(const char *root, const char *self, const char *name, stru
 
 /* Removes the agent's own parent directories, where no task is left in them, and releases them. */
 void cgroup_host_leave(struct cgroup_host *h);
-/* Only releases them: others are held in their place. */
+/* Releases the directories without removing them. The caller holds other ones instead. */
 void cgroup_host_release(struct cgroup_host *h);
 
 struct cgroup { /* of one task, in the shim; the fields are private */
@@ -56,14 +56,14 @@ struct cgroup { /* of one task, in the shim; the fields are private */
 /* v1, v2 and none behind one face. */
 struct cgroup_ops {
     const char *name;
-    /* As fork(2). The child is in the group when the parent returns, so it must wait for a word of the parent. A group
-     * that does not take it limits nothing. For a process with one thread. */
+    /* As fork(2). The child is in the group when the parent returns, so it must wait for the parent's go-ahead. If a
+     * group refuses the child, its limits do not apply. The caller must be single-threaded. */
     pid_t (*fork)(const struct cgroup *c);
     bool (*oom)(struct cgroup *c);    /* was a process killed for memory */
     void (*remove)(struct cgroup *c); /* with the groups that the task made below */
 };
 
-/* Called when the task's own group is removed: the one around it goes too where nobody needs it (cgroup_base.h). */
+/* Removes the parent group if it is unused (cgroup_base.h). The shim calls it after removing the task's group. */
 void cgroup_leave(const struct cgroup *c);
 
 /* Removes one group with those below: a task may have made some, as a container runtime does. Waits a second at most

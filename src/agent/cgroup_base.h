@@ -9,7 +9,7 @@
 int cgroup_base_hold(const char *dir);
 /* Removes the group if no agent holds it and no task is in it. */
 void cgroup_base_remove(const char *dir);
-/* The same with the groups of tasks whose shims were killed: for an agent that never comes back. */
+/* Does the same, and also removes the groups that killed shims left. It cleans up after an agent that is gone. */
 void cgroup_base_clear(const char *dir);
 
 #endif

@@ -117,7 +117,7 @@ static void v1_find(struct cgroup_host *h, const char *root, const char *self, c
     if (h->n) h->version = 1;
 }
 
-/* The number in a file of one; the greatest for "max" and where there is none. */
+/* Reads a file that holds one number. Returns UINT64_MAX for "max" or a missing file. */
 static uint64_t limit_read(const char *path) {
     char text[32], *end;
     (void)text_file_read(AT_FDCWD, path, text, sizeof text);
@@ -125,8 +125,8 @@ static uint64_t limit_read(const char *path) {
     return end == text ? UINT64_MAX : limit;
 }
 
-/* Shares out what the host can number, or less where our own group has a limit. The last quarter is for the host: with
- * none left nobody can log in to end what took them. */
+/* Divides up the host's process limit, or that of our own group if it is lower. A quarter stays with the host, so that
+ * an operator can still log in and stop a fork bomb. */
 static void pids_share(struct cgroup_host *h, const char *dir) {
     char own[CGROUP_PATH_MAX + 16], text[24];
     const char *const limits[] = {"/proc/sys/kernel/pid_max", "/proc/sys/kernel/threads-max", own};

@@ -30,9 +30,9 @@ struct checkup { /* of one task */
     struct checkups *owner;
     struct instance *task;
     struct queue in_all;
-    uv_timer_t timer;      /* the next check; while a command is under way, its last moment */
+    uv_timer_t timer;      /* fires for the next check, or at the deadline of a running command */
     struct queue in_queue; /* line or young; empty otherwise */
-    bool young;            /* it is in that one */
+    bool young;            /* in_queue is on the list `young` */
     uint64_t began_ms;     /* the check that is under way */
     struct probe *probe;   /* one of the two is set while a check is under way */
     struct command_check *command;
@@ -96,7 +96,7 @@ static void check_end(struct checkup *u, const char *why) {
     line_move(c);
 }
 
-/* It could not be done, which says nothing about the task. */
+/* Reschedules a check that could not be made. That does not count as a failure of the task. */
 static void check_void(struct checkup *u) {
     young_leave(u);
     (void)uv_timer_start(&u->timer, on_due, u->task->health->check.interval_ms, 0);
@@ -138,7 +138,7 @@ static void on_command_done(void *ctx, const struct exit_record *record) {
     char why[WORKLOAD_WHY_MAX];
     CHECK_MAGIC(u, CHECKUP_MAGIC);
     u->command = NULL;
-    if (!record) { /* its task is ending, or has ended it */
+    if (!record) { /* the task is ending, or it has killed the check */
         check_void(u);
         return;
     }
@@ -146,7 +146,7 @@ static void on_command_done(void *ctx, const struct exit_record *record) {
     check_end(u, record->kind == EXIT_STATUS && record->code == 0 ? NULL : why);
 }
 
-/* The shim ends a command that takes too long, and says so. This one does not even do that. */
+/* Fails a check whose shim has not answered. Normally the shim itself kills a slow command and reports the timeout. */
 static void on_command_late(uv_timer_t *timer) {
     struct checkup *u = timer->data;
     CHECK_MAGIC(u, CHECKUP_MAGIC);

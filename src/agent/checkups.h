@@ -3,8 +3,8 @@
  * (net/probe.h). health.h says when, and what follows from a result.
  *
  * There may be thousands of tasks. Each has at most one check at a time. A check uses the descriptor that was budgeted
- * for starting the task. CHECKUPS_AT_ONCE checks may be younger than CHECKUPS_YOUNG_MS, and all others wait in line. So
- * a burst is spread out, and checks that hang keep nobody else's away. */
+ * for starting the task. At most CHECKUPS_AT_ONCE checks run at once and the others queue, which spreads out a burst. A
+ * check stops counting after CHECKUPS_YOUNG_MS, so checks that hang do not block the queue. */
 #ifndef CONCLAVE_AGENT_CHECKUPS_H
 #define CONCLAVE_AGENT_CHECKUPS_H
 
@@ -13,14 +13,14 @@
 
 #define CHECKUPS_AT_ONCE  64
 #define CHECKUPS_YOUNG_MS 250
-#define CHECKUPS_LATE_MS  5000 /* how much later than its time a command's answer may come */
+#define CHECKUPS_LATE_MS  5000 /* a command's result may arrive this long after its timeout */
 
 struct checkups; /* opaque */
 
 struct checkups_options {
     struct net *net;
     int work_fd;
-    /* task->health has news: health_take. The task may be removed from here. */
+    /* These pass on the result of health_take. They may call checkups_remove. */
     void (*on_changed)(void *ctx, struct instance *task);
     void (*on_over)(void *ctx, struct instance *task);
     void *ctx;
@@ -33,7 +33,7 @@ void checkups_free(struct checkups *c);
 
 /* The task's command runs: it is checked from now on, if it asks for that. */
 void checkups_add(struct checkups *c, struct instance *task);
-/* Its end is wanted, or there. Harmless for one that is not checked. */
+/* Stops checking a task that is being killed or has ended. Does nothing if the task is not being checked. */
 void checkups_remove(struct checkups *c, struct instance *task);
 
 #endif

@@ -11,12 +11,12 @@
 
 struct command_check; /* opaque */
 
-/* `done` is called once, from the loop: `record` says how the command ended; NULL: the check was ended itself, and
- * says nothing. */
+/* `done` is called once, from the loop: `record` says how the command ended; it is NULL if the check itself was killed
+ * and has no result. */
 int command_check_start(uv_loop_t *loop, int work_fd, struct instance *task,
                         void (*done)(void *ctx, const struct exit_record *record), void *ctx,
                         struct command_check **ret, struct err *err);
-/* Before `done` only, which is not called any more. What runs goes on until its own time is over. */
+/* Cancels the call of `done`, and must not be used after it. The command runs on until it exits or times out. */
 void command_check_stop(struct command_check *c);
 
 #endif

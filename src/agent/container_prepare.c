@@ -41,7 +41,7 @@ static int refuse(struct preparation *p, int code, uint32_t state, int reason, c
 static int user_find(const char *name, struct plan_host *host, uint32_t *groups, size_t groups_max, struct err *err) {
     host->user = geteuid() == 0 ? name : getenv("USER");
     if (geteuid() != 0 || strcmp(name, "root") == 0) return 0;
-    if (!*name) /* never root because nobody said otherwise */
+    if (!*name) /* a missing user must not default to root */
         return err_set(err, ERR_INVALID,
                        "Nobody is named to run the task: set command.user, or user in the FrameworkInfo");
     char text[16384];

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What keeps a task's processes together on this host: PID, mount and IPC namespaces a container, whose init is the
- * shim. No file of the kernel says whether a host permits them, so the agent tries the same steps once when it starts.
- */
+ * Each container gets its own PID, mount and IPC namespaces, with the shim as init, to keep its processes together. No
+ * file of the kernel says whether a host permits them, so the agent tries the same steps once when it starts. */
 #ifndef CONCLAVE_AGENT_CONTAINMENT_H
 #define CONCLAVE_AGENT_CONTAINMENT_H
 
@@ -21,8 +20,8 @@ struct containment {
     char notice[256];           /* what the host refused; "" when nothing is missing */
 };
 
-/* Tries from the strongest to the weakest. `work` is the real path of the work directory. A /tmp or /dev/shm that holds
- * it stays the host's, or no task would find its sandbox. */
+/* Tries from the strongest to the weakest. `work` is the real path of the work directory. If it lies below /tmp or
+ * /dev/shm, that directory stays shared, because tasks must still find their sandboxes. */
 void containment_find(bool shared_tmp, const char *work, struct containment *ret);
 /* Has tasks see meta/resolv.conf of the work directory as /etc/resolv.conf, if the host permits that. */
 int containment_resolv_conf(struct containment *c, const char *work, struct err *err);
@@ -32,7 +31,7 @@ const char *containment_name(const struct containment *c);
 
 /* Whether this shim is the init of a namespace of its own, so that its end ends everything of its task. */
 bool containment_is_init(pid_t shim);
-/* The number on this host of the command that its shim knows as `inner`. 0: not known, or it has ended. */
+/* Translates the command's pid `inner` from the shim's namespace to the host's. Returns 0 if unknown or ended. */
 pid_t containment_command_pid(pid_t shim, pid_t inner);
 
 #endif

@@ -36,8 +36,8 @@ static pid_t parent_of(pid_t pid) {
     return name_end && strlen(name_end) > 4 ? (pid_t)strtol(name_end + 4, NULL, 10) : 0;
 }
 
-/* Goes from `pid`, which `process_fd` holds, up to us. A number read of /proc counts only if its process is still there
- * afterwards: while it is, the number cannot be another's. `process_fd` is closed. */
+/* Goes from `pid`, which `process_fd` holds, up to us. A pid read from /proc is trusted only if its process still
+ * exists afterwards, because then it was not reused. `process_fd` is closed. */
 static bool descends(pid_t pid, int process_fd) {
     pid_t self = getpid(), parent = 0;
     for (int i = 0; i < STEPS_MAX; i++) {

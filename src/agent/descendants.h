@@ -10,7 +10,7 @@
 bool descendants_known(void);
 
 /* Signals every descendant of this process, which must be a subreaper. Each is proved to be one before it is signalled,
- * so a number that changes hands meanwhile harms nobody. What is forked meanwhile may be missed: repeat. */
+ * so a reused pid harms no other process. What is forked meanwhile may be missed: repeat. */
 void descendants_signal(int sig);
 
 /* Kills them all, and reaps them until none is left, however long the kernel takes. */

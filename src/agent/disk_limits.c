@@ -12,7 +12,7 @@
 #include "wire/resources_use.h"
 
 #define MEASURE_PAUSE_MS 1000 /* between two measurements of one sandbox */
-#define WALKS_MAX        8    /* that rest half done; each holds two descriptors */
+#define WALKS_MAX        8    /* walks that may be suspended at once; each holds two descriptors */
 
 struct disk_limits {
     struct disk_limits_options options;
@@ -20,8 +20,8 @@ struct disk_limits {
     struct queue to_measure; /* instance.in_measure, as the next */
     struct queue half_measured;
     size_t half_n;              /* in half_measured */
-    bool measures_half;         /* what the scan has is one of those */
-    uint64_t fresh_us, half_us; /* processor time for either since both wait */
+    bool measures_half;         /* the running walk came from half_measured */
+    uint64_t fresh_us, half_us; /* CPU time spent on each queue while both had work */
 };
 
 /* In bytes; 0: it asked for none, and is not measured. */

@@ -13,8 +13,8 @@
 
 struct disk_scan;
 
-/* A piece is measured: the walk is the caller's again, and whole or not; `us`: the processor time that it took. On the
- * loop; the next piece may be begun from inside. */
+/* Hands the walk back after one piece. `whole` says whether the walk is complete, and `us` is the piece's CPU time. The
+ * callback runs on the loop and may begin the next piece. */
 typedef void disk_scan_cb(void *ctx, const struct launch_key *key, struct disk_walk *walk, bool whole, uint64_t us);
 
 int disk_scan_open(uv_loop_t *loop, disk_scan_cb *done, void *ctx, struct disk_scan **ret, struct err *err);

@@ -86,7 +86,7 @@ static const struct dirent64 *entry_next(struct disk_walk *w) {
 
 static void directory_enter(struct disk_walk *w, const struct dirent64 *e) {
     char name[sizeof e->d_name + 2];
-    /* By its own ".": that takes the right to look inside, without which there would be no way back. */
+    /* Opening "NAME/." requires search permission, which the walk needs to return through "..". */
     (void)snprintf(name, sizeof name, "%s/.", e->d_name);
     int fd = directory_open(w->fd, name);
     if (fd < 0) return;
@@ -105,7 +105,8 @@ static void top_return(struct disk_walk *w) {
         w->at = w->len = 0, (void)lseek(w->fd, 0, SEEK_END);
 }
 
-/* So deep that its place above was overwritten: found again by the number of the directory that the walk comes from. */
+/* Finds the position in the parent directory by the child's inode. A walk deeper than LEVELS has overwritten the saved
+ * position. */
 static bool place_find(struct disk_walk *w, ino_t below) {
     const struct dirent64 *e;
     while ((e = entry_next(w)) != NULL)

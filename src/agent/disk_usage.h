@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What a sandbox takes of the disk. Measured by blocks, not sizes: a sparse file takes what it has. A file with several
- * names counts once, a share for each name. Other file systems and what links point at do not count.
+ * What a sandbox takes of the disk. The walk counts allocated blocks, so holes in sparse files are free. A file's
+ * blocks are divided among its hard links, so it counts once. Other file systems and what links point at do not count.
  *
  * A walk can rest between any two entries, so that one over a million files keeps nobody waiting. It goes to any depth
- * with two descriptors and bounded memory, and finds its way back by "..". When the task moves the directory that the
- * walk is in, the walk goes on behind the top directory that this one lay in.
+ * with two descriptors and bounded memory, and finds its way back by "..". If the task moves the directory that the
+ * walk is in, the walk continues with the sandbox's next top-level entry.
  *
  * Files that a task has deleted and holds open are not seen here; the agent's watch over the free space sees them
  * (room.h). */
@@ -18,8 +18,8 @@
 
 struct disk_walk; /* opaque */
 
-/* Begins at the directory `path`. stdout and stderr at its top count for `output_keep` each at most: what is over goes
- * by itself (output_trim.h). NULL: it cannot be opened, or without memory. */
+/* Begins at the directory `path`. stdout and stderr at its top count for `output_keep` each at most: the shim frees the
+ * excess (output_trim.h). NULL: it cannot be opened, or without memory. */
 struct disk_walk *disk_walk_new(int dir_fd, const char *path, uint64_t output_keep);
 void disk_walk_free(struct disk_walk *w);
 

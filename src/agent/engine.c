@@ -87,7 +87,8 @@ static void on_turn(uv_check_t *check) {
 
 /* ---- tasks that are over ---- */
 
-/* Adds a task without a directory that has ended: its launch must not start. `uuid` NULL: a new one. */
+/* Adds an ended task that has no directory, and reports it. Its launch must not start. If `uuid` is NULL, the update
+ * gets a random one. */
 static void ended_add(struct engine *e, const struct launch_key *key, const struct workload_update *update,
                       const uint8_t *uuid) {
     struct instance *task = task_table_add(e->tasks, key, NULL);
@@ -120,7 +121,7 @@ static void forget(struct engine *e, struct instance *task) {
 
 /* ---- launch ---- */
 
-/* Fills in when the task ends by itself, and what people see of it. False: without memory. */
+/* Fills in the task's resources, time limits, health check and display fields. Returns false if memory runs out. */
 static bool describe(struct instance *task, const struct launch_task *launched) {
     const Mesos__V1__TaskInfo *info = launched->info;
     char warning[WORKLOAD_TEXT_MAX];
@@ -211,7 +212,8 @@ void engine_launch(struct engine *e, struct launch *launch) {
 
 /* ---- kill and acknowledge ---- */
 
-/* Whatever brought the order here, that launch must never start, not even if its own order comes later. */
+/* Records a kill of an unknown launch in the journal, so that the task never starts even if its LAUNCH arrives
+ * later. */
 static void unknown_kill(struct engine *e, const struct launch_key *key) {
     const struct workload_update update = {
         .state = TASK_KILLED, .reason = REASON_KILLED_DURING_LAUNCH, .text = "Killed before it was started"};
@@ -319,7 +321,7 @@ static int on_resumed(void *ctx, const char *path, const struct launch_task *lau
     if (!task) return ERR_NOMEM;
     task->updates = *updates;
     updates_init(updates);
-    (void)describe(task, launched); /* without memory people see less of it, and it goes on */
+    (void)describe(task, launched); /* if memory runs out, the task runs on with fewer details */
     lifecycle_resume(e->lifecycle, task);
     return 0;
 }
@@ -360,7 +362,7 @@ static void parts_free(struct engine *e) {
     free(e);
 }
 
-/* Only the last part has anything on the loop. */
+/* Only the last part opens libuv handles, so the others can be freed at once after a failure. */
 static int parts_open(struct engine *e, struct err *err) {
     const struct engine_options *o = &e->options;
     e->tasks = task_table_new();

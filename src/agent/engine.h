@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The agent without its network: takes orders, keeps what it owes on its own disk, and finds everything again after its
- * process has ended. Orders reach it only after the fence was judged (master_link.h). Its parts:
+ * The engine is the agent without its network. It carries out orders, saves launches and updates on disk, and recovers
+ * them after a restart. Orders reach it only after the fence was judged (master_link.h). Its parts:
  *
  *   recovery           what an earlier process has left
  *   container_prepare  from an order to a directory that a shim can run
@@ -50,10 +50,10 @@ struct engine_options {
 };
 
 struct engine_stats {
-    uint64_t launches, launches_again; /* orders; those for a launch that was known */
+    uint64_t launches, launches_again; /* all LAUNCH orders, and the duplicates among them */
 };
 
-/* Opens and takes back what is in the store: live tasks are adopted, ends are noticed, nothing is started. On failure
+/* Opens the engine and recovers the store. It adopts live tasks and reports ended ones, but starts nothing. On failure
  * *ret may be an engine that is closed already: end what else is on the loop, drain it, then engine_free. */
 int engine_open(const struct engine_options *options, struct engine **ret, struct err *err);
 /* Stops watching; tasks go on. Then run the loop until idle and call engine_free. */
@@ -62,12 +62,13 @@ void engine_free(struct engine *e);
 
 /* Starts the container, or ends its tasks with the reason why not. Takes the launch. */
 void engine_launch(struct engine *e, struct launch *launch);
-/* `grace_ms` UINT64_MAX: the task's own. */
+/* Kills the task. An unknown launch is reported as TASK_KILLED and can no longer start. A `grace_ms` of UINT64_MAX
+ * selects the task's own grace period. */
 void engine_kill(struct engine *e, const struct launch_key *key, uint64_t grace_ms);
-/* Sixteen zero bytes for a uuid acknowledge all updates of a task that has ended: the leader's log has done with it. */
+/* An all-zero uuid acknowledges every update of an ended task. The leader sends it for a task it no longer tracks. */
 void engine_ack(struct engine *e, const struct launch_key *key, const uint8_t uuid[16]);
 
-/* Sends what waits, as far as it is taken. */
+/* Sends the queued updates until the link is busy. */
 void engine_pump(struct engine *e);
 /* A new leader has sent its Welcome: the first update of every task is due again. */
 void engine_report_all(struct engine *e);

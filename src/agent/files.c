@@ -3,8 +3,8 @@
  *
  * A task may put links, pipes and devices into its sandbox, and swap them while they are looked at. So a path is opened
  * once, by openat2 with RESOLVE_BENEATH, and no name or link leads out. The opened file is checked and read through the
- * same descriptor. A file of another owner with a second name is refused: it may be a hard link to something that the
- * task itself may not read. */
+ * same descriptor. A file with several hard links and another owner is refused, because the task itself might not be
+ * allowed to read it. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -26,7 +26,8 @@ uint64_t health_first_ms(const struct health *h, uint64_t up_ms, uint64_t now_ms
     return first >= now_ms ? first : now_ms + random % spread;
 }
 
-/* Failures count once it has been well, or the grace is over. An earlier agent told neither before that. */
+/* Failures are ignored until a check has passed or the grace period is over. No health is reported before that, so
+ * HEALTH_UNKNOWN means the same after a restart of the agent. */
 static bool in_grace(const struct health *h, uint64_t up_ms, uint64_t now_ms) {
     return h->now == HEALTH_UNKNOWN && h->check.grace_ms > 0 && now_ms <= up_ms + h->check.grace_ms;
 }

@@ -11,25 +11,26 @@
 #include "agent/workload.h"
 #include "wire/health_check.h"
 
-#define HEALTH_SPREAD_MS 10000 /* over which a new agent spreads the first checks of the tasks that it finds */
+#define HEALTH_SPREAD_MS 10000 /* a restarted agent spreads its first checks over at most this time */
 
 struct health {
     struct health_check check; /* its path is kept behind this struct; the command is the shim's business */
     enum task_health now;
     uint32_t failed;            /* checks in a row */
-    char why[WORKLOAD_WHY_MAX]; /* the last check failed, or its end is wanted; one line */
+    char why[WORKLOAD_WHY_MAX]; /* one line on why the last check failed, also used for the kill */
 };
 
-/* `told`: what its framework has heard, of an agent before this one. Free it with free(). NULL: the task asks for no
- * check, or for none that could be done; or without memory. */
+/* `told` is the health that was last reported before the agent restarted. The caller frees the result with free().
+ * Returns NULL if the task has no valid health check, or if memory runs out. */
 struct health *health_new(const Mesos__V1__TaskInfo *task, enum task_health told);
 
-/* When to check a task first that runs since `up_ms`. `random` spreads those whose time has passed without an agent. */
+/* Returns the time of the first check for a task that started at `up_ms`. `random` spreads out the checks that became
+ * due while the agent was down. */
 uint64_t health_first_ms(const struct health *h, uint64_t up_ms, uint64_t now_ms, uint32_t random);
 
 enum health_news {
     HEALTH_NO_NEWS,
-    HEALTH_CHANGED, /* h->now is another one */
+    HEALTH_CHANGED, /* h->now has changed */
     HEALTH_OVER     /* it has failed too often: its end is wanted. `now` may have changed too */
 };
 

@@ -39,7 +39,7 @@ void host_watch_free(struct host_watch *h) {
     free(h);
 }
 
-/* Makes a process that ends at once, for want of a program. */
+/* Tests whether the host allows another process. The child exits at once, because its program's path is empty. */
 static int process_try(void) {
     char *const none[] = {NULL};
     pid_t pid;

@@ -24,7 +24,7 @@ void host_watch_free(struct host_watch *h);
 
 /* Each second. True: the disk will be full within a minute. */
 bool host_watch_tick(struct host_watch *h);
-/* Judges by the number of tasks as it is now and what was seen last. */
+/* Judges again, using the current number of tasks and the last measurements of the host. */
 void host_watch_judge(struct host_watch *h);
 /* Directories of ended tasks were removed. `stays` says which could not be, and why; NULL: all could. It is borrowed
  * until the next call. */

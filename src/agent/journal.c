@@ -53,7 +53,7 @@ static void entry_free(struct journal_entry *e) {
     free(e);
 }
 
-/* The entry of `key`, new ones as started. */
+/* Finds the entry of `key`, or adds one that is marked as started. */
 static struct journal_entry *entry_get(struct journal *j, const struct launch_key *key) {
     struct journal_entry *e = (struct journal_entry *)(uintptr_t)journal_find(j, key);
     if (e) return e;

@@ -49,7 +49,7 @@ size_t journal_pending(const struct journal *j);
 
 /* NULL if there is none. Valid until the journal changes. */
 const struct journal_entry *journal_find(const struct journal *j, const struct launch_key *key);
-/* The entry of a launch that is noted as started and not settled, repeatedly: `after` NULL begins, NULL ends. */
+/* Iterates over the launches that are started and not settled. Pass NULL for the first; returns NULL at the end. */
 const struct journal_entry *journal_next_started(const struct journal *j, const struct journal_entry *after);
 size_t journal_settled_count(const struct journal *j);
 

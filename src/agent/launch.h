@@ -29,8 +29,8 @@ struct launch {
     struct arena arena;
 };
 
-/* ERR_PARSE, ERR_INVALID, ERR_LIMIT or ERR_NOMEM: it is no Launch message, and names no task that could be answered
- * for. What is wrong inside a task is a fault of the launch instead. */
+/* ERR_PARSE, ERR_INVALID, ERR_LIMIT or ERR_NOMEM: the message is unusable, so there is no task to report on. An error
+ * inside a task sets `fault` instead. */
 int launch_read(const uint8_t *message, size_t len, struct launch **ret, struct err *err);
 void launch_free(struct launch *launch);
 

@@ -20,7 +20,7 @@ struct launch_key { /* strings are borrowed or owned, as the holder says */
 };
 
 bool launch_key_equal(const struct launch_key *a, const struct launch_key *b);
-/* Of the ids only: all launches of a task fall together. */
+/* Hashes only the framework and task ids, so all launches of a task share a bucket. */
 uint64_t launch_key_hash(const struct launch_key *key);
 /* One allocation for both strings; free with launch_key_done. ERR_NOMEM. */
 int launch_key_copy(struct launch_key *ret, const struct launch_key *key);

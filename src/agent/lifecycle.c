@@ -19,7 +19,7 @@
 #include "base/rng.h"
 
 #define MB               1048576.0
-#define JOURNAL_LAZY_MAX 65536 /* settled records may wait for the next launch's sync, but not more of them */
+#define JOURNAL_LAZY_MAX 65536 /* bytes of settled records that may wait for the next launch's sync */
 
 struct lifecycle {
     struct lifecycle_options options;
@@ -64,7 +64,7 @@ static void on_event(struct lifecycle *l, struct instance *task, enum workload_e
 
 /* ---- ends that are wanted ---- */
 
-/* Keeps the first cause on disk too, for an agent that comes later. */
+/* Begins to kill the task. Only the first kill is saved for a restarted agent; the leader sends a later one again. */
 static void end(struct lifecycle *l, struct instance *task, const struct workload_outcome *kill) {
     struct err err = {0};
     CHECK(kill->cause != KILL_NONE && task->workload.state != WORKLOAD_ENDED);
@@ -166,7 +166,7 @@ static void on_due(uv_timer_t *timer) {
     struct lifecycle *l = timer->data;
     struct queue now;
     queue_init(&now);
-    while (!queue_empty(&l->due)) { /* supervise puts those that wait on back */
+    while (!queue_empty(&l->due)) { /* supervise requeues the tasks that must wait longer */
         struct queue *item = l->due.next;
         queue_remove(item);
         queue_push(&now, item);
@@ -235,7 +235,7 @@ static void on_up(void *ctx, struct instance *task) {
     on_event(l, task, WORKLOAD_UP, &outcome);
 }
 
-/* Reads what the shim left, and makes the event of it. `signal` as in runner.h. */
+/* Reads the shim's exit record and turns it into a workload event. `signal` as in runner.h. */
 static void shim_gone(struct lifecycle *l, struct instance *task, int signal) {
     struct err err = {0};
     struct workload_outcome outcome = {0};

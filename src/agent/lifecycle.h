@@ -33,7 +33,7 @@ struct lifecycle_options { /* all pointers are borrowed */
 };
 
 struct lifecycle_stats {
-    uint64_t adopted, recovered_ended; /* at the start: live shims; ends that happened without an agent */
+    uint64_t adopted, recovered_ended; /* tasks that recovery found running, and found ended */
     struct latency starts;             /* from the order to exec, of those seen by this agent */
     uint64_t flushes;
 };
@@ -45,12 +45,13 @@ void lifecycle_free(struct lifecycle *l);
 
 /* Queues a task whose directory is ready and whose launch is in the journal. */
 void lifecycle_start(struct lifecycle *l, struct instance *task);
-/* At the end of each turn of the loop. ERR_IO: what the disk has is unknown, and nothing was started. */
+/* Syncs the journal and spawns the queued shims at the end of a loop turn. After ERR_IO the journal's state on disk is
+ * unknown, and nothing was started. */
 int lifecycle_flush(struct lifecycle *l, struct err *err);
 
 /* Goes on with a task of an earlier process: adopts its shim, or finds out how it ended. */
 void lifecycle_resume(struct lifecycle *l, struct instance *task);
-/* Wants the end of a task that has not ended, by an order with this grace; UINT64_MAX: the task's own. */
+/* Begins to kill a live task on the leader's order. A `grace_ms` of UINT64_MAX selects the task's own grace period. */
 void lifecycle_kill(struct lifecycle *l, struct instance *task, uint64_t grace_ms);
 /* Each second. `hurry`: the disk will be full soon. */
 void lifecycle_tick(struct lifecycle *l, bool hurry);

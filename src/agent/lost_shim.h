@@ -7,7 +7,7 @@
 #include "agent/task_table.h"
 
 /* Ends what may be left, writes the exit record that the shim did not write, and removes the control groups. `signal`
- * ended the shim; 0: not known. An agent that died over this may have written *record already. */
+ * ended the shim; 0: not known. *record may already be written, if an earlier agent crashed in this function. */
 void lost_shim_settle(int work_fd, const struct instance *task, int signal, struct exit_record *record);
 
 #endif

@@ -336,7 +336,7 @@ static void leader_take(struct conn *from, const Conclave__Link__Leader *leader)
     if (leader->term < m->leader_term) return;
     bool newer = leader->term > m->leader_term;
     m->leader_term = leader->term;
-    if (newer) m->refused_until = 0; /* this one may see it otherwise */
+    if (newer) m->refused_until = 0; /* a new leader may accept this agent */
     if (!leader->link || address_parse(leader->link, 0, 0, &address, NULL) != 0) {
         if (!newer) return;
         m->leader_known = false;
@@ -464,7 +464,7 @@ static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w) {
     log_event(LOG_INFO, "welcome", "leader=%s term=%" PRIu64 " agent=%s", m->leader_text, m->fence.term,
               m->options.store->agent_id);
     main_after(m, (uint64_t)m->ping_ms * SILENT_PINGS);
-    if (m->watch && address_same(&m->watch->address, &c->address)) { /* two eyes on one master see no more than one */
+    if (m->watch && address_same(&m->watch->address, &c->address)) { /* watch must use another master than main */
         conn_abandon(m->watch);
         m->watch = NULL;
     }
@@ -496,8 +496,8 @@ static uint64_t refused_wait(struct master_link *m, const Conclave__Link__Refuse
     return refused->wait_ms < REFUSED_MAX_MS ? refused->wait_ms : REFUSED_MAX_MS;
 }
 
-/* A master that no leader has named cannot end an agent that has a cluster. An old address of --masters may belong to
- * another cluster by now. */
+/* After the first Welcome of this process, only a master on the leader's list can refuse it permanently. An old address
+ * of --masters may belong to another cluster by now. */
 static bool refused_for_good(const struct conn *c, const Conclave__Link__Refused *refused) {
     const struct master_link *m = c->owner;
     if (!refused->permanent) return false;

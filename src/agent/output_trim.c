@@ -45,7 +45,7 @@ static void newest_copy(struct output_file *f, uint64_t size, uint64_t keep) {
     if (ftruncate(f->fd, (off_t)to) == 0) f->size = to;
 }
 
-/* From the beginning each time: the task may have cut the file and written it anew since the last look. */
+/* The hole always starts at offset 0, because the task may have truncated and rewritten the file meanwhile. */
 static void file_trim(struct output_trim *t, struct output_file *f, const struct stat *st) {
     uint64_t size = (uint64_t)st->st_size, block = st->st_blksize > BLOCK_MIN ? (uint64_t)st->st_blksize : BLOCK_MIN;
     if (size <= t->keep) return;

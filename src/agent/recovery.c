@@ -127,8 +127,8 @@ static int shim_find(void *ctx, const char *path) {
     return container_dir_shim(store->work_fd, path) > 0 ? ERR_EXISTS : 0;
 }
 
-/* No lock outlives its host's boot, so a live shim proves that meta/boot is wrong. To believe the file would report
- * tasks lost that run on. */
+/* No lock outlives its host's boot, so a live shim proves that meta/boot is wrong. Trusting the file would report
+ * running tasks as lost. */
 static int reboot_check(struct store *store, struct err *err) {
     int rc = store->rebooted ? store_scan(store, shim_find, store, err) : 0;
     if (rc != ERR_EXISTS) return rc;

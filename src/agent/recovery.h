@@ -13,11 +13,11 @@
 #include "agent/updates.h"
 
 struct recovery_callbacks {
-    /* May move the updates out, and leaves initialised ones behind. ERR_NOMEM. */
+    /* The callback may take over the updates, but must then reinitialise `updates`. It may return ERR_NOMEM. */
     int (*on_resumed)(void *ctx, const char *path, const struct launch_task *launched, struct updates *updates);
     /* The oldest first. */
     void (*on_kept)(void *ctx, const struct launch_key *key, const char *path, uint64_t ended_wall_ms);
-    /* After all others: each task that the journal has as started and not over, whether it was resumed or not. */
+    /* This is called last, for each task that the journal lists as started and unsettled, even a resumed one. */
     void (*on_noted)(void *ctx, const struct launch_key *key);
 };
 

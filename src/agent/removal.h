@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Removes directories of containers. A directory moves to <work>/removing before anything in it is removed. So no half
- * of one is taken for a container's directory, and the next agent can go on. */
+ * Removes directories of containers. A directory moves to <work>/removing before anything in it is removed. So a
+ * half-removed directory is never mistaken for a container, and a restarted agent can finish the job. */
 #ifndef CONCLAVE_AGENT_REMOVAL_H
 #define CONCLAVE_AGENT_REMOVAL_H
 

@@ -58,7 +58,7 @@ static void update_count(struct reporter_stats *stats, uint32_t state) {
     }
 }
 
-/* Of a running task's health there may be any number of updates, so the file is written anew for each. */
+/* Saves the update. A health update rewrites the file, because a task can have any number of them. */
 static int update_keep(const struct store *store, const struct instance *task, const struct update *update, bool anew,
                        struct err *err) {
     if (!task->path) return 0;

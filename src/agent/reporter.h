@@ -33,8 +33,8 @@ void reporter_free(struct reporter *r);
 /* Adds an update to the task's own and keeps it on disk, if the task has a directory. */
 void reporter_add(struct reporter *r, struct instance *task, const struct workload_update *update,
                   const uint8_t uuid[16]);
-/* The task's health may have changed. Its framework hears what it is by then, once nothing else waits: however often it
- * changes, it fills no queue. */
+/* Reports the task's current health if it has changed. The report waits until all earlier updates are acknowledged, so
+ * a flapping check cannot fill the queue. */
 void reporter_health(struct reporter *r, struct instance *task);
 /* Takes the acknowledged update off, also on disk. False: `uuid` is not that of the first one, and nothing changed. */
 bool reporter_ack(struct reporter *r, struct instance *task, const uint8_t uuid[16]);
@@ -43,7 +43,7 @@ void reporter_due(struct reporter *r, struct instance *task);
 /* The same; of a task without one, the last acknowledged update is sent once more. */
 void reporter_repeat(struct reporter *r, struct instance *task);
 
-/* Sends what is due, as far as it is taken. */
+/* Sends the updates that are due until the link is busy. */
 void reporter_pump(struct reporter *r);
 /* There is a new leader: the first update of every task is due. */
 void reporter_all(struct reporter *r);

@@ -19,7 +19,7 @@ struct retention {
     struct retention_options options;
     bool closing;
     uv_work_t work;
-    bool working; /* until then the worker has what follows, but for `stays` */
+    bool working; /* while true, the worker thread owns the fields below, except `stays` */
     size_t n;
     char *paths[BATCH];
     bool again;        /* this batch tries what failed before */

@@ -23,7 +23,7 @@ struct retention_options {
 };
 
 struct retention *retention_new(const struct retention_options *options); /* NULL without memory */
-/* Nothing is removed after what is under way. Then run the loop until idle and call retention_free. */
+/* Lets the current batch finish and starts no other. Then run the loop until idle and call retention_free. */
 void retention_close(struct retention *r);
 void retention_free(struct retention *r);
 

@@ -85,7 +85,7 @@ static bool tasks_judge(struct room *r, const struct room_facts *f) {
                f->few_files ? "its limit of open files permits" : "--tasks-max is", f->tasks_max, held);
 }
 
-/* An alarm without a lack. Its text changes with what it describes. */
+/* Sets or clears an alarm that does not stop offers. Its text is kept up to date. */
 static bool tell(struct room *r, enum room_lack alarm, const char *text) {
     if (r->lacks[alarm] == (text != NULL) && (!text || strcmp(r->texts[alarm], text) == 0)) return false;
     r->lacks[alarm] = text != NULL;

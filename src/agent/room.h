@@ -17,7 +17,7 @@
 #define ROOM_HOLD_MAX_MS 300000
 #define ROOM_TEXT_MAX    256
 
-/* At most 8 at a time, more are refused by the leader: ROOM_GONE and ROOM_READ_ONLY exclude each other. */
+/* The leader accepts at most 8 alarms at a time. These fit, because ROOM_GONE and ROOM_READ_ONLY exclude each other. */
 enum room_lack {
     ROOM_DISK,        /* free space or inodes of the work directory's file system */
     ROOM_TASKS,       /* --tasks-max is reached */
@@ -54,7 +54,7 @@ struct room {
 
 /* True if what is lacking, or an alarm, has changed. */
 bool room_judge(struct room *r, const struct room_facts *facts);
-/* Whether the lack of places is about to begin: only then must the facts name a holder. */
+/* Returns whether ROOM_TASKS is about to be raised. Only then does the caller need to fill in `facts->holder`. */
 bool room_tasks_begin(const struct room *r, const struct room_facts *facts);
 /* Whether it can start nothing. */
 bool room_full(const struct room *r);

@@ -233,7 +233,7 @@ int runner_spawn(struct runner *r, struct instance *task, struct err *err) {
     }
     rc = watch_begin(r, task, pid, pid_fd, pipe_fds[0], err);
     if (rc == 0) return 0;
-    /* Unwatched it must not live on: nobody would hear of its end. */
+    /* A shim that cannot be watched is killed, because nobody would notice its end. */
     (void)kill(pid, SIGKILL);
     (void)waitpid(pid, NULL, 0);
     (void)close(pipe_fds[0]);

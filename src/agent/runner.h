@@ -40,7 +40,7 @@ void runner_signal(struct instance *task, int sig);
 /* Kills a shim that does not obey, and with it its task. A shim that is no init is woken and gets the signal again
  * instead, because only it can find the task's processes. */
 void runner_end(struct instance *task);
-/* The command's number on this host, where its shim calls it `inner`; 0: not known. */
+/* Translates the command's pid `inner` from the shim's namespace to the host's. Returns 0 if it is not known. */
 uint32_t runner_command_pid(const struct instance *task, uint32_t inner);
 
 #endif

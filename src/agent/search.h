@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What an agent logs while it finds no leader. An election or a restart is over within seconds, so the first seconds
- * are silent. Then each cause is logged once for each master, and again every ten minutes. */
+ * Logs why an agent finds no leader; the search itself is in master_link.h. An election or a restart is over within
+ * seconds, so the first seconds are silent. Then each cause is logged once for each master, and again every ten
+ * minutes. */
 #ifndef CONCLAVE_AGENT_SEARCH_H
 #define CONCLAVE_AGENT_SEARCH_H
 
@@ -33,7 +34,7 @@ struct search {
     } rows[SEARCH_ROWS];
 };
 
-/* There is no leader from now on; nothing changes if that was so. */
+/* Notes that the agent has no leader. Does nothing if that is already noted. */
 void search_begin(struct search *s, uint64_t now_ms);
 void search_end(struct search *s);
 /* Whether this failure is to be logged now. If so, it counts as logged. */

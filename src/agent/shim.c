@@ -48,8 +48,8 @@ static void record_fail(struct shim *s, const char *what, int sys) {
     (void)snprintf(s->record.text, sizeof s->record.text, "%s: %s", what, strerror(sys));
 }
 
-/* Writes into the file that record_reserve has filled with zeros, and does not empty it first: on a full disk the room
- * would be gone. */
+/* Overwrites the file that record_reserve has allocated. Truncating it first would give up that space on a full
+ * disk. */
 static int record_write(struct shim *s) {
     uint8_t bytes[EXIT_RECORD_MAX];
     s->record.at_ms = clock_mono_ms();
@@ -96,7 +96,7 @@ static int signals_open(void) {
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-/* Takes the exit record's room before the command starts: a task that ends on a full disk has ended all the same. */
+/* Allocates the exit record before the command starts, so that the task's end can be recorded on a full disk. */
 static int record_reserve(void) {
     int fd = open("exit.tmp", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) return -errno;
@@ -251,8 +251,8 @@ static void child_wait(struct shim *s) {
     }
 }
 
-/* The command has ended: what it left behind ends with it, a health check too, and only then is the end recorded,
- * however long the kernel takes. An init's kill misses nothing, so it only waits. */
+/* Kills what the command left behind, including a health check. It waits for them without a time limit, because only
+ * then may the end be recorded. An init needs only one kill, which misses no process. */
 static void rest_end(const struct shim *s) {
     pid_t pid;
     if (!s->init) {

@@ -17,7 +17,7 @@
 #include "agent/shim_child.h"
 #include "base/clock.h"
 
-#define TAIL_BYTES 256 /* of the output: its last line is in there, or the end of that */
+#define TAIL_BYTES 256 /* this much output is kept for its last line; a longer line loses its start */
 
 struct keeper {
     const struct spec *spec;
@@ -28,12 +28,12 @@ struct keeper {
     struct exit_record record;
 };
 
-/* -1: no agent waits for it. */
+/* Opens the FIFO for the result. Returns -1 if no agent is reading it. */
 static int answer_open(void) {
     return open(SHIM_CHECK_FIFO, O_WRONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
 }
 
-/* By one write, which a FIFO keeps whole. */
+/* Sends the record in a single write, which is atomic on a FIFO. */
 static void answer_send(int fd, struct exit_record *record) {
     uint8_t bytes[EXIT_RECORD_MAX];
     record->at_ms = clock_mono_ms();
@@ -122,10 +122,11 @@ static void command_wait(struct keeper *k) {
     k->record.kind = WIFSIGNALED(status) ? EXIT_SIGNAL : EXIT_STATUS;
     k->record.code = WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status);
     for (int i = 0; i < 16 && output_take(k); i++) {
-    } /* a pipe's fill; what the command left running may still print */
+    } /* reads at most one pipe buffer, because leftover processes may keep printing */
 }
 
-/* Where the processes below cannot be told from others, those that have left the session end with the task. */
+/* Kills what the check left running. If /proc cannot identify descendants, only the command's process group is killed.
+ * The other processes then end with the task. */
 static void rest_end(const struct keeper *k) {
     if (descendants_known()) {
         descendants_end();
@@ -141,7 +142,7 @@ static _Noreturn void keeper_run(const struct spec *spec, int go_fd, char *title
     int answer_fd = read(go_fd, &go, 1) == 1 ? answer_open() : -1;
     if (answer_fd < 0) _exit(0);
     (void)prctl(PR_SET_NAME, "conclave-check");
-    (void)snprintf(title, strlen(title) + 1, "ping"); /* who looks for shims by their command line must not find it */
+    (void)snprintf(title, strlen(title) + 1, "ping"); /* so that its command line does not look like a shim's */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     if (command_start(&k)) command_wait(&k);

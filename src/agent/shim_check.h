@@ -7,8 +7,8 @@
  * with the task at the latest.
  *
  * The answer is an exit record (spec.h), written at once into the FIFO `checked` of the container's directory. Its text
- * is the last line that the command has printed. An agent that has gone meanwhile reads nothing, and then nothing is
- * run. */
+ * is the last line that the command has printed. The check is skipped if the FIFO has no reader, because then the agent
+ * has gone. */
 #ifndef CONCLAVE_AGENT_SHIM_CHECK_H
 #define CONCLAVE_AGENT_SHIM_CHECK_H
 

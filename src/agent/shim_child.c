@@ -83,7 +83,7 @@ static void sandbox_enter(const struct spec *spec, int status_fd) {
 static void rights_drop(const struct spec *spec, int status_fd) {
     user_switch(spec, status_fd);
     (void)prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); /* the shim's own (spawn.c) */
-    /* Without its parent nobody would see the command end, so it ends with it, also where the shim is no init. This
+    /* The command dies with its parent even if the shim is not an init, because nobody else would see it end. This
      * comes after the change of user, which would clear the setting. */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 }

@@ -22,7 +22,7 @@
 
 #define STACK_BYTES 65536
 
-/* glibc's clone under its other name: ThreadSanitizer replaces the first one, and takes our memory for a copy. */
+/* This alias of glibc's clone bypasses ThreadSanitizer, which intercepts clone and treats shared memory as a copy. */
 int bare_clone(int (*run)(void *), void *stack, int flags, void *arg, ...) __asm__("__clone");
 
 /* Shared with the child, while the agent's thread waits until that has exec'd or ended. */
@@ -36,7 +36,7 @@ struct child {
     int sys;
 };
 
-/* One user and one group, the agent's own: all that may be mapped without rights on the host. */
+/* Maps only the agent's own user and group, because an unprivileged process may map no others. */
 static int user_map(const struct child *child) {
     if (text_file_write("/proc/self/setgroups", "deny") != 0) return -1;
     if (text_file_write("/proc/self/uid_map", child->uid_map) != 0) return -1;
@@ -63,11 +63,11 @@ static int files_set(const struct spawn *s) {
     return dup2(s->notice_fd, SHIM_FD_NOTICE) < 0 ? -1 : 0;
 }
 
-/* By bare system calls: ThreadSanitizer keeps the agent's handlers in the memory that both share, and would forget
- * them. */
+/* Resets signals with raw system calls. ThreadSanitizer keeps the agent's handlers in memory that the child shares, and
+ * its sigaction would overwrite them. */
 static void signals_reset(void) {
     static const unsigned long by_default[8], ignored[8] = {1}; /* the kernel's own struct sigaction */
-    sigset_t orders; /* one that comes before the shim listens must wait, not end it */
+    sigset_t orders; /* blocked, so that an early order stays pending and does not kill the shim */
     for (int sig = 1; sig < NSIG; sig++) {
         /* Drops pending signals: a service manager may have sent them before this process left the agent's group. */
         (void)syscall(SYS_rt_sigaction, sig, ignored, NULL, NSIG / 8);
@@ -103,7 +103,8 @@ static const char *steps_take(const struct child *child) {
     return "running the shim";
 }
 
-/* Only system calls from here to the exec. exit_group by hand: a sanitizer would look for its own stack at _exit. */
+/* Only system calls from here to the exec. It calls exit_group directly, because a sanitizer's _exit would look for its
+ * own stack. */
 static int child_main(void *arg) {
     struct child *child = arg;
     child->step = steps_take(child);

@@ -14,7 +14,7 @@
 #include "base/err.h"
 
 #define SPAWN_GROUPS_MAX 16
-#define SPAWN_FD_MIN     16 /* descriptors given below start here: the shim's own are set up under it */
+#define SPAWN_FD_MIN     16 /* descriptors passed in must be at least this; lower ones are the shim's */
 
 struct spawn_groups { /* control groups, at most one a hierarchy; in the others the child stays in its parent's */
     bool has_v2;

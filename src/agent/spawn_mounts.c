@@ -11,7 +11,7 @@
 
 #include "agent/shim.h"
 
-/* A task that writes there gets ENOSPC, because nobody would find its file. */
+/* The tmpfs over the work directory is tiny, so writes fail with ENOSPC. Nobody would ever find a file there. */
 #define COVER_OPTIONS "mode=0755,size=4k,nr_inodes=8"
 
 /* Covers the host's directory with the task's own. The host's stays open as `as`: URIs are fetched from there. */
@@ -47,7 +47,7 @@ static int work_cover(const struct spawn *s) {
 }
 
 const char *spawn_mounts_make(const struct spawn *s) {
-    /* What the host unmounts must go here too, so not private; what is mounted here must not reach the host. */
+    /* Slave mounts follow the host's unmounts, unlike private ones, and keep the task's mounts off the host. */
     if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0) return "making the mounts slaves of the host's";
     if (s->containment->own_proc && mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) != 0)
         return "mounting /proc";

@@ -60,7 +60,7 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     uint64_t output_bytes; /* what stdout and stderr keep each; 0: all */
 };
 
-/* Appends the file's bytes. ERR_INVALID: a string with a NUL cannot occur; ERR_LIMIT: too big. */
+/* Appends the file's bytes. Returns ERR_LIMIT if they are too many. */
 int spec_encode(const struct spec *spec, struct buf *ret, struct err *err);
 /* `data` is changed and must outlive *ret, which must be all zero (the shim's untouched pages cost nothing).
  * ERR_CORRUPT, ERR_INCOMPATIBLE (a key this shim does not know), ERR_LIMIT. */

@@ -38,7 +38,7 @@ static int dir_make(const char *path, struct err *err) {
     return 0;
 }
 
-/* What a master makes in its directory, so also in one that has lost a part. */
+/* Recognises a master's data directory by either of two files, because one of them may be lost. */
 static bool masters_directory(int work_fd) {
     return faccessat(work_fd, "identity", F_OK, 0) == 0 || faccessat(work_fd, "LOCK", F_OK, 0) == 0;
 }
@@ -189,7 +189,7 @@ int store_directory_check(const struct store *s) {
     if (fstat(s->work_fd, &opened) != 0 || fstat(s->meta_fd, &meta) != 0) return errno;
     if (stat(s->work, &there) != 0) return errno == ENOTDIR ? ENOENT : errno;
     if (there.st_ino != opened.st_ino || there.st_dev != opened.st_dev || meta.st_nlink == 0) return ENOENT;
-    /* Tasks are started by its path, which may be mounted otherwise than the descriptor; meta/ is written by that. */
+    /* Tasks use the path and meta/ uses the descriptor. Both are checked, because their mounts may differ. */
     bool writable =
         faccessat(AT_FDCWD, s->work, W_OK, AT_EACCESS) == 0 && faccessat(s->meta_fd, ".", W_OK, AT_EACCESS) == 0;
     if (!writable) return errno;

@@ -59,11 +59,11 @@ int store_machine_take(struct store *s, const char *text, bool adopt, struct err
 /* ERR_FORBIDDEN with both ids: the directory's agent has obeyed another cluster than `pinned` (16 bytes; NULL: any). */
 int store_cluster_check(const struct store *s, const uint8_t *pinned, struct err *err);
 
-/* Notes this boot as the one the agent ran in: call it once what stands under containers/ was judged by `rebooted`. */
+/* Saves the current boot id. Call it only after recovery has used `rebooted` for all of containers/. */
 int store_boot_save(struct store *s, struct err *err);
 /* The list is useful but not needed: the caller logs an error and goes on. */
 int store_masters_set(struct store *s, const char *masters, struct err *err);
-/* Replaces the text of meta/groups; the same holds for it. */
+/* Replaces the text of meta/groups. On failure the caller logs the error and goes on. */
 int store_groups_set(struct store *s, const char *text, struct err *err);
 int store_agent_id_set(struct store *s, const char *agent_id, struct err *err);
 /* On disk when it returns 0. */

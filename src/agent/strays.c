@@ -52,8 +52,8 @@ static const char *container_path(const char *directory) {
 
 enum whose { OURS, NOT_OURS, COPIED, UNLOCKED, ENDED };
 
-/* Whether an agent on this work directory gives the container orders. It gives none if it cannot read what that is, or
- * has reported its end. */
+/* Returns whether this agent controls the container. It does not if the launch file is unreadable, or if it has already
+ * reported the container's end. */
 static bool container_known(const struct store *s, const char *path) {
     struct launch *launch;
     struct err err;

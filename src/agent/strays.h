@@ -26,12 +26,13 @@ struct strays {
 
 /* Appends the variable with its NUL. */
 int stray_mark_print(const char *endpoint, const struct resources *taken, struct buf *ret);
-/* The part behind STRAY_MARK. False: it is of another address, or no such text. `ret` is owned by the caller then. */
+/* Parses the text after STRAY_MARK. Returns false if it is malformed or names another address. On success the caller
+ * owns `ret`. */
 bool stray_mark_read(const char *text, const char *endpoint, struct resources *ret);
 
 /* Looks through /proc, which takes some 20 us a process. ERR_EXISTS: `s` is a copy, because a task of it runs in
- * another directory, or the lock of a live one was deleted. To take its tasks for ended would end them. On success
- * strays_done frees. */
+ * another directory, or the lock of a live one was deleted. The agent must not start then, because it would treat those
+ * tasks as ended and kill them. On success strays_done frees. */
 int strays_find(const struct store *s, const char *endpoint, struct strays *ret, struct err *err);
 void strays_done(struct strays *strays);
 

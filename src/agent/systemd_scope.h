@@ -13,9 +13,9 @@ bool systemd_runs(void);
 /* Whether a process in `group`, a path below systemd's hierarchy, belongs to a service of it. Pure. */
 bool systemd_service_is(const char *group);
 
-/* Finds the scope `unit` or makes it, with a sleeping process in it, without which systemd would remove it when the
- * last other one ends. `directory` must stay mounted as long as the process runs. *ret_group: its path below the
- * hierarchies' roots. Waits for systemd at most SCOPE_WAIT_MS for each of three commands. */
+/* Finds or creates the scope `unit`. A sleeping process stays in it, because systemd removes an empty scope.
+ * `directory` must stay mounted as long as the process runs. *ret_group: its path below the hierarchies' roots. Waits
+ * for systemd at most SCOPE_WAIT_MS for each of three commands. */
 #define SCOPE_WAIT_MS 10000
 int systemd_scope_open(const char *unit, const char *directory, char *ret_group, size_t size, struct err *err);
 

@@ -52,7 +52,7 @@ int task_dir_tmp_make(int work_fd, const char *container, const char *task_id, s
     char sandbox[TASK_PATH_MAX], name[TASK_PATH_MAX + sizeof TASK_TMP + 1];
     task_dir_sandbox(container, task_id, sandbox);
     (void)snprintf(name, sizeof name, "%s/" TASK_TMP, sandbox);
-    /* Not by mkdir's mode: the umask would take from it. Nobody but us was in the sandbox yet. */
+    /* The mode is set by chmod, because the umask would reduce mkdir's. That is safe: the task has not run yet. */
     if (mkdirat(work_fd, name, 0700) != 0 || fchmodat(work_fd, name, 01777, 0) != 0)
         return err_sys(err, errno, "making the task's /tmp");
     return 0;

@@ -41,7 +41,7 @@ struct instance {
     struct disk_walk *walk;  /* half done; owned by disk_limits.c; NULL: none rests */
     uint64_t sent_ms;        /* when the head was last sent; 0: never */
     unsigned sends;          /* how often it was sent since it became the head */
-    uint64_t ordered_us;     /* when its order came, by this agent; 0: an earlier one */
+    uint64_t ordered_us;     /* when its LAUNCH arrived; 0 if that was before a restart */
     bool by_agent;           /* its end was decided here, not by its command */
     struct watch *watch;     /* owned by the runner while there is a shim */
     struct health *health;   /* owned; NULL: nothing checks it */
@@ -69,7 +69,7 @@ struct instance *task_table_find(const struct task_table *t, const struct launch
 struct instance *task_table_next(const struct task_table *t, const struct instance *after);
 size_t task_table_count(const struct task_table *t);
 
-/* Adds at the young end; the oldest go by kept_oldest and kept_drop. Replaces an entry of the same key. */
+/* Appends the newest entry. Callers evict with kept_oldest and kept_drop. Replaces an entry of the same key. */
 int kept_add(struct task_table *t, const struct launch_key *key, const char *path, uint64_t ended_wall_ms);
 struct kept *kept_oldest(const struct task_table *t);
 void kept_drop(struct task_table *t, struct kept *kept);

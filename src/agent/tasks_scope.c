@@ -115,8 +115,8 @@ static bool manager_may_end(const struct line *line) {
     return tracks && line->path[0] == '/' && line->path[1] && !strchr(line->path + 1, '/');
 }
 
-/* Changes `line` from the agent's own group to that of tasks, and takes it; leaves the line where nobody ends the own.
- * `scope`: systemd's, or "". */
+/* Opens the tasks' group in this hierarchy and puts its path into `line`. The line stays unchanged if no service
+ * manager would kill the agent's group. `scope` is the path of systemd's scope, or "". */
 static int line_place(struct tasks_scope *s, struct line *line, const char *scope) {
     char mount[CGROUP_PATH_MAX], dir[CGROUP_PATH_MAX], group[CGROUP_PATH_MAX];
     if ((!*scope && !manager_may_end(line)) || !mount_find(s, line->names, mount)) return 0;
@@ -212,7 +212,7 @@ bool tasks_scope_renewed(struct tasks_scope *s) {
         shims_close(&s->shims);
         cgroup_host_release(&s->groups);
         *s = *fresh;
-    } else { /* a later launch tries again: none is started in silence where it ends with the agent's service */
+    } else { /* a later launch retries, so no task silently starts in a group that ends with the agent's service */
         cgroup_host_release(&fresh->groups);
         s->renew_ms = clock_mono_ms() + RENEW_PAUSE_MS;
     }

@@ -12,7 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define IDLE_PASSES_MAX 64         /* that lift nothing and find more: files are still being made here */
+#define IDLE_PASSES_MAX 64         /* limits the passes over a tree in which new files keep appearing */
 #define NAMES_MAX       0x7fffffff /* for lifted parts */
 
 struct walk {
@@ -33,7 +33,7 @@ static int below_open(int dir_fd, const char *name, int flags) {
     return (int)syscall(SYS_openat2, dir_fd, name, &how, sizeof how);
 }
 
-/* The task may have taken our right to look inside. By descriptor, because chmod follows links. */
+/* Restores the permissions that the task may have removed. It uses a descriptor, because chmod follows symlinks. */
 static void right_regain(int dir_fd, const char *name) {
     char path[40];
     int fd = below_open(dir_fd, name, O_PATH);
@@ -44,7 +44,7 @@ static void right_regain(int dir_fd, const char *name) {
     (void)close(fd);
 }
 
-/* What cannot be removed must not keep the rest. */
+/* Records why an entry could not be removed, so that the walk can go on with the others. */
 static void leave(struct walk *w, int sys) {
     if (sys == EBUSY || sys == EXDEV)
         w->mounted = true;
@@ -83,7 +83,7 @@ static void entry_remove(struct walk *w, DIR *dir, const char *name, unsigned de
         leave(w, errno == ENOTDIR ? sys : errno);
         return;
     }
-    (void)fchmod(fd, 0700); /* also to move it takes the right to write in it */
+    (void)fchmod(fd, 0700); /* moving a directory also requires write permission on it */
     if (depth == TREE_DEPTH_MAX) {
         (void)close(fd);
         lift(w, dir_fd, name);

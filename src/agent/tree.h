@@ -9,8 +9,8 @@
 
 #define TREE_DEPTH_MAX 16 /* descriptors at a time; deeper parts are lifted up to the top and removed from there */
 
-/* Removes `path` below `dir_fd`. Nothing there: 0. What cannot be removed keeps nothing else: all the rest is gone when
- * it returns an error. ERR_BUSY: something is mounted there. */
+/* Removes `path` below `dir_fd`. Nothing there: 0. If an entry cannot be removed, it still removes all others and then
+ * returns an error. ERR_BUSY: something is mounted there. */
 int tree_remove(int dir_fd, const char *path, struct err *err);
 
 #endif

@@ -10,7 +10,7 @@
 
 #include "agent/workload.h"
 
-#define UPDATES_MAX 8 /* waiting updates of one task; a workload makes two, and of its health one waits at most */
+#define UPDATES_MAX 8 /* queued updates of one task; it has at most two state changes and one health change */
 
 struct update {
     uint8_t uuid[16];

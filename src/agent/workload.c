@@ -64,7 +64,7 @@ static void exit_text(const struct exit_record *end, char *ret, size_t size) {
     (void)snprintf(ret, size, "Command terminated with signal %s", name ? name : "unknown");
 }
 
-/* What the last update of a task says whose end was wanted. */
+/* This table maps the cause of a kill to the task's final state and reason. */
 static const struct {
     uint32_t state;
     int reason;

@@ -108,7 +108,7 @@ struct workload_update {
     uint32_t state; /* mesos.v1.TaskState */
     int reason;     /* enum workload_reason */
     enum task_health health;
-    int exit_status; /* as a shell has it: 128+N for signal N, 127 for what cannot be run; 0: that, or none */
+    int exit_status; /* as in a shell: 128+N for signal N, 127 if it cannot be run; 0 for success or no status */
     char text[WORKLOAD_TEXT_MAX];
 };
 

@@ -98,7 +98,7 @@ struct cache_result dns_cache_get(struct dns_cache *cache, const char *service, 
     uint64_t age_ms = now_ms - e->born_ms;
     uint64_t silent_ms = cache->linked ? 0 : now_ms - cache->lost_ms;
     if (silent_ms < waited_ms) silent_ms = waited_ms;
-    /* Asking at half the age spares a name in steady use every wait. */
+    /* An entry is refreshed at half its lifetime, so queries for a name in steady use never wait. */
     ret.ask = cache->linked && age_ms >= e->life_ms / 2 && (!e->asked_ms || now_ms - e->asked_ms >= CACHE_RETRY_MS);
     if (ret.ask) e->asked_ms = now_ms;
     if (age_ms < e->life_ms) {

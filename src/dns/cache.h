@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Keeps the leader's answers about services, and decides when to ask again and when an old answer must do. Pure.
  *
- * The age of an answer counts from its question, and a client's TTL is what is left of 5 s. So while a leader answers,
- * nobody is sent to a copy later than 5 s after it has left the endpoints. */
+ * An answer expires 5 s after its lookup was sent, and a client gets the remaining time as its TTL. So while a leader
+ * answers, nobody is sent to a copy later than 5 s after it has left the endpoints. */
 #ifndef CONCLAVE_DNS_CACHE_H
 #define CONCLAVE_DNS_CACHE_H
 

@@ -42,7 +42,7 @@ static size_t in_missing(const struct dns_channel *c) {
     return LENGTH_BYTES + (c->in.len < LENGTH_BYTES ? 0u : dns_load16(c->in.data)) - c->in.len;
 }
 
-/* It never reads beyond one message, so the kernel holds those that were sent ahead. */
+/* Reads at most one message, so pipelined messages stay in the kernel's buffer. */
 static enum progress in_receive(struct dns_channel *c) {
     for (size_t missing = in_missing(c); missing > 0; missing = in_missing(c)) {
         uint8_t *room = buf_reserve(&c->in, missing);

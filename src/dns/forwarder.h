@@ -2,7 +2,7 @@
  * Passes queries on to the host's name servers, one after the other, and keeps nothing.
  *
  * Each attempt has its own socket and a random id, which makes a response hard to forge. Equal queries share one
- * attempt. That also ends a loop: a query that comes back to us waits for itself, and fails with it. */
+ * attempt. That also breaks forwarding loops: a query that comes back joins its own attempt, and both time out. */
 #ifndef CONCLAVE_DNS_FORWARDER_H
 #define CONCLAVE_DNS_FORWARDER_H
 

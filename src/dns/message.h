@@ -60,7 +60,7 @@ struct dns_reply {
 };
 
 struct dns_record {
-    size_t name_at; /* where in the reply its name stands already */
+    size_t name_at; /* offset of its name in the reply, for a compression pointer */
     enum dns_type type;
     uint32_t ttl_s;
     const void *data;
@@ -70,7 +70,7 @@ struct dns_record {
 /* The query is borrowed until dns_reply_end. */
 void dns_reply_begin(struct dns_reply *reply, const struct dns_query *query, enum dns_code code);
 /* Sections must be filled in their order. Returns where the record's data begins, or 0 if it has no room.
- * An answer without room marks the reply as truncated. */
+ * If a record of the answer section does not fit, the reply is marked as truncated. */
 size_t dns_reply_add(struct dns_reply *reply, enum dns_section section, struct dns_record record);
 void dns_reply_end(struct dns_reply *reply);
 /* Writes a valid name, given with dots, as labels. Returns the length. */
