@@ -59,6 +59,12 @@ struct host_file *host_file_new(const char *directory, const char *who) {
     return f;
 }
 
+/* An operator may name a directory that holds other files, and those must stay. */
+static bool is_host_file(int fd) {
+    char head[sizeof HEAD - 1];
+    return read(fd, head, sizeof head) == (ssize_t)sizeof head && memcmp(head, HEAD, sizeof head) == 0;
+}
+
 /* Removes what killed processes left. A file that is being made has a dot and no lock for a moment. */
 static void left_remove(const char *path) {
     DIR *dir = opendir(path);
@@ -67,7 +73,7 @@ static void left_remove(const char *path) {
         struct stat status;
         int fd = openat(dirfd(dir), e->d_name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
         if (fd < 0) continue;
-        if (fstat(fd, &status) == 0 && S_ISREG(status.st_mode) &&
+        if (fstat(fd, &status) == 0 && S_ISREG(status.st_mode) && is_host_file(fd) &&
             (e->d_name[0] != '.' || status.st_mtime + UNSAFE_S < time(NULL)) && flock(fd, LOCK_EX | LOCK_NB) == 0)
             (void)unlinkat(dirfd(dir), e->d_name, 0);
         (void)close(fd);

@@ -81,6 +81,18 @@ static void a_file_counts_as_long_as_its_process_lives(void **state) {
     assert_int_equal(files(), 0);
 }
 
+static void files_of_others_stay(void **state) {
+    (void)state;
+    char path[sizeof directory + 8];
+    (void)snprintf(path, sizeof path, "%s/notes", directory);
+    FILE *notes = fopen(path, "w");
+    assert_true(notes && fputs("what an operator keeps here\n", notes) >= 0 && fclose(notes) == 0);
+    struct host_file *agent = host_file_new(directory, "agent");
+    host_file_tell(agent, one, "10.0.0.1:5050");
+    host_file_free(agent);
+    assert_int_equal(unlink(path), 0);
+}
+
 static void two_clusters_on_a_host_are_not_mixed(void **state) {
     (void)state;
     struct host_file *a = host_file_new(directory, "agent"), *b = host_file_new(directory, "agent");
@@ -140,6 +152,7 @@ static int directory_remove(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_file_counts_as_long_as_its_process_lives),
+        cmocka_unit_test(files_of_others_stay),
         cmocka_unit_test(two_clusters_on_a_host_are_not_mixed),
         cmocka_unit_test(nobody_is_told_where_that_is_not_wanted_or_not_possible),
         cmocka_unit_test(only_a_whole_file_is_believed),
