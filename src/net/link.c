@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "net/link_private.h"
 
+#define RESOLVE_MS           12000 /* the C library gives each silent name server 5 s before it asks the next */
 #define HANDSHAKE_DEFAULT_MS 5000
 
 const char *link_reason_text(enum link_reason reason) {
@@ -301,20 +302,22 @@ static void link_try_next(struct link *link) {
     if (rc) link_end_uv(link, rc);
 }
 
+static void on_connect_timeout(uv_timer_t *timer) {
+    link_end_text(timer->data, LINK_TIMEOUT, ERR_TIMEOUT, "no connection in time");
+}
+
 static void on_resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *addresses) {
     struct link *link = resolve->data;
     link->resolving = false;
     link->addresses = link->next = addresses;
+    if (link->state != LINK_CLOSING && link->options.connect_timeout_ms)
+        (void)uv_timer_start(&link->timer, on_connect_timeout, link->options.connect_timeout_ms, 0);
     if (link->state == LINK_CLOSING)
         link_finish(link);
     else if (status)
         link_end_uv(link, status);
     else
         link_try_next(link);
-}
-
-static void on_connect_timeout(uv_timer_t *timer) {
-    link_end_text(timer->data, LINK_TIMEOUT, ERR_TIMEOUT, "no connection in time");
 }
 
 static void on_watch(struct net_task *task) {
@@ -388,6 +391,8 @@ struct link *link_connect(struct net *net, const struct address *address, const 
     link->resolve.data = link;
     int rc = uv_getaddrinfo(net_loop(net), &link->resolve, on_resolved, address->host, port, &hints);
     link->resolving = rc == 0;
+    if (link->resolving && link->options.connect_timeout_ms)
+        (void)uv_timer_start(&link->timer, on_connect_timeout, RESOLVE_MS, 0);
     if (rc) link_end_uv(link, rc);
     return link;
 }
