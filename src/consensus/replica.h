@@ -229,6 +229,7 @@ struct replica_peer_status {
 };
 
 struct replica_status {
+    bool hold; /* the log was not read, so its positions here are 0 */
     enum replica_role role;
     uint64_t node_id, term, leader_id;
     uint64_t first_index, last_index, commit_index, applied_index, snapshot_index;

@@ -38,6 +38,7 @@ void replica_status(struct replica *r, struct replica_status *ret) {
     guard_status(r->local.guard, &guard);
     ret->role = replica_role_of(&guard.view);
     ret->node_id = r->local.id;
+    ret->hold = r->local.hold;
     ret->term = guard.view.term;
     ret->leader_id = guard.view.leader_id;
     ret->first_index = guard.first_index;

@@ -135,6 +135,7 @@ void archiver_open(struct archiver *a, const struct leader *lead, uv_loop_t *loo
     struct replica_status r;
     if (config->archive_bytes == 0) return;
     replica_status(lead->replica, &r);
+    if (r.hold) return; /* opening would cut the archive back to a log that looks empty */
     uint64_t last = log_archive_open(config->replica.data_dir, config->archive_keep_ms ? r.last_index : 0);
     if (config->archive_keep_ms) *a = (struct archiver){.lead = lead, .loop = loop, .next = last + 1};
 }
