@@ -9,6 +9,7 @@ import { follow, lostAt, master, origin, origins, status } from './lib/stream.js
 import { Notice, Title } from './parts/basics.js';
 import { dialog, open, toast } from './parts/dialog.js';
 import { Find } from './parts/find.js';
+import { Leaderless } from './parts/leaderless.js';
 import { Frameworks } from './screens/frameworks.js';
 import { History } from './screens/history.js';
 import { Machine } from './screens/machine.js';
@@ -93,6 +94,7 @@ function Page() {
     <${Header} screen=${screen} />
     <main tabindex="-1">
       <${Offline} />
+      <${Leaderless} />
       <${Screen} key="${screen} ${settings.id} ${settings.id && settings.framework}" ...${route.value} />
     </main>
     <${Overlays} />`;

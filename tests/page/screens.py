@@ -104,7 +104,7 @@ class Screens:
         for version, pool in ((2, 50), (3, 1)):
             self._act("Update", Definition=json.dumps(shop_spec(2, pool)))
             self.cluster.service("shop", version=version, phase="steady")
-        self.tab.sees("environment.DB_POOL− 50+ 1")
+        self.tab.sees("environment.DB_POOL50→1")
         self._accessible()
         self._act("Roll back")
         told = self.cluster.service("shop", phase="steady", ready=2)
@@ -116,6 +116,7 @@ class Screens:
         self.tab.sees("Version 3, compared with 2")
 
     def an_update_does_not_overwrite_what_changed_meanwhile(self) -> None:
+        self.cluster.service("shop", phase="steady")
         self.tab.click("Update")
         self.page.locator("textarea").fill(json.dumps(shop_spec(2, 7)))
         self.cluster.change("POST", "services/shop/scale", {"count": 3})
@@ -157,7 +158,7 @@ class Screens:
         self.page.locator("dialog select").select_option("cron")
         for name, value in (("name", "backup"), ("command", "true"), ("cron", "0 3 29 2 *")):
             self.page.locator(f"[name={name}]").fill(value)
-        self.page.keyboard.press("Enter")
+        self.tab.click("Run")
         self._act("Run now")
         self.tab.sees("finished", "table")
 
@@ -166,6 +167,8 @@ class Screens:
         self.tab.go("overview")
         expect(self.page.locator("td .name")).to_have_text(["mailer", "trainer", "backup", "shop"])
         self.tab.sees("2 services are in trouble", "h1")
+        self.tab.sees("Scaled from 2 to 3", "table")
+        self.tab.sees("Failing since", "table")
         self._accessible()
         self.page.locator("tbody", has_text="mailer").get_by_text("Show its output").click()
         self.tab.sees("connection refused", ".log")
@@ -203,7 +206,7 @@ class Screens:
                   [False, 0, False, False, False], screen)
         self.tab.look("dark", 390)
         self.cluster.put("labels", spec(f"true '{name}'", 0, labels={"note": name + "y" * 900}))
-        harmless("service?id=labels&tab=versions", f"labels.note+ {shown}")
+        harmless("service?id=labels&tab=versions", f"labels.note{shown}")
         with Framework(self.cluster.leading().host, name) as framework:
             framework.run(task, command, {"name": name})
             harmless("task?id=" + urllib.parse.quote(task), f"{shown} \\x1b[2J", "more characters)", "the end", f"{shown}0 B")
@@ -285,6 +288,12 @@ class Screens:
         self.cluster.service("shop", count=1)
         self.cluster.crash(self.cluster.leading())
         self.tab.sees("There is no leader", "h1")
+        self.tab.sees("You see the state of")
+        self.tab.click("Scale shop")
+        expect(self.page.locator("dialog .solid")).to_be_disabled()
+        self.tab.go("services")
+        expect(self.page.locator("dialog")).to_have_count(0)
+        self.tab.sees("shop", "table")
         for node in self.cluster.masters:
             self.cluster.crash(node)
         self.tab.sees("No master has answered since")

@@ -82,7 +82,7 @@ export function useRead(path, query, { every = 4000, live = true } = {}) {
 }
 
 // The newest events that match, the newest first.
-export function useEvents(filter) {
-  const result = useRead(filter && 'events', { last: 50, ...filter, follow: 0 }, { every: 30000 });
+export function useEvents(filter, options) {
+  const result = useRead(filter && 'events', { last: 50, ...filter, follow: 0 }, { every: 30000, ...options });
   return { ...result, data: result.data?.filter((line) => line.id).reverse() };
 }

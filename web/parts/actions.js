@@ -11,6 +11,9 @@ import { Difference, differences } from './difference.js';
 const post = (name, verb, body) => change('POST', `${servicePath(name)}/${verb}`, body);
 const command = (name, body) => change('POST', `commands/${name}`, body);
 
+const Copies = ({ initial }) => html`
+  <${Field} label="Copies" name="copies" type="number" min="0" max="100000" defaultValue=${initial} required />`;
+
 function RunForm() {
   const [kind, setKind] = useState('service');
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
@@ -37,8 +40,7 @@ function RunForm() {
       ${kind === 'cron' && html`
         <${Field} label="Schedule" name="cron" placeholder="30 2 * * *" hint="As in cron, in ${zone}." required />`}
       <div class="fields">
-        ${kind === 'service' && html`
-          <${Field} label="Copies" name="copies" type="number" min="0" defaultValue="1" required />`}
+        ${kind === 'service' && html`<${Copies} initial="1" />`}
         <${Field} label="CPUs" name="cpus" type="number" min="0.01" step="any" defaultValue="0.1" required />
         <${Field} label="Memory (MiB)" name="memory" type="number" min="1" defaultValue="128" required />
         <${Field} label="User" name="user" defaultValue="nobody" required />
@@ -48,7 +50,8 @@ function RunForm() {
 
 // The update carries the revision that the form was opened at, so it never overwrites a colleague's change.
 function UpdateForm({ service: { name, revision, role }, spec }) {
-  const [text, setText] = useState(JSON.stringify(spec, null, 2));
+  const initial = JSON.stringify(spec, null, 2);
+  const [text, setText] = useState(initial);
   let preview;
   try {
     preview = html`<${Difference} fields=${differences(spec, JSON.parse(text))} same="Nothing is changed yet." />`;
@@ -60,7 +63,7 @@ function UpdateForm({ service: { name, revision, role }, spec }) {
       act=${() => change('PUT', servicePath(name), JSON.parse(text), { if_revision: revision, role })}>
       <label class="field">
         <span>Definition (a Compose service, as JSON)</span>
-        <textarea class="mono" rows="14" spellcheck=${false} value=${text}
+        <textarea class="mono" rows="14" spellcheck=${false} defaultValue=${initial}
           onInput=${(event) => setText(event.target.value)} />
       </label>
       ${preview}
@@ -75,7 +78,7 @@ export const update = ({ name }) => read(servicePath(name), { limit: 1 }).then(
 
 export const scale = ({ name, count: copies }) => open(Form, {
   title: `Scale ${name}`, verb: 'Scale', done: `${name} was scaled.`,
-  children: html`<${Field} label="Copies" name="copies" type="number" min="0" defaultValue=${copies} required />`,
+  children: html`<${Copies} initial=${copies} />`,
   act: (form) => post(name, 'scale', { count: Number(form.copies) }),
 });
 

@@ -15,7 +15,7 @@ const commits = (point, before) => before && (1000 * rise('commit')(point, befor
 const CHARTS = {
   CPU: { unit: '%', top: 100, lines: shares('cpus') },
   Memory: { unit: '%', top: 100, lines: shares('mem') },
-  Tasks: { lines: { live: (point) => point.tasks, 'just failed': rise('failed') } },
+  Tasks: { look: 'failures', lines: { running: (point) => point.running, 'just failed': rise('failed') } },
   Commits: { lines: { 'a second': commits } },
   'Disk sync': { unit: ' ms', lines: { p99: (point) => point.fsync_p99_us / 1000 } },
 };
@@ -25,7 +25,7 @@ function roundUp(value) {
   return power * [1, 2, 5, 10].find((step) => step * power >= value);
 }
 
-function Chart({ title, points, unit = '', top, lines }) {
+function Chart({ title, points, unit = '', top, lines, look = '' }) {
   const [pointed, setPointed] = useState(null);
   const last = points.length - 1, at = Math.min(pointed ?? last, last);
   const series = Object.values(lines).map((line) => points.map((point, i) => line(point, points[i - 1])));
@@ -45,7 +45,7 @@ function Chart({ title, points, unit = '', top, lines }) {
   };
   const failovers = points.flatMap((one, i) => (points[i - 1]?.leader && one.term > points[i - 1].term ? [i] : []));
   return html`
-    <section class="card chart">
+    <section class="card chart ${look}">
       <div class="card-head">
         <h2>${title}</h2>
         <div class="row">

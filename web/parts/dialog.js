@@ -4,6 +4,8 @@ import { signal } from '@preact/signals';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
+import { lostAt } from '../lib/stream.js';
+import { leaderlessAt } from './leaderless.js';
 
 export const dialog = signal(null);
 export const toast = signal('');
@@ -23,6 +25,8 @@ export function close() {
   dialog.value = null;
 }
 
+addEventListener('hashchange', close);
+
 export function Modal({ label, children }) {
   const element = useRef();
   useLayoutEffect(() => element.current.showModal(), []);
@@ -39,6 +43,7 @@ export const Field = ({ label, hint, ...input }) => html`
 // `act` gets the values of the fields. If it fails, the form stays open and shows why.
 export function Form({ title, text, verb, danger, act, done, children }) {
   const [{ busy, error }, setState] = useState({});
+  const blocked = Boolean(leaderlessAt.value || lostAt.value);
   const submit = async (event) => {
     const mine = dialog.peek();
     event.preventDefault();
@@ -59,9 +64,10 @@ export function Form({ title, text, verb, danger, act, done, children }) {
         ${text && html`<p class="dim">${text}</p>`}
         ${children}
         ${error && html`<p class="notice bad" role="alert">${error}</p>`}
+        ${blocked && html`<p class="notice warn">Nothing can be changed until the page reaches a leader.</p>`}
         <div class="row end">
           <button type="button" onClick=${close}>Cancel</button>
-          <button class="solid ${danger ? 'bad' : 'busy'}" disabled=${busy}>${verb}</button>
+          <button class="solid ${danger ? 'bad' : 'busy'}" disabled=${busy || blocked}>${verb}</button>
         </div>
       </form>
     <//>`;

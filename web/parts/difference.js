@@ -23,8 +23,9 @@ export function Difference({ fields, same = 'The definition is the same.' }) {
       ${fields.map(({ field, before, after }) => html`
         <dt>${field}</dt>
         <dd>
-          ${before != null && html`<del class="bad">− ${text(before)}</del>`}
-          ${after != null && html`<ins class="good">+ ${text(after)}</ins>`}
+          ${before != null && html`<del class="bad">${text(before)}</del>`}
+          ${before != null && html`<span class="dim">${after == null ? 'removed' : '→'}</span>`}
+          ${after != null && html`<ins class="good">${text(after)}</ins>`}
         </dd>`)}
     </dl>`;
 }

@@ -20,7 +20,7 @@ async function find(search, screens) {
     ...services.map((one) => [one.job ? 'Job' : 'Service', one.name, serviceLink(one.name), one.status]),
     ...machines.map((one) => ['Machine', one.hostname, machineLink(one.id), one.status]),
     ...screens.filter(has).map((name) => ['Screen', name, link(name.toLowerCase())]),
-    ...frameworks.filter((one) => !one.inner && (has(one.name) || has(one.id))).slice(0, EACH_MAX)
+    ...frameworks.filter((one) => one.status !== 'inner' && (has(one.name) || has(one.id))).slice(0, EACH_MAX)
       .map((one) => ['Framework', one.name, link('tasks', { framework: one.id }), one.status]),
     ...tasks.map((one) => ['Task', one.id, taskLink(one.id, one.framework), taskState(one.state)]),
   ];

@@ -29,7 +29,7 @@ export function Frameworks({ all }) {
     <${Card}>
       <${Loaded} from=${useRead('frameworks', { live: !all && 1, ...pageQuery() })}>
         ${({ frameworks = [], left_out: more }) => html`
-          <${Table} rows=${frameworks.filter((one) => !one.inner)} columns=${COLUMNS} empty=${empty} />
+          <${Table} rows=${frameworks.filter((one) => one.status !== 'inner')} columns=${COLUMNS} empty=${empty} />
           <${Pager} shown=${frameworks.length} more=${more} />`}
       <//>
     <//>`;

@@ -71,7 +71,8 @@ function Events({ filter, from, to }) {
     <button class="link" aria-pressed=${chosen === event.id} aria-label="${word} ${event.id}"
       onClick=${() => (adjust({ [name]: event.id }), scrollTo(0, 0))}>${word}</button>`;
   const aside = (event) => html`
-    <span class="dim">${event.id}</span>${pick(event, 'From', 'from', from)}${pick(event, 'To', 'to', to)}`;
+    <span class="dim">position ${event.id}</span>
+    ${pick(event, 'From', 'from', from)}${pick(event, 'To', 'to', to)}`;
   const turn = (before) => (adjust({ before }), scrollTo(0, 0));
   return html`
     <${Loaded} from=${filtered ? asked : { data: events.value }}>

@@ -4,7 +4,6 @@ import { useRead } from '../lib/api.js';
 import { megabytes, number, percent, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { machineLink } from '../lib/route.js';
-import { status } from '../lib/stream.js';
 import { drain, forget, undrain } from '../parts/actions.js';
 import { Badge, Bar, Card, Empty, Loaded, pageQuery, Pager, Search, Setting, Table, Title } from '../parts/basics.js';
 import { Charts } from '../parts/charts.js';
@@ -36,7 +35,8 @@ export function MachineButton({ machine, look }) {
 }
 
 export function NoMachines() {
-  const masters = status.value?.members.map((member) => member.link).filter(Boolean).join(',') || 'MASTER';
+  const links = useRead('members').data?.members?.map((member) => member.link).filter(Boolean);
+  const masters = links?.join(',') || 'MASTER';
   return html`
     <${Empty} text="No machine has joined yet. On each one, type:"
       type="conclave agent --work-dir /var/lib/conclave-agent --masters ${masters}" />`;

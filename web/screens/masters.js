@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The masters: what `conclave status` and `conclave hash` print, and the changes of leader.
-import { useRead } from '../lib/api.js';
-import { count, duration, number, sentence } from '../lib/format.js';
+import { useEvents, useRead } from '../lib/api.js';
+import { count, duration, moment, number, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
+import { link, machineLink } from '../lib/route.js';
 import { Badge, Card, Facts, Loaded, Notice, Table, Title, toneOf } from '../parts/basics.js';
 import { Charts } from '../parts/charts.js';
 import { EventCard } from '../parts/events.js';
 
+const NAMED_MAX = 3;
 const VERDICTS = {
   AGREE: ['good', 'All masters agree'],
   PARTIAL: ['warn', 'Not all masters answer'],
@@ -22,8 +24,30 @@ export function lag(member) {
   return member.lag_entries === 0 || member.state === 'leader' ? 'up to date' : 'lag unknown';
 }
 
-export const Alarms = ({ alarms = [] }) => alarms.length > 0 && html`
-  <${Notice}>${alarms.map((alarm) => html`<p><b>${sentence(alarm.text)}</b> Next: ${alarm.next}</p>`)}<//>`;
+// The text of this alarm is meant for a terminal. The page can name the machines and link to them.
+function Unreachable() {
+  const machines = useRead('machines', { limit: NAMED_MAX + 1 }).data?.machines ?? [];
+  const events = useEvents({ type: 'agent_unreachable' }).data ?? [];
+  return machines.filter((one) => one.status === 'unreachable').map(({ id, hostname }, i) => {
+    const event = events.find((one) => one.agent === id);
+    return i === NAMED_MAX ? html`<p><a href=${link('machines')}>More machines are unreachable.</a></p>` : html`
+      <p>
+        <b>Machine <a href=${machineLink(id)}>${hostname}</a>
+          ${event ? ` has been unreachable since ${moment(event.time_ms)}. ` : ' is unreachable. '}</b>
+        Next: start its agent again, or forget the machine
+      </p>`;
+  });
+}
+
+export function Alarms({ alarms = [] }) {
+  const grave = (alarm) => alarm.code === 'NO_QUORUM';
+  const line = (alarm) => (alarm.code === 'AGENTS_UNREACHABLE' ? html`<${Unreachable} key="unreachable" />`
+    : html`<p><b>${sentence(alarm.text)}</b> Next: ${alarm.next}</p>`);
+  return alarms.length > 0 && html`
+    <${Notice} tone=${alarms.some(grave) ? 'bad' : 'warn'}>
+      ${alarms.toSorted((a, b) => grave(b) - grave(a)).map(line)}
+    <//>`;
+}
 
 function certificate({ certificate_ends_s: seconds }) {
   if (seconds === undefined) return 'no TLS';

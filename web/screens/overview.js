@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The first screen: one sentence of health, then the masters, the services, the machines and what happens.
 import { useRead } from '../lib/api.js';
-import { count, duration, number, percent, sentence } from '../lib/format.js';
+import { count, duration, moment, number, percent, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { link, machineLink } from '../lib/route.js';
 import { events, lostAt, status } from '../lib/stream.js';
@@ -74,7 +74,7 @@ function Tile({ machine }) {
   return html`
     <a class="tile ${machineTone(machine)}" href=${machineLink(machine.id)}>
       <b>${machine.hostname}</b>
-      <span>${count(machine.tasks, 'task')} · ${state === 'active' ? `${full}% full` : state}</span>
+      <span>${count(machine.tasks, 'task')} · ${state === 'active' ? `${full}% allocated` : state}</span>
       ${state === 'active' && machine.reason && html`<span>${machine.reason}</span>`}
       <${Bar} share=${full} />
     </a>`;
@@ -88,10 +88,11 @@ function Totals({ machines }) {
 
 // The tasks of one service get one line, and one more for a warning. Otherwise a crash loop would push out its cause.
 function digest(all) {
-  const seen = new Set();
-  return all.filter(({ id, task, service, level }) => {
-    const topic = task && service ? `${service} ${level}` : task ?? id;
-    return !seen.has(topic) && seen.add(topic);
+  const topic = ({ id, task, service, level }) => (task && service ? `${service} ${level}` : task ?? id);
+  return [...Map.groupBy(all, topic).values()].map(([newest, ...older]) => {
+    const alike = older.filter((one) => one.type === newest.type);
+    const more = alike.length ? ` And ${alike.length} more since ${moment(alike.at(-1).time_ms)}.` : '';
+    return newest.level === 'warning' ? { ...newest, text: newest.text + more } : newest;
   });
 }
 

@@ -10,6 +10,7 @@ import {
 } from '../parts/basics.js';
 
 const DOTS_MAX = 8;
+const FAILURE_GAP_MS = 600000; // twice the longest delay between restarts
 const CHANGES = { service_created: 'Created', service_updated: 'Updated', service_update_done: 'Updated',
   service_scaled: 'Scaled', service_rolled_back: 'Rolled back', service_stopped: 'Stopped',
   service_started: 'Started', service_update_paused: 'Paused', service_gave_up: 'Gave up' };
@@ -27,7 +28,15 @@ export function Ready({ service: { job, ready, count, stopped, next_due_wall_ms:
     </span>`;
 }
 
-export const Reason = ({ service: { name, reason, reason_task: task, framework, misfits } }) => html`
+// The first of the latest failures that came without a long pause. Older ones may no longer be among the events.
+function FailingSince({ name }) {
+  const failures = useEvents({ service: name, type: 'task', level: 'warning' }, { live: false }).data ?? [];
+  const first = failures.find((one, i) => one.time_ms - (failures[i + 1]?.time_ms ?? 0) > FAILURE_GAP_MS);
+  return first && html`<span>Failing since at least ${moment(first.time_ms)}. </span>`;
+}
+
+export const Reason = ({ service: { name, status, reason, reason_task: task, framework, misfits } }) => html`
+  ${status === 'failing' && html`<${FailingSince} name=${name} />`}
   <span>${sentence(reason)} </span>
   ${task && html`<a href=${taskLink(task, framework)}>Show its output</a>${' '}`}
   ${misfits?.length > 0 && html`<a href=${serviceLink(name, 'placement')}>Show what each machine lacks</a>`}`;
@@ -37,8 +46,9 @@ export function ServiceTable({ services, filtered }) {
   const lastChange = (service) => {
     const event = changes.find((one) => one.service === service.name);
     const ms = event?.time_ms ?? service.changed_wall_ms;
+    const counts = event?.type === 'service_scaled' && event.text.match(/ from \d+ to \d+/)?.[0];
     return html`
-      <span title=${event?.text}>${CHANGES[event?.type] ?? 'Changed'} ${moment(ms)}</span>
+      <span title=${event?.text}>${CHANGES[event?.type] ?? 'Changed'}${counts} at ${moment(ms)}</span>
       <span class="dim"> · <${Ago} ms=${ms} /></span>`;
   };
   const action = (word, act, one) => html`

@@ -16,7 +16,7 @@ const COLUMNS = {
   State: (task) => html`<${Badge} word=${stateOf(task)} />`,
   Name: (task) => (task.service ? html`<a href=${serviceLink(task.service)}>${task.service}</a>` : task.name),
   Machine: (task) => (task.host ? html`<a href=${machineLink(task.agent)}>${task.host}</a>` : '–'),
-  Resources: (task) => html`<span class="dim">${resources(task.resources)}</span>`,
+  Allocated: (task) => html`<span class="dim">${resources(task.resources)}</span>`,
   Started: (task) => html`<${Ago} ms=${task.created_wall_ms} />`,
 };
 

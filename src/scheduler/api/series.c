@@ -54,6 +54,7 @@ static void point_add(struct series *s, const Conclave__Admin__Use *use) {
     member_u64(&w, "leader", r.leader_id);
     member_u64(&w, "fsync_p99_us", r.fsync_p99_us);
     member_u64(&w, "tasks", counts.tasks_live);
+    member_u64(&w, "running", counts.tasks_now[TASK_RUNNING]);
     member_u64(&w, "failed", counts.tasks_ever[TASK_FAILED]);
     member_u64(&w, "machines", counts.agents_active);
     amounts_write(&w, "cpus_total", "mem_total", &s->parts->capacity.total);
