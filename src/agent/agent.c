@@ -152,7 +152,8 @@ static int strays_look(struct agent_process *a, bool *ret_changed, struct err *e
     log_event(
         now.n ? LOG_WARN : LOG_INFO, "strays",
         "tasks=%zu resources=%.*s pid=%d directory=%s: they run here for this agent, and its work directory does not "
-        "know them; that much less is offered until they end",
+        "know them; that much less is offered until they end. Copies of services never end by themselves: kill -9 of "
+        "this pid ends one, and then the next is named",
         now.n, (int)text.len, text.len ? (char *)text.data : "", (int)now.pid, now.directory);
     buf_done(&text);
     return 0;

@@ -78,7 +78,11 @@ void reporter_add(struct reporter *r, struct instance *task, const struct worklo
                                        .wall_ms = clock_wall_ms(),
                                        .pid = task->workload.pid,
                                        .by_agent = task->by_agent};
-    int rc = status_make(&task->key, update, uuid, &facts, &status);
+    struct workload_update told = *update;
+    if (told.reason == REASON_MEMORY_LIMIT)
+        (void)snprintf(told.text, sizeof told.text, "%.120s (%" PRId64 " MB); ask for more, as with --mem",
+                       update->text, RESOURCES_MEMORY_MB(&task->resources));
+    int rc = status_make(&task->key, &told, uuid, &facts, &status);
     struct update made = {.state = update->state, .health = update->health, .status = status.data, .len = status.len};
     memcpy(made.uuid, uuid, sizeof made.uuid);
     if (rc == 0) rc = updates_add(&task->updates, &made);

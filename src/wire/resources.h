@@ -69,6 +69,7 @@ void resources_remain(struct resources *a, const struct resources *b);
 uint32_t resources_range_count(const struct resources *r);
 /* Thousandths of the scalar called `name`; 0: it has none. */
 int64_t resources_amount(const struct resources *r, const char *name);
+#define RESOURCES_MEMORY_MB(r) (resources_amount(r, "mem") / 1000)
 
 /* ---- sums over agents: scalars alone, because items and numbers of different agents are different things ---- */
 

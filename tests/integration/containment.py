@@ -173,6 +173,7 @@ class Containment:
         self.framework.run("modest", "head -c 100M /dev/zero | tail -c 90M > /dev/null || exit 7", mem=0)
         status = self.framework.update("modest", "TASK_FAILED")
         check(status["reason"] == "REASON_CONTAINER_LIMITATION_MEMORY", f"{status}")
+        check(" MB); ask for more" in status["message"] and "(0 MB" not in status["message"], f"the limit is not named: {status}")
 
     def tasks_leave_processes_to_the_host(self) -> None:
         if not {"pids", "unified"} & set(self._state()["isolation"]["controllers"]):

@@ -6,6 +6,7 @@ Usage: CONCLAVE_BIN=build/conclave python3 tests/integration/identity.py [CLAIM.
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import sys
@@ -123,7 +124,8 @@ def a_lost_work_directory_does_not_overcommit_the_host() -> None:
         check(row["id"].endswith("-S2") and {"cpus:1", "mem:480"} <= set(row["resources"].split(";")), f"it offers what the stray task takes: {row}")
         check(w.pid("stray") == pid, "the task was ended")
         check("strays tasks=1" in w.agent.log.read_text(), "the agent does not say what runs")
-        os.kill(pid, signal.SIGKILL)
+        os.kill(int(re.search(r"strays tasks=1 .* pid=(\d+) .*kill -9", w.agent.log.read_text())[1]), signal.SIGKILL)
+        wait_until("the advice has ended the task", 30, lambda: not w.pid("stray"))
         wait_until("everything is offered once it has ended", 15,
                    lambda: any(a.get("connected") and {"cpus:4", "mem:512"} <= set(a["resources"].split(";")) for a in w.agents()))
 
