@@ -12,15 +12,17 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "net/address.h"
 #include "net/probe.h"
 
 #define CHECKUP_MAGIC 0x43484b55u
 
 struct checkups {
     struct checkups_options options;
-    struct queue all;   /* checkup.in_all */
-    struct queue line;  /* checkup.in_queue: due, and waits for its turn */
-    struct queue young; /* checkup.in_queue: under way, the oldest first */
+    struct address advertised; /* its host is empty unless it is an address of this machine */
+    struct queue all;          /* checkup.in_all */
+    struct queue line;         /* checkup.in_queue: due, and waits for its turn */
+    struct queue young;        /* checkup.in_queue: under way, the oldest first */
     unsigned young_n;
     uv_timer_t line_timer; /* runs while anybody waits */
 };
@@ -166,11 +168,13 @@ static void check_begin(struct checkup *u) {
         if (u->command && check->timeout_ms)
             (void)uv_timer_start(&u->timer, on_command_late, check->timeout_ms + CHECKUPS_LATE_MS, 0);
     } else {
-        const struct probe_target target = {.port = check->port,
-                                            .ipv6 = check->ipv6,
-                                            .path = check->kind == HEALTH_CHECK_HTTP ? check->path : NULL,
-                                            .https = check->https,
-                                            .timeout_ms = check->timeout_ms};
+        const struct probe_target target = {
+            .port = check->port,
+            .ipv6 = check->ipv6,
+            .ip = u->task->health->advertised && *c->advertised.host ? c->advertised.host : NULL,
+            .path = check->kind == HEALTH_CHECK_HTTP ? check->path : NULL,
+            .https = check->https,
+            .timeout_ms = check->timeout_ms};
         u->probe = probe_start(c->options.net, &target, on_probed, u);
     }
     if (!u->command && !u->probe) not_asked(u, err.text);
@@ -223,6 +227,9 @@ struct checkups *checkups_new(const struct checkups_options *options) {
     struct checkups *c = calloc(1, sizeof *c);
     if (!c) return NULL;
     c->options = *options;
+    if (address_parse(options->endpoint, 0, ADDRESS_PORT_ZERO, &c->advertised, NULL) ||
+        !probe_is_local(c->advertised.host))
+        c->advertised.host[0] = '\0';
     queue_init(&c->all);
     queue_init(&c->line);
     queue_init(&c->young);

@@ -20,6 +20,7 @@ struct checkups; /* opaque */
 struct checkups_options {
     struct net *net;
     int work_fd;
+    const char *endpoint; /* HOST:PORT of the agent */
     /* These pass on the result of health_take. They may call checkups_remove. */
     void (*on_changed)(void *ctx, struct instance *task);
     void (*on_over)(void *ctx, struct instance *task);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "wire/task_labels.h"
 
 struct health *health_new(const Mesos__V1__TaskInfo *task, enum task_health told) {
     struct health_check check;
@@ -16,6 +17,8 @@ struct health *health_new(const Mesos__V1__TaskInfo *task, enum task_health told
     h->check = check;
     h->check.command = NULL;
     if (path) h->check.path = memcpy(h + 1, check.path, path);
+    struct task_labels labels;
+    h->advertised = task_labels_read(task, &labels, NULL) == 0 && labels.check_advertised;
     h->now = told;
     return h;
 }

@@ -15,6 +15,7 @@
 
 struct health {
     struct health_check check; /* its path is kept behind this struct; the command is the shim's business */
+    bool advertised;           /* it is checked at the agent's address, and not at loopback */
     enum task_health now;
     uint32_t failed;            /* checks in a row */
     char why[WORKLOAD_WHY_MAX]; /* one line on why the last check failed, also used for the kill */

@@ -330,6 +330,7 @@ int lifecycle_open(const struct lifecycle_options *options, struct lifecycle **r
     l->limits = disk_limits_new(&limits);
     const struct checkups_options checkups = {.net = options->net,
                                               .work_fd = options->store->work_fd,
+                                              .endpoint = options->endpoint,
                                               .on_changed = on_health_changed,
                                               .on_over = on_health_over,
                                               .ctx = l};

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "net/http_response.h"
@@ -202,11 +203,25 @@ static void on_connected(uv_connect_t *connect, int status) {
     }
 }
 
-static void request_write(struct probe *p, const char *path) {
+static bool ip_read(const char *ip, uint16_t port, struct sockaddr_storage *ret) {
+    return uv_ip4_addr(ip, port, (struct sockaddr_in *)ret) == 0 ||
+           uv_ip6_addr(ip, port, (struct sockaddr_in6 *)ret) == 0;
+}
+
+bool probe_is_local(const char *ip) {
+    struct sockaddr_storage sa = {0};
+    int fd = ip_read(ip, 0, &sa) ? socket(sa.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0) : -1;
+    if (fd < 0) return false;
+    bool local = bind(fd, (const struct sockaddr *)&sa, sizeof sa) == 0;
+    (void)close(fd);
+    return local;
+}
+
+static void request_write(struct probe *p, const char *host, const char *path) {
     (void)buf_printf(
         &p->request,
         "GET %s HTTP/1.1\r\nHost: %s:%u\r\nUser-Agent: conclave\r\nAccept: */*\r\nConnection: close\r\n\r\n", path,
-        p->target.ipv6 ? "[::1]" : "127.0.0.1", p->target.port);
+        host, p->target.port);
 }
 
 struct probe *probe_start(struct net *net, const struct probe_target *target,
@@ -221,22 +236,23 @@ struct probe *probe_start(struct net *net, const struct probe_target *target,
     p->net = net;
     p->timer.data = p->connect.data = p;
     p->target = *target;
-    p->target.path = NULL;
+    p->target.path = p->target.ip = NULL;
     p->http = target->path != NULL;
     p->done = done;
     p->ctx = ctx;
     buf_init(&p->request, REQUEST_BYTES_MAX);
     buf_init(&p->out, 2 * TLS_OUTPUT_BYTES);
     http_response_init(&p->response);
-    (void)snprintf(p->where, sizeof p->where, ":%u%s", target->port, target->path ? target->path : "");
-    if (p->http) request_write(p, target->path);
+    const char *ip = target->ip ? target->ip : target->ipv6 ? "::1" : "127.0.0.1";
+    struct sockaddr_storage to;
+    char host[64];
+    CHECK(ip_read(ip, target->port, &to));
+    (void)snprintf(host, sizeof host, to.ss_family == AF_INET6 ? "[%.60s]" : "%.60s", ip);
+    (void)snprintf(p->where, sizeof p->where, "%.48s:%u%s", target->ip ? host : "", target->port,
+                   target->path ? target->path : "");
+    if (p->http) request_write(p, host, target->path);
 
-    struct sockaddr_in6 sa6 = {
-        .sin6_family = AF_INET6, .sin6_port = htons(target->port), .sin6_addr = in6addr_loopback};
-    struct sockaddr_in sa = {
-        .sin_family = AF_INET, .sin_port = htons(target->port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    const struct sockaddr *to = target->ipv6 ? (const struct sockaddr *)&sa6 : (const struct sockaddr *)&sa;
-    p->refused = uv_tcp_connect(&p->connect, &p->stream.tcp, to, on_connected);
+    p->refused = uv_tcp_connect(&p->connect, &p->stream.tcp, (const struct sockaddr *)&to, on_connected);
     if (p->refused || target->timeout_ms) /* a refusal is told from the loop, as all else */
         (void)uv_timer_start(&p->timer, on_timer, p->refused ? 0 : target->timeout_ms, 0);
     return p;

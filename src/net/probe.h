@@ -23,6 +23,7 @@ struct probe; /* opaque */
 struct probe_target {
     uint16_t port;    /* at 127.0.0.1 */
     bool ipv6;        /* at ::1 instead */
+    const char *ip;   /* at this address instead, which probe_is_local has accepted; or NULL */
     const char *path; /* of the GET, without spaces and control characters; NULL: a connection is enough */
     bool https;
     uint64_t timeout_ms; /* until the headers of the answer are there; 0: it may take any time */
@@ -33,6 +34,9 @@ struct probe_answer {
     int status; /* of HTTP */
     char text[PROBE_TEXT_MAX]; /* "HTTP status 500 from :31002/health" */
 };
+
+/* Tells whether the text is a numeric address of this host. The outer address of a NAT is not. */
+bool probe_is_local(const char *ip);
 
 /* `done` is called once, from the loop. NULL without memory: then it never is. */
 struct probe *probe_start(struct net *net, const struct probe_target *target,

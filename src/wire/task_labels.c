@@ -34,8 +34,13 @@ static const char *label_read(const char *key, const char *value, struct task_la
         ret->stop_signal = label_signal(value);
         return ret->stop_signal ? NULL : "must be one of " LABEL_SIGNALS;
     }
+    if (!strcmp(key, LABEL_CHECK_ADDRESS)) {
+        if (ret->check_advertised) return "is set twice";
+        ret->check_advertised = true;
+        return strcmp(value, LABEL_ADVERTISED) ? "must be " LABEL_ADVERTISED : NULL;
+    }
     if (strncmp(key, LABEL_PREFIX, strlen(LABEL_PREFIX)) != 0) return NULL;
-    return "is not known: use " LABEL_WORKING_DIR ", " LABEL_STOP_SIGNAL " or another prefix";
+    return "is not known: use " LABEL_WORKING_DIR ", " LABEL_STOP_SIGNAL ", " LABEL_CHECK_ADDRESS " or another prefix";
 }
 
 int task_labels_read(const Mesos__V1__TaskInfo *task, struct task_labels *ret, struct err *err) {

@@ -8,11 +8,13 @@
 #include "base/err.h"
 #include "mesos/v1/mesos.pb-c.h"
 
-#define LABEL_PREFIX      "conclave."
-#define LABEL_WORKING_DIR LABEL_PREFIX "working_dir" /* where its command begins, instead of its sandbox */
-#define LABEL_STOP_SIGNAL LABEL_PREFIX "stop_signal" /* what asks it to end, instead of SIGTERM */
+#define LABEL_PREFIX        "conclave."
+#define LABEL_WORKING_DIR   LABEL_PREFIX "working_dir"   /* where its command begins, instead of its sandbox */
+#define LABEL_STOP_SIGNAL   LABEL_PREFIX "stop_signal"   /* what asks it to end, instead of SIGTERM */
+#define LABEL_CHECK_ADDRESS LABEL_PREFIX "check_address" /* where HTTP and TCP checks connect, instead of loopback */
 
-#define LABEL_SIGNALS "SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH, SIGKILL"
+#define LABEL_ADVERTISED "advertised" /* its only value: the agent's address */
+#define LABEL_SIGNALS    "SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH, SIGKILL"
 
 /* Returns the number of one of those signals, whose "SIG" may be left out; or 0. */
 int label_signal(const char *name);
@@ -21,6 +23,7 @@ bool label_working_dir_valid(const char *path);
 struct task_labels {
     const char *working_dir; /* borrowed; NULL: the sandbox */
     int stop_signal;         /* 0: SIGTERM */
+    bool check_advertised;
 };
 
 /* ERR_INVALID: a label with our prefix is unknown, is repeated, or has a wrong value. */
