@@ -281,6 +281,31 @@ static void a_waiting_copy_does_not_take_the_room_that_an_update_has_made(void *
     assert_true(web()->phase == SERVICE_STEADY && serving("v2") == 2);
 }
 
+static void a_rollback_passes_over_an_update_that_was_given_up(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    put(3, V2, 1000);
+    assert_int_equal(RIG_DO(&rig, service_rollback, .name = WEB), OUTCOME_OK);
+    assert_int_equal(RIG_DO(&rig, service_rollback, .name = WEB), OUTCOME_REFUSED);
+    put(3, SERVER("'command':'v3'"), 1000);
+    put(3, SERVER("'command':'v4'"), 90000);
+    assert_steady_and_spread("v4");
+    assert_int_equal(RIG_DO(&rig, service_rollback, .name = WEB), OUTCOME_OK);
+    rig_run(&rig, 47000);
+    assert_steady_and_spread("v1");
+}
+
+static void a_stop_gives_an_update_up(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    put(3, V2, 18000);
+    assert_int_equal(RIG_DO(&rig, service_stop, .name = WEB), OUTCOME_OK);
+    rig_run(&rig, 500);
+    assert_int_equal(RIG_DO(&rig, service_restart, .name = WEB), OUTCOME_OK);
+    rig_run(&rig, 1000);
+    assert_steady_and_spread("v1");
+}
+
 static void the_old_copy_goes_first_if_that_is_wanted_or_needed(void **unused) {
     (void)unused;
     put(3, V1, 500);
@@ -339,6 +364,14 @@ static void a_run_that_overlaps_is_skipped_or_queued_or_replaces(void **unused) 
     assert_non_null(copy(3));
     put(1, JOB("v1", ",'overlap':'replace'"), 60000);
     assert_true(nth(3)->result == SLOT_CANCELLED && copy(4) && live() == 1);
+}
+
+static void skipped_runs_do_not_push_out_the_last_one_that_ran(void **unused) {
+    (void)unused;
+    put(1, JOB("v1", ",'keep':2"), 300000);
+    rig_report(&rig, copy(1), TASK_FINISHED);
+    rig_run(&rig, 500);
+    assert_true(web()->slot_count == 2 && nth(1)->result == SLOT_FINISHED);
 }
 
 static void a_single_run_has_its_attempts_and_goes_a_day_later(void **unused) {
@@ -404,11 +437,14 @@ int main(void) {
         TEST(a_late_failure_takes_back_the_copies_that_were_updated),
         TEST(an_update_during_an_update_returns_to_the_last_good_version),
         TEST(a_waiting_copy_does_not_take_the_room_that_an_update_has_made),
+        TEST(a_rollback_passes_over_an_update_that_was_given_up),
+        TEST(a_stop_gives_an_update_up),
         TEST(the_old_copy_goes_first_if_that_is_wanted_or_needed),
         TEST(an_update_mends_a_run_that_finds_no_machine),
         TEST(each_due_time_runs_once_and_the_last_runs_are_kept),
         TEST(only_the_latest_missed_run_is_made_up_and_none_after_a_restore),
         TEST(a_run_that_overlaps_is_skipped_or_queued_or_replaces),
+        TEST(skipped_runs_do_not_push_out_the_last_one_that_ran),
         TEST(a_single_run_has_its_attempts_and_goes_a_day_later),
         TEST(nobody_else_speaks_for_the_inner_framework),
         TEST(a_bad_wish_is_refused_with_its_key_and_changes_nothing),

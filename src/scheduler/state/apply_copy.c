@@ -27,6 +27,7 @@ void update_fail(struct apply *a, const struct service *service, uint64_t task, 
     struct service *changed = service_revise(a, service->number);
     text_set(&version->failure, why);
     version->failed_task = task;
+    version->failed_revision = changed->revision;
     if (!version->policy.update.pauses) changed->version = changed->previous;
     service_phase_set(a, changed, version->policy.update.pauses ? SERVICE_PAUSED : SERVICE_ROLLING_BACK);
 }

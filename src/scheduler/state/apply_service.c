@@ -67,6 +67,7 @@ static void version_want(struct apply *a, struct service *service, const struct 
 static void version_add(struct apply *a, struct service *service, struct bytes spec) {
     struct version *version = version_put(a->state, ++a->state->version_last);
     version->service = service->number;
+    version->from = service->previous ? service->previous : service->version;
     version->ordinal = 1;
     for (const struct version *other = NULL; (other = service_version_after(service, other));)
         version->ordinal = other->ordinal + 1;
@@ -180,28 +181,38 @@ enum outcome_code apply_service_restart(struct apply *a, const Conclave__Log__Se
     return OUTCOME_OK;
 }
 
-/* Versions that failed are passed over, and so are those that a restart has only repeated. */
+/* Goes back the way that the updates came, and passes over versions that a restart has only repeated. */
 static const struct version *rollback_target(const struct state *state, const struct service *service,
                                              const Conclave__Log__ServiceRollback *c) {
-    const struct version *wanted = state_version(state, service->version), *target = NULL;
-    if (!c->has_version && service->previous) return state_version(state, service->previous);
-    for (const struct version *version = NULL; (version = service_version_after(service, version));)
-        if (c->has_version
-                ? version->ordinal == c->version
-                : version->ordinal < wanted->ordinal && !*version->failure && !spec_equal(version->spec, wanted->spec))
-            target = version;
+    const struct version *wanted = state_version(state, service->version), *target = wanted;
+    if (c->has_version) {
+        for (target = NULL; (target = service_version_after(service, target));)
+            if (target->ordinal == c->version) break;
+        return target;
+    }
+    if (service->previous) return state_version(state, service->previous);
+    while (target && spec_equal(target->spec, wanted->spec))
+        target = state_version(state, target->from);
     return target;
+}
+
+static void update_abandon(struct apply *a, const struct service *service, const char *why) {
+    if (service->phase == SERVICE_UPDATING) text_set(&version_change(a->state, service->version)->failure, why);
 }
 
 enum outcome_code apply_service_rollback(struct apply *a, const Conclave__Log__ServiceRollback *c) {
     enum outcome_code code;
     const struct service *known = service_named(a, c->name, EXPECTED(c), &code);
     if (!known) return code;
+    if (known->phase == SERVICE_ROLLING_BACK && !c->has_version) /* it could mean "cancel" or "further back" */
+        return apply_refuse(a, "%s is being rolled back already: wait, or name the version that you want with --to",
+                            known->name);
     const struct version *target = rollback_target(a->state, known, c);
     if (!target)
         return apply_refuse(a, "%s has no %s version to return to: conclave history lists its versions", known->name,
                             c->has_version ? "such" : "earlier");
     if (target->number == known->version) return OUTCOME_NO_CHANGE;
+    update_abandon(a, known, "an operator rolled the update back");
     version_want(a, service_revise(a, known->number), target, SERVICE_ROLLING_BACK);
     return OUTCOME_OK;
 }
@@ -212,6 +223,9 @@ static enum outcome_code service_end(struct apply *a, const char *name, const ui
     if (!known) return code;
     if (known->stopped && !remove) return OUTCOME_NO_CHANGE;
     struct service *service = service_revise(a, known->number);
+    update_abandon(a, service, "the service was stopped during the update");
+    if (service->previous)
+        service->version = service->previous; /* or a restart would run an untried version on all copies */
     service->stopped = true;
     service->removed = remove;
     service->next_due = 0; /* what is due while a job is stopped is not made up */

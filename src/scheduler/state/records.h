@@ -224,8 +224,10 @@
     X(3, ordinal, U64) /* what people call it: 1, 2, 3 in each service */                                              \
     X(4, spec, SERVICE_SPEC)                                                                                           \
     X(5, created_wall_ms, U64)                                                                                         \
-    X(6, failure, TEXT)    /* why the update to it failed; "": it did not */                                           \
-    X(7, failed_task, U64) /* the copy that made it fail; 0: none. The state may have forgotten it */
+    X(6, failure, TEXT)        /* why the update to it failed; "": it did not */                                       \
+    X(7, failed_task, U64)     /* the copy that made it fail; 0: none. The state may have forgotten it */              \
+    X(8, failed_revision, U64) /* of the service, right after that failure */                                          \
+    X(9, from, U64)            /* the last version before it that was not on trial; 0: none. It may be dropped */
 
 #define SLOT_RECORD(X)                                                                                                 \
     X(1, number, U64)                                                                                                  \

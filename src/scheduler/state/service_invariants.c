@@ -35,6 +35,9 @@ static const char *service_fault(const struct state *state, const struct service
 static const char *version_fault(const struct state *state, const struct version *version) {
     const struct service *service = state_service(state, version->service);
     if (!service || service->job != (version->parsed->schedule != NULL)) return "the service of a version";
+    if (version->from >= version->number ||
+        (state_version(state, version->from) && !version_belongs(state, version->from, version->service)))
+        return "the version that a version came from";
     return strlen(version->failure) > STATE_TEXT_MAX ? "the failure of a version" : NULL;
 }
 

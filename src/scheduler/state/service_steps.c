@@ -145,8 +145,11 @@ const struct slot *service_spare_slot(const struct state *state, const struct se
         return last->task || last->old_task ? NULL : last;
     if (!service->job || service->slot_count - service->open <= state_version(state, service->version)->policy.keep)
         return NULL;
+    const struct slot *ran = last; /* skipped runs must not push out the last result and its output */
+    while (ran && (ran->result == SLOT_OPEN || ran->attempt == 0))
+        ran = service_slot_before(service, ran);
     for (const struct slot *run = NULL; (run = service_slot_after(service, run)) != last;)
-        if (run->result != SLOT_OPEN) return run;
+        if (run->result != SLOT_OPEN && run != ran) return run;
     return NULL;
 }
 
