@@ -24,8 +24,9 @@ struct reader {
     struct err *err;
     struct compose_service *service;
     size_t text_bytes;
-    unsigned line;  /* of the key that is being read; 0 for flags */
-    char path[128]; /* of that key */
+    unsigned mistakes; /* that the host has got, of the whole file */
+    unsigned line;     /* of the key that is being read; 0 for flags */
+    char path[128];    /* of that key */
 };
 
 /* ---- errors ---- */
@@ -36,6 +37,15 @@ static int locate(const struct reader *r, int rc) {
     if (r->path[0]) (void)err_wrap(r->err, "%s", r->path);
     if (r->line) (void)err_wrap(r->err, "line %u", r->line);
     return r->err->code = rc == ERR_LIMIT ? ERR_LIMIT : ERR_PARSE;
+}
+
+/* Returns 0 if the host takes the mistake, so that reading goes on. */
+static int pass_over(struct reader *r, int rc) {
+    if (rc == 0 || rc == ERR_LIMIT || !r->host || !r->host->mistake || r->mistakes == COMPOSE_MISTAKES_MAX) return rc;
+    (void)locate(r, rc);
+    r->host->mistake(r->host->arg, r->err->text);
+    r->mistakes++;
+    return 0;
 }
 
 static int refuse(const struct reader *r, const char *why) {
@@ -117,6 +127,21 @@ static int field_read(const struct reader *r, enum key_kind kind, char *text, st
     return err_set(r->err, ERR_PARSE, "'%.40s' is not a duration such as 500ms, 10s or 1m30s", text);
 }
 
+/* Takes the words of docker run too. spec_read refuses an unknown one. */
+static int restart_read(struct reader *r, char *text) {
+    Conclave__Services__Spec *spec = r->service->spec;
+    if (!spec->restart && (spec->restart = arena_alloc(r->arena, sizeof *spec->restart)))
+        conclave__services__restart__init(spec->restart);
+    if (!spec->restart) return too_large(r);
+    if (!strcmp(text, "always") || !strcmp(text, "unless-stopped")) text = (char *)"any";
+    if (!strcmp(text, "no") || !strcmp(text, "never")) text = (char *)"none";
+    bool counted = !strncmp(text, "on-failure:", strlen("on-failure:"));
+    spec->restart->condition = counted ? (char *)"on-failure" : text;
+    return counted ? field_read(r, KEY_NUMBER, text + strlen("on-failure:"),
+                                key_place(&spec->restart->base, "max_attempts"))
+                   : 0;
+}
+
 static int single_read(struct reader *r, const struct compose_key *key, const struct tree *node, ProtobufCMessage *to) {
     protobuf_c_boolean disable;
     char *text = NULL;
@@ -131,6 +156,8 @@ static int single_read(struct reader *r, const struct compose_key *key, const st
     case KEY_ROLE:
         r->service->role = text;
         return strlen(text) > TREE_KEY_MAX ? refuse(r, "a role has at most 255 bytes") : 0;
+    case KEY_RESTART:
+        return restart_read(r, text);
     case KEY_DISABLE:
         rc = switch_read(r, text, &disable);
         if (disable) r->service->spec->health = NULL;
@@ -319,14 +346,14 @@ static int keys_read(struct reader *r, const struct compose_key *keys, const str
         return err_set(r->err, ERR_PARSE, "a mapping is expected here, with keys such as %s", keys->name);
     for (const struct tree_item *item = node->first; item; item = item->next) {
         size_t len = enter(r, item->key, item->line);
-        if (!key_find(r, keys, item->key)) return ERR_PARSE;
+        if (!key_find(r, keys, item->key) && pass_over(r, ERR_PARSE)) return ERR_PARSE;
         r->path[len] = '\0';
     }
     for (const struct compose_key *key = keys; key->name; key++) {
         const struct tree_item *item = tree_find(node, key->name);
-        if (!item || item->value->kind == TREE_NULL) continue;
+        if (!item || item->value->kind == TREE_NULL || key->kind == KEY_REFUSED) continue;
         size_t len = enter(r, key->name, item->line);
-        int rc = key_read(r, key, item->value, to);
+        int rc = pass_over(r, key_read(r, key, item->value, to));
         if (rc) return rc;
         r->path[len] = '\0';
     }
@@ -351,8 +378,9 @@ static int service_read(struct reader *r, const struct tree_item *item) {
     Conclave__Services__Spec *spec = r->service->spec = arena_alloc(r->arena, sizeof *spec);
     if (!spec) return too_large(r);
     conclave__services__spec__init(spec);
+    unsigned before = r->mistakes;
     int rc = keys_read(r, compose_keys, item->value, &spec->base);
-    if (rc) return rc;
+    if (rc || r->mistakes > before) return rc;
     rc = compose_finish(r->service, r->arena, r->err);
     if (rc) r->line = error_line(item, r->err->text);
     return rc;
@@ -370,16 +398,18 @@ int compose_body_read(const void *text, size_t len, struct arena *arena, struct 
 }
 
 /* Compose itself ignores `version`, and keys with x- are where files keep their anchors. */
-static int services_find(const struct tree *top, const struct tree **ret, struct err *err) {
+static int services_find(struct reader *r, const struct tree *top, const struct tree **ret) {
+    struct err *err = r->err;
     const struct tree_item *services = tree_find(top, "services");
     if (!services || services->value->kind != TREE_MAP || !services->value->count)
         return err_set(err, ERR_PARSE, "line %u: the file needs the key services, with the name of a service below it",
                        services ? services->line : 1);
     for (const struct tree_item *item = top->first; item; item = item->next)
         if (item != services && strcmp(item->key, "version") && strcmp(item->key, "name") &&
-            strncmp(item->key, "x-", 2))
-            return err_set(err, ERR_PARSE, "line %u: %.60s: this key is not supported; a file has only services",
-                           item->line, item->key);
+            strncmp(item->key, "x-", 2) &&
+            pass_over(r, err_set(err, ERR_PARSE, "line %u: %.60s: this key is not supported; a file has only services",
+                                 item->line, item->key)))
+            return ERR_PARSE;
     *ret = services->value;
     return 0;
 }
@@ -389,17 +419,20 @@ int compose_file_read(const void *text, size_t len, const struct compose_host *h
     static const struct tree_bounds bounds = {COMPOSE_FILE_MAX, 100 * COMPOSE_FILE_SERVICES, COMPOSE_FILE_SERVICES};
     const struct tree *top = NULL, *services = NULL;
     int rc = tree_read(text, len, &bounds, arena, &top, err);
-    if (rc == 0) rc = services_find(top, &services, err);
+    struct reader r = {.host = host, .err = err};
+    if (rc == 0) rc = services_find(&r, top, &services);
     if (rc) return rc;
     struct compose_file file = {.services = arena_alloc(arena, services->count * sizeof *file.services)};
     if (!file.services) return err_set(err, ERR_LIMIT, "the file is too large");
     for (const struct tree_item *item = services->first; item; item = item->next) {
-        struct reader r = {host, arena, err, &file.services[file.count++], .line = item->line};
+        r = (struct reader){host, arena, err, &file.services[file.count++], .mistakes = r.mistakes, .line = item->line};
         *r.service = (struct compose_service){.name = item->key, .line = item->line};
         rc = service_name_check(item->key, err);
         if (rc == 0 && host) rc = service_read(&r, item);
-        if (rc) return locate(&r, rc);
+        if (pass_over(&r, rc)) return locate(&r, rc);
     }
+    if (r.mistakes)
+        return err_set(err, ERR_PARSE, "%u %s to be changed", r.mistakes, r.mistakes == 1 ? "line has" : "lines have");
     *ret = file;
     return 0;
 }

@@ -17,6 +17,7 @@
 #define COMPOSE_BODY_MAX      (160u << 10) /* the largest Spec fits, even if JSON escapes each of its bytes */
 #define COMPOSE_BODY_ARENA    (2u << 20)
 #define COMPOSE_FILE_SERVICES 1000
+#define COMPOSE_MISTAKES_MAX  50
 #define COMPOSE_PORT_NAME     "port%zu" /* of a port that nobody has named, by its index */
 
 struct compose_service {
@@ -39,6 +40,8 @@ struct compose_host {
     const char *(*variable)(void *arg, const char *name); /* NULL: it is not set */
     /* Appends the content of an env_file. */
     int (*file)(void *arg, const char *path, struct buf *ret, struct err *err);
+    /* Gets each mistake, and the reader goes on to find up to COMPOSE_MISTAKES_MAX. NULL: it stops at the first. */
+    void (*mistake)(void *arg, const char *text);
 };
 
 int compose_file_read(const void *text, size_t len, const struct compose_host *host, struct arena *arena,
@@ -52,6 +55,9 @@ int compose_body_read(const void *text, size_t len, struct arena *arena, struct 
 
 /* Writes one JSON object, from which compose_body_read makes the same service again. The name is not part of it. */
 void compose_print(struct json_writer *w, const struct compose_service *service);
+
+/* Appends a file in YAML, from which compose_file_read makes the same service again. ERR_LIMIT. */
+int compose_file_print(const struct compose_service *service, struct buf *ret);
 
 /* Appends one line for each key that differs: "~ command: a -> b", "+ environment.A: 1" or "- user: www". `before` may
  * be NULL. Returns how many lines there are. */

@@ -67,6 +67,18 @@ static int ports_add(Conclave__Services__Spec *spec, struct arena *arena, struct
     return 0;
 }
 
+/* The variable would win, and the copy would listen on another port than clients are sent to. */
+static int port_variables_check(const Conclave__Services__Spec *spec, struct err *err) {
+    for (size_t i = 0; i < spec->n_environment && spec->n_port_names; i++) {
+        const char *key = spec->environment[i]->key;
+        if (!strncmp(key, "PORT", 4) && !key[4 + strspn(key + 4, "0123456789")])
+            return err_set(err, ERR_INVALID,
+                           "environment.%.20s: each copy is given its own port in this variable, so remove it here",
+                           key);
+    }
+    return 0;
+}
+
 int compose_finish(struct compose_service *service, struct arena *arena, struct err *err) {
     Conclave__Services__Spec *spec = service->spec;
     Conclave__Services__Health *health = spec->health;
@@ -82,6 +94,7 @@ int compose_finish(struct compose_service *service, struct arena *arena, struct 
     int rc = arguments_join(&spec->command, spec->arguments, &spec->n_arguments, arena, err);
     if (rc == 0 && health) rc = arguments_join(&health->command, health->arguments, &health->n_arguments, arena, err);
     if (rc == 0) rc = ports_add(spec, arena, err);
+    if (rc == 0) rc = port_variables_check(spec, err);
     if (rc == 0) rc = spec_read(spec, &policy, err);
     if (rc == 0) policy_done(&policy);
     return rc;

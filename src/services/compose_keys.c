@@ -71,11 +71,9 @@ static const struct compose_key deploy[] = {
 };
 
 static const struct compose_key schedule[] = {
-    {"cron", KEY_TEXT, .field = "cron"},
-    {"zone", KEY_TEXT, .field = "zone"},
-    {"overlap", KEY_TEXT, .field = "overlap"},
-    {"keep", KEY_NUMBER, .field = "keep"},
-    {0},
+    {"cron", KEY_TEXT, .field = "cron"},          {"zone", KEY_TEXT, .field = "zone"},
+    {"overlap", KEY_TEXT, .field = "overlap"},    {"keep", KEY_NUMBER, .field = "keep"},
+    {"timeout", KEY_TIME, .field = "timeout_ms"}, {0},
 };
 
 const struct compose_key compose_keys[] = {
@@ -89,6 +87,7 @@ const struct compose_key compose_keys[] = {
     {"stop_grace_period", KEY_TIME, .field = "stop_grace_ms"},
     {RESOURCES_PORTS_KEY, KEY_PORTS, .field = "port_names"},
     {"healthcheck", KEY_MESSAGE, "health", health},
+    {"restart", KEY_RESTART, .field = "restart"},
     {"deploy", KEY_GROUP, .keys = deploy},
     {"x-drain", KEY_TIME, .field = "drain_ms"},
     {"x-role", KEY_ROLE, .field = NULL},
@@ -97,7 +96,7 @@ const struct compose_key compose_keys[] = {
     {"build", KEY_REFUSED, .field = NO_IMAGES},
     {"entrypoint", KEY_REFUSED, .field = NO_IMAGES},
     {"volumes", KEY_REFUSED, .field = "volumes are not supported yet; a command sees the files of its machine"},
-    {"restart", KEY_REFUSED, .field = "this key is not supported; copies restart by deploy.restart_policy"},
+    {"container_name", KEY_REFUSED, .field = "this key is not supported; copies are named after their service"},
     {"replicas", KEY_REFUSED, .field = "this key belongs under deploy"},
     {"depends_on", KEY_REFUSED, .field = "this key is not supported; a copy that starts too early is started again"},
     {0},

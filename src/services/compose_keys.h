@@ -25,7 +25,8 @@ enum key_kind {
     KEY_ROLE,
     KEY_ENV_FILE,
     KEY_DISABLE,
-    KEY_REFUSED /* `field` says why, and what to do */
+    KEY_RESTART, /* the short form of deploy.restart_policy */
+    KEY_REFUSED  /* `field` says why, and what to do */
 };
 
 struct compose_key {

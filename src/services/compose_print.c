@@ -117,6 +117,7 @@ static void keys_print(struct printer *p, const struct compose_key *key, Protobu
             break;
         case KEY_ENV_FILE:
         case KEY_DISABLE:
+        case KEY_RESTART:
         case KEY_REFUSED:
             break;
         }
@@ -129,6 +130,51 @@ void compose_print(struct json_writer *w, const struct compose_service *service)
     json_begin_object(w);
     keys_print(&p, compose_keys, &service->spec->base);
     json_end_object(w);
+}
+
+/* ---- YAML. It is made from the JSON above, whose texts and lists are YAML already. ---- */
+
+#define PLAIN_KEY "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
+
+static const char *string_end(const char *at) {
+    for (at++; *at != '"'; at++)
+        at += *at == '\\';
+    return at + 1;
+}
+
+/* Each of the two returns where its part of the JSON ends. */
+static const char *yaml_value(const char *at, struct buf *ret) {
+    for (bool list = false; list || (*at != ',' && *at != '}');) {
+        if (*at == '[' || *at == ']') list = *at == '[';
+        for (const char *end = *at == '"' ? string_end(at) : at + 1; at < end; at++)
+            (void)buf_append(ret, *at == '$' ? "$$" : at, *at == '$' ? 2 : 1);
+    }
+    return at;
+}
+
+static const char *yaml_map(const char *at, int indent, struct buf *ret) {
+    if (at[1] == '}') (void)buf_append_str(ret, " {}"), at++;
+    while (*at++ != '}') {
+        int len = (int)(string_end(at) - at), plain = (int)strspn(at + 1, PLAIN_KEY) == len - 2;
+        const char *value = at + len + 1;
+        (void)buf_printf(ret, "\n%*s%.*s:%s", indent, "", len - 2 * plain, at + plain, *value == '{' ? "" : " ");
+        at = *value == '{' ? yaml_map(value, indent + 2, ret) : yaml_value(value, ret);
+    }
+    return at;
+}
+
+int compose_file_print(const struct compose_service *service, struct buf *ret) {
+    struct json_writer w;
+    struct buf json;
+    buf_init(&json, COMPOSE_BODY_MAX);
+    json_writer_init(&w, &json);
+    compose_print(&w, service);
+    bool whole = buf_append_byte(&json, '\0') == 0 && !json.failed;
+    (void)buf_printf(ret, "services:\n  %s:", service->name);
+    if (whole) (void)yaml_map((const char *)json.data, 4, ret);
+    (void)buf_append_byte(ret, '\n');
+    buf_done(&json);
+    return whole && !ret->failed ? 0 : ERR_LIMIT;
 }
 
 /* ---- differences ---- */

@@ -106,9 +106,10 @@ static int syntax_refuse(struct builder *b) {
     if (p->error == YAML_READER_ERROR) lines_count(b, b->text + (p->problem_offset < b->len ? p->problem_offset : 0));
     if (p->error == YAML_SCANNER_ERROR && p->buffer.pointer < p->buffer.last && *p->buffer.pointer == '\t')
         return refuse(b, "YAML does not allow a tab here; indent with spaces");
-    if (!p->context) return err_set(b->err, ERR_PARSE, "line %u: this is not valid YAML: %s", b->line, p->problem);
-    return err_set(b->err, ERR_PARSE, "line %u: this is not valid YAML: %s %s from line %zu", b->line, p->problem,
-                   p->context, p->context_mark.line + 1);
+    if (!p->context)
+        return err_set(b->err, ERR_PARSE, "line %u: this is not valid YAML or JSON: %s", b->line, p->problem);
+    return err_set(b->err, ERR_PARSE, "line %u: this is not valid YAML or JSON: %s %s from line %zu", b->line,
+                   p->problem, p->context, p->context_mark.line + 1);
 }
 
 static int event_next(struct builder *b) {

@@ -46,10 +46,10 @@ int service_name_check(const char *name, struct err *err) {
     if (len > 0 && len <= SERVICE_NAME_MAX && strspn(name, LOWER_DIGITS "-") == len && name[0] != '-' &&
         name[len - 1] != '-')
         return 0;
-    return err_set(
-        err, ERR_INVALID,
-        "the name of a service is also its name in DNS: use 1 to %d lower-case letters, digits and inner hyphens",
-        SERVICE_NAME_MAX);
+    return err_set(err, ERR_INVALID,
+                   "the name of a service is also its name in DNS: use 1 to %d lower-case letters, digits and inner "
+                   "hyphens, as in my-app",
+                   SERVICE_NAME_MAX);
 }
 
 /* ---- constraints ---- */
@@ -116,7 +116,8 @@ static void ports_read(struct reading *r, const Conclave__Services__Spec *spec) 
 }
 
 static void process_read(struct reading *r, const Conclave__Services__Spec *spec, struct policy *ret) {
-    bool line = spec->command && *spec->command, program = spec->n_arguments > 0 && *spec->arguments[0];
+    bool line = spec->command && spec->command[strspn(spec->command, " \t\n")],
+         program = spec->n_arguments > 0 && *spec->arguments[0];
     require(r, line || program, "command", "is missing: say what the copies run");
     require(r, !spec->command || spec->n_arguments == 0, "command", "is a line or a list, not both");
     require(r, spec->n_arguments <= SPEC_LIST_MAX, "command", "has more than 256 arguments");
@@ -206,6 +207,7 @@ static void schedule_read(struct reading *r, const Conclave__Services__Schedule 
     if (!from) return;
     r->section = "x-schedule.";
     ret->overlap = (enum overlap)choice_read(r, "overlap", from->overlap, "skip, queue, replace", OVERLAP_SKIP);
+    if (from->has_timeout_ms) (void)time_read(r, "timeout", from->timeout_ms, 1);
     ret->keep = OR_DEFAULT(from, keep, 10);
     require(r, ret->keep >= 1 && ret->keep <= SPEC_KEEP_MAX, "keep", "must be between 1 and 1000");
 }

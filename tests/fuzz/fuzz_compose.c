@@ -11,6 +11,11 @@ static const char *variable(void *arg, const char *name) {
     return *name == 'U' ? NULL : *name == 'E' ? "" : *name == 'B' ? "\xff" : "3";
 }
 
+static void mistake(void *arg, const char *text) {
+    (void)arg;
+    CHECK(*text);
+}
+
 static int file(void *arg, const char *path, struct buf *ret, struct err *err) {
     const ProtobufCBinaryData *content = arg;
     return content->len && buf_append(ret, content->data, content->len) == 0 ? 0 : err_set(err, ERR_IO, "%s", path);
@@ -40,7 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     uint8_t *mark = size ? memchr(data, 1, size) : NULL;
     size_t len = mark ? (size_t)(mark - data) : size;
     ProtobufCBinaryData content = {mark ? size - len - 1 : 0, mark ? mark + 1 : NULL};
-    const struct compose_host host = {&content, variable, file};
+    const struct compose_host host = {&content, variable, file, len % 2 ? mistake : NULL};
     struct compose_service service;
     struct compose_file all;
     struct arena arena;

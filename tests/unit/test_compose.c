@@ -27,7 +27,7 @@ static int file(void *arg, const char *path, struct buf *ret, struct err *ret_er
     return buf_append_str(ret, "\xEF\xBB\xBF# note\r\nexport A=1 # why\r\n\r\nB='x # $y'\nC=old\nN");
 }
 
-static const struct compose_host host = {NULL, variable, file};
+static const struct compose_host host = {NULL, variable, file, NULL};
 
 static char *quoted(const char *json) {
     char *copy = arena_strndup(&arena, json, strlen(json));
@@ -63,6 +63,13 @@ static void assert_means(const char *yaml, const char *json) {
     for (size_t i = 0; i < all.count; i++)
         assert_prints(all.services[i], json);
     assert_prints(body(json), json);
+    struct buf again;
+    buf_init(&again, COMPOSE_FILE_MAX);
+    assert_int_equal(compose_file_print(all.services, &again), 0);
+    if (compose_file_read(again.data, again.len, &host, &arena, &all, &err)) fail_msg("as printed: %s", err.text);
+    for (size_t i = 0; i < all.count; i++)
+        assert_prints(all.services[i], json);
+    buf_done(&again);
 }
 
 static void assert_refused(const char *yaml, const char *begin) {

@@ -92,6 +92,8 @@ static Mesos__V1__Labels *labels_of(struct arena *arena, const Conclave__Service
         label_add(arena, ret, spec->labels[i]->key, spec->labels[i]->value);
     label_add(arena, ret, LABEL_WORKING_DIR, spec->working_dir);
     label_add(arena, ret, LABEL_STOP_SIGNAL, spec->stop_signal);
+    if (spec->health && (spec->health->http || spec->health->tcp)) /* clients are sent to that address */
+        label_add(arena, ret, LABEL_CHECK_ADDRESS, (char *)LABEL_ADVERTISED);
     return ret->n_labels ? ret : NULL;
 }
 
@@ -143,6 +145,10 @@ static Mesos__V1__TaskInfo *task_of(const struct state *state, const struct slot
     task->kill_policy = MESOS(kill_policy);
     task->kill_policy->grace_period = MESOS(duration_info);
     task->kill_policy->grace_period->nanoseconds = (int64_t)version->policy.stop_grace_ms * 1000000;
+    if (spec->schedule && spec->schedule->has_timeout_ms) {
+        task->max_completion_time = MESOS(duration_info);
+        task->max_completion_time->nanoseconds = (int64_t)spec->schedule->timeout_ms * 1000000;
+    }
     return task;
 }
 
