@@ -162,7 +162,9 @@ bool call_query_u64(const struct call *call, const char *name, uint64_t *ret) {
     if (rc == ERR_NOT_FOUND) return true;
     uint64_t value = rc ? 0 : strtoull(text, &end, 10);
     if (rc || text[0] < '0' || text[0] > '9' || *end) {
-        call_reply_text(call, 400, "A query value that should be a number is not");
+        char why[100];
+        (void)snprintf(why, sizeof why, "The value of %.40s in the query must be a number", name);
+        call_reply_text(call, 400, why);
         return false;
     }
     *ret = value;

@@ -128,13 +128,25 @@ static void verb_serve(const struct call *call, struct change *c, const char *ve
         call_reply_text(call, 404, "There is no such change: POST to scale, restart, rollback, stop or run");
 }
 
+/* A mistyped dry_run or if_revision must not make the change that it was to prevent. */
+static bool query_known(const char *at) {
+    for (; at && *at; at += strcspn(at, "&"), at += *at == '&')
+        if (*at != '&' && strncmp(at, "role=", 5) != 0 && strncmp(at, "dry_run=", 8) != 0 &&
+            strncmp(at, "if_revision=", 12) != 0)
+            return false;
+    return true;
+}
+
 void service_change_serve(struct call *call, const char *name, const char *verb) {
     const char *method = call->request->method;
     struct change c = {.lead = call->lead, .x = call->x};
     (void)snprintf(c.name, sizeof c.name, "%s", name);
     c.conditional = http_query_get(call->request->query, "if_revision", (char[1]){0}, 1) != ERR_NOT_FOUND;
     if (!call_query_u64(call, "if_revision", &c.if_revision) || !call_query_u64(call, "dry_run", &c.dry_run)) return;
-    if (!*verb && !strcmp(method, "PUT"))
+    if (!query_known(call->request->query))
+        call_reply_text(call, 400,
+                        "The query has an unknown key: a change takes role=ROLE, dry_run=1 and if_revision=N");
+    else if (!*verb && !strcmp(method, "PUT"))
         put(call, &c);
     else if (!strcmp(method, *verb ? "POST" : "DELETE"))
         verb_serve(call, &c, verb);
