@@ -117,7 +117,7 @@ static void a_job_names_overdue_missed_and_skipped_runs(void **state) {
         .missed = 3);
     assert_says(false, "3 runs were missed before the run a.");
     RUN(.due_after = 300, .next_due = UINT64_MAX, .label = (char *)"b");
-    assert_says(false, "The run b was skipped");
+    assert_says(true, "The run b was skipped");
     assert_false(list()->services[0]->has_next_due_wall_ms);
     const Conclave__Catalog__Run *run = list()->copies[1]->run;
     assert_true(run->late && run->missed_from_wall_ms == 60000 && run->due_wall_ms == 240000);

@@ -55,7 +55,7 @@ function Copies({ service, copies, more }) {
 }
 
 function Version({ service, versions, version }) {
-  const older = versions[versions.indexOf(version) + 1];
+  const older = versions.find((one) => one.version === version.from) ?? versions[versions.indexOf(version) + 1];
   const rollBack = () => actions.rollBack(service, versions.find((one) => one.wanted), version);
   const aside = html`
     <span class="dim">${moment(version.created_wall_ms)} · ${count(version.copies, 'copy', 'copies')}</span>
@@ -124,7 +124,7 @@ const TABS = new Map([['summary', Summary], ['logs', AllLogs], ['versions', Vers
 
 function Buttons({ service, versions }) {
   const wanted = versions.find((one) => one.wanted);
-  const previous = versions.find((one) => one.version < wanted?.version && !one.failure);
+  const previous = versions.find((one) => one.version === wanted?.from);
   const button = (word, act) => html`<button onClick=${() => act(service, wanted, previous)}>${word}</button>`;
   return html`
     ${service.job ? button('Run now', actions.runNow) : button('Scale', actions.scale)}

@@ -55,7 +55,7 @@
     X(task_running, false, "Task $t is running on $h")                                                                 \
     X(task_healthy, false, "Task $t on $h is healthy")                                                                 \
     X(task_unhealthy, true, "Task $t on $h is unhealthy$:")                                                            \
-    X(task_kill_requested, false, "Task $t on $h is to be killed")                                                     \
+    X(task_kill_requested, false, "Task $t on $h is to be killed$:")                                                   \
     X(task_killing, false, "Task $t on $h is being killed")                                                            \
     X(task_finished, false, "Task $t finished on $h")                                                                  \
     X(task_failed, true, "Task $t failed on $h$:")                                                                     \

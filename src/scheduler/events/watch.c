@@ -45,9 +45,21 @@ static const char *task_reason(const struct state *state, const struct task *tas
     return ret;
 }
 
-static void tell_task(struct event_watch *w, const struct state *state, const struct task *task,
-                      enum cluster_event_type type) {
-    char reason[EVENT_TEXT_MAX + 1], service[STATE_ID_MAX + 1];
+/* Returns NULL if the command and the state do not tell. */
+static const char *kill_reason(const struct state *state, const struct task *task, const Conclave__Log__Command *c) {
+    const struct slot *slot =
+        c->service_step || c->job_run || c->job_trigger ? state_slot_of_task(state, task->number) : NULL;
+    if (!slot) return c->task_kill ? "an operator or its framework asked for it" : NULL;
+    const struct service *service = state_service(state, slot->service);
+    if (service->stopped) return service->removed ? "its service was removed" : "its service was stopped";
+    if (service->job) return "a later run replaces it";
+    if (!slot_wanted(service, slot)) return "its service was scaled down";
+    return state_agent(state, task->agent)->drained ? "its machine is drained" : "another copy replaces it";
+}
+
+static void tell_task_with(struct event_watch *w, const struct state *state, const struct task *task,
+                           enum cluster_event_type type, const char *detail) {
+    char service[STATE_ID_MAX + 1];
     const struct framework *framework = state_framework(state, task->framework);
     name_agent(w, state_agent(state, task->agent));
     w->next.texts[EVENT_TASK] = task->id;
@@ -58,7 +70,14 @@ static void tell_task(struct event_watch *w, const struct state *state, const st
         w->next.texts[EVENT_SERVICE] = service;
     }
     w->next.task_state = task->state;
-    tell(w, type, event_type_warns(type) || type == EVENT_task_killed ? task_reason(state, task, reason) : NULL);
+    tell(w, type, detail);
+}
+
+static void tell_task(struct event_watch *w, const struct state *state, const struct task *task,
+                      enum cluster_event_type type) {
+    char reason[EVENT_TEXT_MAX + 1];
+    tell_task_with(w, state, task, type,
+                   event_type_warns(type) || type == EVENT_task_killed ? task_reason(state, task, reason) : NULL);
 }
 
 static enum cluster_event_type type_of_state(uint32_t task_state) {
@@ -85,7 +104,7 @@ static enum cluster_event_type type_of_state(uint32_t task_state) {
 }
 
 static void task_events(struct event_watch *w, const struct state *state, const struct task *task,
-                        struct task_before before) {
+                        struct task_before before, const Conclave__Log__Command *c) {
     if (task->launch.index == w->next.id.index && task->launch.n == w->next.id.n) {
         tell_task(w, state, task, task->state == TASK_STAGING ? EVENT_task_launched : EVENT_task_refused);
         return;
@@ -94,7 +113,8 @@ static void task_events(struct event_watch *w, const struct state *state, const 
     if (task_state_terminal(task->state)) return;
     if (task->has_healthy && (!before.has_healthy || task->healthy != before.healthy))
         tell_task(w, state, task, task->healthy ? EVENT_task_healthy : EVENT_task_unhealthy);
-    if (task->kill_wanted && !before.kill_wanted) tell_task(w, state, task, EVENT_task_kill_requested);
+    if (task->kill_wanted && !before.kill_wanted)
+        tell_task_with(w, state, task, EVENT_task_kill_requested, kill_reason(state, task, c));
 }
 
 /* ---- services and jobs ---- */
@@ -115,7 +135,7 @@ static void version_events(struct event_watch *w, const struct state *state, con
                            const Conclave__Log__Command *c) {
     const struct version *wanted = state_version(state, s->version), *left = state_version(state, s->before.version);
     bool moved = s->version != s->before.version, turned = s->phase != s->before.phase;
-    if (moved && c->service_rollback)
+    if (moved && (c->service_rollback || c->service_stop || c->service_remove))
         tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 " by an operator", wanted->ordinal);
     else if (moved && left && !c->service_put && !c->service_restart)
         tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 ": %s", wanted->ordinal, left->failure);
@@ -268,7 +288,7 @@ void event_watch_after(struct event_watch *w, const struct state *state, uint64_
     const struct touched_record *changed = state_changed(state, &count);
     for (size_t i = 0; i < count; i++) {
         const struct touched_record *one = &changed[i];
-        if (one->kind == RECORD_TASK) task_events(w, state, one->record, one->before.task);
+        if (one->kind == RECORD_TASK) task_events(w, state, one->record, one->before.task, command);
         if (one->kind == RECORD_SLOT) slot_events(w, state, one->record, one->before.slot);
         if (one->kind == RECORD_SERVICE) service_events(w, state, one->record, command);
     }

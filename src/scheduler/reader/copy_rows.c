@@ -110,6 +110,7 @@ static void copy_write(struct json_writer *w, const struct view *view, const str
     }
     if (!task && slot->not_before_ms && slot->result == SLOT_OPEN && slot_wanted(service, slot))
         member_u64(w, "next_try_ms", view_ms_until(view, slot->not_before_ms));
+    if (task && view_agent_silent(view, task->agent)) member_bool(w, "silent", true);
     if (old) member_bool(w, "old", true);
     member_array(w, "ends");
     for (unsigned i = 0; !old && (end = slot_end(state, slot, i)); i++)

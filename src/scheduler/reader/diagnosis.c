@@ -27,7 +27,7 @@ struct exam {
     const struct version *wanted;
     struct diagnosis *d;
     int64_t *budget;
-    struct finding unplaced, crashing, unhealthy, given_up, unchecked;
+    struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent;
     uint32_t alive, finished;
     const struct slot *last_ended; /* the newest run with an end of its own */
 };
@@ -48,6 +48,13 @@ static bool is_crashing(const struct exam *e, const struct slot *slot) {
     return slot->failures > 1 && e->view->soft->cluster_ms < slot->ready_ms + SETTLED_MS;
 }
 
+/* The planner then stops the old copy first, so the new one does not lack a machine. */
+static bool fits_in_old_place(const struct state *state, const struct slot *slot) {
+    const struct task *old = state_task(state, slot->old_task);
+    return old && placement_judge(state, state_version(state, slot->version), state_agent(state, old->agent), true, old)
+                          .misfit == MISFIT_NONE;
+}
+
 static void slot_examine(struct exam *e, const struct slot *slot) {
     const struct state *state = e->view->state;
     const struct task *task = state_task(state, slot->task);
@@ -62,7 +69,9 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
         if (slot->result != SLOT_FINISHED && !e->service->job) finding_add(&e->given_up, slot);
         return;
     }
-    if (!task && slot_step(state, slot, e->view->soft->cluster_ms) == STEP_launch) finding_add(&e->unplaced, slot);
+    if (!task && slot_step(state, slot, e->view->soft->cluster_ms) == STEP_launch && !fits_in_old_place(state, slot))
+        finding_add(&e->unplaced, slot);
+    if (task && view_agent_silent(e->view, task->agent)) finding_add(&e->silent, slot);
     if (is_crashing(e, slot)) finding_add(&e->crashing, slot);
     if (is_running(task) && !slot->ready_ms && !task->kill_wanted && !task->healthy)
         finding_add(task->has_healthy ? &e->unhealthy : &e->unchecked, slot);
@@ -183,15 +192,20 @@ static const char *last_run_trouble(const struct exam *e) {
     if (!run || (run->result != SLOT_FAILED && run->result != SLOT_LOST)) return NULL;
     SAY(e, "The run %s %s", run->label, run->result == SLOT_LOST ? "was lost" : "has failed");
     say_witness(e, slot_end(e->view->state, run, 0));
-    return e->service->open ? "running" : "failing";
+    return e->service->open ? "running" : e->wanted->parsed->schedule->cron ? "failing" : "failed";
 }
 
 /* ---- without trouble ---- */
 
 static const char *job_status(const struct exam *e) {
     const struct slot *last = service_slot_last(e->service);
-    if (last && last->result == SLOT_SKIPPED)
-        SAY(e, "The run %s was skipped, because an earlier one had not ended", last->label);
+    bool skipped = last && last->result == SLOT_SKIPPED;
+    e->d->trouble = skipped && e->service->open; /* a run that hangs keeps all later ones away */
+    if (skipped && e->wanted->policy.overlap == OVERLAP_QUEUE)
+        SAY(e, "The run %s was skipped, because the queue of %d runs was full", last->label, JOB_QUEUE_MAX);
+    else if (skipped)
+        SAY(e, "The run %s was skipped, because an earlier one had not ended; --timeout limits later runs",
+            last->label);
     else if (last && last->missed)
         SAY(e, "%" PRIu64 " %s missed before the run %s", last->missed, last->missed == 1 ? "run was" : "runs were",
             last->label);
@@ -205,7 +219,11 @@ static const char *service_status(const struct exam *e) {
     if (s->phase != SERVICE_STEADY) {
         SAY(e, "The %s to version %" PRIu64 " is under way: %" PRIu32 " of %" PRIu32 " done",
             s->phase == SERVICE_ROLLING_BACK ? "rollback" : "update", e->wanted->ordinal, e->d->updated, s->count);
-    } else if (e->d->failed) {
+    } else if (e->silent.example) {
+        say_who(e, e->silent.count, "is on a silent machine, and starts", "are on silent machines, and start");
+        SAY(e, " elsewhere when the silence has lasted ");
+        say_seconds(e, state_config(e->view->state)->agent_timeout_ms / 1000);
+    } else if (e->d->failed && complete) {
         SAY(e, "Version %" PRIu64 " was rolled back", e->d->failed->ordinal);
         say_failure(e);
         e->d->trouble = e->view->soft->wall_ms < e->d->failed->created_wall_ms + ROLLED_BACK_MS;
@@ -231,10 +249,12 @@ static const char *status_of(const struct exam *e) {
     return e->service->job ? job_status(e) : service_status(e);
 }
 
-/* An operator may return to a version that has failed, and then its failure is history. */
+/* A failure is history after the next change of the service, unless the update is still paused. */
 static const struct version *failed_version(const struct service *service) {
     const struct version *newest = service_version_before(service, NULL);
-    return *newest->failure && (newest->number != service->version || service->phase == SERVICE_PAUSED) ? newest : NULL;
+    return *newest->failure && (newest->failed_revision == service->revision || service->phase == SERVICE_PAUSED)
+               ? newest
+               : NULL;
 }
 
 void diagnose(const struct view *view, const struct service *service, int64_t *budget, struct diagnosis *ret) {

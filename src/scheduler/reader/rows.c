@@ -8,8 +8,10 @@
 #include <string.h>
 
 #include "conclave/admin.pb-c.h"
+#include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/state/drain.h"
 #include "wire/arena.h"
+#include "wire/protobuf.h"
 
 #define ROW_ARENA_MAX (4u << 20)
 
@@ -44,6 +46,24 @@ static char *resources_text(const struct resources *r, struct arena *arena) {
     return out;
 }
 
+static char *attributes_text(const struct agent *agent, struct arena *arena) {
+    ProtobufCMessage *parsed = NULL;
+    struct buf text;
+    if (!agent->info.len ||
+        protobuf_parse(&mesos__v1__agent_info__descriptor, agent->info.data, agent->info.len, 0, arena, &parsed, NULL))
+        return NULL;
+    const Mesos__V1__AgentInfo *info = (const Mesos__V1__AgentInfo *)parsed;
+    buf_init(&text, 64u << 10);
+    for (size_t i = 0; i < info->n_attributes; i++) {
+        const Mesos__V1__Attribute *a = info->attributes[i];
+        if (a->text) (void)buf_printf(&text, ";%s:%s", a->name, a->text->value);
+        if (a->scalar) (void)buf_printf(&text, ";%s:%.15g", a->name, a->scalar->value);
+    }
+    char *out = text.len ? arena_strndup(arena, (const char *)text.data + 1, text.len - 1) : NULL;
+    buf_done(&text);
+    return out;
+}
+
 static void agent_row(struct rows *rows, const struct view *view, const struct agent *a) {
     static const char *const names[AGENT_STATUSES] = {"", "active", "unreachable", "gone", "forgotten"};
     const struct soft_agent *soft = soft_agent(view->soft, a->number);
@@ -62,6 +82,7 @@ static void agent_row(struct rows *rows, const struct view *view, const struct a
     row.evict_in_ms = agent_evict_due(a, view->soft->cluster_ms) ? 0 : (int64_t)(a->evict_ms - view->soft->cluster_ms);
     row.resources = resources_text(&a->total, &arena);
     row.used = resources_text(&a->used, &arena);
+    row.attributes = attributes_text(a, &arena);
     row.has_overcommitted = row.overcommitted = agent_overcommitted(a);
     if (view->soft->current) {
         row.has_connected = 1;

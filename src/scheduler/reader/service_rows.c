@@ -22,6 +22,8 @@ static void command_write(struct json_writer *w, const Conclave__Services__Spec 
     size_t len = (size_t)snprintf(text, sizeof text, "%s", spec->command ? spec->command : "");
     for (size_t i = 0; i < spec->n_arguments && len < sizeof text; i++)
         len += (size_t)snprintf(text + len, sizeof text - len, "%s%s", i ? " " : "", spec->arguments[i]);
+    for (char *at = text; (at = strpbrk(at, "\n\t"));)
+        *at = ' ';
     member_string(w, "command", text);
 }
 
@@ -138,12 +140,14 @@ void services_write(struct json_writer *w, const struct question *q, const struc
 static void version_write(struct json_writer *w, const struct state *state, const struct service *s,
                           const struct version *v) {
     const struct task *failed = state_task(state, v->failed_task);
+    const struct version *from = state_version(state, v->from);
     json_begin_object(w);
     member_u64(w, "version", v->ordinal);
     member_bool(w, "wanted", v->number == s->version);
     member_u64(w, "copies", (uint64_t)v->slots + v->old_slots);
     member_u64(w, "created_wall_ms", v->created_wall_ms);
     if (*v->failure) member_string(w, "failure", v->failure);
+    if (from) member_u64(w, "from", from->ordinal);
     if (failed) member_string(w, "failed_task", failed->id);
     json_key(w, "spec");
     compose_print(w, &(struct compose_service){.spec = v->parsed});

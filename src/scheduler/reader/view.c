@@ -16,6 +16,10 @@ uint64_t view_ms_until(const struct view *view, uint64_t cluster_ms) {
     return cluster_ms > view->soft->cluster_ms ? cluster_ms - view->soft->cluster_ms : 0;
 }
 
+bool view_agent_silent(const struct view *view, uint32_t agent) {
+    return view->soft->current && !soft_agent(view->soft, agent)->here;
+}
+
 char *view_task_message(const struct view *view, const struct task *task, struct arena *arena) {
     const Mesos__V1__TaskStatus *status = event_status(view->state, task, false, arena);
     return status ? status->message : NULL;

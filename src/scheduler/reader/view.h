@@ -22,6 +22,8 @@ bool view_goes_on(const struct view *view, const struct json_writer *w);
 void view_fail(struct json_writer *w);
 /* Returns how long it is until that cluster time, or 0. */
 uint64_t view_ms_until(const struct view *view, uint64_t cluster_ms);
+/* Tells whether the agent has no link. Only a leader knows that. */
+bool view_agent_silent(const struct view *view, uint32_t agent);
 /* Returns the text that came with the task's state, or NULL. */
 char *view_task_message(const struct view *view, const struct task *task, struct arena *arena);
 
