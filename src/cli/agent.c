@@ -28,8 +28,8 @@ static const char *status_text(const Conclave__Admin__Agent *a, char ret[48]) {
 }
 
 static void agents_print(const struct options *o, const Conclave__Admin__Agents *agents) {
-    static const char *const columns[] = {"AGENT",     "HOST",    "STATUS", "LINK",        "TASKS", "USED",
-                                          "RESOURCES", "OFFERED", "HTTP",   "CONTAINMENT", NULL};
+    static const char *const columns[] = {"AGENT",     "HOST",       "STATUS",  "LINK", "TASKS",       "USED",
+                                          "RESOURCES", "ATTRIBUTES", "OFFERED", "HTTP", "CONTAINMENT", NULL};
     struct table *t = o->output == OUTPUT_TABLE ? table_new(columns) : NULL;
     struct rows rows;
     if (!t) rows_begin(&rows, o->output);
@@ -41,7 +41,8 @@ static void agents_print(const struct options *o, const Conclave__Admin__Agents 
             rows_message(&rows, &a->base);
         else
             table_row(t, (const char *const[]){a->id, a->hostname, status_text(a, status), a->connected ? "up" : "-",
-                                               tasks, a->used, a->resources, a->offered, a->http, a->containment});
+                                               tasks, a->used, a->resources, a->attributes, a->offered, a->http,
+                                               a->containment});
     }
     if (t)
         table_print_free(t);
@@ -76,13 +77,13 @@ static void drain_tell(const Conclave__Admin__Agent *a) {
            a->running == 1 ? "s" : "");
     if (a->has_evict_in_ms) printf(", to be killed in %s", duration_text(a->evict_in_ms, time));
     if (strcmp(a->status, "active") != 0) printf("; it is %s, so that nobody can end them", a->status);
-    printf("\n");
+    printf("\n  copies of services move as in an update, and stay while they fit nowhere else; see conclave ps\n");
     (void)fflush(stdout);
 }
 
 int agent_drain_follow(const struct options *o, const char *id, bool wait) {
     uint64_t known_ms = clock_mono_ms();
-    for (bool told = false;; (void)usleep(DRAIN_LOOK_MS * 1000)) {
+    for (uint32_t told = UINT32_MAX;; (void)usleep(DRAIN_LOOK_MS * 1000)) {
         struct err err = {0};
         struct arena arena;
         ProtobufCMessage *row = NULL;
@@ -93,9 +94,9 @@ int agent_drain_follow(const struct options *o, const char *id, bool wait) {
             rc = err_set(&err, ERR_EXISTS, "%.60s is not drained any more: somebody else has ended that", id);
         bool over = rc == 0 && (!wait || a->running == 0);
         if (rc == 0 && o->output != OUTPUT_TABLE && over) print_row(row);
-        if (rc == 0 && o->output == OUTPUT_TABLE && (over || !told)) drain_tell(a);
+        if (rc == 0 && o->output == OUTPUT_TABLE && (over || told != a->running)) drain_tell(a);
         arena_done(&arena);
-        if (rc == 0) told = true, known_ms = clock_mono_ms();
+        if (rc == 0) told = a->running, known_ms = clock_mono_ms();
         if (over) return 0;
         if (rc && (rc != ERR_NO_QUORUM || clock_mono_ms() > known_ms + LEADERLESS_MS)) return fail(&err);
     }

@@ -14,6 +14,7 @@
 #include "scheduler/master_run.h"
 
 #define SUGGESTIONS_MAX 5
+#define OF_THE_FILE     "Without a name it takes the services of compose.yaml."
 #define DEV_NODE        "NODE is leader, m1 to m3, or a1 to a3."
 
 /* By the noun of OPERATOR_COMMANDS: what they are about. */
@@ -39,8 +40,10 @@ static const struct verb commands[] = {
      .like = "exec srun sbatch start submit"},
     {"ps", NULL, ps_main, "[SERVICE]", .help = "list the services and jobs, or the copies of one",
      .like = "service services apps"},
-    {"logs", NULL, logs_main, "SERVICE", .help = "show what the copies of a service wrote, or a job's last run",
-     .about = "SERVICE.2 is the second copy alone, and the id of a task is that task."},
+    {"logs", NULL, logs_main, "[SERVICE...]", .help = "show what the copies of a service wrote, or a job's last run",
+     .about = "SERVICE.2 is the second copy alone, and the id of a task is that task.\n" OF_THE_FILE},
+    {"inspect", NULL, inspect_main, "SERVICE",
+     .help = "print the settings of a service as a file that conclave up takes"},
     {"why", NULL, why_main, "SERVICE", .help = "explain why copies fail, or find no machine",
      .like = "describe explain"},
     {"scale", NULL, scale_main, "SERVICE [COUNT]", .help = "change the number of copies",
@@ -51,12 +54,14 @@ static const struct verb commands[] = {
          "--constraint replace it. Exits with 1 if the new version fails; the masters then roll back by themselves.",
      .like = "edit"},
     {"rollback", NULL, rollback_main, "SERVICE", .help = "return to an earlier version", .like = "revert undo"},
-    {"restart", NULL, restart_main, "SERVICE", .help = "replace all copies, or start what is stopped", .like = "start"},
-    {"stop", NULL, stop_main, "SERVICE", .help = "end all copies, and keep the service or job"},
+    {"restart", NULL, restart_main, "[SERVICE...]", .help = "replace all copies, or start what is stopped",
+     .about = OF_THE_FILE, .like = "start"},
+    {"stop", NULL, stop_main, "[SERVICE...]", .help = "end all copies, and keep the service or job",
+     .about = OF_THE_FILE},
     {"history", NULL, history_main, "SERVICE", .help = "list the versions of a service, and what each changed"},
-    {"up", NULL, up_main, "[FILE]", .help = "make or update the services of a Compose file",
+    {"up", NULL, up_main, "[FILE] [SERVICE...]", .help = "make or update the services of a Compose file",
      .about = "FILE is compose.yaml by default, and - is the standard input. Services that it does not name stay as "
-              "they are.",
+              "they are.\nA word without a dot or a slash picks one service of the file.",
      .like = "apply deploy compose stack"},
     {"down", NULL, down_main, "[FILE|SERVICE...]", .help = "end and remove services or jobs",
      .about = "A word with a dot or a slash is a Compose file. The default is compose.yaml.", .like = "rm delete"},
@@ -68,8 +73,8 @@ static const struct verb commands[] = {
     {"job", "ls", job_ls_main, .help = "list the jobs, with their last and next runs", .like = "jobs"},
     {"job", "history", job_history_main, "JOB", .help = "list the runs of a job, also missed ones"},
     {"status", NULL, status_main, .help = "show the leader, the masters, tasks and alarms",
-     .like = "info health cluster"},
-    {"events", NULL, events_main, .help = "show what happened, and with -f also what happens",
+     .like = "info health cluster", .surplus = "; conclave ps SERVICE shows a service"},
+    {"events", NULL, events_main, "[SERVICE]", .help = "show what happened, and with -f also what happens",
      .about = "A warning is marked with !. With -f it goes on at another master when one dies.", .like = "watch event"},
     {"task", "ls", task_ls_main, .help = "list the tasks and their states", .like = "top squeue queue"},
     {"task", "logs", task_logs_main, "TASK", .help = "show what a task wrote to stdout or stderr",
@@ -236,6 +241,12 @@ static unsigned command_distance(const struct verb *c, const char *first, const 
     return bare < NEAREST_FAR ? bare : second ? NEAREST_FAR : noun + 1;
 }
 
+/* Commands for services stand alone, so "job rm" and "service scale" mean "down" and "scale". */
+static bool means_without_noun(const struct verb *c, const char *first, const char *second) {
+    return second && *second && (!strcmp(first, "job") || !strcmp(first, "service")) && c->operands &&
+           strstr(c->operands, "SERVICE") && (!strcmp(c->noun, second) || has_word(c->like, second));
+}
+
 /* Says in one line that there is no such command, and which ones may be meant. */
 static int unknown(const char *first, const char *second) {
     const struct verb *meant[SUGGESTIONS_MAX];
@@ -244,6 +255,10 @@ static int unknown(const char *first, const char *second) {
     char name[VERB_NAME_MAX];
     bool known = noun_known(first);
     for (size_t i = 0; i < COMMAND_COUNT; i++) {
+        if (means_without_noun(&commands[i], first, second)) {
+            meant[0] = &commands[i], n = 1;
+            break;
+        }
         if (!commands[i].help || (known && strcmp(commands[i].noun, first) != 0)) continue;
         unsigned distance = command_distance(&commands[i], first, second);
         if (distance < best) best = distance, n = 0;

@@ -53,6 +53,7 @@ int run_main(int argc, char **argv);
 int up_main(int argc, char **argv);
 int down_main(int argc, char **argv);
 int ps_main(int argc, char **argv);
+int inspect_main(int argc, char **argv);
 int why_main(int argc, char **argv);
 int logs_main(int argc, char **argv);
 int scale_main(int argc, char **argv);

@@ -9,6 +9,8 @@
 #include "cli/config.h"
 #include "cli/lookup.h"
 #include "cli/service_client.h"
+#include "scheduler/events/event.h"
+#include "services/compose_keys.h"
 
 #define CLUSTER_WAIT_S 2 /* for ids; the shell takes no key meanwhile */
 
@@ -75,10 +77,23 @@ static void ids_offer(struct line *l, const char *noun) {
     bool known = options_masters_read(&o, &err) == 0;
     if (known) lookup_each(&o, noun, l->typed + l->kept, offer, l);
     if (known && (strstr(noun, "SERVICE") || strstr(noun, "JOB"))) service_each(&o, strstr(noun, "JOB"), offer, l);
+    if (known && !strcmp(l->command->noun, "logs") && !strcmp(noun, "SERVICE") && strchr(l->typed, '.'))
+        lookup_each(&o, "task", l->typed, offer, l);
     (void)alarm(0);
 }
 
+static void keys_offer(struct line *l, const char *outer, const struct compose_key *key) {
+    for (char path[128]; key->name; key++) {
+        (void)snprintf(path, sizeof path, "%.80s%s%.40s", outer, *outer ? "." : "", key->name);
+        if (key->kind != KEY_REFUSED) offer(l, path, "");
+        if (key->keys) keys_offer(l, path, key->keys);
+    }
+}
+
+#define EVENT_CHOICE(type, ...) #type "|"
+
 static void value_offer(struct line *l, const char *name) {
+    if (!strcmp(name, "TYPE") && !strcmp(l->command->noun, "events")) choices_offer(l, EVENT_TYPES(EVENT_CHOICE));
     for (size_t i = 0; i < sizeof values / sizeof *values; i++)
         if (!strcmp(values[i].name, name)) choices_offer(l, values[i].choices);
     if (strchr(name, '|') && islower((unsigned char)*name)) choices_offer(l, name);
@@ -133,7 +148,9 @@ static void arguments_offer(const struct flag *flags, void *ctx) {
         open = flag_with_value(flags, l->typed);
         l->kept = open ? (int)strcspn(l->typed, "=") + 1 : 0;
     }
-    if (open)
+    if (open && (!strcmp(open->name, "set") || !strcmp(open->name, "unset")))
+        keys_offer(l, "", compose_keys);
+    else if (open)
         value_offer(l, strcmp(open->value, "ID") != 0 ? open->value : open->name); /* --task ID names a task */
     else if (is_flag)
         flags_offer(l, flags);

@@ -163,6 +163,14 @@ static bool fault_look(struct fault *f) {
     return false;
 }
 
+/* The masters have nothing to recover from, so there is nothing to time. */
+static void agent_fault_print(const Conclave__Admin__DevFault *o) {
+    printf("%s %s: the agent is silent, and its tasks run on\n"
+           "  copies of services start elsewhere after agent_timeout_ms; conclave ps shows that\n"
+           "  conclave dev resume %s brings the agent back\n",
+           o->fault, o->target, o->target);
+}
+
 static void fault_print(const struct fault *f) {
     const Conclave__Admin__DevFault *o = &f->out;
     const struct {
@@ -170,7 +178,7 @@ static void fault_print(const struct fault *f) {
         bool has;
         int64_t ms;
     } lines[] = {{"gone", f->ms.has_gone, f->ms.gone},
-                 {"elected", f->ms.has_elected, f->ms.elected},
+                 {"elected", f->ms.has_elected && o->was_leader, f->ms.elected},
                  {"first commit", f->ms.has_first_commit, f->ms.first_commit},
                  {"first offer", f->ms.has_first_offer, f->ms.first_offer},
                  {"agents back", f->ms.has_agents_back, f->ms.agents_back}};
@@ -249,12 +257,14 @@ int dev_fault(struct dev_cluster *c, const char *target, enum dev_fault_kind kin
             f.tasks.doubled = starts_doubled(c);
         }
     }
-    if (rc == 0 && output == OUTPUT_TABLE)
-        fault_print(&f);
-    else if (rc == 0)
-        print_row(&f.out.base);
     bool complete = f.ms.has_gone && f.ms.has_elected && f.ms.has_first_commit && f.ms.has_agents_back;
     bool harmless = f.tasks.lost == 0 && f.tasks.doubled == 0 && f.tasks.restarted == 0;
+    if (rc == 0 && output != OUTPUT_TABLE)
+        print_row(&f.out.base);
+    else if (rc == 0 && complete && harmless && !f.node->master)
+        agent_fault_print(&f.out);
+    else if (rc == 0)
+        fault_print(&f);
     arena_done(&arena);
     if (rc) return fail(&err);
     return complete && harmless ? 0 : 1;

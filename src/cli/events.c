@@ -33,12 +33,13 @@ struct events {
     char position[EVENT_ID_BYTES]; /* everything up to here was shown; "": the last `count` events are wanted */
     bool has_incarnation;
     uint32_t incarnation;
-    bool answered, ended;
+    bool answered, ended, any;
     unsigned failures; /* masters in a row that sent no stream */
 };
 
 static void event_print(struct events *e, const Conclave__Tools__EventLine *event, const char *json, size_t len) {
     char wall[32];
+    e->any = true;
     if (e->o.output != OUTPUT_TABLE) {
         rows_text(&e->rows, json, len);
         return;
@@ -169,6 +170,7 @@ int events_main(int argc, char **argv) {
     struct err err = {0};
     int rest, code;
     if (options_parse(table, &e.o, argc, argv, &rest, &code)) return code;
+    if (rest < argc) *(strchr(argv[rest], '.') ? &task : &service) = argv[rest];
     buf_init(&e.filter, TARGET_BYTES / 2);
     (void)buf_printf(&e.filter, "follow=%d&level=%s", e.follow, warnings ? "warning" : "info");
     filter_add(&e.filter, "service", service);
@@ -189,6 +191,10 @@ int events_main(int argc, char **argv) {
         if (e.o.output != OUTPUT_TABLE) rows_end(&e.rows);
     }
     buf_done(&e.filter);
+    if (rc == 0 && service && !e.any && !e.follow && e.o.output == OUTPUT_TABLE)
+        fprintf(
+            stderr,
+            "conclave: no event names that service; conclave ps lists the names, and --from 7d looks further back\n");
     if (interrupted() && !e.follow) return EXIT_INTERRUPTED;
     return rc ? fail(&err) : 0;
 }

@@ -103,6 +103,24 @@ static int nobody(const struct options *o, const struct kind *kind, const char *
     return err_set(err, ERR_NOT_FOUND, "there is no %s %.40s; there are %s", kind->noun, text, names);
 }
 
+static bool has_name(const Conclave__Admin__Agent *agent, const char *name) {
+    size_t len = strlen(name), key = strlen("name:");
+    for (const char *at = agent->attributes; at && *at; at += strcspn(at, ";"), at += *at == ';')
+        if (strcspn(at, ";") == key + len && !strncmp(at, "name:", key) && !strncmp(at + key, name, len)) return true;
+    return false;
+}
+
+/* Finds agents by their attribute `name`, as those of conclave dev have it. A cut list could hide a namesake. */
+static int named_ask(const struct options *o, const struct kind *kind, const char *name, struct arena *arena,
+                     struct found *ret, struct err *err) {
+    struct found all = {0};
+    int rc = rows_ask(o, kind, NULL, NULL, MANY_LIVE, arena, &all, err);
+    *ret = (struct found){.rows = all.rows};
+    for (size_t i = 0; i < all.n && !all.left_out; i++)
+        if (has_name((const Conclave__Admin__Agent *)all.rows[i], name)) ret->rows[ret->n++] = all.rows[i];
+    return rc;
+}
+
 static int one_find(const char *which, const struct options *o, const char *noun, const char *text,
                     const char *framework, struct arena *arena, ProtobufCMessage **ret, struct err *err) {
     const struct kind *kind = kinds;
@@ -112,6 +130,7 @@ static int one_find(const char *which, const struct options *o, const char *noun
         CHECK(++kind < kinds + sizeof kinds / sizeof *kinds);
     if (!*text) return err_set(err, ERR_INVALID, "the %s has no name: an empty text was given", noun);
     int rc = rows_ask(o, kind, text, framework, which, arena, &found, err);
+    if (rc == 0 && found.n == 0 && !strcmp(noun, "agent")) rc = named_ask(o, kind, text, arena, &found, err);
     if (rc) return rc;
     if (found.n == 0) return nobody(o, kind, text, framework, arena, err);
     *ret = found.rows[0];

@@ -151,6 +151,9 @@ static int operate(const struct operation *op, int argc, char **argv) {
         if (rc == 0) rc = target_check(op, &given, argv[rest], row, &err);
         if (rc == 0) rc = command_post(&o, op, &given, row, &err);
         if (rc) code = fail(&err);
+        if (rc == 0 && given.force)
+            fprintf(stderr, "conclave: note: its tasks run on, and copies of services never end by themselves; reboot "
+                            "that host, or kill -9 its processes 'conclave shim'\n");
         if (rc == 0 && op->command == COMMAND_agent_drain)
             code = agent_drain_follow(&o, lookup_text(row, "id"), given.wait);
     }

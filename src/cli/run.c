@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <curl/curl.h>
@@ -335,6 +337,8 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
         {"name", FLAG_STRING, &p.name, 0, 0, false, "NAME", "make a service of it, which stays up"},
         WAITING_FLAGS(p.waiting),
         {"cron", FLAG_ABSENT, .help = "conclave job run --name NAME --cron ENTRY COMMAND makes a job"},
+        {"rm", FLAG_ABSENT, .help = "it is not needed, because a command without --name leaves nothing to remove"},
+        {"interactive,i", FLAG_ABSENT, .help = "a task has no standard input and no terminal"},
     };
     struct err err = {0};
     int rest;
@@ -352,11 +356,11 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
     }
     r->task.variables = service_flags_take(&p.flags, "env,e");
     const char *flag = service_flags_first(&p.flags);
-    int rc =
-        stays  ? err_set(&err, ERR_INVALID, "--%s is only for a command without --name and -d",
-                        seconds ? "timeout" : "host")
-        : flag ? err_set(&err, ERR_INVALID, "--%.*s is for a service: give it a --name", (int)strcspn(flag, ","), flag)
-               : service_flags_check(&p.flags, &err);
+    int rc = stays  ? err_set(&err, ERR_INVALID, "--%s is only for a command without --name and -d",
+                             seconds ? "timeout" : "host")
+             : flag ? err_set(&err, ERR_INVALID, "--%.*s is for a service: give it a --name%s", (int)strcspn(flag, ","),
+                              flag, strcmp(flag, "constraint") ? "" : ", or choose a machine with --host")
+                    : service_flags_check(&p.flags, &err);
     if (rc == 0) rc = resources_need_read(&p.flags.resources, &r->need, &err);
     if (rc) *ret_exit = usage_error(&err);
     return rc == 0;
@@ -426,6 +430,14 @@ static int run_loop(struct run *r) {
     return run_end(r);
 }
 
+static void unread_input_tell(void) {
+    struct stat input;
+    int bytes = 0;
+    if (fstat(STDIN_FILENO, &input) == 0 && S_ISFIFO(input.st_mode) && ioctl(STDIN_FILENO, FIONREAD, &bytes) == 0 &&
+        bytes > 0)
+        fprintf(stderr, "conclave: note: the standard input is not passed to the command\n");
+}
+
 int run_main(int argc, char **argv) {
     static struct run r = {.seconds = 86400, .exit_status = -1, .explain_pause_ms = 3000};
     uint32_t random;
@@ -439,6 +451,7 @@ int run_main(int argc, char **argv) {
     r.state = MESOS__V1__TASK_STATE__TASK_STAGING;
     interrupt_catch_hangup();
     code = run_loop(&r);
+    unread_input_tell();
     if (code == EXIT_INTERRUPTED) clearerr(stdout); /* a reader that has left, as head does, needs no message */
     resources_need_done(&r.need);
     return code;

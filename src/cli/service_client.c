@@ -70,6 +70,8 @@ static int ask(struct service_client *c, struct request request, struct answer *
     uint64_t begin = clock_mono_ms();
     request.timeout_ms = ANSWER_MS;
     if (!c->answered) c->answered = client_leader_first(&c->o) || any_master_answers(&c->o);
+    if (c->answered && c->o.masters_by == MASTERS_BY_DEV)
+        c->o.masters_by = MASTERS_BY_HOST; /* errors must not deny it */
     for (bool noted = false;; interrupt_sleep_ms(RETRY_MS)) {
         if (c->stale) request.headers[0] = NULL;
         int rc = client_ask(&c->o, &request, ret, &c->err);
@@ -150,6 +152,12 @@ int service_need(struct service_client *c, const char *name, ServiceView **ret) 
     }
     if (meant) return err_set(&c->err, ERR_NOT_FOUND, "there is no service or job %s; did you mean %s?", name, meant);
     return err_set(&c->err, ERR_NOT_FOUND, "there is no service or job %s; conclave ps lists them", name);
+}
+
+int service_need_of(struct service_client *c, const char *copy, ServiceView **ret) {
+    char name[2 * SERVICE_NAME_MAX];
+    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(copy, "."), copy);
+    return service_need(c, name, ret);
 }
 
 struct compose_service service_wanted(const ServiceView *view) {

@@ -42,6 +42,8 @@ int service_get(struct service_client *c, const char *path, const ProtobufCMessa
 int service_look(struct service_client *c, const char *name, struct arena *arena, ServiceView **ret);
 /* Reads a service into the client's arena. ERR_NOT_FOUND names the one that may be meant. */
 int service_need(struct service_client *c, const char *name, ServiceView **ret);
+/* The same, but a copy such as web.2 names its service too. */
+int service_need_of(struct service_client *c, const char *copy, ServiceView **ret);
 /* Calls `each` for all services or for the jobs. It asks once, and says nothing if that fails. */
 void service_each(const struct options *o, bool jobs, void (*each)(void *ctx, const char *name, const char *status),
                   void *ctx);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave up and conclave down apply and remove the services of a Compose file. All services are checked, here and by
  * the masters, before the first one changes. */
+#include "cli/service_file.h"
+
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -8,6 +10,7 @@
 
 #include "base/check.h"
 #include "cli/command.h"
+#include "cli/plain.h"
 #include "cli/service_put.h"
 #include "services/compose_variables.h"
 
@@ -70,13 +73,50 @@ static int defaults_read(struct project *p, struct err *err) {
     return rc ? err_wrap(err, ".env") : 0;
 }
 
-static int project_read(struct project *p, bool names_only) {
+static void mistake_tell(void *arg, const char *text) {
+    const struct project *p = arg;
+    char line[400];
+    (void)snprintf(line, sizeof line, "%.60s: %s", basename(p->path), text);
+    text_plain(line);
+    fprintf(stderr, "conclave: %s\n", line);
+}
+
+static const char *usual_path(void) {
     static const char *const usual[] = {"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"};
-    const struct compose_host host = {p, variable_get, neighbour_append};
+    for (size_t i = 0; i < sizeof usual / sizeof *usual; i++)
+        if (access(usual[i], F_OK) == 0) return usual[i];
+    return NULL;
+}
+
+static bool is_path(const char *word) {
+    return strpbrk(word, "./") || !strcmp(word, "-");
+}
+
+int service_names_find(struct service_client *c, char **operands, int count, struct service_names *ret) {
+    struct compose_file file = {0};
+    struct buf text;
+    if (count > COMPOSE_FILE_SERVICES)
+        return err_set(&c->err, ERR_INVALID, "give at most %d names at a time", COMPOSE_FILE_SERVICES);
+    for (ret->count = 0; ret->count < (size_t)count; ret->count++)
+        ret->items[ret->count] = operands[ret->count];
+    if (count) return 0;
+    const char *path = usual_path();
+    if (!path) return err_set(&c->err, ERR_INVALID, "SERVICE is missing, and this directory has no compose.yaml");
+    buf_init(&text, COMPOSE_FILE_MAX);
+    int rc = file_append(path, &text, &c->err);
+    if (rc == 0 && compose_file_names(text.data, text.len, &c->arena, &file, &c->err))
+        rc = err_wrap(&c->err, "%s", path);
+    buf_done(&text);
+    for (; ret->count < file.count; ret->count++)
+        ret->items[ret->count] = file.services[ret->count].name;
+    return rc;
+}
+
+static int project_read(struct project *p, bool names_only) {
+    const struct compose_host host = {p, variable_get, neighbour_append, mistake_tell};
     struct service_client *c = &p->client;
     struct buf text;
-    for (size_t i = 0; !p->path && i < sizeof usual / sizeof *usual; i++)
-        if (access(usual[i], F_OK) == 0) p->path = usual[i];
+    if (!p->path) p->path = usual_path();
     if (!p->path) return err_set(&c->err, ERR_INVALID, "no file is named, and this directory has no compose.yaml");
     buf_init(&text, COMPOSE_FILE_MAX);
     int rc = file_append(p->path, &text, &c->err);
@@ -111,10 +151,12 @@ static int service_plan(struct project *p, size_t i, bool plan_only) {
     buf_init(&changes, COMPOSE_FILE_MAX);
     bool differs = service_compare(service, p->before[i], &changes);
     const char *action = !old ? "create" : differs ? "update" : old->stopped ? "start" : "unchanged";
-    if (old && (old->job != (service->spec->schedule != NULL) || strcmp(old->role, service->role) != 0))
-        rc = err_set(&c->err, ERR_EXISTS,
-                     "it exists as a %s of role %s, and that cannot change; conclave down removes it",
-                     old->job ? "job" : "service", old->role);
+    if (old && old->job != (service->spec->schedule != NULL))
+        rc = err_set(&c->err, ERR_EXISTS, "it exists as a %s, and that cannot change; conclave down removes it",
+                     old->job ? "job" : "service");
+    else if (old && strcmp(old->role, service->role) != 0)
+        rc =
+            err_set(&c->err, ERR_EXISTS, "its role is %s, and that cannot change; conclave down removes it", old->role);
     else if (differs)
         rc = service_send(c, &(struct service_change){CHANGE_PUT, p->before[i], service, .dry_run = true}, &version);
     if (rc) {
@@ -130,9 +172,29 @@ static int service_plan(struct project *p, size_t i, bool plan_only) {
     return rc;
 }
 
-static int project_up(struct project *p, bool plan_only) {
+/* Drops the services of the file that are not named. */
+static int project_narrow(struct project *p, char **names, int count) {
+    struct compose_service *all = p->file.services;
+    size_t kept = 0;
+    for (int n = 0; n < count; n++) {
+        size_t i = 0;
+        while (i < p->file.count && strcmp(all[i].name, names[n]) != 0)
+            i++;
+        if (i == p->file.count)
+            return err_set(&p->client.err, ERR_NOT_FOUND, "%.100s has no service %.64s", p->path, names[n]);
+        if (i < kept) continue;
+        const struct compose_service named = all[i];
+        all[i] = all[kept];
+        all[kept++] = named;
+    }
+    p->file.count = kept;
+    return 0;
+}
+
+static int project_up(struct project *p, char **names, int count, bool plan_only) {
     struct service_client *c = &p->client;
     int rc = project_read(p, false);
+    if (rc == 0 && count) rc = project_narrow(p, names, count);
     for (size_t i = 0; i < p->file.count && rc == 0; i++)
         if (service_plan(p, i, plan_only)) rc = err_wrap(&c->err, "nothing was changed");
     if (rc || plan_only) return rc;
@@ -155,15 +217,15 @@ int up_main(int argc, char **argv) {
                                  {0}};
     int rest, code;
     if (service_client_begin(&p.client, table, argc, argv, &rest, &code)) return code;
-    p.path = rest < argc ? argv[rest] : NULL;
-    return service_client_end(&p.client, project_up(&p, plan_only));
+    if (rest < argc && (is_path(argv[rest]) || !usual_path())) p.path = argv[rest++];
+    return service_client_end(&p.client, project_up(&p, argv + rest, argc - rest, plan_only));
 }
 
 /* ---- down ---- */
 
 /* Finds the services that are to go. Those of a file may be gone already, but one that is named must exist. */
 static int down_find(struct project *p, char **names, size_t *count) {
-    bool of_file = *count == 0 || (*count == 1 && (strpbrk(names[0], "./") || !strcmp(names[0], "-")));
+    bool of_file = *count == 0 || (*count == 1 && is_path(names[0]));
     p->path = *count ? names[0] : NULL;
     int rc = of_file ? project_read(p, true) : 0;
     if (of_file) *count = p->file.count;
@@ -186,6 +248,7 @@ int down_main(int argc, char **argv) {
     if (service_client_begin(c, table, argc, argv, &rest, &code)) return code;
     size_t count = (size_t)(argc - rest);
     int rc = down_find(&p, argv + rest, &count);
+    if (rc && count > 1) rc = err_wrap(&c->err, "nothing was removed");
     for (size_t i = 0; i < count && rc == 0; i++)
         if (p.before[i] && strcmp(p.before[i]->services[0]->status, "removing") != 0)
             rc = service_send(c, &(struct service_change){CHANGE_REMOVE, .before = p.before[i]}, &version);

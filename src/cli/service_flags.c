@@ -26,6 +26,14 @@ static int last_set(const struct setting *s, const char *key, const struct flag_
     return one_set(s, key, given->items[given->count - 1]);
 }
 
+/* A number alone means seconds, as it does for conclave run. */
+static int seconds_set(const struct setting *s, const char *key, const struct flag_list *given) {
+    const char *text = given->items[given->count - 1];
+    char seconds[64];
+    (void)snprintf(seconds, sizeof seconds, "%.60ss", text);
+    return one_set(s, key, text[strspn(text, "0123456789")] ? text : seconds);
+}
+
 static int list_set(const struct setting *s, const char *key, const struct flag_list *given) {
     return compose_set(s->service, key, given->items, given->count, s->arena, s->err);
 }
@@ -56,15 +64,10 @@ static int ports_set(const struct setting *s, const char *key, const struct flag
     return list_set(s, key, &named);
 }
 
-/* The words of docker run are understood too. */
 static int restart_set(const struct setting *s, const char *key, const struct flag_list *given) {
     const char *text = given->items[given->count - 1];
     if (!*text) return one_set(s, key, s->service->spec->schedule ? "on-failure" : "any");
-    if (!strcmp(text, "always") || !strcmp(text, "unless-stopped")) return one_set(s, key, "any");
-    if (!strcmp(text, "no") || !strcmp(text, "never")) return one_set(s, key, "none");
-    if (strncmp(text, "on-failure:", strlen("on-failure:")) != 0) return one_set(s, key, text);
-    int rc = one_set(s, key, "on-failure");
-    return rc ? rc : one_set(s, "deploy.restart_policy.max_attempts", text + strlen("on-failure:"));
+    return one_set(s, "restart", text);
 }
 
 /* A health check replaces one of another kind. */
@@ -107,6 +110,7 @@ static const struct row {
     {"cron", "ENTRY", FOR_JOB, last_set, "x-schedule.cron", "when the job runs, as in '0 3 * * *' (once, now)"},
     {"zone", "ZONE", FOR_JOB, last_set, "x-schedule.zone", "its time zone, as in Europe/Berlin (UTC)"},
     {"overlap", "skip|queue|replace", FOR_JOB, last_set, "x-schedule.overlap", "if its last run has not ended (skip)"},
+    {"timeout", "DURATION", FOR_JOB, seconds_set, "x-schedule.timeout", "kill a run that takes longer (no limit)"},
     {"keep", "N", FOR_JOB, last_set, "x-schedule.keep", "runs in its history (10)"},
     {"port,p", "[NAME]", FOR_SERVICE, ports_set, RESOURCES_PORTS_KEY,
      "a port, such as http; the command finds its number in $PORT"},

@@ -10,6 +10,7 @@
 #include "cli/command.h"
 #include "cli/interrupt.h"
 #include "cli/plain.h"
+#include "cli/service_file.h"
 #include "scheduler/state/state.h"
 #include "services/compose_tree.h"
 
@@ -36,7 +37,7 @@ struct source { /* the output of one task */
 
 struct logs {
     struct service_client *c;
-    const char *framework;
+    const char *name, *framework;
     const char *wanted; /* "web", "web.2" or "web.2.7" */
     bool follow, previous, excerpt;
     uint64_t tail;
@@ -44,6 +45,7 @@ struct logs {
     struct source *sources;
     size_t count;
     bool incomplete;
+    bool more; /* may come, and is waited for */
 };
 
 /* ---- the output of one task ---- */
@@ -226,49 +228,79 @@ static bool goes_on(const ServiceView *view) {
     return open && strcmp(s->status, "stopped") != 0 && strcmp(s->status, "finished") != 0;
 }
 
-static int logs_show(struct logs *l, ServiceView *view) {
-    const char *name = view->services[0]->name;
-    bool more = l->follow && goes_on(view);
-    int rc = 0;
+/* Shows what is there already, and adds the number of tasks that it has read. */
+static int logs_begin(struct logs *l, size_t *read) {
+    ServiceView *view = NULL;
+    int rc = service_need_of(l->c, l->wanted, &view);
+    if (rc == ERR_NOT_FOUND || rc == ERR_INVALID)
+        fprintf(stderr, "conclave: this is for services and jobs; for other tasks there is conclave task logs\n");
+    if (rc) return rc;
+    l->sources = calloc((size_t)SOURCES_MAX, sizeof *l->sources);
+    CHECK(l->sources);
+    if (l->follow && view->services[0]->cron)
+        fprintf(stderr, "conclave: note: %s is a job, so -f ends with its current run\n", view->services[0]->name);
+    l->name = view->services[0]->name;
     l->framework = view->services[0]->framework;
+    l->more = l->follow && goes_on(view);
     sources_update(l, view, true);
-    if (!sources_copy(l) && !more)
-        return err_set(&l->c->err, ERR_NOT_FOUND, "%.80s has no %s; see conclave ps %s", l->wanted,
-                       l->previous ? "earlier task" : "task yet", name);
-    while (more && rc == 0 && !interrupted() && !ferror(l->out)) {
-        struct arena arena;
-        interrupt_sleep_ms(LOOK_MS);
-        arena_init(&arena, CLIENT_ANSWER_MAX);
-        l->c->stale = false;
-        rc = service_look(l->c, name, &arena, &view);
-        if (rc == 0) sources_update(l, view, false);
-        more = rc == 0 && goes_on(view);
-        arena_done(&arena);
-        (void)sources_copy(l);
+    *read += sources_copy(l);
+    return 0;
+}
+
+static int logs_continue(struct logs *l) {
+    ServiceView *view = NULL;
+    struct arena arena;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    l->c->stale = false;
+    int rc = service_look(l->c, l->name, &arena, &view);
+    if (rc == 0) sources_update(l, view, false);
+    l->more = rc == 0 && goes_on(view);
+    arena_done(&arena);
+    (void)sources_copy(l);
+    return rc;
+}
+
+static int logs_show(const struct logs *how, const struct service_names *names) {
+    static struct logs all[COMPOSE_FILE_SERVICES];
+    size_t read = 0, open = 0;
+    int rc = 0;
+    for (size_t i = 0; i < names->count && rc == 0; i++) {
+        all[i] = *how;
+        all[i].wanted = names->items[i];
+        rc = logs_begin(&all[i], &read);
+        open += all[i].more;
     }
-    return interrupted() ? 0 : rc ? rc : l->incomplete && !l->follow;
+    if (rc == 0 && !read && !open)
+        rc = err_set(&how->c->err, ERR_NOT_FOUND, "%.80s has no %s; see conclave ps %s", all->wanted,
+                     how->previous ? "earlier task" : "task yet", all->name);
+    while (open && rc == 0 && !interrupted() && !ferror(how->out)) {
+        interrupt_sleep_ms(LOOK_MS);
+        for (size_t i = 0; i < names->count && rc == 0; i++) {
+            if (!all[i].more) continue;
+            rc = logs_continue(&all[i]);
+            open -= !all[i].more;
+        }
+    }
+    for (size_t i = 0; i < names->count; i++) {
+        if (rc == 0) rc = all[i].incomplete && !how->follow;
+        free(all[i].sources);
+    }
+    return interrupted() ? 0 : rc;
 }
 
 int logs_main(int argc, char **argv) {
-    static struct source sources[SOURCES_MAX];
     struct service_client c = {.shows_only = true};
-    struct logs l = {.c = &c, .tail = TAIL_ALL, .out = stdout, .sources = sources};
+    struct logs l = {.c = &c, .tail = TAIL_ALL, .out = stdout};
     const struct flag table[] = {
         OPTION_FLAGS(c.o),
         {"follow,f", FLAG_BOOL, &l.follow, 0, 0, false, "", "go on with new lines and new copies"},
         {"previous,p", FLAG_BOOL, &l.previous, 0, 0, false, "", "show the copies that ended last, or the run before"},
         {"tail,n", FLAG_U64, &l.tail, 0, 1000000, false, "N", "begin with the last N lines of each stream"},
         {0}};
-    ServiceView *view = NULL;
-    char name[2 * SERVICE_NAME_MAX];
+    struct service_names names;
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
-    l.wanted = argv[rest];
-    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(l.wanted, "."), l.wanted);
-    int rc = service_need(&c, name, &view);
+    int rc = service_names_find(&c, argv + rest, argc - rest, &names);
     if (l.follow) interrupt_catch();
-    code = service_client_end(&c, rc ? rc : logs_show(&l, view));
-    if (rc == ERR_NOT_FOUND || rc == ERR_INVALID)
-        fprintf(stderr, "conclave: for other tasks there is conclave task logs\n");
-    return code;
+    return service_client_end(&c, rc ? rc : logs_show(&l, &names));
 }

@@ -9,7 +9,8 @@
 #include "cli/service_logs.h"
 #include "wire/resources_need.h"
 
-#define CELL_BYTES 400
+#define CELL_BYTES    400
+#define WAITING_SHOWN 5
 
 const char *service_time_text(uint64_t wall_ms, char ret[32]) {
     char *fraction = strrchr(wall_text(wall_ms, ret), '.');
@@ -76,18 +77,31 @@ static const char *address_text(const CopyRow *copy, char ret[CELL_BYTES]) {
 static const char *note_text(const CopyRow *copy, char ret[CELL_BYTES]) {
     const char *end = copy->n_ends ? copy->ends[0]->message : "";
     if (copy->next_try_ms) return cell(ret, "next try in %" PRIu64 " s; %s", (copy->next_try_ms + 999) / 1000, end);
+    if (copy->silent) return "its machine is silent";
+    if (copy->run && !strcmp(copy->run->result, "cancelled")) return "replaced by the next run, or the job was stopped";
     if (copy->old) return "being replaced";
     if (service_copy_ended(copy)) return end;
+    if (copy->n_ends &&
+        (!strcmp(copy->ends[0]->state, "TASK_LOST") || !strcmp(copy->ends[0]->state, "TASK_UNREACHABLE")))
+        return cell(ret, "replaces %s, which was lost", copy->ends[0]->task);
     return copy->failures ? cell(ret, "restart %u; %s", copy->failures, end) : NULL;
 }
 
 void service_copies_print(const ServiceView *view) {
+    size_t waiting = 0;
     if (!view->n_copies) return;
     struct table *t =
         table_new((const char *const[]){"COPY", "STATUS", "VERSION", "AGE", "ADDRESS", "MACHINE", "NOTE", NULL});
     for (size_t i = 0; i < view->n_copies; i++) {
         const CopyRow *copy = view->copies[i];
         char age[32], address[CELL_BYTES], note[CELL_BYTES];
+        if (!strcmp(copy->status, "waiting")) { /* the task in its row is an earlier one */
+            if (waiting++ < WAITING_SHOWN)
+                table_row(t, (const char *const[]){CELL("%s.%" PRIu64, copy->service, copy->slot), copy->status,
+                                                   CELL("%" PRIu64, copy->version), NULL, NULL, NULL,
+                                                   "has no machine yet"});
+            continue;
+        }
         table_row(t, (const char *const[]){copy->task ? copy->task : CELL("%s.%" PRIu64, copy->service, copy->slot),
                                            copy->healthy && !strcmp(copy->status, "running") ? "healthy" : copy->status,
                                            CELL("%" PRIu64, copy->version),
@@ -95,6 +109,7 @@ void service_copies_print(const ServiceView *view) {
                                            address_text(copy, address), copy->host, note_text(copy, note)});
     }
     table_print_free(t);
+    if (waiting > WAITING_SHOWN) printf("%zu more copies wait for a machine\n", waiting - WAITING_SHOWN);
 }
 
 static void runs_print(const ServiceView *view) {
@@ -122,7 +137,7 @@ static void runs_print(const ServiceView *view) {
 
 static void left_out_tell(const ServiceView *view) {
     if (view->slots_left_out)
-        fprintf(stderr, "conclave: %" PRIu64 " more copies are not shown; conclave task ls lists all tasks\n",
+        fprintf(stderr, "conclave: %" PRIu64 " more copies are not shown; conclave task ls lists those that run\n",
                 view->slots_left_out);
 }
 
@@ -194,15 +209,13 @@ static int runs_show(struct service_client *c, ServiceView *view) {
     return 0;
 }
 
-/* A version is compared with the last one before it that did not fail, because a failed one was rolled back. */
 static void version_print(const struct service_client *c, const ServiceView *view, size_t i) {
-    const VersionRow *v = view->versions[i], *base = NULL;
+    const VersionRow *v = view->versions[i], *base = service_version(view, v->from);
     struct buf changes;
     char when[32];
-    while (!base && ++i < view->n_versions)
-        if (!view->versions[i]->failure) base = view->versions[i];
-    service_say(c, "version %" PRIu64 "  %s%s%s%s", v->version, service_time_text(v->created_wall_ms, when),
-                v->wanted ? "  current" : "", v->failure ? "  failed: " : "", v->failure ? v->failure : "");
+    service_say(c, "version %" PRIu64 "  %s%s%s%s%s", v->version, service_time_text(v->created_wall_ms, when),
+                base ? CELL("  from %" PRIu64, base->version) : "", v->wanted ? "  current" : "",
+                v->failure ? "  failed: " : "", v->failure ? v->failure : "");
     buf_init(&changes, COMPOSE_FILE_MAX);
     const struct compose_service before = {.spec = base ? base->stored : NULL}, after = {.spec = v->stored};
     if (!compose_diff(base ? &before : NULL, &after, &changes) && base)
@@ -218,25 +231,49 @@ static int history_show(struct service_client *c, ServiceView *view) {
     }
     for (size_t i = 0; i < view->n_versions; i++)
         version_print(c, view, i);
+    if (!view->versions[0]->wanted)
+        service_say(c, "It was rolled back to version %" PRIu64 "; conclave events %s tells when.",
+                    view->services[0]->version, view->services[0]->name);
     if (view->services[0]->job) (void)putchar('\n');
     if (view->services[0]->job) runs_print(view);
     return 0;
 }
 
+static int inspect_show(struct service_client *c, ServiceView *view) {
+    const struct compose_service service = service_wanted(view);
+    struct buf file;
+    if (c->o.output != OUTPUT_TABLE) {
+        printf("%s\n", service_json(c, &service));
+        return 0;
+    }
+    buf_init(&file, COMPOSE_FILE_MAX);
+    int rc = compose_file_print(&service, &file);
+    if (rc == 0) (void)fwrite(file.data, 1, file.len, stdout);
+    buf_done(&file);
+    return rc ? err_set(&c->err, rc, "%s is too large to print", service.name) : 0;
+}
+
 /* Runs a command without flags of its own. `show` gets the service that the operand names, or NULL. */
 static int show_main(int (*show)(struct service_client *c, ServiceView *view), int argc, char **argv) {
     struct service_client c = {.shows_only = true};
-    const struct flag table[] = {OPTION_FLAGS(c.o), {0}};
+    const struct flag table[] = {
+        OPTION_FLAGS(c.o),
+        {"all,a", FLAG_ABSENT, .help = "what is stopped is shown too; conclave task ls -a lists ended tasks"},
+        {0}};
     ServiceView *view = NULL;
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
-    int rc = rest < argc ? service_need(&c, argv[rest], &view) : 0;
+    int rc = rest < argc ? service_need_of(&c, argv[rest], &view) : 0;
     CHECK(rc || view || show == ps_show || show == jobs_show);
     return service_client_end(&c, rc ? rc : show(&c, view));
 }
 
 int ps_main(int argc, char **argv) {
     return show_main(ps_show, argc, argv);
+}
+
+int inspect_main(int argc, char **argv) {
+    return show_main(inspect_show, argc, argv);
 }
 
 int history_main(int argc, char **argv) {
@@ -256,6 +293,9 @@ int job_history_main(int argc, char **argv) {
 static void why_print(struct service_client *c, const ServiceRow *s, const Conclave__Catalog__Why *why) {
     service_say(c, "%s is %s%s", s->name, s->status,
                 s->job ? "" : CELL("; %u of %u copies are up", s->ready, s->count));
+    char next[32];
+    if (s->last_run) service_say(c, "The last run, %s: %s.", s->last_run->label, s->last_run->result);
+    if (s->next_due_wall_ms) service_say(c, "The next run is at %s.", service_time_text(s->next_due_wall_ms, next));
     if (*s->reason) service_say(c, "%s", s->reason);
     service_last_output(c, s, s->reason_task, stdout);
     (void)putchar('\n');
@@ -289,11 +329,11 @@ int why_main(int argc, char **argv) {
     struct buf path;
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
-    int rc = service_need(&c, argv[rest], &view);
+    int rc = service_need_of(&c, argv[rest], &view);
     if (rc) return service_client_end(&c, rc);
     buf_init(&path, 4096);
-    (void)buf_printf(&path, SERVICES_PATH "/%s/why?limit=%" PRIu64 "&offset=%" PRIu64 "%s", argv[rest], limit, offset,
-                     machine ? "&machine=" : "");
+    (void)buf_printf(&path, SERVICES_PATH "/%s/why?limit=%" PRIu64 "&offset=%" PRIu64 "%s", view->services[0]->name,
+                     limit, offset, machine ? "&machine=" : "");
     url_component(machine ? machine : "", &path);
     CHECK(buf_append_byte(&path, '\0') == 0);
     rc = service_get(&c, (const char *)path.data, &conclave__catalog__why__descriptor, &c.arena, &why);

@@ -82,7 +82,28 @@ static const char *step_text(const ServiceView *view) {
     const ServiceRow *s = view->services[0];
     for (size_t i = 0; i < view->n_copies; i++)
         if (view->copies[i]->old && !strcmp(view->copies[i]->status, "stopping")) return "draining an old copy";
-    return s->n_misfits ? s->reason : s->deployment->replacing ? "watching a new copy" : "";
+    if (s->n_misfits) return s->reason;
+    if (!s->deployment->replacing) return "";
+    for (size_t i = 0; i < view->n_copies; i++) {
+        const CopyRow *copy = view->copies[i];
+        if (copy->old || copy->version != s->version) continue;
+        if (!strcmp(copy->status, "unhealthy")) return "a new copy fails its health check";
+        if (!strcmp(copy->status, "starting") && service_wanted(view).spec->health)
+            return "a new copy has not passed its health check yet";
+    }
+    return strcmp(s->phase, "updating") ? "watching that a copy stays up" : "watching a new copy";
+}
+
+/* A rollback has no deadline, because it has nothing to return to. Returns the last end of a copy that holds it up. */
+static const Conclave__Catalog__End *rollback_obstacle(const ServiceView *view) {
+    const ServiceRow *s = view->services[0];
+    for (size_t i = 0; i < view->n_copies && !strcmp(s->phase, "rolling-back"); i++) {
+        const CopyRow *copy = view->copies[i];
+        if (copy->version == s->version && service_copy_ended(copy) &&
+            (copy->failures > 1 || !strcmp(copy->status, "failed")))
+            return copy->ends[0];
+    }
+    return NULL;
 }
 
 static enum outcome update_judge(struct watch *w, const ServiceView *view) {
@@ -94,13 +115,22 @@ static enum outcome update_judge(struct watch *w, const ServiceView *view) {
         if (!paused && !(ours && ours->failure))
             return give_up(w, "somebody has asked for version %" PRIu64 " meanwhile", s->version);
         w->update_failed = true;
-        (void)give_up(w, "version %" PRIu64 " has failed: %s", w->awaited.version,
-                      ours && ours->failure ? ours->failure : s->reason);
+        const char *failure = ours && ours->failure ? ours->failure : s->reason;
+        const char *with_cause = strstr(s->reason, failure);
+        (void)give_up(w, "version %" PRIu64 " has failed: %s", w->awaited.version, with_cause ? with_cause : failure);
         service_last_output(w->c, s, ours ? ours->failed_task : NULL, stderr);
     }
     if (paused) return give_up(w, "the update is paused; go on with conclave update or conclave rollback");
     if (!s->deployment)
         return give_up(w, "rolled back to version %" PRIu64 "; %u of %u copies are up", s->version, s->ready, s->count);
+    const Conclave__Catalog__End *end = rollback_obstacle(view);
+    if (end) {
+        (void)give_up(w, "version %" PRIu64 " does not stay up: %s: %s", s->version, end->task, end->message);
+        service_last_output(w->c, s, end->task, stderr);
+        return give_up(w,
+                       "the rollback waits for that copy; conclave rollback %s --to VERSION or conclave update ends it",
+                       s->name);
+    }
     (void)snprintf(text, sizeof text, "%s version %" PRIu64 ": %u of %u copies done%s%s",
                    strcmp(s->phase, "updating") ? "rolling back to" : "updating to", s->version, s->deployment->done,
                    s->count, *step_text(view) ? "; " : "", step_text(view));
@@ -129,17 +159,10 @@ static struct tally copies_tally(const ServiceView *view) {
     return t;
 }
 
-/* While copies only start, the reason may still be about an update that was rolled back earlier. */
-static bool reason_is_current(const ServiceView *view) {
-    const ServiceRow *s = view->services[0];
-    return *s->reason && (!view->versions[0]->failure || !strcmp(s->status, "failing") || s->n_misfits);
-}
-
 static enum outcome start_give_up(const struct watch *w, const ServiceView *view, const struct tally *t) {
     const ServiceRow *s = view->services[0];
-    bool current = reason_is_current(view);
-    (void)give_up(w, "%u of %u copies are up: %s", s->ready, s->count, current ? s->reason : "it is still starting");
-    if (current) service_last_output(w->c, s, s->reason_task, stderr);
+    (void)give_up(w, "%u of %u copies are up: %s", s->ready, s->count, *s->reason ? s->reason : "it is still starting");
+    service_last_output(w->c, s, s->reason_task, stderr);
     if (t->has_failed && s->count > 1 && !service_wanted(view).spec->n_port_names)
         (void)give_up(w, "if it is a server, let it listen on $PORT, and put the command in single quotes");
     return give_up(w, "%s; conclave why %s says more, and conclave down %s removes it",
@@ -162,7 +185,7 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     w->steady_ms = all ? now : 0;
     w->checksum = t.checksum;
     if (!t.gave_up && (may_settle || !time_over(w, 0))) {
-        if (!all && reason_is_current(view) && !*w->said && now - w->since_ms >= EXPLAIN_MS) progress_say(w, s->reason);
+        if (!all && *s->reason && !*w->said && now - w->since_ms >= EXPLAIN_MS) progress_say(w, s->reason);
         return GOES_ON;
     }
     return start_give_up(w, view, &t);

@@ -78,8 +78,9 @@ void snapshot_info_print(const struct snapshot_info *info) {
         printf(", %s\n", m->members[i]->role);
     }
     for (size_t i = 0; i < m->n_kinds; i++)
-        printf("  %-12s %" PRIu64 " records, %" PRIu64 " bytes\n", m->kinds[i]->name, m->kinds[i]->count,
-               m->kinds[i]->bytes);
+        if (m->kinds[i]->count)
+            printf("  %-12s %" PRIu64 " records, %" PRIu64 " bytes\n", m->kinds[i]->name, m->kinds[i]->count,
+                   m->kinds[i]->bytes);
 }
 
 int snapshot_state_pack(const struct state *state, struct archive *archive, struct err *err) {

@@ -8,6 +8,7 @@
 #include "cli/client.h"
 #include "cli/command.h"
 #include "cli/print.h"
+#include "conclave/catalog.pb-c.h"
 #include "wire/cluster_view.h"
 #include "scheduler/state/state.h"
 
@@ -112,7 +113,41 @@ static void status_print_tasks(const Conclave__Admin__Status *s, bool ended, con
     }
 }
 
-static void status_print(const Conclave__Admin__Status *s) {
+/* A lost task keeps its record until its machine returns, and an ended one until its framework acknowledges that. */
+static void status_print_unsettled(const Conclave__Admin__Status *s) {
+    uint64_t told = 0;
+    for (size_t i = 0; i < s->n_tasks; i++)
+        if (!task_state_ended(s->tasks[i]->key)) told += s->tasks[i]->value;
+    if (told < s->tasks_live)
+        printf("%s %" PRIu64 " lost or ended but still tracked", told ? "," : ":", s->tasks_live - told);
+}
+
+/* Asks the leader what is drained or in trouble. Without an answer, only the counts are shown. */
+static void status_print_work(const Conclave__Admin__Status *s, struct arena *arena) {
+    const struct request request = {.method = "GET", .path = "/conclave/v1/overview?limit=3", .timeout_ms = 1500};
+    ProtobufCMessage *message = NULL;
+    if (status_exit(s) != EXIT_NO_QUORUM && s->leader && s->leader->http) {
+        struct answer answer;
+        struct err err;
+        if (client_request(s->leader->http, &request, &answer) == 0)
+            (void)answer_message(&answer, &conclave__catalog__overview__descriptor, arena, &message, &err);
+        answer_done(&answer);
+    }
+    const Conclave__Catalog__Overview *all = (const Conclave__Catalog__Overview *)message;
+    if (s->agents) {
+        printf("agents      %u active (%" PRIu64 " connected", s->agents->active, s->agents_back);
+        if (all && all->machines && all->machines->drained) printf(", %" PRIu64 " drained", all->machines->drained);
+        printf("), %u unreachable, %u gone\n", s->agents->unreachable, s->agents->gone);
+    }
+    if (!s->services) return;
+    printf("services    %" PRIu64 ", jobs included", s->services);
+    if (all && all->services_troubled) printf("; %" PRIu64 " IN TROUBLE", all->services_troubled);
+    printf(": conclave ps lists them\n");
+    for (size_t i = 0; all && i < all->n_services && all->services[i]->trouble; i++)
+        print_line_end((size_t)printf("            %s: ", all->services[i]->name), all->services[i]->reason);
+}
+
+static void status_print(const Conclave__Admin__Status *s, struct arena *arena) {
     char since[32];
     if (status_exit(s) == EXIT_NO_QUORUM)
         printf("health      %s: nothing is decided, and tasks run on\n", s->health);
@@ -124,12 +159,10 @@ static void status_print(const Conclave__Admin__Status *s) {
     else
         printf("leader      none, term %" PRIu64 "\n", s->term);
     printf("log         committed %" PRIu64 ", applied %" PRIu64 "\n", s->commit, s->applied);
-    if (s->agents)
-        printf("agents      %u active (%" PRIu64 " connected), %u unreachable, %u gone\n", s->agents->active,
-               s->agents_back, s->agents->unreachable, s->agents->gone);
-    if (s->services) printf("services    %" PRIu64 ", jobs included: conclave ps lists them\n", s->services);
+    status_print_work(s, arena);
     printf("frameworks  %" PRIu64 " connected\ntasks       %" PRIu64 " live", s->frameworks, s->tasks_live);
     status_print_tasks(s, false, ": ");
+    status_print_unsettled(s);
     status_print_tasks(s, true, "; ended so far: ");
     printf("\n\n");
     status_print_members(s);
@@ -150,7 +183,7 @@ int status_main(int argc, char **argv) {
         code = fail(&err);
     } else {
         if (o.output == OUTPUT_TABLE)
-            status_print(s);
+            status_print(s, &arena);
         else
             print_row(&s->base);
         code = status_exit(s);

@@ -163,6 +163,7 @@ int task_logs_main(int argc, char **argv) {
         {"stderr", FLAG_BOOL, &error_stream, 0, 0, false, "", "show stderr instead of stdout"},
         {"framework", FLAG_STRING, &framework, 0, 255, false, "ID",
          "the task's framework, if several have a task of that id"},
+        {"tail,n", FLAG_ABSENT, .help = "pipe the output into tail; conclave logs SERVICE has this flag"},
         {"previous", FLAG_ABSENT, .help = "conclave logs SERVICE --previous shows the earlier copies of a service"},
         {0}};
     struct err err = {0};

@@ -73,7 +73,8 @@ static int operands_check(int count, char **operands, struct err *err) {
     for (const char *at; (at = operand_at(text, most, &len)) && len; most++)
         if (most >= count && *at != '[') return err_set(err, ERR_INVALID, "%.*s is missing", len, at);
     if (count <= most || strstr(text, "...")) return 0;
-    return err_set(err, ERR_INVALID, "'%.60s' is one argument too many", operands[most]);
+    return err_set(err, ERR_INVALID, "'%.60s' is one argument too many%s", operands[most],
+                   running->surplus ? running->surplus : "");
 }
 
 int usage_parse(const struct flag *flags, int argc, char **argv, int *ret_rest, struct err *err) {

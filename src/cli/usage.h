@@ -22,6 +22,7 @@ struct verb {
     const char *help;     /* one line, or NULL for a command that is not for people */
     const char *about;    /* what --help says besides, or NULL */
     const char *like;     /* its names in other tools, separated by spaces, for suggestions; or NULL */
+    const char *surplus;  /* follows the error about one argument too many; or NULL */
 };
 
 /* Writes "members add". */

@@ -92,11 +92,20 @@ def mistakes_are_explained_and_change_nothing() -> None:
                        ("run --name a --restart often true", "--restart: 'often'"), ("run --name a nginx:1.25", "images are not supported"),
                        ("scale web many", "not a number"), ("update web", "give a new command"), ("update web --set deploi.a=1", "deploy?"),
                        ("update web 'sleep 1' --count 2", "put flags before"), ("job run --cron @daily 'ls /'", "needs --name"),
+                       ("job rm a", "conclave down?"), ("job logs a", "conclave logs?"), ("status web", "conclave ps SERVICE"), ("ps -a", "task ls"),
+                       ("update web -e PORT=80", "its own port"),
+                       ("run --rm true", "not needed"), ("run -it sh", "no terminal"), ("run --constraint node.id==a true", "--host"),
                        ("job run --name a --cron '61 * * * *' true", "cron"), ("job run --name a --cron @daily --zone Mars true", "Mars")):
         typed(f"conclave {line}", part, status=USAGE)
     for line, part in (("ps wbe", "did you mean web?"), ("down web nosuch", "no service or job nosuch"), ("rollback web", "no earlier version"),
+                       ("down web nosuch", "nothing was removed"), ("stop web nosuch", "nothing was changed"),
                        ("job run web", "not a job"), ("logs web --previous", "no earlier task"), ("up nosuch.yaml", "No such file")):
         typed(f"conclave {line}", part, status=ERROR)
+    typed("conclave ps web.1 && conclave events web && conclave events wbe", "Task web.1.1", "no event names")
+    typed("echo hi | conclave run cat", "standard input is not passed")
+    typed("conclave inspect web | conclave up - --plan", "web: unchanged")
+    typed("conclave complete update web --set deploy.rep; conclave complete events --type task_f; conclave complete logs web.",
+          "deploy.replicas", "task_failed", "web.1.1")
     equal(ps()["services"], before)
 
 
@@ -124,17 +133,24 @@ def logs_follow_the_copies_that_scaling_adds() -> None:
 def a_broken_update_goes_back_and_says_why() -> None:
     before = serving().keys()
     typed("conclave update web python3 -m http.sever '$PORT'", "version 3 has failed", "No module named http.sever", "rolled back to version 2",
-          status=ERROR)
+          "exited with status 1", status=ERROR)
     equal(serving().keys(), before, "the copies that serve")
     typed("conclave logs web --previous", "No module named http.sever")
     typed("conclave why web", "No module named http.sever")
     typed("conclave history web", "failed: ", "+ environment.PAGE: two")
+    typed("conclave status", "1 IN TROUBLE", "web: Version 3 was rolled back")
+    typed("conclave rollback web --to 3", "does not stay up", "No module named http.sever", "--to VERSION", status=ERROR)
+    typed("conclave rollback web", "rolled back already", status=ERROR)
+    typed("conclave rollback web --to 2")
+    equal(ps("web")["services"][0]["reason"], "", "the reason after the next change")
+    typed("conclave events web -n 200", "killed: its service was scaled down", "killed: another copy replaces it")
 
 
 def a_rollback_brings_the_old_page_back() -> None:
     typed("conclave update web -e PAGE=four", "~ environment.PAGE: two -> four")
     equal(pages(), ["four\n"] * 2)
-    typed("conclave rollback web", "(version 2)")
+    typed("conclave rollback web", "(version 2)", "~ environment.PAGE: four -> two")
+    typed("conclave history web | grep -e ^version.4 -e ^It", "from 2", "rolled back to version 2")
     equal(pages(), ["two\n"] * 2)
 
 
@@ -152,14 +168,19 @@ def what_does_not_come_up_says_why() -> None:
           status=ERROR)
     typed("conclave why big", "rack != r1", "127.0.0.23")
     equal([machine["kind"] for machine in json.loads(typed("conclave why big --machine 127.0.0.22 -o json"))["machines"]], ["too-small"])
+    typed("conclave scale -d big 50")
+    wait_until("waiting copies are folded", 60, lambda: "45 more copies wait" in typed("conclave ps big"), 0.1)
     typed("conclave down crash big fixed", "crash: removed", "big: removed")
 
 
 def jobs_run_by_the_clock_and_on_demand() -> None:
     typed("conclave job run --name nightly --cron '0 3 29 2 *' --zone Europe/Berlin 'printf saved'", "-02-29T02:00:00Z")
-    typed("conclave job run nightly && conclave logs nightly -f", "| saved\n")
+    typed("conclave job run nightly && conclave logs nightly -f", "| saved\n", "ends with its current run")
     typed("conclave job history nightly", "finished")
     typed("conclave update nightly --zone UTC && conclave job ls", "-02-29T03:00:00Z")
+    typed("conclave why nightly", "The last run", "The next run is at")
+    typed("conclave job run --name hangs --timeout 100ms 'sleep 600'")
+    wait_until("the time limit ends it", 60, lambda: ps("hangs")["services"][0]["status"] == "failed", 0.1)
     typed("name=$(conclave run -d -e WHO=me 'echo left by $WHO') && conclave logs -f $name && conclave down $name", "| left by me")
 
 
@@ -224,6 +245,47 @@ def the_file_of_the_manual_is_compose_and_runs() -> None:
     typed("conclave down shop.yaml", "shop: removed", "report: removed")
 
 
+def a_file_from_docker_is_told_all_its_mistakes_and_then_works_as_there() -> None:
+    file = WHERE / "compose.yaml"
+    file.write_text("services:\n  api:\n    image: a\n    ports: ['80:80']\n  db:\n    deploy: {resources: {limits: {}}}\nvolumes: {}\n")
+    typed("conclave up", "line 3: image", "line 4: ports", "line 6: deploy.resources.limits", "line 7: volumes", "4 lines", status=ERROR)
+    file.write_text("services:\n" + "".join(f'  {name}: {{command: "echo {name}\\nsleep 600", restart: unless-stopped}}\n' for name in ("api", "db")))
+    equal(typed("conclave up -d db").count("create"), 1, "services that are made")
+    typed("conclave up -d && conclave ps", "echo api sleep 600")
+    with in_background("conclave logs -f") as (logs, printed):
+        printed("| api")
+        printed("| db")
+        typed("conclave stop api db", "api: stopped", "db: stopped")
+        equal(logs.wait(timeout=60), 0, "logs")
+    typed("conclave down")
+
+
+def health_is_checked_where_clients_are_sent() -> None:
+    line = "conclave run -d --health-http / --health-interval 100ms --set healthcheck.start_period=0 --set healthcheck.retries=9999"
+    typed(f"{line} --name hidden 'python3 -m http.server -b 127.0.0.1 $PORT'")
+    typed(f"{line} --name open 'python3 -m http.server -b ${{MESOS_AGENT_ENDPOINT%:*}} $PORT'")
+    wait_until("the published address is healthy", 90, lambda: serving("open"), 0.1)
+    wait_until("the address is named", 60, lambda: "no connection to 127.0.0.2" in typed("conclave why hidden"), 0.1)
+    typed("conclave down hidden open")
+
+
+def an_update_that_makes_room_lacks_no_machine() -> None:
+    typed("conclave run -d --name one --drain 1h --max-per-machine 1 --constraint node.attributes.name==a1 'sleep 600'")
+    wait_until("it runs", 60, lambda: serving("one"), 0.1)
+    typed("conclave update -d one 'sleep 601'")
+    wait_until("the replacement begins", 60, lambda: len(ps("one")["copies"]) == 2, 0.1)
+    typed("conclave ps one", "is under way")
+    typed("conclave stop one && conclave restart one", "the update is given up", "(version 1)")
+
+
+def a_drained_or_silent_machine_is_shown() -> None:
+    typed("conclave agent drain a1 && conclave status && conclave agent ls && conclave agent undrain a1", "1 drained", "name:a1;rack:r1")
+    typed("conclave config set agent_timeout_ms 600000")
+    typed("conclave dev kill a1", "the agent is silent")
+    wait_until("ps says so", 60, lambda: "its machine is silent" in typed("conclave ps one"), 0.1)
+    typed("conclave ps", "starts elsewhere when the silence has lasted 10 min")
+
+
 def a_stopped_service_starts_again() -> None:
     typed("conclave stop web", "stopped")
     equal(pages(), [])
@@ -245,7 +307,8 @@ def main() -> int:
               an_update_goes_on_when_the_leader_is_killed, logs_follow_the_copies_that_scaling_adds, a_broken_update_goes_back_and_says_why,
               a_rollback_brings_the_old_page_back, what_does_not_come_up_says_why, jobs_run_by_the_clock_and_on_demand,
               a_change_whose_answer_is_lost_is_made_once, the_file_of_the_manual_is_compose_and_runs, a_stopped_service_starts_again,
-              services_are_shown_without_a_quorum]
+              a_file_from_docker_is_told_all_its_mistakes_and_then_works_as_there, health_is_checked_where_clients_are_sent,
+              an_update_that_makes_room_lacks_no_machine, a_drained_or_silent_machine_is_shown, services_are_shown_without_a_quorum]
     status = run([(claim.__name__, claim) for claim in claims], story=True)
     if status:
         print(typed("tail -n 5 state/conclave/dev/*.log; true"))

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Gives commands without operands the services of the Compose file in the current directory. */
+#ifndef CONCLAVE_CLI_SERVICE_FILE_H
+#define CONCLAVE_CLI_SERVICE_FILE_H
+
+#include "cli/service_client.h"
+
+struct service_names {
+    const char *items[COMPOSE_FILE_SERVICES];
+    size_t count;
+};
+
+/* Takes the operands, or without any the names in compose.yaml. */
+int service_names_find(struct service_client *c, char **operands, int count, struct service_names *ret);
+
+#endif
