@@ -2,7 +2,9 @@
 # ./dev campaign services|jobs|updates [ARG...]: real processes under faults, judged by ledgers and clients' records.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
-bash tools/dev/deps.sh build unit integration
-build_preset dev
-export CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave${CONCLAVE_MUTANT:+_mutant}
+if [[ -z ${CONCLAVE_BIN:-} ]]; then # a binary that is given is used as it is
+    bash tools/dev/deps.sh build unit integration
+    build_preset dev
+    export CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave${CONCLAVE_MUTANT:+_mutant}
+fi
 exec python3 -B tests/campaigns/campaign.py "$@"
