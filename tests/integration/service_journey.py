@@ -279,7 +279,8 @@ def an_update_that_makes_room_lacks_no_machine() -> None:
 
 
 def a_drained_or_silent_machine_is_shown() -> None:
-    typed("conclave agent drain a1 && conclave status && conclave agent ls && conclave agent undrain a1", "1 drained", "name:a1;rack:r1")
+    typed("unset CONCLAVE_WAIT; conclave agent drain a1 && conclave status && conclave agent ls && conclave agent undrain a1",
+          "1 drained", "name:a1;rack:r1")
     typed("conclave config set agent_timeout_ms 600000")
     typed("conclave dev kill a1", "the agent is silent")
     wait_until("ps says so", 60, lambda: "its machine is silent" in typed("conclave ps one"), 0.1)

@@ -167,8 +167,9 @@ int archive_file_write(const char *path, const uint8_t cluster_id[16], const str
     if (rc == 0) rc = one_size(&f.face, "", ret_bytes, err);
     (void)close(f.fd);
     if (rc == 0 && link(temporary, path) != 0) /* unlike rename, never over another file */
-        rc = errno == EEXIST ? err_set(err, ERR_EXISTS, "%.150s is there already", path)
-                             : err_sys(err, errno, "make %.150s", path);
+        rc = errno == EEXIST
+                 ? err_set(err, ERR_EXISTS, "%.150s is there already; choose another name, or move it away", path)
+                 : err_sys(err, errno, "make %.150s", path);
     (void)unlink(temporary);
     return rc == 0 ? parent_sync(path, err) : rc;
 }
