@@ -10,7 +10,7 @@
 #include "wire/resources_use.h"
 #include "wire/task_labels.h"
 
-#define MEM_MIN_BYTES      (32ull << 20) /* as in Mesos: less than a shell and some tools need helps nobody */
+#define MEM_MIN_BYTES      ((uint64_t)MEM_MIN_MB << 20)
 #define CPU_OVERHEAD_MILLI 100
 #define OUTPUT_KEEP_MAX    (50ull << 20) /* of stdout and of stderr */
 #define OUTPUT_KEEP_MIN    (64ull << 10) /* however little disk a task asks for */

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "agent/health.h"
+#include "agent/plan.h"
 #include "agent/status.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -79,9 +80,10 @@ void reporter_add(struct reporter *r, struct instance *task, const struct worklo
                                        .pid = task->workload.pid,
                                        .by_agent = task->by_agent};
     struct workload_update told = *update;
+    int64_t asked_mb = RESOURCES_MEMORY_MB(&task->resources);
     if (told.reason == REASON_MEMORY_LIMIT)
         (void)snprintf(told.text, sizeof told.text, "%.120s (%" PRId64 " MB); ask for more, as with --mem",
-                       update->text, RESOURCES_MEMORY_MB(&task->resources));
+                       update->text, asked_mb < MEM_MIN_MB ? MEM_MIN_MB : asked_mb);
     int rc = status_make(&task->key, &told, uuid, &facts, &status);
     struct update made = {.state = update->state, .health = update->health, .status = status.data, .len = status.len};
     memcpy(made.uuid, uuid, sizeof made.uuid);
