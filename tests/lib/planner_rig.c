@@ -71,8 +71,7 @@ static void order_obey(struct rig *rig, const struct task *task) {
 /* ---- the leader ---- */
 
 static uint32_t places(void *ctx, uint32_t agent) {
-    (void)ctx, (void)agent;
-    return UINT32_MAX;
+    return agent == ((const struct rig *)ctx)->silent ? 0 : UINT32_MAX;
 }
 
 static void rescind(void *ctx, uint32_t agent) {

@@ -141,6 +141,18 @@ static void a_lost_copy_starts_elsewhere_and_ends_when_its_machine_returns(void 
     assert_true(serving("v1") == 3 && live() == 3);
 }
 
+static void a_copy_leaves_the_machine_where_it_keeps_failing(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    uint32_t agent = copy(1)->agent;
+    for (unsigned i = 0; i < 2; i++) {
+        assert_int_equal(copy(1)->agent, agent);
+        rig_report(&rig, copy(1), TASK_FAILED);
+        rig_run(&rig, 3000);
+    }
+    assert_int_not_equal(copy(1)->agent, agent);
+}
+
 static void a_drain_moves_copies_first(void **unused) {
     (void)unused;
     put(3, V1, 500);
@@ -295,6 +307,31 @@ static void a_rollback_passes_over_an_update_that_was_given_up(void **unused) {
     assert_steady_and_spread("v1");
 }
 
+static void a_lost_machine_does_not_use_up_the_deadline_of_an_update(void **unused) {
+    (void)unused;
+    put(1, V1, 500);
+    put(1, SERVER("'command':'sick','health':{'tcp':true}"), 500);
+    rig.silent = copy(1)->agent;
+    rig_run(&rig, 80000);
+    (void)rig_apply(&rig, make_unreachable(rig.silent, state_agent(rig.w.state, rig.silent)->since));
+    rig_run(&rig, 70000);
+    assert_true(web()->phase == SERVICE_UPDATING && copy(1) && copy(1)->agent != rig.silent);
+    rig_run(&rig, 6000);
+    assert_int_not_equal(web()->phase, SERVICE_UPDATING);
+}
+
+static void failed_versions_do_not_push_out_good_ones(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    put(3, V2, 47000);
+    for (unsigned i = 0; i < SERVICE_VERSIONS + 2; i++)
+        put(3, SERVER("'command':'exit'"), 8000);
+    assert_int_equal(web()->version_count, SERVICE_VERSIONS);
+    assert_int_equal(RIG_DO(&rig, service_rollback, .name = WEB), OUTCOME_OK);
+    rig_run(&rig, 47000);
+    assert_steady_and_spread("v1");
+}
+
 static void a_stop_gives_an_update_up(void **unused) {
     (void)unused;
     put(3, V1, 500);
@@ -426,6 +463,7 @@ int main(void) {
         TEST(the_delay_doubles_up_to_five_minutes_and_three_ends_are_kept),
         TEST(ten_good_minutes_forgive_failures_and_attempts_run_out),
         TEST(a_lost_copy_starts_elsewhere_and_ends_when_its_machine_returns),
+        TEST(a_copy_leaves_the_machine_where_it_keeps_failing),
         TEST(a_drain_moves_copies_first),
         TEST(a_copy_with_nowhere_to_go_stays_on_its_drained_machine),
         TEST(scaling_down_drains_and_stopping_does_not),
@@ -438,6 +476,8 @@ int main(void) {
         TEST(an_update_during_an_update_returns_to_the_last_good_version),
         TEST(a_waiting_copy_does_not_take_the_room_that_an_update_has_made),
         TEST(a_rollback_passes_over_an_update_that_was_given_up),
+        TEST(a_lost_machine_does_not_use_up_the_deadline_of_an_update),
+        TEST(failed_versions_do_not_push_out_good_ones),
         TEST(a_stop_gives_an_update_up),
         TEST(the_old_copy_goes_first_if_that_is_wanted_or_needed),
         TEST(an_update_mends_a_run_that_finds_no_machine),

@@ -3,6 +3,8 @@
 
 #include "scheduler/planner/placement.h"
 
+#define AVOIDED_MAX 3 /* a slot remembers so many ends */
+
 /* Computes what is neither used nor offered. */
 static void unoffered(const struct machines *m, const struct agent *agent, struct resources *ret) {
     bool unsure;
@@ -44,15 +46,26 @@ void machines_collect(struct machines *m, const struct planner_view *view, const
     }
 }
 
+/* A copy that fails repeatedly tries other machines, even at the cost of an even spread. One may lack its program. */
+static bool is_avoided(const struct task *const ends[AVOIDED_MAX], const struct agent *agent) {
+    for (unsigned i = 0; i < AVOIDED_MAX; i++)
+        if (ends[i] && ends[i]->agent == agent->number) return true;
+    return false;
+}
+
 static struct machine *best_for(struct machines *m, const struct slot *slot, enum offered offered) {
     const struct task *old = state_task(m->view->state, slot->old_task);
     const struct task *failed = slot->failures ? slot_end(m->view->state, slot, 0) : NULL;
     struct machine *best = NULL;
     uint64_t best_rank = UINT64_MAX;
+    const struct task *ends[AVOIDED_MAX] = {0};
+    for (unsigned i = 0; slot->failures > 1 && i < slot->failures && i < AVOIDED_MAX; i++)
+        ends[i] = slot_end(m->view->state, slot, i);
     for (struct machine *at = m->items; at < m->items + m->count; at++) {
         uint64_t staying = at->copies - (old && old->agent == at->agent->number);
         uint64_t failed_there = failed && failed->agent == at->agent->number;
         uint64_t rank = staying << 34 | (uint64_t)at->offered << 33 | failed_there << 32 | at->tasks;
+        rank |= (uint64_t)is_avoided(ends, at->agent) << 63;
         if (rank >= best_rank || (at->offered && offered == OFFERED_PASS_OVER)) continue;
         best = at;
         best_rank = rank;

@@ -250,6 +250,12 @@ static bool launch_note(struct visit *v, const struct slot *slot) {
     return true;
 }
 
+/* A silent machine says nothing about a version. It returns, or it is lost and the copy starts elsewhere. */
+static bool verdict_missing(const struct visit *v, const struct slot *slot) {
+    const struct task *task = state_task(v->view->state, slot->task);
+    return task && v->view->places(v->view->ctx, task->agent) == 0;
+}
+
 /* Notes what is due for the next slots. */
 static void slots_look(struct visit *v) {
     const struct state *state = v->view->state;
@@ -265,6 +271,7 @@ static void slots_look(struct visit *v) {
         enum step step = slot_step(state, slot, v->view->cluster_ms);
         if (step == STEP_launch && !launch_note(v, slot)) break;
         if (step == STEP_begin && replacing++ >= most) step = STEP_none;
+        if (step == STEP_time_out && verdict_missing(v, slot)) step = STEP_none;
         if (step != STEP_launch && step != STEP_none) step_add(v, step, slot);
         if (slot->old_stop_ms && slot->old_stop_ms <= v->view->cluster_ms) room_keep(v, slot);
         v->planner->work++;

@@ -144,6 +144,8 @@ static const char *failing_trouble(const struct exam *e) {
         say_witness(e, slot_end(state, slot, 0));
         SAY(e, "; %s", wait_ms ? "next try in " : "the next try is under way");
         if (wait_ms) say_seconds(e, (wait_ms + 999) / 1000);
+        if (e->d->witness && e->d->witness->has_healthy && !e->d->witness->healthy)
+            SAY(e, "; if it only starts slowly, update it with --set healthcheck.start_period=1m");
     } else if (e->unhealthy.example) {
         say_who(e, e->unhealthy.count, "is unhealthy", "are unhealthy");
         say_witness(e, state_task(state, e->unhealthy.example->task));

@@ -95,6 +95,9 @@ static void copy_ended(struct apply *a, struct slot *slot, const struct task *ta
     bool stays_up = state_version(a->state, slot->version)->policy.restart.condition == RESTART_ANY;
     restart_decide(a->state, slot, task, end);
     slot->task = slot->stop_ms = 0;
+    const struct agent *agent = state_agent(a->state, task->agent);
+    if (slot->replace_ms && (!agent || agent->status != AGENT_ACTIVE))
+        slot->replace_ms = slot_time(a->state->cluster_ms); /* the next machine gets the whole deadline */
     if (service->job) service_change(a->state, service->number)->progress_ms = slot_time(a->state->cluster_ms);
     if (service->phase != SERVICE_UPDATING || slot->version != service->version) return;
     if (end == SLOT_FAILED || (end == SLOT_FINISHED && stays_up)) {

@@ -41,10 +41,11 @@ static bool text_equal(const char *a, const char *b) {
     return strcmp(a ? a : "", b ? b : "") == 0;
 }
 
-static void versions_trim(struct state *state, const struct service *service) {
+static void versions_trim(struct state *state, const struct service *service, bool failed_only) {
     const struct version *next = service_version_after(service, NULL);
     for (const struct version *version; (version = next) && service->version_count > SERVICE_VERSIONS;) {
         next = service_version_after(service, version);
+        if (failed_only && !*version->failure) continue;
         bool wanted = version->number == service->version || version->number == service->previous;
         if (!wanted && version->slots == 0 && version->old_slots == 0) version_drop(state, version->number);
     }
@@ -76,7 +77,8 @@ static void version_add(struct apply *a, struct service *service, struct bytes s
     CHECK(version_parse(version));
     version_join(a->state, version);
     version_want(a, service, version, SERVICE_UPDATING);
-    versions_trim(a->state, service);
+    versions_trim(a->state, service, true); /* failed versions go first, because a rollback needs the others */
+    versions_trim(a->state, service, false);
 }
 
 static enum outcome_code room_check(struct apply *a, struct bytes spec) {
