@@ -24,6 +24,8 @@ int service_client_begin(struct service_client *c, const struct flag *table, int
 int service_client_end(struct service_client *c, int rc) {
     arena_done(&c->arena);
     text_plain(c->err.text);
+    if (rc == ERR_NO_QUORUM && c->answered && !c->sent && !c->shows_only)
+        (void)err_wrap(&c->err, "nothing was changed (see conclave status)");
     if (rc) return rc > 0 ? rc : fail(&c->err);
     if (c->stale) fprintf(stderr, "conclave: no master leads, so this may be out of date; see conclave status\n");
     return c->stale ? EXIT_NO_QUORUM : 0;
@@ -211,6 +213,7 @@ static int change_send(struct service_client *c, const struct service_change *ch
     const struct request request = {
         .method = routes[change->kind][0], .path = path, .body = change->put ? service_json(c, change->put) : body};
     int rc = ask(c, request, &answer, ret_unsure);
+    c->sent |= !change->dry_run && (rc == 0 || *ret_unsure);
     if (rc) return rc;
     rc = answer_message(&answer, &conclave__catalog__changed__descriptor, &c->arena, &changed, &c->err);
     if (rc == 0) *ret_version = ((const Conclave__Catalog__Changed *)changed)->version;

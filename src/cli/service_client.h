@@ -21,6 +21,7 @@ struct service_client {
     bool shows_only;    /* without a quorum, what one master knows will do */
     bool stale;         /* that has happened */
     bool answered;      /* so the cluster exists, and is worth waiting for */
+    bool sent;          /* a change was made, or may have been */
     struct arena arena; /* for what lives as long as the command */
     struct err err;     /* of each function that takes a client */
 };

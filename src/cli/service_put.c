@@ -31,6 +31,8 @@ static int put_and_wait(struct service_put *p, const struct compose_service *ser
 /* The same command may be repeated, but a name that happens to be taken does not replace a service. */
 static int taken_check(struct service_client *c, struct compose_service *service, const ServiceView *before) {
     struct buf changes;
+    if (before && !strcmp(before->services[0]->status, "removing"))
+        return err_set(&c->err, ERR_EXISTS, "%s is being removed; try again when its copies have ended", service->name);
     buf_init(&changes, COMPOSE_FILE_MAX);
     bool differs = service_compare(service, before, &changes) && before;
     if (differs) service_say(c, "%s would change:", service->name);

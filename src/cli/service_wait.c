@@ -70,7 +70,11 @@ static enum outcome end_judge(struct watch *w, const ServiceView *view) {
         grace_ms = policy.stop_grace_ms;
         policy_done(&policy);
     }
-    if (clock_mono_ms() - w->since_ms >= EXPLAIN_MS) progress_say(w, "waiting for its copies to end");
+    char text[sizeof w->said], grace[32];
+    (void)snprintf(text, sizeof text,
+                   "waiting up to %s for its copies to end; conclave task kill --grace 0 COPY ends one now",
+                   duration_text((int64_t)grace_ms, grace));
+    if (clock_mono_ms() - w->since_ms >= EXPLAIN_MS) progress_say(w, text);
     if (!time_over(w, grace_ms)) return GOES_ON;
     return give_up(w, "some copies have not ended yet; conclave ps %s shows them", w->awaited.name);
 }

@@ -278,6 +278,18 @@ def an_update_that_makes_room_lacks_no_machine() -> None:
     typed("conclave stop one && conclave restart one", "the update is given up", "(version 1)")
 
 
+def a_paused_update_and_a_long_grace_are_not_in_the_way() -> None:
+    typed("conclave run -d --name slow --set stop_grace_period=1h 'trap \"\" TERM; echo deaf; sleep 600'")
+    wait_until("it ignores SIGTERM", 60, lambda: "deaf" in typed("conclave logs slow; true"), 0.1)
+    typed("conclave update slow --set deploy.update_config.failure_action=pause --set deploy.update_config.monitor=1h false", "paused", status=ERROR)
+    typed("conclave scale slow 1")
+    with in_background("conclave down slow") as (down, printed):
+        printed("conclave task kill --grace 0")
+        typed("conclave run --name slow true", "is being removed", status=ERROR)
+        typed("conclave task kill --grace 0 slow.1.1")
+        equal(down.wait(timeout=60), 0, "down")
+
+
 def a_drained_or_silent_machine_is_shown() -> None:
     typed("unset CONCLAVE_WAIT; conclave agent drain a1 && conclave status && conclave agent ls && conclave agent undrain a1",
           "1 drained", "name:a1;rack:r1")
@@ -309,7 +321,8 @@ def main() -> int:
               a_rollback_brings_the_old_page_back, what_does_not_come_up_says_why, jobs_run_by_the_clock_and_on_demand,
               a_change_whose_answer_is_lost_is_made_once, the_file_of_the_manual_is_compose_and_runs, a_stopped_service_starts_again,
               a_file_from_docker_is_told_all_its_mistakes_and_then_works_as_there, health_is_checked_where_clients_are_sent,
-              an_update_that_makes_room_lacks_no_machine, a_drained_or_silent_machine_is_shown, services_are_shown_without_a_quorum]
+              an_update_that_makes_room_lacks_no_machine, a_paused_update_and_a_long_grace_are_not_in_the_way,
+              a_drained_or_silent_machine_is_shown, services_are_shown_without_a_quorum]
     status = run([(claim.__name__, claim) for claim in claims], story=True)
     if status:
         print(typed("tail -n 5 state/conclave/dev/*.log; true"))
