@@ -65,17 +65,17 @@ struct replica_app {
     /* Role, term or known leader changed; leader_id is 0 while none is known. A leader may propose at once, but its
      * state is current only when its own first_command has been applied. */
     void (*role_changed)(void *ctx, enum replica_role role, uint64_t term, uint64_t leader_id);
-    /* A snapshot of the state, written while the state goes on changing. begin: the state as it is now (all commands up
-     * to some entry are applied, none later) is what more shall write, about `bytes` bytes at each call, appended to
-     * `ret`; *ret_end says that these were the last. Each call must take a fraction of a millisecond only. end: the
-     * rest is not wanted. One at a time; commands are applied between the calls, a restore never comes between them. */
+    /* These write a snapshot while the state keeps changing. snapshot_begin fixes the state to be written, between two
+     * entries. snapshot_more appends about `bytes` bytes to `ret`, and sets *ret_end with the last ones. Each call may
+     * take only a fraction of a millisecond. snapshot_end abandons the snapshot. Only one is written at a time.
+     * Commands are applied between the calls, but no snapshot is restored. */
     void (*snapshot_begin)(void *ctx);
     int (*snapshot_more)(void *ctx, size_t bytes, struct buf *ret, bool *ret_end);
     void (*snapshot_end)(void *ctx);
-    /* And back: a loader takes the bytes, in pieces of any size, on another thread (or on this one, at the start), and
-     * says at the end whether it can be restored from: ERR_CORRUPT, ERR_INCOMPATIBLE are fatal with status 4. loaded,
-     * on the loop, exchanges the state with the loader's and must be quick; the loader is then freed with what it got,
-     * on any thread. Several loaders may exist at a time. */
+    /* These restore a snapshot. A loader takes its bytes in pieces of any size, on another thread, or on the loop at
+     * the start. loader_end tells whether the state is usable; ERR_CORRUPT and ERR_INCOMPATIBLE are fatal with status
+     * 4. `loaded` swaps the state with the loader's, on the loop, and must be quick. The loader is then freed with the
+     * old state, on any thread. Several loaders may exist at a time. */
     void *(*loader_open)(void *ctx); /* never NULL */
     int (*loader_data)(void *loader, const uint8_t *data, size_t len, struct err *err);
     int (*loader_end)(void *loader, struct err *err);
@@ -127,8 +127,8 @@ struct replica_config {
     struct net *net;    /* of the same loop, borrowed until closed; NULL = the replica makes its own */
 };
 
-/* Hold: when the same command has twice ended the program while it was applied, the replica opens without reading its
- * log. It applies, votes and acknowledges nothing; replica_alarms says HOLD and names the position.
+/* Hold: if applying the same command has crashed the program twice, the replica opens without reading its log. It then
+ * applies, votes and acknowledges nothing. replica_alarms reports HOLD with the position.
  *
  * Opens the data directory (verifying all of it), listens for peers and starts. On error nothing is left open (the last
  * memory is freed when the loop runs). The only calls of the application from inside are those of a loader and
@@ -261,9 +261,9 @@ void replica_latencies(struct replica *replica, struct replica_latencies *ret);
 /* Everything that is counted since the start, for /metrics: cb for each, with a name that stays. */
 void replica_counters(struct replica *replica, void (*cb)(void *ctx, const char *name, uint64_t value), void *ctx);
 
-/* Reads committed entries of the local log for inspection: cb for each of at most `count` entries from `from` on.
- * `type` is 1 command batch, 2 barrier, 3 configuration. Returns 0, or ERR_NOT_FOUND when `from` is below first_index
- * (then *ret_first is set) or above the commit index. Bytes are borrowed. */
+/* Reads committed entries from the core's log in memory. It calls cb for at most `count` entries, beginning with
+ * `from`. `type` is 1 command batch, 2 barrier, 3 configuration. Returns 0, or ERR_NOT_FOUND when `from` is below
+ * first_index (then *ret_first is set) or above the commit index. Bytes are borrowed. */
 int replica_log_read(struct replica *replica, uint64_t from, unsigned count,
                      void (*cb)(void *ctx, uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len),
                      void *ctx, uint64_t *ret_first, struct err *err);

@@ -15,9 +15,9 @@
  *   membership     who the members are;  change: changes of that
  *   space          room on the disk, and what is not done without it
  *
- * The turn. What the core, the store and the network call back with is only noted by the parts. Once a loop turn,
- * behind the poll (uv_check), the turn hands it on in a fixed order (replica.c). So the application is never called
- * from inside the core, and all commands of a loop turn share an entry. */
+ * The parts only note the callbacks of the core, the store and the network. on_turn (replica.c) acts on them in a fixed
+ * order, once a loop turn, after the poll (uv_check). So the application is never called from inside the core, and all
+ * commands of a loop turn share an entry. */
 #ifndef CONCLAVE_CONSENSUS_REPLICA_PRIVATE_H
 #define CONCLAVE_CONSENSUS_REPLICA_PRIVATE_H
 

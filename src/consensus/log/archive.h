@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Snapshots for tools, without the core's types: read out of a data directory or from a file of any name, written into
- * either, and made the beginning of a new data directory. The format is snapshot_file.h's; nothing of it is known here.
+ * Lets tools read and write snapshots without the core's types, in a data directory or in a file of any name. It also
+ * creates a data directory from a snapshot. Only snapshot_file.h knows the format.
+ *
+ * This is not the directory `archive/`, which keeps old entries of the log: see log_archive.h for that.
  *
  * All functions run on any thread and block. */
 #ifndef CONCLAVE_CONSENSUS_ARCHIVE_H
@@ -55,12 +57,12 @@ int archive_file_write(const char *path, const uint8_t cluster_id[16], const str
 /* The members of a configuration entry of the log (type 3). ERR_CORRUPT. */
 int archive_members_decode(const uint8_t *data, size_t len, struct archive *ret, struct err *err);
 
-/* Makes `path` the data directory of a node whose log begins behind the snapshot, in the snapshot's term. The directory
- * may be missing. Else it must be empty, but for what a file system or archive_set_aside leaves in it (ERR_EXISTS).
+/* Makes `path` the data directory of a node whose log begins after the snapshot, in the snapshot's term. The directory
+ * must be missing or empty (else ERR_EXISTS). What a file system or archive_set_aside leaves in it does not count.
  *
- * All is made in its place, because the path may be a mount point, or below a directory where we may make nothing.
- * After an interruption the directory is as before, whole, or has IDENTITY_UNFINISHED. No master starts then, and the
- * next call begins anew. Root makes the files for the directory's owner. */
+ * The files are created in place, because the path may be a mount point, or its parent may not be writable. After an
+ * interruption the directory is unchanged, complete, or has IDENTITY_UNFINISHED. In the last case no master starts, and
+ * the next call begins anew. Root creates the files as the directory's owner. */
 int archive_found(const char *path, const uint8_t cluster_id[16], uint64_t node_id, const struct archive *archive,
                   struct err *err);
 

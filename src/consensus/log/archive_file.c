@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * A snapshot as a file of any name. To the code of snapshot_file.h such a file is a disk with one file, whatever that
- * code calls it. */
+ * Reads and writes a snapshot file of any name. It presents the file to snapshot_file.h as a disk on which every name
+ * means this one file. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>

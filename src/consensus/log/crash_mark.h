@@ -6,8 +6,8 @@
  * file, which was made beforehand: nothing is written while nothing crashes, and a full disk does not matter. The
  * second crash at the same position, by the same version of the program, puts the node in hold at its next start.
  *
- * Not seen: a process that is killed from outside (out of memory), and a crash outside of apply. A file that cannot be
- * read is none. */
+ * The mark misses crashes outside of apply, and kills from outside, such as by the OOM killer. A damaged file counts as
+ * missing. */
 #ifndef CONCLAVE_CONSENSUS_CRASH_MARK_H
 #define CONCLAVE_CONSENSUS_CRASH_MARK_H
 
@@ -35,7 +35,7 @@ int crash_mark_open(const char *dir, struct disk *disk, const struct identity *i
                     bool clear, struct crash_mark **ret, struct crash_found *ret_found, struct err *err);
 void crash_mark_close(struct crash_mark *mark); /* NULL: nothing */
 
-/* From now on this command is being applied, on this thread; and: none is. */
+/* Call these before and after applying a command, on the thread that applies it. */
 void crash_mark_begin(struct crash_mark *mark, uint64_t index, uint32_t n);
 void crash_mark_end(void);
 

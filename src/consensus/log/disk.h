@@ -79,7 +79,7 @@ struct disk {
     const struct disk_ops *ops;
 };
 
-/* The same, to be read aloud. */
+/* These wrappers call the functions of disk_ops. */
 static inline void disk_write(struct disk *d, const char *name, uint64_t offset, const void *buf, size_t len,
                               disk_write_cb cb, void *data) {
     d->ops->write(d, name, offset, buf, len, cb, data);

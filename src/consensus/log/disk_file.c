@@ -382,7 +382,7 @@ static int op_free_space(struct disk *face, uint64_t *ret_bytes, struct err *err
     return 0;
 }
 
-/* Looks for the lock file only: it is removed by nobody but who deletes the content of the directory. */
+/* Checks only the lock file among the files, because it disappears only when somebody empties the directory. */
 static int op_in_place(struct disk *face, struct err *err) {
     struct disk_file *d = self(face);
     struct stat opened, lock, there;
@@ -473,8 +473,8 @@ static int directory_lock(struct disk_file *d, const char *path, struct err *err
         return err_set(err, ERR_LOCKED, "%s is in use by process %ld", path, strtol(pid, NULL, 10));
     }
     int len = snprintf(pid, sizeof pid, "%ld\n", (long)getpid());
-    /* Which process it is only helps people: a full disk must not keep the node from starting. What is left of a longer
-     * number stands behind the end of the line. */
+    /* A failed write is ignored, because the pid is only for people, and a full disk must not prevent the start. Digits
+     * left from a longer pid come after the newline. */
     (void)write_all(d->lock, pid, (size_t)len, 0);
     return 0;
 }

@@ -12,9 +12,9 @@ int directory_sync(const char *path, struct err *err);
 int file_move(const char *from, const char *to, const char *name, struct err *err);
 /* Moves all plain files but LOCK, `identity` and `vote`. The caller moves the last two before or after. */
 int files_move(const char *from, const char *to, struct err *err);
-/* Makes the directory `aside` and moves all plain files of `dir` there, but LOCK and `vote`. `identity` moves first,
- * because no master starts on a directory that has files and no identity. After an interruption it may be called
- * again. */
+/* Makes the directory `aside`, and moves `archive/` and all plain files of `dir` there, except LOCK and `vote`.
+ * `identity` moves first, because no master starts on a directory that has files and no identity. After an interruption
+ * it may be called again. */
 int files_set_aside(const char *dir, const char *aside, struct err *err);
 
 #endif

@@ -57,8 +57,8 @@ static int damaged(uint64_t offset, const char *text, struct err *err) {
     return fault_err(&fault, err);
 }
 
-/* No identity: pristine, unless there is data, or a vote that somebody has used (a vote file that is as vote_format
- * leaves it, or damaged while it was made, is no data: identity_format makes it anew). */
+/* A directory without an identity is pristine, unless it has data or a used vote file. A vote file that is as
+ * vote_format left it, or was damaged while it was made, does not count: identity_format replaces it. */
 static int missing(struct disk *disk, const struct census *c, struct err *err) {
     bool used = c->data;
     if (!used && c->vote) {

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Which data directory each member's id belongs to: the file `known_nodes`.
  *
- * A member whose directory was wiped has forgotten what it voted and what it acknowledged. Under its old id it could
- * vote a second time in a term, or help to elect a leader that lacks an acknowledged entry. So every directory has a
- * random number (identity.h), every member writes down the number that it first met under each id, durably and before
- * it answers, and refuses another one for ever. And a directory that was never admitted takes no part in anything until
- * more than half of the other voters have written down its number. Two such majorities share a member, so of two
- * directories under one id at most one is ever admitted, unless the members that the two majorities share were wiped as
- * well.
+ * A member whose directory was wiped has forgotten its votes and acknowledgements. Under its old id it could vote twice
+ * in a term, or help to elect a leader that lacks an acknowledged entry. So every directory has a random number
+ * (identity.h). Every member durably notes the first number that it meets under each id, before it answers, and refuses
+ * any other for ever. A new directory takes no part until more than half of the other voters have noted its number. Two
+ * such majorities overlap, so at most one directory is ever admitted under an id, unless the shared members were wiped
+ * too.
  *
  * (Each member keeps the numbers in its own directory and not in the replicated log: they must be there before the
  * first entry is, and they must bind a member that does not have the newest entries.)

@@ -2,8 +2,8 @@
  * The archive behind the log: a directory with copies of committed entries, and some snapshots to replay them from.
  * Only tools read it. A master starts without it, and any of its files may be deleted at any time.
  *
- * Entries are copied, not kept in their segments. A segment pads each write to a block, holds entries that were taken
- * back, and is needed for recycling. So the write-ahead log knows nothing of the archive.
+ * The archive copies entries and keeps no segments, because a segment pads each write, holds truncated entries, and is
+ * recycled. So the write-ahead log knows nothing of the archive. scheduler/leader/archiver.h fills it on every master.
  *
  * log_archive.c has names and bytes (docs/FORMATS.md), log_archive_keep.c decides what stays. Functions that take a
  * path block, and run on any thread. */
@@ -16,7 +16,7 @@
 
 #define LOG_ARCHIVE_DIRECTORY     "archive"  /* in the data directory */
 #define LOG_ARCHIVE_FILES_MAX     16384u     /* with more of them the oldest are deleted */
-#define LOG_ARCHIVE_SNAPSHOTS_MAX 32u        /* likewise */
+#define LOG_ARCHIVE_SNAPSHOTS_MAX 32u        /* with more of them the oldest are deleted */
 #define LOG_CHUNK_BYTES           (4u << 20) /* of a file of entries; the largest entry of the log fits */
 
 /* ---- a chunk: consecutive entries, in the bytes of their file ---- */
@@ -78,15 +78,16 @@ struct log_archive_bounds {
     uint64_t reserve_bytes; /* that it leaves free on the disk */
 };
 
-/* Deletes the files that reach behind the end of the log, because they belong to data that the directory had before.
- * Returns the last entry that the archive has then, or 0. */
+/* Deletes the files that reach past the end of the log, because they belong to the directory's earlier data. Returns
+ * the last entry that remains in the archive, or 0. */
 uint64_t log_archive_open(const char *data_dir, uint64_t log_last);
-/* Writes the chunk, or with NULL takes the directory's newest snapshot if one is due. Deletes the oldest files to stay
- * within the bounds. *ret_bytes is the size of the archive. ERR_LIMIT: there is no room for the chunk. */
+/* Writes the chunk. If `chunk` is NULL, it links the newest snapshot into the archive when one is due. It deletes the
+ * oldest files to stay within the bounds. *ret_bytes is the archive's size. ERR_LIMIT: there is no room for the
+ * chunk. */
 int log_archive_keep(const char *data_dir, const uint8_t cluster_id[16], struct log_chunk *chunk,
                      const struct log_archive_bounds *bounds, uint64_t wall_ms, uint64_t *ret_bytes, struct err *err);
 
-/* Its two decisions, on sorted files. */
+/* Tells whether the archive should keep the snapshot of entry `index`. This function and the next need sorted files. */
 bool log_archive_snapshot_due(const struct archived_files *files, uint64_t index,
                               const struct log_archive_bounds *bounds, uint64_t wall_ms);
 /* Returns how many of the oldest files must go. What stays then begins with a snapshot. */

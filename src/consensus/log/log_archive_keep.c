@@ -128,7 +128,7 @@ static int chunk_write(const char *data_dir, const struct log_chunk *chunk, size
     return rc;
 }
 
-/* A second name for the file costs no write. The log deletes its own name as always. */
+/* Keeps the newest snapshot as a hard link, which copies no data. The store deletes its own link as usual. */
 static int snapshot_keep(const char *data_dir, struct disk *disk, struct archived_files *files,
                          const struct log_archive_bounds *bounds, uint64_t wall_ms, struct err *err) {
     struct archive_row rows[ARCHIVE_DIRECTORY_FILES];

@@ -2,10 +2,10 @@
  * The entries of a node's log as a stream, for inspection: reads only, in constant memory, also beside the running
  * process (open the directory with disk_file_open_readonly).
  *
- * The log is walked twice. Opening notes where entries were taken back (a TRUNCATE or RESET comes after what it takes
- * back); walking then hands out each entry that nothing behind it takes back, in order of their indexes, as it passes.
- * The end of the log is where it was when the reader was opened: what is written meanwhile is not shown, and a tail
- * that is torn, or being written, is left out. Entries at the end may be uncommitted: a directory does not say. */
+ * The reader scans the log twice, because a TRUNCATE or RESET record comes after the entries that it removes. Opening
+ * notes these records. Walking then delivers the remaining entries in index order. The reader leaves out what was
+ * written after it was opened, and a tail that is torn or being written. The last entries may be uncommitted, because
+ * the log does not record the commit index. */
 #ifndef CONCLAVE_CONSENSUS_LOG_READER_H
 #define CONCLAVE_CONSENSUS_LOG_READER_H
 
@@ -31,7 +31,7 @@ struct log_span {
  * written is read again a few times before it is believed. */
 int log_reader_open(struct disk *disk, struct log_reader **ret, struct err *err);
 const struct log_span *log_reader_span(const struct log_reader *r);
-/* NULL, or what ends the readable part: as at opening. */
+/* Returns the damage that ends the readable part, as log_reader_open reported it, or NULL. */
 const struct err *log_reader_damage(const struct log_reader *r);
 void log_reader_close(struct log_reader *r); /* NULL is fine */
 

@@ -2,8 +2,9 @@
  * What this node knows for certain to be committed: the file `progress`. It says which entry was applied here last, and
  * how much of the log each other member had on its disk when it last spoke.
  *
- * Two things are found by it. A leader whose log has another entry where one was applied here: acknowledged work is
- * lost to the cluster. And a member whose directory was put back from an older copy: its log ends before what it had.
+ * The file detects two faults. A leader's log may contradict an entry that was applied here, which means that the
+ * cluster has lost acknowledged work. Or a member's log may be shorter than before, because its directory was restored
+ * from an older copy.
  *
  * The file is written now and then, without waiting for the disk, so it may be older than the truth; it never says more
  * than was true. A file that is missing, damaged or another directory's says nothing. Pure but for the two functions
@@ -35,7 +36,8 @@ struct progress {
     struct progress_member members[PROGRESS_MEMBERS_MAX];
 };
 
-/* Notes what a member has; less than is known changes nothing. With no place left the one that has least makes room. */
+/* Notes a member's position, unless a later one is known. If the table is full, it replaces the member with the lowest
+ * index. */
 void progress_note(struct progress *p, const struct progress_member *member);
 /* What is known of that directory; NULL: nothing. */
 const struct progress_member *progress_member_of(const struct progress *p, uint64_t id, uint64_t directory);
@@ -46,7 +48,7 @@ bool progress_decode(const struct identity *identity, const uint8_t block[DISK_B
 
 /* Reads the file; 0 also when it says nothing. */
 int progress_read(struct disk *disk, const struct identity *identity, struct progress *ret, struct err *err);
-/* The log begins anew, and nothing that the file says is about it: removed, durably. */
+/* Removes the file durably. Call it when the log begins anew, because the file describes the old log. */
 int progress_forget(struct disk *disk, struct err *err);
 
 #endif

@@ -28,8 +28,7 @@
 #define SNAPSHOT_KEPT       2u                   /* the newest and the one before */
 #define SNAPSHOT_TEMP       "tmp-snapshot"
 #define SNAPSHOT_ARRIVING   "tmp-install" /* one that is being received */
-/* Bytes of a file between two synchronisations: the log's writes never wait behind all of it going to the disk at once.
- */
+/* A snapshot is synced after this many bytes, so that a write of the log never waits for the whole file's sync. */
 #define SNAPSHOT_SYNC   (4u << 20)
 #define SNAPSHOT_WINDOW (8u << 20) /* bytes of a file that its sender may be ahead of its receiver */
 
@@ -116,8 +115,8 @@ bool snapshot_manifest_decode(const void *bytes, size_t len, struct snapshot_man
 
 /* ---- the directory ---- */
 
-/* Removes all snapshots but the newest SNAPSHOT_KEPT and those in `in_use` (n_in_use of them), and of all `damaged` (n
- * of them). */
+/* Removes the `n` snapshots in `damaged`. Of the others it keeps only the newest SNAPSHOT_KEPT and the `n_in_use` in
+ * `in_use`. */
 int snapshot_prune(struct disk *disk, const struct snapshot_id *damaged, size_t n, const struct snapshot_id *in_use,
                    size_t n_in_use, struct err *err);
 

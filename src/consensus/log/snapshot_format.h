@@ -48,8 +48,8 @@ bool snapshot_footer_decode(const uint8_t bytes[SNAPSHOT_FOOTER_SIZE], struct sn
 /* Whether these four bytes begin a footer, and not a chunk. */
 bool snapshot_footer_begins(const uint8_t bytes[4]);
 
-/* snapshot_decode.c, for snapshot_head: how many bytes the header and configuration still need (0: none); and what they
- * say, together with the footer. */
+/* snapshot_decode.c provides these for snapshot_head. The first returns how many bytes the header or configuration
+ * still needs, or 0. The second builds the snapshot's description from them and the footer. */
 struct snapshot_decoder;
 struct raft_snapshot;
 struct fault;

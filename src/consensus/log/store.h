@@ -2,9 +2,9 @@
  * The storage half of a raft_io: term and vote, the log, snapshots, over one disk (disk.h). The owner fills its raft_io
  * with functions that call these; nothing here knows of the network, of time or of the Raft core's struct.
  *
- * Promises: what was completed with status 0, or returned 0 from store_set_term, store_set_vote and store_bootstrap,
- * is found by store_load after any crash; nothing else is ever found except, at the end, entries whose completion was
- * still out. store_load refuses (with file, offset and remedy in store_error) rather than return less.
+ * After any crash, store_load finds every write that completed with status 0. That includes successful calls of
+ * store_set_term, store_set_vote and store_bootstrap. It finds nothing else, except perhaps entries at the end whose
+ * completion was pending. If data is missing, it fails, and store_error names file, offset and remedy.
  *
  * A write that fails is never reported upward: `fatal` is called, and from then on nothing completes. Restart is the
  * recovery. The only exception is a snapshot of ours (trailing > 0) that finds no space: it completes with
@@ -29,9 +29,9 @@
 
 struct store; /* opaque */
 
-/* Where the bytes of a state go that comes out of a snapshot file, at the start or from another node: piece by piece,
- * without ever being in memory as a whole. `data` and `end` run on the threads of disk jobs, one at a time for each
- * loader; `free` on any thread. See replica.h: the application provides it.
+/* A loader receives the state from a snapshot file, at the start or from another node. It gets the bytes in pieces, so
+ * they are never all in memory. `data` and `end` run on the threads of disk jobs, one at a time for each loader. `free`
+ * runs on any thread. The application provides these functions (replica.h).
  *
  * With loaders, what passes through the Raft core as the data of a raft_snapshot is a manifest of 64 bytes
  * (snapshot_file.h), and the core's restore asks store_loader_take for the loader that belongs to it. Without (`open`
@@ -49,7 +49,7 @@ struct store_config {
     uint8_t cluster_id[16];
     uint64_t node_id;
     uint64_t segment_bytes; /* of new segments, a multiple of 4096, at least 5 blocks; 0 = default */
-    uint64_t load_trailing; /* store_load returns at most so many entries behind the snapshot; 0 = all there are */
+    uint64_t load_trailing; /* store_load returns at most so many entries up to the snapshot; 0 = all there are */
     uint64_t nonce_seed;    /* of segment nonces; 0: from the kernel. Simulations give one */
     struct store_loader_ops loader;
     unsigned seal_after_ms; /* idle time after which the last group is sealed; 0 = 20 */
@@ -81,7 +81,7 @@ int store_bootstrap(struct store *s, const struct raft_configuration *configurat
 int store_set_term(struct store *s, raft_term term);
 int store_set_vote(struct store *s, raft_id voted_for);
 
-/* The term up to which the node is non-voting (reinstall.h), 0: it is not. Behind store_load. */
+/* The term up to which the node is non-voting (reinstall.h), 0: it is not. Valid after store_load. */
 uint64_t store_non_voting(const struct store *s);
 /* These three are durable on return. The node has caught up, and votes from now on. */
 int store_set_voting(struct store *s);
@@ -90,7 +90,7 @@ int store_mark_diverged(struct store *s);
 /* A leader lacks what was applied here. The directory may be started as it is; --reinstall gives it up. */
 int store_mark_replaced(struct store *s);
 
-/* Appends entries behind the last one. They are copied before the call returns; completions come in the order of the
+/* Appends entries after the last one. They are copied before the call returns; completions come in the order of the
  * calls, never inside this call. RAFT_TOOBIG: an entry is larger than store_entry_max; nothing was taken. */
 int store_append(struct store *s, struct raft_io_append *req, const struct raft_entry entries[], unsigned n,
                  raft_io_append_cb cb);
@@ -107,13 +107,13 @@ int store_snapshot_put(struct store *s, unsigned trailing, struct raft_io_snapsh
  * looked at. Its completion comes after the end was fed, or earlier with RAFT_NOSPACE. */
 int store_snapshot_begin(struct store *s, unsigned trailing, struct raft_io_snapshot_put *req,
                          const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb cb);
-/* Whether bytes are wanted, now or later; and how many now (0: not before a job of the disk is done). What comes beyond
- * that is taken all the same. */
+/* The first tells whether the snapshot needs more bytes. The second tells how many fit now; 0 means waiting for a disk
+ * job. store_snapshot_feed also accepts more than that. */
 bool store_snapshot_wants(const struct store *s);
 size_t store_snapshot_room(const struct store *s);
 /* The next bytes, moved out of `bytes`; `end`: there are no more. ERR_CLOSED if none are wanted. */
 int store_snapshot_feed(struct store *s, struct buf *bytes, bool end);
-/* There will be no end: completes with RAFT_CANCELED later. Harmless if none are wanted. */
+/* Abandons the snapshot, which then completes with RAFT_CANCELED. It does nothing if no bytes are wanted. */
 void store_snapshot_give_up(struct store *s);
 
 /* Reads the newest snapshot; the callback owns it. A damaged one is RAFT_CORRUPT (and counted), none RAFT_NOTFOUND.
@@ -133,12 +133,13 @@ void store_source_read(struct store_source *source, size_t len, store_source_cb 
 /* No callback comes afterwards. */
 void store_source_close(struct store_source *source);
 
-/* The file of another node's snapshot, of `size` bytes, arrives: it is verified, decoded into a loader and written to
- * the disk as it comes. `cb` tells how far that is, in the order of the bytes; with a manifest once all of it is
- * durable, verified and loaded: then a store_snapshot_put (trailing 0) with that manifest installs it, and
- * store_loader_take gives the state. With a status, and last: ERR_CORRUPT (it is damaged), ERR_LIMIT (no space). A
- * state that does not load is fatal, as it is at the start. One at a time; ERR_BUSY while another one arrives or is
- * being installed. What arrived before and was not installed is forgotten; see store_arrived_forget. */
+/* Begins to receive another node's snapshot file of `size` bytes. The store verifies, loads and writes the bytes as
+ * they arrive, and `cb` reports the progress in order. The last `cb` has a manifest when the file is durable, verified
+ * and loaded. store_snapshot_put (trailing 0) then installs that manifest, and store_loader_take returns the state.
+ *
+ * On failure the last `cb` has a status: ERR_CORRUPT (damaged) or ERR_LIMIT (no space). A state that does not load is
+ * fatal, as at the start. The call returns ERR_BUSY while another snapshot arrives or is being installed. It discards
+ * an earlier snapshot that was not installed; see store_arrived_forget. */
 typedef void (*store_receive_cb)(void *data, int status, uint64_t bytes, const struct snapshot_manifest *manifest);
 int store_receive_begin(struct store *s, const struct snapshot_id *id, uint64_t size, store_receive_cb cb, void *data);
 /* The next bytes, copied. At most SNAPSHOT_WINDOW bytes may be ahead of what `cb` told: the sender sees to that. */
@@ -146,8 +147,8 @@ int store_receive_data(struct store *s, const uint8_t *bytes, size_t len);
 /* No callback comes afterwards. What has come is removed; ERR_BUSY until then. */
 void store_receive_abandon(struct store *s);
 
-/* Whether a snapshot is here whose state nobody has taken, and the end of that: its memory is freed and its file
- * removed, off the loop. For the owner who knows that nobody is going to install it. */
+/* The first tells whether a loaded snapshot is waiting to be taken. The second frees that snapshot and removes its
+ * file, on another thread. Call it when nobody is going to install the snapshot. */
 bool store_arrived(const struct store *s);
 void store_arrived_forget(struct store *s);
 
@@ -159,8 +160,8 @@ const void *store_loader_arrived(const struct store *s, const struct snapshot_ma
 /* Frees a loader on another thread. */
 void store_loader_drop(struct store *s, void *loader);
 
-/* Writes one block into a small file of the owner's, in place, on another thread and without making it durable. An
- * error is as if it had not been asked for. False: not now, one is under way or the store is closing. */
+/* Writes one block into a small file of the caller, in place, on another thread, and without a sync. Errors are
+ * ignored. It returns false if another note is being written or the store is closing. */
 bool store_note(struct store *s, const char *name, const uint8_t block[DISK_BLOCK]);
 
 /* To be called every few milliseconds with a monotonic time: seals the last group, retries what waits for space. */
@@ -188,9 +189,9 @@ struct store_stats {
 };
 void store_stats(const struct store *s, struct store_stats *ret);
 
-/* Free space and the two marks against which the owner decides: below `soft` refuse what grows the state, below `hard`
- * hand over, and take entries only while the log has `log_room` of space that is allocated already. The marks follow
- * from the segment size and the newest snapshot. */
+/* The free space and its two marks, which follow from the sizes of a segment and of the newest snapshot. Below `soft`
+ * the owner refuses what makes the state grow. Below `hard` it hands over, and takes entries only into the preallocated
+ * `log_room`. */
 struct store_space {
     uint64_t free_bytes, soft_bytes, hard_bytes;
     uint64_t log_room, segment_bytes;

@@ -181,7 +181,7 @@ static int newest_load(struct store *s, struct raft_snapshot **ret) {
 
 /* ---- the log ---- */
 
-/* The log goes on behind the snapshot only if it has the snapshot's entry, or is empty behind it. */
+/* The log goes on after the snapshot only if it has the snapshot's entry, or is empty after it. */
 static bool log_agrees(const struct wal_scan *scan, const struct raft_snapshot *snapshot) {
     if (!snapshot) return true;
     if (scan->next <= snapshot->index) return false;
@@ -222,7 +222,7 @@ static int log_load(struct store *s, struct loader *l, struct wal_scan *scan, co
     return files_agree(s, l, scan, snapshot);
 }
 
-/* Opens the log for writing; if it does not go on behind the snapshot (an install was cut short), empties it first. */
+/* Opens the log for writing; if it does not go on after the snapshot (an install was cut short), empties it first. */
 static int wal_begin(struct store *s, struct loader *l, struct wal_scan *scan, const struct raft_snapshot *snapshot) {
     struct wal_config config = store_wal_config(s);
     bool agrees = log_agrees(scan, snapshot);

@@ -283,7 +283,7 @@ static void get_done(void *data) {
     store_close_try(s);
 }
 
-/* Answers without a job, but not inside the call: a job of nothing. */
+/* This job only sets the error. It is a job so that the callback does not come inside the call. */
 static void none_work(void *data) {
     struct store_get *g = data;
     g->status = ERR_NOT_FOUND;

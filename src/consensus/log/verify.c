@@ -20,7 +20,7 @@ static void pause_briefly(void) {
 
 /* ---- report ---- */
 
-/* The last place is kept for damage of the vote file, which weighs most and is found last. */
+/* The last slot is reserved for damage of the vote file, which is the most serious fault and is found last. */
 static void fault_add(struct verify_report *r, const struct fault *fault) {
     bool weighs = fault->remedy == fault_remedy_newid || fault->remedy == fault_remedy_foreign;
     r->faults_total++;
@@ -137,7 +137,8 @@ static int verify_once(struct disk *disk, struct verify_report *r, struct err *e
     if (rc != 0) return rc;
     rc = log_verify(disk, r, &scan, err);
     if (rc == 0) rc = snapshots_verify(disk, r, &scan, &newest, err);
-    /* Behind other damage only an old vote file is reported: what the log lacks is known by then. */
+    /* After other damage, these checks report only an old vote file, because the gaps in the log are already
+     * reported. */
     bool alone = r->faults_total == 0, known = rc == 0 && vote.version != 0;
     if (known && !cross_check_vote(&vote, &scan, &fault) && (alone || fault.remedy == fault_remedy_newid))
         fault_add(r, &fault);

@@ -13,10 +13,11 @@
  *   version v   damaged      B torn while v was written, or damaged at rest    A: never older than B
  *   anything else            two faults, or another directory's file           none: the start is refused
  *
- * With one fault of any kind at any moment the truth is known, which alternating slots cannot give: there a damaged
- * slot may have held the newer vote. The price is a second durable write for each change. Two guards against an old
- * copy of the whole file: every group of the log carries the version that was current when it was written, and the
- * slots carry the number of the last durable group, which also betrays a log that has lost its end. */
+ * So the current vote is known after any single fault. Alternating slots could not promise that, because the damaged
+ * slot may have held the newer vote. The price is a second durable write for each change.
+ *
+ * Two checks detect old copies of whole files. Every group of the log carries the vote file's version at the time of
+ * its write. The slots carry the number of the last durable group, which also reveals a log that has lost its end. */
 #ifndef CONCLAVE_CONSENSUS_VOTE_H
 #define CONCLAVE_CONSENSUS_VOTE_H
 

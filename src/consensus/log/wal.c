@@ -14,7 +14,7 @@
 #define FIRST_BYTES     (4u << 20) /* of the very first segment; see wal_bootstrap */
 
 static size_t group_max(const struct wal *w) {
-    uint64_t fits = w->config.segment_bytes - 2 * DISK_BLOCK; /* the header before it, a FINAL behind it */
+    uint64_t fits = w->config.segment_bytes - 2 * DISK_BLOCK; /* the header before it, a FINAL after it */
     return fits < WAL_GROUP_MAX ? (size_t)fits : WAL_GROUP_MAX;
 }
 
@@ -398,9 +398,8 @@ void wal_free(struct wal *w) {
     free(w);
 }
 
-/* Zeros are written out, because a write into blocks that a file system has only set aside costs it a second write, of
- * its own books. So that a first start does not wait for a whole segment of them the first is a short one; the next is
- * made in the background. */
+/* Fills the first segment with zeros, because writing into blocks that are only preallocated costs an extra metadata
+ * write. That segment is short, so that the first start is quick. The next one is made in the background. */
 int wal_bootstrap(const struct wal_config *config, const struct wal_record *first, struct err *err) {
     char name[DISK_NAME_MAX];
     struct wal *w = wal_new(config);

@@ -48,10 +48,11 @@ typedef void (*wal_done_cb)(void *data, bool canceled);
 /* Writes a log of one entry (index 1) into a directory without one, durably, before wal_open. */
 int wal_bootstrap(const struct wal_config *config, const struct wal_record *first, struct err *err);
 
-/* Opens for writing behind what `scan` found (whose lists it takes over). Makes the first segment if there is none. */
+/* Opens for writing after what `scan` found (whose lists it takes over). Makes the first segment if there is none. */
 int wal_open(const struct wal_config *config, struct wal_scan *scan, struct wal **ret, struct err *err);
 
-/* Frees at once; what is out completes as canceled. Only when wal_idle, or when the disk has forgotten everything. */
+/* Frees the log at once, and completes pending appends as canceled. Call it only when wal_idle, or after a simulated
+ * crash. */
 void wal_free(struct wal *w);
 /* No write and no job is under way. */
 bool wal_idle(const struct wal *w);

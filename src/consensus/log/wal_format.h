@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The bytes of the log: pure encoding and decoding, little-endian. docs/FORMATS.md has the picture.
  *
- * A segment file is one header block and then groups. A group is what one write puts down: a header of 64 bytes,
- * records, zeros up to the next multiple of 4096. No block is written twice while a segment is in use, except the place
- * of a torn last group that was cut. Two sums guard a group: one over the header (so that its length can be believed,
- * and so that a header alone proves that the group before it was acknowledged), one over everything after it, padding
- * included: there is no byte in a group that may change unseen. */
+ * A segment file is one header block and then groups. A group is one write: a header of 64 bytes, records, and zeros up
+ * to a multiple of 4096. No block is written twice while a segment is in use, except where a torn last group was cut. A
+ * group has two checksums. The first covers the header, so its length can be trusted, and a header alone proves that
+ * the previous group was acknowledged. The second covers the rest, including the padding, so no byte can change
+ * unnoticed. */
 #ifndef CONCLAVE_CONSENSUS_WAL_FORMAT_H
 #define CONCLAVE_CONSENSUS_WAL_FORMAT_H
 
@@ -59,7 +59,7 @@ enum wal_record_type {
     WAL_BARRIER = 2,
     WAL_CHANGE = 3,
     WAL_TRUNCATE = 16, /* entries from `index` on are gone; `term` is that of the entry before */
-    WAL_RESET = 17,    /* the log is empty and goes on behind `index`, whose term is `term` */
+    WAL_RESET = 17,    /* the log is empty and goes on after `index`, whose term is `term` */
 };
 
 struct wal_record {
@@ -94,7 +94,7 @@ static inline size_t wal_record_size(size_t len) {
 /* Writes one record at `p` (wal_record_size(len) bytes; 8 for TRUNCATE and RESET). Returns its size. */
 size_t wal_record_encode(const struct wal_record *r, uint8_t *p);
 /* Completes the group at `p`: zeroes the padding, computes both sums (into *h too), writes the header. The records, of
- * h->length bytes, are already behind the header. */
+ * h->length bytes, are already after the header. */
 void wal_group_finish(struct wal_group_header *h, uint8_t *p);
 
 /* Reads a group header out of at least 64 bytes. False: no header of a group that fits in `room` bytes. */

@@ -31,7 +31,7 @@ static int prepare(struct wal *w, struct wal_pool *p) {
     if (p->prepare == 0) return 0;
     wal_segment_name(p->prepare, name);
     uint64_t room;
-    /* Without room it is not tried: for a moment it would take what is left from everybody else on the disk. */
+    /* We do not try without room, because the attempt would briefly fill the disk for all its other users. */
     if (p->n_spares == 0 && disk_free_space(disk, &room, &p->err) == 0 && room < w->config.segment_bytes)
         return err_set(&p->err, ERR_LIMIT, "no room for a segment");
     if (p->n_spares == 0) return disk_create(disk, name, w->config.segment_bytes, 1, &p->err);

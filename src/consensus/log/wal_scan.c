@@ -124,7 +124,7 @@ static bool index_sane(uint64_t index) {
     return index > 0 && index <= INDEX_MAX;
 }
 
-/* Goes on at `index` behind damage, where nothing is known of the entries before. */
+/* Goes on at `index` after damage, where nothing is known of the entries before. */
 static void next_jump(struct wal_scan *s, uint64_t index) {
     if (!index_sane(index)) return;
     s->next = index;
@@ -217,7 +217,7 @@ static int group_take(struct walker *w, const struct wal_group_header *g, size_t
 
 /* ---- groups ---- */
 
-/* The first place behind a bad group where a later group was begun; 0 if nowhere. */
+/* The first place after a bad group where a later group was begun; 0 if nowhere. */
 static size_t later_group(const struct walker *w, size_t bad, uint64_t nonce, struct wal_group_header *ret) {
     for (size_t at = bad + DISK_BLOCK; at + DISK_BLOCK <= w->len; at += DISK_BLOCK) {
         if (!wal_group_header_decode(w->buf + at, w->len - at, ret)) continue;

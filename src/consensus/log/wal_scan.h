@@ -4,7 +4,7 @@
  * One write is in flight at a time, and a group is begun only when the one before it is durable. So after a crash at
  * most the LAST group may be bad, and whatever shows that a later group was begun proves that a bad one had been
  * acknowledged. That is damage, never cut:
- *  - a readable group header with the segment's nonce and an expected or higher number anywhere behind a bad group;
+ *  - a readable group header with the segment's nonce and an expected or higher number anywhere after a bad group;
  *  - a segment after the one with the bad group that has been begun;
  *  - numbers, sums, indexes or terms that do not continue one another;
  *  - a FINAL group with no next file, or a missing file between two others;
@@ -30,7 +30,7 @@ struct wal_visitor {
     int (*entry)(void *ctx, uint64_t index, const struct wal_record *r, uint64_t seq, uint64_t offset);
     void (*truncate)(void *ctx, uint64_t index);
     void (*reset)(void *ctx, uint64_t index, uint64_t term);
-    /* Damage. True: go on behind it as well as possible; false (or NULL): stop with ERR_CORRUPT. */
+    /* Damage. True: go on after it as well as possible; false (or NULL): stop with ERR_CORRUPT. */
     bool (*fault)(void *ctx, const struct fault *fault);
 };
 
@@ -47,7 +47,7 @@ struct wal_scan {
     size_t n_segments;
     uint64_t *spares; /* seq of each spare file */
     size_t n_spares;
-    uint64_t prepared;      /* seq of the file made ready behind the last, 0 none */
+    uint64_t prepared;      /* seq of the file made ready after the last, 0 none */
     uint64_t offset;        /* where the next group goes in the last segment */
     bool final;             /* the last segment is closed */
     bool sealed;            /* the last group is a seal */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Which term has each entry of a log, kept as runs: a log has few terms and many entries. Pure. */
+ * Keeps the term of each log entry. It stores runs, because a log has few terms and many entries. Pure. */
 #ifndef CONCLAVE_CONSENSUS_WAL_TERMS_H
 #define CONCLAVE_CONSENSUS_WAL_TERMS_H
 
@@ -20,7 +20,7 @@ struct wal_terms {
 void wal_terms_done(struct wal_terms *t);
 /* Empties it: the next entry is base_index + 1. */
 void wal_terms_reset(struct wal_terms *t, uint64_t base_index, uint64_t base_term);
-/* Entry `index` (behind all others) has `term`, not below that of any before. ERR_NOMEM. */
+/* Entry `index` (after all others) has `term`, not below that of any before. ERR_NOMEM. */
 int wal_terms_append(struct wal_terms *t, uint64_t index, uint64_t term);
 /* Forgets entries from `index` on. */
 void wal_terms_truncate(struct wal_terms *t, uint64_t index);

@@ -182,7 +182,7 @@ static int put_message(struct buf *b, const struct raft_message *m) {
     }
 }
 
-/* Forgets what was written behind `before`, if that failed or is too long. */
+/* Forgets what was written after `before`, if that failed or is too long. */
 static int encoded(struct buf *ret, size_t before, int rc) {
     if (rc == 0 && (ret->failed || ret->len - before > PEER_MESSAGE_MAX)) rc = ERR_LIMIT;
     if (rc == 0) return 0;
@@ -270,7 +270,7 @@ static bool configuration_entry_ok(const uint8_t *data, size_t len) {
     return !c.bad && c.left < 8;
 }
 
-/* Fills the entries from their heads and the data behind them, both already measured. */
+/* Fills the entries from their heads and the data after them, both already measured. */
 static bool fill_entries(struct cursor *heads, const uint8_t *data, struct raft_entry *entries, unsigned n,
                          uint8_t *batch) {
     for (unsigned i = 0; i < n; i++) {

@@ -9,7 +9,7 @@
  * Frames:
  *   HELLO    first on a connection, from the dialling side    struct peer_hello
  *   WELCOME  the other side's answer                          struct peer_hello
- *   REFUSED  or this; the connection ends behind it           u32 reason (enum peer_refusal), and to a non-member u64
+ *   REFUSED  or this; the connection ends after it            u32 reason (enum peer_refusal), and to a non-member u64
  *            index of the newest committed configuration that the refuser has, 0: it does not say
  *   MEMBERS  may come before a HELLO                          see peer_members.h
  *   MESSAGE  one message of the core or of the guard          see peer_message_encode
@@ -32,7 +32,7 @@
 
 #define PEER_PROTOCOL          3u
 #define PEER_HELLO_BYTES       96u        /* what we send, and the least that we take */
-#define PEER_HELLO_MAX         256u       /* later programs may say more behind it, which is not read */
+#define PEER_HELLO_MAX         256u       /* later programs may say more after it, which is not read */
 #define PEER_VERSION_BYTES     20u        /* of a program's version, terminator included */
 #define PEER_MESSAGE_MAX       (2u << 20) /* bytes of a MESSAGE: a chunk's 1 MiB, or one entry of the longest kind */
 #define PEER_SNAPSHOT_MAX      (1u << 30) /* bytes of a snapshot that travels from memory to memory */
@@ -96,12 +96,12 @@ struct peer_hello {
 
 /* What members report of themselves with every PING. */
 #define PEER_PING_BYTES 136u /* what we send, and the least that we take */
-#define PEER_PING_MAX   512u /* later programs may say more behind it, which is not read */
+#define PEER_PING_MAX   512u /* later programs may say more after it, which is not read */
 #define PEER_MARKS      3u
 
 struct peer_mark {
     uint64_t index;   /* an applied position, 0: none */
-    uint8_t hash[16]; /* of the state behind it */
+    uint8_t hash[16]; /* of the state after it */
 };
 
 /* Whether the sender may vote: bits of peer_health.status. */
@@ -126,7 +126,7 @@ void peer_ping_encode(uint64_t number, const struct peer_health *health, uint8_t
 int peer_ping_decode(const uint8_t *data, size_t len, uint64_t *ret_number, struct peer_health *ret);
 
 void peer_hello_encode(const struct peer_hello *hello, uint8_t ret[PEER_HELLO_BYTES]);
-/* ERR_PARSE unless `len` is PEER_HELLO_BYTES to PEER_HELLO_MAX and the version is printable text, zeros behind it. The
+/* ERR_PARSE unless `len` is PEER_HELLO_BYTES to PEER_HELLO_MAX and the version is printable text, zeros after it. The
  * other fields are not judged. */
 int peer_hello_decode(const uint8_t *data, size_t len, struct peer_hello *ret);
 
@@ -135,7 +135,7 @@ int peer_hello_decode(const uint8_t *data, size_t len, struct peer_hello *ret);
  * hold, or no memory), ERR_INVALID (unknown type, or a configuration over its bounds); `ret` is as it was then. */
 int peer_message_encode(const struct raft_message *message, struct buf *ret);
 
-/* The two parts of an AppendEntries with entries: what may differ from peer to peer, and the entries. One behind the
+/* The two parts of an AppendEntries with entries: what may differ from peer to peer, and the entries. One after the
  * other they are what peer_message_encode writes. */
 int peer_append_encode(const struct raft_message *message, struct buf *ret);
 int peer_entries_encode(const struct raft_message *message, struct buf *ret);

@@ -2,21 +2,21 @@
  * The connections to the other masters: the network half of the raft_io under the guard.
  *
  * Each master dials each other one; a connection carries messages from the one who dialled, so two masters that see
- * each other have two. A snapshot travels on a third one, dialled for it and closed behind it, so that heartbeats never
+ * each other have two. A snapshot travels on a third one, dialled for it and closed after it, so that heartbeats never
  * wait behind bulk. AppendEntries keep their order among themselves (a heartbeat that overtakes entries would be
  * rejected and throw the leader back to probing; every entry message is a heartbeat as well); votes, results and
  * probes go in the priority lane.
  *
  *   dial -> HELLO -> WELCOME -> messages -> closed -> dial at once, then after 1, 2, 4 .. 200 ms
  *
- * A connection is believed only behind a HELLO with our protocol, our cluster id, our node id as its target, a member's
- * id as its source and the directory that we know under that id (known_nodes.h); others are refused with the reason,
- * cut, counted and logged. Before its hello a peer may show who the members are (peer_members.h): so one that was away
- * lets those in that were added meanwhile, and a removed one learns from the refusal that it was removed.
+ * A connection is accepted only after a HELLO with our protocol, our cluster id, and our node id as its target. The
+ * sender must be a member, with the directory that we know under its id (known_nodes.h). Other connections are refused
+ * with the reason, closed, counted and logged. A peer may send the current members before its HELLO (peer_members.h),
+ * so that a master that was away accepts new members. A removed master learns of its removal from the refusal.
  *
- * Who is dead: a closed connection says nothing by itself. We dial again at once; when that is refused and the peer has
- * no connection to us either, or another process (nonce) answers under its id, then the process we knew is gone and
- * `dead` is called, once. The same nonce, or silence, mean nothing: the ordinary election timer decides.
+ * A closed connection does not prove that the peer is dead, so we dial again at once. The peer is dead if that dial is
+ * refused and it has no connection to us. It is also dead if a process with another nonce answers under its id. on_dead
+ * is then called once. After silence or the same nonce, the election timer decides.
  *
  * Bounds: 16 MiB of messages waiting for a peer, then they are refused (the core sends again); one snapshot at a time
  * to each peer, and one from all of them (the newest term's); a sender is at most PEERS_SNAPSHOT_WINDOW bytes ahead of
@@ -56,9 +56,9 @@ struct peers_files {
     void (*read)(void *source, size_t len, void (*cb)(void *data, int status, const uint8_t *bytes, size_t len),
                  void *data);
     void (*close)(void *source); /* no cb afterwards */
-    /* A file of `size` bytes comes with `message`. cb says how many bytes of it are dealt with; at the end with the
-     * data that the message shall have (of raft_malloc, the receiver's); or with a status, and last. ERR_EXISTS: it is
-     * not needed, the core may be asked at once and answers that; anything else but 0: not now. */
+    /* Begins to receive the file of `size` bytes that comes with `message`. cb reports how many bytes are processed.
+     * Its last call has an error status, or the message's data in `done`, which the callee frees with raft_free.
+     * ERR_EXISTS: the file is not needed, and the core can answer the message at once. Any other error: try later. */
     int (*receive)(void *ctx, const struct raft_message *message, uint64_t size,
                    void (*cb)(void *data, int status, uint64_t bytes, struct raft_buffer *done), void *data);
     int (*receive_data)(void *ctx, const uint8_t *bytes, size_t len);
@@ -145,7 +145,7 @@ struct peers_counters {
     uint64_t malformed;       /* frames that could not be read; their connection was cut */
     uint64_t refused;         /* hellos that were refused, and TLS handshakes with us */
     uint64_t dials, welcomes; /* connections tried and made by us */
-    uint64_t deaths;          /* calls of `dead` */
+    uint64_t deaths;          /* calls of on_dead */
     uint64_t snapshots_sent, snapshots_received, snapshots_failed;
     uint64_t silent; /* connections given up because a peer did not answer */
 };

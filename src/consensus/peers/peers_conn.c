@@ -206,9 +206,8 @@ void peer_dial(struct peer *peer) {
     struct link_options options;
     peers_link_options(p, &options, PEERS_QUEUE_BYTES);
     options.tls_peer.node = peer->id;
-    /* A dial that meets a process on its way out may be dropped without an answer, and the kernel asks again only after
-     * a second. So the first dials are given up soon; where the way is longer than that, one of the next gets through.
-     */
+    /* The first dials time out quickly, because an exiting process may drop a SYN, which the kernel repeats only after
+     * a second. The timeout doubles, so a later dial succeeds on a slow network. */
     unsigned patience = PEERS_CONNECT_MIN_MS << peer->attempts;
     peer->hasty = patience < options.connect_timeout_ms;
     if (peer->hasty) options.connect_timeout_ms = patience;
@@ -386,8 +385,8 @@ static void on_inbound_frame(void *ctx, struct link *link, uint16_t type, const 
     }
 }
 
-/* A master that has no TLS is told so by whoever dials it. One that waits to be added dials nobody, and would learn it
- * in no other way. */
+/* Logs that a peer dialled us with TLS while we have none. A master that waits to be added dials nobody, so it would
+ * not find out otherwise. */
 static void log_plain(struct peers *p, const struct err *err) {
     uint64_t now = peers_now(p);
     for (unsigned i = 0; i < PEERS_MAX; i++)

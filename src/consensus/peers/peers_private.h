@@ -24,7 +24,7 @@ struct peer {
     char text[PEER_ADDRESS_MAX];
     struct address address;
     uv_timer_t redial;
-    unsigned attempts;           /* dials since the last connection that was one */
+    unsigned attempts;           /* dials since the last connection that lasted */
     struct link *out;            /* ours to it: connecting, or open; NULL between two dials */
     bool welcomed;               /* it has answered our hello on `out` */
     uint64_t opened_ms;          /* when `out` was welcomed */
@@ -34,7 +34,7 @@ struct peer {
     bool tls_logged;             /* and the last of them was one of TLS */
     uint32_t refusal_logged;     /* why it refused us, as logged since the last welcome; 0 not */
     char fault[PEERS_FAULT_MAX]; /* why it and we do not accept each other, since the last welcome; "": not known */
-    bool hasty;                  /* the dial under way is given up before a slow way could answer */
+    bool hasty;                  /* the dial under way has a shortened timeout */
     uint64_t nonce;              /* of the process we know under this id; 0 = none, or told dead */
     uint32_t program_level;      /* of that process */
     char program_version[PEER_VERSION_BYTES];

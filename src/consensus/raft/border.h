@@ -72,7 +72,7 @@ uint64_t border_apply_index(struct border *b);
 
 /* Sends a message that nobody waits for. Non-zero: it was not sent, as if the network had lost it. */
 int border_send(struct border *b, const struct raft_message *message);
-/* Has a leader send to all its peers at the next tick, not at the next heartbeat. */
+/* Makes a leader send to all its peers at the next tick, without waiting for the next heartbeat. */
 void border_hurry(struct border *b);
 /* Lowers a request's commit index to what its receiver verifies by it. */
 void border_clamp_commit(struct border *b, struct raft_append_entries *args);

@@ -114,9 +114,9 @@ int chunks_send(struct chunks *c, const struct raft_message *message) {
     return 0;
 }
 
-/* A request with entries is answered when they are on disk, and under load the core sends no other. So a follower whose
- * disk is slow for one election timeout would look dead, and the leader would step down. An empty request at the known
- * match is answered at once and changes nothing else. */
+/* Sends an empty request at the known match, which the follower answers at once. Under load the core sends only
+ * requests with entries, whose answers wait for the disk. So a follower whose disk stalls for an election timeout would
+ * look dead, and the leader would step down. */
 void chunks_tick(struct chunks *c) {
     struct border *b = c->border;
     const struct raft_configuration *members = core_members(b->core);

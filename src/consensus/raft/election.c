@@ -44,10 +44,9 @@ static void refresh_timer(struct election *e) {
 
 /* ---- giving way ---- */
 
-/* Two candidates at the same time would both win the pre-vote and then split the votes, which costs a timeout. So a
- * candidate does not answer one of a higher rank whose log is no better, and who grants a pre-vote gives way for a
- * moment. All of it ends GUARD_DEFER_MAX_MS after the first time, so that nobody gives way for ever to a node that
- * cannot win. */
+/* Two simultaneous candidates would both win the pre-vote and then split the votes, which costs a timeout. So a
+ * candidate ignores one of higher rank whose log is no better, and a node that grants a pre-vote yields briefly. Both
+ * stop GUARD_DEFER_MAX_MS after the first time, so that nobody yields for ever to a node that cannot win. */
 static bool may_defer(struct election *e) {
     uint64_t now = border_now(e->border);
     if (!e->deferring) {

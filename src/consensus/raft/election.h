@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Elections: who leads, when to campaign, and to whom to leave it. None of it is about safety: a request or an answer
- * that is dropped here could have been lost.
+ * Tracks who leads, and decides when to campaign and when to yield to another candidate. Safety does not depend on it,
+ * because the network could also lose any message that is dropped here.
  *
  *  - The election timeout is election_ms + rank x GUARD_RANK_MS + U(0, GUARD_JITTER_MS). The rank is our place by id
  *    among the voters other than the last known leader.

@@ -19,7 +19,7 @@ struct first_entry {
 /* Appends it if we lead and have not. Call it whenever the core has returned: the core refuses while a transfer is
  * pending. */
 void first_entry_append(struct first_entry *f);
-/* Has followers told at the next tick that it is committed: they redirect clients only when they know. */
+/* Makes the next tick tell the followers that the entry is committed, because they redirect clients only after that. */
 void first_entry_announce(struct first_entry *f);
 /* Entries `first` to `last`, which we wrote as leader of `term`, are on our disk. */
 void first_entry_stored(struct first_entry *f, uint64_t term, uint64_t first, uint64_t last);

@@ -88,8 +88,8 @@ static void on_tick(struct raft_io *io) {
     struct guard *g = io->data;
     CHECK_MAGIC(g, GUARD_MAGIC);
     if (border_silent(&g->border) || !g->border.started) return;
-    /* QUIET_CAMPAIGN: an election compares logs, and ours is not yet what it says it is. Leaders tick on, for they must
-     * step down when nobody answers. */
+    /* QUIET_CAMPAIGN: we withhold ticks during writes, because a campaign would claim entries that are not durable yet.
+     * A leader still gets ticks, because it must step down when nobody answers. */
     if (CORRECTS(QUIET_CAMPAIGN) && !core_leads(g->border.core) && writes_unfinished(&g->writes)) {
         g->border.count.ticks_withheld++;
     } else {

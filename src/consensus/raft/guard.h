@@ -45,10 +45,10 @@
 #define GUARD_FORWARDED_MAX  256u        /* reads of followers that a leader answers at a time */
 #define GUARD_INTRODUCED_MAX 32u         /* ids that count as members besides ours */
 
-/* Four message types of our own, beside those of raft_io: a read's probe and its answer (the leader asks the others), a
- * follower's read and its answer (it asks the leader). inner->send must carry them and inner's recv must deliver them
- * like the others; their payload is `timeout_now` (three integers: term, a round or a read's number in last_log_index,
- * and in last_log_term 1 for yes, or the index to read at, 0 for no). */
+/* The guard adds four message types to those of raft_io. A leader sends PROBE to confirm a read, and a follower sends
+ * READ to its leader; each has a result. The inner send and recv must carry them like the others. Their payload is
+ * `timeout_now`, with the term, and with the round or the read's number in last_log_index. In a result, last_log_term
+ * is 0 for no. For yes it is 1 (PROBE) or the index to read at (READ). */
 enum { GUARD_IO_PROBE = 100, GUARD_IO_PROBE_RESULT = 101, GUARD_IO_READ = 102, GUARD_IO_READ_RESULT = 103 };
 
 struct guard; /* opaque */
@@ -142,10 +142,10 @@ bool guard_installs(const struct guard *g);
  * on it. */
 void guard_peer_dead(struct guard *g, uint64_t id);
 
-/* Replaces the ids that count as members besides those of our configuration; at most GUARD_INTRODUCED_MAX. Another
- * committed configuration names them: a newer one that our log does not have yet, or the last one before ours, while
- * ours may never commit. Without it, a member that was away could not vote for one that was added meanwhile. Nor could
- * one whose log removes a member that in truth was never removed. */
+/* Replaces the ids that count as members besides those of our configuration; at most GUARD_INTRODUCED_MAX. They come
+ * from a newer committed configuration that our log lacks, so that a member that was away can vote for new members. Or
+ * they come from the previous configuration while ours is uncommitted, because a removal in our log may never
+ * commit. */
 void guard_introduce(struct guard *g, const uint64_t *ids, unsigned n);
 
 /* One linearizable read. The caller owns the memory until the callback. */

@@ -162,7 +162,7 @@ static void trim(struct border *b, struct raft_append_entries *args) {
     b->count.requests_trimmed++;
 }
 
-/* PENDING_CHANGE: where the core would truncate, if an uncommitted change of members is at or behind that place; else
+/* PENDING_CHANGE: where the core would truncate, if an uncommitted change of members is at or after that place; else
  * 0. The core would roll back to a configuration that may be compacted already, and not at all after a restart. */
 static uint64_t cuts_change(const struct incoming *in, const struct raft_append_entries *args) {
     const struct raft *core = in->border->core;
@@ -262,8 +262,8 @@ static void deliver_result(struct incoming *in, struct raft_message *m) {
 }
 
 static void hold_result(struct incoming *in, const struct raft_message *m) {
-    /* The core does not see it, but a leader that waits for its own disk has not lost its quorum. Not for ever: one
-     * whose disk hangs must make room. */
+    /* A held result still counts as contact, because a leader that waits for its own disk has not lost its quorum. This
+     * has a time limit, so that a leader whose first write hangs steps down. */
     struct raft_progress *progress = core_progress(in->border->core, m->server_id);
     uint64_t patience = (uint64_t)GUARD_FIRST_PATIENCE * in->border->config->election_ms;
     if (progress && first_entry_fresh(in->first, patience)) progress->recent_recv = true;

@@ -88,7 +88,8 @@ static void send_result(struct border *b, const struct raft_message *message) {
 
 /* ---- snapshots ---- */
 
-/* The data belongs to the core until its callback, and the callback is news: it enters the core. */
+/* The core owns the data until its callback. The callback can change the core's state, so it goes through
+ * border_enter. */
 struct snapshot_send {
     struct border *border;
     struct raft_io_send req;
@@ -119,7 +120,8 @@ static int send_snapshot(struct border *b, struct raft_io_send *req, const struc
 
 /* ---- votes ---- */
 
-/* LATER_TERM: a term is true of whoever says it. A node that is behind only takes it over and asks again. */
+/* LATER_TERM: a refused pre-vote carries our own term, which is always safe to tell. A candidate in an older term
+ * adopts it and asks again. */
 static void send_vote(struct outgoing *o, const struct raft_message *message) {
     struct raft_message m = *message;
     struct raft_request_vote_result *result = &m.request_vote_result;

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What the core sends, corrected (TRUE_CLAIMS, STALE_RESULTS, CONFLICT_HINT, LATER_TERM).
  *
- * Every send callback is answered from border_settle, with success. Success does not mean delivered: a message that
- * could not be sent is treated like one that the network lost. For the core answers a failed send by going back to the
- * last known match, which on a fresh leader is the beginning of the log. And it is answered soon, because an unanswered
- * send keeps references to log entries, which the core confuses when an entry is truncated and then comes back. */
+ * border_settle completes every send callback with success, so an unsent message looks like one that the network lost.
+ * After a failed send the core would go back to the last known match, which on a new leader is the log's beginning. The
+ * callbacks come soon, because a pending send holds references to log entries. The core confuses those when an entry is
+ * truncated and then comes back. */
 #ifndef CONCLAVE_CONSENSUS_OUTGOING_H
 #define CONCLAVE_CONSENSUS_OUTGOING_H
 

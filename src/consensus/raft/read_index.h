@@ -5,9 +5,9 @@
  * the read would say no. Answers carry the round that they answer. The core's own results do not: a delayed one proves
  * nothing of the present.
  *
- * A follower's read is a read of its leader's: the leader does all that when the question arrives, which is after the
- * read began, and answers with the index. Numbers are never used twice, over restarts neither, so an answer belongs to
- * its question; whoever gave it led when it was asked. */
+ * A follower forwards its read to the leader. The leader runs these steps after the read began, and answers with the
+ * index. Request numbers are never reused, even after a restart. So an answer matches its request, and its sender led
+ * when it was asked. */
 #ifndef CONCLAVE_CONSENSUS_READ_INDEX_H
 #define CONCLAVE_CONSENSUS_READ_INDEX_H
 

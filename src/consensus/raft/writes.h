@@ -2,8 +2,8 @@
  * The guard between the core and the disk: which write was submitted in which term and for which request, what is
  * durable, and the end of the process on any error.
  *
- * A failed write of log or vote is never told to the core: it would take itself down half-way through a change of its
- * state, and free what it has not set. The guard is dead by then, so nobody hears what the core goes on to say. */
+ * The core never hears of a failed write of log or vote. It would shut down in the middle of a state change, and free
+ * pointers that it has not set. The guard is dead by then, and drops whatever the core still sends. */
 #ifndef CONCLAVE_CONSENSUS_WRITES_H
 #define CONCLAVE_CONSENSUS_WRITES_H
 

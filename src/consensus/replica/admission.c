@@ -118,7 +118,8 @@ static void try_vote(struct admission *a) {
     a->non_voting = 0;
 }
 
-/* It cannot be let in without a leader: whatever it acknowledged may be nowhere else. So it waits, and logs that. */
+/* A reinstalled node without a leader waits and logs that. It must not vote, because entries that it acknowledged may
+ * exist nowhere else. */
 static void log_leaderless(struct admission *a) {
     if (a->non_voting == 0 || a->local->view.leader_id != 0) {
         a->leaderless_ms = 0;
@@ -184,7 +185,7 @@ static int meet(struct admission *a, const struct peer_hello *hello) {
         ids[n++] = members->servers[i].id;
     int rc = known_nodes_meet(&a->known_nodes, hello->from, hello->directory, ids, n, &err);
     bool failed = rc != 0 && rc != ERR_FORBIDDEN && rc != ERR_LIMIT;
-    /* A newcomer that cannot be noted is refused. To end for it would take away what only our memory still has. */
+    /* We refuse a newcomer that cannot be noted. We do not exit, because our data now exists only in memory. */
     if (failed && data_directory_gone_now(a->directory)) return ERR_NOT_FOUND;
     if (failed) local_fail(a->local, 1, "%s", err.text);
     if (rc == 0 && !history_member_whole(a->history, hello)) return ERR_CORRUPT;

@@ -51,7 +51,7 @@ void admission_init(struct admission *a, struct local *local, const struct histo
                     struct data_directory *directory);
 /* Reads who we are and whom we know; sets damaged data aside if that is wanted. Before the store is opened. */
 int admission_open(struct admission *a, struct disk *disk, bool reinstall, struct err *err);
-/* Behind load, before anything is received: a lone voter needs nobody's acceptance. */
+/* Call it after the log is loaded and before anything is received. It admits a lone voter at once. */
 void admission_start(struct admission *a);
 
 /* Whether the core may have this message, and whether it may be ticked. */

@@ -3,8 +3,8 @@
  * the hash of its state at a few applied positions: the newest, and the newest multiples of 64 and of 4,096, so that at
  * any load some positions are common to all. Pure.
  *
- * A replica that is wrong cannot know it by itself; a majority that agrees on another hash than ours at the same
- * position is taken to be right. Without such a majority nobody is: then it is an operator's question. */
+ * A replica cannot tell by itself that it is wrong. If a majority has the same other hash at a position, that majority
+ * counts as right. Without such a majority an operator must decide. */
 #ifndef CONCLAVE_CONSENSUS_AGREEMENT_H
 #define CONCLAVE_CONSENSUS_AGREEMENT_H
 

@@ -28,7 +28,7 @@ struct applier {
 
 struct applier_step {
     struct queue queue; /* private */
-    uint64_t index;     /* behind this step the state is that of this entry */
+    uint64_t index;     /* after this step the state is that of this entry */
     /* Not 0: the process ends with status 4 and the text of `err`. */
     int (*run)(struct applier_step *step, struct err *err);
     void (*free)(struct applier_step *step); /* also when it never ran */

@@ -18,12 +18,12 @@ struct data_directory {
     struct disk *disk; /* the owner's */
     uint64_t looked_ms;
     uint64_t gone_ms; /* since when it is gone; 0: it is there */
-    char why[160];    /* behind `gone_ms` */
+    char why[160];    /* valid if `gone_ms` is set */
 };
 
 void data_directory_init(struct data_directory *d, struct local *local);
 void data_directory_tick(struct data_directory *d, uint64_t now_ms);
-/* As of the last look; and after looking at once. */
+/* The first returns the result of the last check. The second checks again. */
 bool data_directory_gone(const struct data_directory *d);
 bool data_directory_gone_now(struct data_directory *d);
 void data_directory_alarms(const struct data_directory *d, struct alarms *ret);

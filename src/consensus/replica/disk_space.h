@@ -6,9 +6,9 @@
  *         has set aside: a follower takes no entries when less than a segment of it is left, a leader no commands when
  *         less than a quarter is. So no write ever fails for lack of room
  *
- * Above the hard mark there is room for a snapshot of ours, which is what frees the log. One from the leader frees it
- * as well, so it is received at any mark if it fits beside another segment; once it is there it is installed. All of it
- * ends by itself when there is room again. */
+ * Above the hard mark there is room for our own snapshot, which frees log space. A snapshot from the leader frees it
+ * too. So that is received and installed at any level, if it leaves room for one segment. All limits end by themselves
+ * when there is room again. */
 #ifndef CONCLAVE_CONSENSUS_DISK_SPACE_H
 #define CONCLAVE_CONSENSUS_DISK_SPACE_H
 

@@ -67,9 +67,9 @@ void history_note_member(struct history *h, uint64_t id, uint64_t directory, con
 bool history_member_whole(const struct history *h, const struct peer_hello *hello) {
     const struct progress_member *known = progress_member_of(&h->progress, hello->from, hello->directory);
     const struct log_place *end = &hello->end;
-    /* What the same process has reported since may have come before its hello. */
+    /* A hello from the same process is not checked, because a newer PING may have overtaken it. */
     if (!known || known->process == hello->nonce || end->index == 0) return true;
-    /* Behind a later leader it may have less than we think it should: then it is our history that was replaced. */
+    /* A member whose log ends in a later term may have fewer entries. In that case our own history was replaced. */
     if (end->index >= known->held.index || end->term > known->held.term) return true;
     log_event(LOG_ERROR, "older_copy", "peer=%" PRIu64 " end=%" PRIu64 " had=%" PRIu64, hello->from, end->index,
               known->held.index);
@@ -95,7 +95,7 @@ static bool another_led(const struct history *h, uint64_t term, uint64_t leader_
 }
 
 /* A snapshot has no log to compare. But the state in it knows when its newest term began: no entry of an older term can
- * be behind that. */
+ * be after that. */
 static uint64_t snapshot_contradicts(const struct history *h, const struct raft_install_snapshot *args) {
     uint64_t known = h->progress.applied.index, ours = core_term_at(&h->local->core, args->last_index), term, index,
              leader;

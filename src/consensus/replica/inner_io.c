@@ -76,8 +76,8 @@ static int send_cb(struct raft_io *io, struct raft_io_send *req, const struct ra
                    raft_io_send_cb cb) {
     struct local *l = of(io)->local;
     if (message->type == RAFT_IO_INSTALL_SNAPSHOT) {
-        /* A lost snapshot is sent again after a fixed time that runs from here; a big one needs longer to arrive, to be
-         * loaded and to be written (5 MB/s is slow for all of it). The peers give up one that makes no progress. */
+        /* The core resends a snapshot after a timeout that starts now. The timeout grows with the file, and allows a
+         * slow 5 MB/s for sending, loading and writing. The peers abandon a transfer that makes no progress. */
         const struct raft_buffer *data = &message->install_snapshot.data;
         struct snapshot_manifest m = {.file_size = 0};
         (void)snapshot_manifest_decode(data->base, data->len, &m);

@@ -34,8 +34,8 @@ struct local {
 
     bool closing;     /* replica_close was called, or opening has failed */
     bool failed;      /* the process must end: see below */
-    int exit_status;  /* behind `failed` */
-    char why[256];    /* behind `failed` */
+    int exit_status;  /* valid if `failed` */
+    char why[256];    /* valid if `failed` */
     uv_idle_t wakeup; /* keeps the poll from blocking while the turn has something to do */
 };
 

@@ -47,7 +47,8 @@ static bool view_alive(const struct members_view *v, uint64_t id) {
     return peer && peer->last_contact_ms >= 0 && (uint64_t)peer->last_contact_ms < v->patience_ms;
 }
 
-/* Until the next leader has everything the core waits, and takes nothing new. */
+/* Tells whether the peer has nearly caught up. During a transfer the core takes no proposals until the peer has all
+ * entries. */
 static bool view_level(const struct members_view *v, uint64_t id) {
     const struct guard_peer_status *peer = view_peer(v, id);
     return peer && peer->match_index + REPLICA_TRANSFER_LAG_MAX >= v->guard.last_index;

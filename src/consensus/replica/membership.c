@@ -52,7 +52,7 @@ static void peers_follow(const struct membership *m) {
         contacts_add(&contacts, m->introduced.items[i].id, m->introduced.items[i].address);
     for (unsigned i = 0; i < ours->n && i < PEER_CONFIGURATION_MAX; i++)
         contacts_add(&contacts, ours->servers[i].id, ours->servers[i].address);
-    /* What we were started with counts while there is no log, as behind a reinstall. */
+    /* What we were started with counts while there is no log, as after a reinstall. */
     for (unsigned i = 0; ours->n == 0 && i < given->member_count; i++)
         contacts_add(&contacts, given->members[i].id, given->members[i].address);
     for (unsigned i = 0; i < m->committed.n; i++)
@@ -135,8 +135,8 @@ void membership_follow(struct membership *m) {
 
 void membership_introduced(struct membership *m, uint64_t from, const struct peer_members *members) {
     if (!local_runs(m->local) || !m->local->core_ready) return;
-    /* What our log has committed counts from the start on, before anything is known to be committed: else one that was
-     * removed long ago would be let in by what it knew. */
+    /* The committed configuration from the disk counts even before the commit index is known. Otherwise a master that
+     * was removed long ago could get in by showing its old configuration. */
     uint64_t committed = committed_configuration(m),
              ours = committed > m->committed.index ? committed : m->committed.index;
     bool newer = members->index > ours && members->index > m->introduced.index &&

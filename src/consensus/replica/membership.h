@@ -30,7 +30,8 @@ struct membership {
 };
 
 void membership_init(struct membership *m, struct local *local);
-/* What the disk had, before the core is given it: there are configurations that the core does not remember. */
+/* Looks through the loaded log and snapshot before the core gets them, because the core forgets earlier
+ * configurations. */
 void membership_loaded(struct membership *m, const struct raft_snapshot *snapshot, uint64_t first,
                        const struct raft_entry *entries, size_t n);
 /* Tells the peers and the guard whom to talk to, if that has changed. */

@@ -30,7 +30,8 @@ void peer_healths_note(struct peer_healths *p, uint64_t id, const struct peer_he
 const struct peer_health *peer_healths_of(const struct peer_healths *p, uint64_t id);
 /* The hashes of our own state that we report. */
 void peer_healths_marks(struct peer_healths *p, struct peer_mark ret[PEER_MARKS]);
-/* The memory that we and more than half of the voters may use at least. Who does not say is not in the way. */
+/* Returns the largest memory limit that this node and a majority of voters reach. An unknown limit counts as
+ * infinite. */
 uint64_t peer_healths_memory(const struct peer_healths *p);
 bool peer_healths_clock_agreed(const struct peer_healths *p, uint64_t wall_ms);
 void peer_healths_alarms(const struct peer_healths *p, struct alarms *ret);

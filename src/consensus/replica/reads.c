@@ -23,7 +23,7 @@ struct probe {
     struct reads *owner;
     struct guard_read read;
     bool answered;
-    int status;     /* behind `answered` */
+    int status;     /* valid if `answered` */
     uint64_t index; /* to be applied first */
 };
 

@@ -81,7 +81,7 @@ static void step_free(struct applier_step *step) {
     free(step); /* it is the first member */
 }
 
-/* Over, for better or worse. */
+/* Ends the snapshot, whether it was written or has failed. */
 static void close_it(struct snapshots *s, bool written) {
     s->asked = s->open = false;
     buf_done(&s->bytes);

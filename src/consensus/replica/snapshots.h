@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Snapshots of the state, taken and restored without a pause.
  *
- * Taking one. The core asks for a snapshot in the middle of its own work, and wants all bytes at once. It gets a few
- * bytes that mean nothing. The snapshot itself begins in a step of the applier, when the state is exactly that of the
- * entry that the core means. From then on the application writes a little in each turn, and the store puts it into the
- * file on another thread. Until the file is durable (store_snapshot_begin completes then) the core keeps its log, and
- * takes and installs no other snapshot.
+ * The core asks for a snapshot in the middle of its work and wants all bytes at once, so it gets a placeholder. The
+ * real snapshot begins in a step of the applier, when the state is exactly at the snapshot's index. The application
+ * then writes a little in each turn, and the store writes the file on another thread. store_snapshot_begin completes
+ * when the file is durable. Until then the core keeps its log, and takes and installs no other snapshot.
  *
- * When. The core asks after a number of entries, but snapshots are mostly due by bytes. So its threshold is set
- * to 1 when there are enough bytes, and to infinity afterwards.
+ * The core counts entries, but snapshots are mostly due by bytes. So its threshold is set to 1 when a snapshot is due,
+ * and to infinity afterwards.
  *
- * Restoring one. The state was loaded aside by the store, at the start or as it arrived; what passed through the core
- * is a manifest, and the restore is an exchange of pointers. The old state is freed on another thread. */
+ * A restore only swaps pointers, because the store has already loaded the state, at the start or as it arrived. The
+ * core sees only a manifest. The old state is freed on another thread. */
 #ifndef CONCLAVE_CONSENSUS_SNAPSHOTS_H
 #define CONCLAVE_CONSENSUS_SNAPSHOTS_H
 
@@ -38,7 +37,7 @@ struct snapshots {
 };
 
 void snapshots_init(struct snapshots *s, struct local *local, struct applier *applier);
-/* Behind raft_init: the core asks for none by itself. */
+/* Stops the core from asking for snapshots by itself. Call it after raft_init. */
 void snapshots_start(struct snapshots *s);
 
 /* fsm.snapshot and fsm.restore. They return RAFT_* codes. */
