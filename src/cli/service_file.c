@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave up and conclave down apply and remove the services of a Compose file. All services are checked, here and by
  * the masters, before the first one changes. */
-#include "cli/service_file.h"
-
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -11,6 +9,7 @@
 #include "base/check.h"
 #include "cli/command.h"
 #include "cli/plain.h"
+#include "cli/service_names.h"
 #include "cli/service_put.h"
 #include "services/compose_variables.h"
 
@@ -29,24 +28,13 @@ struct project {
 
 /* ---- files and variables ---- */
 
-static int file_append(const char *path, struct buf *ret, struct err *err) {
-    FILE *f = strcmp(path, "-") ? fopen(path, "re") : stdin;
-    char piece[4096];
-    if (!f) return err_sys(err, errno, "%.160s", path);
-    for (size_t len; !ret->failed && (len = fread(piece, 1, sizeof piece, f)) > 0;)
-        (void)buf_append(ret, piece, len);
-    int rc = ferror(f) ? err_sys(err, errno, "%.160s", path) : 0;
-    if (f != stdin) (void)fclose(f);
-    return ret->failed ? err_set(err, ERR_LIMIT, "%.160s has more than %zu bytes", path, ret->max) : rc;
-}
-
 /* A relative path begins in the directory of the Compose file. */
 static int neighbour_append(void *arg, const char *path, struct buf *ret, struct err *err) {
     const struct project *p = arg;
     const char *slash = *path == '/' ? NULL : strrchr(p->path, '/');
     char whole[2 * PATH_MAX];
     (void)snprintf(whole, sizeof whole, "%.*s%s", slash ? (int)(slash + 1 - p->path) : 0, p->path, path);
-    return file_append(whole, ret, err);
+    return service_file_append(whole, ret, err);
 }
 
 static const char *variable_get(void *arg, const char *name) {
@@ -81,45 +69,18 @@ static void mistake_tell(void *arg, const char *text) {
     fprintf(stderr, "conclave: %s\n", line);
 }
 
-static const char *usual_path(void) {
-    static const char *const usual[] = {"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"};
-    for (size_t i = 0; i < sizeof usual / sizeof *usual; i++)
-        if (access(usual[i], F_OK) == 0) return usual[i];
-    return NULL;
-}
-
 static bool is_path(const char *word) {
     return strpbrk(word, "./") || !strcmp(word, "-");
-}
-
-int service_names_find(struct service_client *c, char **operands, int count, struct service_names *ret) {
-    struct compose_file file = {0};
-    struct buf text;
-    if (count > COMPOSE_FILE_SERVICES)
-        return err_set(&c->err, ERR_INVALID, "give at most %d names at a time", COMPOSE_FILE_SERVICES);
-    for (ret->count = 0; ret->count < (size_t)count; ret->count++)
-        ret->items[ret->count] = operands[ret->count];
-    if (count) return 0;
-    const char *path = usual_path();
-    if (!path) return err_set(&c->err, ERR_INVALID, "SERVICE is missing, and this directory has no compose.yaml");
-    buf_init(&text, COMPOSE_FILE_MAX);
-    int rc = file_append(path, &text, &c->err);
-    if (rc == 0 && compose_file_names(text.data, text.len, &c->arena, &file, &c->err))
-        rc = err_wrap(&c->err, "%s", path);
-    buf_done(&text);
-    for (; ret->count < file.count; ret->count++)
-        ret->items[ret->count] = file.services[ret->count].name;
-    return rc;
 }
 
 static int project_read(struct project *p, bool names_only) {
     const struct compose_host host = {p, variable_get, neighbour_append, mistake_tell};
     struct service_client *c = &p->client;
     struct buf text;
-    if (!p->path) p->path = usual_path();
+    if (!p->path) p->path = service_file_usual();
     if (!p->path) return err_set(&c->err, ERR_INVALID, "no file is named, and this directory has no compose.yaml");
     buf_init(&text, COMPOSE_FILE_MAX);
-    int rc = file_append(p->path, &text, &c->err);
+    int rc = service_file_append(p->path, &text, &c->err);
     if (rc == 0 && !names_only) rc = defaults_read(p, &c->err);
     if (rc == 0 && (names_only ? compose_file_names(text.data, text.len, &c->arena, &p->file, &c->err)
                                : compose_file_read(text.data, text.len, &host, &c->arena, &p->file, &c->err)))
@@ -217,7 +178,7 @@ int up_main(int argc, char **argv) {
                                  {0}};
     int rest, code;
     if (service_client_begin(&p.client, table, argc, argv, &rest, &code)) return code;
-    if (rest < argc && (is_path(argv[rest]) || !usual_path())) p.path = argv[rest++];
+    if (rest < argc && (is_path(argv[rest]) || !service_file_usual())) p.path = argv[rest++];
     return service_client_end(&p.client, project_up(&p, argv + rest, argc - rest, plan_only));
 }
 

@@ -10,7 +10,7 @@
 #include "cli/command.h"
 #include "cli/interrupt.h"
 #include "cli/plain.h"
-#include "cli/service_file.h"
+#include "cli/service_names.h"
 #include "scheduler/state/state.h"
 #include "services/compose_tree.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/number.h"
 #include "cli/command.h"
-#include "cli/service_file.h"
+#include "cli/service_names.h"
 #include "cli/service_wait.h"
 
 /* Reads "web 5", or "web=5" as Swarm has it. The first operand is the name afterwards. */

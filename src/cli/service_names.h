@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Gives commands without operands the services of the Compose file in the current directory. */
-#ifndef CONCLAVE_CLI_SERVICE_FILE_H
-#define CONCLAVE_CLI_SERVICE_FILE_H
+#ifndef CONCLAVE_CLI_SERVICE_NAMES_H
+#define CONCLAVE_CLI_SERVICE_NAMES_H
 
 #include "cli/service_client.h"
 
@@ -10,6 +10,10 @@ struct service_names {
     size_t count;
 };
 
+/* Appends the text of a file. */
+int service_file_append(const char *path, struct buf *ret, struct err *err);
+/* Returns the name of the Compose file in the current directory, or NULL. */
+const char *service_file_usual(void);
 /* Takes the operands, or without any the names in compose.yaml. */
 int service_names_find(struct service_client *c, char **operands, int count, struct service_names *ret);
 

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service_names.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/check.h"
+
+int service_file_append(const char *path, struct buf *ret, struct err *err) {
+    FILE *f = strcmp(path, "-") ? fopen(path, "re") : stdin;
+    char piece[4096];
+    if (!f) return err_sys(err, errno, "%.160s", path);
+    for (size_t len; !ret->failed && (len = fread(piece, 1, sizeof piece, f)) > 0;)
+        (void)buf_append(ret, piece, len);
+    int rc = ferror(f) ? err_sys(err, errno, "%.160s", path) : 0;
+    if (f != stdin) (void)fclose(f);
+    return ret->failed ? err_set(err, ERR_LIMIT, "%.160s has more than %zu bytes", path, ret->max) : rc;
+}
+
+const char *service_file_usual(void) {
+    static const char *const usual[] = {"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"};
+    for (size_t i = 0; i < sizeof usual / sizeof *usual; i++)
+        if (access(usual[i], F_OK) == 0) return usual[i];
+    return NULL;
+}
+
+int service_names_find(struct service_client *c, char **operands, int count, struct service_names *ret) {
+    struct compose_file file = {0};
+    struct buf text;
+    if (count > COMPOSE_FILE_SERVICES)
+        return err_set(&c->err, ERR_INVALID, "give at most %d names at a time", COMPOSE_FILE_SERVICES);
+    for (ret->count = 0; ret->count < (size_t)count; ret->count++)
+        ret->items[ret->count] = operands[ret->count];
+    if (count) return 0;
+    const char *path = service_file_usual();
+    if (!path) return err_set(&c->err, ERR_INVALID, "SERVICE is missing, and this directory has no compose.yaml");
+    buf_init(&text, COMPOSE_FILE_MAX);
+    int rc = service_file_append(path, &text, &c->err);
+    if (rc == 0 && compose_file_names(text.data, text.len, &c->arena, &file, &c->err))
+        rc = err_wrap(&c->err, "%s", path);
+    buf_done(&text);
+    for (; ret->count < file.count; ret->count++)
+        ret->items[ret->count] = file.services[ret->count].name;
+    return rc;
+}
