@@ -33,7 +33,9 @@ static void nodes_name(struct dev_cluster *c) {
         n->id = n->master ? i + 1 : i - DEV_MASTERS + 1;
         (void)snprintf(n->name, sizeof n->name, "%c%u", n->master ? 'm' : 'a', n->id);
         (void)snprintf(n->host, sizeof n->host, n->master ? DEV_MASTER_HOST : "127.0.0.2%u", n->id);
-        (void)snprintf(n->dir, sizeof n->dir, "%s/%s", c->dir, n->name);
+        char dir[sizeof n->dir];
+        (void)snprintf(dir, sizeof dir, "%s/%s", c->dir, n->name);
+        memcpy(n->dir, dir, sizeof dir);
     }
 }
 
