@@ -67,6 +67,7 @@ enum dev_state dev_node_state(const struct dev_node *node);
 void dev_node_http(const struct dev_node *node, char ret[HOST_PORT_MAX]);
 /* Returns ERR_BUSY if another process listens on an address of a node that is down. The text names both. */
 int dev_addresses_free(const struct dev_cluster *c, struct err *err);
+bool dev_port_taken(const char *host, uint16_t port);
 /* Returns ERR_BUSY. The text names the process or the dev cluster that listens there. */
 int dev_address_taken(const char *host, uint16_t port, struct err *err);
 /* Returns ERR_BUSY if the answer is of another cluster, which has this one's addresses. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/dev.h"
 
+#include <arpa/inet.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -230,6 +231,17 @@ static void masters_text(const struct dev_cluster *c, bool ids, char *ret, size_
     }
 }
 
+bool dev_port_taken(const char *host, uint16_t port) {
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(port)};
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+    if (fd < 0) return false;
+    (void)inet_pton(AF_INET, host, &at.sin_addr);
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on); /* as the node itself does */
+    bool taken = bind(fd, (struct sockaddr *)&at, sizeof at) != 0 && errno == EADDRINUSE;
+    (void)close(fd);
+    return taken;
+}
+
 int dev_node_start(struct dev_cluster *c, struct dev_node *node, struct err *err) {
     char log[600], id[16], peers[160], masters[160], listen[64], dns[64], attributes[64];
     struct buf resources;
@@ -239,6 +251,9 @@ int dev_node_start(struct dev_cluster *c, struct dev_node *node, struct err *err
     int rc = resources_ports_divide(c->resources[0] ? c->resources : RESOURCES_AGENT_USUAL, node->id, DEV_AGENTS,
                                     &resources, err);
     if (rc) return rc;
+    char zookeeper[32]; /* a real ZooKeeper on this host must not keep the cluster from starting */
+    (void)snprintf(zookeeper, sizeof zookeeper, "--zk-port=%d",
+                   dev_port_taken(node->host, MASTER_ZK_PORT) ? 0 : MASTER_ZK_PORT);
     char *master[] = {(char *)"conclave",
                       (char *)"master",
                       (char *)"--data-dir",
@@ -250,6 +265,7 @@ int dev_node_start(struct dev_cluster *c, struct dev_node *node, struct err *err
                       (char *)"--peers",
                       peers,
                       (char *)"--chaos",
+                      zookeeper,
                       (char *)"--agent-timeout-ms=10000", /* the copies of a lost agent move while somebody watches */
                       (char *)"--run-dir=",               /* this host may belong to a real cluster */
                       c->tls ? (char *)"--tls-ca" : NULL,

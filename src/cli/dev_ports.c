@@ -99,17 +99,6 @@ int dev_address_taken(const char *host, uint16_t port, struct err *err) {
 
 /* ---- before a start ---- */
 
-static bool is_taken(const char *host, uint16_t port) {
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(port)};
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
-    if (fd < 0) return false;
-    (void)inet_pton(AF_INET, host, &at.sin_addr);
-    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on); /* as the node itself does */
-    bool taken = bind(fd, (struct sockaddr *)&at, sizeof at) != 0 && errno == EADDRINUSE;
-    (void)close(fd);
-    return taken;
-}
-
 int dev_addresses_free(const struct dev_cluster *c, struct err *err) {
     static const uint16_t master[] = {MASTER_HTTP_PORT, MASTER_PEER_PORT, MASTER_LINK_PORT, 0};
     static const uint16_t agent[] = {AGENT_HTTP_PORT, 0};
@@ -117,7 +106,7 @@ int dev_addresses_free(const struct dev_cluster *c, struct err *err) {
         const struct dev_node *n = &c->nodes[i];
         if (dev_node_state(n) != DEV_DOWN) continue;
         for (const uint16_t *port = n->master ? master : agent; *port; port++)
-            if (is_taken(n->host, *port)) return dev_address_taken(n->host, *port, err);
+            if (dev_port_taken(n->host, *port)) return dev_address_taken(n->host, *port, err);
     }
     return 0;
 }

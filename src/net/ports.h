@@ -7,6 +7,7 @@
 #define MASTER_HTTP_PORT 5050 /* frameworks and operators */
 #define MASTER_PEER_PORT 5060 /* other masters */
 #define MASTER_LINK_PORT 5061 /* agents */
+#define MASTER_ZK_PORT   2181 /* ZooKeeper clients, in `conclave dev` */
 #define AGENT_HTTP_PORT  5051 /* files of tasks, and the agent's state */
 
 #define MASTERS_MAX 16 /* addresses in a list of masters, as agents and tools are given */

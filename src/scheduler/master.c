@@ -303,6 +303,10 @@ void master_addresses(const struct master *m, char *ret, size_t size) {
         if (strcmp(others[i], own) != 0) len += (size_t)snprintf(ret + len, size - len, ",%s", others[i]);
 }
 
+const struct leader *master_leader(const struct master *m) {
+    return &m->lead;
+}
+
 /* ---- time ---- */
 
 static void master_keep_snapshot(struct master *m, uint64_t now_ms) {

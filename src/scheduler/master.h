@@ -39,6 +39,8 @@ void master_tick(struct master *m, uint64_t now_ms);
 void master_reload(struct master *m);
 /* Writes the HTTP addresses of all masters, this one first: "HOST:PORT,...". */
 void master_addresses(const struct master *m, char *ret, size_t size);
+/* What this master knows of the leader. */
+const struct leader *master_leader(const struct master *m);
 
 /* Prepares the end of the process. A leader hands over first. A second call ends that wait. */
 void master_stop(struct master *m);

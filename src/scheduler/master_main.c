@@ -12,6 +12,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "net/host_file.h"
+#include "net/zookeeper_conn.h"
 #include "scheduler/master_run.h"
 #include "scheduler/peers_parse.h"
 #include "scheduler/state/level.h"
@@ -21,6 +22,8 @@ struct master_flags {
     uint64_t node, http_port, link_port, heartbeat_ms, election_ms, agent_timeout_ms, framework_timeout_ms,
         history_tasks, level;
     uint64_t segment_mb, snapshot_mb, history_keep_ms, history_mb;
+    uint64_t zk_port;
+    const char *zk_path;
     struct tls_files tls;
     struct log_options log;
     bool chaos, reinstall, skip_hold, hold_ends, join;
@@ -58,6 +61,7 @@ static int config_make(const struct master_flags *f, struct master_config *ret, 
     rc = listen_address(listen, peer.port, "--listen", &peer_listen, err);
     if (rc == 0) rc = listen_address(listen, f->http_port, "--listen", &ret->http_listen, err);
     if (rc == 0) rc = listen_address(listen, f->link_port, "--listen", &ret->link_listen, err);
+    if (rc == 0) rc = listen_address(listen, f->zk_port, "--listen", &ret->zk_listen, err);
     if (rc == 0) rc = advertise_text(advertise, (uint16_t)f->http_port, ret->http_advertise, err);
     if (rc == 0) rc = advertise_text(advertise, (uint16_t)f->link_port, ret->link_advertise, err);
     if (rc) return rc;
@@ -84,6 +88,9 @@ static int config_make(const struct master_flags *f, struct master_config *ret, 
     ret->tls = f->tls;
     ret->chaos = f->chaos;
     ret->run_dir = f->run_dir;
+    ret->zk_path = f->zk_path;
+    if (!zk_directory_valid(f->zk_path))
+        return err_set(err, ERR_INVALID, "--zk-path: '%.80s' is not a path such as /mesos", f->zk_path);
     if (f->level > level_max())
         return err_set(err, ERR_INVALID, "--feature-level: this program knows levels 1 to %u", level_max());
     if (f->election_ms < 4 * f->heartbeat_ms)
@@ -108,6 +115,7 @@ static bool agents_directory(const char *dir) {
 int master_main(int argc, char **argv) {
     struct master_flags f = {.http_port = MASTER_HTTP_PORT,
                              .link_port = MASTER_LINK_PORT,
+                             .zk_path = "/mesos",
                              .heartbeat_ms = 50,
                              .election_ms = 300,
                              .agent_timeout_ms = 75000,
@@ -129,6 +137,9 @@ int master_main(int argc, char **argv) {
         {"hostname", FLAG_STRING, &f.hostname, 0, 255, false, "NAME", "shown to people; default: the advertised host"},
         {"http-port", FLAG_U64, &f.http_port, 1, 65535, false, "PORT", "frameworks and operators (5050)"},
         {"link-port", FLAG_U64, &f.link_port, 1, 65535, false, "PORT", "agents (5061)"},
+        {"zk-port", FLAG_U64, &f.zk_port, 0, 65535, false, "PORT",
+         "tell zk:// clients who leads; usually 2181 (0: off)"},
+        {"zk-path", FLAG_STRING, &f.zk_path, 0, ZK_PATH_MAX, false, "PATH", "the path in their zk:// address (/mesos)"},
         {"heartbeat-ms", FLAG_U64, &f.heartbeat_ms, 5, 10000, false, "MS", "between masters (50)"},
         {"election-ms", FLAG_U64, &f.election_ms, 50, 60000, false, "MS", "silence before an election (300)"},
         {"agent-timeout-ms", FLAG_U64, &f.agent_timeout_ms, 1000, 86400000, false, "MS",

@@ -13,6 +13,8 @@
 #include "base/memory.h"
 #include "consensus/log/crash_mark.h"
 #include "net/host_file.h"
+#include "net/zookeeper_server.h"
+#include "scheduler/leader/leader_node.h"
 #include "scheduler/master.h"
 
 #define RUN_MAGIC       0x4d52554eu
@@ -26,6 +28,8 @@ struct run {
     struct master *master;
     struct host_file *host_file;
     const uint8_t *cluster_id;
+    struct zk_server *zookeeper; /* NULL: off */
+    struct zk_node leader_node;
     unsigned ticks;
 };
 
@@ -41,11 +45,25 @@ static void host_file_update(struct run *run) {
     host_file_tell(run->host_file, run->cluster_id, masters);
 }
 
+static int zookeeper_open(struct run *run, const struct master_config *config, struct shares *shares, struct err *err) {
+    if (!config->zk_listen.port) return 0;
+    unsigned clients = shares_take_zookeeper(shares);
+    int rc = zk_server_open(&run->loop, &config->zk_listen, config->zk_path, clients, &run->zookeeper, err);
+    return rc ? err_wrap(err, "--zk-port") : 0;
+}
+
+static void zookeeper_update(struct run *run) {
+    if (!run->zookeeper) return;
+    bool known = leader_node_update(master_leader(run->master), &run->leader_node);
+    zk_server_tick(run->zookeeper, known ? &run->leader_node : NULL, clock_mono_ms());
+}
+
 static void on_tick(uv_timer_t *timer) {
     struct run *run = timer->data;
     CHECK_MAGIC(run, RUN_MAGIC);
     master_tick(run->master, clock_mono_ms());
     host_file_update(run);
+    zookeeper_update(run);
     if (master_may_end(run->master)) uv_stop(&run->loop);
 }
 
@@ -98,6 +116,7 @@ static void on_closed(void *ctx) {
 }
 
 static void run_end(struct run *run) {
+    zk_server_close(run->zookeeper);
     host_file_free(run->host_file);
     uv_close((uv_handle_t *)&run->term, NULL);
     uv_close((uv_handle_t *)&run->interrupt, NULL);
@@ -116,6 +135,7 @@ int master_run(const struct master_config *config) {
     CHECK(uv_loop_init(&run.loop) == 0);
     crash_mark_catch();
     int rc = share_out(&process.shares, &err);
+    if (rc == 0) rc = zookeeper_open(&run, config, &process.shares, &err);
     if (rc == 0) rc = master_open(config, &process, &run.loop, &run.master, &err);
     if (rc) {
         log_event(LOG_ERROR, "start_failed", "code=%s why=%s", err_name(rc), err.text);

@@ -67,9 +67,10 @@ Mesos__V1__MasterInfo *event_master_info(const struct leader *lead, struct arena
     Mesos__V1__MasterInfo *info = ARENA_MESSAGE(arena, Mesos__V1__MasterInfo, MESOS__V1__MASTER_INFO__INIT);
     char *host = arena_alloc(arena, 256), *id = arena_alloc(arena, 96), *pid = arena_alloc(arena, 300);
     if (!info || !host || !id || !pid) return NULL;
-    uint16_t port = address_split(lead->config->http_advertise, host);
+    const char *http = state_leader(lead->state)->http;
+    uint16_t port = address_split(http, host);
     leader_master_id(lead, id, 96);
-    (void)snprintf(pid, 300, "master@%s", lead->config->http_advertise);
+    (void)snprintf(pid, 300, "master@%s", http);
     info->id = id;
     info->ip = address_ip(host);
     info->port = port;

@@ -20,6 +20,7 @@ Mesos__V1__TaskStatus *event_status(const struct state *state, const struct task
 /* A master-generated status. */
 Mesos__V1__TaskStatus *event_status_generated(const char *task_id, const char *agent_id, uint32_t state, int reason,
                                               const char *message, struct arena *arena);
+/* Describes the leader. Any master may ask while leader_known. */
 Mesos__V1__MasterInfo *event_master_info(const struct leader *lead, struct arena *arena);
 Mesos__V1__Offer *event_offer(const struct leader *lead, const struct offer *offer, struct arena *arena);
 /* {"value": text} messages. */

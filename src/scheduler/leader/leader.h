@@ -24,6 +24,8 @@ struct ticket;
 struct master_config { /* of the process, for its life */
     struct replica_config replica;
     struct address http_listen, link_listen;
+    struct address zk_listen; /* port 0: ZooKeeper clients are not served */
+    const char *zk_path;
     char http_advertise[REPLICA_ADDRESS_MAX]; /* HOST:PORT that clients use */
     char link_advertise[REPLICA_ADDRESS_MAX];
     char hostname[256];

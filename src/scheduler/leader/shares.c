@@ -36,6 +36,12 @@ void shares_make(uint64_t limit, uint64_t memory, struct shares *ret) {
                            .log = part(memory, 4u << 20, 64u << 20)};
 }
 
+unsigned shares_take_zookeeper(struct shares *shares) {
+    unsigned clients = (unsigned)at_most(shares->http / 4, SHARES_ZK_MAX);
+    shares->http -= clients;
+    return clients;
+}
+
 bool shares_tight(unsigned used, unsigned share) {
     return used >= share - share / 5;
 }

@@ -15,6 +15,7 @@
 #define SHARES_LEAST     176u /* with fewer descriptors a master does not start */
 #define SHARES_HTTP_MAX  16384u
 #define SHARES_LINKS_MAX 20000u
+#define SHARES_ZK_MAX    512u
 
 struct shares {
     uint64_t limit;       /* on open files of the process */
@@ -32,6 +33,9 @@ struct shares {
 };
 
 void shares_make(uint64_t limit, uint64_t memory, struct shares *ret);
+
+/* Takes the connections for ZooKeeper clients out of the share for HTTP, and returns their number. */
+unsigned shares_take_zookeeper(struct shares *shares);
 
 /* Whether `used` connections are so near to their share that an alarm should say so. */
 bool shares_tight(unsigned used, unsigned share);
