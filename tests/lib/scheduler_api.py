@@ -42,12 +42,15 @@ def subscribe_call(name: str, framework_id: str = "", user: str = "root", **info
 class Stream:
     """One SUBSCRIBE and what comes back. HOST may have a port."""
 
-    def __init__(self, host: str, body: bytes, content_type: str = JSON, accept: str = JSON, timeout: float = 15):
+    def __init__(self, host: str, body: bytes, content_type: str = JSON, accept: str = JSON, timeout: float = 15,
+                 path: str = SCHEDULER, headers: dict = None):
         name, _, port = host.partition(":")
         self.sock = socket.create_connection((name, int(port or HTTP)), timeout=timeout)
         self.kept = b""
-        self.sock.sendall((f"POST {SCHEDULER} HTTP/1.1\r\nHost: {name}\r\nContent-Type: {content_type}\r\nAccept: {accept}\r\n"
-                           f"Content-Length: {len(body)}\r\nConnection: close\r\n\r\n").encode() + body)
+        fields = {"Host": name, "Content-Type": content_type, "Accept": accept, "Content-Length": len(body), "Connection": "close",
+                  **(headers or {})}
+        lines = "".join(f"{key}: {value}\r\n" for key, value in fields.items() if value is not None)
+        self.sock.sendall(f"POST {path} HTTP/1.1\r\n{lines}\r\n".encode() + body)
         try:
             head = self._until(b"\r\n\r\n").decode().split("\r\n")
         except BaseException:
@@ -79,7 +82,7 @@ class Stream:
         if size == 0:
             return b""
         length, _, payload = chunk.partition(b"\n")
-        equal(int(length), len(payload), "one record, one chunk")
+        equal(length, b"%d" % len(payload), "one record, one chunk")
         return payload
 
     def text(self) -> str:
@@ -100,9 +103,21 @@ class Session:
         self.name, self.id, self.info = name, framework_id, {"failover_timeout": failover_timeout, **info}
         self.host = self.stream = self.stream_id = None
 
+    # These three speak JSON. A subclass may speak another encoding.
+
+    def open(self, host: str, call: dict, timeout: float) -> Stream:
+        return Stream(host, json.dumps(call).encode(), timeout=timeout)
+
+    def decode(self, record: bytes) -> dict:
+        check(record.isascii() and b"\n" not in record, f"not one line of ASCII: {record[:200]}")
+        return json.loads(record)
+
+    def post(self, call: dict, headers: dict, timeout: float) -> tuple:
+        return request(self.host, "POST", SCHEDULER, json.dumps(call), {"Content-Type": JSON, **headers}, timeout=timeout)
+
     def subscribe(self, host: str, timeout: float = 15) -> None:
         """Opens the stream at `host`; raises NotSubscribed if that is not the leader, or refuses."""
-        stream = Stream(host, json.dumps(subscribe_call(self.name, self.id, **self.info)).encode(), timeout=timeout)
+        stream = self.open(host, subscribe_call(self.name, self.id, **self.info), timeout)
         if stream.status != 200:
             stream.close()
             raise NotSubscribed(stream)
@@ -111,8 +126,7 @@ class Session:
     def read(self, timeout: float = 15) -> dict:
         """The next event, which must be one line of ASCII; {} at the end of the stream."""
         record = self.stream.record(timeout)
-        check(record.isascii() and b"\n" not in record, f"not one line of ASCII: {record[:200]}")
-        event = json.loads(record) if record else {}
+        event = self.decode(record) if record else {}
         if event.get("type") == "SUBSCRIBED":
             self.id = event["subscribed"]["framework_id"]["value"]
         return event
@@ -122,8 +136,8 @@ class Session:
         call = {"type": kind, "framework_id": {"value": self.id}}
         if body is not None:
             call[kind.lower()] = body
-        named = {"Content-Type": JSON, "Mesos-Stream-Id": self.stream_id, **{key.replace("_", "-"): value for key, value in headers.items()}}
-        status, _, text = request(self.host, "POST", SCHEDULER, json.dumps(call), named, timeout=timeout)
+        named = {"Mesos-Stream-Id": self.stream_id, **{key.replace("_", "-"): value for key, value in headers.items()}}
+        status, _, text = self.post(call, named, timeout)
         return status, text
 
     def call(self, kind: str, body: dict = None) -> int:
