@@ -386,6 +386,7 @@ static void a_rotten_header_of_the_last_file_is_told_from_one_that_never_landed(
     for (uint64_t at = 0; at < DISK_BLOCK; at += 61) {
         struct node trial = clone(&n, at);
         sim_disk_flip(trial.disk, "log-0000000000000002", at, 1);
+        if (at % 2) sim_disk_flip(trial.disk, "log-0000000000000002", DISK_BLOCK, 1); /* the first group, too */
         assert_false(node_start(&trial));
         assert_non_null(strstr(trial.err.text, "log-0000000000000002 at offset 0"));
         end(&trial);

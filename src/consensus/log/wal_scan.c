@@ -286,18 +286,27 @@ static int groups_walk(struct walker *w, uint64_t nonce) {
 
 /* ---- segments ---- */
 
+/* Looks for a group that was written after the file's first one. Groups of an earlier use of the file have lower
+ * numbers, and block N cannot hold a later group than the Nth. */
+static bool second_group_exists(const struct walker *w) {
+    uint64_t before = w->scan->number;
+    struct wal_group_header g;
+    for (size_t at = 2 * DISK_BLOCK; at + DISK_BLOCK <= w->len; at += DISK_BLOCK) {
+        if (!wal_group_header_decode(w->buf + at, w->len - at, &g)) continue;
+        if (g.number > before + 1 && g.number - before <= at / DISK_BLOCK) return true;
+    }
+    return false;
+}
+
 /* The header of this last file is damaged, or left over from an earlier use of the file. Header and first group are
- * one write, so a second group proves that this use had begun. */
+ * one write, so a later group proves that this use had begun, even if the first group is damaged too. */
 static bool unused_was_begun(const struct walker *w) {
     const struct wal_scan *s = w->scan;
-    struct wal_group_header g, second;
+    struct wal_group_header g;
     bool may_begin = !w->begun || s->final;
-    size_t at = DISK_BLOCK;
-    if (!wal_group_header_decode(w->buf + at, w->len - at, &g) || g.number <= s->number) return false;
-    if (!may_begin || g.number != s->number + 1) return true;
-    at += wal_group_size(g.length);
-    return at + DISK_BLOCK <= w->len && wal_group_header_decode(w->buf + at, w->len - at, &second) &&
-           second.nonce == g.nonce && second.number == g.number + 1;
+    bool first_is_new = wal_group_header_decode(w->buf + DISK_BLOCK, w->len - DISK_BLOCK, &g) && g.number > s->number;
+    if (first_is_new && (!may_begin || g.number != s->number + 1)) return true;
+    return may_begin && second_group_exists(w);
 }
 
 static int unused_take(struct walker *w, uint64_t seq, bool last) {
