@@ -65,6 +65,19 @@ static void ten_thousand_commands_give_one_chain_and_a_new_leader_goes_on(void *
     stop(c);
 }
 
+static void the_padding_of_single_writes_counts_towards_a_snapshot(void **state) {
+    (void)state;
+    struct cluster *c = cluster_start(1);
+    struct replica_status status = {0};
+    c->command_bytes = DISK_BLOCK; /* with its headers, a command takes two blocks */
+    while (status.snapshot_index == 0) {
+        assert_true(c->acked * c->command_bytes < 48u << 20);
+        push(c, 100, 1, 20000);
+        replica_status(c->nodes[0].replica, &status);
+    }
+    cluster_end(c);
+}
+
 static void an_empty_follower_catches_up_through_a_snapshot(void **state) {
     (void)state;
     struct cluster *c = start(3, 256 << 10); /* a new cluster begins when all three have met */
@@ -405,6 +418,7 @@ static void a_directory_is_refused_to_another_process_and_to_another_node(void *
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ten_thousand_commands_give_one_chain_and_a_new_leader_goes_on),
+        cmocka_unit_test(the_padding_of_single_writes_counts_towards_a_snapshot),
         cmocka_unit_test(an_empty_follower_catches_up_through_a_snapshot),
         cmocka_unit_test(a_snapshot_that_arrives_and_is_not_wanted_leaves_neither_memory_nor_file),
         cmocka_unit_test(a_follower_far_behind_catches_up_from_the_log_under_load),

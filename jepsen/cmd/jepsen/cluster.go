@@ -164,10 +164,10 @@ func (c *cluster) addMaster(o options, dir string, i int, peers string, exited f
 	return err
 }
 
-// snapshots are the flags of masters that make some during a run.
+// snapshots returns the flag that makes masters take snapshots during a run, or keeps them from it.
 func (o *options) snapshots() []string {
 	if o.snapshotMB == 0 {
-		return nil
+		return []string{"--snapshot-mb", "65536"}
 	}
 	return []string{"--snapshot-mb", fmt.Sprint(o.snapshotMB)}
 }

@@ -33,21 +33,38 @@ void snapshots_start(struct snapshots *s) {
 /* ---- when ---- */
 
 /* Each node waits up to 7/16 longer, by its id, so that a majority does not write snapshots at the same time. */
-static uint64_t bytes_between(const struct snapshots *s) {
-    uint64_t bytes = s->local->config.snapshot_bytes ? s->local->config.snapshot_bytes : BYTES_BETWEEN;
+static uint64_t staggered(const struct snapshots *s, uint64_t bytes) {
     return bytes + bytes / 16 * (s->local->id % 8);
+}
+
+static uint64_t bytes_between(const struct snapshots *s) {
+    return staggered(s, s->local->config.snapshot_bytes ? s->local->config.snapshot_bytes : BYTES_BETWEEN);
+}
+
+static uint64_t disk_bytes_written(const struct snapshots *s) {
+    struct store_stats stats = {.bytes = s->disk_bytes_before};
+    if (s->local->store) store_stats(s->local->store, &stats);
+    return stats.bytes;
+}
+
+/* Every write of the log fills whole blocks, so a quiet cluster's log is mostly padding. Padding causes a snapshot only
+ * when the log has outgrown the last snapshot, because writing one should not cost more than it frees. */
+static bool padded_log_is_long(const struct snapshots *s) {
+    uint64_t written = disk_bytes_written(s) - s->disk_bytes_before;
+    return written >= staggered(s, BYTES_BETWEEN) && written >= bytes_between(s) && written >= s->figures.bytes;
 }
 
 void snapshots_count_entry(struct snapshots *s, size_t len) {
     s->log_bytes += len;
     s->log_entries++;
     if (s->asked) return; /* the next one is asked for when this one is over */
-    if (s->log_bytes >= bytes_between(s) || s->log_entries >= ENTRIES_BETWEEN)
+    if (s->log_bytes >= bytes_between(s) || s->log_entries >= ENTRIES_BETWEEN || padded_log_is_long(s))
         raft_set_snapshot_threshold(&s->local->core, 1);
 }
 
 static void count_restart(struct snapshots *s) {
     s->log_bytes = s->log_entries = 0;
+    s->disk_bytes_before = disk_bytes_written(s);
     raft_set_snapshot_threshold(&s->local->core, NEVER);
 }
 

@@ -27,6 +27,7 @@ struct snapshots {
     struct local *local;
     struct applier *applier;
     uint64_t log_bytes, log_entries; /* since the last one */
+    uint64_t disk_bytes_before;      /* what the log had written by then, with padding */
     bool asked;                      /* the core waits for one of ours */
     bool open;                       /* and it is being written */
     struct buf bytes;                /* of it, on their way to the store */
