@@ -123,8 +123,7 @@ int master_main(int argc, char **argv) {
                              .history_tasks = 10000,
                              .history_keep_ms = UINT64_C(7) * 86400000,
                              .history_mb = 4096,
-                             .segment_mb = 64,
-                             .snapshot_mb = 64};
+                             .segment_mb = 64};
     const struct flag table[] = {
         {"data-dir", FLAG_STRING, &f.data_dir, 0, 0, true, "DIR", "where the log is kept; made if it is not there"},
         {"cluster-id", FLAG_STRING, &f.cluster_id, 0, 64, true, "HEX", "32 digits, the same on all masters"},
@@ -151,7 +150,8 @@ int master_main(int argc, char **argv) {
         {"feature-level", FLAG_U64, &f.level, 1, UINT32_MAX, false, "N",
          "of a new cluster (the newest); `conclave config set level` raises it later"},
         {"segment-mb", FLAG_U64, &f.segment_mb, 1, 1024, false, "MB", "of a log segment (64)"},
-        {"snapshot-mb", FLAG_U64, &f.snapshot_mb, 1, 65536, false, "MB", "of log between snapshots (64)"},
+        {"snapshot-mb", FLAG_U64, &f.snapshot_mb, 1, 65536, false, "MB",
+         "of log between snapshots (64; less below 2 GB of memory)"},
         {"history-keep", FLAG_TIME, &f.history_keep_ms, 0, 0, false, "TIME",
          "how long the archive keeps old entries of the log (7d); 0 deletes it"},
         {"history-mb", FLAG_U64, &f.history_mb, 16, 65536, false, "MB", "the most that the archive takes (4096)"},
