@@ -155,6 +155,7 @@ void peer_healths_alarms(const struct peer_healths *p, struct alarms *ret) {
     clock_alarm(p, ret);
     for (unsigned i = 0; i < p->count; i++) {
         const struct peer_health_item *item = &p->items[i];
+        if (!core_member(&p->local->core, item->id)) continue;
         if (item->health.space >= REPLICA_SPACE_SOFT)
             alarms_add(ret, "PEER_DISK", 0, "make room on the disk of its data directory; service resumes by itself",
                        "master %" PRIu64 " has %" PRIu64 " MiB free", item->id, item->health.free_bytes >> 20);
