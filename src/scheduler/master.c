@@ -468,7 +468,7 @@ void master_close(struct master *m, void (*closed)(void *ctx), void *ctx) {
     m->closed = closed;
     m->closed_ctx = ctx;
     if (leader_step_down(&m->lead)) master_term_ended(m);
-    event_streams_stop(m->parts.event_streams);
+    api_stop(m->api);
     series_free(m->parts.series);
     m->parts.series = NULL;
     reader_close(m->parts.reader);

@@ -31,6 +31,7 @@ struct api {
     struct answers *answers;
     struct queue held;
     unsigned held_count;
+    bool stopped;     /* the parts of the master are closing */
     uv_timer_t again; /* when more are held than one turn of the loop serves */
     void (*closed)(void *ctx);
     void *closed_ctx;
@@ -191,6 +192,10 @@ static void guard_fill(void *ctx, struct http_guard_ours *ret) {
 
 static void on_request(void *ctx, const struct http_request *r) {
     struct api *api = ctx;
+    if (api->stopped) {
+        reply_unavailable(r->exchange, "This master is stopping: ask another one");
+        return;
+    }
     if (!http_guard_admits(r, guard_fill, api)) return;
     if (request_serve(api, r)) request_hold(api, r);
 }
@@ -249,6 +254,11 @@ int api_open(struct master_parts *parts, struct api **ret, struct err *err) {
     parts->event_streams = event_streams_new(parts, api->server);
     *ret = api;
     return 0;
+}
+
+void api_stop(struct api *api) {
+    api->stopped = true;
+    event_streams_stop(api->parts->event_streams);
 }
 
 static void on_timer_closed(uv_handle_t *handle) {

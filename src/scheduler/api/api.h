@@ -25,6 +25,8 @@
 struct api; /* opaque */
 
 int api_open(struct master_parts *parts, struct api **ret, struct err *err);
+/* Ends the event streams, and answers every new request with 503. Call it before the parts close. */
+void api_stop(struct api *api);
 void api_close(struct api *api, void (*closed)(void *ctx), void *ctx);
 /* Serves or refuses held requests, after a change of leader and at every tick. */
 void api_retry_held(struct api *api, uint64_t now_ms);
