@@ -186,6 +186,15 @@ static void health_handle(struct agent_process *a, struct http_exchange *x) {
     http_reply(x, 200, NULL, 0, NULL, 0);
 }
 
+static void ready_handle(struct agent_process *a, struct http_exchange *x) {
+    if (!master_link_is_welcome(a->masters))
+        http_error_reply(x, 503, "This agent has no leader: its log says why");
+    else if (room_full(engine_room(a->engine)))
+        http_error_reply(x, 503, "This agent cannot start tasks: conclave status says why");
+    else
+        http_reply(x, 200, NULL, 0, NULL, 0);
+}
+
 static void metrics_handle(struct agent_process *a, struct http_exchange *x) {
     struct buf body;
     buf_init(&body, 65536);
@@ -208,9 +217,9 @@ void api_handle(void *ctx, const struct http_request *request) {
     static const struct {
         const char *path;
         void (*handle)(struct agent_process *, struct http_exchange *);
-    } routes[] = {{"/health", health_handle},       {"/version", version_handle}, {"/state", state_handle},
-                  {"/state.json", state_handle},    {"/metrics", metrics_handle}, {"/slave(1)/health", health_handle},
-                  {"/slave(1)/state", state_handle}};
+    } routes[] = {{"/health", health_handle},        {"/version", version_handle}, {"/state", state_handle},
+                  {"/state.json", state_handle},     {"/metrics", metrics_handle}, {"/slave(1)/health", health_handle},
+                  {"/slave(1)/state", state_handle}, {"/ready", ready_handle}};
     struct agent_process *a = ctx;
     if (!http_guard_admits(request, guard_fill, a)) return;
     if (strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0) {

@@ -397,6 +397,7 @@ static void init(struct replica *r, uv_loop_t *loop, const struct replica_config
     membership_init(&r->membership, l);
     member_change_init(&r->change, l, &r->directory, &r->healths, &r->proposals);
     disk_space_init(&r->space, l, &r->healths, &r->change);
+    disk_stall_init(&r->stall, l, &r->change);
     replica_listen_to_io(r);
 }
 

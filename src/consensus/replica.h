@@ -229,7 +229,8 @@ struct replica_peer_status {
 };
 
 struct replica_status {
-    bool hold; /* the log was not read, so its positions here are 0 */
+    bool hold;         /* the log was not read, so its positions here are 0 */
+    bool disk_stalled; /* it has finished no write of the log for seconds */
     enum replica_role role;
     uint64_t node_id, term, leader_id;
     uint64_t first_index, last_index, commit_index, applied_index, snapshot_index;
@@ -248,7 +249,7 @@ struct replica_status {
 };
 void replica_status(struct replica *replica, struct replica_status *ret);
 /* Adds HOLD, DISK_SOFT, DISK_HARD, PEER_DISK, DATA_DIRECTORY_GONE, STATE_DIFFERS, NOT_ADMITTED, CATCHING_UP and
- * HISTORY_REPLACED, those that are active. */
+ * HISTORY_REPLACED, also DISK_STALLED and CLOCK: those that are active. */
 void replica_alarms(struct replica *replica, struct alarms *ret);
 /* How long things have taken since the start. All are borrowed until the replica closes. */
 struct replica_latencies {

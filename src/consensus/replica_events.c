@@ -29,6 +29,7 @@ static void on_loaded(void *ctx, const struct raft_snapshot *snapshot, uint64_t 
 static bool on_tick(void *ctx, uint64_t now_ms) {
     struct replica *r = of(ctx);
     disk_space_tick(&r->space, now_ms);
+    disk_stall_tick(&r->stall, now_ms);
     data_directory_tick(&r->directory, now_ms);
     snapshot_files_tick(&r->snapshot_files);
     snapshots_tick(&r->snapshots);

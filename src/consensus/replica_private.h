@@ -14,6 +14,7 @@
  *   healths        what the members tell of themselves; whether their states agree
  *   membership     who the members are;  change: changes of that
  *   space          room on the disk, and what is not done without it
+ *   stall          whether the disk still finishes writes
  *
  * The parts only note the callbacks of the core, the store and the network. on_turn (replica.c) acts on them in a fixed
  * order, once a loop turn, after the poll (uv_check). So the application is never called from inside the core, and all
@@ -35,6 +36,7 @@
 #include "consensus/replica/applier.h"
 #include "consensus/replica/data_directory.h"
 #include "consensus/replica/disk_space.h"
+#include "consensus/replica/disk_stall.h"
 #include "consensus/replica/history.h"
 #include "consensus/replica/inner_io.h"
 #include "consensus/replica/local.h"
@@ -67,6 +69,7 @@ struct replica {
     struct membership membership;
     struct member_change change;
     struct disk_space space;
+    struct disk_stall stall;
 
     /* The layers, beside those of `local`. */
     struct disk *disk;

@@ -39,6 +39,7 @@ void replica_status(struct replica *r, struct replica_status *ret) {
     ret->role = replica_role_of(&guard.view);
     ret->node_id = r->local.id;
     ret->hold = r->local.hold;
+    ret->disk_stalled = disk_stalled(&r->stall);
     ret->term = guard.view.term;
     ret->leader_id = guard.view.leader_id;
     ret->first_index = guard.first_index;
@@ -122,6 +123,7 @@ void replica_alarms(struct replica *r, struct alarms *ret) {
     CHECK_MAGIC(r, REPLICA_MAGIC);
     alarm_hold(r, ret);
     disk_space_alarms(&r->space, ret);
+    disk_stall_alarms(&r->stall, ret);
     data_directory_alarms(&r->directory, ret);
     peer_healths_alarms(&r->healths, ret);
     admission_alarms(&r->admission, ret);

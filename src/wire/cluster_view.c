@@ -201,8 +201,25 @@ static void alarm_of_rival(Conclave__Admin__Status *s, const struct views *v, st
     }
 }
 
+/* Tells whether a master answers, but says in an alarm that it cannot help to form a majority. */
+static bool is_passive(const struct views *v, uint64_t id) {
+    static const char *const codes[] = {"HOLD", "DISK_STALLED", "CATCHING_UP", "NOT_ADMITTED"};
+    for (size_t i = 0; i < v->count; i++)
+        for (size_t k = 0; v->items[i]->node == id && k < v->items[i]->n_alarms; k++)
+            for (size_t c = 0; c < sizeof codes / sizeof *codes; c++)
+                if (!strcmp(v->items[i]->alarms[k]->code, codes[c])) return true;
+    return false;
+}
+
+static uint32_t passive_voters(const Conclave__Admin__Status *s, const struct views *v) {
+    uint32_t n = 0;
+    for (size_t i = 0; i < s->n_members; i++)
+        n += !strcmp(s->members[i]->role, "voter") && !is_down(s->members[i]) && is_passive(v, s->members[i]->id);
+    return n;
+}
+
 static void health_judge(Conclave__Admin__Status *s, const struct views *v, struct arena *arena) {
-    uint32_t voters = 0, down = 0;
+    uint32_t voters = 0, down = 0, passive = passive_voters(s, v);
     char text[160];
     alarms_merge(s, v, arena);
     alarm_of_rival(s, v, arena);
@@ -228,7 +245,7 @@ static void health_judge(Conclave__Admin__Status *s, const struct views *v, stru
     for (size_t i = 0; i < s->n_members; i++)
         led |= !strcmp(s->members[i]->state, "leader");
     s->has_tolerance = 1;
-    s->tolerance = down < may_die ? may_die - down : 0;
+    s->tolerance = down + passive < may_die ? may_die - down - passive : 0;
     if (s->agents && s->agents->unreachable) {
         (void)snprintf(text, sizeof text, "%u %s unreachable", s->agents->unreachable,
                        s->agents->unreachable == 1 ? "agent is" : "agents are");

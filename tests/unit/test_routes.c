@@ -58,6 +58,7 @@ static void test_rights(void **state) {
         enum right right;
         bool changes;
     } cases[] = {
+        {"GET", "/ready", RIGHT_ANYBODY, false},
         {"GET", "/health", RIGHT_ANYBODY, false},
         {"GET", "/conclave/v1/log", RIGHT_ADMIN, false},
         {"GET", "/conclave/v1/snapshot", RIGHT_ADMIN, false},

@@ -513,6 +513,7 @@ int disk_file_open(const char *path, uv_loop_t *loop, struct disk **ret, struct 
     (void)pthread_mutex_init(&d->mutex, NULL);
     (void)pthread_cond_init(&d->cond, NULL);
     CHECK(pthread_create(&d->thread, NULL, writer_main, d) == 0);
+    (void)pthread_setname_np(d->thread, "log-writer");
     *ret = &d->face;
     return 0;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * GET /: the web page for a browser. Other clients get a few lines of text about who leads and what runs. */
+#include "base/clock.h"
 #include "scheduler/api/handlers.h"
 
 #include <inttypes.h>
@@ -57,6 +58,28 @@ void api_index(struct call *call) {
         index_text(call);
 }
 
+/* Returns why this master cannot do its work even beside a majority, or NULL. */
+static const char *why_unhealthy(const struct call *call) {
+    struct replica_status status;
+    replica_status(call->lead->replica, &status);
+    if (status.hold) return "This master is in hold: conclave status says what to do";
+    return status.disk_stalled ? "The disk of this master finishes no writes: check it" : NULL;
+}
+
+static void probe_reply(const struct call *call, const char *why_not) {
+    if (why_not)
+        reply_unavailable(call->x, why_not);
+    else
+        http_reply(call->x, 200, NULL, 0, NULL, 0);
+}
+
 void api_health(struct call *call) {
-    http_reply(call->x, 200, NULL, 0, NULL, 0);
+    probe_reply(call, why_unhealthy(call));
+}
+
+void api_ready(struct call *call) {
+    const char *why_not = why_unhealthy(call);
+    if (!why_not && !freshness_holds(&call->parts->freshness, call->lead, clock_mono_ms()))
+        why_not = "This master has no leader, or has not caught up with it: ask another one";
+    probe_reply(call, why_not);
 }

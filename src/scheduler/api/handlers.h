@@ -18,6 +18,7 @@ void api_redirect(struct call *call);
 void api_page(struct call *call);  /* api_page.c */
 void api_index(struct call *call); /* api_index.c */
 void api_health(struct call *call);
+void api_ready(struct call *call);
 
 void api_metrics(struct call *call); /* metrics.c */
 void api_metrics_snapshot(struct call *call);
