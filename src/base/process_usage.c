@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/text_file.h"
 
 static uint64_t timeval_us(const struct timeval *t) {
@@ -15,12 +16,16 @@ static uint64_t timeval_us(const struct timeval *t) {
 
 void process_usage(struct process_usage *ret) {
     struct rusage usage = {0};
+    struct rlimit files = {0};
     char text[128]; /* pages: all, resident, ... */
     (void)getrusage(RUSAGE_SELF, &usage);
+    (void)getrlimit(RLIMIT_NOFILE, &files);
     (void)text_file_read(AT_FDCWD, "/proc/self/statm", text, sizeof text);
     const char *resident = strchr(text, ' ');
     *ret = (struct process_usage){
         .cpu_us = timeval_us(&usage.ru_utime) + timeval_us(&usage.ru_stime),
         .resident_bytes = resident ? strtoull(resident, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE) : 0,
+        .open_files_max = files.rlim_cur,
+        .wall_ms = clock_wall_ms(),
     };
 }

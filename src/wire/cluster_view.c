@@ -78,6 +78,7 @@ static void members_merge(Conclave__Admin__Status *best, const struct views *v) 
             continue;
         }
         row->http = own->http;
+        row->link = own->link;
         row->state = own->state;
         row->version = own->version;
         row->has_fsync_p99_us = own->has_fsync_p99_us;

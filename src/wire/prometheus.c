@@ -2,6 +2,8 @@
 #include "wire/prometheus.h"
 
 #include <inttypes.h>
+#include <math.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "wire/json_write.h"
@@ -41,4 +43,21 @@ void prometheus_put_process(struct buf *out, const struct process_usage *usage, 
     prometheus_put(out, "process_cpu_seconds_total", "counter", "CPU time of all threads", (double)usage->cpu_us / 1e6);
     prometheus_put(out, "process_resident_memory_bytes", "gauge", "memory that it occupies",
                    (double)usage->resident_bytes);
+    prometheus_put(out, "process_max_fds", "gauge", "files that it may open", (double)usage->open_files_max);
+    prometheus_put(out, "conclave_clock_seconds", "gauge", "its wall clock, in seconds since 1970",
+                   (double)usage->wall_ms / 1000);
+}
+
+bool prometheus_get(const char *text, const char *name, double *ret) {
+    size_t len = strlen(name);
+    while (strncmp(text, name, len) != 0 || text[len] != ' ') {
+        text = strchr(text, '\n');
+        if (!text) return false;
+        text++;
+    }
+    char *end;
+    double value = strtod(text + len, &end);
+    if (end != strchr(text, '\n') || !isfinite(value)) return false;
+    *ret = value;
+    return true;
 }

@@ -20,4 +20,7 @@ void prometheus_put_latency(struct buf *out, const char *name, const char *help,
 /* What every program tells of itself, under the names that dashboards know. */
 void prometheus_put_process(struct buf *out, const struct process_usage *usage, uint64_t started_wall_ms);
 
+/* Reads the sample of exactly this name from such a text. False: there is none, or its value is no finite number. */
+bool prometheus_get(const char *text, const char *name, double *ret);
+
 #endif

@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import shutil
+import subprocess
 import sys
 import time
 
@@ -80,6 +81,9 @@ class Levels:
         check(levels == {1: 2, 2: 2, 3: 1}, f"the programs are told as {levels}")
         check(self.cluster.status()["level"] == 1, "the level rose by itself")
 
+    def upgrade_check_names_the_master_that_is_left(self) -> None:
+        wait_until("the advice", 20, lambda: f"master 3 ({self.old.host}:5050) is next" in self.cluster.conclave("upgrade", "check").stdout)
+
     def what_belongs_to_level_2_is_refused_until_then(self) -> None:
         while self.cluster.leader() is self.old:        # the leader of this claim is a new one
             self.old.kill()
@@ -113,6 +117,10 @@ class Levels:
         check(status == 200, f"{status} {text}")
         self.progress()
         same_hashes(self.cluster)
+
+    def upgrade_check_of_the_old_program_refuses_the_way_back(self) -> None:
+        ran = subprocess.run([OLD, "upgrade", "check", "--master", self.cluster.http], capture_output=True, text=True, check=False)
+        check(ran.returncode and "this program knows only 1" in ran.stdout, f"{ran}")
 
     def the_configuration_is_a_register_with_compare_and_set(self) -> None:
         at = config(self.cluster)["changed"]

@@ -1,5 +1,5 @@
 # What tells an operator of trouble: alarms, /health and /ready, conclave doctor and its relatives.
-foreach(name disk_stall)
+foreach(name disk_stall doctor)
   add_test(NAME ${name} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py")
   set_tests_properties(${name} PROPERTIES LABELS integration TIMEOUT 240 ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
 endforeach()

@@ -64,6 +64,7 @@ static Conclave__Admin__Member *status_member(const struct master_parts *parts, 
     if (p->refused == REPLICA_REFUSED_OLDER) out->state = (char *)"older-copy";
     if (self) {
         out->http = (char *)lead->config->http_advertise;
+        out->link = (char *)lead->config->link_advertise;
         out->state = (char *)role_text(r->role);
         out->has_fsync_p99_us = out->has_snapshot_index = 1;
         out->fsync_p99_us = r->fsync_p99_us;

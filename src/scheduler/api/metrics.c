@@ -43,6 +43,8 @@ static void metrics_replica(const struct metrics *m, const struct master_parts *
     put(m, "conclave_archive_bytes", NULL, "gauge", "size of the archive behind the log",
         (double)parts->archiver.bytes);
     put(m, "conclave_disk_free_bytes", NULL, "gauge", "room on the log's file system", (double)r.disk_free_bytes);
+    put(m, "conclave_disk_reserve_bytes", NULL, "gauge", "with less room, no new work is taken",
+        (double)r.disk_soft_bytes);
     put(m, "conclave_log_writes_total", NULL, "counter", "durable writes of the log", (double)r.writes);
     put(m, "conclave_pending_commands", NULL, "gauge", "proposed and not yet applied", (double)r.pending_commands);
     put(m, "conclave_commands_applied_total", NULL, "counter", "commands applied", (double)parts->applied.commands);
