@@ -50,3 +50,15 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}."
           next: docs/OPERATING.md, "Certificates"
+      - alert: ConclaveServiceInTrouble
+        expr: max by (service) (conclave_service_trouble) > 0
+        for: 5m
+        annotations:
+          summary: "The service or job {{ $labels.service }} is in trouble."
+          next: "conclave why {{ $labels.service }}"
+      - alert: ConclaveDiskFills
+        expr: conclave_disk_free_bytes < 2 * conclave_disk_reserve_bytes
+        for: 10m
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free, and will soon take no new work."
+          next: make room on the disk of its data directory

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """What an operator watches: /metrics and the alerts on them, judged by promtool, and the logs. Three masters, one agent."""
+import json
 import os
 import pathlib
 import re
@@ -13,10 +14,27 @@ from framework import Framework  # noqa: E402
 from promtool import promtool  # noqa: E402
 
 ALERTS = TOP / "docs" / "alerts.yml"
+QUERIES = [target["expr"] for panel in json.loads((TOP / "docs" / "dashboard.json").read_text())["panels"] for target in panel["targets"]]
+# A series, its values in a sound cluster, its values in trouble, and the alert that these must raise.
+SERIES = [
+    ("conclave_leader", "1x20", "0x20", "ConclaveNoLeader"),
+    ('up{job="conclave-agents"}', "1x20", "0x20", "ConclaveDown"),
+    ('conclave_alarms{code="HOLD"}', "0x20", "1x20", "ConclaveAlarm"),
+    ('conclave_agents{status="unreachable"}', "0x20", "2x20", "ConclaveAgentsUnreachable"),
+    ('conclave_log_fsync_duration_seconds_bucket{le="0.01"}', "0+100x20", "0+50x20", "ConclaveSlowDisk"),
+    ('conclave_loop_gap_seconds_bucket{le="0.01"}', "0+100x20", "0+50x20", "ConclaveBusyMachine"),
+    *((f'conclave_{name}_seconds_bucket{{le="{bound}"}}', "0+100x20", None, None)
+      for name in ("log_fsync_duration", "loop_gap") for bound in ("1", "+Inf")),
+    ("conclave_election_duration_seconds_count", "1x20", "0+1x20", "ConclaveElections"),
+    ("conclave_tls_expires_seconds", "9000000x20", "3600x20", "ConclaveCertificateEnds"),
+    ('conclave_service_trouble{service="web"}', "0x20", "1x20", "ConclaveServiceInTrouble"),
+    ("conclave_disk_free_bytes", "900x20", "150x20", "ConclaveDiskFills"),
+    ("conclave_disk_reserve_bytes", "100x20", None, None),
+]
 
 
-def metrics(host: str) -> str:
-    status, headers, body = request(host, "GET", "/metrics")
+def metrics(host: str, path: str = "/metrics") -> str:
+    status, headers, body = request(host, "GET", path)
     equal((status, headers["Content-Type"]), (200, "text/plain; version=0.0.4"), f"/metrics of {host}")
     return body.decode()
 
@@ -40,6 +58,22 @@ class Watch:
             promtool(host, "metrics", text=metrics(host))
         promtool("alerts", "rules", str(ALERTS))
 
+    def each_alert_fires_in_its_trouble_and_in_no_other(self) -> None:
+        def case(name: str) -> dict:
+            firing = {"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "20m",
+                      "exp_samples": [{"labels": f'{{alertname="{name}"}}', "value": 1}]}
+            return {"interval": "1m", "promql_expr_test": [firing],
+                    "input_series": [{"series": series, "values": bad if alert == name else good} for series, good, bad, alert in SERIES]}
+        file = self._cluster.where / "alerts-test.json"
+        file.write_text(json.dumps({"rule_files": [str(ALERTS)], "tests": list(map(case, re.findall(r"alert: (\w+)", ALERTS.read_text())))}))
+        promtool("alerts", "rules", str(file), verb="test")
+
+    def the_queries_of_the_dashboard_are_valid(self) -> None:
+        file = self._cluster.where / "dashboard-rules.json"
+        rules = [{"record": f"panel{number}", "expr": query} for number, query in enumerate(QUERIES)]
+        file.write_text(json.dumps({"groups": [{"name": "dashboard", "rules": rules}]}))
+        promtool("dashboard", "rules", str(file))
+
     def durations_are_counted(self) -> None:
         """Of commits and durable writes at the leader, and of launches at the agent."""
         with Framework(self._leader.host) as framework:
@@ -56,8 +90,11 @@ class Watch:
         alarm = 'alarms{code="AGENT_TASKS_MAX"}'
         wait_until("the alarm", 10, lambda: f"conclave_{alarm} 1" in metrics(self._leader.host)
                    and f"conclave_agent_{alarm} 1" in metrics(self._agent))
-        told = set(re.findall(r"^(conclave_\w+)", metrics(self._leader.host) + metrics(self._agent), re.MULTILINE))
-        asked = {name for line in re.findall("expr: (.*)", ALERTS.read_text()) for name in re.findall(r"conclave_\w+", line)}
+        self._cluster.conclave("run", "-d", "--name", "web", "--count", "0", "true")
+        services = metrics(self._leader.host, "/metrics/services")
+        check('conclave_service_trouble{service="web"' in services, services)
+        told = set(re.findall(r"^(conclave_\w+)", metrics(self._leader.host) + services + metrics(self._agent), re.MULTILINE))
+        asked = {name for line in re.findall("expr: (.*)", ALERTS.read_text()) + QUERIES for name in re.findall(r"conclave_\w+", line)}
         without = {name for name in asked if name.endswith("tls_expires_seconds")} if not self._cluster.certificates else set()
         check(len(asked) > len(without) and asked - without <= told, f"alerts ask for {asked - without - told}, which nobody tells")
 
