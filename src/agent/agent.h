@@ -14,8 +14,8 @@
 /* Entries of the command table; argv[0] is the command's name. They return the exit status of the process: 0 ok, 1
  * error, 4 refused for good or damaged files, 64 wrong usage. A wrong flag changes nothing. */
 int agent_main(int argc, char **argv);
-/* `shim --dir D`: runs the one task whose directory is D, then exits. See shim.h. Agents normally run an embedded
- * static copy instead (shim_image.h), and use this command only as a fallback. */
+/* `shim --dir D` runs the one task of the directory D, and then exits. It must be started inside D (shim.h).
+ * Agents normally run an embedded static copy instead (shim_image.h), and use this command only as a fallback. */
 int shim_main(int argc, char **argv);
 
 #endif

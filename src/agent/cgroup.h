@@ -6,9 +6,9 @@
  *   v1: one directory each under memory, cpu and pids, where mounted and writable
  *   v2: one directory under the unified mount, with memory.events
  *
- * Memory has a hard limit: the task's mem, with swap. CPU is a weight, as in Mesos without quota, so an idle host's cpu
- * is not withheld. The limit of pids stops fork bombs: one task may have a quarter of the host's process numbers, and
- * all tasks three quarters. */
+ * Memory has a hard limit: the task's mem, but at least 32 MB. Swap counts towards it in v1, and is turned off in v2.
+ * CPU is a weight, as in Mesos without quota, so an idle host's cpu is not withheld. The limit of pids stops fork
+ * bombs: one task may have a quarter of the host's process numbers, and all tasks three quarters. */
 #ifndef CONCLAVE_AGENT_CGROUP_H
 #define CONCLAVE_AGENT_CGROUP_H
 
@@ -35,7 +35,7 @@ struct cgroup_host {
 };
 
 /* Looks at `root` ("/sys/fs/cgroup") and at the text of /proc/self/cgroup, and makes the agent's own parent directory
- * `name` in each. v2: moves the processes in the own group to a leaf first, or no controller could be enabled. */
+ * `name` in each. The agent moves itself to a leaf if v2 refuses to enable controllers in its occupied group. */
 void cgroup_host_find(const char *root, const char *self, const char *name, struct cgroup_host *ret);
 
 /* Removes the agent's own parent directories, where no task is left in them, and releases them. */

@@ -4,7 +4,7 @@
  *
  * There may be thousands of tasks. Each has at most one check at a time. A check uses the descriptor that was budgeted
  * for starting the task. At most CHECKUPS_AT_ONCE checks run at once and the others queue, which spreads out a burst. A
- * check stops counting after CHECKUPS_YOUNG_MS, so checks that hang do not block the queue. */
+ * check stops counting towards that limit after CHECKUPS_YOUNG_MS, so checks that hang do not block the queue. */
 #ifndef CONCLAVE_AGENT_CHECKUPS_H
 #define CONCLAVE_AGENT_CHECKUPS_H
 

@@ -16,7 +16,7 @@ struct disk_limits_options {
     uv_loop_t *loop;
     int work_fd;
     struct task_table *tasks; /* borrowed */
-    /* The task takes more than it asked for, in bytes, and nobody wants its end yet. */
+    /* The task uses more bytes than it asked for. The callback is skipped for a task that is already being killed. */
     void (*on_over)(void *ctx, struct instance *task, uint64_t used, uint64_t asked);
     void *ctx;
 };
@@ -31,7 +31,8 @@ void disk_limits_free(struct disk_limits *d);
 void disk_limits_add(struct disk_limits *d, struct instance *task);
 /* The task has ended. */
 void disk_limits_remove(struct disk_limits *d, struct instance *task);
-/* Each second. `hurry`: the disk will be full soon, so there are no pauses. */
+/* The caller ticks each second. `hurry` says that the disk will be full soon, so the scan stops limiting its CPU use.
+ * A sandbox is still measured at most once a second. */
 void disk_limits_tick(struct disk_limits *d, bool hurry);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Shims that were killed. The kernel ends the rest of an init's namespace before it reports the init's end, so nothing
- * of the task runs any more. How it ended is for the agent to find out. */
+ * of the task runs any more. A shim that is no init may leave processes behind. The agent kills those that it finds in
+ * the task's control groups, and writes the exit record itself. */
 #ifndef CONCLAVE_AGENT_LOST_SHIM_H
 #define CONCLAVE_AGENT_LOST_SHIM_H
 

@@ -29,7 +29,7 @@ struct master_link;
 struct master_link_options {
     struct net *net;
     struct store *store;           /* fence and agent id are read and written there */
-    const struct address *masters; /* link addresses; copied */
+    const struct address *masters; /* These link addresses are borrowed until the close. */
     size_t master_n;
     struct tls *tls;           /* NULL: none; borrowed */
     const char *bind_host;     /* numeric local address, or NULL; borrowed */

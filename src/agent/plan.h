@@ -35,7 +35,7 @@ const char *plan_user(const Mesos__V1__TaskInfo *task, const char *framework_use
 int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, const struct resources *resources,
               const struct plan_host *host, struct arena *arena, struct spec *ret, struct workload_outcome *refusal);
 
-#define MEM_MIN_MB 32 /* as in Mesos: less than a shell and some tools need helps nobody */
+#define MEM_MIN_MB 32 /* A memory limit is never lower, because a shell and its tools need this much. */
 
 /* Milliseconds of TaskInfo.kill_policy, UINT64_MAX if it names none; of max_completion_time, 0 if none. */
 uint64_t plan_grace_ms(const Mesos__V1__TaskInfo *task);

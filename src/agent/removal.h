@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Removes directories of containers. A directory moves to <work>/removing before anything in it is removed. So a
- * half-removed directory is never mistaken for a container, and a restarted agent can finish the job. */
+ * half-removed directory is never mistaken for a container, and a restarted agent can finish the job.
+ * A directory that cannot move is removed in place, and removal_again does not retry it. */
 #ifndef CONCLAVE_AGENT_REMOVAL_H
 #define CONCLAVE_AGENT_REMOVAL_H
 

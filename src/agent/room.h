@@ -20,7 +20,7 @@
 /* The leader accepts at most 8 alarms at a time. These fit, because ROOM_GONE and ROOM_READ_ONLY exclude each other. */
 enum room_lack {
     ROOM_DISK,        /* free space or inodes of the work directory's file system */
-    ROOM_TASKS,       /* --tasks-max is reached */
+    ROOM_TASKS,       /* The agent holds at least 95% of --tasks-max. */
     ROOM_PROCESSES,   /* no further process can be made */
     ROOM_DESCRIPTORS, /* no further file can be opened */
     ROOM_GONE,        /* the work directory is not where it was */

@@ -6,7 +6,8 @@
  * Where the host permits it, the shim is the init of a PID namespace of its own (spawn.h). Then everything that the
  * task starts is below it, and the kernel ends all of that when the shim ends for any reason.
  *
- * Its directory D (made by the agent, container_dir.h) holds:
+ * The shim must be started inside its directory D. `--dir D` only lets others recognise the process (strays.h).
+ * The agent makes D (container_dir.h), which holds:
  *   lock     held (fcntl) as long as the shim lives; who holds it is the shim, so its process id needs no file
  *   spec     what to run (spec.h); a directory without it was taken back, and nothing is started
  *   started  made by the shim with O_EXCL before the command may exec: "PID MONOTONIC_MS"; never made twice

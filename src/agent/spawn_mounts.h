@@ -3,7 +3,7 @@
  *
  *   /proc              its own processes
  *   /etc/resolv.conf   one that names the agent's name server, with --dns
- *   /tmp, /var/tmp     directories of its sandbox
+ *   /tmp, /var/tmp     Both are the directory .tmp of its sandbox.
  *   /dev/shm           a file system of its own, whose pages count in the task's memory and go with it
  *   work directory     empty but for the path to the task's own sandbox; files of the agent and of other tasks are not
  *                      there

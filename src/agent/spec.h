@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What a shim shall run, and what it records at the end. Both are flat files of key=value strings, so that the shim
- * needs no Mesos message, no allocation per field and no library.
+ * The spec says what a shim shall run, and the exit record says how it ended.
+ * Both are sealed files (sealed.h) of text, so that the shim needs no Mesos message, no allocation per field and no
+ * library.
  *
- *   a sealed file (sealed.h) whose body is "key=value" NUL "key=value" NUL ...
+ *   The spec's body is "key=value" NUL "key=value" NUL ...
+ *   The exit record's body is "KIND CODE OOM AT_MS TEXT" NUL.
  *
  * Neither file needs to survive a reboot, but an exit record that does is used. A torn one is refused, never guessed.
  * Pure. */

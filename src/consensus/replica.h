@@ -144,7 +144,8 @@ void replica_close(struct replica *replica, void (*closed)(void *ctx), void *ctx
 /* Queues one command (bytes are copied, 1..REPLICA_COMMAND_MAX). Commands of one loop turn share an entry.
  * Returns 0 and the ticket comes back once (a NULL ticket does not); or ERR_NOT_LEADER (also while leadership is handed
  * over), ERR_BUSY (the queue of 64 MiB or 200,000 commands is full), ERR_FULL (the disks of half of the voters have no
- * room for another entry), ERR_LIMIT, and the ticket does not come back. */
+ * room for another entry), ERR_LIMIT, and the ticket does not come back. The leader also returns ERR_FULL when its own
+ * log has no room. */
 int replica_propose(struct replica *replica, const uint8_t *command, size_t len, void *ticket);
 
 /* Whether commands that make the state grow may be proposed: neither we nor half of the voters are below the soft
@@ -248,8 +249,7 @@ struct replica_status {
     struct replica_peer_status peers[REPLICA_MEMBERS_MAX];
 };
 void replica_status(struct replica *replica, struct replica_status *ret);
-/* Adds HOLD, DISK_SOFT, DISK_HARD, PEER_DISK, DATA_DIRECTORY_GONE, STATE_DIFFERS, NOT_ADMITTED, CATCHING_UP and
- * HISTORY_REPLACED, also DISK_STALLED and CLOCK: those that are active. */
+/* Adds the active alarms about the log, the disks, the clock and the other members. */
 void replica_alarms(struct replica *replica, struct alarms *ret);
 /* How long things have taken since the start. All are borrowed until the replica closes. */
 struct replica_latencies {

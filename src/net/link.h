@@ -17,9 +17,9 @@
  * Any breach (magic, version, flags, length, checksum) ends the link as LINK_PROTOCOL, because nothing that follows can
  * be trusted. Frames before it were delivered.
  *
- * Two lanes. A control frame (heartbeats, votes) overtakes every bulk frame that has not begun. It waits for at most
+ * Two lanes. A control frame (pings, votes) overtakes every bulk frame that has not begun. It waits for at most
  * one bulk frame or LINK_BATCH bytes of them, and for what the kernel holds unsent. TCP_NOTSENT_LOWAT keeps that to 128
- * KiB. Both lanes are bounded in bytes.
+ * KiB. Both lanes are bounded in bytes. Raft's heartbeats use the bulk lane, so that they never overtake entries.
  *
  * TLS (tls.h), when the options have it, stands between the frames and the socket: link_bytes.c encrypts and decrypts
  * batches of bytes, not frames. A link is handed over only after its handshake has succeeded, so an accepted peer is
@@ -81,7 +81,7 @@ struct link_options {
     size_t frame_bytes_max_new;    /* the same for received frames before that; 64 KiB */
     size_t bulk_bytes_max;         /* bulk waiting to be sent, at least one full frame; 8 MiB */
     size_t control_bytes_max;      /* control frames waiting to be sent; 1 MiB */
-    unsigned connect_timeout_ms;   /* resolving and connecting; 2 s; 0 = none */
+    unsigned connect_timeout_ms;   /* Connecting may take 2 s, after up to 12 s of resolving. 0 means no limits. */
     unsigned handshake_timeout_ms; /* of TLS on outgoing links; 2 s. On accepted ones the next includes it, never 0 */
     unsigned establish_timeout_ms; /* open to link_established; 5 s; 0 = none */
     const char *bind_host;      /* numeric local address of outgoing links, or NULL; borrowed until the call returns */

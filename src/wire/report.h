@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The frames that agent and master exchange for each change of a task's state, written and read by hand
- * (wire/canonical.h): Report and Committed of proto/conclave/link.proto. */
+ * The master reads Report and writes Committed (proto/conclave/link.proto) by hand (wire/canonical.h).
+ * The agent packs its reports with protobuf-c, and never asks for Committed. */
 #ifndef CONCLAVE_WIRE_REPORT_H
 #define CONCLAVE_WIRE_REPORT_H
 

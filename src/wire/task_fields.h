@@ -2,8 +2,8 @@
  * What becomes of each thing that a TaskInfo can ask for. Pure.
  *
  * Every field that is set is looked up in one table: it is honoured, or the task is refused by the field's name, or the
- * task runs without it and its TASK_RUNNING says so. A field that the table does not have is refused, so nothing is
- * ever accepted and left out in silence; docs/API.md has the table for people, and a test compares the three. */
+ * task runs without it and its TASK_RUNNING says so. A field of the schema is refused if the table lacks it.
+ * Fields outside the schema are ignored. A test compares the table with the schema and with docs/API.md. */
 #ifndef CONCLAVE_WIRE_TASK_FIELDS_H
 #define CONCLAVE_WIRE_TASK_FIELDS_H
 

@@ -30,7 +30,8 @@ struct crash_found {
 struct crash_mark; /* opaque */
 
 /* Reads the file and keeps it open for the handler; makes it if it is missing (on a full disk: goes without). `clear`
- * forgets what it says, durably; so does another `version` than the one that crashed. ERR_IO, ERR_NOMEM. */
+ * durably erases a mark of this `version`. A mark of another version is ignored, but stays in the file. ERR_IO,
+ * ERR_NOMEM. */
 int crash_mark_open(const char *dir, struct disk *disk, const struct identity *identity, const char *version,
                     bool clear, struct crash_mark **ret, struct crash_found *ret_found, struct err *err);
 void crash_mark_close(struct crash_mark *mark); /* NULL: nothing */

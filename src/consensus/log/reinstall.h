@@ -17,8 +17,8 @@
  * set counts them: (m - k) + m > n - k.
  *
  * Its acknowledgements in the new terms are true and count at once. While a node is non-voting the cluster can lose one
- * member less; with three masters, the other two must be there. Of two voters none may be reinstalled: nobody could be
- * elected any more.
+ * member less; with three masters, the other two must be there. The operator must not reinstall one of only two voters,
+ * because nobody could be elected any more. The program does not check this.
  *
  * Without the vote file none of this is possible: such a node must come back under a new id. */
 #ifndef CONCLAVE_CONSENSUS_REINSTALL_H

@@ -62,8 +62,8 @@ struct store_config {
 /* Checks the identity. Reads nothing else: call store_load or store_bootstrap next. `config` is copied. */
 int store_open(const struct store_config *config, struct store **ret, struct err *err);
 
-/* Ends gracefully: waits for what is under way, completes what is still out with RAFT_CANCELED, frees the store, then
- * calls `closed`, never inside this call's caller unless the store was idle. */
+/* The store waits for running writes and jobs, and drops queued writes. It completes open requests with RAFT_CANCELED,
+ * frees itself and calls `closed`. An idle store does all this before the call returns. */
 void store_close(struct store *s, void (*closed)(void *data), void *data);
 /* The disk has forgotten everything that was under way (a simulated crash): completes what is out with RAFT_CANCELED
  * and frees the store at once. */

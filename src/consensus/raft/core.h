@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The one reader of libraft's `struct raft`. The library has no accessors for most of what the replica and the guard
- * must know, so these functions read its fields, and another version of the library is noticed in one place. Pure:
- * nothing here changes anything. */
+ * The replica reads libraft's `struct raft` through this file. The guard also reads and writes some fields directly.
+ * The library has no accessors for most of what the replica and the guard must know, so these functions read its
+ * fields, and another version of the library is noticed in one place. Pure: nothing here changes anything. */
 #ifndef CONCLAVE_CONSENSUS_CORE_H
 #define CONCLAVE_CONSENSUS_CORE_H
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Commands on their way into the log: batching without a timer.
  *
- * A command goes into the youngest waiting batch that has room. At the end of the turn batches become entries, one
- * after another, while fewer than PROPOSALS_IN_FLIGHT of ours are uncommitted. So an idle leader sends a lone command
- * at once, and a busy one fills entries while it waits.
+ * A command goes into the youngest waiting batch, or begins a new batch if that one is full. At the end of the turn
+ * batches become entries, one after another, while fewer than PROPOSALS_IN_FLIGHT of ours are uncommitted. So an idle
+ * leader sends a lone command at once, and a busy one fills entries while it waits.
  *
  *   waiting --guard_propose--> in flight --committed--> the applier --applied--> the ticket comes back through apply
  *      \                           \--leadership lost--> lost --> the ticket comes back through dropped

@@ -6,8 +6,8 @@
  * then writes a little in each turn, and the store writes the file on another thread. store_snapshot_begin completes
  * when the file is durable. Until then the core keeps its log, and takes and installs no other snapshot.
  *
- * The core counts entries, but snapshots are mostly due by bytes. So its threshold is set to 1 when a snapshot is due,
- * and to infinity afterwards.
+ * A snapshot is due after snapshot_bytes of entry data, or after 100,000 entries. The padding on disk does not count.
+ * The core can only count entries, so its threshold is set to 1 when a snapshot is due, and to infinity afterwards.
  *
  * A restore only swaps pointers, because the store has already loaded the state, at the start or as it arrived. The
  * core sees only a manifest. The old state is freed on another thread. */

@@ -8,7 +8,8 @@
  * Two kinds of filter keep an agent from a framework's role, as long as no more is free there than the filter says:
  *  - refused: the framework declined it. REVIVE ends that.
  *  - failed: the framework's last ACCEPT launched nothing there. The same resources come again after 1 s, then after 2,
- *    4 and 5 s, because each attempt costs an entry of the log. Only a launch ends that. */
+ *    4 and 5 s, because each attempt costs an entry of the log. A launch ends this filter, but REVIVE does not.
+ *    The delays begin anew a minute after the filter has run out. */
 #ifndef CONCLAVE_SCHEDULER_OFFER_BOOK_H
 #define CONCLAVE_SCHEDULER_OFFER_BOOK_H
 
@@ -63,8 +64,8 @@ struct offer *book_offer(const struct offer_book *b, uint64_t number);
 size_t book_place(const struct offer_book *b, uint64_t number);
 /* Frees an offer that has ended, for whatever reason. */
 void book_end(struct offer_book *b, struct offer *offer);
-/* Ends the offers of a framework that has no stream any more, except those that an ACCEPT in the log uses. What it
- * refused is forgotten, and whether it answered; its failed launches are not. */
+/* Ends the offers of a framework that has no stream any more, except those that an ACCEPT in the log uses. The book
+ * forgets what the framework declined and whether it answered. It keeps the filters of failed launches. */
 void book_drop_framework(struct offer_book *b, uint32_t framework, uint64_t now_ms);
 /* What is offered of the agent now: NULL for nothing; *ret_unsure: the sum is not exact, and nothing may be lent. */
 const struct resources *book_offered(const struct offer_book *b, uint32_t agent, bool *ret_unsure);

@@ -3,8 +3,8 @@
  * changes the book, and asks its caller for the rest.
  *
  * A round takes an offer back when it is older than offer_timeout_ms and another framework could use it. The silent
- * framework then comes after all that answer, until it answers an offer itself. Else it would get the same agent again,
- * because a framework that does nothing has the smallest share.
+ * framework then comes after all that answer, until it sends ACCEPT, DECLINE or REVIVE. It would otherwise get the same
+ * agent again, because a framework that does nothing has the smallest share.
  *
  * A framework that has answered nothing since it subscribed has a tenth of that time, and the agent goes next to one
  * that answers. Else silent frameworks that subscribe again and again could hold every agent.
@@ -39,7 +39,7 @@ struct offer_view {
 
 /* What one round does at most. */
 #define ROUND_AGENTS_MAX 5000 /* looked at */
-#define ROUND_OFFERS_MAX 500  /* made */
+#define ROUND_OFFERS_MAX 500  /* A round may make this many twice: first for owed agents (book_owed), then for all. */
 
 /* Runs one round. Its new offers are numbered from the value that book->next_number had before the call. True: the pass
  * over the agents is not over, and another round should follow soon. */

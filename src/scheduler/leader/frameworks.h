@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What time does to frameworks: those whose time is up are removed, and the tasks of removed ones end. Both are
+ * The leader removes frameworks whose deadline has passed, and ends the tasks of removed frameworks. Both are
  * commands that apply checks again, so a repeated one does nothing. */
 #ifndef CONCLAVE_SCHEDULER_LEADER_FRAMEWORKS_H
 #define CONCLAVE_SCHEDULER_LEADER_FRAMEWORKS_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Inside of state_apply: what the files apply_*.c share. One function a command (command.h); each decides first, from
- * the command and the state alone, and changes afterwards; a refusal has changed nothing. */
+ * The files apply_*.c share these functions. Each command has one apply function (command.h). That function decides
+ * from the command and the state alone, before it changes anything. So a refused command changes nothing. */
 #ifndef CONCLAVE_SCHEDULER_APPLY_H
 #define CONCLAVE_SCHEDULER_APPLY_H
 

@@ -2,7 +2,7 @@
  * Draining: an operator takes an agent away without harm to its tasks. Pure.
  *
  *   AgentDrain     The agent gets no offers and no new tasks. What runs there runs on.
- *   AgentEvict     The leader's, when the time is over that AgentDrain gave: what still runs there is killed. Each task
+ *   AgentEvict     The leader proposes it at the drain's deadline. It kills what still runs there. Each task
  *                  has its own grace. It is decided by the record and cluster time, so any leader goes on with it.
  *   AgentUndrain   The agent takes tasks again. A task whose kill is wanted ends all the same.
  *

@@ -195,8 +195,9 @@ struct command;
 struct command_batch;
 struct state; /* opaque: tables are radix arrays of 64 KiB slabs (base/slab.h) indexed by number */
 
-/* Effects: hints of what a command made due, in order. A leader that is current acts on them at once; all of them can
- * be re-derived from state, so losing them costs time only. */
+/* Effects: hints of what a command made due, in order. A leader that is current acts on them at once. All of them can
+ * be re-derived from state, except the update of a master-generated status. A framework that misses such an update
+ * must send RECONCILE. */
 enum effect_type {
     EFFECT_LAUNCH,            /* task: send its launch to its agent */
     EFFECT_KILL,              /* task: send its kill to its agent */
