@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,14 +29,15 @@ static int info_make(const struct agent_process *a, struct arena *arena, struct 
     for (size_t i = 0; i < c->attribute_n; i++) {
         char *end;
         double number = strtod(c->attributes[i].value, &end);
+        bool is_text = *end || !isfinite(number);
         attributes[i] = (Mesos__V1__Attribute)MESOS__V1__ATTRIBUTE__INIT;
         texts[i] = (Mesos__V1__Value__Text)MESOS__V1__VALUE__TEXT__INIT;
         scalars[i] = (Mesos__V1__Value__Scalar)MESOS__V1__VALUE__SCALAR__INIT;
         attributes[i].name = c->attributes[i].name;
-        attributes[i].type = *end ? MESOS__V1__VALUE__TYPE__TEXT : MESOS__V1__VALUE__TYPE__SCALAR;
+        attributes[i].type = is_text ? MESOS__V1__VALUE__TYPE__TEXT : MESOS__V1__VALUE__TYPE__SCALAR;
         texts[i].value = c->attributes[i].value;
         scalars[i].value = number;
-        if (*end)
+        if (is_text)
             attributes[i].text = &texts[i];
         else
             attributes[i].scalar = &scalars[i];

@@ -36,6 +36,7 @@ static int work_cover(const struct spawn *s) {
         s->sandbox[directory] ? s->sandbox + directory + 1 : "."; /* is still reached from where we are */
     if (len >= sizeof path) return errno = ENAMETOOLONG, -1;
     memcpy(path, s->sandbox, len + 1);
+    (void)umask(022); /* the task's user must get through, whatever umask the agent has */
     if (mount("work", s->work, "tmpfs", MS_NOSUID | MS_NODEV, COVER_OPTIONS) != 0) return -1;
     for (char *slash = path + strlen(s->work); slash; slash = strchr(slash + 1, '/')) {
         *slash = '\0';

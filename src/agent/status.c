@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "mesos/v1/mesos.pb-c.h"
+#include "wire/utf8.h"
 #include "wire/protobuf.h"
 
 #define REASON(name) MESOS__V1__TASK_STATUS__REASON__REASON_##name
@@ -81,7 +82,8 @@ int status_make(const struct launch_key *key, const struct workload_update *upda
     s.uuid.len = 16;
     s.has_healthy = update->health != HEALTH_UNKNOWN;
     s.healthy = update->health == HEALTH_GOOD;
-    if (update->text[0]) s.message = (char *)unconst(update->text);
+    char message[sizeof update->text];
+    if (update->text[0]) s.message = utf8_repair(memcpy(message, update->text, sizeof message));
     if (update->exit_status) {
         (void)snprintf(exit_status, sizeof exit_status, "%d", update->exit_status);
         label.key = (char *)TASK_EXIT_LABEL;

@@ -52,4 +52,18 @@ static inline bool utf8_text_valid(const uint8_t *p, size_t len) {
     return true;
 }
 
+/* Replaces each byte that is no UTF-8 by '?'. A text needs this if it quotes a name that may have been cut. Returns
+ * `text`, which may be NULL. */
+static inline char *utf8_repair(char *text) {
+    if (!text) return NULL;
+    uint8_t *p = (uint8_t *)text;
+    for (const uint8_t *end = p + strlen(text); p < end;) {
+        uint32_t c;
+        size_t n = utf8_decode(p, end, &c);
+        if (n == 0) *p++ = '?';
+        p += n;
+    }
+    return text;
+}
+
 #endif

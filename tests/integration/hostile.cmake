@@ -1,6 +1,6 @@
 # What strangers, slips of the hand and bad disks do to a cluster of real processes; and what its operator sees of it.
 foreach(name hostile offers damage under_way tls unread descriptors browser put_back identity agent_start directory_gone
-             nobody_else watch)
+             nobody_else odd_values watch)
   add_test(NAME ${name} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py")
   set_tests_properties(${name} PROPERTIES LABELS integration TIMEOUT 120 ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
 endforeach()

@@ -14,6 +14,7 @@
 #include "scheduler/leader/events.h"
 #include "scheduler/leader/launching.h"
 #include "scheduler/leader/validate.h"
+#include "wire/utf8.h"
 #include "wire/json.h"
 #include "wire/protobuf.h"
 #include "wire/task_view.h"
@@ -239,10 +240,10 @@ static int launch_make(struct accept *accept, Mesos__V1__TaskInfo *t, const char
     if (!refusal && accept->valid) refusal = pool_take(accept, &r, arena);
     l->task_id = t->task_id->value;
     l->name = t->name;
-    l->refusal = (char *)refusal;
+    if (refusal) l->refusal = utf8_repair(arena_strndup(arena, refusal, strlen(refusal)));
     l->resources = resources_to_log(&r, &arena->allocator);
     resources_done(&r);
-    rc = l->resources ? arena_bytes(scratch, arena, &l->info) : ERR_LIMIT;
+    rc = l->resources && (l->refusal || !refusal) ? arena_bytes(scratch, arena, &l->info) : ERR_LIMIT;
     buf_clear(scratch);
     if (rc == 0 && !l->refusal) rc = view_pack(t, scratch);
     if (rc == 0 && scratch->len) {
