@@ -165,6 +165,11 @@ static int on_first_entry(void *ctx, uint64_t term, struct raft_buffer *ret) {
     return rc;
 }
 
+/* A reinstalled node may have only the beginning of the log so far, from the time when it was the only voter. */
+static bool may_lead(void *ctx) {
+    return store_non_voting(of(ctx)->local.store) == 0;
+}
+
 static void on_changed(void *ctx, const struct guard_view *view) {
     struct replica *r = of(ctx);
     r->local.view = *view;
@@ -199,6 +204,7 @@ void replica_listen_to_guard(struct replica *r, struct guard_config *ret) {
     ret->now_ms = now_cb;
     ret->rng = rng_cb;
     ret->first_entry = on_first_entry;
+    ret->may_lead = may_lead;
     ret->changed = on_changed;
     ret->fatal = on_guard_fatal;
 }

@@ -8,6 +8,8 @@
 #include <fcntl.h>
 
 #include "../lib/replica_cluster.h"
+#include "consensus/log/store_private.h"
+#include "consensus/replica_private.h"
 
 static void wipe(struct cluster *c, unsigned i) {
     char command[400];
@@ -316,11 +318,43 @@ static void a_node_that_is_catching_up_does_not_vote(void **state) {
     cluster_end(c);
 }
 
+/* The node is left as a reinstalled one is after the first entries of a cluster that it once began alone. */
+static void a_reinstalled_node_does_not_lead_by_an_old_configuration(void **state) {
+    (void)state;
+    struct cluster *c = cluster_start(1);
+    struct store *store = c->nodes[0].replica->local.store;
+    cluster_push(c, 5);
+    store->vote.non_voting = store->vote.term;
+    assert_int_equal(store_set_term(store, store->vote.term + 1), 0);
+    node_stop(c, 0);
+    node_start(c, 0);
+    assert_false(cluster_wait(c, has_leader, 700));
+    cluster_end(c);
+}
+
+static void the_only_voter_does_not_begin_anew_when_its_log_is_lost(void **state) {
+    (void)state;
+    struct cluster *c = cluster_start(1);
+    struct err err;
+    char path[400];
+    cluster_push(c, 5);
+    node_stop(c, 0);
+    for (unsigned seq = 1; files(c, 0, "log-") > 0; seq++) {
+        (void)snprintf(path, sizeof path, "%s/1/log-%016x", c->dir, seq);
+        assert_int_equal(unlink(path), 0);
+    }
+    assert_int_equal(node_open(&c->nodes[0], &err), ERR_CORRUPT);
+    cluster_run(c, 20);
+    cluster_end(c);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_wiped_node_is_refused_under_its_old_id),
         cmocka_unit_test(a_wiped_majority_does_not_begin_anew),
         cmocka_unit_test(a_new_cluster_waits_for_all_three_and_survives_restarts_meanwhile),
+        cmocka_unit_test(a_reinstalled_node_does_not_lead_by_an_old_configuration),
+        cmocka_unit_test(the_only_voter_does_not_begin_anew_when_its_log_is_lost),
         cmocka_unit_test(a_damaged_node_is_reinstalled_by_the_leader),
         cmocka_unit_test(the_state_that_differs_from_the_majoritys_stops),
         cmocka_unit_test(of_two_that_differ_nobody_stops_and_both_tell),

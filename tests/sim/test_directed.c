@@ -15,88 +15,7 @@
 #include "consensus/raft/chunks.h"
 #include "consensus/raft/core.h"
 #include "consensus/raft/corrections.h"
-#include "sim.h"
-
-/* ---- the verbs of the schedules; nodes are numbered from 0 ---- */
-
-static unsigned wanted; /* argument of the conditions below */
-
-static struct raft *core(struct sim *sim, unsigned n) {
-    return &sim->nodes[n].raft;
-}
-
-static raft_term wanted_term;
-
-static bool wanted_leads(struct sim *sim) {
-    return node_leads(&sim->nodes[wanted]) && core(sim, wanted)->current_term >= wanted_term;
-}
-
-static bool wanted_deposed(struct sim *sim) {
-    return !node_leads(&sim->nodes[wanted]);
-}
-
-static bool wanted_ready(struct sim *sim) {
-    return wanted_leads(sim) && node_ready(&sim->nodes[wanted]);
-}
-
-/* Makes `n` the leader if it can be: only its clock runs, and everybody forgets the leader there was. */
-static bool elect(struct sim *sim, unsigned n) {
-    wanted_term = 0;
-    for (unsigned i = 0; i < sim->cfg.voters; i++) {
-        struct sim_node *node = &sim->nodes[i];
-        if (node->up && node->raft.current_term > wanted_term) wanted_term = node->raft.current_term;
-        node->timers_off = i != n;
-        if (!node->up || node->raft.state != RAFT_FOLLOWER) continue;
-        node_enter(node);
-        guard_peer_dead(node->guard, node->raft.follower_state.current_leader.id);
-        node_enter(NULL);
-    }
-    wanted = n;
-    return sim_until(sim, wanted_leads, 3000);
-}
-
-/* Lets the clock of a leader that reaches nobody run until it gives up. */
-static void depose(struct sim *sim, unsigned n) {
-    sim->nodes[n].timers_off = false;
-    wanted = n;
-    sim_until(sim, wanted_deposed, 3000);
-    sim->nodes[n].timers_off = true;
-}
-
-static void begin(struct sim *sim, unsigned leader) {
-    for (unsigned i = 0; i < sim->cfg.voters && !sim->result.red; i++)
-        node_start(&sim->nodes[i]);
-    elect(sim, leader);
-    sim_until(sim, wanted_ready, 200);
-    node_propose(&sim->nodes[leader], 16);
-    sim_run(sim, 200); /* everybody has everything */
-}
-
-/* Everything is well again: whatever happened must now be one log. */
-static void finish(struct sim *sim) {
-    sim->filter = NULL;
-    net_drop_held(sim);
-    for (unsigned i = 0; i < sim->cfg.voters; i++) {
-        sim->nodes[i].timers_off = sim->nodes[i].disk_held = false;
-        sim->nodes[i].inflight_max = SIM_INFLIGHT_MAX;
-    }
-    if (!sim->result.red) nemesis_heal_and_wait(sim);
-}
-
-static void connect_only(struct sim *sim, unsigned mask) { /* these talk to each other, the others to nobody */
-    for (unsigned i = 0; i < sim->cfg.voters; i++)
-        for (unsigned j = 0; j < sim->cfg.voters; j++)
-            sim->cut[i][j] = (mask >> i & 1) == 0 || (mask >> j & 1) == 0;
-}
-
-static void assigned(struct raft_change *req, int status) {
-    (void)status;
-    raft_free(req);
-}
-
-static bool carries(const struct raft_message *m) {
-    return m->type == RAFT_IO_APPEND_ENTRIES && m->append_entries.n_entries > 0;
-}
+#include "directed_steps.h"
 
 /* ---- A, G: figure 8 ---- */
 
@@ -623,6 +542,23 @@ static void snapshot_of_unwritten(struct sim *sim) {
     finish(sim);
 }
 
+/* ---- R: the only voter crashes before it has stored what its learner has ---- */
+
+static void lone_voter_restarts(struct sim *sim) {
+    begin(sim, 0);
+    assign(sim, 0, 2, RAFT_STANDBY);
+    sim_run(sim, 200);
+    sim->nodes[0].disk_held = true;
+    for (unsigned i = 0; i < 20; i++)
+        node_propose(&sim->nodes[0], 16);
+    sim_run(sim, 100);
+    node_crash(&sim->nodes[0]);
+    sim->nodes[0].disk_held = false;
+    node_start(&sim->nodes[0]);
+    sim_run(sim, 200);
+    finish(sim);
+}
+
 /* ---- the tests ---- */
 
 static uint64_t mutants; /* mutant.h */
@@ -774,6 +710,12 @@ static void q_a_learner_votes_for_who_counts_it_as_a_voter(void **state) {
     (void)state;
     expect_red(needed_learner, 3, CORRECTION_LEARNER_VOTES, "liveness", NULL);
     expect_green(needed_learner, 3, 0);
+}
+
+static void r_the_only_voter_does_not_lead_a_term_twice(void **state) {
+    (void)state;
+    expect_red(lone_voter_restarts, 2, CORRECTION_NEW_TERM, "commit-diverged", "diverged");
+    expect_green(lone_voter_restarts, 2, 0);
 }
 
 static void a_vote_survives_a_crash(void **state) {

@@ -59,7 +59,11 @@
     X(Q, LEARNER_VOTES,                                                                                                \
       "A node votes whatever role its own log gives it: a learner that is being promoted may be needed for the "       \
       "majority before it has the entry that says so (Raft, 4.1).",                                                    \
-      q_a_learner_votes_for_who_counts_it_as_a_voter)
+      q_a_learner_votes_for_who_counts_it_as_a_voter)                                                                  \
+    X(R, NEW_TERM,                                                                                                     \
+      "The only voter begins a new term at each start. A learner may have entries of the old term that the voter "     \
+      "lost in its crash, and the same index and term must not name another entry.",                                   \
+      r_the_only_voter_does_not_lead_a_term_twice)
 
 enum { /* the place of each row */
 #define CORRECTION_PLACE(letter, name, rule, test) CORRECTION_PLACE_##name,

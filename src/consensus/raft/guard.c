@@ -188,7 +188,11 @@ static int io_send(struct raft_io *io, struct raft_io_send *req, const struct ra
 
 static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for, struct raft_snapshot **snapshot,
                    raft_index *start_index, struct raft_entry *entries[], size_t *n_entries) {
-    return writes_load(&guard_of(io)->writes, term, voted_for, snapshot, start_index, entries, n_entries);
+    struct guard *g = guard_of(io);
+    int rc = writes_load(&g->writes, term, voted_for, snapshot, start_index, entries, n_entries);
+    /* The rest of raft_start uses the id only to see whether we are the only voter, and then makes us the leader. */
+    if (rc == 0 && g->config.may_lead && !g->config.may_lead(g->config.ctx)) g->border.core->id = UINT64_MAX;
+    return rc;
 }
 
 static int io_set_term(struct raft_io *io, raft_term term) {
@@ -276,6 +280,14 @@ void guard_free(struct guard *g) {
     raft_free(g);
 }
 
+/* NEW_TERM: the core has made the only voter its leader without an election. Nothing was sent or appended yet. */
+static void term_begin(struct guard *g) {
+    struct raft *core = g->border.core;
+    (void)writes_set_term(&g->writes, ++core->current_term);
+    core->voted_for = core->id;
+    (void)writes_set_vote(&g->writes, core->id);
+}
+
 int guard_start(struct guard *g) {
     struct raft *core = g->border.core;
     CHECK(core && !g->border.started);
@@ -283,9 +295,13 @@ int guard_start(struct guard *g) {
     raft_set_heartbeat_timeout(core, g->config.heartbeat_ms);
     raft_set_install_snapshot_timeout(core, g->config.install_snapshot_ms);
     raft_set_pre_vote(core, true);
+    raft_id id = core->id;
     int rc = border_start(&g->border);
-    if (rc == 0) guard_settle(g);
-    return rc;
+    core->id = id; /* see io_load */
+    if (rc != 0) return rc;
+    if (CORRECTS(NEW_TERM) && core_leads(core)) term_begin(g);
+    guard_settle(g);
+    return 0;
 }
 
 /* ---- what the owner asks for ---- */

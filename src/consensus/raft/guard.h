@@ -81,6 +81,9 @@ struct guard_config {
     /* Writes the first entry of a term that we lead: memory of raft_malloc, a multiple of 8 bytes. It becomes the
      * core's. Returns 0; anything else is fatal (GUARD_FATAL_UNAVAILABLE). Called outside the core. */
     int (*first_entry)(void *ctx, uint64_t term, struct raft_buffer *ret);
+    /* Is asked once, when the log is loaded. False: the node does not lead, even if that log makes it the only voter.
+     * The owner withholds the ticks for as long as that holds. May be NULL. */
+    bool (*may_lead)(void *ctx);
     /* Role, term or known leader changed. Called after the core has returned; may call guard_propose. May be NULL. */
     void (*changed)(void *ctx, const struct guard_view *view);
     /* The process must end. Need not return; if it returns, the guard is dead: it does and answers nothing any more. */

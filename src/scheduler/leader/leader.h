@@ -92,8 +92,7 @@ int leader_propose(struct leader *lead, const char *principal, const struct comm
 void leader_proposed(struct leader *lead, struct ticket *ticket, int status, const struct outcome *outcome);
 /* Packs the first command of a term. */
 void leader_first_command(struct leader *lead, uint64_t term, struct buf *ret);
-/* Whether a command that was applied is the one that leader_first_command packed last. Comparing terms is not enough. A
- * single master leads again after a restart without an election, and replays its old first command. */
+/* Whether a command that was applied is the one that leader_first_command packed last. */
 bool leader_is_first_command(const struct leader *lead, const struct command *command);
 
 /* Takes over the replica's role, term and known leader. True: this master was current until now, and everything that
