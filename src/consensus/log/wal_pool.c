@@ -17,6 +17,7 @@ static int recycle(struct disk *disk, struct wal_pool *p) {
         if (p->recycle_keep[i] && p->n_spares < WAL_SPARES_MAX) {
             rc = disk_rename(disk, name, spare, &p->err);
             if (rc == 0) p->spares[p->n_spares++] = p->recycle[i];
+            if (rc == ERR_LIMIT) rc = disk_remove(disk, name, &p->err); /* the directory has no room for a name */
         } else {
             rc = disk_remove(disk, name, &p->err);
         }
@@ -46,6 +47,8 @@ static void pool_work(void *data) {
     struct wal *w = data;
     struct wal_pool *p = &w->pool;
     p->status = recycle(w->config.disk, p);
+    /* These segments have left the list. If one stayed while later ones go, the log would have a gap. */
+    if (p->status == ERR_LIMIT) p->status = p->err.code = ERR_IO;
     if (p->status == 0) p->status = prepare(w, p);
 }
 
