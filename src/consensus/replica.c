@@ -18,6 +18,7 @@
 #include "net/net.h"
 
 #define APPLY_SLICE_US 2000u /* of applying, a turn */
+#define ENTRY_FRAMING  64u   /* bytes that an entry adds to a single command, at most */
 
 /* ---- the turn ---- */
 
@@ -120,6 +121,7 @@ int replica_propose(struct replica *r, const uint8_t *command, size_t len, void 
     if (!local_runs(&r->local) || !local_leads(&r->local) || member_change_hands_over(&r->change))
         return ERR_NOT_LEADER;
     if (len == 0 || len > REPLICA_COMMAND_MAX) return ERR_LIMIT;
+    if (r->local.store && len + ENTRY_FRAMING > store_entry_max(r->local.store)) return ERR_LIMIT;
     if (disk_space_log_full(&r->space)) return ERR_FULL;
     return proposals_add(&r->proposals, command, len, ticket);
 }

@@ -78,6 +78,18 @@ static void the_padding_of_single_writes_counts_towards_a_snapshot(void **state)
     cluster_end(c);
 }
 
+static void a_command_that_fits_no_segment_is_refused(void **state) {
+    (void)state;
+    static uint8_t command[REPLICA_COMMAND_MAX];
+    struct cluster *c = cluster_new(1);
+    c->segment_bytes = sizeof command;
+    node_start(c, 0);
+    assert_true(cluster_wait(c, has_leader, 5000));
+    assert_int_equal(replica_propose(c->nodes[0].replica, command, sizeof command, NULL), ERR_LIMIT);
+    cluster_push(c, 5);
+    cluster_end(c);
+}
+
 static void an_empty_follower_catches_up_through_a_snapshot(void **state) {
     (void)state;
     struct cluster *c = start(3, 256 << 10); /* a new cluster begins when all three have met */
@@ -419,6 +431,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ten_thousand_commands_give_one_chain_and_a_new_leader_goes_on),
         cmocka_unit_test(the_padding_of_single_writes_counts_towards_a_snapshot),
+        cmocka_unit_test(a_command_that_fits_no_segment_is_refused),
         cmocka_unit_test(an_empty_follower_catches_up_through_a_snapshot),
         cmocka_unit_test(a_snapshot_that_arrives_and_is_not_wanted_leaves_neither_memory_nor_file),
         cmocka_unit_test(a_follower_far_behind_catches_up_from_the_log_under_load),

@@ -61,7 +61,7 @@ struct cluster {
     char dir[256];
     struct node nodes[CLUSTER_NODES];
     unsigned members;
-    uint64_t snapshot_bytes;
+    uint64_t snapshot_bytes, segment_bytes;
     size_t command_bytes;
     uint64_t next_id; /* of the next command */
     uint64_t out;     /* tickets out */
@@ -182,6 +182,7 @@ static inline void cluster_init(struct cluster *c, unsigned members) {
     CHECK(mkdtemp(c->dir) != NULL);
     c->members = members;
     c->command_bytes = 64;
+    c->segment_bytes = 4u << 20;
     for (unsigned i = 0; i < CLUSTER_NODES; i++) {
         c->nodes[i].cluster = c;
         c->nodes[i].id = i + 1;
@@ -197,7 +198,7 @@ static inline void node_config(const struct node *node, struct replica_config *r
                                    .member_count = c->members,
                                    .heartbeat_ms = 50,
                                    .election_ms = 300,
-                                   .segment_bytes = 4u << 20,
+                                   .segment_bytes = c->segment_bytes,
                                    .hash_kind = 1,
                                    .reinstall = node->reinstall,
                                    .snapshot_bytes = c->snapshot_bytes};
