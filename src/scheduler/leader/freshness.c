@@ -15,8 +15,16 @@ static bool hears_leader(const struct freshness *f, const struct leader *lead, u
     return leader_known(lead, NULL, NULL) && now_ms < f->tick_ms + PAUSE_MS;
 }
 
+/* A follower whose disk is full or hangs still hears its leader, but applies nothing new. */
+static bool takes_entries(const struct leader *lead) {
+    struct replica_status status;
+    if (lead->current) return true;
+    replica_status(lead->replica, &status);
+    return status.space != REPLICA_SPACE_FULL && !status.disk_stalled;
+}
+
 void freshness_tick(struct freshness *f, const struct leader *lead, uint64_t now_ms) {
-    bool hears = hears_leader(f, lead, now_ms);
+    bool hears = hears_leader(f, lead, now_ms) && takes_entries(lead);
     f->tick_ms = now_ms;
     if (!hears) {
         f->term = f->asked_term = 0;
