@@ -74,7 +74,7 @@ static int survivors_judge(const struct planning *p, struct err *err) {
         if (!m)
             return err_set(err, ERR_INVALID, "master %" PRIu64 " had been removed before: leave its directory out",
                            p->survivors[i].identity.node_id);
-        here += m->voter;
+        here += m->voter && !p->survivors[i].non_voting;
     }
     if (here <= voters / 2) return 0;
     return err_set(err, ERR_EXISTS,

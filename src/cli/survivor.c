@@ -27,7 +27,7 @@ struct names {
 
 static void on_name(void *data, const char *name) {
     struct names *l = data;
-    if (!strcmp(name, DISK_LOCK_FILE)) return;
+    if (!strcmp(name, DISK_LOCK_FILE) || !strncmp(name, DISK_TEMP_PREFIX, strlen(DISK_TEMP_PREFIX))) return;
     if (l->n == NAMES_MAX) l->failed = true;
     if (l->failed) return;
     if (l->n == l->cap) {
@@ -100,6 +100,7 @@ static int survivor_verify(struct disk *disk, struct survivor *ret, struct err *
     }
     ret->identity = report.identity;
     ret->term = report.term;
+    ret->non_voting = report.non_voting;
     ret->first = report.first;
     ret->last = report.last;
     ret->last_term = report.last_term;

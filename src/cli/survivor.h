@@ -9,7 +9,8 @@
 struct survivor {
     char dir[4096]; /* absolute */
     struct identity identity;
-    uint64_t term; /* in its vote file */
+    uint64_t term;   /* in its vote file */
+    bool non_voting; /* it was reinstalled, and has not caught up */
     uint64_t first, last, last_term;
     uint64_t snapshot; /* index of the newest one; 0 when there is none */
     char fingerprint[33];
@@ -18,8 +19,8 @@ struct survivor {
  * it; ERR_NOT_FOUND: it has no data. */
 int survivor_read(const char *dir, struct survivor *ret, struct err *err);
 
-/* Writes 32 hexadecimal digits that change with the name, size or content of any file. LOCK and directories inside do
- * not count. */
+/* Writes 32 hexadecimal digits that change with the name, size or content of any file. LOCK, temporary files and
+ * directories inside do not count. */
 int directory_fingerprint(struct disk *disk, char ret[33], struct err *err);
 
 /* Rebuilds the state after the last entry of a directory's log. Entries that may never have been committed count too.

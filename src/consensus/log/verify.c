@@ -55,6 +55,7 @@ static int vote_verify(struct disk *disk, struct verify_report *r, struct vote *
         fault_add(r, &fault);
     }
     r->term = ret->term;
+    r->non_voting = ret->non_voting != 0;
     r->voted_for = ret->voted_for;
     return 0;
 }

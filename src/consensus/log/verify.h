@@ -21,6 +21,7 @@ struct verify_report {
     bool pristine; /* an empty directory: nothing else is set */
     struct identity identity;
     uint64_t term, voted_for;
+    bool non_voting;      /* see reinstall.h */
     uint64_t first, last; /* entries in the log; first > last when it is empty */
     uint64_t last_term;
     uint64_t groups, segments;
