@@ -468,8 +468,8 @@ static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w) {
         conn_abandon(m->watch);
         m->watch = NULL;
     }
-    watch_dial(m);
     masters_take(m, w->masters, w->n_masters);
+    watch_dial(m);
     http_names_take(m, w->http_names, w->n_http_names);
     http_masters_take(m, w->http_masters, w->n_http_masters);
     m->options.on_welcome(m->options.ctx);

@@ -299,7 +299,10 @@ static void link_try_next(struct link *link) {
         link->next = link->next->ai_next;
     }
     int rc = sa ? link_try(link, sa) : UV_EHOSTUNREACH;
-    if (rc) link_end_uv(link, rc);
+    if (rc && link->next && link->stream_exists)
+        net_stream_close(&link->stream); /* stream_closed tries the next address */
+    else if (rc)
+        link_end_uv(link, rc);
 }
 
 static void on_connect_timeout(uv_timer_t *timer) {
