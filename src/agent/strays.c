@@ -92,6 +92,13 @@ static void stray_count(int proc_fd, const char *pid, const char *directory, con
     (void)snprintf(ret->directory, sizeof ret->directory, "%.511s", directory);
 }
 
+/* Any process can imitate the command line of a shim. Only those of our own user are believed. */
+static bool is_of_our_user(int proc_fd, const char *pid) {
+    char status[1024];
+    const char *uid = proc_load(proc_fd, pid, "status", status, sizeof status) ? strstr(status, "\nUid:") : NULL;
+    return uid && strtoul(uid + 5, NULL, 10) == getuid();
+}
+
 int strays_find(const struct store *s, const char *endpoint, struct strays *ret, struct err *err) {
     *ret = (struct strays){0};
     DIR *proc = opendir("/proc");
@@ -103,7 +110,7 @@ int strays_find(const struct store *s, const char *endpoint, struct strays *ret,
         if (e->d_name[0] < '1' || e->d_name[0] > '9') continue;
         if (!proc_load(dirfd(proc), e->d_name, "cmdline", line, sizeof line)) continue;
         const char *directory = shim_directory(line, sizeof line), *path = directory ? container_path(directory) : NULL;
-        if (!path) continue;
+        if (!path || !is_of_our_user(dirfd(proc), e->d_name)) continue;
         enum whose whose = shim_whose(s, dirfd(proc), e->d_name, path);
         if (whose == NOT_OURS) stray_count(dirfd(proc), e->d_name, directory, endpoint, ret);
         if (whose == COPIED)
