@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ALARMS_MAX        32
+#include "base/alarms.h"
+
+#define MERGED_MAX        (VIEWS_MAX * ALARMS_MAX + 32) /* those of every master, and those about the whole cluster */
 #define LAG_ALARM_ENTRIES 10000
 #define HEARD_MS          1000 /* a master runs if another one has heard it within this time */
 
@@ -93,8 +95,8 @@ static void members_merge(Conclave__Admin__Status *best, const struct views *v) 
 static void alarm_add(Conclave__Admin__Status *s, struct arena *arena, const char *code, const char *text,
                       const char *next) {
     Conclave__Admin__Alarm *a = arena_alloc(arena, sizeof *a);
-    if (!s->alarms) s->alarms = arena_alloc(arena, ALARMS_MAX * sizeof *s->alarms);
-    if (!a || !s->alarms || s->n_alarms == ALARMS_MAX) return;
+    if (!s->alarms) s->alarms = arena_alloc(arena, MERGED_MAX * sizeof *s->alarms);
+    if (!a || !s->alarms || s->n_alarms == MERGED_MAX) return;
     *a = (Conclave__Admin__Alarm)CONCLAVE__ADMIN__ALARM__INIT;
     a->code = (char *)code;
     a->text = arena_strndup(arena, text, strlen(text));
