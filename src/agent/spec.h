@@ -4,7 +4,7 @@
  * library.
  *
  *   The spec's body is "key=value" NUL "key=value" NUL ...
- *   The exit record's body is "KIND CODE OOM AT_MS TEXT" NUL.
+ *   The exit record's body is "KIND CODE OOM TIME TEXT" NUL.
  *
  * Neither file needs to survive a reboot, but an exit record that does is used. A torn one is refused, never guessed.
  * Pure. */

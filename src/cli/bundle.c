@@ -125,7 +125,7 @@ static void cluster_add(struct bundle *b, const struct survey *s) {
     struct findings found;
     const char *source = NULL; /* the leader, or else any master that answers */
     findings_make(doctor_checks, s, OUTPUT_TABLE, &found);
-    file_add(b, "doctor.txt", found.text.data, found.text.len);
+    file_add(b, "doctor.log", found.text.data, found.text.len);
     buf_done(&found.text);
     message_add(b, "status.json", &s->status->base);
     for (size_t i = 0; i < s->count; i++) {
@@ -141,10 +141,10 @@ static void journal_add(struct bundle *b) {
     static const char *const words[] = {"journalctl", "--unit=conclave-master",     "--lines=20000",
                                         "--quiet",    "--output=short-iso-precise", "--no-pager",
                                         NULL};
-    int fd = file_open(b, "master-journal.txt");
+    int fd = file_open(b, "master.log");
     if (fd < 0) return;
     if (!program_run(words, fd) || lseek(fd, 0, SEEK_END) <= 0)
-        (void)buf_append_str(&b->missing, "master-journal.txt: journalctl shows no conclave-master on this host\n");
+        (void)buf_append_str(&b->missing, "master.log: journalctl shows no conclave-master on this host\n");
     (void)close(fd);
 }
 
@@ -158,7 +158,7 @@ static void collect(struct bundle *b, const struct options *o) {
         (void)buf_printf(&b->missing, "everything about the cluster: %s\n", err.text);
     survey_done(&survey);
     journal_add(b);
-    file_add(b, "missing.txt", b->missing.data, b->missing.len);
+    file_add(b, "missing.log", b->missing.data, b->missing.len);
 }
 
 static int archive_write(struct bundle *b, const struct options *o, const char *file, int output, struct err *err) {

@@ -80,11 +80,11 @@ class Doctor:
         stop(self._cluster.masters[1])
         wait_until("503 at /ready", 30, lambda: self._probes() == [200, 200, 503, 503])
         equal(self._cluster.conclave("doctor").returncode, 3, "exit status")
-        check("NO_QUORUM" in self._bundle("minority.tar.gz")["doctor.txt"], "the bundle does not tell")
+        check("NO_QUORUM" in self._bundle("minority.tar.gz")["doctor.log"], "the bundle does not tell")
 
     def a_bundle_of_a_dead_cluster_says_what_is_missing(self) -> None:
         stop(self._cluster.masters[0])
-        check("everything about the cluster" in self._bundle("dead.tar.gz")["missing.txt"], "it does not")
+        check("everything about the cluster" in self._bundle("dead.tar.gz")["missing.log"], "it does not")
 
 
 if __name__ == "__main__":
