@@ -5,6 +5,7 @@ import { useErrorBoundary, useLayoutEffect } from 'preact/hooks';
 import { moment } from './lib/format.js';
 import { html, visible } from './lib/html.js';
 import { link, route } from './lib/route.js';
+import { loginNeeded, secret } from './lib/session.js';
 import { follow, lostAt, master, origin, origins, status } from './lib/stream.js';
 import { Notice, Title } from './parts/basics.js';
 import { dialog, open, toast } from './parts/dialog.js';
@@ -12,6 +13,7 @@ import { Find } from './parts/find.js';
 import { Leaderless } from './parts/leaderless.js';
 import { Frameworks } from './screens/frameworks.js';
 import { History } from './screens/history.js';
+import { Login, Logout } from './screens/login.js';
 import { Machine } from './screens/machine.js';
 import { Machines } from './screens/machines.js';
 import { Masters } from './screens/masters.js';
@@ -48,6 +50,10 @@ const Offline = () => lostAt.value > 0 && html`
       The page keeps trying. If you came through a tunnel or a proxy, open a master directly:
       ${origins().map((one) => html`${' '}<a href="${one}/${location.hash}">${one}</a>`)}
     </p>
+    ${secret && html`<p>
+      A browser asks no master whose certificate it has not accepted. Open each link once and accept it, or import the
+      cluster's CA.
+    </p>`}
   <//>`;
 
 const Header = ({ screen }) => html`
@@ -66,6 +72,7 @@ const Header = ({ screen }) => html`
     </nav>
     <${Connection} />
     <button onClick=${find} aria-keyshortcuts="/">Find<kbd class="wide" aria-hidden="true">/</kbd></button>
+    <${Logout} />
     <button class="theme" onClick=${switchTheme} aria-label="Switch between dark and light" title="Dark or light" />
   </header>`;
 
@@ -90,6 +97,7 @@ const Overlays = () => html`${dialog.value}<div class="toast" role="status">${to
 
 function Page() {
   const { screen, settings } = route.value;
+  if (loginNeeded.value) return html`<${Login} />`;
   return html`
     <${Header} screen=${screen} />
     <main tabindex="-1">

@@ -222,6 +222,7 @@ static int http_open(struct agent_process *a, struct err *err) {
     int rc = 0;
     for (int i = 0; i < LISTEN_TRIES; i++) {
         rc = http_server_open(a->net, &a->config.listen, &a->http_limits, api_handle, a, &a->http, err);
+        if (rc == 0) http_server_use_tls(a->http, a->tls);
         if (rc != ERR_IO) break;
         if (i == 0)
             log_event(LOG_WARN, "listen", "%s; trying again for %d s", err->text,

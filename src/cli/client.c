@@ -9,12 +9,14 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "cli/connection.h"
 #include "cli/interrupt.h"
 #include "wire/json.h"
 
-#define LEADER_MS    2000  /* for an answer that needs no work */
-#define LONG_READ_MS 65000 /* a master answers a long list within a minute, or says why not */
-#define CONNECT_MS   3000  /* a host that is off does not even refuse: then the next master is asked */
+#define LEADER_MS    2000    /* for an answer that needs no work */
+#define LONG_READ_MS 65000   /* a master answers a long list within a minute, or says why not */
+#define CONNECT_MS   3000    /* a host that is off does not even refuse: then the next master is asked */
+#define DOWNLOAD_MS  600000L /* masters pass files on at a limited rate */
 #define LINE_BYTES   (1u << 20)
 
 void answer_done(struct answer *a) {
@@ -28,21 +30,16 @@ static size_t on_body(char *data, size_t size, size_t n, void *ctx) {
 
 static CURL *easy_new(const char *host_port, const struct request *r, struct answer *a,
                       struct curl_slist **ret_headers) {
-    char url[8192];
-    CURL *easy = curl_easy_init();
-    CHECK(easy);
+    CURL *easy = connection_open(host_port, r->path, r->anonymous);
     *a = (struct answer){0};
     buf_init(&a->body, CLIENT_ANSWER_MAX);
-    (void)snprintf(url, sizeof url, "http://%s%s", host_port, r->path);
-    curl_easy_setopt(easy, CURLOPT_URL, url);
-    curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(easy, CURLOPT_PROXY, "");
-    curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)r->timeout_ms);
+    curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, r->download ? DOWNLOAD_MS : (long)r->timeout_ms);
+    curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, r->download ? 1L : 0L);
+    curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, (long)r->timeout_ms / 1000);
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)(r->timeout_ms < CONNECT_MS ? r->timeout_ms : CONNECT_MS));
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, a);
     curl_easy_setopt(easy, CURLOPT_PRIVATE, a);
-    curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http");
     curl_easy_setopt(easy, CURLOPT_FOLLOWLOCATION, r->follow ? 1L : 0L);
     curl_easy_setopt(easy, CURLOPT_MAXREDIRS, 5L);
     curl_easy_setopt(easy, CURLOPT_POSTREDIR, (long)CURL_REDIR_POST_ALL);
@@ -65,17 +62,23 @@ static void easy_finish(CURL *easy, CURLcode code, const char *host_port, struct
     curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
     curl_easy_getinfo(easy, CURLINFO_REDIRECT_URL, &next);
     curl_off_t connect = 0;
-    curl_easy_getinfo(easy, CURLINFO_CONNECT_TIME_T, &connect);
+    curl_easy_getinfo(easy, connection_get()->https ? CURLINFO_APPCONNECT_TIME_T : CURLINFO_CONNECT_TIME_T, &connect);
     a->sent = connect > 0 && code != CURLE_COULDNT_CONNECT && code != CURLE_COULDNT_RESOLVE_HOST;
-    struct curl_header *gone, *size;
+    struct curl_header *gone, *size, *unreachable;
     bool sized = curl_easy_header(easy, "Conclave-Size", 0, CURLH_HEADER, -1, &size) == CURLHE_OK;
     a->size = sized ? strtoull(size->value, NULL, 10) : UINT64_MAX;
     if (curl_easy_header(easy, "Conclave-Gone", 0, CURLH_HEADER, -1, &gone) == CURLHE_OK)
         a->gone = strtoull(gone->value, NULL, 10);
-    if (next && !strncmp(next, "http://", 7))
-        (void)snprintf(a->location, sizeof a->location, "%.*s", (int)strcspn(next + 7, "/"), next + 7);
-    if (code == CURLE_OK)
+    if (next && (next = strstr(next, "://")))
+        (void)snprintf(a->location, sizeof a->location, "%.*s", (int)strcspn(next + 3, "/"), next + 3);
+    if (curl_easy_header(easy, "Conclave-Unreachable", 0, CURLH_HEADER, -1, &unreachable) == CURLHE_OK) {
+        a->sent = false; /* the master of the admin socket could not reach the one that was asked */
+        (void)err_set(&a->err, ERR_CLOSED, "%s: %s", host_port, unreachable->value);
+    } else if (code == CURLE_OK)
         a->status = (int)status;
+    else if (code == CURLE_PEER_FAILED_VERIFICATION)
+        (void)err_set(&a->err, ERR_CLOSED, "%s: its certificate is not trusted; --ca names the cluster's CA",
+                      host_port);
     else
         (void)err_set(&a->err, code == CURLE_OPERATION_TIMEDOUT ? ERR_TIMEOUT : ERR_CLOSED, "%s: %s", host_port,
                       curl_easy_strerror(code));
@@ -133,12 +136,24 @@ void client_request_all(const struct options *o, const struct request *r, struct
     request_all(o, r, ret, NULL);
 }
 
+bool answer_refused(const struct answer *a, struct err *err) {
+    const char *text = a->body.len ? (const char *)a->body.data : "";
+    if (a->status != 401 && a->status != 403) return false;
+    if (connection_is_plain() && (a->status == 401 || memmem(text, a->body.len, "use https", 9)))
+        (void)err_set(err, ERR_FORBIDDEN,
+                      "this cluster needs credentials: run conclave login, or run this as root on a master's host");
+    else
+        (void)err_set(err, ERR_FORBIDDEN, "%.*s", (int)a->body.len, text);
+    return true;
+}
+
 /* Judges what a master's answer means for the cluster. Returns 0 for success, ERR_NO_QUORUM if another master may know
  * more, and otherwise the final error with its text. */
 static int answer_judge(const struct answer *a, const char *host_port, struct err *err) {
     int len = (int)(a->body.len < 240 ? a->body.len : 240);
     const char *text = len ? (const char *)a->body.data : "";
     if (a->status >= 200 && a->status < 300) return 0;
+    if (answer_refused(a, err)) return ERR_FORBIDDEN;
     if (a->status >= 300 && a->status < 400)
         return err_set(err, ERR_NO_QUORUM, "%s knows no leader; conclave status shows which masters run", host_port);
     if (a->status == 503 && len == (int)strlen("no quorum") && !strncmp(text, "no quorum", (size_t)len))
@@ -254,8 +269,10 @@ int client_leader(const struct options *o, unsigned timeout_ms, char ret[HOST_PO
     int rc = leader     ? 0
              : answered ? err_set(err, ERR_NO_QUORUM, "no master leads; conclave status shows which masters run")
                         : masters_silent(o, silence, err);
-    for (size_t i = 0; i < o->master_count; i++)
+    for (size_t i = 0; i < o->master_count; i++) {
+        if (rc && answer_refused(&answers[i], err)) rc = ERR_FORBIDDEN;
         answer_done(&answers[i]);
+    }
     return rc;
 }
 
@@ -286,6 +303,9 @@ int client_ask_leader(const struct options *o, const char *path, const ProtobufC
 
 int answer_message(const struct answer *a, const ProtobufCMessageDescriptor *type, struct arena *arena,
                    ProtobufCMessage **ret, struct err *err) {
-    if (a->status != 200) return err_set(err, ERR_IO, "the answer has HTTP status %d, not 200", a->status);
+    if (answer_refused(a, err)) return ERR_FORBIDDEN;
+    if (a->status != 200)
+        return err_set(err, ERR_IO, "the answer has HTTP status %d, not 200: %.*s", a->status, (int)a->body.len,
+                       a->body.len ? (const char *)a->body.data : "");
     return json_parse(type, a->body.data ? a->body.data : (const uint8_t *)"", a->body.len, arena, ret, err);
 }

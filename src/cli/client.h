@@ -23,6 +23,8 @@ struct answer {
 };
 
 void answer_done(struct answer *a);
+/* Whether the answer says that credentials or a right are missing. *err then says what to do. */
+bool answer_refused(const struct answer *a, struct err *err);
 
 struct request {
     const char *method;     /* "GET" */
@@ -30,7 +32,9 @@ struct request {
     const char *body;       /* JSON, or NULL */
     const char *headers[4]; /* additional headers; NULL ends them */
     unsigned timeout_ms;
-    bool follow; /* follow up to 5 redirects */
+    bool anonymous; /* by plain HTTP without credentials, to see whether an agent answers at all */
+    bool download;  /* the time limit is that for silence */
+    bool follow;    /* follow up to 5 redirects */
 };
 
 /* Sends the request to one HOST:PORT. Returns 0 when an answer of any status came. Otherwise returns the error, which

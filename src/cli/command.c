@@ -15,7 +15,10 @@
 
 #define SUGGESTIONS_MAX 5
 #define OF_THE_FILE     "Without a name it takes the services of compose.yaml."
-#define DEV_NODE        "NODE is leader, m1 to m3, or a1 to a3."
+#define RIGHTS                                                                                                         \
+    "A RIGHT is admin, operate, host, view, 'view ROLE' or 'run ROLE as USER,...'."                                    \
+    " The default role is *."
+#define DEV_NODE "NODE is leader, m1 to m3, or a1 to a3."
 
 /* By the noun of OPERATOR_COMMANDS: what they are about. */
 #define OPERAND_agent     "AGENT"
@@ -107,6 +110,24 @@ static const struct verb commands[] = {
     {"members", "replace", members_replace_main, "ID", .help = "add a new master, then remove an old one",
      .about = "ID is the old one. --peer HOST[:PORT] is required: the address of the new one."},
     {"members", "transfer", members_transfer_main, "[ID]", .help = "make another master the leader"},
+    {"login", NULL, login_main, "[HOST]", .help = "keep a secret for the commands that follow",
+     .about = "It asks for the secret, or reads it from the standard input. Scripts may set CONCLAVE_TOKEN instead.",
+     .like = "auth signin"},
+    {"logout", NULL, logout_main, .help = "forget that secret"},
+    {"user", "add", user_add_main, "NAME [RIGHT...]", .help = "add a person or a framework, and print its secret",
+     .about = RIGHTS "\nFrom the first principal on, every request needs credentials."},
+    {"user", "ls", user_ls_main, .help = "list the principals and their rights", .like = "users principals"},
+    {"user", "show", user_show_main, "[NAME]", .help = "show one principal, or who you are", .like = "whoami"},
+    {"user", "grant", user_grant_main, "NAME RIGHT [RIGHT...]", .help = "give rights", .about = RIGHTS},
+    {"user", "revoke", user_revoke_main, "NAME RIGHT [RIGHT...]", .help = "take rights away",
+     .about =
+         "'run ROLE' stands for all users of that role. The principal's streams end, also those of its frameworks."},
+    {"user", "token", user_token_main, "NAME", .help = "replace a principal's secret, and print the new one"},
+    {"user", "rm", user_rm_main, "NAME", .help = "remove a principal"},
+    {"user", "import", user_import_main, "FILE [RIGHT...]", .help = "add the principals of a Mesos credentials file",
+     .about = "Each gets the same rights. A secret under 20 characters is replaced by a new one, which is "
+              "printed.\n" RIGHTS},
+    {"audit", NULL, audit_main, "[PRINCIPAL]", .help = "show who made the last 1,000 changes"},
     {"config", "get", config_get_main, "[KEY]", .help = "show the cluster's configuration"},
     {"config", "set", config_set_main, "KEY VALUE",
      .help = "change one key of the configuration, or raise the feature level"},

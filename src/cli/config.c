@@ -14,7 +14,7 @@
 #include "conclave/admin.pb-c.h"
 #include "scheduler/state/config.h"
 
-/* The keys are CONFIG_KEYS, and two that are no number or have rules of their own. */
+/* The keys are CONFIG_KEYS, and some that are no number or have rules of their own. */
 static const struct key {
     const char *name, *what;
 } keys[] = {
@@ -22,6 +22,7 @@ static const struct key {
     CONFIG_KEYS(KEY_ROW)
 #undef KEY_ROW
         {"http_names", "further host names that the HTTP ports answer to: NAME,..."},
+    {"plain_http", "networks whose frameworks may send their secrets without TLS: 10.0.0.0/8,..."},
     {"level", "feature level, which every master's program must know; it only grows"},
 };
 #define KEY_COUNT (sizeof keys / sizeof *keys)
@@ -53,6 +54,10 @@ static void key_value(const Conclave__Admin__ClusterConfig *c, const char *key, 
         size_t at = 0;
         for (size_t i = 0; i < c->n_http_names && at < STATE_HTTP_NAMES_MAX; i++)
             at += (size_t)snprintf(ret + at, STATE_HTTP_NAMES_MAX - at, "%s%s", i ? "," : "", c->http_names[i]);
+        return;
+    }
+    if (!strcmp(key, "plain_http")) {
+        (void)snprintf(ret, STATE_HTTP_NAMES_MAX, "%s", c->plain_http ? c->plain_http : "");
         return;
     }
 #define KEY_VALUE(key_number, name, ...)                                                                               \
@@ -134,6 +139,14 @@ static bool body_make(const char *key, const char *value, struct buf *ret) {
             (void)buf_append_str(ret, *p == ',' ? "\",\"" : (char[]){*p, '\0'});
         (void)buf_append_str(ret, "\"]}");
         return true;
+    }
+    if (!strcmp(key, "plain_http")) {
+        struct err err;
+        if (config_check(&(Conclave__Log__Config){.plain_http = (char *)value}, &err)) {
+            (void)fail(&err);
+            return false;
+        }
+        return buf_printf(ret, "{\"plain_http\":\"%s\"}", value) == 0;
     }
     uint64_t number;
     if (!number_read(key, value, &number)) {

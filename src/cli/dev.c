@@ -14,10 +14,13 @@
 #include "agent/cgroup_base.h"
 #include "base/clock.h"
 #include "base/text_file.h"
+#include "base/whole_file.h"
 #include "cli/client.h"
 #include "cli/command.h"
+#include "cli/connection.h"
 #include "cli/print.h"
 #include "cli/status.h"
+#include "cli/user.h"
 #include "wire/resources_use.h"
 
 #define DEV_STOP_MS     10000
@@ -26,7 +29,7 @@
 struct dev {
     struct options o;
     const char *dir, *resources;
-    bool no_tls;
+    bool no_tls, access;
     struct dev_cluster cluster;
 };
 
@@ -157,6 +160,30 @@ static void address_tell(const struct options *o) {
     printf("\n");
 }
 
+#define SECRET_FILE "%s/tls/admin.token"
+
+/* The commands of conclave dev kill masters, so they cannot depend on one's socket. They use the secret of --access. */
+static void dev_connect(const struct dev_cluster *c) {
+    char path[600], secret[CREDENTIAL_SECRET_BYTES];
+    struct dev_tls_paths tls;
+    dev_tls_paths(c, &c->nodes[0], &tls);
+    (void)snprintf(path, sizeof path, SECRET_FILE, c->dir);
+    bool secured = text_file_read(AT_FDCWD, path, secret, sizeof secret) > 0;
+    connection_set(&(struct connection){.ca = secured ? tls.ca : NULL, .token = secret});
+}
+
+static int dev_access(const struct dev_cluster *c, struct err *err) {
+    char path[600], secret[CREDENTIAL_SECRET_BYTES];
+    struct options o = {0};
+    options_dev_masters(&o);
+    (void)snprintf(path, sizeof path, SECRET_FILE, c->dir);
+    int rc = user_create(&o, "admin", "person", "admin", secret, err);
+    if (rc == 0) rc = whole_file_write(path, 0600, secret, err);
+    if (rc == 0) fprintf(stderr, "The secret of the principal admin is in %s, beside ca.pem.\n", path);
+    dev_connect(c);
+    return rc;
+}
+
 static int dev_up(struct dev *d, const char *node) {
     (void)node;
     struct err err = {0};
@@ -166,6 +193,7 @@ static int dev_up(struct dev *d, const char *node) {
     if (d->resources) (void)snprintf(d->cluster.resources, sizeof d->cluster.resources, "%s", d->resources);
     rc = dev_tls(d, &err);
     if (rc == 0) rc = dev_start_all(d, &err);
+    if (rc == 0 && d->access && connection_is_plain()) rc = dev_access(&d->cluster, &err);
     if (rc) return fail(&err);
     uint64_t leader = leader_now(&d->cluster);
     char api[HOST_PORT_MAX];
@@ -329,6 +357,7 @@ static int dev_verb(int (*run)(struct dev *d, const char *node), int argc, char 
         {"dir", FLAG_STRING, &d.dir, 0, 300, false, "DIR", "the cluster's directory (~/.local/state/conclave/dev)"},
         {"resources", FLAG_STRING, &d.resources, 0, 100, false, "LIST",
          "of each agent; they divide the ports (" RESOURCES_AGENT_USUAL ")"},
+        {"access", FLAG_BOOL, &d.access, 0, 0, false, "", "add the principal admin, so that requests need credentials"},
         {"no-tls", FLAG_BOOL, &d.no_tls, 0, 0, false, "",
          "make a new cluster without certificates, whose links are plain"},
         {0}};
@@ -337,6 +366,7 @@ static int dev_verb(int (*run)(struct dev *d, const char *node), int argc, char 
     if (options_parse(table, &d.o, argc, argv, &rest, &code)) return code;
     default_dir(dir, sizeof dir);
     if (dev_load(d.dir ? d.dir : dir, &d.cluster, &err)) return fail(&err);
+    dev_connect(&d.cluster);
     return run(&d, rest < argc ? argv[rest] : NULL);
 }
 

@@ -104,7 +104,7 @@ static int masters_read(struct events *e, struct err *err) {
     for (size_t i = 0; i < masters || (masters > 0 && e->follow && e->answered); i++) {
         int rc = master_read(e, e->o.masters[i % masters], &why);
         if (e->ended || interrupted() || ferror(stdout)) return 0;
-        if (rc == ERR_INVALID) return err_set(err, rc, "%s", why.text);
+        if (rc == ERR_INVALID || rc == ERR_FORBIDDEN) return err_set(err, rc, "%s", why.text);
         if (e->failures++ == masters) fprintf(stderr, "conclave: note: no master answers; waiting for one\n");
         if (e->answered) interrupt_sleep_ms(RETRY_MS);
     }

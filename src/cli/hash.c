@@ -37,7 +37,7 @@ static size_t hash_ask(const struct hash_query *q, uint64_t index, Conclave__Adm
             answer_message(&answers[i], &conclave__admin__hash__descriptor, q->arena, &message, &err) == 0) {
             ret[i] = (Conclave__Admin__Hash *)message;
             answered++;
-        } else if (answers[i].status) {
+        } else if (answers[i].status && !answer_refused(&answers[i], &err)) {
             (void)err_set(&err, ERR_NOT_FOUND, "HTTP %d: %.*s", answers[i].status,
                           (int)(answers[i].body.len < 100 ? answers[i].body.len : 100),
                           answers[i].body.len ? (char *)answers[i].body.data : "");

@@ -2,9 +2,11 @@
 #include "cli/incarnation.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "cli/snapshot_info.h"
+#include "scheduler/state/principals.h"
 
 /* Returns the larger of number x step and before + step; a result above INCARNATION_POSITION_MAX means that none is
  * left. */
@@ -53,6 +55,9 @@ int incarnation_begin(struct state *state, const struct incarnation *next, const
     int rc = state_check(state, err);
     if (rc == 0) rc = snapshot_state_pack(state, &archive, err);
     if (rc) return rc;
+    if (state_access_on(state))
+        fprintf(stderr, "conclave: note: principals, rights and secrets that were revoked after this state are valid "
+                        "again. Check conclave user ls; an alarm stands until conclave user ls --confirm\n");
     *ret = archive;
     return 0;
 }

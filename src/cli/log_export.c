@@ -7,14 +7,32 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/rng.h"
 #include "cli/command.h"
 #include "cli/export_file.h"
 #include "cli/interrupt.h"
 #include "cli/log_lookup.h"
+#include "cli/log_redact.h"
 #include "cli/log_source.h"
+#include "consensus/log/entry.h"
+
+struct export {
+    struct export_writer *writer;
+    char salt[37]; /* "": nothing is redacted */
+    struct err *err;
+    int rc;
+};
 
 static bool on_entry(void *ctx, uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len) {
-    return !interrupted() && export_entry(ctx, index, term, type, data, len);
+    struct export *e = ctx;
+    struct buf redacted;
+    if (interrupted()) return false;
+    if (!*e->salt || type != LOG_ENTRY_COMMANDS) return export_entry(e->writer, index, term, type, data, len);
+    buf_init(&redacted, ENTRY_ENCODED_MAX);
+    e->rc = log_redact_entry(e->salt, index, data, len, &redacted, e->err);
+    bool written = e->rc == 0 && export_entry(e->writer, index, term, type, redacted.data, redacted.len);
+    buf_done(&redacted);
+    return written;
 }
 
 static int export_to(struct log_source *source, const struct log_filter *filter, FILE *out, struct err *err) {
@@ -35,8 +53,11 @@ static int export_to(struct log_source *source, const struct log_filter *filter,
     int rc = log_source_cluster_id(source, header.cluster_id, err);
     if (rc) return rc;
     export_begin(&w, out, &header);
+    struct export e = {.writer = &w, .err = err};
+    if (filter->redact) random_uuid(e.salt);
     /* The walk goes to what was asked for, not to what can be read, so that it reports damage. */
-    rc = log_source_entries(source, header.first, filter->to.index, on_entry, &w, err);
+    rc = log_source_entries(source, header.first, filter->to.index, on_entry, &e, err);
+    if (rc == 0) rc = e.rc;
     uint64_t written = w.entries;
     if (rc || interrupted()) { /* without its last line the file does not pass for a whole one */
         buf_done(&w.line);
@@ -74,6 +95,8 @@ int log_export_main(int argc, char **argv) {
                                  LOG_SOURCE_FLAGS(o),
                                  {"from", FLAG_STRING, &filter.from_text, 0, 64, false, "INDEX", "first entry"},
                                  {"to", FLAG_STRING, &filter.to_text, 0, 64, false, "INDEX", "last entry"},
+                                 {"redact", FLAG_BOOL, &filter.redact, 0, 0, false, "",
+                                  "leave out commands, environments, labels, messages and hashes"},
                                  {0}};
     struct err err = {0};
     struct log_source *source = NULL;

@@ -99,6 +99,8 @@ bool log_filter_match(const struct log_filter *f, const struct log_item *item) {
     struct log_subject s;
     if (log_position_before(item->index, item->n, &f->from) || log_position_after(item->index, item->n, &f->to))
         return false;
+    const char *principal = item->command ? item->command->principal : NULL;
+    if (f->principal && (!principal || strcmp(principal, f->principal))) return false;
     log_subject(item, &s);
     if (f->types && !list_has(f->types, s.type)) return false;
     if (f->task && !log_item_names_task(item, f->task)) return false;

@@ -25,8 +25,10 @@ bool log_position_before(uint64_t index, uint32_t n, const struct log_position *
 bool log_position_after(uint64_t index, uint32_t n, const struct log_position *p);
 
 struct log_filter {
-    const char *from_text, *to_text, *types, *task, *framework, *agent; /* values of the flags; NULL selects all */
+    const char *from_text, *to_text, *types, *task, *framework, *agent,
+        *principal; /* values of the flags; NULL selects all */
     struct log_position from, to;
+    bool redact;                             /* an export leaves secrets out (log_redact.h) */
     bool recent;                             /* the archive is read only if --from or --to is given */
     uint32_t framework_number, agent_number; /* 0 when not known */
 };
@@ -36,6 +38,7 @@ struct log_filter {
     {"from", FLAG_STRING, &(f).from_text, 0, 64, false, "MOMENT", "begin at INDEX[.N], a time in UTC, or an age: 3d"}, \
         {"to", FLAG_STRING, &(f).to_text, 0, 64, false, "MOMENT", "end with this moment, which is included"},          \
         {"type", FLAG_STRING, &(f).types, 0, 1000, false, "LIST", "only these types: task_report,accept,..."},         \
+        {"principal", FLAG_STRING, &(f).principal, 1, 64, false, "NAME", "only commands that this principal gave"},    \
         {"task", FLAG_STRING, &(f).task, 0, 255, false, "ID", "only commands about this task"},                        \
         {"framework", FLAG_STRING, &(f).framework, 0,                                                                  \
          255,         false,       "ID",           "only commands about this framework (id or #N)"},                   \

@@ -120,7 +120,7 @@ bool log_item_names_task(const struct log_item *item, const char *task_id) {
 }
 
 /* The messages of Mesos that commands carry as bytes, because apply does not look into them. */
-static const ProtobufCMessageDescriptor *message_held(const ProtobufCFieldDescriptor *field) {
+const ProtobufCMessageDescriptor *log_message_held(const ProtobufCFieldDescriptor *field) {
     static const struct {
         const ProtobufCMessageDescriptor *command;
         const char *field;
@@ -144,7 +144,7 @@ int log_item_json(const struct log_item *item, struct buf *ret) {
                      item->index, item->n, item->term, item->bytes);
     if (!item->command)
         (void)buf_append_str(ret, item->type == LOG_ENTRY_BARRIER ? "\"barrier\"" : "\"configuration\"");
-    else if (json_print_open(&item->command->base, JSON_ONLY_SET, message_held, ret))
+    else if (json_print_open(&item->command->base, JSON_ONLY_SET, log_message_held, ret))
         return ERR_LIMIT;
     (void)buf_append_byte(ret, '}');
     return ret->failed ? ERR_LIMIT : 0;

@@ -46,4 +46,7 @@ bool log_item_names_task(const struct log_item *item, const char *task_id);
  * {"position":...,"term":...,"bytes":...,"command":{...}}. The messages of Mesos in it appear as objects. */
 int log_item_json(const struct log_item *item, struct buf *ret);
 
+/* Returns the type of the Mesos message that a field of bytes holds, or NULL. */
+const ProtobufCMessageDescriptor *log_message_held(const ProtobufCFieldDescriptor *field);
+
 #endif

@@ -103,7 +103,7 @@ static int command_post(const struct options *o, const struct operation *op, con
 
 /* The link of a host that has just lost power still counts as connected, so the agent is asked itself. */
 static bool agent_answers(const Conclave__Admin__Agent *agent) {
-    const struct request request = {.method = "GET", .path = "/health", .timeout_ms = 3000};
+    const struct request request = {.method = "GET", .path = "/health", .anonymous = true, .timeout_ms = 3000};
     struct answer answer;
     if (!agent->connected) return false;
     bool answers = client_request(agent->http, &request, &answer) == 0;

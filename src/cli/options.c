@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/connection.h"
+#include "cli/login_file.h"
 #include "cli/print.h"
 #include "net/host_file.h"
 
@@ -29,11 +31,27 @@ static void masters_take(struct options *o, const struct address *list, size_t n
     o->master_count = n;
 }
 
-int options_masters_read(struct options *o, struct err *err) {
+/* What this user and this host know of clusters. */
+struct known {
+    struct login login;
+    struct address login_masters[MASTERS_MAX];
+    size_t login_n; /* 0: nobody has logged in */
+    struct host_cluster host;
+    struct err several; /* set if this host belongs to several clusters */
+};
+
+static void known_read(struct known *k) {
+    struct err err;
+    int rc = login_load(&k->login, &err);
+    if (rc == 0)
+        rc = address_list_parse(k->login.masters, MASTER_HTTP_PORT, ADDRESS_URL, k->login_masters, MASTERS_MAX,
+                                &k->login_n, &err);
+    if (rc && rc != ERR_NOT_FOUND) fprintf(stderr, "conclave: note: the login is not used: %s\n", err.text);
+    (void)host_files_read(getenv("CONCLAVE_RUN_DIR"), &k->host, &k->several);
+}
+
+static int masters_choose(struct options *o, const char *text, const struct known *k, struct err *err) {
     struct address list[MASTERS_MAX];
-    struct host_cluster host = {.master_n = 0};
-    struct err several;
-    const char *text = o->masters_text && *o->masters_text ? o->masters_text : getenv("CONCLAVE_MASTERS");
     size_t n;
     if (text && *text) {
         bool flag = text == o->masters_text;
@@ -41,24 +59,63 @@ int options_masters_read(struct options *o, struct err *err) {
         int rc = address_list_parse(text, MASTER_HTTP_PORT, ADDRESS_URL, list, MASTERS_MAX, &n, err);
         if (rc) return err_wrap(err, flag ? "--master" : "CONCLAVE_MASTERS");
         masters_take(o, list, n);
-        return 0;
+    } else if (k->login_n) {
+        o->masters_by = MASTERS_BY_LOGIN;
+        masters_take(o, k->login_masters, k->login_n);
+    } else if (k->host.master_n || k->several.code) { /* with several, commands that ask nobody go on */
+        o->masters_by = MASTERS_BY_HOST;
+        (void)snprintf(o->masters_why, sizeof o->masters_why, "%s", k->several.text);
+        masters_take(o, k->host.masters, k->host.master_n);
+    } else {
+        o->masters_by = MASTERS_BY_DEV;
+        options_dev_masters(o);
     }
-    o->masters_by = MASTERS_BY_HOST;
-    if (host_files_read(getenv("CONCLAVE_RUN_DIR"), &host, &several)) { /* commands that ask nobody go on */
-        (void)snprintf(o->masters_why, sizeof o->masters_why, "%s", several.text);
-        return 0;
-    }
-    masters_take(o, host.masters, host.master_n);
-    if (o->master_count > 0) return 0;
-    o->masters_by = MASTERS_BY_DEV;
-    options_dev_masters(o);
     return 0;
+}
+
+static bool masters_overlap(const struct options *o, const struct address *list, size_t n) {
+    char text[ADDRESS_TEXT_MAX];
+    for (size_t i = 0; i < n; i++)
+        for (size_t k = 0; k < o->master_count; k++)
+            if (!strcmp(address_format(&list[i], text), o->masters[k])) return true;
+    return false;
+}
+
+static const char *or_else(const char *text, const char *otherwise) {
+    return text && *text ? text : otherwise;
+}
+
+/* A login or a socket is used only for the cluster that it belongs to. */
+static void connection_choose(const struct options *o, bool https, const struct known *k) {
+    struct connection c = {.ca = or_else(o->ca, getenv("CONCLAVE_CA")),
+                           .token = or_else(getenv("CONCLAVE_TOKEN"), NULL),
+                           .socket = getenv("CONCLAVE_SOCKET"),
+                           .https = https};
+    if (masters_overlap(o, k->login_masters, k->login_n)) {
+        c.token = or_else(c.token, k->login.token);
+        if (k->login.has_ca) c.ca = or_else(c.ca, k->login.path);
+    }
+    if (*k->host.ca && masters_overlap(o, k->host.masters, k->host.master_n)) {
+        if (access(k->host.ca, R_OK) == 0) c.ca = or_else(c.ca, k->host.ca);
+        if (!c.token) c.socket = or_else(c.socket, k->host.socket);
+    }
+    connection_set(&c);
+}
+
+int options_masters_read(struct options *o, struct err *err) {
+    const char *text = or_else(o->masters_text, getenv("CONCLAVE_MASTERS"));
+    struct known known = {.login_n = 0};
+    known_read(&known);
+    int rc = masters_choose(o, text, &known, err);
+    if (rc == 0) connection_choose(o, text && strcasestr(text, "https://"), &known);
+    return rc;
 }
 
 int masters_silent(const struct options *o, const char *why, struct err *err) {
     static const char *const next[] = {
         [MASTERS_BY_FLAG] = "check --master, and whether the masters run",
         [MASTERS_BY_ENVIRONMENT] = "check CONCLAVE_MASTERS, and whether the masters run",
+        [MASTERS_BY_LOGIN] = "these are the masters of your conclave login; conclave logout forgets them",
         [MASTERS_BY_HOST] = "this host's cluster has masters that do not run, or cannot be reached",
     };
     if (o->master_count == 0) return err_set(err, ERR_NO_QUORUM, "%s; choose by --master", o->masters_why);

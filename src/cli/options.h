@@ -22,6 +22,7 @@ enum output { OUTPUT_TABLE, OUTPUT_JSON, OUTPUT_JSONL };
 enum masters_by {
     MASTERS_BY_FLAG,        /* --master */
     MASTERS_BY_ENVIRONMENT, /* CONCLAVE_MASTERS */
+    MASTERS_BY_LOGIN,       /* conclave login */
     MASTERS_BY_HOST,        /* masters and agents that run on this host: net/host_file.h */
     MASTERS_BY_DEV          /* nobody: they would be those of conclave dev */
 };
@@ -31,6 +32,7 @@ struct options {
     bool json;               /* --json */
     enum output output;
     const char *masters_text; /* value of --master */
+    const char *ca;           /* value of --ca */
     enum masters_by masters_by;
     char masters[MASTERS_MAX][HOST_PORT_MAX];
     size_t master_count;     /* 0: this host belongs to several clusters, and ... */
@@ -42,6 +44,7 @@ struct options {
 /* The first rows in the table of a command with options: OPTION_FLAGS(o), then its own, then {0}. */
 #define OPTION_FLAGS(o)                                                                                                \
     {"output,o", FLAG_STRING, &(o).output_text, 0, 8, false, "FORMAT", "table, wide (with all columns), json, jsonl"}, \
+        {"ca", FLAG_STRING, &(o).ca, 0, 3000, false, "FILE", "use HTTPS, and trust the masters of this CA"},           \
         {"json", FLAG_BOOL, &(o).json, 0, 0, false, "", "the same as -o json"}, {                                      \
         "master", FLAG_STRING, &(o).masters_text, 0, 2000, false, "LIST",                                              \
             "HOST[:PORT],... of the masters; default: CONCLAVE_MASTERS, then the cluster of this host"                 \
@@ -50,7 +53,7 @@ struct options {
 /* Reads argv by the table and fills the options. Returns 0 with the operands in argv[*ret_rest..argc), as many as the
  * table of commands says. Otherwise help or an error was printed, and *ret_exit is the exit status. */
 int options_parse(const struct flag *table, struct options *o, int argc, char **argv, int *ret_rest, int *ret_exit);
-/* Finds the masters as `enum masters_by` says. options_parse does this too. */
+/* Finds the masters as `enum masters_by` says, and chooses the connection. options_parse does this too. */
 int options_masters_read(struct options *o, struct err *err);
 /* Sets the masters to those of conclave dev. */
 void options_dev_masters(struct options *o);

@@ -106,6 +106,7 @@ static void value_text(const struct record_field *field, const struct record_val
         break;
     case FIELD_TEXT:
     case FIELD_HTTP_NAMES:
+    case FIELD_NETWORKS:
     case FIELD_TASK_ID:
     case FIELD_TASK_NAME:
     case FIELD_REASON_TEXT:
@@ -143,7 +144,7 @@ static void value_text(const struct record_field *field, const struct record_val
 
 void record_id(const struct record *record, struct buf *ret) {
     for (const struct record_field *f = record_fields(record->kind); f->number; f++) {
-        if (strcmp(f->name, record->kind == RECORD_SERVICE ? "name" : "id") != 0 ||
+        if (strcmp(f->name, record->kind == RECORD_SERVICE || record->kind == RECORD_PRINCIPAL ? "name" : "id") != 0 ||
             (f->kind != FIELD_TEXT && f->kind != FIELD_TASK_ID))
             continue;
         struct record_value value = value_of(record, f);

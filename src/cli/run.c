@@ -23,6 +23,7 @@
 #include "base/rng.h"
 #include "cli/client.h"
 #include "cli/command.h"
+#include "cli/connection.h"
 #include "cli/interrupt.h"
 #include "cli/run.h"
 #include "cli/service_put.h"
@@ -191,8 +192,9 @@ static void output_copy(struct run *r) {
     struct err err;
     if (!r->launched || r->copied || !t->framework_id[0]) return;
     r->copied =
-        task_logs_copy(r->agent_http, t->framework_id, t->name, "stdout", &r->out, stdout, &err) == 0 && r->ended;
-    (void)task_logs_copy(r->agent_http, t->framework_id, t->name, "stderr", &r->err, stderr, &err);
+        task_logs_copy(t->leader, r->agent_http, t->framework_id, t->name, "stdout", &r->out, stdout, &err) == 0 &&
+        r->ended;
+    (void)task_logs_copy(t->leader, r->agent_http, t->framework_id, t->name, "stderr", &r->err, stderr, &err);
 }
 
 static void on_update(struct run *r, const Mesos__V1__TaskStatus *s) {
@@ -269,13 +271,7 @@ static size_t on_stream_body(char *data, size_t size, size_t n, void *ctx) {
 }
 
 static CURL *stream_open(struct run *r, const char *body, struct curl_slist *headers) {
-    char url[256];
-    CURL *easy = curl_easy_init();
-    CHECK(easy);
-    (void)snprintf(url, sizeof url, "http://%s/api/v1/scheduler", r->task.leader);
-    curl_easy_setopt(easy, CURLOPT_URL, url);
-    curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(easy, CURLOPT_PROXY, "");
+    CURL *easy = connection_open(r->task.leader, "/api/v1/scheduler", false);
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, 2000L);
     curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(easy, CURLOPT_POSTFIELDS, body);
@@ -325,6 +321,11 @@ static void stream_read(struct run *r) {
 
 /* ---- the command line ---- */
 
+static const char *last_take(struct service_flags *flags, const char *flag) {
+    const struct flag_list values = service_flags_take(flags, flag);
+    return values.count ? values.items[values.count - 1] : NULL;
+}
+
 /* Returns true if the task is to run here. Otherwise the command is over, and *ret_exit is its exit status. */
 static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
     static struct service_put p;
@@ -355,6 +356,8 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
         return false;
     }
     r->task.variables = service_flags_take(&p.flags, "env,e");
+    r->task.user = last_take(&p.flags, "user,u");
+    r->task.role = last_take(&p.flags, "role");
     const char *flag = service_flags_first(&p.flags);
     int rc = stays  ? err_set(&err, ERR_INVALID, "--%s is only for a command without --name and -d",
                              seconds ? "timeout" : "host")
@@ -417,6 +420,9 @@ static int run_loop(struct run *r) {
         if (client_leader(&r->o, RUN_ASK_MS, r->task.leader, &err) == 0) {
             stream_read(r);
             no_leader_until = clock_mono_ms() + RUN_LEADER_MS;
+        } else if (err.code == ERR_FORBIDDEN) {
+            (void)fail(&err);
+            return EXIT_NO_STATUS;
         } else if (r->stop == RUN_SIGNAL || interrupted() || clock_mono_ms() > no_leader_until) {
             run_watch(r);
             return run_leaderless(r);

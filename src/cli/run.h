@@ -11,6 +11,7 @@
 struct run_task {
     char *const *words; /* the command: a line for the shell, or a program and its arguments */
     int word_count;
+    const char *user, *role;    /* NULL: the caller, and the default role */
     struct flag_list variables; /* KEY=VALUE, or KEY for the caller's value */
     char name[64];              /* of the framework and of its task */
     char framework_id[256];     /* "" until subscribed */

@@ -35,7 +35,8 @@ void run_subscribe_body(const struct run_task *t, struct buf *ret) {
     json_key(&w, "framework_info");
     json_begin_object(&w);
     json_key(&w, "user");
-    json_string(&w, options_user());
+    json_string(&w, t->user ? t->user : options_user());
+    if (t->role) json_key(&w, "role"), json_string(&w, t->role);
     json_key(&w, "name");
     json_string(&w, t->name);
     json_key(&w, "failover_timeout");

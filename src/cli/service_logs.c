@@ -59,7 +59,8 @@ static int file_ask(const struct logs *l, const struct source *s, size_t stream,
     (void)buf_append_str(&path, "&framework=");
     url_component(l->framework, &path);
     CHECK(buf_append_byte(&path, '\0') == 0);
-    const struct request request = {.method = "GET", .path = (const char *)path.data, .timeout_ms = 30000};
+    const struct request request = {
+        .method = "GET", .path = (const char *)path.data, .timeout_ms = 30000, .download = true};
     int rc = client_ask(&l->c->o, &request, ret, &l->c->err);
     buf_done(&path);
     return rc;

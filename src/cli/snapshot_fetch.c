@@ -43,6 +43,8 @@ int snapshots_fetch(const struct options *o, struct archive_row ret[ARCHIVE_DIRE
         if (client_request(o->masters[i], &request, &answer) == 0 && answer.status == 200) {
             *ret_master = i;
             rc = rows_take(&answer, ret, ret_n, err);
+        } else if (answer_refused(&answer, err)) {
+            rc = ERR_FORBIDDEN;
         } else if (answer.status == 0) {
             rc = err_set(err, ERR_NO_QUORUM, "%s", answer.err.text);
         } else {

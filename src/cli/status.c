@@ -166,6 +166,8 @@ static void status_print(const Conclave__Admin__Status *s, struct arena *arena) 
     status_print_tasks(s, true, "; ended so far: ");
     printf("\n\n");
     status_print_members(s);
+    for (size_t i = 0; i < s->n_notes; i++)
+        printf("%snote: %s\n", i ? "" : "\n", s->notes[i]);
     for (size_t i = 0; i < s->n_alarms; i++)
         printf("%s%s: %s\n  next: %s\n", i ? "" : "\n", s->alarms[i]->code, s->alarms[i]->text, s->alarms[i]->next);
 }
@@ -189,5 +191,5 @@ int status_main(int argc, char **argv) {
         code = status_exit(s);
     }
     arena_done(&arena);
-    return code == 1 ? EXIT_NO_QUORUM : code;
+    return code == 1 && err.code != ERR_FORBIDDEN ? EXIT_NO_QUORUM : code;
 }

@@ -89,6 +89,7 @@ static void changes_make(struct history *h, const struct watched *w, const struc
 
 static void event_table(const Conclave__Tools__TaskEvent *e) {
     printf("%-14s term %-4" PRIu64 " leader %-3" PRIu64 " %s  %s", e->position, e->term, e->leader, e->wall, e->type);
+    if (e->principal && *e->principal) printf(" by %s", e->principal);
     if (e->outcome && strcmp(e->outcome, "ok") != 0) printf("  [%s]", e->outcome);
     if (e->reason) {
         (void)fputs("  ", stdout);

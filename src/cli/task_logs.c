@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "cli/client.h"
 #include "cli/command.h"
+#include "cli/connection.h"
 #include "cli/interrupt.h"
 #include "cli/lookup.h"
 #include "cli/plain.h"
@@ -18,23 +19,26 @@
 #define LIMIT_ALL "10000000" /* the newest task of an id is the last one of the list */
 #define COPY_MS   200        /* between looks for new output, with --follow */
 #define STATE_MS  1000       /* between looks whether the task has ended */
-#define SILENT_MS 30000      /* without an answer of its agent, until it gives up */
+#define LEADER_MS 3000
+#define SILENT_MS 30000 /* without an answer of its agent, until it gives up */
 
 /* Uses the download endpoint, because /files/read answers text only. ERR_BUSY: the file begins anew. */
-static int download(const char *agent_http, const char *framework_id, const char *task_id, const char *file,
+static int download(const char *server, const char *framework_id, const char *task_id, const char *file,
                     struct output_copy *at, FILE *out, struct err *err) {
     struct buf path;
     struct answer answer;
-    if (!agent_http || !*agent_http) return err_set(err, ERR_NOT_FOUND, "the address of the task's agent is not known");
+    if (!server || !*server) return err_set(err, ERR_NOT_FOUND, "the address of the task's agent is not known");
+    bool direct = connection_is_plain();
     buf_init(&path, 8192);
-    (void)buf_append_str(&path, "/files/download?path=/frameworks/");
+    (void)buf_append_str(&path,
+                         direct ? "/files/download?path=/frameworks/" : "/conclave/v1/files/download?framework=");
     url_component(framework_id, &path);
-    (void)buf_append_str(&path, "/executors/");
+    (void)buf_append_str(&path, direct ? "/executors/" : "&task=");
     url_component(task_id, &path);
-    (void)buf_printf(&path, "/runs/latest/%s&offset=%" PRIu64, file, at->offset);
+    (void)buf_printf(&path, "%s%s&offset=%" PRIu64, direct ? "/runs/latest/" : "&path=", file, at->offset);
     (void)buf_append_byte(&path, '\0');
-    const struct request request = {.method = "GET", .path = (char *)path.data, .timeout_ms = 10000};
-    int rc = path.failed ? ERR_LIMIT : client_request(agent_http, &request, &answer);
+    const struct request request = {.method = "GET", .path = (char *)path.data, .timeout_ms = 10000, .download = true};
+    int rc = path.failed ? ERR_LIMIT : client_request(server, &request, &answer);
     buf_done(&path);
     if (rc == ERR_LIMIT) return err_set(err, ERR_INVALID, "the id of the task or framework is too long");
     at->missing = answer.status == 404;
@@ -43,8 +47,11 @@ static int download(const char *agent_http, const char *framework_id, const char
                       answer.err.text);
     } else if (answer.status == 404) {
         rc = 0;
+    } else if (answer_refused(&answer, err)) {
+        rc = ERR_FORBIDDEN;
     } else if (answer.status != 200) {
-        rc = err_set(err, ERR_IO, "%s: HTTP %d", agent_http, answer.status);
+        rc = err_set(err, ERR_IO, "%s: HTTP %d: %.*s", server, answer.status, (int)answer.body.len,
+                     answer.body.len ? (const char *)answer.body.data : "");
     } else if (answer.size < at->offset) {
         (void)fprintf(stderr,
                       "conclave: note: the task's %s was emptied, so lines may be missing; >/dev/%s does that, and "
@@ -67,10 +74,12 @@ static int download(const char *agent_http, const char *framework_id, const char
     return rc;
 }
 
-int task_logs_copy(const char *agent_http, const char *framework_id, const char *task_id, const char *file,
-                   struct output_copy *at, FILE *out, struct err *err) {
-    int rc = download(agent_http, framework_id, task_id, file, at, out, err);
-    return rc == ERR_BUSY ? download(agent_http, framework_id, task_id, file, at, out, err) : rc;
+/* With credentials the file comes through `master`, so that no agent ever sees the secret. */
+int task_logs_copy(const char *master, const char *agent_http, const char *framework_id, const char *task_id,
+                   const char *file, struct output_copy *at, FILE *out, struct err *err) {
+    const char *server = connection_is_plain() ? agent_http : master;
+    int rc = download(server, framework_id, task_id, file, at, out, err);
+    return rc == ERR_BUSY ? download(server, framework_id, task_id, file, at, out, err) : rc;
 }
 
 /* Finds the newest task of that id, or the one whose id begins so. `framework` may be NULL. */
@@ -105,6 +114,7 @@ static int task_lookup(const struct options *o, const char *task_id, const char 
 struct following {
     const struct options *o;
     const Conclave__Admin__Task *task;
+    char master[HOST_PORT_MAX]; /* through which the file comes; "": none is chosen */
     const char *file;
     struct output_copy at;
 };
@@ -122,7 +132,12 @@ static bool has_ended(const struct following *f) {
 }
 
 static int copy(struct following *f, struct err *err) {
-    return task_logs_copy(f->task->agent_http, f->task->framework, f->task->id, f->file, &f->at, stdout, err);
+    int rc = *f->master || connection_is_plain() ? 0 : client_leader(f->o, LEADER_MS, f->master, err);
+    if (rc == 0)
+        rc = task_logs_copy(f->master, f->task->agent_http, f->task->framework, f->task->id, f->file, &f->at, stdout,
+                            err);
+    if (rc) *f->master = '\0';
+    return rc;
 }
 
 /* Copies until the task has ended or a signal comes. */
@@ -134,7 +149,7 @@ static int follow(struct following *f, struct err *err) {
         int rc = copy(f, err);
         if (rc == 0) answered_ms = now;
         if (interrupted() || (rc == 0 && ended)) return 0;
-        if (rc && now > answered_ms + SILENT_MS) return rc;
+        if (rc == ERR_FORBIDDEN || (rc && now > answered_ms + SILENT_MS)) return rc;
         if (!ended && now >= state_ms) { /* what it wrote until then is copied once more */
             ended = has_ended(f);
             state_ms = now + STATE_MS;

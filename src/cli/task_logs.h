@@ -17,7 +17,7 @@ struct output_copy { /* how far one file was copied */
 
 /* Copies `file` ("stdout" or "stderr") of the task's sandbox to `out`, from where `at` says, and updates that. A
  * file that does not exist yet counts as empty. If the agent has deleted old output, a note on stderr says how much. */
-int task_logs_copy(const char *agent_http, const char *framework_id, const char *task_id, const char *file,
-                   struct output_copy *at, FILE *out, struct err *err);
+int task_logs_copy(const char *master, const char *agent_http, const char *framework_id, const char *task_id,
+                   const char *file, struct output_copy *at, FILE *out, struct err *err);
 
 #endif

@@ -46,23 +46,19 @@ static bool parse_port(const char *text, size_t len, unsigned flags, uint16_t *r
 }
 
 /* Reduces "http://HOST:PORT/" to what is between. What follows is no HOST:PORT, and refused as that. */
-static int url_strip(const char **text, size_t *len, struct err *err) {
-    static const char scheme[] = "http://", secure[] = "https://";
-    int shown = *len > 80 ? 80 : (int)*len;
-    if (*len >= strlen(secure) && !strncasecmp(*text, secure, strlen(secure)))
-        return err_set(err, ERR_INVALID, "'%.*s': masters do not speak HTTPS yet; write http://", shown, *text);
-    if (*len < strlen(scheme) || strncasecmp(*text, scheme, strlen(scheme)) != 0) return 0;
+static void url_strip(const char **text, size_t *len) {
+    const char *scheme = strncasecmp(*text, "https:", 6) ? "http://" : "https://";
+    if (*len < strlen(scheme) || strncasecmp(*text, scheme, strlen(scheme)) != 0) return;
     *text += strlen(scheme);
     *len -= strlen(scheme);
     if (*len > 0 && (*text)[*len - 1] == '/') (*len)--;
-    return 0;
 }
 
 /* One address in text[0..len). */
 static int parse_span(const char *text, size_t len, uint16_t default_port, unsigned flags, struct address *ret,
                       struct err *err) {
     struct address a = {.port = default_port};
-    if ((flags & ADDRESS_URL) && url_strip(&text, &len, err)) return ERR_INVALID;
+    if (flags & ADDRESS_URL) url_strip(&text, &len);
     int shown = len > 80 ? 80 : (int)len;
     bool brackets = len > 0 && text[0] == '[';
     const char *host = text + (brackets ? 1 : 0);
@@ -128,6 +124,13 @@ const char *address_format(const struct address *a, char out[ADDRESS_TEXT_MAX]) 
     bool v6 = strchr(a->host, ':') != NULL;
     (void)snprintf(out, ADDRESS_TEXT_MAX, "%s%s%s:%u", v6 ? "[" : "", a->host, v6 ? "]" : "", a->port);
     return out;
+}
+
+bool address_is_loopback(const struct address *a) {
+    struct in6_addr ip;
+    if (inet_pton(AF_INET, a->host, &ip) == 1) return ip.s6_addr[0] == 127;
+    if (inet_pton(AF_INET6, a->host, &ip) != 1) return false;
+    return IN6_IS_ADDR_LOOPBACK(&ip) || (IN6_IS_ADDR_V4MAPPED(&ip) && ip.s6_addr[12] == 127);
 }
 
 int address_to_sockaddr(const struct address *a, struct sockaddr_storage *ret, struct err *err) {

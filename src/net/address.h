@@ -4,6 +4,7 @@
 #ifndef CONCLAVE_NET_ADDRESS_H
 #define CONCLAVE_NET_ADDRESS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/socket.h>
@@ -37,6 +38,8 @@ int address_list_parse(const char *text, uint16_t default_port, unsigned flags, 
 /* Writes "host:port" ("[host]:port" for IPv6) and returns `out`. */
 const char *address_format(const struct address *a, char out[ADDRESS_TEXT_MAX]);
 
+/* Whether it is a numeric address of the loopback network. */
+bool address_is_loopback(const struct address *a);
 /* The socket address of a numeric `a`; ERR_INVALID for a name. */
 int address_to_sockaddr(const struct address *a, struct sockaddr_storage *ret, struct err *err);
 /* The numeric address in `sa`; an unknown family gives the host "?" and port 0. */

@@ -20,7 +20,8 @@
 
 #define HEAD        "conclave 1\n"
 #define FILE_BYTES  8192 /* MASTERS_MAX addresses fit */
-#define PATH_BYTES  4096
+#define PATH_BYTES  HOST_PATH_BYTES
+#define SOCKET      ".sock"
 #define FILES_MAX   1024 /* of a directory are looked at */
 #define UNSAFE_S    60   /* an unfinished file of this age is nobody's */
 #define DIRECTORIES 2
@@ -31,6 +32,7 @@ struct host_file {
     char path[PATH_BYTES]; /* "": none was written */
     char text[FILE_BYTES]; /* what it says */
     int fd;                /* holds the lock; -1: none */
+    const char *ca;
     bool failed;
 };
 
@@ -65,6 +67,13 @@ static bool is_host_file(int fd) {
     return read(fd, head, sizeof head) == (ssize_t)sizeof head && memcmp(head, HEAD, sizeof head) == 0;
 }
 
+static void file_remove(int dir_fd, const char *name) {
+    char socket[PATH_BYTES];
+    (void)snprintf(socket, sizeof socket, "%s" SOCKET, name);
+    (void)unlinkat(dir_fd, socket, 0);
+    (void)unlinkat(dir_fd, name, 0);
+}
+
 /* Removes what killed processes left. A file that is being made has a dot and no lock for a moment. */
 static void left_remove(const char *path) {
     DIR *dir = opendir(path);
@@ -75,7 +84,7 @@ static void left_remove(const char *path) {
         if (fd < 0) continue;
         if (fstat(fd, &status) == 0 && S_ISREG(status.st_mode) && is_host_file(fd) &&
             (e->d_name[0] != '.' || status.st_mtime + UNSAFE_S < time(NULL)) && flock(fd, LOCK_EX | LOCK_NB) == 0)
-            (void)unlinkat(dirfd(dir), e->d_name, 0);
+            file_remove(dirfd(dir), e->d_name);
         (void)close(fd);
     }
     if (dir) (void)closedir(dir);
@@ -121,6 +130,7 @@ void host_file_tell(struct host_file *f, const uint8_t cluster_id[16], const cha
     if (f->failed || !*masters || (f->directory && !*f->directory)) return;
     hex16_text(cluster_id, id);
     int n = snprintf(text, sizeof text, HEAD "cluster %s\nmasters %s\n", id, masters);
+    if (f->ca && n < FILE_BYTES) n += snprintf(text + n, sizeof text - (size_t)n, "ca %s\n", f->ca);
     if (n >= FILE_BYTES || !strcmp(text, f->text)) return;
     if (f->path[0] ? replace(f, f->path, text) : place(f, text)) {
         memcpy(f->text, text, sizeof text);
@@ -130,6 +140,14 @@ void host_file_tell(struct host_file *f, const uint8_t cluster_id[16], const cha
     log_event(LOG_INFO, "host_file",
               "%s: commands on this host do not find the cluster by themselves; --run-dir names another directory",
               strerror(errno));
+}
+
+void host_file_set_ca(struct host_file *f, const char *path) {
+    f->ca = path;
+}
+
+bool host_file_socket(const struct host_file *f, char ret[HOST_PATH_BYTES]) {
+    return f->path[0] && snprintf(ret, PATH_BYTES, "%s" SOCKET, f->path) < PATH_BYTES;
 }
 
 void host_file_free(struct host_file *f) {
@@ -157,6 +175,8 @@ int host_file_parse(char *text, struct host_cluster *ret, struct err *err) {
     if (strncmp(text, HEAD, strlen(HEAD)) != 0) return err_set(err, ERR_INVALID, "another version wrote it");
     char *at = text + strlen(HEAD);
     const char *id = line_take(&at, "cluster"), *masters = id ? line_take(&at, "masters") : NULL;
+    const char *ca = line_take(&at, "ca");
+    if (ca) (void)snprintf(c.ca, sizeof c.ca, "%s", ca);
     if (!masters || *at || !hex16_parse(id, c.cluster_id)) return err_set(err, ERR_INVALID, "it is damaged");
     int rc = address_list_parse(masters, 0, 0, c.masters, MASTERS_MAX, &c.master_n, err);
     if (rc == 0) *ret = c;
@@ -183,6 +203,8 @@ static int merge(struct host_cluster *all, const struct host_cluster *one, struc
         return err_set(err, ERR_EXISTS,
                        "processes of two clusters run on this host: one has the master %.80s, one %.80s",
                        address_format(&all->masters[0], a), address_format(&one->masters[0], b));
+    if (!*all->ca) memcpy(all->ca, one->ca, sizeof all->ca);
+    if (!*all->socket) memcpy(all->socket, one->socket, sizeof all->socket);
     for (size_t i = 0; i < one->master_n; i++) {
         bool there = false;
         for (size_t k = 0; k < all->master_n; k++)
@@ -199,8 +221,12 @@ int host_files_read(const char *given, struct host_cluster *ret, struct err *err
     for (int i = 0; all.master_n == 0 && i < DIRECTORIES && directory_nth(given, i, directory); i++) {
         DIR *dir = opendir(directory);
         const struct dirent *e;
-        for (int looked = 0; rc == 0 && dir && looked < FILES_MAX && (e = readdir(dir)); looked++)
-            if (e->d_name[0] != '.' && file_read(dirfd(dir), e->d_name, &one)) rc = merge(&all, &one, err);
+        for (int looked = 0; rc == 0 && dir && looked < FILES_MAX && (e = readdir(dir)); looked++) {
+            if (e->d_name[0] == '.' || !file_read(dirfd(dir), e->d_name, &one)) continue;
+            int n = snprintf(one.socket, sizeof one.socket, "%s/%s" SOCKET, directory, e->d_name);
+            if (n >= PATH_BYTES || access(one.socket, W_OK)) *one.socket = '\0';
+            rc = merge(&all, &one, err);
+        }
         if (dir) (void)closedir(dir);
     }
     if (rc == 0) *ret = all;

@@ -5,9 +5,10 @@
  *   conclave 1
  *   cluster HEX32
  *   masters HOST:PORT,...        HTTP
+ *   ca PATH                      only if requests need credentials
  *
  * The process holds a lock (flock) on its file, and removes it at its end. A file without a lock was left by a process
- * that was killed. Nobody reads that, and the next process removes it. */
+ * that was killed. Nobody reads that, and the next process removes it. A master's admin socket is FILE.sock. */
 #ifndef CONCLAVE_NET_HOST_FILE_H
 #define CONCLAVE_NET_HOST_FILE_H
 
@@ -22,6 +23,8 @@
             "where commands on this host find the cluster (/run/conclave); empty: nowhere"                             \
     }
 
+#define HOST_PATH_BYTES 4096
+
 struct host_file; /* opaque */
 
 /* `directory` is the value of --run-dir, or NULL for the default. `who` begins the file's name. Writes nothing yet. */
@@ -29,6 +32,10 @@ struct host_file *host_file_new(const char *directory, const char *who);
 /* Writes the file, unless it says the same already. `masters` is a list with commas. If that fails the log says so
  * once, because commands can be given --master. */
 void host_file_tell(struct host_file *f, const uint8_t cluster_id[16], const char *masters);
+/* From the next host_file_tell on, the file names this CA. NULL: requests need no credentials. Borrowed. */
+void host_file_set_ca(struct host_file *f, const char *path);
+/* Writes where the admin socket belongs. False: no file has been written. */
+bool host_file_socket(const struct host_file *f, char ret[HOST_PATH_BYTES]);
 /* Removes the file. NULL is allowed. */
 void host_file_free(struct host_file *f);
 
@@ -36,6 +43,8 @@ struct host_cluster {
     uint8_t cluster_id[16];
     struct address masters[MASTERS_MAX];
     size_t master_n;
+    char ca[HOST_PATH_BYTES];     /* "": requests need no credentials */
+    char socket[HOST_PATH_BYTES]; /* of a master, if this user may open it; else "" */
 };
 /* Reads the text of one file, which it changes. ERR_INVALID: it is no such file. Pure. */
 int host_file_parse(char *text, struct host_cluster *ret, struct err *err);

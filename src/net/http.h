@@ -42,6 +42,7 @@
 #include "base/err.h"
 #include "net/address.h"
 #include "net/net.h"
+#include "net/tls.h"
 
 struct http_server;
 struct http_exchange;
@@ -66,6 +67,12 @@ struct http_request {
     const char *peer; /* "127.0.0.1:4711" */
     unsigned minor;   /* of HTTP/1.x: 0 or 1 */
     bool keep_alive;  /* the connection will serve another request */
+    bool secure;      /* it came over TLS */
+    bool loopback;    /* from a loopback address */
+    bool local;       /* over the Unix socket, from the user `uid` */
+    uint32_t uid;
+    struct tls_identity identity; /* in the client's certificate; TLS_NOBODY: it showed none */
+    void *note;                   /* http_request_note, or NULL */
 };
 
 struct http_limits {
@@ -109,6 +116,12 @@ int http_server_open(struct net *net, const struct address *address, const struc
                      void (*handler)(void *ctx, const struct http_request *request), void *ctx,
                      struct http_server **ret_server, struct err *err);
 
+/* Answers HTTPS beside HTTP, on the same port. `tls` is borrowed until the server has closed. */
+void http_server_use_tls(struct http_server *server, struct tls *tls);
+/* Also listens on a new Unix socket, which its owner and `group` may open. The group need not exist. ERR_IO. */
+int http_server_listen_local(struct http_server *server, const char *path, const char *group, struct err *err);
+/* Cuts every stream with a note for which `keep` returns false. */
+void http_server_review(struct http_server *server, bool (*keep)(void *ctx, const void *note), void *ctx);
 /* The address listened on, with the port that was really bound. */
 const struct address *http_server_address(const struct http_server *server);
 
@@ -119,6 +132,8 @@ void http_server_stats(const struct http_server *server, struct http_stats *ret)
  * NULL) fires once, from the loop, after all that; the server's memory is gone then. */
 void http_server_close(struct http_server *server, void (*done)(void *ctx), void *ctx);
 
+/* Gives the exchange `size` bytes for the application, once. They live as long as it does. NULL without memory. */
+void *http_request_note(const struct http_request *request, size_t size);
 /* The first header named `name` (any case), or NULL. */
 const char *http_request_header(const struct http_request *request, const char *name);
 /* The `nth` (from 0) header named `name`, or NULL: for headers that may be repeated, such as Accept. */

@@ -46,6 +46,7 @@ void http_exchange_free(struct http_exchange *x) {
     CHECK_MAGIC(x, HTTP_EXCHANGE_MAGIC);
     http_exchange_release(x);
     net_task_cancel(&x->task);
+    free(x->request.note);
     x->magic = 0;
     free(x);
 }
@@ -78,6 +79,11 @@ void http_exchange_on_closed(struct http_exchange *x, void (*closed)(void *ctx),
     x->closed = closed;
     x->closed_ctx = ctx;
     if (!x->conn) exchange_defer_closed(x);
+}
+
+void *http_request_note(const struct http_request *request, size_t size) {
+    CHECK(!request->note);
+    return request->exchange->request.note = malloc(size);
 }
 
 void http_allow_origin(const struct http_request *request) {

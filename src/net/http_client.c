@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "net/http_response.h"
 #include "net/net_stream.h"
+#include "net/tls_conn.h"
 
 #define CLIENT_MAGIC   0x48434c49u
 #define HEAD_BYTES_MAX (128u << 10)
@@ -23,8 +24,11 @@ struct http_client {
     bool resolving, stream_open, sent;
     uv_connect_t connect;
     uv_timer_t timer;
-    unsigned timeout_ms;
-    struct buf request, fields, body;
+    unsigned timeout_ms, connect_ms;
+    size_t bytes_per_s;
+    uint64_t resume_us;   /* loop time before which no further piece is read */
+    struct tls_conn *tls; /* NULL: plain HTTP */
+    struct buf request, fields, body, tls_out;
     struct http_response response;
     struct err err;
     void (*piece)(void *ctx, const uint8_t *data, size_t len);
@@ -38,6 +42,8 @@ static void release(struct http_client *c) {
     if (--c->holds > 0) return;
     struct net *net = c->net;
     uv_freeaddrinfo(c->addresses);
+    tls_conn_free(c->tls);
+    buf_done(&c->tls_out);
     buf_done(&c->request);
     buf_done(&c->fields);
     buf_done(&c->body);
@@ -77,7 +83,9 @@ static void finish(struct http_client *c) {
 
 static void on_timer(uv_timer_t *timer) {
     struct http_client *c = timer->data;
-    if (!c->err.code) (void)err_set(&c->err, ERR_TIMEOUT, "no answer in %u ms", c->timeout_ms);
+    if (!c->err.code)
+        (void)err_set(&c->err, ERR_TIMEOUT, "no answer in %u ms",
+                      c->connect_ms && !c->sent ? c->connect_ms : c->timeout_ms);
     finish(c);
 }
 
@@ -102,22 +110,58 @@ const char *http_client_header(const struct http_client *c, const char *name) {
 }
 
 static void piece_deliver(struct http_client *c) {
+    uint64_t now_us = uv_now(net_loop(c->net)) * 1000;
+    if (c->resume_us < now_us) c->resume_us = now_us;
+    if (c->bytes_per_s) c->resume_us += (uint64_t)c->body.len * 1000000 / c->bytes_per_s;
     (void)net_stream_read(&c->stream, false);
     (void)uv_timer_stop(&c->timer);
     c->piece(c->ctx, c->body.data, c->body.len);
     buf_clear(&c->body);
 }
 
+static void on_pause_over(uv_timer_t *timer) {
+    http_client_resume(timer->data);
+}
+
 void http_client_resume(struct http_client *c) {
     CHECK_MAGIC(c, CLIENT_MAGIC);
     if (!c->stream_open) return;
+    uint64_t now_ms = uv_now(net_loop(c->net));
+    if (c->resume_us / 1000 > now_ms) {
+        (void)uv_timer_start(&c->timer, on_pause_over, c->resume_us / 1000 - now_ms, 0);
+        return;
+    }
     (void)uv_timer_start(&c->timer, on_timer, c->timeout_ms, 0);
     (void)net_stream_read(&c->stream, true);
 }
 
+static bool on_plain(void *ctx, const uint8_t *data, size_t len) {
+    struct http_client *c = ctx;
+    return http_response_feed(&c->response, data, len, &c->err) == 0 && !c->response.done;
+}
+
+static void sending_begin(struct http_client *c) {
+    c->sent = true;
+    if (c->connect_ms) (void)uv_timer_start(&c->timer, on_timer, c->timeout_ms, 0);
+}
+
+/* Sends what the handshake has to say, and the request once the server has proved who it is. */
+static void tls_send(struct http_client *c) {
+    if (tls_conn_ready(c->tls) && !c->sent) {
+        sending_begin(c);
+        if (tls_conn_out(c->tls, c->request.data, c->request.len, &c->tls_out, NULL))
+            fail(c, ERR_NOMEM, "out of memory");
+    }
+    if (!net_stream_sending(&c->stream)) net_stream_send(&c->stream, &c->tls_out);
+}
+
 static void on_received(struct net_stream *s, const uint8_t *data, size_t len) {
     struct http_client *c = QUEUE_ENTRY(s, struct http_client, stream);
-    int rc = http_response_feed(&c->response, data, len, &c->err);
+    if (!c->tls)
+        (void)on_plain(c, data, len);
+    else if (tls_conn_in(c->tls, data, len, &c->tls_out, on_plain, c, &c->err) == 0)
+        tls_send(c);
+    int rc = c->err.code;
     if (rc == 0 && c->body.failed) rc = err_set(&c->err, ERR_LIMIT, "its answer has more than %zu bytes", c->body.max);
     if (rc == 0 && c->response.done && !c->response.whole) rc = err_set(&c->err, ERR_PARSE, "its answer is malformed");
     if (rc == 0 && c->piece && c->response.status == 200 && c->body.len) piece_deliver(c);
@@ -130,7 +174,8 @@ static void on_ended(struct net_stream *s, int status) {
 }
 
 static void on_sent(struct net_stream *s) {
-    (void)s; /* the request is written in one piece */
+    struct http_client *c = QUEUE_ENTRY(s, struct http_client, stream);
+    if (c->tls) tls_send(c);
 }
 
 /* ---- connecting ---- */
@@ -150,8 +195,9 @@ static void on_connected(uv_connect_t *connect, int status) {
         not_connected(c, status);
         return;
     }
-    c->sent = true;
-    net_stream_send(&c->stream, &c->request);
+    (void)uv_tcp_nodelay(&c->stream.tcp, 1);
+    if (!c->tls) sending_begin(c);
+    net_stream_send(&c->stream, c->tls ? &c->tls_out : &c->request);
 }
 
 static void on_stream_closed(struct net_stream *s);
@@ -216,22 +262,29 @@ struct http_client *http_client_start(struct net *net, const struct http_client_
                               .holds = 1,
                               .net = net,
                               .timeout_ms = r->timeout_ms,
+                              .connect_ms = r->connect_ms,
                               .piece = r->piece,
+                              .bytes_per_s = r->bytes_per_s,
                               .done = done,
                               .ctx = ctx};
     CHECK(uv_timer_init(net_loop(net), &c->timer) == 0);
     net_hold(net);
     c->timer.data = c->connect.data = c->resolve.data = c;
     buf_init(&c->request, HEAD_BYTES_MAX + r->body_len);
-    buf_init(&c->body, r->answer_bytes_max + (r->piece ? NET_RECEIVE_BYTES : 0));
+    buf_init(&c->body, r->answer_bytes_max + (r->piece ? 2 * NET_RECEIVE_BYTES : 0));
     buf_init(&c->fields, HTTP_RESPONSE_HEAD_MAX);
+    buf_init(&c->tls_out, 2 * c->request.max);
+    if (r->tls)
+        c->tls = tls_conn_new(r->tls, false, r->expect.role ? &r->expect : &(struct tls_expect){.role = TLS_MASTER});
     http_response_init(&c->response);
     c->response.fields = &c->fields;
     c->response.body = &c->body;
     request_write(r, &c->request);
-    (void)uv_timer_start(&c->timer, on_timer, c->timeout_ms, 0);
+    (void)uv_timer_start(&c->timer, on_timer, c->connect_ms ? c->connect_ms : c->timeout_ms, 0);
     if (c->request.failed)
         fail(c, ERR_LIMIT, "the request is too large");
+    else if (r->tls && (!c->tls || tls_conn_start(c->tls, &c->tls_out, NULL)))
+        fail(c, ERR_NOMEM, "out of memory");
     else if (address_parse(r->address, 0, 0, &c->address, NULL))
         fail(c, ERR_INVALID, "its address is not HOST:PORT");
     else if (net_filter_ask(net, c->address.host))

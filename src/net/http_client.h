@@ -17,7 +17,11 @@ struct http_client_request { /* it is copied */
     const void *body;
     size_t body_len;
     unsigned timeout_ms; /* for the whole answer, or for each piece */
+    unsigned connect_ms; /* for the connection and its handshake; 0: they count towards timeout_ms */
     size_t answer_bytes_max;
+    struct tls *tls;          /* not NULL: HTTPS with our certificate, */
+    struct tls_expect expect; /* to a server whose certificate says this; all zero: any master */
+    size_t bytes_per_s;       /* the most that `piece` gets; 0: no limit */
     /* If this is set, it gets the body of a 200 answer in pieces of any total length. After each piece nothing more is
      * read until http_client_resume. */
     void (*piece)(void *ctx, const uint8_t *data, size_t len);

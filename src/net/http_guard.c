@@ -74,7 +74,8 @@ static const struct http_guard_ours *ours(struct asked *asked) {
 static bool host_is_ours(const char *host, struct asked *asked) {
     if (is_number(host) || same_host("localhost", 9, host)) return true;
     const struct http_guard_ours *o = ours(asked);
-    return list_has(&o->machine, host, 0) || list_has(&o->named, host, 0) || list_has(&o->servers, host, 0);
+    return o->any_host || list_has(&o->machine, host, 0) || list_has(&o->named, host, 0) ||
+           list_has(&o->servers, host, 0);
 }
 
 /* "http://HOST[:PORT]"; false for "null", which a page without an origin of its own sends, and for anything else. */
@@ -157,9 +158,10 @@ bool http_guard_admits(const struct http_request *request, http_guard_fill fill,
     }
     http_allow_origin(request);
     if (strcmp(request->method, "OPTIONS") != 0) return true;
-    static const struct http_field permits[] = {{"Access-Control-Allow-Methods", "GET, POST, PUT, DELETE"},
-                                                {"Access-Control-Allow-Headers", "Content-Type, Conclave-Read"},
-                                                {"Access-Control-Max-Age", "600"}};
+    static const struct http_field permits[] = {
+        {"Access-Control-Allow-Methods", "GET, POST, PUT, DELETE"},
+        {"Access-Control-Allow-Headers", "Content-Type, Conclave-Read, Authorization"},
+        {"Access-Control-Max-Age", "600"}};
     http_reply(request->exchange, 204, permits, sizeof permits / sizeof *permits, NULL, 0);
     return false;
 }

@@ -32,6 +32,7 @@ struct http_guard_ours {
     struct http_guard_list named;   /* of the configuration key http_names: good for Host and for Origin */
     struct http_guard_list servers; /* HOST:PORT of the cluster's HTTP servers: good for Origin, their hosts for Host */
     uint16_t port;                  /* that this server listens on */
+    bool any_host;                  /* the request has valid credentials, which no page of another origin has */
 };
 
 /* Adds one text, or several between commas. */

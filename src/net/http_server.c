@@ -13,8 +13,10 @@
 
 #include "base/check.h"
 #include "base/queue.h"
+#include "net/handshake_gate.h"
 #include "net/http_conn.h"
 #include "net/net_stream.h"
+#include "net/tls_conn.h"
 
 #define SERVER_MAGIC          0x48535256u
 #define SOCKET_MAGIC          0x48534f43u
@@ -23,6 +25,10 @@
 #define LINGER_MS             2000                /* how long a refused peer may go on sending into the void */
 #define REFUSING_MAX          64u                 /* connections over the maximum that get their 503 politely */
 #define SLOW_PART             10u                 /* a head that took this part of its time may lose its place */
+
+#define HANDSHAKES_MAX 1024u /* that are half done; each holds some 50 KB, and the oldest makes room */
+#define GATE_MS        5     /* between looks at handshakes that wait */
+#define TLS_HELLO      22    /* the first byte of a handshake, and of no request */
 
 #define FULL "too many connections"
 
@@ -38,6 +44,13 @@ struct http_server {
     void (*handler)(void *ctx, const struct http_request *request);
     void *handler_ctx;
     uv_tcp_t listener;
+    uv_pipe_t local;  /* the second listener, if there is one */
+    bool local_waits; /* as accept_waits */
+    struct tls *tls;  /* NULL: plain HTTP only */
+    struct handshake_gate gate;
+    uv_timer_t gate_timer;
+    struct queue handshakes; /* sockets whose handshake is half done, the oldest first */
+    unsigned handshake_n;
     uv_timer_t sweep;  /* runs while there are connections */
     unsigned sweep_ms; /* its period */
     time_t date_s;     /* what shared.date says */
@@ -63,6 +76,12 @@ struct http_socket {
     bool over;          /* it came when there was no place */
     struct http_server *server;
     struct net_stream stream;
+    bool local, loopback;
+    bool heard;           /* the first byte has come, and has decided `secure` */
+    bool secure;          /* until the handshake is complete, `pending` holds its input */
+    struct tls_conn *tls; /* NULL until the first step of the handshake */
+    struct buf tls_out;   /* encrypted, not sent yet */
+    struct queue at_gate, in_handshakes;
     struct http_conn conn;
     struct buf pending; /* received, not taken by the connection */
     struct net_task task;
@@ -90,23 +109,50 @@ static void socket_wait(struct http_socket *sock, enum http_phase phase) {
     if (phase <= PHASE_BODY) queue_push(sock->is_idle ? &server->idle : &server->half, &sock->idle);
 }
 
+static bool socket_in_handshake(const struct http_socket *sock) {
+    return sock->secure && !(sock->tls && tls_conn_ready(sock->tls));
+}
+
+static void handshake_forget(struct http_socket *sock) {
+    sock->server->handshake_n -= !queue_empty(&sock->in_handshakes);
+    queue_remove(&sock->in_handshakes);
+    queue_remove(&sock->at_gate);
+}
+
 static void socket_close(struct http_socket *sock) {
     if (sock->closing) return;
+    handshake_forget(sock);
     sock->closing = true;
     socket_wait(sock, PHASE_CUT);
     sock->server->shared.stats.connections--; /* its descriptor is free when this returns */
     net_stream_close(&sock->stream);
 }
 
+static struct buf *socket_encrypt(struct http_socket *sock) {
+    struct http_conn *c = &sock->conn;
+    if (c->out.len && tls_conn_out(sock->tls, c->out.data, c->out.len, &sock->tls_out, NULL))
+        http_conn_set_phase(c, PHASE_CUT);
+    buf_done(&c->out);
+    return &sock->tls_out;
+}
+
+/* Tells a client of HTTPS that nothing was cut off. */
+static void socket_notify_end(struct http_socket *sock) {
+    if (!sock->tls || sock->shut) return;
+    tls_conn_end(sock->tls, &sock->tls_out);
+    net_stream_send(&sock->stream, &sock->tls_out);
+}
+
 static void socket_flush(struct http_socket *sock) {
     if (sock->closing || net_stream_sending(&sock->stream)) return;
-    net_stream_send(&sock->stream, &sock->conn.out);
+    net_stream_send(&sock->stream, sock->tls ? socket_encrypt(sock) : &sock->conn.out);
     sock->server->shared.stats.bytes_out += sock->stream.bytes_out - sock->counted;
     sock->counted = sock->stream.bytes_out;
 }
 
 static bool socket_can_feed(const struct http_socket *sock) {
-    return http_conn_takes_input(&sock->conn) && net_stream_in_flight(&sock->stream) < IN_FLIGHT_PAUSE_BYTES;
+    return !socket_in_handshake(sock) && http_conn_takes_input(&sock->conn) &&
+           net_stream_in_flight(&sock->stream) < IN_FLIGHT_PAUSE_BYTES;
 }
 
 static void socket_feed_pending(struct http_socket *sock) {
@@ -137,6 +183,7 @@ static void socket_settle(struct http_socket *sock) {
     bool drained = c->out.len == 0 && !net_stream_sending(&sock->stream);
     if (sock->eof && sock->pending.len == 0 && c->phase <= PHASE_BODY) http_conn_eof(c);
     socket_touch(sock);
+    if (drained && (c->phase == PHASE_CLOSE || c->phase == PHASE_LINGER)) socket_notify_end(sock);
     if (c->phase == PHASE_CUT || (c->phase == PHASE_CLOSE && drained) ||
         (c->phase == PHASE_LINGER && drained && sock->eof)) {
         socket_close(sock);
@@ -148,7 +195,7 @@ static void socket_settle(struct http_socket *sock) {
         if (uv_shutdown(&sock->shutdown, (uv_stream_t *)&sock->stream.tcp, on_shutdown)) socket_close(sock);
     }
     if (sock->closing) return;
-    bool room = sock->pending.len < PENDING_BYTES;
+    bool room = sock->pending.len < PENDING_BYTES && queue_empty(&sock->at_gate);
     if (net_stream_read(&sock->stream, room && !sock->eof)) socket_close(sock);
     if (sock->pending.len > 0 && socket_can_feed(sock)) net_defer(sock->server->net, &sock->task);
     if (drained) http_conn_drained(c);
@@ -171,6 +218,14 @@ static bool is_kept(const struct http_limits *limits, const char *path) {
     return limits->kept_path && strncmp(path, limits->kept_path, strlen(limits->kept_path)) == 0;
 }
 
+static void request_describe(const struct http_socket *sock, struct http_request *request) {
+    request->secure = sock->secure;
+    request->loopback = sock->loopback;
+    request->local = sock->local;
+    if (sock->local) request->uid = net_stream_user(&sock->stream);
+    if (sock->tls) request->identity = *tls_conn_peer(sock->tls);
+}
+
 static void hook_request(void *ctx, const struct http_request *request) {
     struct http_socket *sock = ctx;
     struct http_server *server = sock->server;
@@ -181,6 +236,7 @@ static void hook_request(void *ctx, const struct http_request *request) {
         http_reply_text(request->exchange, 503, FULL);
         return;
     }
+    request_describe(sock, &request->exchange->request);
     server->handler(server->handler_ctx, request);
 }
 
@@ -202,18 +258,78 @@ static const struct http_conn_hooks hooks = {hook_request, hook_wake, hook_flush
 
 /* ---- events of the socket --------------------------------------------------------------------------------------- */
 
-static void socket_received(struct net_stream *s, const uint8_t *data, size_t len) {
-    struct http_socket *sock = QUEUE_ENTRY(s, struct http_socket, stream);
+static bool plain_received(void *ctx, const uint8_t *data, size_t len) {
+    struct http_socket *sock = ctx;
     struct http_conn *c = &sock->conn;
     size_t taken = 0;
-    sock->server->shared.stats.bytes_in += len;
     if (sock->pending.len == 0 && socket_can_feed(sock)) taken = http_conn_in(c, data, len);
     socket_touch(sock);
-    if (taken == len) return;
+    if (taken == len) return true;
     if (buf_append(&sock->pending, data + taken, len - taken)) http_conn_set_phase(c, PHASE_CUT);
     /* at once: uv calls here many times in a row while it has data */
-    if (sock->pending.len >= PENDING_BYTES) (void)net_stream_read(s, false);
+    if (sock->pending.len >= PENDING_BYTES) (void)net_stream_read(&sock->stream, false);
     net_defer(sock->server->net, &sock->task);
+    return true;
+}
+
+static void socket_ended(struct net_stream *s, int status);
+
+static void tls_received(struct http_socket *sock, const uint8_t *data, size_t len) {
+    int rc = tls_conn_in(sock->tls, data, len, &sock->tls_out, plain_received, sock, NULL);
+    if (rc) socket_ended(&sock->stream, UV_EPROTO);
+    if (sock->tls_out.len) net_defer(sock->server->net, &sock->task);
+}
+
+static bool handshake_begin(struct http_socket *sock) {
+    struct http_server *server = sock->server;
+    if (server->handshake_n == HANDSHAKES_MAX)
+        socket_close(QUEUE_ENTRY(server->handshakes.next, struct http_socket, in_handshakes));
+    queue_push(&server->handshakes, &sock->in_handshakes);
+    server->handshake_n++;
+    sock->tls = tls_conn_accept_anybody(server->tls);
+    return sock->tls != NULL;
+}
+
+static void handshake_step(struct http_socket *sock) {
+    size_t len;
+    uint8_t *data = buf_take(&sock->pending, &len);
+    if (data && (sock->tls || handshake_begin(sock)))
+        tls_received(sock, data, len);
+    else
+        socket_close(sock);
+    free(data);
+    if (!socket_in_handshake(sock)) handshake_forget(sock);
+    net_defer(sock->server->net, &sock->task);
+}
+
+static void on_gate(uv_timer_t *timer) {
+    struct http_server *server = timer->data;
+    for (struct queue *step; (step = handshake_gate_next(&server->gate, server_now(server)));)
+        handshake_step(QUEUE_ENTRY(step, struct http_socket, at_gate));
+    if (!handshake_gate_empty(&server->gate) && !uv_is_active((uv_handle_t *)timer))
+        (void)uv_timer_start(timer, on_gate, GATE_MS, 0);
+}
+
+static void handshake_received(struct http_socket *sock, const uint8_t *data, size_t len) {
+    struct address peer = {.host = "?"};
+    (void)net_stream_peer(&sock->stream, &peer);
+    (void)buf_append(&sock->pending, data, len); /* the step notices a failure */
+    (void)net_stream_read(&sock->stream, false);
+    handshake_gate_wait(&sock->server->gate, &sock->at_gate, peer.host, sock->tls != NULL);
+    on_gate(&sock->server->gate_timer);
+}
+
+static void socket_received(struct net_stream *s, const uint8_t *data, size_t len) {
+    struct http_socket *sock = QUEUE_ENTRY(s, struct http_socket, stream);
+    sock->server->shared.stats.bytes_in += len;
+    if (!sock->heard) sock->secure = sock->server->tls && data[0] == TLS_HELLO && sock->conn.phase == PHASE_IDLE;
+    sock->heard = true;
+    if (socket_in_handshake(sock))
+        handshake_received(sock, data, len);
+    else if (sock->secure)
+        tls_received(sock, data, len);
+    else
+        (void)plain_received(sock, data, len);
 }
 
 static void socket_ended(struct net_stream *s, int status) {
@@ -232,19 +348,21 @@ static void socket_sent(struct net_stream *s) {
 }
 
 static void server_handle_closed(struct http_server *server);
-static void server_accept(struct http_server *server);
+static void server_accept(struct http_server *server, bool local);
 
 static void socket_closed(struct net_stream *s) {
     struct http_socket *sock = QUEUE_ENTRY(s, struct http_socket, stream);
     struct http_server *server = sock->server;
     CHECK_MAGIC(sock, SOCKET_MAGIC);
     http_conn_done(&sock->conn);
+    tls_conn_free(sock->tls);
+    buf_done(&sock->tls_out);
     buf_done(&sock->pending);
     net_task_cancel(&sock->task);
     queue_remove(&sock->queue);
     sock->magic = 0;
     free(sock);
-    if (!server->closing && server->shared.stats.connections == 0 && !server->accept_waits)
+    if (!server->closing && server->shared.stats.connections == 0 && !server->accept_waits && !server->local_waits)
         uv_timer_stop(&server->sweep);
     server_handle_closed(server);
 }
@@ -265,6 +383,7 @@ static void server_date(struct http_server *server) {
 /* The longest that a phase may last; 0: for ever. */
 static unsigned phase_limit_ms(const struct http_socket *sock) {
     const struct http_limits *limits = &sock->server->shared.limits;
+    if (socket_in_handshake(sock)) return limits->head_timeout_ms;
     switch (sock->conn.phase) {
     case PHASE_IDLE:
         return sock->conn.out.len == 0 && !net_stream_sending(&sock->stream) ? limits->idle_timeout_ms : 0;
@@ -317,7 +436,8 @@ static void on_sweep(uv_timer_t *timer) {
         next = q->next;
         socket_sweep(QUEUE_ENTRY(q, struct http_socket, queue), now);
     }
-    if (server->accept_waits) server_accept(server);
+    if (server->accept_waits) server_accept(server, false);
+    if (server->local_waits) server_accept(server, true);
 }
 
 /* ---- the server -------------------------------------------------------------------------------------------------- */
@@ -328,8 +448,10 @@ static void socket_open(struct http_socket *sock, bool refuse) {
     char text[ADDRESS_TEXT_MAX];
     (void)net_stream_peer(&sock->stream, &peer);
     net_stream_tune(&sock->stream);
+    sock->loopback = address_is_loopback(&peer);
     http_conn_init(&sock->conn, &server->shared, &hooks, sock, address_format(&peer, text));
-    buf_init(&sock->pending, PENDING_BYTES + NET_RECEIVE_BYTES);
+    buf_init(&sock->pending, PENDING_BYTES + (size_t)2 * NET_RECEIVE_BYTES); /* a read may complete a record of TLS */
+    buf_init(&sock->tls_out, SIZE_MAX / 2); /* bounded by conn.out and TLS_OUTPUT_BYTES */
     sock->phase_ms = sock->taken_ms = server_now(server);
     queue_push(&server->sockets, &sock->queue);
     if (server->shared.stats.connections++ == 0) {
@@ -345,7 +467,8 @@ static void socket_open(struct http_socket *sock, bool refuse) {
 static void server_make_room(struct http_server *server) {
     for (struct queue *q = server->idle.next; q != &server->idle; q = q->next) {
         struct http_socket *sock = QUEUE_ENTRY(q, struct http_socket, idle);
-        if (sock->conn.out.len > 0 || sock->pending.len > 0 || net_stream_sending(&sock->stream)) continue;
+        bool owes = sock->conn.out.len > 0 || sock->pending.len > 0 || net_stream_sending(&sock->stream);
+        if (owes && !socket_in_handshake(sock)) continue;
         server->shared.stats.idle_closed++;
         socket_close(sock);
         return;
@@ -362,11 +485,13 @@ static unsigned refusing_max(const struct http_server *server) {
     return part < REFUSING_MAX ? part : REFUSING_MAX;
 }
 
-static void server_accept(struct http_server *server) {
+/* A stream of uv reads and writes any connected socket, so a local one needs no handle of another type. */
+static void server_accept(struct http_server *server, bool local) {
+    bool *waits = local ? &server->local_waits : &server->accept_waits;
     struct http_stats *stats = &server->shared.stats;
     struct http_socket *sock = calloc(1, sizeof *sock);
-    server->accept_waits = !sock || net_stream_init(&sock->stream, server->net, &stream_events) != 0;
-    if (server->accept_waits) { /* the connection stays in the kernel's queue until the sweep asks again */
+    *waits = !sock || net_stream_init(&sock->stream, server->net, &stream_events) != 0;
+    if (*waits) { /* the connection stays in the kernel's queue until the sweep asks again */
         free(sock);
         (void)uv_timer_start(&server->sweep, on_sweep, server->sweep_ms, server->sweep_ms);
         return;
@@ -376,12 +501,16 @@ static void server_accept(struct http_server *server) {
     net_task_init(&sock->task, socket_run);
     queue_init(&sock->queue);
     queue_init(&sock->idle);
+    queue_init(&sock->at_gate);
+    queue_init(&sock->in_handshakes);
+    sock->local = local;
     server->handles++;
     stats->accepted++;
     if (stats->connections >= server->shared.limits.connections_max) server_make_room(server);
     sock->over = stats->connections >= server->shared.limits.connections_max;
     bool refuse = sock->over && !server->shared.limits.kept_path; /* else its request decides */
-    int rc = uv_accept((uv_stream_t *)&server->listener, (uv_stream_t *)&sock->stream.tcp);
+    int rc = uv_accept(local ? (uv_stream_t *)&server->local : (uv_stream_t *)&server->listener,
+                       (uv_stream_t *)&sock->stream.tcp);
     socket_open(sock, refuse);
     if (refuse) stats->refused++;
     if (rc || stats->connections > server->shared.limits.connections_max + refusing_max(server)) socket_close(sock);
@@ -390,7 +519,7 @@ static void server_accept(struct http_server *server) {
 static void on_connection(uv_stream_t *listener, int status) {
     struct http_server *server = listener->data;
     CHECK_MAGIC(server, SERVER_MAGIC);
-    if (status == 0 && !server->closing) server_accept(server);
+    if (status == 0 && !server->closing) server_accept(server, listener == (uv_stream_t *)&server->local);
 }
 
 static void server_done(struct net_task *task) {
@@ -445,11 +574,15 @@ int http_server_open(struct net *net, const struct address *address, const struc
     queue_init(&server->sockets);
     queue_init(&server->idle);
     queue_init(&server->half);
+    queue_init(&server->handshakes);
+    handshake_gate_init(&server->gate);
     net_task_init(&server->done_task, server_done);
-    server->listener.data = server->sweep.data = server;
+    server->listener.data = server->local.data = server->gate_timer.data = server->sweep.data = server;
     CHECK(uv_timer_init(net_loop(net), &server->sweep) == 0);
     CHECK(uv_tcp_init(net_loop(net), &server->listener) == 0);
-    server->handles = 2;
+    CHECK(uv_timer_init(net_loop(net), &server->gate_timer) == 0);
+    CHECK(uv_pipe_init(net_loop(net), &server->local, 0) == 0);
+    server->handles = 4;
     net_hold(net);
     int rc = net_listen(&server->listener, address, on_connection, &server->address, err);
     if (rc) {
@@ -458,6 +591,21 @@ int http_server_open(struct net *net, const struct address *address, const struc
     }
     *ret_server = server;
     return 0;
+}
+
+void http_server_use_tls(struct http_server *server, struct tls *tls) {
+    server->tls = tls;
+}
+
+int http_server_listen_local(struct http_server *server, const char *path, const char *group, struct err *err) {
+    return net_listen_local(&server->local, path, group, on_connection, err);
+}
+
+void http_server_review(struct http_server *server, bool (*keep)(void *ctx, const void *note), void *ctx) {
+    for (struct queue *q = server->sockets.next; q != &server->sockets; q = q->next) {
+        struct http_exchange *x = QUEUE_ENTRY(q, struct http_socket, queue)->conn.exchange;
+        if (x && x->streaming && x->request.note && !keep(ctx, x->request.note)) http_stream_cut(x);
+    }
 }
 
 const struct address *http_server_address(const struct http_server *server) {
@@ -476,6 +624,8 @@ void http_server_close(struct http_server *server, void (*done)(void *ctx), void
     server->done_ctx = ctx;
     uv_close((uv_handle_t *)&server->listener, on_handle_closed);
     uv_close((uv_handle_t *)&server->sweep, on_handle_closed);
+    uv_close((uv_handle_t *)&server->local, on_handle_closed);
+    uv_close((uv_handle_t *)&server->gate_timer, on_handle_closed);
     for (struct queue *q = server->sockets.next, *next; q != &server->sockets; q = next) {
         next = q->next;
         struct http_socket *sock = QUEUE_ENTRY(q, struct http_socket, queue);

@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/net_stream.h"
 
+#include <errno.h>
+#include <grp.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 #include "base/check.h"
 
@@ -33,7 +38,7 @@ void net_stream_tune(struct net_stream *s) {
 
 static void stream_ended(struct net_stream *s, int status) {
     if (s->ended) return;
-    s->ended = true;
+    s->ended = status != UV_EOF; /* a write may still fail after the peer has stopped sending */
     (void)net_stream_read(s, false);
     s->events->ended(s, status);
 }
@@ -150,4 +155,22 @@ int net_listen(uv_tcp_t *tcp, const struct address *address, uv_connection_cb ac
     if (rc) return err_set(err, ERR_IO, "listening on %s: %s", address_format(address, text), uv_strerror(rc));
     address_from_sockaddr((const struct sockaddr *)&sa, ret_bound);
     return 0;
+}
+
+int net_listen_local(uv_pipe_t *pipe, const char *path, const char *group, uv_connection_cb accepted, struct err *err) {
+    const struct group *entry = getgrnam(group);
+    int rc = strlen(path) < sizeof((struct sockaddr_un){0}).sun_path ? uv_pipe_bind(pipe, path) : UV_ENAMETOOLONG;
+    bool shared = rc == 0 && entry && lchown(path, (uid_t)-1, entry->gr_gid) == 0;
+    if (rc == 0 && chmod(path, shared ? 0660 : 0600)) rc = uv_translate_sys_error(errno);
+    if (rc == 0) rc = uv_listen((uv_stream_t *)pipe, LISTEN_BACKLOG, accepted); /* nobody can connect before */
+    return rc ? err_set(err, ERR_IO, "listening on %.160s: %s", path, uv_strerror(rc)) : 0;
+}
+
+uint32_t net_stream_user(const struct net_stream *s) {
+    struct ucred peer;
+    socklen_t len = sizeof peer;
+    uv_os_fd_t fd;
+    if (uv_fileno((const uv_handle_t *)&s->tcp, &fd) || getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len))
+        return UINT32_MAX;
+    return peer.uid;
 }

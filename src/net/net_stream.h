@@ -37,7 +37,7 @@ struct net_stream;
 struct net_stream_events {
     /* `data` is borrowed until the return. */
     void (*received)(struct net_stream *s, const uint8_t *data, size_t len);
-    /* End of stream (UV_EOF) or an error of reading or writing; called at most once. */
+    /* End of stream (UV_EOF) or an error of reading or writing. Only an error may follow UV_EOF. */
     void (*ended)(struct net_stream *s, int status);
     /* What net_stream_send could not write at once has been written. */
     void (*sent)(struct net_stream *s);
@@ -53,7 +53,7 @@ struct net_stream {
     bool writing;       /* uv has something to write */
     uint8_t *flight;    /* memory of net_stream_send that it writes from, or NULL */
     uint64_t bytes_out; /* given to the kernel, or on the way there */
-    bool ended;         /* `ended` was called, or net_stream_close */
+    bool ended;         /* an error was reported, or net_stream_close */
     bool reading;
 };
 
@@ -80,5 +80,10 @@ bool net_stream_peer(const struct net_stream *s, struct address *ret);
 /* Binds a listening handle that was inited, and starts it. *ret_bound gets the real port. */
 int net_listen(uv_tcp_t *tcp, const struct address *address, uv_connection_cb accepted, struct address *ret_bound,
                struct err *err);
+
+/* The same for a Unix socket, which its owner and the members of `group` may open. Closing the handle removes it. */
+int net_listen_local(uv_pipe_t *pipe, const char *path, const char *group, uv_connection_cb accepted, struct err *err);
+/* Returns the user at the other end of a Unix socket, or UINT32_MAX. */
+uint32_t net_stream_user(const struct net_stream *s);
 
 #endif

@@ -88,7 +88,7 @@ static int load_ca(SSL_CTX *context, const struct tls_file *file, const struct c
     while (rc == 0 && bio && (one = PEM_read_bio_X509(bio, NULL, no_password, NULL))) {
         if (X509_check_ca(one) < 1)
             rc = err_set(err, ERR_INVALID, "%.160s holds a certificate that is not a CA's", file->path);
-        else if (X509_STORE_add_cert(store, one) != 1)
+        else if (X509_STORE_add_cert(store, one) != 1 || SSL_CTX_add_client_CA(context, one) != 1)
             rc = err_set(err, ERR_NOMEM, "%.160s: %s", file->path, tls_error_text());
         X509_free(one);
         count++;
@@ -271,6 +271,19 @@ struct tls *tls_open_blind(void) {
     (void)SSL_CTX_set_session_cache_mode(tls->context, SSL_SESS_CACHE_OFF);
     (void)SSL_CTX_set_mode(tls->context, SSL_MODE_RELEASE_BUFFERS);
     return tls;
+}
+
+static int master_verify(int good, X509_STORE_CTX *store) {
+    struct tls_identity peer;
+    if (!good || X509_STORE_CTX_get_error_depth(store) != 0) return good;
+    if (tls_certificate_identity(X509_STORE_CTX_get_current_cert(store), &peer, NULL) == 0 && peer.role == TLS_MASTER)
+        return 1;
+    X509_STORE_CTX_set_error(store, X509_V_ERR_APPLICATION_VERIFICATION);
+    return 0;
+}
+
+void tls_demand_master(void *ssl_context) {
+    SSL_CTX_set_verify(ssl_context, SSL_VERIFY_PEER, master_verify);
 }
 
 void tls_close(struct tls *tls) {

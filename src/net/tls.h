@@ -96,4 +96,7 @@ struct tls_stats {
 };
 void tls_stats(const struct tls *tls, struct tls_stats *ret);
 
+/* Makes the SSL_CTX of a client accept only certificates that name a master. An agent's is from the same CA. */
+void tls_demand_master(void *ssl_context);
+
 #endif

@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 #include <openssl/err.h>
+#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,7 +20,7 @@ struct tls_conn {
     SSL *ssl;
     struct tls_expect expect;
     struct tls_identity peer;
-    bool accepted, ready, failed;
+    bool accepted, ready, failed, any_role;
     size_t handshake_bytes;
     const uint8_t *in; /* received, not yet read; valid inside tls_conn_in only */
     size_t in_len;
@@ -77,7 +78,7 @@ static int identity_check(const struct tls_conn *c, const struct tls_identity *p
     (void)tls_identity_format(peer, text);
     if (memcmp(peer->cluster_id, c->tls->self.cluster_id, sizeof peer->cluster_id) != 0)
         return err_set(err, ERR_FORBIDDEN, "its certificate is for %s, which is another cluster", text);
-    if (peer->role != c->expect.role)
+    if (!c->any_role && peer->role != c->expect.role)
         return err_set(err, ERR_FORBIDDEN, "its certificate is for %s, expected was a %s", text,
                        tls_role_name(c->expect.role));
     if (c->expect.node && peer->node != c->expect.node)
@@ -123,10 +124,20 @@ struct tls_conn *tls_conn_new(struct tls *tls, bool accepted, const struct tls_e
     BIO_set_data(bio, c);
     SSL_set_bio(c->ssl, bio, bio);
     SSL_set_app_data(c->ssl, c);
+    /* An agent's certificate may be made for its link alone, where it is the client. */
+    if (expect->role == TLS_AGENT) (void)SSL_set_purpose(c->ssl, X509_PURPOSE_SSL_CLIENT);
     if (accepted)
         SSL_set_accept_state(c->ssl);
     else
         SSL_set_connect_state(c->ssl);
+    return c;
+}
+
+struct tls_conn *tls_conn_accept_anybody(struct tls *tls) {
+    struct tls_conn *c = tls_conn_new(tls, true, &(struct tls_expect){0});
+    if (!c) return NULL;
+    c->any_role = true;
+    SSL_set_verify(c->ssl, SSL_VERIFY_PEER, tls_conn_verify);
     return c;
 }
 
@@ -243,4 +254,12 @@ int tls_conn_out(struct tls_conn *c, const uint8_t *data, size_t len, struct buf
     c->out = before;
     if (rc) c->failed = true;
     return rc;
+}
+
+void tls_conn_end(struct tls_conn *c, struct buf *out) {
+    if (!c->ready || c->failed) return;
+    c->out = out;
+    (void)SSL_shutdown(c->ssl);
+    ERR_clear_error();
+    c->out = NULL;
 }

@@ -20,6 +20,8 @@ struct tls_conn; /* opaque */
 
 /* `accepted`: the other side began. NULL without memory. */
 struct tls_conn *tls_conn_new(struct tls *tls, bool accepted, const struct tls_expect *expect);
+/* Accepts a client of HTTPS. It may show no certificate, and is TLS_NOBODY then, or any one of this cluster. */
+struct tls_conn *tls_conn_accept_anybody(struct tls *tls);
 void tls_conn_free(struct tls_conn *c); /* NULL is allowed */
 
 /* Output that waits to be sent is appended to the buffer by the functions below. The first bytes of the dialling side.
@@ -35,6 +37,9 @@ int tls_conn_in(struct tls_conn *c, const uint8_t *data, size_t len, struct buf 
 
 /* Encrypts; ready only. 0, ERR_NOMEM, ERR_IO. */
 int tls_conn_out(struct tls_conn *c, const uint8_t *data, size_t len, struct buf *out, struct err *err);
+
+/* Appends the alert that tells an orderly end from a cut connection. */
+void tls_conn_end(struct tls_conn *c, struct buf *out);
 
 /* The handshake is over on our side: the other certificate is good, and its identity what was expected. (A dialling
  * side is ready before it knows that its own certificate was accepted.) */

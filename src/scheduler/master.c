@@ -18,6 +18,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "scheduler/api/access.h"
 #include "scheduler/api/api.h"
 #include "scheduler/api/event_streams.h"
 #include "scheduler/events/watch.h"
@@ -294,6 +295,14 @@ bool master_may_end(const struct master *m) {
     return m->may_end;
 }
 
+int master_listen_local(struct master *m, const char *path, struct err *err) {
+    return api_listen_local(m->api, path, err);
+}
+
+bool master_checks_access(const struct master *m) {
+    return !access_ready(&m->parts) || access_checked(&m->lead);
+}
+
 void master_addresses(const struct master *m, char *ret, size_t size) {
     struct member_view views[REPLICA_MEMBERS_MAX];
     char *others[REPLICA_MEMBERS_MAX];
@@ -326,6 +335,7 @@ void master_tick(struct master *m, uint64_t now_ms) {
     archiver_tick(&p->archiver, now_ms);
     capacity_tick(&p->capacity, m->lead.state, CAPACITY_PIECE);
     freshness_tick(&p->freshness, &m->lead, now_ms);
+    api_review_streams(m->api, now_ms);
     if (p->series) series_tick(p->series, now_ms);
     if (m->stopping) master_stop_step(m, now_ms);
     if (!m->lead.current) return;

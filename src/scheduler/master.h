@@ -41,6 +41,10 @@ void master_reload(struct master *m);
 void master_addresses(const struct master *m, char *ret, size_t size);
 /* What this master knows of the leader. */
 const struct leader *master_leader(const struct master *m);
+/* Opens the admin socket. Whoever may open it has every right. */
+int master_listen_local(struct master *m, const char *path, struct err *err);
+/* Whether a request without credentials would be refused now. */
+bool master_checks_access(const struct master *m);
 
 /* Prepares the end of the process. A leader hands over first. A second call ends that wait. */
 void master_stop(struct master *m);

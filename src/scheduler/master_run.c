@@ -2,7 +2,9 @@
 #include "scheduler/master_run.h"
 
 #include <inttypes.h>
+#include <limits.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -31,6 +33,8 @@ struct run {
     struct zk_server *zookeeper; /* NULL: off */
     struct zk_node leader_node;
     unsigned ticks;
+    char ca[PATH_MAX]; /* absolute; "": there is no TLS */
+    bool ca_told, socket_tried;
 };
 
 static void on_fatal(void *ctx, int exit_status) {
@@ -38,11 +42,23 @@ static void on_fatal(void *ctx, int exit_status) {
     _exit(exit_status);
 }
 
+static void socket_open(struct run *run) {
+    char path[HOST_PATH_BYTES];
+    struct err err;
+    run->socket_tried = host_file_socket(run->host_file, path);
+    if (run->socket_tried && master_listen_local(run->master, path, &err))
+        log_event(LOG_WARN, "no_admin_socket", "%s; --run-dir names another directory", err.text);
+}
+
 static void host_file_update(struct run *run) {
     char masters[MASTERS_MAX * ADDRESS_TEXT_MAX];
-    if (run->ticks++ % HOST_FILE_TICKS) return;
+    bool tell_ca = *run->ca && master_checks_access(run->master);
+    if (run->ticks++ % HOST_FILE_TICKS && tell_ca == run->ca_told) return;
+    run->ca_told = tell_ca;
+    host_file_set_ca(run->host_file, tell_ca ? run->ca : NULL);
     master_addresses(run->master, masters, sizeof masters);
     host_file_tell(run->host_file, run->cluster_id, masters);
+    if (!run->socket_tried) socket_open(run);
 }
 
 static int zookeeper_open(struct run *run, const struct master_config *config, struct shares *shares, struct err *err) {
@@ -142,6 +158,7 @@ int master_run(const struct master_config *config) {
         return err_exit_status(rc); /* the process ends: what was opened goes with it */
     }
     run.host_file = host_file_new(config->run_dir, "master");
+    if (!config->tls.ca || !realpath(config->tls.ca, run.ca)) *run.ca = '\0';
     run_begin(&run);
     log_event(LOG_INFO, "started", "node=%" PRIu64 " http=%s link=%s version=%s", config->replica.node_id,
               config->http_advertise, config->link_advertise, CONCLAVE_VERSION);

@@ -1,6 +1,6 @@
 # These stand alone: the pure core links them without the other codecs.
 conclave_library(conclave_resources
-  SOURCES canonical.c canonical_message.c names.c resources.c resources_bytes.c resources_lists.c resources_need.c
+  SOURCES canonical.c canonical_message.c names.c networks.c rights.c resources.c resources_bytes.c resources_lists.c resources_need.c
           resources_put.c resources_text.c resources_use.c
   LIBS conclave_base conclave_proto)
 conclave_library(conclave_wire

@@ -57,11 +57,31 @@ def _free_net() -> str:
     raise Timeout("no free loopback addresses")
 
 
+class Endpoint(str):
+    """HOST[:PORT], and how to speak to it: a TLS context, an Authorization header, the address to come from. It serves as any `host`."""
+
+    def __new__(cls, host: str, context=None, authorization: str = "", source: str = ""):
+        self = super().__new__(cls, host)
+        self.context, self.source = context, source
+        self.headers = {"Authorization": authorization} if authorization else {}
+        return self
+
+
+def connect(host: str, timeout: float) -> socket.socket:
+    name, _, port = host.partition(":")
+    source, context = getattr(host, "source", ""), getattr(host, "context", None)
+    sock = socket.create_connection((name, int(port or HTTP)), timeout, (source, 0) if source else None)
+    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return context.wrap_socket(sock) if context else sock
+
+
 def request(host: str, method: str, path: str, body=None, headers=None, timeout: float = 5) -> tuple:
     """(status, headers, body) of one request to HOST[:PORT]. A body is said to be JSON unless `headers` are given."""
     headers = headers if headers is not None else {"Content-Type": "application/json"} if body is not None else {}
     connection = http.client.HTTPConnection(host, None if ":" in host else HTTP, timeout=timeout)
     try:
+        if isinstance(host, Endpoint):
+            connection.sock, headers = connect(host, timeout), {**host.headers, **headers}
         connection.request(method, path, body, headers)
         answer = connection.getresponse()
         return answer.status, answer.headers, answer.read()

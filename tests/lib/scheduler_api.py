@@ -4,10 +4,9 @@
 A stream is read from a bare socket, because one record in one chunk is part of what is promised. The client for a test that
 reads its events in order is Framework in framework.py; loads with threads of their own use a Session."""
 import json
-import socket
 
 from claims import check, equal
-from cluster import HTTP, request, wait_until
+from cluster import connect, request, wait_until
 
 SCHEDULER = "/api/v1/scheduler"
 JSON, PROTOBUF = "application/json", "application/x-protobuf"
@@ -44,11 +43,11 @@ class Stream:
 
     def __init__(self, host: str, body: bytes, content_type: str = JSON, accept: str = JSON, timeout: float = 15,
                  path: str = SCHEDULER, headers: dict = None):
-        name, _, port = host.partition(":")
-        self.sock = socket.create_connection((name, int(port or HTTP)), timeout=timeout)
+        name = host.partition(":")[0]
+        self.sock = connect(host, timeout)
         self.kept = b""
         fields = {"Host": name, "Content-Type": content_type, "Accept": accept, "Content-Length": len(body), "Connection": "close",
-                  **(headers or {})}
+                  **getattr(host, "headers", {}), **(headers or {})}
         lines = "".join(f"{key}: {value}\r\n" for key, value in fields.items() if value is not None)
         self.sock.sendall(f"POST {path} HTTP/1.1\r\n{lines}\r\n".encode() + body)
         try:

@@ -105,7 +105,41 @@ static struct made random_for_slot(struct draw *draw, const struct state *state,
     return step == STEP_none && task ? random_report(draw, state, task) : make_step(service, slot, step);
 }
 
+static struct made signed_by(const char *principal, const struct command *command) {
+    command->message->principal = (char *)principal;
+    return make_packed(command->message);
+}
+
+static struct made random_principal(struct draw *draw, const struct state *state) {
+    static const char *const who[] = {"ada", "bob", "a b"}, *const rights[] = {"admin", "view a", "run a as x,y",
+                                                                               "run a", "fly"};
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    char *name = ONE_OF(who), *right = ONE_OF(rights);
+    uint8_t bytes[16] = {(uint8_t)below(draw, 9)};
+    const ProtobufCBinaryData hash = {below(draw, 9) ? 16 : 3, bytes};
+    switch (below(draw, 7)) {
+    case 0:
+        return signed_by("ada", COMMAND(principal_add, .name = name, .kind = (char *)"person", .rights = right,
+                                        .secret_hash = hash));
+    case 1:
+        return signed_by("ada", COMMAND(principal_rights, .name = name, .grant = right));
+    case 2:
+        return signed_by("ada", COMMAND(principal_rights, .name = name, .revoke = right));
+    case 3:
+        return signed_by("bob", COMMAND(principal_secret, .name = name, .secret_hash = hash, .has_lifetime_ms = 1,
+                                        .lifetime_ms = 900, .has_keep_old_ms = 1, .keep_old_ms = 50));
+    case 4:
+        return signed_by("bob", COMMAND(principal_remove, .name = name));
+    case 5:
+        return signed_by("bob", COMMAND(principals_confirm, .incarnation = state_incarnation(state)));
+    default:
+        config.plain_http = (char *)(below(draw, 2) ? "10.0.0.0/8" : "10.0.0.0/80");
+        return signed_by("bob", COMMAND(config_set, .config = &config));
+    }
+}
+
 struct made service_random(struct draw *draw, const struct state *state) {
+    if (below(draw, 64) == 0) return random_principal(draw, state);
     if (below(draw, 2) == 0 || !state_leader(state)->index) return command_random(draw, state);
     char *name = ONE_OF(names);
     const struct service *service = state_service_by_name(state, name);

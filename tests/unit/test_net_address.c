@@ -77,8 +77,7 @@ static void a_url_is_the_address_in_it(void **state) {
     }
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
         if (address_parse(bad[i], 5050, ADDRESS_URL, &a, &err) != ERR_INVALID) fail_msg("'%s' was accepted", bad[i]);
-    assert_int_equal(address_parse("https://a:1/", 0, ADDRESS_URL, &a, &err), ERR_INVALID);
-    assert_non_null(strstr(err.text, "do not speak HTTPS yet"));
+    assert_int_equal(address_parse("https://a:1/", 0, ADDRESS_URL, &a, &err), 0);
 }
 
 static void lists_keep_their_order_and_refuse_holes_and_repeats(void **state) {

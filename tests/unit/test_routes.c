@@ -69,7 +69,7 @@ static void test_rights(void **state) {
         {"POST", "/conclave/v1/commands/agent_gone", RIGHT_OPERATE, true},
         {"get", "/conclave/v1/config", RIGHT_OPERATE, true},
         {"POST", "/conclave/v1/members", RIGHT_ADMIN, true},
-        {"POST", "/state", RIGHT_VIEW, false},
+        {"POST", "/state", RIGHT_VIEW_OWN, false},
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

@@ -44,7 +44,12 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     rng_seed(&rng, 7);
     world_open(&w);
     w.checked = false;
-    for (int step = 0; step < 40000; step++) {
+    for (int step = 0; step < 80000; step++) {
+        if (step > 0 && step % 8000 == 0) { /* in a long history all agents are given up sooner or later */
+            world_close(&w);
+            world_open(&w);
+            w.checked = false;
+        }
         assert_int_equal(world_try(&w, service_random(&draw, w.state)), 0);
         if (step % 1000 == 999) state_begin_incarnation(w.state, state_incarnation(w.state) + 1, w.index);
         if (step % 20 == 0) state_records(w.state, once, met);

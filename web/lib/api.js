@@ -3,6 +3,7 @@
 import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
 import { withQuery } from './route.js';
+import { credentials } from './session.js';
 import { changes, origin, sleep } from './stream.js';
 
 const TIMEOUT_MS = 30000;
@@ -22,7 +23,8 @@ async function ask(address, options, unanswered) {
   const unsubscribe = origin.subscribe((current) => address.startsWith(current) || abort.abort());
   let answer, text;
   try {
-    answer = await fetch(address, { ...options, cache: 'no-store', signal: abort.signal });
+    const headers = { ...options.headers, ...credentials() };
+    answer = await fetch(address, { ...options, headers, cache: 'no-store', signal: abort.signal });
     text = (await answer.text()).trim();
   } catch {
     throw new Error(unanswered);

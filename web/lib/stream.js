@@ -3,6 +3,7 @@
 // Events have the same ids at every master. When one fails, the stream resumes at the next without a gap or a repeat.
 import { batch, signal } from '@preact/signals';
 import { withQuery } from './route.js';
+import { credentials, loginNeeded, secret } from './session.js';
 
 export const EVENTS_KEPT = 300;
 const SILENCE_MS = 6000;
@@ -56,7 +57,8 @@ async function listen(from) {
   try {
     const start = position ? { after: position, incarnation } : { last: EVENTS_KEPT };
     const url = withQuery(`${from}/conclave/v1/events`, { ...start, now: 1 });
-    const answer = await fetch(url, { signal: abort.signal, cache: 'no-store' });
+    const answer = await fetch(url, { signal: abort.signal, cache: 'no-store', headers: credentials() });
+    if (answer.status === 401 || (answer.status === 403 && secret)) loginNeeded.value = true;
     const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
     while (answer.ok && leaderless < LEADERLESS_SECONDS && !document.hidden) {
       const { value, done } = await reader.read();
@@ -80,11 +82,12 @@ async function listen(from) {
 
 export function origins() {
   const members = (status.value?.members ?? []).filter((member) => member.http);
-  return [...new Set([location.origin, ...members.map((member) => `http://${member.http}`)])];
+  const scheme = secret ? 'https:' : location.protocol;
+  return [...new Set([location.origin, ...members.map((member) => `${scheme}//${member.http}`)])];
 }
 
 export async function follow() {
-  for (let from = location.origin, failures = 0; ; ) {
+  for (let from = location.origin, failures = 0; !loginNeeded.peek(); ) {
     // A browser opens six connections to a host for all its tabs. A hidden tab frees its own and catches up later.
     while (document.hidden) await sleep(PAINT_MS);
     const before = heardAt;

@@ -1,20 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // The output of one task or of several: follow, filter, download. A source is {task, framework}.
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { url } from '../lib/api.js';
 import { sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { route, taskLink } from '../lib/route.js';
-import { origin, sleep } from '../lib/stream.js';
+import { sleep } from '../lib/stream.js';
 import { Tail } from '../lib/tail.js';
 import { Card, Search, Setting } from './basics.js';
+import { Download } from './download.js';
 
 const FILES = ['stdout', 'stderr'];
 const LINES_KEPT = 5000;
 const LINES_SHOWN = 500;
 const READS_AT_ONCE = 3;
-
-export const downloadLink = (source, path) => origin.value && url('files/download', { ...source, path });
 
 function useLines(sources, follow) {
   const [state, setState] = useState({ lines: [], errors: [] });
@@ -71,7 +69,7 @@ export function Logs({ sources, named, children }) {
     <${Search} label="Filter lines" />
     <${Setting} label="Output" name="file" options=${{ '': 'stdout and stderr', stdout: 'stdout', stderr: 'stderr' }} />
     <label class="row"><input type="checkbox" checked=${follow} onChange=${() => setFollow(!follow)} />Follow</label>
-    ${!named && FILES.map((path) => html`<a href=${downloadLink(sources[0], path)} download>Download ${path}</a>`)}`;
+    ${!named && FILES.map((path) => html`<${Download} source=${sources[0]} path=${path}>Download ${path}<//>`)}`;
   return html`
     <${Card} title="Logs" aside=${tools}>
       <div class="log" ref=${box} role="log" aria-live="off" aria-label="Log lines" tabindex="0" onScroll=${scrolled}>

@@ -7,7 +7,8 @@ import { adjust, link, machineLink, serviceLink } from '../lib/route.js';
 import { kill } from '../parts/actions.js';
 import { Card, Empty, Facts, Loaded, Notice, PAGE_ROWS, Pager, Table, Title, toneOf } from '../parts/basics.js';
 import { EventCard, whoLed } from '../parts/events.js';
-import { downloadLink, Logs } from '../parts/logs.js';
+import { Download } from '../parts/download.js';
+import { Logs } from '../parts/logs.js';
 import { stateOf } from './tasks.js';
 
 function Files({ source, dir = '', offset }) {
@@ -15,7 +16,7 @@ function Files({ source, dir = '', offset }) {
     Name: (file) => {
       const name = file.path.split('/').pop(), path = dir ? `${dir}/${name}` : name;
       return file.mode[0] === 'd' ? html`<button class="link" onClick=${() => adjust({ dir: path })}>${name}/</button>`
-        : html`<a href=${downloadLink(source, path)} download>${name}</a>`;
+        : html`<${Download} source=${source} path=${path}>${name}<//>`;
     },
     Size: (file) => bytes(file.size),
     Changed: (file) => moment(file.mtime * 1000),

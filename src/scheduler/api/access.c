@@ -1,9 +1,111 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/api/access.h"
 
+#include <inttypes.h>
+#include <pwd.h>
+#include <stdio.h>
+
 #include "base/check.h"
 
+#define LOCAL "local:" /* no principal's name has a colon */
+
+struct pass { /* the note on an exchange */
+    struct caller caller;
+    struct credential credential; /* CREDENTIAL_NONE: the socket or a master vouches for the caller */
+};
+
+bool access_ready(const struct master_parts *parts) {
+    return !parts->tls || parts->freshness.ever || parts->lead->current;
+}
+
+static void local_identify(uint32_t uid, struct caller *ret) {
+    char name[sizeof ret->name];
+    const struct passwd *user = getpwuid(uid);
+    if (user && principal_name_valid(user->pw_name))
+        (void)snprintf(name, sizeof name, LOCAL "%.50s", user->pw_name);
+    else
+        (void)snprintf(name, sizeof name, LOCAL "%" PRIu32, uid);
+    caller_init(ret, name, "admin");
+}
+
+/* The certificate of a master that was removed is still valid, but means nothing. */
+static bool is_member(const struct leader *lead, const struct tls_identity *identity) {
+    struct replica_status status;
+    if (identity->role != TLS_MASTER) return false;
+    replica_status(lead->replica, &status);
+    for (unsigned i = 0; i < status.peer_count; i++)
+        if (status.peers[i].id == identity->node) return true;
+    return false;
+}
+
+static void master_identify(const struct leader *lead, const struct http_request *r, struct caller *ret) {
+    const char *name = http_request_header(r, CREDENTIAL_ACTING_FOR);
+    const struct principal *p = name ? state_principal(lead->state, name) : NULL;
+    if (!name)
+        caller_init(ret, "", "view"); /* it asks for itself */
+    else if (!strncmp(name, LOCAL, strlen(LOCAL)) || !access_checked(lead))
+        caller_init(ret, name, "admin");
+    else
+        caller_init(ret, name, p ? p->rights : "");
+}
+
+bool access_identify(const struct master_parts *parts, const struct http_request *r, bool mesos_api,
+                     struct refusal *ret_refusal) {
+    const struct leader *lead = parts->lead;
+    if (!parts->tls && !r->local && !state_access_on(lead->state)) return true;
+    struct pass *pass = http_request_note(r, sizeof *pass);
+    CHECK(pass);
+    pass->credential.scheme = CREDENTIAL_NONE;
+    caller_init(&pass->caller, "", "");
+    if (r->local) {
+        local_identify(r->uid, &pass->caller);
+        return true;
+    }
+    if (is_member(lead, &r->identity)) {
+        master_identify(lead, r, &pass->caller);
+        return true;
+    }
+    if (!access_ready(parts))
+        return refusal_set(ret_refusal, 503,
+                           "This master has found no leader since its start, so it cannot check requests: ask another "
+                           "one, or run conclave status as root on its host");
+    const struct evidence evidence = {credential_of(r), r->secure, r->loopback, mesos_api, r->peer};
+    pass->credential = evidence.credential;
+    return authenticate(lead, &evidence, &pass->caller, ret_refusal);
+}
+
+const struct caller *access_caller(const struct http_request *request) {
+    return request->note ? &((const struct pass *)request->note)->caller : &caller_unchecked;
+}
+
+struct review {
+    const struct state *state;
+    bool cut_off;
+};
+
+static bool pass_holds(void *ctx, const void *note) {
+    const struct review *review = ctx;
+    const struct pass *pass = note;
+    if (!strncmp(pass->caller.name, LOCAL, strlen(LOCAL))) return true;
+    const struct principal *p = pass->credential.scheme == CREDENTIAL_NONE
+                                    ? state_principal(review->state, pass->caller.name)
+                                    : principal_of(review->state, &pass->credential);
+    return p && !review->cut_off && rights_kept(pass->caller.rights, p->rights);
+}
+
+void access_review(const struct master_parts *parts, struct http_server *server, bool cut_off) {
+    struct review review = {parts->lead->state, cut_off};
+    if (parts->tls && access_checked(parts->lead)) http_server_review(server, pass_holds, &review);
+}
+
 bool authorise(const struct call *call, enum right right) {
-    CHECK(call->principal && right != RIGHT_NONE);
-    return true;
+    CHECK(right != RIGHT_NONE);
+    return caller_may(call->caller, right);
+}
+
+bool call_require(const struct call *call, enum right right) {
+    struct refusal refusal;
+    if (caller_require(call->caller, right, &refusal)) return true;
+    call_reply_text(call, refusal.status, refusal.why);
+    return false;
 }

@@ -131,7 +131,10 @@ static void on_answer(void *ctx, int rc, const char *why, struct reader_answer *
     on_drained(read);
 }
 
-void call_answer(struct call *call, const struct question *q) {
+void call_answer(struct call *call, const struct question *question) {
+    struct question restricted = *question;
+    const struct question *q = &restricted;
+    question_restrict(&restricted, call->caller);
     if (question_is_short(q, call->lead->state) && answer_now(call, q)) return;
     struct long_read *read = calloc(1, sizeof *read);
     if (read) {

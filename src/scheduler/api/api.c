@@ -17,6 +17,11 @@
 
 #define RETRIES_MAX 50 /* held requests that one turn of the loop serves */
 
+#define REVIEW_MS      400   /* so a revoked right ends its streams within a second */
+#define CUT_OFF_MS     10000 /* without a leader; then this master may have missed a revocation */
+#define REFUSAL_LOG_MS 10000 /* between lines in the log, so that strangers cannot fill it */
+#define ADMIN_GROUP    "conclave"
+
 struct held {
     struct queue on_list;
     struct api *api;
@@ -31,7 +36,8 @@ struct api {
     struct answers *answers;
     struct queue held;
     unsigned held_count;
-    bool stopped;     /* the parts of the master are closing */
+    bool stopped; /* the parts of the master are closing */
+    uint64_t review_due_ms, leader_heard_ms, refusal_log_due_ms;
     uv_timer_t again; /* when more are held than one turn of the loop serves */
     void (*closed)(void *ctx);
     void *closed_ctx;
@@ -72,6 +78,7 @@ struct serving {
     uint64_t index; /* not 0 for a read of this master's own state */
     bool stale;
     const char *leader; /* not NULL: the request is forwarded to it */
+    const char *member; /* not NULL: a user of the admin socket asks that master */
 };
 
 static void request_answer(struct api *api, const struct http_request *r, const struct route *route,
@@ -81,15 +88,16 @@ static void request_answer(struct api *api, const struct http_request *r, const 
                         .lead = api->lead,
                         .request = r,
                         .x = r->exchange,
-                        .principal = "",
+                        .caller = access_caller(r),
+                        .principal = access_caller(r)->name,
                         .arena = &arena,
                         .index = how.index,
                         .stale = how.stale,
                         .server = api->server,
                         .answers = api->answers};
     arena_init(&arena, CALL_ANSWER_MAX);
-    if (!authorise(&call, route_right(route, r->method)))
-        call_reply_text(&call, 403, "You have no right to do this: ask an administrator of the cluster");
+    if (how.member)
+        relay_local(&call, how.member);
     else if (how.leader)
         relay_change(&call, how.leader);
     else
@@ -152,20 +160,17 @@ static bool read_serve(struct api *api, const struct http_request *r, const stru
     return true;
 }
 
-/* A page cannot follow a redirect, because its browser may then send "Origin: null". */
+/* A page cannot follow a redirect, because its browser may then send "Origin: null". Other clients drop their
+ * credentials at a redirect. */
 static bool is_forwarded(const struct http_request *r, const struct route *route) {
     if (route->flags & ROUTE_LEADER) return false;
-    return (route->flags & ROUTE_ANY) || http_request_header(r, "Origin") || relay_brought(r);
+    return (route->flags & ROUTE_ANY) || http_request_header(r, "Origin") || relay_brought(r) ||
+           *access_caller(r)->name;
 }
 
 /* Serves or refuses a request; true if it is still without an answer because no leader is known. */
-static bool request_serve(struct api *api, const struct http_request *r) {
-    const struct route *route = route_find(r->path);
+static bool request_serve(struct api *api, const struct http_request *r, const struct route *route) {
     const char *leader = NULL;
-    if (!route) {
-        http_reply_text(r->exchange, 404, "Not found");
-        return false;
-    }
     if ((route->flags & (ROUTE_LEADER | ROUTE_ANY)) && read_serve(api, r, route)) return false;
     bool leads = (route->flags & ROUTE_LEADER) || route_changes(route, r->method);
     enum gate gate = leads ? leader_gate(api->lead, &leader) : GATE_OPEN;
@@ -177,8 +182,14 @@ static bool request_serve(struct api *api, const struct http_request *r) {
     return false;
 }
 
+struct arrival {
+    const struct leader *lead;
+    bool authenticated;
+};
+
 static void guard_fill(void *ctx, struct http_guard_ours *ret) {
-    const struct leader *lead = ((const struct api *)ctx)->lead;
+    const struct arrival *arrival = ctx;
+    const struct leader *lead = arrival->lead;
     struct replica_status status;
     struct member_view views[REPLICA_MEMBERS_MAX];
     http_guard_add_machine(&ret->machine);
@@ -187,7 +198,49 @@ static void guard_fill(void *ctx, struct http_guard_ours *ret) {
     replica_status(lead->replica, &status);
     for (unsigned i = 0, n = members_view(lead, &status, views); i < n; i++)
         http_guard_add(&ret->servers, views[i].http);
+    ret->any_host = arrival->authenticated;
     ret->port = lead->config->http_listen.port;
+}
+
+static void request_refuse(struct api *api, const struct http_request *r, const struct route *route,
+                           const struct refusal *refusal) {
+    api->parts->requests_refused += refusal->status != 503;
+    if (refusal->status != 503 && clock_mono_ms() >= api->refusal_log_due_ms) {
+        api->refusal_log_due_ms = clock_mono_ms() + REFUSAL_LOG_MS;
+        log_event(LOG_WARN, "request_refused", "status=%d peer=%s route=%s principal=%s total=%" PRIu64,
+                  refusal->status, r->peer, route->path, access_caller(r)->name, api->parts->requests_refused);
+    }
+    credential_refuse(r, refusal->status, refusal->why);
+}
+
+/* This is the one place where a request is let in. Returns its route, or NULL if it has been answered. */
+static const struct route *request_admit(struct api *api, const struct http_request *r) {
+    const struct route *route = route_find(r->path);
+    struct refusal refusal;
+    bool known = access_identify(api->parts, r, route && route_is_of_mesos(route), &refusal);
+    if (!http_guard_admits(r, guard_fill, &(struct arrival){api->lead, *access_caller(r)->name != '\0'})) return NULL;
+    if (!route) {
+        http_reply_text(r->exchange, 404, "Not found");
+        return NULL;
+    }
+    enum right right = route_right(route, r->method);
+    if (known && caller_require(access_caller(r), right, &refusal)) return route;
+    if (refusal.status == 401 && right == RIGHT_ANYBODY) return route;
+    if (refusal.status == 503 && (route->flags & ROUTE_EARLY)) return route;
+    request_refuse(api, r, route, &refusal);
+    return NULL;
+}
+
+/* Returns the address of another master that a user of the admin socket names as the Host, or NULL. */
+static const char *member_named(const struct leader *lead, const struct http_request *r) {
+    const char *host = http_request_header(r, "Host"), *leader;
+    struct replica_status status;
+    struct member_view views[REPLICA_MEMBERS_MAX];
+    if (!host || !strcmp(host, lead->config->http_advertise)) return NULL;
+    replica_status(lead->replica, &status);
+    for (unsigned i = 0, n = members_view(lead, &status, views); i < n; i++)
+        if (!strcmp(views[i].http, host)) return host;
+    return leader_known(lead, &leader, NULL) && !strcmp(leader, host) ? host : NULL;
 }
 
 static void on_request(void *ctx, const struct http_request *r) {
@@ -196,8 +249,20 @@ static void on_request(void *ctx, const struct http_request *r) {
         reply_unavailable(r->exchange, "This master is stopping: ask another one");
         return;
     }
-    if (!http_guard_admits(r, guard_fill, api)) return;
-    if (request_serve(api, r)) request_hold(api, r);
+    const struct route *route = request_admit(api, r);
+    if (!route) return;
+    const char *member = r->local ? member_named(api->lead, r) : NULL;
+    if (member)
+        request_answer(api, r, route, (struct serving){.member = member});
+    else if (request_serve(api, r, route))
+        request_hold(api, r);
+}
+
+void api_review_streams(struct api *api, uint64_t now_ms) {
+    if (freshness_holds(&api->parts->freshness, api->lead, now_ms)) api->leader_heard_ms = now_ms;
+    if (now_ms < api->review_due_ms) return;
+    api->review_due_ms = now_ms + REVIEW_MS;
+    access_review(api->parts, api->server, now_ms - api->leader_heard_ms >= CUT_OFF_MS);
 }
 
 static void on_again(uv_timer_t *timer) {
@@ -217,7 +282,7 @@ void api_retry_held(struct api *api, uint64_t now_ms) {
         }
         http_exchange_on_closed(r->exchange, NULL, NULL);
         held_forget(held);
-        if (!decided || request_serve(api, r)) reply_unavailable(r->exchange, "No leader elected");
+        if (!decided || request_serve(api, r, route_find(r->path))) reply_unavailable(r->exchange, "No leader elected");
     }
 }
 
@@ -248,6 +313,7 @@ int api_open(struct master_parts *parts, struct api **ret, struct err *err) {
         free(api);
         return err_wrap(err, "HTTP");
     }
+    if (parts->tls) http_server_use_tls(api->server, parts->tls);
     CHECK(uv_timer_init(parts->loop, &api->again) == 0);
     api->again.data = api;
     uv_unref((uv_handle_t *)&api->again);
@@ -259,6 +325,10 @@ int api_open(struct master_parts *parts, struct api **ret, struct err *err) {
 void api_stop(struct api *api) {
     api->stopped = true;
     event_streams_stop(api->parts->event_streams);
+}
+
+int api_listen_local(struct api *api, const char *path, struct err *err) {
+    return http_server_listen_local(api->server, path, ADMIN_GROUP, err);
 }
 
 static void on_timer_closed(uv_handle_t *handle) {

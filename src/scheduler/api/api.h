@@ -6,8 +6,9 @@
  *   api_*.c, metrics.c  the handlers
  *   answer.c, call.c    their answers
  *
- * Order of checks on Mesos paths: leader (307, 503), method, content type, body, rules, framework, stream; docs/API.md
- * has their answers. While no leader is known a request is held at most API_HOLD_MS; then 307 or 503.
+ * Order of checks on Mesos paths: credentials and right (401, 403), leader (307, 503), method, content type, body,
+ * rules, framework, stream; docs/API.md has their answers.
+ * While no leader is known a request is held at most API_HOLD_MS; then 307 or 503.
  * A call whose command was proposed is never answered 307: an unknown outcome is 503. While leadership is handed over
  * calls and writes are held as if no leader were known.
  *
@@ -28,6 +29,9 @@ int api_open(struct master_parts *parts, struct api **ret, struct err *err);
 /* Ends the event streams, and answers every new request with 503. Call it before the parts close. */
 void api_stop(struct api *api);
 void api_close(struct api *api, void (*closed)(void *ctx), void *ctx);
+int api_listen_local(struct api *api, const char *path, struct err *err);
+/* Cuts the streams of those who may no longer read them. Call it at every tick. */
+void api_review_streams(struct api *api, uint64_t now_ms);
 /* Serves or refuses held requests, after a change of leader and at every tick. */
 void api_retry_held(struct api *api, uint64_t now_ms);
 

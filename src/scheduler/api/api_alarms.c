@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The alarms of this master in /conclave/v1/status, collected from all modules. */
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/alarms.h"
 #include "scheduler/api/alarms.h"
 #include "scheduler/leader/agents.h"
 #include "scheduler/leader/events.h"
+#include "scheduler/state/principals.h"
 
-#define DAY_S 86400
+#define DAY_S     86400
+#define NOTES_MAX 8
 
 /* Open links survive the end of a certificate, but new ones cannot be opened. */
 static void alarms_of_certificate(const struct tls *links_tls, struct alarms *ret) {
@@ -55,12 +58,33 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     agents_alarms(parts->agents, ret);
     planning_alarms(parts->planning, ret);
     reader_alarms(parts->reader, ret);
+    if (parts->lead->current && state_principals_unconfirmed(parts->lead->state))
+        alarms_add(ret, "PRINCIPALS_RESTORED", 0,
+                   "check conclave user ls, revoke again what is too much, then run conclave user ls --confirm",
+                   "the cluster was restored, so principals, rights and secrets that were revoked since the back-up "
+                   "are valid again");
+}
+
+static void note_add(struct arena *arena, Conclave__Admin__Status *status, const char *text) {
+    if (!status->notes) status->notes = arena_alloc(arena, NOTES_MAX * sizeof *status->notes);
+    char *copy = status->notes && status->n_notes < NOTES_MAX ? arena_strndup(arena, text, strlen(text)) : NULL;
+    if (copy) status->notes[status->n_notes++] = copy;
+}
+
+static void notes_collect(const struct call *call, Conclave__Admin__Status *ret) {
+    const struct config_record *config = state_config(call->lead->state);
+    char text[NETWORKS_BYTES + 100];
+    (void)snprintf(text, sizeof text, "the secrets of frameworks travel readable from %s (key plain_http)",
+                   config->plain_http);
+    if (*config->plain_http) note_add(call->arena, ret, text);
 }
 
 int api_alarms(const struct call *call, Conclave__Admin__Status *ret) {
     struct arena *arena = call->arena;
     struct alarms alarms = {0};
-    api_alarms_collect(call, &alarms);
+    if (!call->caller || caller_may(call->caller, RIGHT_VIEW))
+        api_alarms_collect(call, &alarms); /* they name anybody's work */
+    notes_collect(call, ret);
     ret->alarms = arena_alloc(arena, (alarms.n + 1) * sizeof(Conclave__Admin__Alarm *));
     if (!ret->alarms) return ERR_LIMIT;
     for (unsigned i = 0; i < alarms.n; i++) {

@@ -18,6 +18,7 @@
 #include <string.h>
 
 #include "conclave/admin.pb-c.h"
+#include "scheduler/api/access.h"
 #include "scheduler/leader/agents.h"
 #include "scheduler/state/config.h"
 #include "scheduler/state/level.h"
@@ -46,6 +47,7 @@ static void reply_config(struct leader *lead, struct http_exchange *x) {
     memcpy(text, c->http_names, sizeof text);
     out.n_http_names = config_names_split(text, names);
     out.http_names = names;
+    out.plain_http = *c->plain_http ? (char *)c->plain_http : NULL;
     reply_message(x, &out.base);
 }
 
@@ -80,7 +82,7 @@ static void config_get(struct call *call) {
         reply_config(call->lead, call->x);
     else if (strcmp(want, "linearizable"))
         call_reply_text(call, 400, "Conclave-Read: wants linearizable or local");
-    else if (call->lead->current)
+    else if (call->lead->current || *call->principal) /* a client would drop its credentials at a redirect */
         read_linearizable(call);
     else
         call_reply_elsewhere(call);
@@ -174,6 +176,13 @@ static bool key_next(struct key_scan *s, char ret[KEY_BYTES]) {
     return false;
 }
 
+static bool key_has_value(const Conclave__Log__Config *config, const ProtobufCFieldDescriptor *f) {
+    const char *set = (const char *)config + f->quantifier_offset;
+    if (f->label == PROTOBUF_C_LABEL_REPEATED) return *(const size_t *)set > 0;
+    if (f->type == PROTOBUF_C_TYPE_STRING) return *(char *const *)((const char *)config + f->offset) != NULL;
+    return *(const protobuf_c_boolean *)set;
+}
+
 /* json_parse ignores a key that it does not know, takes the last of two, and an empty list for none. Each of these
  * would look like a success. */
 static int keys_check(const struct http_request *r, const Conclave__Log__Config *config, struct err *err) {
@@ -187,8 +196,7 @@ static int keys_check(const struct http_request *r, const Conclave__Log__Config 
         uint64_t bit = UINT64_C(1) << (f - type->fields);
         if (seen & bit) return err_set(err, ERR_INVALID, "%s: is there twice", key);
         seen |= bit;
-        const char *set = (const char *)config + f->quantifier_offset;
-        if (f->label == PROTOBUF_C_LABEL_REPEATED ? !*(const size_t *)set : !*(const protobuf_c_boolean *)set)
+        if (!key_has_value(config, f))
             return err_set(err, ERR_INVALID, "%s: has no value; to empty a list, send [\"\"]", key);
     }
     return 0;
@@ -202,6 +210,7 @@ static bool change_allowed(struct call *call, const Conclave__Log__Config *confi
         call_reply_text(call, 400, err.text);
         return false;
     }
+    if ((config->plain_http || config->n_http_names) && !call_require(call, RIGHT_ADMIN)) return false;
     if (!config->has_level || config->level <= state_config(call->lead->state)->level) return true;
     if (config->level > level_max()) {
         (void)snprintf(text, sizeof text, "The leader's program (%s) knows feature levels up to %u", CONCLAVE_VERSION,

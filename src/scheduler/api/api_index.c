@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "scheduler/api/access.h"
 #include "scheduler/leader/agents.h"
 #include "scheduler/leader/offers.h"
 
@@ -54,8 +55,12 @@ void api_index(struct call *call) {
     const char *accept = http_request_header(call->request, "Accept");
     if (accept && strstr(accept, "text/html"))
         api_page(call);
-    else
+    else if (authorise(call, RIGHT_VIEW_OWN))
         index_text(call);
+    else
+        call_reply_text(call, 200,
+                        "This is a master of Conclave. A browser gets the web page here. Programs need credentials: "
+                        "see conclave login.\n");
 }
 
 /* Returns why this master cannot do its work even beside a majority, or NULL. */

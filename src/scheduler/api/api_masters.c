@@ -42,6 +42,7 @@ struct waiter {
     struct queue on_list;
     struct canvass *canvass;
     struct http_exchange *x;
+    bool sees_alarms;
 };
 
 static void canvass_free(struct canvass *c) {
@@ -75,20 +76,26 @@ static void result_write(struct canvass *c, const Conclave__Admin__Status *statu
 }
 
 static void canvass_finish(struct canvass *c) {
-    const Conclave__Admin__Status *status = views_merge(&c->views, &c->arena);
-    struct buf body;
+    Conclave__Admin__Status *status = views_merge(&c->views, &c->arena);
+    struct buf body, without_alarms;
     buf_init(&body, ANSWER_BYTES);
-    if (status) result_write(c, status, &body);
+    buf_init(&without_alarms, ANSWER_BYTES);
+    if (status) {
+        result_write(c, status, &body);
+        status->n_alarms = 0;
+        result_write(c, status, &without_alarms);
+    }
     for (struct queue *at = c->waiters.next; at != &c->waiters;) {
         struct waiter *waiter = QUEUE_ENTRY(at, struct waiter, on_list);
         at = at->next;
         if (status)
-            call_reply_json(&(struct call){.x = waiter->x}, &body);
+            call_reply_json(&(struct call){.x = waiter->x}, waiter->sees_alarms ? &body : &without_alarms);
         else
             reply_unavailable(waiter->x, "No master answers at the address that it advertises");
         free(waiter);
     }
     buf_done(&body);
+    buf_done(&without_alarms);
     canvass_free(c);
 }
 
@@ -142,6 +149,7 @@ static void round_begin(struct canvass *c) {
     for (unsigned i = 0; c->round < ROUNDS && i < c->count; i++) {
         struct asked *a = &c->asked[i];
         const struct http_client_request request = {.address = a->row.http,
+                                                    .tls = c->parts->tls,
                                                     .target = targets[c->round],
                                                     .timeout_ms = ROUND_MS,
                                                     .answer_bytes_max = ANSWER_BYTES};
@@ -184,7 +192,8 @@ void admin_masters(struct call *call) {
         reply_unavailable(call->x, "Out of memory");
         return;
     }
-    *waiter = (struct waiter){.canvass = parts->canvass, .x = call->x};
+    *waiter =
+        (struct waiter){.canvass = parts->canvass, .x = call->x, .sees_alarms = caller_may(call->caller, RIGHT_VIEW)};
     queue_push(&parts->canvass->waiters, &waiter->on_list);
     http_exchange_on_closed(call->x, on_closed, waiter);
     if (parts->canvass->pending == 0) round_begin(parts->canvass);

@@ -99,6 +99,19 @@ static int note(struct member_call *c, const Conclave__Admin__MemberChange *aske
     return leader_propose(c->lead, c->principal, command, done, c);
 }
 
+static int change_start(struct member_call *c, const Conclave__Admin__MemberChange *asked) {
+    bool first_member_leaves = c->change.type == REPLICA_REMOVE && !state_member(c->lead->state, c->change.id);
+    if (c->change.type == REPLICA_ADD || first_member_leaves) return note(c, asked, noted);
+    change_begin(c);
+    return 0;
+}
+
+/* The log now says who has asked for the change. */
+static void requested(void *ctx, int status, const struct outcome *outcome) {
+    (void)outcome;
+    if (status || change_start(ctx, NULL)) call_end(ctx, ERR_BUSY, "The leader is busy or has changed: try again");
+}
+
 /* Completes an address with its host or usual port, such as "10.0.0.4:5060". False: the call is answered with 400. */
 static bool address_take(struct call *call, const char *what, const char *given, const char *host, uint16_t port,
                          struct arena *arena, char **ret) {
@@ -176,11 +189,11 @@ static void members_post(struct call *call) {
     if (add) (void)snprintf(c->address, sizeof c->address, "%s", asked->peer);
     c->change.address = add ? c->address : NULL;
     CHECK(members_change_begin(c->members));
-    if (!add && (change.type != REPLICA_REMOVE || state_member(lead->state, change.id))) {
-        change_begin(c);
-        return;
-    }
-    rc = note(c, asked, noted);
+    if (!add && *c->principal) /* it stands in the log before the change, which may end this leadership */
+        rc = leader_propose(lead, c->principal, COMMAND(member_request, .verb = asked->verb, .id = change.id),
+                            requested, c);
+    else
+        rc = change_start(c, asked);
     if (rc) call_end(c, rc == ERR_LEVEL ? ERR_FORBIDDEN : rc, rc == ERR_LEVEL ? lead->refusal : err_text(rc));
 }
 

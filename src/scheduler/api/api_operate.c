@@ -59,28 +59,32 @@ static void operation_begin(struct call *call, const struct command *command) {
     call_reply_not_proposed(call, rc);
 }
 
-void admin_command(struct call *call) {
+void command_serve(struct call *call, enum command_type type) {
     const struct http_request *r = call->request;
-    const struct operator_command *known = command_find(r->path);
     Conclave__Log__Command message = CONCLAVE__LOG__COMMAND__INIT;
     ProtobufCMessage *body = NULL;
     struct err err = {0};
+    if (strcmp(r->method, "POST")) {
+        call_reply_text(call, 405, "POST the command's fields in JSON");
+        return;
+    }
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(message.base.descriptor, command_name(type));
+    if (json_parse_exact(field->descriptor, r->body, r->body_len, call->arena, &body, &err)) {
+        call_reply_text(call, 400, err.text);
+        return;
+    }
+    memcpy((uint8_t *)&message + field->offset, &body, sizeof body);
+    operation_begin(call, &(struct command){.type = type, .message = &message});
+}
+
+void admin_command(struct call *call) {
+    const struct operator_command *known = command_find(call->request->path);
     if (!known) {
         call_reply_text(
             call, 404,
             "Operators have no such command: its name is a noun and a verb of conclave --help, like agent_gone");
         return;
     }
-    if (strcmp(r->method, "POST")) {
-        call_reply_text(call, 405, "POST the command's fields in JSON");
-        return;
-    }
-    const ProtobufCFieldDescriptor *field =
-        protobuf_c_message_descriptor_get_field_by_name(message.base.descriptor, known->name);
-    if (json_parse_exact(field->descriptor, r->body, r->body_len, call->arena, &body, &err)) {
-        call_reply_text(call, 400, err.text);
-        return;
-    }
-    memcpy((uint8_t *)&message + field->offset, &body, sizeof body);
-    operation_begin(call, &(struct command){.type = known->type, .message = &message});
+    command_serve(call, known->type);
 }

@@ -39,7 +39,7 @@ static void policy_make(const struct leader *lead, struct buf *policy) {
                                  "require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self'");
     replica_status(lead->replica, &status);
     for (unsigned i = 0, n = members_view(lead, &status, views); i < n; i++)
-        if (fits_policy(views[i].http)) (void)buf_printf(policy, " http://%s", views[i].http);
+        if (fits_policy(views[i].http)) (void)buf_printf(policy, " http://%s https://%s", views[i].http, views[i].http);
     (void)buf_append(policy, "", 1);
 }
 

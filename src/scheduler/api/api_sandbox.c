@@ -14,14 +14,15 @@
 #define TARGET_BYTES 16384
 #define SEARCHED_MAX 5000 /* frameworks in which a task is looked for */
 
-/* Returns the newest task of this id, or NULL. `framework` may be empty. */
-static const struct task *task_find(const struct state *state, const char *framework, const char *id) {
+/* Returns the newest task of this id that the caller sees, or NULL. `framework` may be empty. */
+static const struct task *task_find(const struct call *call, const char *framework, const char *id) {
+    const struct state *state = call->lead->state;
     const struct framework *f = *framework ? state_framework_by_id(state, framework) : NULL;
     const struct task *newest = NULL;
-    if (*framework) return f ? state_task_by_id(state, f->number, id) : NULL;
+    if (*framework) return f && caller_sees_framework(call->caller, f) ? state_task_by_id(state, f->number, id) : NULL;
     for (unsigned n = 0; n < SEARCHED_MAX && (f = state_framework_next(state, f ? f->number : 0)); n++) {
         const struct task *t = state_task_by_id(state, f->number, id);
-        if (t && (!newest || t->number > newest->number)) newest = t;
+        if (t && caller_sees_framework(call->caller, f) && (!newest || t->number > newest->number)) newest = t;
     }
     return newest;
 }
@@ -50,11 +51,16 @@ static void sandbox_ask(const struct call *call, const char *verb) {
         !call_query_text(call, "framework", framework, sizeof framework) ||
         !call_query_text(call, "path", path, sizeof path))
         return;
-    const struct task *task = task_find(state, framework, id);
+    const struct task *task = task_find(call, framework, id);
     const struct framework *f = task ? state_framework(state, task->framework) : NULL;
     const struct agent *agent = f ? state_agent(state, task->agent) : NULL;
     if (!agent) {
         call_reply_format(call, 404, "No machine is known to have a task '%s': check task= and framework=", id);
+        return;
+    }
+    if (!caller_owns_framework(call->caller, f)) {
+        call_reply_format(call, 403,
+                          "The task '%s' is another principal's: only its owner and administrators read its files", id);
         return;
     }
     const char *const parts[] = {"/frameworks/", f->id, "/executors/", id, "/runs/latest/", path};

@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "scheduler/api/run_rights.h"
 #include "scheduler/leader/events.h"
 #include "scheduler/leader/launching.h"
 #include "scheduler/leader/validate.h"
@@ -127,11 +128,29 @@ static uint32_t capability_bits(const Mesos__V1__FrameworkInfo *info) {
     return bits;
 }
 
+/* A principal speaks only for its own frameworks. Mesos answers a mismatch with 400. */
+static bool principal_matches(const struct call *call, const char *principal) {
+    if (!*call->principal || !strcmp(call->principal, principal)) return true;
+    call_reply_format(call, 400, "Authenticated principal '%s' does not match the principal set in FrameworkInfo",
+                      call->principal);
+    return false;
+}
+
+/* Makes the framework the caller's. Only an administrator takes over one from before the cluster had principals. */
+static bool principal_stamp(const struct call *call, const Mesos__V1__FrameworkID *id, Mesos__V1__FrameworkInfo *info) {
+    const struct framework *f = id ? state_framework_by_id(call->lead->state, id->value) : NULL;
+    if (!*call->principal) return true;
+    if (!info->principal || !*info->principal) info->principal = (char *)call->principal;
+    bool free_to_take = !f || (!*f->principal && caller_may(call->caller, RIGHT_ADMIN));
+    return principal_matches(call, info->principal) && (free_to_take || principal_matches(call, f->principal));
+}
+
 static void call_subscribe(struct call *call, const Mesos__V1__Scheduler__Call *c, enum encoding encoding) {
     Mesos__V1__Scheduler__Call__Subscribe *s = c->subscribe;
     Mesos__V1__FrameworkInfo *info = s->framework_info;
     struct err err;
-    if (validate_framework(s, &err)) {
+    if (!principal_stamp(call, c->framework_id, info)) return;
+    if (validate_framework(s, &err) || run_rights_framework(call->caller, info, &err)) {
         sessions_refuse(call->x, encoding, err.text);
         return;
     }
@@ -165,8 +184,10 @@ struct accept {
     size_t offer_count;
     bool valid;
     uint32_t agent;
-    const char *agent_id;  /* of `agent`; NULL: none */
-    struct resources pool; /* what is left of them while tasks are taken out */
+    const char *agent_id; /* of `agent`; NULL: none */
+    const struct caller *caller;
+    const char *role, *user; /* of the offers, NULL unless they are valid; and of the framework */
+    struct resources pool;   /* what is left of them while tasks are taken out */
 };
 
 static bool accept_gather(struct call *call, const Mesos__V1__Scheduler__Call__Accept *a, uint32_t framework,
@@ -235,6 +256,9 @@ static int launch_make(struct accept *accept, Mesos__V1__TaskInfo *t, const char
         refusal = "Task is larger than 64 KiB";
         buf_clear(scratch);
     }
+    l->has_unauthorized = l->unauthorized =
+        !refusal && accept->role && run_rights_task(accept->caller, accept->role, accept->user, t, &err);
+    if (l->unauthorized && !(refusal = arena_strndup(arena, err.text, strlen(err.text)))) return ERR_LIMIT;
     if (!refusal && validate_task(t, accept->valid ? accept->agent_id : NULL, &r, &err))
         refusal = arena_strndup(arena, err.text, strlen(err.text));
     if (!refusal && accept->valid) refusal = pool_take(accept, &r, arena);
@@ -318,6 +342,9 @@ static int accept_make(const struct call *call, const Mesos__V1__Scheduler__Call
     ret->agent = accept->agent;
     ret->offers_valid = accept->valid;
     ret->role = role < f->role_count ? f->roles[role] : NULL;
+    accept->caller = call->caller;
+    accept->role = ret->role;
+    accept->user = f->user;
     ret->operations = arena_alloc(arena, (a->n_operations + 1) * sizeof *ret->operations);
     if (!ret->operations) return ERR_LIMIT;
     buf_init(&scratch, REPLICA_COMMAND_MAX);
@@ -589,6 +616,7 @@ static const struct framework *call_framework(struct call *call, const Mesos__V1
         call_reply_text(call, 400, "Framework cannot be found");
         return NULL;
     }
+    if (!principal_matches(call, f->principal)) return NULL;
     struct session *session = sessions_find(call->parts->sessions, f->number);
     if (!session) {
         call_reply_text(call, 403, "Framework is not subscribed");

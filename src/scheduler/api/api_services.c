@@ -33,7 +33,8 @@ static const char *path_read(const struct call *call, const char *word, char ret
 }
 
 /* A master that may have missed the service's creation must not deny it, because resolvers remember a denial. */
-static void named_answer(struct call *call, const struct question *q) {
+static void named_answer(struct call *call, struct question *q) {
+    question_restrict(q, call->caller);
     if (!*q->service || question_service_after(q, call->lead->state, NULL))
         call_answer(call, q);
     else if (call->stale)

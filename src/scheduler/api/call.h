@@ -23,6 +23,7 @@
 #include "scheduler/leader/shares.h"
 #include "scheduler/reader/reader.h"
 #include "wire/arena.h"
+#include "wire/rights.h"
 
 #define CALL_ANSWER_MAX (256u << 20) /* bytes of one answer, and of what it is made from */
 #define FILE_PAGE       (1u << 20)   /* bytes of a file in one answer */
@@ -55,12 +56,13 @@ struct master_parts {
     struct event_ring events;
     struct event_streams *event_streams; /* of the API, which sets it */
     struct freshness freshness;
-    struct series *series; /* NULL once the master closes */
+    uint64_t requests_refused; /* with 401 or 403, before their handler */
+    struct series *series;     /* NULL once the master closes */
 
     /* What waits for other processes. */
-    unsigned relayed_reads, relayed_changes; /* relay.c */
-    struct canvass *canvass;                 /* api_masters.c; NULL: none is under way */
-    bool comparing;                          /* api_diff.c */
+    unsigned relayed_reads, relayed_changes, relayed_local; /* relay.c */
+    struct canvass *canvass;                                /* api_masters.c; NULL: none is under way */
+    bool comparing;                                         /* api_diff.c */
 
     /* Work on libuv's pool, which may end after the API. */
     unsigned file_reads;            /* api_files.c, api_archive.c */
@@ -73,9 +75,10 @@ struct call {
     struct master_parts *parts;
     struct leader *lead; /* of `parts` */
     const struct http_request *request;
-    struct http_exchange *x; /* the handler answers it, now or later */
-    const char *principal;   /* whose call it is; never NULL, "" while requests prove no identity */
-    struct arena *arena;     /* its memory lives until the handler returns */
+    struct http_exchange *x;     /* the handler answers it, now or later */
+    const struct caller *caller; /* whose call it is; it lives as long as the exchange */
+    const char *principal;       /* its name; "" in a cluster without principals */
+    struct arena *arena;         /* its memory lives until the handler returns */
     uint64_t index; /* not 0: sent as Conclave-Index, the position that a read with Conclave-Read was served at */
     bool stale;     /* with an index: this master may have missed changes (freshness.h) */
     struct http_server *server;

@@ -21,6 +21,7 @@ struct stream {
     struct queue in_turn;
     struct event_streams *all;
     struct http_exchange *x;
+    const struct caller *caller;
     struct event_cursor cursor;
     uint64_t told_ms;    /* when it last got a line with a position */
     uint64_t now_number; /* of the last line `now` that it got */
@@ -51,7 +52,8 @@ static void stream_extras(struct stream *s, uint64_t now_ms, struct buf *lines) 
     if (lines->len > 0) s->told_ms = now_ms;
     if (!s->cursor.query.now) return;
     now_line_refresh(now, now_ms);
-    if (s->now_number != now->number) (void)buf_append(lines, now->text.data, now->text.len);
+    const struct buf *text = caller_may(s->caller, RIGHT_VIEW) ? &now->text : &now->without_alarms;
+    if (s->now_number != now->number) (void)buf_append(lines, text->data, text->len);
     s->now_number = now->number;
 }
 
@@ -85,6 +87,21 @@ static void on_turn(uv_timer_t *timer) {
     if (all->count > 0) CHECK(uv_timer_start(timer, on_turn, due > 0 ? PAUSE_BUSY_MS : PAUSE_IDLE_MS, 0) == 0);
 }
 
+/* Another principal may have used an id or a name before. So events count only from the record's creation on. */
+static bool is_visible(const void *ctx, const struct cluster_event *event) {
+    const struct stream *s = ctx;
+    const struct state *state = s->all->parts->lead->state;
+    const char *framework = event->texts[EVENT_FRAMEWORK], *name = event->texts[EVENT_SERVICE];
+    if (framework) {
+        const struct framework *f = state_framework_by_id(state, framework);
+        return f && f->registered_wall_ms <= event->wall_ms && caller_sees_framework(s->caller, f);
+    }
+    if (!name) return event->type != EVENT_config_changed;
+    const struct service *service = state_service_by_name(state, name);
+    return service && service->created_wall_ms <= event->wall_ms &&
+           caller_sees_framework(s->caller, state_framework(state, service->framework));
+}
+
 static void stream_open(struct event_streams *all, const struct call *call, const struct event_query *query) {
     static const struct http_field fields[] = {
         {"Content-Type", "application/x-ndjson"}, {"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
@@ -93,9 +110,13 @@ static void stream_open(struct event_streams *all, const struct call *call, cons
         reply_unavailable(call->x, "Out of memory");
         return;
     }
-    *s = (struct stream){.all = all, .x = call->x, .now_number = all->now.number};
+    *s = (struct stream){.all = all, .x = call->x, .caller = call->caller, .now_number = all->now.number};
     event_cursor_init(&s->cursor, query, &all->parts->events, call->lead->config->replica.node_id,
                       state_incarnation(call->lead->state));
+    if (!caller_may(s->caller, RIGHT_VIEW)) {
+        s->cursor.query.visible = is_visible;
+        s->cursor.query.visible_ctx = s;
+    }
     queue_push(&all->turns, &s->in_turn);
     if (all->count++ == 0) CHECK(uv_timer_start(&all->timer, on_turn, PAUSE_BUSY_MS, 0) == 0);
     http_exchange_on_closed(s->x, stream_free, s);

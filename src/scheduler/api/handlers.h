@@ -45,10 +45,16 @@ void sandbox_download(struct call *call);
 void admin_config(struct call *call);  /* api_config.c */
 void admin_members(struct call *call); /* api_members.c */
 void admin_command(struct call *call); /* api_operate.c */
-void admin_events(struct call *call);  /* event_streams.c */
-void admin_read(struct call *call);    /* api_files.c: what back-ups need */
+void admin_users(struct call *call);   /* api_users.c */
+void admin_whoami(struct call *call);
+void admin_audit(struct call *call);
+void admin_events(struct call *call); /* event_streams.c */
+void admin_read(struct call *call);   /* api_files.c: what back-ups need */
 void admin_snapshots(struct call *call);
 void admin_snapshot(struct call *call);
 void admin_archive(struct call *call); /* api_archive.c */
+
+/* Proposes the request's body as a command of this type, and answers with its outcome. In api_operate.c. */
+void command_serve(struct call *call, enum command_type type);
 
 #endif

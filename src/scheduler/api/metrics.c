@@ -168,6 +168,8 @@ static void metrics_http(const struct metrics *m, const struct call *call) {
     http_server_stats(call->server, &h);
     put(m, "conclave_http_requests_total", NULL, "counter", "requests handed to the API", (double)h.requests);
     put(m, "conclave_http_bad_requests_total", NULL, "counter", "refused before the API", (double)h.bad_requests);
+    put(m, "conclave_http_denied_total", NULL, "counter", "requests without credentials or the right of their route",
+        (double)call->parts->requests_refused);
     put(m, "conclave_http_connections", NULL, "gauge", "open connections", h.connections);
     put(m, "conclave_http_streams_cut_total", NULL, "counter", "slow readers cut", (double)h.streams_cut);
     put(m, "conclave_agent_links", NULL, "gauge", "open agents' links, warm ones too",

@@ -13,17 +13,26 @@
 void now_line_init(struct now_line *line, struct master_parts *parts, struct http_server *server) {
     *line = (struct now_line){.parts = parts, .server = server};
     buf_init(&line->text, STATUS_BYTES);
+    buf_init(&line->without_alarms, STATUS_BYTES);
 }
 
 void now_line_done(struct now_line *line) {
     if (line->asking) http_client_stop(line->asking);
     buf_done(&line->text);
+    buf_done(&line->without_alarms);
+}
+
+static void line_write(struct buf *text, const ProtobufCMessage *status, bool from_leader) {
+    buf_clear(text);
+    (void)buf_printf(text, "{\"type\":\"now\",\"from_leader\":%s,\"status\":", from_leader ? "true" : "false");
+    if (json_print(status, 0, text) || buf_append_str(text, "}\n")) buf_clear(text);
 }
 
 static void publish(struct now_line *line, const ProtobufCMessage *status, bool from_leader) {
-    buf_clear(&line->text);
-    (void)buf_printf(&line->text, "{\"type\":\"now\",\"from_leader\":%s,\"status\":", from_leader ? "true" : "false");
-    if (json_print(status, 0, &line->text) || buf_append_str(&line->text, "}\n")) buf_clear(&line->text);
+    Conclave__Admin__Status reduced = *(const Conclave__Admin__Status *)status;
+    reduced.n_alarms = 0;
+    line_write(&line->text, status, from_leader);
+    line_write(&line->without_alarms, &reduced.base, from_leader);
     line->number++;
 }
 
@@ -54,8 +63,10 @@ static void on_answer(void *ctx, const struct http_client_answer *answer) {
 
 void now_line_refresh(struct now_line *line, uint64_t now_ms) {
     const struct leader *lead = line->parts->lead;
-    struct http_client_request request = {
-        .target = "/conclave/v1/status", .answer_bytes_max = STATUS_BYTES, .timeout_ms = ANSWER_MS};
+    struct http_client_request request = {.target = "/conclave/v1/status",
+                                          .tls = line->parts->tls,
+                                          .answer_bytes_max = STATUS_BYTES,
+                                          .timeout_ms = ANSWER_MS};
     if (line->asking || now_ms < line->due_ms) return;
     line->due_ms = now_ms + EVERY_MS;
     if (!lead->current && leader_known(lead, &request.address, NULL))

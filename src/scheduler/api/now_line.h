@@ -7,8 +7,9 @@
 #include "scheduler/api/call.h"
 
 struct now_line {
-    struct buf text; /* the newest line */
-    uint64_t number; /* of that line; 0: there is none yet */
+    struct buf text;           /* the newest line */
+    struct buf without_alarms; /* the same for readers that may not see the whole cluster */
+    uint64_t number;           /* of that line; 0: there is none yet */
     /* private */
     struct master_parts *parts;
     struct http_server *server;

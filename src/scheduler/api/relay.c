@@ -5,13 +5,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "net/credential.h"
 #include "net/http_client.h"
 
-#define FORWARDED   "Conclave-Forwarded"
-#define PATIENCE_MS 10000
-#define READ_MS     1500         /* is short, because this master can answer instead */
-#define CHANGE_MAX  (256u << 10) /* bytes of a request, and of a whole answer */
-#define ANSWER_MAX  (2u << 20)
+#define FORWARDED        "Conclave-Forwarded"
+#define PATIENCE_MS      10000
+#define READ_MS          1500   /* is short, because this master can answer instead */
+#define LONG_MS          120000 /* for a change of the members, and for whatever the admin socket asks */
+#define RELAYS_MAX       64u    /* of each kind */
+#define FILE_BYTES_PER_S (4u << 20)
+#define FIELDS_MAX       12
+#define CHANGE_MAX       (256u << 10) /* bytes of a request, and of a whole answer */
+#define ANSWER_MAX       (2u << 20)
 
 struct relay {
     struct call call; /* its arena is gone */
@@ -20,7 +25,7 @@ struct relay {
     void (*failed)(struct relay *r, const struct http_client_answer *answer);
     void (*here)(struct call *call);
     char host[128], disposition[160]; /* of an agent's file; the second is empty unless it is a download */
-    bool streaming;
+    bool streaming, verbatim;
 };
 
 static void relay_free(struct relay *r) {
@@ -35,13 +40,28 @@ static void on_closed(void *ctx) {
 }
 
 /* The type is never the agent's, so no file can become a page of this origin. */
+static size_t answer_fields(const struct relay *r, int status, struct http_field ret[FIELDS_MAX]) {
+    static const struct {
+        const char *name;
+        bool always; /* else only in a verbatim answer */
+    } passed[] = {{"Conclave-Gone", true},   {"Conclave-Size", true}, {"Retry-After", true},
+                  {"Content-Type", false},   {"Location", false},     {"Conclave-Index", false},
+                  {"Mesos-Stream-Id", false}};
+    bool download = status == 200 && *r->disposition;
+    const char *type = download ? "application/octet-stream" : status == 200 ? "application/json" : "text/plain";
+    size_t n = 0;
+    if (!r->verbatim) ret[n++] = (struct http_field){"Content-Type", type};
+    if (download) ret[n++] = (struct http_field){"Content-Disposition", r->disposition};
+    for (size_t i = 0; i < sizeof passed / sizeof *passed; i++) {
+        const char *value = http_client_header(r->client, passed[i].name);
+        if (value && (r->verbatim || passed[i].always)) ret[n++] = (struct http_field){passed[i].name, value};
+    }
+    return n;
+}
+
 static void stream_begin(struct relay *r) {
-    const char *gone = http_client_header(r->client, "Conclave-Gone");
-    const struct http_field fields[] = {
-        {"Content-Type", *r->disposition ? "application/octet-stream" : "application/json"},
-        {"Content-Disposition", r->disposition},
-        {"Conclave-Gone", gone}};
-    if (!r->streaming) http_stream_begin(r->call.x, 200, fields, !*r->disposition ? 1 : gone ? 3 : 2);
+    struct http_field fields[FIELDS_MAX];
+    if (!r->streaming) http_stream_begin(r->call.x, 200, fields, answer_fields(r, 200, fields));
     r->streaming = true;
 }
 
@@ -58,8 +78,7 @@ static void on_piece(void *ctx, const uint8_t *data, size_t len) {
 static void on_answer(void *ctx, const struct http_client_answer *answer) {
     struct relay *r = ctx;
     struct http_exchange *x = r->call.x;
-    const struct http_field fields[] = {{"Content-Type", answer->status == 200 ? "application/json" : "text/plain"},
-                                        {"Retry-After", "1"}};
+    struct http_field fields[FIELDS_MAX];
     http_exchange_on_closed(x, NULL, NULL);
     if (answer->status == 200 && *r->disposition) stream_begin(r); /* an empty file has no piece */
     if (r->streaming && answer->err.code)
@@ -69,18 +88,26 @@ static void on_answer(void *ctx, const struct http_client_answer *answer) {
     else if (answer->status < 200 || (r->here && answer->status >= 500))
         r->failed(r, answer);
     else
-        http_reply(x, answer->status, fields, answer->status == 503 ? 2 : 1, answer->body, answer->body_len);
+        http_reply(x, answer->status, fields, answer_fields(r, answer->status, fields), answer->body, answer->body_len);
     relay_free(r);
 }
 
 /* False: there is no room for it, and the call is not answered. */
-static bool relay_start(const struct relay *wanted, const struct http_client_request *request) {
+static bool relay_start(const struct relay *wanted, const struct http_client_request *plain) {
+    struct http_field fields[FIELDS_MAX] = {{CREDENTIAL_ACTING_FOR, wanted->call.principal}};
+    struct http_client_request request = *plain;
     const struct master_parts *parts = wanted->call.parts;
-    struct relay *r = *wanted->count < shares_relays(&parts->shares) ? malloc(sizeof *r) : NULL;
+    struct relay *r =
+        *wanted->count < RELAYS_MAX && *wanted->count < shares_relays(&parts->shares) ? malloc(sizeof *r) : NULL;
     if (!r) return false;
     *r = *wanted;
     r->call.arena = NULL;
-    r->client = http_client_start(parts->net, request, on_answer, r);
+    for (size_t i = 0; i < plain->field_n; i++)
+        fields[i + 1] = plain->fields[i];
+    request.fields = fields;
+    request.field_n++;
+    request.tls = parts->tls;
+    r->client = http_client_start(parts->net, &request, on_answer, r);
     if (!r->client) {
         free(r);
         return false;
@@ -115,7 +142,7 @@ void relay_change(const struct call *call, const char *leader) {
                                                 .field_n = 2,
                                                 .body = r->body,
                                                 .body_len = r->body_len,
-                                                .timeout_ms = PATIENCE_MS,
+                                                .timeout_ms = strstr(r->path, "/v1/members") ? LONG_MS : PATIENCE_MS,
                                                 .answer_bytes_max = CHANGE_MAX};
     if (relay_brought(r))
         reply_unavailable(call->x, "No leader elected");
@@ -143,6 +170,40 @@ void relay_read(struct call *call, void (*here)(struct call *call)) {
         here(call);
 }
 
+/* ---- from the admin socket to any master ---- */
+
+/* Without an answer the connection is cut, as it would be if the client had asked that master itself. */
+static void local_failed(struct relay *r, const struct http_client_answer *answer) {
+    const struct http_field unreachable = {"Conclave-Unreachable", answer->err.text};
+    if (answer->sent)
+        http_abort(r->call.x);
+    else
+        http_reply(r->call.x, 502, &unreachable, 1, answer->err.text, strlen(answer->err.text));
+}
+
+void relay_local(const struct call *call, const char *member) {
+    static const char *const passed[] = {"Content-Type", "Accept", "Conclave-Read", "Mesos-Stream-Id"};
+    const struct http_request *r = call->request;
+    const struct relay relay = {
+        .call = *call, .count = &call->parts->relayed_local, .failed = local_failed, .verbatim = true};
+    struct http_field fields[FIELDS_MAX];
+    struct http_client_request request = {.address = member,
+                                          .method = r->method,
+                                          .target = r->target,
+                                          .fields = fields,
+                                          .body = r->body,
+                                          .body_len = r->body_len,
+                                          .timeout_ms = LONG_MS,
+                                          .connect_ms = READ_MS,
+                                          .piece = on_piece};
+    for (size_t i = 0; i < sizeof passed / sizeof *passed; i++)
+        if (http_request_header(r, passed[i]))
+            fields[request.field_n++] = (struct http_field){passed[i], http_request_header(r, passed[i])};
+    if (!relay_start(&relay, &request))
+        reply_unavailable(call->x,
+                          "Too many commands use the admin socket of this master: try again, or use conclave login");
+}
+
 /* ---- to an agent ---- */
 
 static void agent_failed(struct relay *r, const struct http_client_answer *answer) {
@@ -152,8 +213,12 @@ static void agent_failed(struct relay *r, const struct http_client_answer *answe
 
 void relay_agent(const struct call *call, const struct agent *agent, const char *target, const char *file_name) {
     struct relay relay = {.call = *call, .count = &call->parts->relayed_reads, .failed = agent_failed};
-    const struct http_client_request request = {
-        .address = agent->http, .target = target, .timeout_ms = PATIENCE_MS, .piece = on_piece};
+    const struct http_client_request request = {.address = agent->http,
+                                                .target = target,
+                                                .timeout_ms = PATIENCE_MS,
+                                                .piece = on_piece,
+                                                .expect = {.role = TLS_AGENT},
+                                                .bytes_per_s = FILE_BYTES_PER_S};
     (void)snprintf(relay.host, sizeof relay.host, "%s", agent->hostname);
     if (file_name)
         (void)snprintf(relay.disposition, sizeof relay.disposition, "attachment; filename=\"%.120s\"", file_name);

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Answers a call with what the leader or an agent answers, so that a client needs to reach only one master.
  *
- * Each of the two kinds has its own bound (shares_relays), so slow downloads cannot hold up a change. A call beyond the
+ * A master shows its certificate and names the principal that it has checked. It never hands a secret on.
+ *
+ * Each kind has its own bound (shares_relays), so slow downloads cannot hold up a change. A call beyond the
  * bound gets 503. */
 #ifndef CONCLAVE_SCHEDULER_API_RELAY_H
 #define CONCLAVE_SCHEDULER_API_RELAY_H
@@ -15,6 +17,8 @@ bool relay_brought(const struct http_request *request);
 void relay_change(const struct call *call, const char *leader);
 /* Hands a read to the leader. Calls `here` instead, now or later, if this master leads or no leader answers. */
 void relay_read(struct call *call, void (*here)(struct call *call));
+/* Hands any request of the admin socket to another master, and its answer back unchanged, also a stream. */
+void relay_local(const struct call *call, const char *member);
 /* Gets `target` from an agent, or answers 502. With a file name the answer is a download of any length. */
 void relay_agent(const struct call *call, const struct agent *agent, const char *target, const char *file_name);
 

@@ -8,34 +8,34 @@
 /* Without the leading process name: "/master/state" and "/state" are one route. A row without its rights does not
  * compile. */
 static const struct route routes[] = {
-    {"/", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, api_index},
-    {"/page", 0, RIGHT_VIEW, RIGHT_NONE, api_page},
-    {"/health", 0, RIGHT_ANYBODY, RIGHT_NONE, api_health},
-    {"/ready", ROUTE_EXACT, RIGHT_ANYBODY, RIGHT_NONE, api_ready},
+    {"/", ROUTE_EXACT, RIGHT_ANYBODY, RIGHT_NONE, api_index},
+    {"/page", 0, RIGHT_ANYBODY, RIGHT_NONE, api_page},
+    {"/health", ROUTE_EARLY, RIGHT_ANYBODY, RIGHT_NONE, api_health},
+    {"/ready", ROUTE_EXACT | ROUTE_EARLY, RIGHT_ANYBODY, RIGHT_NONE, api_ready},
     {"/version", 0, RIGHT_ANYBODY, RIGHT_NONE, api_version},
     {"/redirect", ROUTE_EXACT, RIGHT_ANYBODY, RIGHT_NONE, api_redirect},
     {"/metrics", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, api_metrics},
     {"/metrics/snapshot", 0, RIGHT_VIEW, RIGHT_NONE, api_metrics_snapshot},
-    {"/metrics/services", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, api_metrics_services},
-    {"/v2/apps", ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, api_apps},
+    {"/metrics/services", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, api_metrics_services},
+    {"/v2/apps", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, api_apps},
 
     {"/api/v1/scheduler", ROUTE_LEADER, RIGHT_RUN, RIGHT_RUN, api_scheduler},
-    {"/state", ROUTE_LEADER, RIGHT_VIEW, RIGHT_NONE, api_state},
-    {"/state-summary", ROUTE_LEADER, RIGHT_VIEW, RIGHT_NONE, api_state_summary},
-    {"/slaves", ROUTE_LEADER, RIGHT_VIEW, RIGHT_NONE, api_slaves},
-    {"/frameworks", ROUTE_LEADER, RIGHT_VIEW, RIGHT_NONE, api_frameworks},
-    {"/tasks", ROUTE_LEADER, RIGHT_VIEW, RIGHT_NONE, api_tasks},
+    {"/state", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_state},
+    {"/state-summary", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_state_summary},
+    {"/slaves", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_slaves},
+    {"/frameworks", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_frameworks},
+    {"/tasks", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_tasks},
 
-    {"/conclave/v1/status", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_status},
-    {"/conclave/v1/agents", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_agents},
-    {"/conclave/v1/frameworks", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_frameworks},
-    {"/conclave/v1/tasks", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_tasks},
-    {"/conclave/v1/services", ROUTE_ANY, RIGHT_VIEW, RIGHT_RUN, admin_services},
-    {"/conclave/v1/http_sd", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, admin_http_sd},
-    {"/conclave/v1/overview", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, admin_overview},
-    {"/conclave/v1/machines", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, admin_machines},
-    {"/conclave/v1/masters", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_masters},
-    {"/conclave/v1/series", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_series},
+    {"/conclave/v1/status", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_status},
+    {"/conclave/v1/agents", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_agents},
+    {"/conclave/v1/frameworks", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_frameworks},
+    {"/conclave/v1/tasks", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_tasks},
+    {"/conclave/v1/services", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_RUN, admin_services},
+    {"/conclave/v1/http_sd", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_http_sd},
+    {"/conclave/v1/overview", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_overview},
+    {"/conclave/v1/machines", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_machines},
+    {"/conclave/v1/masters", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_masters},
+    {"/conclave/v1/series", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_series},
     {"/conclave/v1/diff", ROUTE_EXACT | ROUTE_ANY, RIGHT_ADMIN, RIGHT_NONE, admin_diff},
     {"/conclave/v1/files/read", ROUTE_EXACT | ROUTE_ANY, RIGHT_RUN, RIGHT_NONE, sandbox_read},
     {"/conclave/v1/files/browse", ROUTE_EXACT | ROUTE_ANY, RIGHT_RUN, RIGHT_NONE, sandbox_browse},
@@ -43,7 +43,10 @@ static const struct route routes[] = {
     {"/conclave/v1/config", ROUTE_EXACT, RIGHT_VIEW, RIGHT_OPERATE, admin_config},
     {"/conclave/v1/commands", 0, RIGHT_VIEW, RIGHT_OPERATE, admin_command},
     {"/conclave/v1/members", ROUTE_EXACT, RIGHT_VIEW, RIGHT_ADMIN, admin_members},
-    {"/conclave/v1/events", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_events},
+    {"/conclave/v1/whoami", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_whoami},
+    {"/conclave/v1/users", ROUTE_ANY, RIGHT_ADMIN, RIGHT_ADMIN, admin_users},
+    {"/conclave/v1/audit", ROUTE_EXACT | ROUTE_ANY, RIGHT_ADMIN, RIGHT_NONE, admin_audit},
+    {"/conclave/v1/events", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_events},
     {"/conclave/v1/hash", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_hash},
     {"/conclave/v1/read", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_read},
     {"/conclave/v1/snapshots", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, admin_snapshots},
@@ -79,4 +82,9 @@ bool route_changes(const struct route *route, const char *method) {
 
 enum right route_right(const struct route *route, const char *method) {
     return route_changes(route, method) ? route->change : route->read;
+}
+
+bool route_is_of_mesos(const struct route *route) {
+    return strncmp(route->path, "/conclave/", 10) && !(route->flags & ROUTE_ANY) && route->handler != api_index &&
+           route->handler != api_page && route->handler != api_metrics;
 }

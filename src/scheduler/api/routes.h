@@ -8,6 +8,7 @@
 enum route_flags {
     ROUTE_LEADER = 1, /* only the leader answers: 307 or 503 elsewhere */
     ROUTE_EXACT = 2,  /* deeper paths are not found */
+    ROUTE_EARLY = 64, /* it is answered before this master can check anybody */
     ROUTE_ANY = 4 /* any master reads from its own state once it has caught up, and forwards changes to the leader */
 };
 
@@ -25,6 +26,8 @@ const struct route *route_find(const char *path);
 bool route_changes(const struct route *route, const char *method);
 /* The right that a request of this method needs. */
 enum right route_right(const struct route *route, const char *method);
+/* Whether clients of Mesos ask for it. Only such routes are open to the networks of plain_http. */
+bool route_is_of_mesos(const struct route *route);
 /* The `i`-th row of the table, or NULL behind the last. */
 const struct route *route_nth(size_t i);
 

@@ -76,8 +76,10 @@ static void on_status(void *ctx, const struct http_client_answer *answer) {
 
 void series_tick(struct series *s, uint64_t now_ms) {
     struct master_parts *parts = s->parts;
-    struct http_client_request request = {
-        .target = "/conclave/v1/status", .timeout_ms = STEP_MS / 2, .answer_bytes_max = STATUS_BYTES};
+    struct http_client_request request = {.target = "/conclave/v1/status",
+                                          .tls = parts->tls,
+                                          .timeout_ms = STEP_MS / 2,
+                                          .answer_bytes_max = STATUS_BYTES};
     Conclave__Admin__Use use;
     if (now_ms < s->next_ms || s->client || !parts->freshness.ever) return;
     s->next_ms = now_ms + STEP_MS;

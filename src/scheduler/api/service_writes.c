@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "conclave/catalog.pb-c.h"
+#include "scheduler/api/run_rights.h"
 #include "scheduler/state/services.h"
 #include "services/compose.h"
 #include "services/zones.h"
@@ -56,7 +57,27 @@ static void on_applied(void *ctx, int status, const struct outcome *outcome) {
     free(c);
 }
 
+/* Checks the caller's rights. A put then names the role that was checked, so apply refuses it if somebody else has
+ * taken the name meanwhile. */
+static int rights_check(const struct call *call, const char *name, const struct command *command, struct err *err) {
+    const struct state *state = call->lead->state;
+    const struct service *known = state_service_by_name(state, name);
+    Conclave__Log__ServicePut *put = command->message->service_put;
+    if (caller_may(call->caller, RIGHT_ADMIN)) return 0;
+    if (!known && !put)
+        return err_set(err, ERR_NOT_FOUND, "There is no service or job '%s': conclave ps lists them", name);
+    int rc = known ? run_rights_service(call->caller, state, known, command->type == COMMAND_service_rollback, err) : 0;
+    if (rc || !put) return rc;
+    if (!put->role) put->role = (char *)(known ? service_role(state, known) : "*");
+    return run_rights_spec(call->caller, put->role, put->spec, err);
+}
+
 static void propose(const struct call *call, struct change *c, const struct command *command) {
+    struct err err;
+    if (rights_check(call, c->name, command, &err)) {
+        call_reply_text(call, err_http_status(err.code), err.text);
+        return;
+    }
     if (c->dry_run) {
         changed_reply(c, false);
         return;

@@ -91,5 +91,6 @@ bool event_query_match(const struct event_query *q, const struct cluster_event *
     if (q->leaders && event->type == EVENT_leader_elected) return true;
     return q->types[event->type] && text_match(q->task, texts[EVENT_TASK]) &&
            text_match(q->service, texts[EVENT_SERVICE]) && text_match(q->framework, texts[EVENT_FRAMEWORK]) &&
-           (text_match(q->agent, texts[EVENT_AGENT]) || text_match(q->agent, texts[EVENT_HOST]));
+           (text_match(q->agent, texts[EVENT_AGENT]) || text_match(q->agent, texts[EVENT_HOST])) &&
+           (!q->visible || q->visible(q->visible_ctx, event));
 }

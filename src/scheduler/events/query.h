@@ -19,7 +19,9 @@ struct event_query {
     char task[EVENT_TEXT_MAX + 1], service[EVENT_TEXT_MAX + 1], framework[EVENT_TEXT_MAX + 1],
         agent[EVENT_TEXT_MAX + 1];
     bool types[EVENT_TYPE_COUNT];
-    bool leaders; /* elections pass the filter */
+    bool leaders;                                                        /* elections pass the filter */
+    bool (*visible)(const void *ctx, const struct cluster_event *event); /* NULL: the reader may see all */
+    const void *visible_ctx;
 };
 
 /* Looks up a parameter in a query, as http_query_get does: 0, ERR_NOT_FOUND, or another error for a bad value. */

@@ -248,6 +248,7 @@ static void tell_config(struct event_watch *w, const struct config_record *now, 
     KEY_TELL(0, level, 0)
 #undef KEY_TELL
     if (set->n_http_names) (void)buf_printf(&keys, ", http_names is \"%s\"", now->http_names);
+    if (set->plain_http) (void)buf_printf(&keys, ", plain_http is \"%s\"", now->plain_http);
     if (keys.len > 0) tell(w, EVENT_config_changed, buf_append_byte(&keys, 0) ? NULL : (const char *)keys.data + 2);
     buf_done(&keys);
 }

@@ -35,7 +35,8 @@ static void write_framework_list(struct json_writer *w, const struct question *q
     json_begin_array(w);
     for (const struct framework *f = NULL;
          view_goes_on(view, w) && (f = state_framework_next(view->state, f ? f->number : 0));)
-        if ((f->status == FRAMEWORK_REMOVED) == removed && (!q->by_framework || !strcmp(q->framework, f->id)))
+        if ((f->status == FRAMEWORK_REMOVED) == removed && (!q->by_framework || !strcmp(q->framework, f->id)) &&
+            caller_sees_framework(view->caller, f))
             legacy_framework(w, view, f, full);
     json_end_array(w);
 }
@@ -148,6 +149,8 @@ void answer_write(const struct question *q, const struct view *view, struct buf 
     struct json_writer w;
     json_writer_init(&w, ret);
     if (!answers[q->kind].type) json_begin_object(&w);
-    answers[q->kind].write(&w, q, view);
+    struct view own = *view;
+    own.caller = question_caller(q);
+    answers[q->kind].write(&w, q, &own);
     if (!answers[q->kind].type) json_end_object(&w);
 }

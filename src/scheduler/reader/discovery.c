@@ -15,7 +15,7 @@
 #define META "__meta_conclave_"
 
 void endpoints_write(struct json_writer *w, const struct question *q, const struct view *view) {
-    const struct service *s = state_service_by_name(view->state, q->service);
+    const struct service *s = question_service_after(q, view->state, NULL);
     struct page page = question_page(q);
     member_string(w, "name", q->service);
     member_bool(w, "stale", q->stale);

@@ -10,7 +10,21 @@
 #define SHORT_PASSED 20000 /* looked at, and mostly left out */
 #define COMPARED     20    /* a record whose texts are compared costs as much as so many that are only passed */
 
+void question_restrict(struct question *q, const struct caller *caller) {
+    q->restricted = !caller_may(caller, RIGHT_ADMIN);
+    if (q->restricted) caller_init(&q->caller, caller_may(caller, RIGHT_RUN) ? caller->name : "", caller->rights);
+}
+
+const struct caller *question_caller(const struct question *q) {
+    return q->restricted ? &q->caller : &caller_unchecked;
+}
+
+static bool caller_same(const struct caller *a, const struct caller *b) {
+    return !strcmp(a->name, b->name) && !strcmp(a->rights, b->rights);
+}
+
 bool question_same(const struct question *a, const struct question *b) {
+    if (!caller_same(question_caller(a), question_caller(b))) return false;
     return a->kind == b->kind && a->by_agent == b->by_agent && a->by_framework == b->by_framework &&
            a->by_task == b->by_task && a->find == b->find && a->ascending == b->ascending && a->live == b->live &&
            a->offset == b->offset && a->limit == b->limit && !strcmp(a->agent, b->agent) &&
@@ -23,7 +37,8 @@ bool question_finds(const struct question *q, const char *text) {
     return !*q->search || strcasestr(text, q->search);
 }
 
-static bool service_asked(const struct question *q, const struct service *s) {
+static bool service_asked(const struct question *q, const struct state *state, const struct service *s) {
+    if (!caller_sees_framework(question_caller(q), state_framework(state, s->framework))) return false;
     return (q->sort == SORT_ALL || s->job == (q->sort == SORT_JOBS)) && question_finds(q, s->name);
 }
 
@@ -31,10 +46,10 @@ const struct service *question_service_after(const struct question *q, const str
                                              const struct service *service) {
     if (*q->service) {
         const struct service *named = service ? NULL : state_service_by_name(state, q->service);
-        return named && service_asked(q, named) ? named : NULL;
+        return named && service_asked(q, state, named) ? named : NULL;
     }
     while ((service = state_service_next(state, service ? service->number : 0)))
-        if (service_asked(q, service)) break;
+        if (service_asked(q, state, service)) break;
     return service;
 }
 
@@ -104,7 +119,7 @@ uint64_t *question_tasks(const struct question *q, const struct state *state, si
     bool whole_id = false; /* The id of a completed task is no prefix, or killing web-1 twice would hit web-10. */
     if (q->by_task) {
         for (const struct framework *f = NULL; (f = state_framework_next(state, f ? f->number : 0));) {
-            if (only && f != only) continue;
+            if ((only && f != only) || !caller_sees_framework(question_caller(q), f)) continue;
             n += tasks_named(q, state, f, ret + n);
             if (state_task_by_id(state, f->number, q->task)) whole_id = true;
         }
@@ -113,7 +128,8 @@ uint64_t *question_tasks(const struct question *q, const struct state *state, si
     if (!q->by_task || (q->find && n == 0 && !whole_id)) {
         for (const struct task *t = NULL; (t = state_task_next(state, t ? t->number : 0));)
             if ((!only || t->framework == only->number) && !(q->live && t->completed) &&
-                (!q->by_task || match_id(t->id, q->task) != MATCH_NONE))
+                (!q->by_task || match_id(t->id, q->task) != MATCH_NONE) &&
+                caller_sees_task(question_caller(q), state, t))
                 ret[n++] = t->number;
     }
     *ret_count = n;

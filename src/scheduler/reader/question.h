@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What can be asked of the state as a whole. Requests with the same question share one answer, so everything that an
- * answer depends on must be a field here. That will include what a principal may see. */
+ * answer depends on must be a field here. That includes what the caller may see. */
 #ifndef CONCLAVE_SCHEDULER_READER_QUESTION_H
 #define CONCLAVE_SCHEDULER_READER_QUESTION_H
 
@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "scheduler/state/services.h"
+#include "scheduler/state/sight.h"
 
 enum question_kind {                           /* Mesos' first: their plain form is for the leader alone */
                      QUESTION_STATE,           /* GET /state */
@@ -46,7 +47,13 @@ struct question {
     bool copies;                        /* a list of services has their copies too */
     bool stale;                         /* the answer says that this master may have missed changes */
     uint64_t offset, limit;
+    bool restricted; /* question_restrict */
+    struct caller caller;
 };
+
+/* Limits the question to what the caller may see. Callers that see the same still share their answers. */
+void question_restrict(struct question *q, const struct caller *caller);
+const struct caller *question_caller(const struct question *q);
 
 /* Whether the text contains what is searched for, in any case. Without a search every text does. */
 bool question_finds(const struct question *q, const char *text);

@@ -134,6 +134,7 @@ static void framework_row(struct rows *rows, const struct framework *f) {
 }
 
 static bool framework_asked(const struct question *q, const struct framework *f, enum match best) {
+    if (!caller_sees_framework(question_caller(q), f)) return false;
     if (q->live && f->status == FRAMEWORK_REMOVED && f->task_count == 0) return false;
     return !q->by_framework || match_framework(f, q->framework) >= best;
 }

@@ -137,8 +137,10 @@ void services_write(struct json_writer *w, const struct question *q, const struc
 
 /* ---- one service. Its lists are empty if it was removed while the question waited for the reader. ---- */
 
-static void version_write(struct json_writer *w, const struct state *state, const struct service *s,
+static void version_write(struct json_writer *w, const struct view *view, const struct service *s,
                           const struct version *v) {
+    const struct state *state = view->state;
+    Conclave__Services__Spec spec = *v->parsed;
     const struct task *failed = state_task(state, v->failed_task);
     const struct version *from = state_version(state, v->from);
     json_begin_object(w);
@@ -149,20 +151,24 @@ static void version_write(struct json_writer *w, const struct state *state, cons
     if (*v->failure) member_string(w, "failure", v->failure);
     if (from) member_u64(w, "from", from->ordinal);
     if (failed) member_string(w, "failed_task", failed->id);
+    if (spec.n_environment && !caller_owns_framework(view->caller, state_framework(state, s->framework))) {
+        spec.n_environment = 0;
+        member_bool(w, "environment_hidden", true);
+    }
     json_key(w, "spec");
-    compose_print(w, &(struct compose_service){.spec = v->parsed});
-    member_message(w, "stored", &v->parsed->base);
+    compose_print(w, &(struct compose_service){.spec = &spec});
+    member_message(w, "stored", &spec.base);
     json_end_object(w);
 }
 
 void service_write(struct json_writer *w, const struct question *q, const struct view *view) {
-    const struct service *s = state_service_by_name(view->state, q->service);
+    const struct service *s = question_service_after(q, view->state, NULL);
     struct listing l = listing_make(w, q, view);
     listing_rows(w, view, &l, (struct page){.room = 1});
     listing_copies(w, view, &l, (struct page){.room = 1}, question_page(q));
     member_array(w, "versions");
     for (const struct version *v = NULL; s && view_goes_on(view, w) && (v = service_version_before(s, v));)
-        version_write(w, view->state, s, v);
+        version_write(w, view, s, v);
     json_end_array(w);
     listing_done(&l);
 }

@@ -6,14 +6,16 @@
 #include <stdatomic.h>
 
 #include "scheduler/reader/soft.h"
+#include "scheduler/state/sight.h"
 #include "wire/arena.h"
 #include "wire/json_write.h"
 
 struct view { /* borrowed */
     const struct state *state;
     const struct soft *soft;
-    uint64_t index;          /* the newest entry that the state has as a whole */
-    const atomic_bool *stop; /* ends the writing early, with an answer that is cut off; NULL: nobody will */
+    const struct caller *caller; /* who asks; answer_write sets it */
+    uint64_t index;              /* the newest entry that the state has as a whole */
+    const atomic_bool *stop;     /* ends the writing early, with an answer that is cut off; NULL: nobody will */
 };
 
 /* False: the rest of the rows is not wanted, for the buffer is full or the reader stops. */

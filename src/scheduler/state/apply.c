@@ -101,6 +101,7 @@ int state_apply(struct state *state, uint64_t index, uint32_t n, const struct co
     struct apply a = {
         .state = state, .index = index, .n = n, .wall_ms = message->wall_ms, .outcome = outcome, .effects = effects};
     outcome->code = dispatch(&a, command);
+    if (message->principal && *message->principal) audit_note(&a, command);
     copies_follow(&a);
     state->applied_index = index;
     state->applied_n = n;

@@ -64,6 +64,13 @@ static struct verdict verdict_error(const char *reason, bool record) {
         .record = record, .state = TASK_ERROR, .mesos_reason = MESOS_REASON_TASK_INVALID, .reason = reason};
 }
 
+static struct verdict verdict_refused(const Conclave__Log__TaskLaunch *launch) {
+    struct verdict verdict =
+        verdict_error(strlen(launch->refusal) <= STATE_TEXT_MAX ? launch->refusal : "Task is not valid", true);
+    if (launch->unauthorized) verdict.mesos_reason = MESOS_REASON_TASK_UNAUTHORIZED;
+    return verdict;
+}
+
 static struct verdict verdict_lost(const struct framework *framework, int mesos_reason, const char *reason) {
     return (struct verdict){
         .state = lost_state(framework, TASK_DROPPED), .mesos_reason = mesos_reason, .reason = reason};
@@ -107,8 +114,7 @@ static struct verdict verdict_of(const struct accept *accept, const Conclave__Lo
     if (known && !known->completed) return verdict_error("Task has duplicate id", false);
     if (launch_bytes(launch) > STATE_TASK_BYTES_MAX) return verdict_error("Task is larger than 64 KiB", false);
     if (accept->refusal) return verdict_error(accept->refusal, true);
-    if (launch->refusal)
-        return verdict_error(strlen(launch->refusal) <= STATE_TEXT_MAX ? launch->refusal : "Task is not valid", true);
+    if (launch->refusal) return verdict_refused(launch);
     const struct agent *agent = accept->c->has_agent ? agent_get(state, accept->c->agent) : NULL;
     if (!agent || agent_given_up(agent))
         return verdict_lost(framework, MESOS_REASON_AGENT_REMOVED, "Agent has been removed");

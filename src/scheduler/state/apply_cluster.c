@@ -10,7 +10,7 @@
 /* Replaces the fields that are set, if the result is sound. */
 static enum outcome_code config_merge(struct apply *a, const Conclave__Log__Config *c) {
     struct config_record merged = a->state->config;
-    bool sets = !merged.set || c->has_level || c->n_http_names || c->has_next_level;
+    bool sets = !merged.set || c->has_level || c->n_http_names || c->plain_http || c->has_next_level;
     struct err err;
 #define CONFIG_MERGE(number, key, ...)                                                                                 \
     if (c->has_##key) merged.key = c->key, sets = true;
@@ -21,6 +21,7 @@ static enum outcome_code config_merge(struct apply *a, const Conclave__Log__Conf
     if (config_check(c, &err)) return apply_refuse(a, "%s", err.text);
     if (c->n_http_names && config_names_join(c->n_http_names, c->http_names, merged.http_names, &err))
         return apply_refuse(a, "%s", err.text);
+    if (c->plain_http) memcpy(merged.plain_http, c->plain_http, strlen(c->plain_http) + 1);
     merged.set = true;
     if (sets) {
         merged.changed_index = a->index;

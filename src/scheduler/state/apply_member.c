@@ -42,3 +42,9 @@ enum outcome_code apply_member_remove(struct apply *a, const Conclave__Log__Memb
     }
     return changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }
+
+/* Its only effect is the audit record that every operator's command gets. */
+enum outcome_code apply_member_request(struct apply *a, const Conclave__Log__MemberRequest *c) {
+    (void)a, (void)c;
+    return OUTCOME_OK;
+}

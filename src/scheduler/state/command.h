@@ -46,6 +46,12 @@
     X(framework_sweep, FrameworkSweep, 1)                                                                              \
     X(member_add, MemberAdd, 1)                                                                                        \
     X(member_remove, MemberRemove, 1)                                                                                  \
+    X(member_request, MemberRequest, 1)                                                                                \
+    X(principal_add, PrincipalAdd, 1)                                                                                  \
+    X(principal_rights, PrincipalRights, 1)                                                                            \
+    X(principal_secret, PrincipalSecret, 1)                                                                            \
+    X(principal_remove, PrincipalRemove, 1)                                                                            \
+    X(principals_confirm, PrincipalsConfirm, 1)                                                                        \
     X(agent_expire, AgentExpire, 1)                                                                                    \
     X(agent_forget, AgentForget, 1)                                                                                    \
     X(agent_drain, AgentDrain, 1)                                                                                      \

@@ -16,6 +16,10 @@ int config_check(const Conclave__Log__Config *config, struct err *err) {
     if (rc == 0) rc = key_check(#key, config->has_##key, config->key, smallest, largest, err);
     CONFIG_KEYS(CONFIG_CHECK)
 #undef CONFIG_CHECK
+    if (rc == 0 && config->plain_http && !networks_valid(config->plain_http))
+        rc = err_set(err, ERR_INVALID,
+                     "plain_http must be networks such as 10.0.0.0/8,fd00::/8 in less than %d bytes, not '%.40s'",
+                     NETWORKS_BYTES, config->plain_http);
     char names[STATE_HTTP_NAMES_MAX];
     if (rc == 0 && config->n_http_names) rc = config_names_join(config->n_http_names, config->http_names, names, err);
     return rc;

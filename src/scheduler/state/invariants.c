@@ -322,7 +322,7 @@ static int role_check(const struct state *state, const struct role *role, struct
 static int services_check(const struct state *state, struct totals *totals, struct err *err) {
     const char *fault = services_fault(state);
     const void *record;
-    for (enum record_kind kind = RECORD_SERVICE; kind <= RECORD_SLOT; kind++)
+    for (enum record_kind kind = RECORD_SERVICE; kind <= RECORD_LAST; kind++)
         for (uint64_t number = 0; (record = slab_next(table_of(state, kind), number, &number)); number++)
             (void)hash_add(state, totals, kind, record);
     return fault ? broken(err, "services", 0, fault) : 0;

@@ -159,6 +159,7 @@ static void roles_put(struct packer *p, uint32_t number, char *const *roles, uin
 #define PUT_TEXT(tag, name)             bytes_put(p, tag, r->name, strlen(r->name));
 #define PUT_COUNTS(tag, name)           counts_put(p, tag, r->name);
 #define PUT_HTTP_NAMES(tag, name)       bytes_put(p, tag, r->name, strlen(r->name));
+#define PUT_NETWORKS(tag, name)         PUT_TEXT(tag, name)
 #define PUT_ROLES(tag, name)            roles_put(p, tag, r->name, r->role_count);
 #define PUT_RESOURCES(tag, name)        resources_put(p, tag, &r->name);
 #define PUT_AGENT_STATUS(tag, name)     number_put(p, tag, r->name);
@@ -289,9 +290,10 @@ static void bytes16_take(struct unpacker *u, uint32_t number, uint8_t ret[16]) {
     if (bytes.len == 16 && !(load_u64(ret) | load_u64(ret + 8))) u->c.bad = true;
 }
 
-static void http_names_take(struct unpacker *u, uint32_t number, char ret[STATE_HTTP_NAMES_MAX]) {
+/* `valid` also checks that the text fits. */
+static void list_take(struct unpacker *u, uint32_t number, bool (*valid)(const char *text), char *ret) {
     const char *text = text_of(u, bytes_take(u, number));
-    if (!config_names_sound(text))
+    if (!valid(text))
         u->c.bad = true;
     else
         memcpy(ret, text, strlen(text) + 1);
@@ -398,7 +400,8 @@ static void completed_seq_take(struct unpacker *u, uint32_t number, struct task 
 #define TAKE_BYTES16(tag, name)          bytes16_take(u, tag, r->name);
 #define TAKE_TEXT(tag, name)             text_set(&r->name, text_of(u, bytes_take(u, tag)));
 #define TAKE_COUNTS(tag, name)           counts_take(u, tag, r->name);
-#define TAKE_HTTP_NAMES(tag, name)       http_names_take(u, tag, r->name);
+#define TAKE_HTTP_NAMES(tag, name)       list_take(u, tag, config_names_sound, r->name);
+#define TAKE_NETWORKS(tag, name)         list_take(u, tag, networks_valid, r->name);
 #define TAKE_ROLES(tag, name)            roles_take(u, tag, r->name, &r->role_count);
 #define TAKE_RESOURCES(tag, name)        resources_take(u, tag, &r->name);
 #define TAKE_AGENT_STATUS(tag, name)     r->name = (enum agent_status)number_take(u, tag, AGENT_STATUSES - 1);
@@ -513,6 +516,14 @@ void role_done(struct role *r) {
 void framework_done(struct framework *r) {
     FRAMEWORK_RECORD(DONE)
     resources_done(&r->used);
+}
+
+void principal_done(struct principal *r) {
+    PRINCIPAL_RECORD(DONE)
+}
+
+void audit_done(struct audit *r) {
+    AUDIT_RECORD(DONE)
 }
 
 void service_done(struct service *r) {

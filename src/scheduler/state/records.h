@@ -27,14 +27,12 @@
     X(9, service, SERVICE, struct service)                                                                             \
     X(10, version, VERSION, struct version)                                                                            \
     X(11, slot, SLOT, struct slot)                                                                                     \
+    X(12, principal, PRINCIPAL, struct principal)                                                                      \
+    X(13, audit, AUDIT, struct audit)                                                                                  \
     X(15, end, END, struct end_record)
 
 /* X(number, name): kinds that are to come. A snapshot that holds one is refused with its name. */
-#define RECORDS_RESERVED(X)                                                                                            \
-    X(12, principal)                                                                                                   \
-    X(13, token)                                                                                                       \
-    X(14, volume)                                                                                                      \
-    X(16, audit)
+#define RECORDS_RESERVED(X) X(14, volume)
 
 #define GLOBALS_RECORD(X)                                                                                              \
     X(1, applied_index, U64) /* position of the last command */                                                        \
@@ -55,7 +53,10 @@
     X(16, began_ms, U64)     /* wall time of the first leader: two clusters may have been begun under one id */        \
     X(17, service_last, U64) /* numbers that the newest records got */                                                 \
     X(18, version_last, U64)                                                                                           \
-    X(19, slot_last, U64)
+    X(19, slot_last, U64)                                                                                              \
+    X(30, principal_last, U64)                                                                                         \
+    X(31, audit_last, U64)                                                                                             \
+    X(32, principals_unconfirmed, FLAG) /* since a restore */
 
 /* The last leader_started. */
 #define LEADER_RECORD(X)                                                                                               \
@@ -92,7 +93,8 @@
     X(101, level, U32)         /* feature level; only grows */                                                         \
     X(102, changed_index, U64) /* position of the last change */                                                       \
     X(103, changed_n, U32)                                                                                             \
-    X(104, http_names, HTTP_NAMES) /* between commas */
+    X(104, http_names, HTTP_NAMES) /* between commas */                                                                \
+    X(120, plain_http, NETWORKS)
 
 /* A master that was added; those that the cluster began with have no record. */
 #define MEMBER_RECORD(X)                                                                                               \
@@ -256,6 +258,26 @@
     X(24, cancelled, FLAG)    /* the run is to end */                                                                  \
     X(25, last_attempt, FLAG) /* the run is from before a restore, and is not tried again */
 
+/* principals.h explains these two. */
+#define PRINCIPAL_RECORD(X)                                                                                            \
+    X(1, number, U64)                                                                                                  \
+    X(2, name, TEXT)                                                                                                   \
+    X(3, kind, TEXT)                                                                                                   \
+    X(4, rights, TEXT)                                                                                                 \
+    X(5, created_wall_ms, U64)                                                                                         \
+    X(6, secret_hash, BYTES16)                                                                                         \
+    X(7, expires_wall_ms, U64) /* of the secret; 0: never */                                                           \
+    X(8, old_secret_hash, BYTES16)                                                                                     \
+    X(9, old_expires_wall_ms, U64) /* 0: there is no old secret */
+
+#define AUDIT_RECORD(X)                                                                                                \
+    X(1, number, U64)                                                                                                  \
+    X(2, position, TEXT) /* of the command: INDEX.N */                                                                 \
+    X(3, wall_ms, U64)                                                                                                 \
+    X(4, principal, TEXT)                                                                                              \
+    X(5, action, TEXT) /* the command's name */                                                                        \
+    X(6, detail, TEXT)
+
 #define END_RECORD(X)                                                                                                  \
     X(1, records, U64)  /* how many stand before this one */                                                           \
     X(2, hash, BYTES16) /* state hash, low half first, little endian */
@@ -270,6 +292,7 @@
 #define MEMBER_TEXT(name)                            char *name; /* never NULL */
 #define MEMBER_COUNTS(name)                          uint64_t name[TASK_STATES];
 #define MEMBER_HTTP_NAMES(name)                      char name[STATE_HTTP_NAMES_MAX];
+#define MEMBER_NETWORKS(name)                        char name[NETWORKS_BYTES];
 #define MEMBER_ROLES(name)                                                                                             \
     uint32_t role_count;                                                                                               \
     char *name[STATE_ROLES_MAX];
@@ -300,7 +323,7 @@ enum record_kind {
     RECORDS(RECORD_ENUM)
 #undef RECORD_ENUM
 };
-#define RECORD_LAST RECORD_SLOT /* from RECORD_AGENT to this one, each kind has a table by number */
+#define RECORD_LAST RECORD_AUDIT /* from RECORD_AGENT to this one, each kind has a table by number */
 
 enum field_kind {
     FIELD_U64,
@@ -310,6 +333,7 @@ enum field_kind {
     FIELD_TEXT,
     FIELD_COUNTS,
     FIELD_HTTP_NAMES,
+    FIELD_NETWORKS,
     FIELD_ROLES,
     FIELD_RESOURCES,
     FIELD_AGENT_STATUS,

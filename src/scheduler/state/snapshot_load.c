@@ -135,6 +135,24 @@ static int service_part_take(struct state_loader *r, enum record_kind kind, cons
     return read_into(r, kind, slot_put(r->state, number), data, len);
 }
 
+static int principal_take(struct state_loader *r, const uint8_t *data, size_t len) {
+    uint64_t number = number_new(r, &r->state->principals, table_end(r->state, RECORD_PRINCIPAL), data, len);
+    if (!number) return ERR_CORRUPT;
+    struct principal *principal = principal_put(r->state, number);
+    int rc = read_into(r, RECORD_PRINCIPAL, principal, data, len);
+    if (rc) return rc;
+    const char *fault = principal_fault(principal->name, principal->kind, principal->rights);
+    if (fault) return corrupt(r, fault);
+    if (state_principal(r->state, principal->name)) return corrupt(r, "principal twice");
+    principal_index(r->state, principal);
+    return 0;
+}
+
+static int audit_take(struct state_loader *r, const uint8_t *data, size_t len) {
+    uint64_t number = number_new(r, &r->state->audits, table_end(r->state, RECORD_AUDIT), data, len);
+    return number ? read_into(r, RECORD_AUDIT, audit_put(r->state, number), data, len) : ERR_CORRUPT;
+}
+
 /* ---- the whole ---- */
 
 #define AHEAD 16 /* tasks whose index entries are prefetched together */
@@ -311,6 +329,12 @@ static int record_take(struct state_loader *r, enum record_kind kind, const uint
     case RECORD_VERSION:
     case RECORD_SLOT:
         rc = service_part_take(r, kind, data, len);
+        break;
+    case RECORD_PRINCIPAL:
+        rc = principal_take(r, data, len);
+        break;
+    case RECORD_AUDIT:
+        rc = audit_take(r, data, len);
         break;
     case RECORD_END:
         rc = end_take(r, data, len);

@@ -21,6 +21,8 @@ static void state_init(struct state *state) {
     slab_init(&state->services, sizeof(struct service));
     slab_init(&state->versions, sizeof(struct version));
     slab_init(&state->slots, sizeof(struct slot));
+    slab_init(&state->principals, sizeof(struct principal));
+    slab_init(&state->audits, sizeof(struct audit));
     queue_init(&state->history);
     queue_init(&state->removed);
     command_arena_init(&state->arena);
@@ -42,6 +44,8 @@ static void state_done(struct state *state) {
     for (struct role *r = slab_next(&state->roles, 0, &number); r; r = slab_next(&state->roles, number + 1, &number))
         role_done(r);
     services_done(state);
+    principals_done(state);
+    audits_done(state);
     slab_done(&state->tasks);
     slab_done(&state->roles);
     slab_done(&state->frameworks);
@@ -124,6 +128,7 @@ void state_begin_incarnation(struct state *state, uint32_t incarnation, uint64_t
     state->incarnation = incarnation;
     state->applied_index = index;
     state->applied_n = 0;
+    state->principals_unconfirmed = state_access_on(state);
     services_begin_incarnation(state);
 }
 

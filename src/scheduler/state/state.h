@@ -23,6 +23,7 @@
 #include "base/queue.h"
 #include "scheduler/state/records.h"
 #include "wire/names.h"
+#include "wire/networks.h"
 #include "wire/resources.h"
 
 /* The newest feature level of this source; level_max() says what the program that is running can apply. Everything that
@@ -69,6 +70,7 @@ enum mesos_reason {
     MESOS_REASON_AGENT_DISCONNECTED = 10,
     MESOS_REASON_AGENT_REMOVED = 11,
     MESOS_REASON_TASK_INVALID = 14,
+    MESOS_REASON_TASK_UNAUTHORIZED = 15,
     MESOS_REASON_TASK_KILLED_DURING_LAUNCH = 30,
     MESOS_REASON_AGENT_REMOVED_BY_OPERATOR = 31,
     MESOS_REASON_AGENT_REREGISTERED = 32

@@ -15,6 +15,7 @@
 #include "scheduler/state/command.h"
 #include "scheduler/state/model.h"
 #include "scheduler/state/pool.h"
+#include "scheduler/state/principals.h"
 #include "scheduler/state/services.h"
 #include "scheduler/state/state.h"
 
@@ -57,12 +58,12 @@ struct state {
     char cluster_name[9]; /* from cluster_id */
 
     /* records */
-    struct slab_table agents, frameworks, roles, tasks, services, versions, slots;
+    struct slab_table agents, frameworks, roles, tasks, services, versions, slots, principals, audits;
     struct queue history; /* struct task.in_history, oldest first */
     struct queue removed; /* struct framework.in_removed, oldest first */
 
     /* derived */
-    struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids, service_names, slot_tasks;
+    struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids, service_names, slot_tasks, principal_names;
     uint32_t agents_by_status[AGENT_STATUSES], frameworks_by_status[FRAMEWORK_STATUSES];
     uint64_t tasks_now[TASK_STATES];
     uint64_t tasks_live, tasks_completed;
@@ -214,6 +215,18 @@ struct role *role_put(struct state *state, uint32_t number);
 void role_index(struct state *state, struct role *role);
 const char *roles_link(struct state *state);
 
+/* ---- principals.c, audit.c ---- */
+struct principal *principal_put(struct state *state, uint64_t number); /* empty and touched */
+void principal_index(struct state *state, const struct principal *principal);
+void principal_drop(struct state *state, uint64_t number);
+/* NULL, or what is wrong with these fields of a principal. */
+const char *principal_fault(const char *name, const char *kind, const char *rights);
+void principals_done(struct state *state);
+struct audit *audit_put(struct state *state, uint64_t number);
+/* Records the command that was just applied, if it is an operator's change. */
+void audit_note(const struct apply *a, const struct command *command);
+void audits_done(struct state *state);
+
 /* ---- snapshot.c ---- */
 /* The record changes or goes: a snapshot that is under way and has not written it yet does so now. */
 void epoch_save(struct state *state, enum record_kind kind, uint64_t number);
@@ -261,6 +274,8 @@ void member_record_done(struct member_record *member);
 void agent_done(struct agent *agent);
 void framework_done(struct framework *framework);
 void role_done(struct role *role);
+void principal_done(struct principal *principal);
+void audit_done(struct audit *audit);
 void service_done(struct service *service);
 void version_done(struct version *version);
 void slot_done(struct slot *slot);

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/run_rights.h"
+
+#include <string.h>
+
+static int run_check(const struct caller *caller, const char *role, const char *user, struct err *err) {
+    if (caller_runs(caller, role, user)) return 0;
+    return err_set(err, ERR_FORBIDDEN,
+                   "The principal '%s' needs the right 'run %.50s as %.32s': conclave user show lists the roles and "
+                   "users that it has",
+                   caller->name, role, user ? user : "USER");
+}
+
+static int host_check(const struct caller *caller, const char *field, struct err *err) {
+    if (!field || caller_may(caller, RIGHT_HOST)) return 0;
+    return err_set(err, ERR_FORBIDDEN,
+                   "The principal '%s' needs the right 'host' for %s: leave that out, or ask an administrator",
+                   caller->name, field);
+}
+
+/* Where no user is named, an image may choose root. */
+static const char *user_or_root(const char *user) {
+    return user && *user ? user : "root";
+}
+
+int run_rights_framework(const struct caller *caller, const Mesos__V1__FrameworkInfo *info, struct err *err) {
+    int rc = info->n_roles ? 0 : run_check(caller, info->role && *info->role ? info->role : "*", NULL, err);
+    for (size_t i = 0; rc == 0 && i < info->n_roles; i++)
+        rc = run_check(caller, info->roles[i], NULL, err);
+    return rc;
+}
+
+/* Returns the first field that gives power over the host, or NULL. */
+static const char *container_host_field(const Mesos__V1__ContainerInfo *c) {
+    if (!c) return NULL;
+    const Mesos__V1__LinuxInfo *os = c->linux_info;
+    if (c->docker && c->docker->privileged) return "container.docker.privileged";
+    if (os && (os->capability_info || os->effective_capabilities || os->bounding_capabilities))
+        return "the capabilities in container.linux_info";
+    if (os && os->share_pid_namespace) return "container.linux_info.share_pid_namespace";
+    for (size_t i = 0; i < c->n_volumes; i++)
+        if (c->volumes[i]->host_path || (c->volumes[i]->source && c->volumes[i]->source->host_path))
+            return "a host path in container.volumes";
+    return NULL;
+}
+
+int run_rights_task(const struct caller *caller, const char *role, const char *framework_user,
+                    const Mesos__V1__TaskInfo *task, struct err *err) {
+    const char *own = task->command ? task->command->user : NULL;
+    int rc = run_check(caller, role, user_or_root(own && *own ? own : framework_user), err);
+    return rc ? rc : host_check(caller, container_host_field(task->container), err);
+}
+
+int run_rights_spec(const struct caller *caller, const char *role, const Conclave__Services__Spec *spec,
+                    struct err *err) {
+    return run_check(caller, role, user_or_root(spec->user), err);
+}
+
+int run_rights_service(const struct caller *caller, const struct state *state, const struct service *service,
+                       bool any_version, struct err *err) {
+    const char *role = service_role(state, service);
+    int rc = 0;
+    if (!caller_runs(caller, role, NULL))
+        return err_set(err, ERR_FORBIDDEN,
+                       "The name %s belongs to a role in which '%s' may not run: choose another name", service->name,
+                       caller->name);
+    for (const struct version *v = NULL; rc == 0 && (v = service_version_after(service, v));)
+        if (any_version || v->number == service->version || v->number == service->previous)
+            rc = run_rights_spec(caller, role, v->parsed, err);
+    return rc;
+}

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Keeps the operators' last changes in the state, where they outlive the log. See principals.h. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "scheduler/state/state_private.h"
+
+#define DETAIL_BYTES 400
+
+const struct audit *state_audit_after(const struct state *state, const struct audit *audit) {
+    uint64_t number;
+    return slab_next(&state->audits, audit ? audit->number + 1 : 0, &number);
+}
+
+struct audit *audit_put(struct state *state, uint64_t number) {
+    struct audit *audit = slab_put(&state->audits, number);
+    record_begin(state, RECORD_AUDIT, audit);
+    audit->number = number;
+    return tally_touch(state, RECORD_AUDIT, number);
+}
+
+void audits_done(struct state *state) {
+    struct audit *audit;
+    for (uint64_t number = 0; (audit = slab_next(&state->audits, number, &number)); number++)
+        audit_done(audit);
+    slab_done(&state->audits);
+}
+
+static bool is_call_of_framework(const struct state *state, const Conclave__Log__Command *c) {
+    if (c->task_acknowledge || c->accept || c->framework_subscribe || c->framework_suppress) return true;
+    const char *id = c->task_kill            ? c->task_kill->framework_id
+                     : c->framework_teardown ? c->framework_teardown->framework_id
+                                             : NULL;
+    const struct framework *framework = id ? state_framework_by_id(state, id) : NULL;
+    return framework && !strcmp(framework->principal, c->principal);
+}
+
+static void detail_add(char detail[DETAIL_BYTES], const char *key, const char *value) {
+    size_t len = strlen(detail);
+    if (value) (void)snprintf(detail + len, DETAIL_BYTES - len, "%s%s=%s", len ? " " : "", key, value);
+}
+
+/* Adds texts and numbers only. Bytes and inner messages may hold hashes and environments. */
+static void field_describe(const ProtobufCMessage *body, const ProtobufCFieldDescriptor *f, char detail[DETAIL_BYTES]) {
+    const void *value = (const char *)body + f->offset, *quantity = (const char *)body + f->quantifier_offset;
+    char number[24];
+    if (f->label == PROTOBUF_C_LABEL_REPEATED) {
+        for (size_t i = 0; f->type == PROTOBUF_C_TYPE_STRING && i < *(const size_t *)quantity; i++)
+            detail_add(detail, f->name, (*(char **const *)value)[i]);
+    } else if (f->type == PROTOBUF_C_TYPE_STRING) {
+        detail_add(detail, f->name, *(char *const *)value);
+    } else if (f->type == PROTOBUF_C_TYPE_UINT64 || f->type == PROTOBUF_C_TYPE_UINT32 ||
+               f->type == PROTOBUF_C_TYPE_BOOL) {
+        (void)snprintf(number, sizeof number, "%" PRIu64,
+                       f->type == PROTOBUF_C_TYPE_UINT64 ? *(const uint64_t *)value : *(const uint32_t *)value);
+        if (f->label == PROTOBUF_C_LABEL_REQUIRED || *(const protobuf_c_boolean *)quantity)
+            detail_add(detail, f->name, number);
+    }
+}
+
+static const ProtobufCMessage *body_of(const Conclave__Log__Command *c) {
+    if (c->config_set) return &c->config_set->config->base;
+#define BODY_FIND(field, type, level)                                                                                  \
+    if (c->field) return &c->field->base;
+    COMMANDS(BODY_FIND)
+#undef BODY_FIND
+    return &c->base;
+}
+
+void audit_note(const struct apply *a, const struct command *command) {
+    struct state *state = a->state;
+    char position[40], detail[DETAIL_BYTES] = "";
+    if (a->outcome->code != OUTCOME_OK || is_call_of_framework(state, command->message)) return;
+    const ProtobufCMessage *body = body_of(command->message);
+    for (unsigned i = 0; i < body->descriptor->n_fields; i++)
+        field_describe(body, &body->descriptor->fields[i], detail);
+    if (command->message->config_set && !*detail) return; /* it only tests whether the leader can commit */
+    if (slab_count(&state->audits) >= STATE_AUDITS_MAX) {
+        uint64_t oldest = state_audit_after(state, NULL)->number;
+        audit_done(tally_forget(state, RECORD_AUDIT, oldest));
+        slab_drop(&state->audits, oldest);
+    }
+    struct audit *audit = audit_put(state, ++state->audit_last);
+    (void)snprintf(position, sizeof position, "%" PRIu64 ".%" PRIu32, a->index, a->n);
+    audit->wall_ms = a->wall_ms;
+    text_set(&audit->position, position);
+    text_set(&audit->principal, command->message->principal);
+    text_set(&audit->action, command_name(command->type));
+    text_set(&audit->detail, detail);
+}

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/state/principals.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "scheduler/state/state_private.h"
+
+static uint64_t name_hash(const char *name) {
+    return hash128_of(name, strlen(name)).lo;
+}
+
+static bool name_equal(const void *table, const void *name, uint64_t number) {
+    return !strcmp(((const struct principal *)slab_get(table, number))->name, name);
+}
+
+bool state_access_on(const struct state *state) {
+    return state->principal_last > 0;
+}
+
+bool state_principals_unconfirmed(const struct state *state) {
+    return state->principals_unconfirmed;
+}
+
+const struct principal *state_principal(const struct state *state, const char *name) {
+    uint64_t number = map_get(&state->principal_names, name_hash(name), name_equal, &state->principals, name);
+    return number ? slab_get(&state->principals, number) : NULL;
+}
+
+const struct principal *state_principal_after(const struct state *state, const struct principal *principal) {
+    uint64_t number;
+    return slab_next(&state->principals, principal ? principal->number + 1 : 0, &number);
+}
+
+struct principal *principal_put(struct state *state, uint64_t number) {
+    struct principal *principal = slab_put(&state->principals, number);
+    record_begin(state, RECORD_PRINCIPAL, principal);
+    principal->number = number;
+    return tally_touch(state, RECORD_PRINCIPAL, number);
+}
+
+void principal_index(struct state *state, const struct principal *principal) {
+    map_put(&state->principal_names, name_hash(principal->name), principal->number);
+}
+
+void principal_drop(struct state *state, uint64_t number) {
+    struct principal *principal = tally_forget(state, RECORD_PRINCIPAL, number);
+    CHECK(map_drop(&state->principal_names, name_hash(principal->name), number));
+    principal_done(principal);
+    slab_drop(&state->principals, number);
+}
+
+const char *principal_fault(const char *name, const char *kind, const char *rights) {
+    if (!principal_name_valid(name)) return "The name of a principal has 1 to 64 letters, digits and . _ @ -";
+    if (strcmp(kind, "person") && strcmp(kind, "framework") && strcmp(kind, "agent"))
+        return "The kind of a principal is person, framework or agent";
+    return rights_valid(rights) ? NULL : "The rights of a principal are malformed";
+}
+
+void principals_done(struct state *state) {
+    struct principal *principal;
+    for (uint64_t number = 0; (principal = slab_next(&state->principals, number, &number)); number++)
+        principal_done(principal);
+    slab_done(&state->principals);
+    map_done(&state->principal_names);
+}

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/state/sight.h"
+
+#include <string.h>
+
+bool caller_owns_framework(const struct caller *caller, const struct framework *f) {
+    if (caller_may(caller, RIGHT_ADMIN)) return true;
+    if (!f || !caller_may(caller, RIGHT_RUN)) return false;
+    return f->status == FRAMEWORK_INNER ? caller_runs(caller, f->roles[0], NULL)
+                                        : *f->principal && !strcmp(f->principal, caller->name);
+}
+
+bool caller_sees_framework(const struct caller *caller, const struct framework *f) {
+    if (caller_may(caller, RIGHT_VIEW) || caller_owns_framework(caller, f)) return true;
+    if (!f) return false;
+    for (uint32_t i = 0; i < f->role_count; i++)
+        if (!caller_views_role(caller, f->roles[i])) return false;
+    return f->role_count > 0;
+}
+
+bool caller_sees_task(const struct caller *caller, const struct state *state, const struct task *task) {
+    return caller_may(caller, RIGHT_VIEW) || caller_sees_framework(caller, state_framework(state, task->framework));
+}

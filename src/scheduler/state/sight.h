@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Which frameworks, tasks and services a caller owns or may see. Pure.
+ *
+ * A task or a service goes with its framework. The inner framework of a role belongs to all who may run there. */
+#ifndef CONCLAVE_SCHEDULER_STATE_SIGHT_H
+#define CONCLAVE_SCHEDULER_STATE_SIGHT_H
+
+#include "scheduler/state/state.h"
+#include "wire/rights.h"
+
+/* Whether it may change the framework, and read the files and environments of its tasks. `f` may be NULL. */
+bool caller_owns_framework(const struct caller *caller, const struct framework *f);
+/* Whether it owns the framework, or may view all of its roles. `f` may be NULL. */
+bool caller_sees_framework(const struct caller *caller, const struct framework *f);
+bool caller_sees_task(const struct caller *caller, const struct state *state, const struct task *task);
+
+#endif

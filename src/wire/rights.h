@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What a principal may do, and what a request needs. Pure. docs/ACCESS.md explains the rights.
+ *
+ * The rights of a principal are one text, such as "operate; view shop; run web as www". In this stored form each `run`
+ * names one user. A right for a role also holds for the roles below it. */
+#ifndef CONCLAVE_WIRE_RIGHTS_H
+#define CONCLAVE_WIRE_RIGHTS_H
+
+#include <stdbool.h>
+
+#include "base/err.h"
+
+#define RIGHTS_BYTES       1024 /* of the text, with its terminator */
+#define PRINCIPAL_NAME_MAX 64
+
+/* What a route or a call needs. */
+enum right {
+    RIGHT_NONE,     /* a route that changes nothing has this for changes */
+    RIGHT_ANYBODY,  /* no credentials */
+    RIGHT_VIEW_OWN, /* any right to view or run; the handler leaves out what the caller may not see */
+    RIGHT_VIEW,     /* see the whole cluster */
+    RIGHT_RUN,      /* run tasks in some role; the handler checks role, user and owner */
+    RIGHT_HOST,     /* give tasks power over their host */
+    RIGHT_OPERATE,  /* the cluster's configuration, and the commands of operators */
+    RIGHT_ADMIN     /* principals, members, log and snapshots */
+};
+const char *right_name(enum right right); /* what a principal must be granted for it */
+
+bool principal_name_valid(const char *name);
+
+/* These change `rights` by a list as people write it: "view; run web as www,nobody". To revoke, "run ROLE" stands for
+ * all its users. On ERR_INVALID, ERR_LIMIT or ERR_NOT_FOUND (a right is not held), `rights` must be discarded. */
+int rights_grant(char rights[RIGHTS_BYTES], const char *list, struct err *err);
+int rights_revoke(char rights[RIGHTS_BYTES], const char *list, struct err *err);
+bool rights_valid(const char *rights); /* whether it is in the stored form */
+/* Whether every right of `before` is still held. */
+bool rights_kept(const char *before, const char *now);
+
+/* Whose request it is. All zero is nobody. */
+struct caller {
+    char name[PRINCIPAL_NAME_MAX + 1];
+    char rights[RIGHTS_BYTES];
+    unsigned granted; /* bit n: it has the enum right n */
+};
+extern const struct caller caller_unchecked; /* of a cluster without principals: it has no name and every right */
+
+void caller_init(struct caller *ret, const char *name, const char *rights);
+bool caller_may(const struct caller *caller, enum right right);
+bool caller_views_role(const struct caller *caller, const char *role);
+/* A NULL user asks whether it may run anything in the role. */
+bool caller_runs(const struct caller *caller, const char *role, const char *user);
+
+#endif

@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A cluster with TLS and principals. Once it is ready, each master's `host` and conclave() speak as its administrator, over HTTPS."""
+import base64
+import os
+import ssl
+import subprocess
+
+from claims import equal
+from cluster import BINARY, Cluster, Endpoint, request, wait_until
+
+AGENT_HTTP = 5051
+
+
+def basic(name: str, secret: str) -> str:
+    return "Basic " + base64.b64encode(f"{name}:{secret}".encode()).decode()
+
+
+class SecuredCluster(Cluster):
+    def __init__(self, where, *arguments, **settings):
+        settings["master_flags"] = ("--election-ms", "1000", *settings.get("master_flags", ()))      # no election on a loaded machine
+        super().__init__(where, *arguments, tls=True, **settings)
+        self.ca, self.admin = str(self.certificates.directory / "ca.pem"), ""
+        self.context = self.tls_context()
+
+    def tls_context(self, flags: list = None) -> ssl.SSLContext:
+        """Trusts this cluster. With the --tls flags of a process, it shows that one's certificate."""
+        context = ssl.create_default_context(cafile=self.ca)
+        context.check_hostname = False
+        if flags:
+            context.load_cert_chain(flags[flags.index("--tls-cert") + 1], flags[flags.index("--tls-key") + 1])
+        return context
+
+    def at(self, node, secret: str = "", context: ssl.SSLContext = None) -> Endpoint:
+        """The HTTPS port of a master or an agent, for the holder of this secret."""
+        host = f"{node.host}:{AGENT_HTTP}" if node in self.agents else node.host
+        return Endpoint(host, context or self.context, secret and f"Bearer {secret}")
+
+    def ready(self, seconds: float = 30) -> None:
+        super().ready(seconds)
+        self.admin = self.admin or self.user("admin", "admin")
+        for master in self.masters:
+            master.host = self.at(master, self.admin)
+
+    def cli(self, secret: str, *arguments, timeout: float = 60, stdin: str = "", **variables) -> subprocess.CompletedProcess:
+        """Runs the binary as the holder of this secret, on a host that has no admin socket."""
+        environment = {**os.environ, "CONCLAVE_MASTERS": self.http, "CONCLAVE_CA": self.ca, "CONCLAVE_TOKEN": secret, "CONCLAVE_RUN_DIR": "",
+                       "XDG_CONFIG_HOME": str(self.where / "config"), **variables}
+        return subprocess.run([BINARY, *arguments], capture_output=True, text=True, timeout=timeout, input=stdin, env=environment, check=False)
+
+    def conclave(self, *arguments, timeout: float = 60) -> subprocess.CompletedProcess:
+        return self.cli(self.admin, *arguments, timeout=timeout)
+
+    def must(self, *arguments, secret: str = None, **more) -> str:
+        """The output of a command that has to succeed."""
+        done = self.cli(self.admin if secret is None else secret, *arguments, **more)
+        equal(done.returncode, 0, f"conclave {' '.join(arguments)}: {done.stderr}")
+        return done.stdout
+
+    def user(self, name: str, *rights: str) -> str:
+        """Adds a principal, and returns its secret when every living master knows it."""
+        secret = self.must("user", "add", name, *rights).strip()
+        wait_until(f"the masters know {name}", 30, lambda: all(name.encode() in request(self.at(master, secret), "GET", "/conclave/v1/whoami")[2]
+                                                               for master in self.masters if master.alive()))
+        return secret
