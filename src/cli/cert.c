@@ -21,7 +21,7 @@
 #define LEAF_DAYS 825
 
 struct cert_flags {
-    const char *dir, *cluster_id, *name;
+    const char *dir, *cluster_id, *name, *hosts;
     uint64_t days, node;
     bool replace;
 };
@@ -33,6 +33,8 @@ struct cert_flags {
     }
 #define CLUSTER_FLAG(f)                                                                                                \
     { "cluster-id", FLAG_STRING, &(f).cluster_id, 0, 64, true, "HEX", "the cluster's id: 32 digits, as masters get" }
+#define HOST_FLAG(f)                                                                                                   \
+    { "host", FLAG_STRING, &(f).hosts, 0, 2000, false, "LIST", "addresses and names by which HTTPS clients reach it" }
 
 /* Reads the flags. Returns 0 to go on. Otherwise help or an error was printed, and *ret_exit is the exit status. */
 static int cert_parse(const struct flag *table, int argc, char **argv, int *ret_exit) {
@@ -46,7 +48,7 @@ static int sign(const struct cert_flags *f, const char *name, const struct tls_i
     struct err err = {0};
     char uri[TLS_URI_MAX];
     const struct tls_cert_request request = {
-        .dir = f->dir, .name = name, .days = (unsigned)f->days, .replace = f->replace};
+        .dir = f->dir, .name = name, .hosts = f->hosts, .days = (unsigned)f->days, .replace = f->replace};
     if (tls_cert_sign(&request, identity, &err)) return fail(&err);
     printf("%s/%s.pem and %s.key: %s, %" PRIu64 " days\n", f->dir, name, name, tls_identity_format(identity, uri),
            f->days);
@@ -73,6 +75,7 @@ int cert_master_main(int argc, char **argv) {
     struct cert_flags f = {.days = LEAF_DAYS};
     const struct flag table[] = {CERT_FLAGS(f),
                                  CLUSTER_FLAG(f),
+                                 HOST_FLAG(f),
                                  {"node", FLAG_U64, &f.node, 1, INT64_MAX, false, "ID", "the master's id in --peers"},
                                  {0}};
     struct tls_identity identity = {.role = TLS_MASTER};
@@ -88,28 +91,37 @@ int cert_master_main(int argc, char **argv) {
 }
 
 int cert_agent_main(int argc, char **argv) {
-    struct cert_flags f = {.days = LEAF_DAYS, .name = "agent"};
-    const struct flag table[] = {
-        CERT_FLAGS(f),
-        CLUSTER_FLAG(f),
-        {"name", FLAG_STRING, &f.name, 0, 200, false, "NAME", "name of the files (agent), if each host has its own"},
-        {0}};
+    struct cert_flags f = {.days = LEAF_DAYS};
+    const struct flag table[] = {CERT_FLAGS(f),
+                                 CLUSTER_FLAG(f),
+                                 HOST_FLAG(f),
+                                 {"name", FLAG_STRING, &f.name, 1, TLS_NAME_MAX, false, "NAME",
+                                  "of one agent and its files; default: a certificate that all agents share"},
+                                 {0}};
     struct tls_identity identity = {.role = TLS_AGENT};
     struct err err = {0};
     int code;
     if (cert_parse(table, argc, argv, &code)) return code;
     if (cluster_id_parse(f.cluster_id, identity.cluster_id, &err)) return usage_error(&err);
+    if (!f.name) return sign(&f, "agent", &identity);
+    if (!tls_name_valid(f.name, strlen(f.name))) {
+        (void)err_set(&err, ERR_INVALID, "--name may have letters, digits, '.', '-' and '_' only");
+        return usage_error(&err);
+    }
+    (void)snprintf(identity.name, sizeof identity.name, "%s", f.name);
     return sign(&f, f.name, &identity);
 }
 
 static void show_json(const struct tls_cert_info *info, const char *begins, const char *ends, int64_t left_s) {
     struct buf out;
     struct json_writer w;
-    buf_init(&out, 4096);
+    buf_init(&out, TLS_FILE_BYTES_MAX);
     json_writer_init(&w, &out);
     json_begin_object(&w);
     json_key(&w, "identity");
     json_string(&w, info->identity[0] ? info->identity : NULL);
+    json_key(&w, "hosts");
+    json_string(&w, info->hosts);
     json_key(&w, "ca");
     json_bool(&w, info->ca);
     json_key(&w, "from");
@@ -141,6 +153,7 @@ int cert_show_main(int argc, char **argv) {
     printf("identity  %s\n", info.identity[0] ? info.identity
                              : info.ca        ? "a certificate authority"
                                               : "none: `conclave cert` did not make it");
+    if (*info.hosts) print_line_end((size_t)printf("hosts     "), info.hosts);
     printf("from      %s\n", wall_text((uint64_t)info.begins_wall_s * 1000, begins));
     printf("until     %s (%s%" PRId64 " days)\n", wall_text((uint64_t)info.ends_wall_s * 1000, ends),
            left < 0 ? "expired, " : "", left / 86400);

@@ -30,6 +30,8 @@ int dev_tls_make(const struct dev_cluster *c, struct err *err) {
         request.name = n->name;
         identity.role = n->master ? TLS_MASTER : TLS_AGENT;
         identity.node = n->master ? n->id : 0;
+        (void)snprintf(identity.name, sizeof identity.name, "%s", n->master ? "" : n->name);
+        request.hosts = n->host;
         rc = tls_cert_sign(&request, &identity, err);
     }
     return rc;

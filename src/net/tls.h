@@ -4,7 +4,8 @@
  * A certificate carries its holder's identity as one URI in its subject alternative name:
  *
  *     conclave://CLUSTER-ID-IN-32-HEX-DIGITS/master/NODE-ID
- *     conclave://CLUSTER-ID-IN-32-HEX-DIGITS/agent
+ *     conclave://CLUSTER-ID-IN-32-HEX-DIGITS/agent/NAME
+ *     conclave://CLUSTER-ID-IN-32-HEX-DIGITS/agent               shared by any number of agents
  *
  * A connection is accepted only when both certificates are valid now and come from the given CA; system CAs are never
  * asked. Both must name the same cluster and the role that the port is for, and the node id where it is known
@@ -28,7 +29,8 @@
 
 #define TLS_POLL_MS        10000
 #define TLS_FILE_BYTES_MAX 65536          /* of a certificate, key or CA file */
-#define TLS_URI_MAX        96             /* bytes of an identity as text, terminator included */
+#define TLS_NAME_MAX       64             /* bytes of an agent's name */
+#define TLS_URI_MAX        128            /* bytes of an identity as text, terminator included */
 #define TLS_ALARM_S        (30ll * 86400) /* a certificate that ends sooner raises an alarm */
 
 enum tls_role { TLS_NOBODY, TLS_MASTER, TLS_AGENT };
@@ -36,7 +38,8 @@ enum tls_role { TLS_NOBODY, TLS_MASTER, TLS_AGENT };
 struct tls_identity {
     enum tls_role role;
     uint8_t cluster_id[16];
-    uint64_t node; /* of a master, never 0; 0 of an agent */
+    uint64_t node;               /* of a master, never 0; 0 of an agent */
+    char name[TLS_NAME_MAX + 1]; /* of an agent; "" in a shared certificate */
 };
 
 /* What the other side of a connection must be; its cluster is always ours. */
@@ -48,6 +51,8 @@ struct tls_expect {
 /* Reads text[0..len) as an identity: exactly the form above, lower-case digits, a node id without leading zeros. 0, or
  * ERR_PARSE. */
 int tls_identity_parse(const char *text, size_t len, struct tls_identity *ret);
+/* Whether text[0..len) can name an agent: 1 to TLS_NAME_MAX letters, digits, '.', '-' or '_'. */
+bool tls_name_valid(const char *text, size_t len);
 /* The other way. */
 const char *tls_identity_format(const struct tls_identity *identity, char ret[TLS_URI_MAX]);
 const char *tls_role_name(enum tls_role role); /* "master" */

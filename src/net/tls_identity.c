@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The identity in a certificate, as text and back. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
@@ -29,8 +30,14 @@ static bool node_parse(const char *text, size_t len, uint64_t *ret) {
     return true;
 }
 
+bool tls_name_valid(const char *text, size_t len) {
+    for (size_t i = 0; i < len; i++)
+        if (!isalnum((unsigned char)text[i]) && text[i] != '.' && text[i] != '-' && text[i] != '_') return false;
+    return len > 0 && len <= TLS_NAME_MAX;
+}
+
 int tls_identity_parse(const char *text, size_t len, struct tls_identity *ret) {
-    static const char master[] = "/master/", agent[] = "/agent";
+    static const char master[] = "/master/", agent[] = "/agent", named[] = "/agent/";
     struct tls_identity id = {0};
     if (len < SCHEME_LEN + 32 || memcmp(text, SCHEME, SCHEME_LEN) != 0) return ERR_PARSE;
     for (size_t i = 0; i < 16; i++) {
@@ -42,6 +49,10 @@ int tls_identity_parse(const char *text, size_t len, struct tls_identity *ret) {
     size_t left = len - SCHEME_LEN - 32;
     if (left == sizeof agent - 1 && memcmp(rest, agent, left) == 0) {
         id.role = TLS_AGENT;
+    } else if (left >= sizeof named && memcmp(rest, named, sizeof named - 1) == 0 &&
+               tls_name_valid(rest + sizeof named - 1, left - (sizeof named - 1))) {
+        id.role = TLS_AGENT;
+        memcpy(id.name, rest + sizeof named - 1, left - (sizeof named - 1));
     } else if (left > sizeof master - 1 && memcmp(rest, master, sizeof master - 1) == 0 &&
                node_parse(rest + sizeof master - 1, left - (sizeof master - 1), &id.node)) {
         id.role = TLS_MASTER;
@@ -59,7 +70,8 @@ const char *tls_identity_format(const struct tls_identity *identity, char ret[TL
     if (identity->role == TLS_MASTER)
         (void)snprintf(ret, TLS_URI_MAX, SCHEME "%s/master/%" PRIu64, cluster, identity->node);
     else
-        (void)snprintf(ret, TLS_URI_MAX, SCHEME "%s/%s", cluster, tls_role_name(identity->role));
+        (void)snprintf(ret, TLS_URI_MAX, SCHEME "%s/%s%s%s", cluster, tls_role_name(identity->role),
+                       *identity->name ? "/" : "", identity->name);
     return ret;
 }
 

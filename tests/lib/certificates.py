@@ -27,5 +27,5 @@ class Certificates:
 
     def agent(self, name: str = "agent") -> list:
         if not (self.directory / f"{name}.pem").exists():
-            self.make("agent", "--cluster-id", self.cluster_id, "--name", name)
+            self.make("agent", "--cluster-id", self.cluster_id, *(["--name", name] if name != "agent" else []))
         return self.flags(name)

@@ -15,13 +15,15 @@ static void an_identity_has_one_form(void **state) {
     (void)state;
     static const char *const good[] = {"conclave://c04c0102030405060708090a0b0c0d0e/master/1",
                                        "conclave://c04c0102030405060708090a0b0c0d0e/master/9000000000000000001",
-                                       "conclave://c04c0102030405060708090a0b0c0d0e/agent"};
+                                       "conclave://c04c0102030405060708090a0b0c0d0e/agent",
+                                       "conclave://c04c0102030405060708090a0b0c0d0e/agent/web-1.example_A"};
     static const char *const bad[] = {"",
                                       "conclave://",
                                       "conclave://c04c0102030405060708090a0b0c0d0e",
                                       "conclave://c04c0102030405060708090a0b0c0d0e/",
                                       "conclave://c04c0102030405060708090a0b0c0d0e/agent/",
-                                      "conclave://c04c0102030405060708090a0b0c0d0e/agent/1",
+                                      "conclave://c04c0102030405060708090a0b0c0d0e/agent/a/b",
+                                      "conclave://c04c0102030405060708090a0b0c0d0e/agent/a,DNS:b",
                                       "conclave://c04c0102030405060708090a0b0c0d0e/master",
                                       "conclave://c04c0102030405060708090a0b0c0d0e/master/",
                                       "conclave://c04c0102030405060708090a0b0c0d0e/master/0",
