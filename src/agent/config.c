@@ -151,6 +151,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
          RESOURCES_AGENT_USUAL "; any name:N, name:{a,b}, name:[1-9]; found where not given"},
         {"attributes", FLAG_STRING, &t.attributes, 0, 0, false, "TEXT", "name:value;name:value"},
         {"cluster-id", FLAG_STRING, &t.cluster_id, 0, 64, false, "HEX", "obey this cluster only; else the first met"},
+        CONFIG_FLAG("agent"),
         TLS_FLAGS(c.tls),
         RUN_DIR_FLAG(c.run_dir),
         {"cgroups", FLAG_BOOL, &c.cgroups, 0, 0, false, NULL, "limit tasks by control groups where possible"},

@@ -10,6 +10,7 @@
 
 #include "base/nearest.h"
 #include "base/number.h"
+#include "base/settings.h"
 
 #define NO_COMMAND  (-1)
 #define FLAGS_SHOWN 8 /* so many names fit into an error */
@@ -106,6 +107,7 @@ static int value_read(const struct flag *f, const char *text, struct flag_found 
         break;
     case FLAG_STRING:
     case FLAG_LIST:
+    case FLAG_CONFIG:
         if (len > max) return refuse(f, err, "longer than %zu bytes", max);
         if (len < f->min || (f->required && len == 0)) return refuse(f, err, "too short");
         value.text = text;
@@ -229,6 +231,49 @@ static int arguments_read(struct parse *p, int *ret_rest) {
     return 0;
 }
 
+/* ---- the configuration file ---- */
+
+/* A value is checked also when the command line overrides it. */
+static int setting_take(const struct parse *p, const struct setting *setting) {
+    int len = (int)strlen(setting->key);
+    for (int i = 0; p->flags[i].name; i++) {
+        const struct flag *f = &p->flags[i];
+        struct flag_found overridden;
+        if (flag_name_len(f) != len || memcmp(f->name, setting->key, (size_t)len) != 0) continue;
+        if (f->type == FLAG_CONFIG || f->type == FLAG_LIST) return refuse(f, p->err, "give it on the command line");
+        return value_read(f, setting->value, p->found[i].given ? &overridden : &p->found[i], p->err);
+    }
+    if (*setting->key == '-')
+        return err_set(p->err, ERR_INVALID, "%.60s: write it without dashes in front", setting->key);
+    return unknown(p, setting->key);
+}
+
+static int file_read(const struct parse *p, const char *path, const char *section) {
+    static struct settings file; /* the targets of strings point into it */
+    int rc = settings_read(path, &file, p->err);
+    for (const struct setting *s = file.items; rc == 0 && s < file.items + file.count; s++)
+        if (s->key && !strcmp(s->section, section) && setting_take(p, s))
+            rc = err_wrap(p->err, "%.100s: line %u", path, s->line);
+    return rc;
+}
+
+static void targets_set(const struct flag *flags, const struct flag_found *found) {
+    for (int i = 0; flags[i].name; i++) {
+        if (!found[i].given) continue;
+        if (flags[i].type == FLAG_STRING) *(const char **)flags[i].target = found[i].value.text;
+        if (flags[i].type == FLAG_U64 || flags[i].type == FLAG_TIME)
+            *(uint64_t *)flags[i].target = found[i].value.number;
+        if (flags[i].type == FLAG_BOOL) *(bool *)flags[i].target = found[i].value.truth;
+    }
+}
+
+int flags_parse_file(const struct flag *flags, const char *path, const char *section, struct err *err) {
+    struct flag_found found[FLAGS_MAX] = {0};
+    int rc = file_read(&(struct parse){.flags = flags, .found = found, .err = err}, path, section);
+    if (rc == 0) targets_set(flags, found);
+    return rc;
+}
+
 static int parse(const struct flag *flags, int argc, char **argv, int own, int *ret_rest, struct err *err) {
     struct flag_found found[FLAGS_MAX] = {0};
     struct parse p = {.flags = flags, .found = found, .argc = argc, .argv = argv, .own = own, .at = 1, .err = err};
@@ -238,16 +283,13 @@ static int parse(const struct flag *flags, int argc, char **argv, int own, int *
     if (rc == FLAGS_HELP) help_print(flags);
     if (rc) return rc;
     for (int i = 0; flags[i].name; i++)
+        if (flags[i].type == FLAG_CONFIG && found[i].given && file_read(&p, found[i].value.text, flags[i].target))
+            return ERR_INVALID;
+    for (int i = 0; flags[i].name; i++)
         if (flags[i].required && !found[i].given &&
             (!*(const char **)flags[i].target || !**(const char **)flags[i].target))
             return err_set(err, ERR_INVALID, "--%.*s is required", flag_name_len(&flags[i]), flags[i].name);
-    for (int i = 0; flags[i].name; i++) {
-        if (!found[i].given) continue;
-        if (flags[i].type == FLAG_STRING) *(const char **)flags[i].target = found[i].value.text;
-        if (flags[i].type == FLAG_U64 || flags[i].type == FLAG_TIME)
-            *(uint64_t *)flags[i].target = found[i].value.number;
-        if (flags[i].type == FLAG_BOOL) *(bool *)flags[i].target = found[i].value.truth;
-    }
+    targets_set(flags, found);
     for (size_t i = 0; i < p.listed.count; i++)
         p.lists[i]->items[p.lists[i]->count++] = p.listed.items[i];
     *ret_rest = rest;

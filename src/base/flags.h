@@ -32,6 +32,7 @@ enum flag_type {
     FLAG_TIME,   /* target: uint64_t, milliseconds; given as duration_parse (number.h) reads it; min..max */
     FLAG_BOOL,   /* target: bool */
     FLAG_LIST,   /* target: an empty struct flag_list; a FLAG_STRING that may be repeated, but not in the environment */
+    FLAG_CONFIG, /* target: the name of a section; its keys in this file (settings.h) set flags that are not given */
     FLAG_ABSENT  /* no target: people expect it and it does not exist; `help` is the error, and says what to do */
 };
 
@@ -45,6 +46,12 @@ struct flag {
     const char *help;  /* one line */
 };
 
+#define CONFIG_FLAG(section)                                                                                           \
+    {                                                                                                                  \
+        "config", FLAG_CONFIG, (char[]){section}, 1, 0, false, "FILE",                                                 \
+            "read flags from the section [" section "] of this file; the command line wins"                            \
+    }
+
 #define FLAGS_HELP 1 /* help was asked for, and printed */
 
 /* Reads argv[1..argc) by the table. Operands may stand between flags: they are moved to the end of argv, and *ret_rest
@@ -54,6 +61,10 @@ int flags_parse(const struct flag *flags, int argc, char **argv, int *ret_rest, 
 /* The same for a command that takes another command, whose flags are not ours: the flags end with the first operand
  * after `own` operands. */
 int flags_parse_before(const struct flag *flags, int own, int argc, char **argv, int *ret_rest, struct err *err);
+
+/* Sets the flags from one section of a configuration file alone. ERR_NOT_FOUND, ERR_IO, ERR_INVALID. Values from a file
+ * are valid until the next file is read. */
+int flags_parse_file(const struct flag *flags, const char *path, const char *section, struct err *err);
 
 /* The two parts of "name,n": the length of the first, and the letter or NUL. */
 int flag_name_len(const struct flag *flag);

@@ -112,7 +112,7 @@ static bool agents_directory(const char *dir) {
     return access(path, F_OK) == 0;
 }
 
-int master_main(int argc, char **argv) {
+int master_config_read(int argc, char **argv, struct master_config *ret, enum log_level *ret_level, struct err *err) {
     struct master_flags f = {.http_port = MASTER_HTTP_PORT,
                              .link_port = MASTER_LINK_PORT,
                              .zk_path = "/mesos",
@@ -159,6 +159,7 @@ int master_main(int argc, char **argv) {
          "wait to be added to a cluster (conclave members add prints id and flags); --peers may name this master only"},
         {"reinstall", FLAG_BOOL, &f.reinstall, 0, 0, false, "",
          "set damaged or diverged data aside, and fetch it again from the leader"},
+        CONFIG_FLAG("master"),
         TLS_FLAGS(f.tls),
         RUN_DIR_FLAG(f.run_dir),
         {"skip-hold", FLAG_BOOL, &f.skip_hold, 0, 0, false, "",
@@ -168,31 +169,31 @@ int master_main(int argc, char **argv) {
         LOG_FLAGS(f.log),
         {0},
     };
-    struct err err = {0};
-    int rest = argc;
-    int rc = flags_parse(table, argc, argv, &rest, &err);
-    if (rc == FLAGS_HELP) return 0;
-    if (rc) return wrong_usage(&err);
-    if (rest < argc) {
-        (void)err_set(&err, ERR_INVALID, "%.60s: no operands are taken", argv[rest]);
-        return wrong_usage(&err);
-    }
-    static struct master_config config;
     static char listen_peers[ADDRESS_TEXT_MAX];
-    if (config_make(&f, &config, listen_peers, sizeof listen_peers, &err)) return wrong_usage(&err);
+    int rest = argc, rc = flags_parse(table, argc, argv, &rest, err);
+    if (rc == 0 && rest < argc) rc = err_set(err, ERR_INVALID, "%.60s: no operands are taken", argv[rest]);
+    if (rc == 0) rc = config_make(&f, ret, listen_peers, sizeof listen_peers, err);
+    return rc ? rc : log_level_read(&f.log, ret_level, err);
+}
+
+int master_main(int argc, char **argv) {
+    static struct master_config config;
     enum log_level level;
-    if (log_level_read(&f.log, &level, &err)) return wrong_usage(&err);
+    struct err err = {0};
+    int rc = master_config_read(argc, argv, &config, &level, &err);
+    if (rc) return rc == FLAGS_HELP ? 0 : wrong_usage(&err);
+    const char *data_dir = config.replica.data_dir;
     char who[32];
-    (void)snprintf(who, sizeof who, "m%llu", (unsigned long long)f.node);
+    (void)snprintf(who, sizeof who, "m%llu", (unsigned long long)config.replica.node_id);
     log_setup(level, who);
-    if (mkdir(f.data_dir, 0700) != 0 && access(f.data_dir, W_OK) != 0) {
-        fprintf(stderr, "conclave master: cannot use data directory %s: %s\n", f.data_dir, strerror(errno));
+    if (mkdir(data_dir, 0700) != 0 && access(data_dir, W_OK) != 0) {
+        fprintf(stderr, "conclave master: cannot use data directory %s: %s\n", data_dir, strerror(errno));
         return 1;
     }
-    if (agents_directory(f.data_dir)) {
+    if (agents_directory(data_dir)) {
         fprintf(stderr,
                 "conclave master: %s is the work directory of an agent: give the master a --data-dir of its own\n",
-                f.data_dir);
+                data_dir);
         return EXIT_BAD_DATA;
     }
     return master_run(&config);
