@@ -23,6 +23,7 @@
 #define FILES_A_TASK    2  /* while it starts, and while its health is checked */
 #define FILES_LEAST     128
 #define FILES_DNS_MAX   1024
+#define UPKEEP_MS       1000
 #define STRAYS_MS       3000 /* between looks at strays, while there are any */
 
 static int send_update(void *ctx, const struct instance *task, const struct update *update) {
@@ -42,7 +43,7 @@ static void agent_stop(struct agent_process *a, int status) {
     uv_close((uv_handle_t *)&a->term_signal, NULL);
     uv_close((uv_handle_t *)&a->int_signal, NULL);
     uv_close((uv_handle_t *)&a->hup_signal, NULL);
-    uv_close((uv_handle_t *)&a->tls_timer, NULL);
+    uv_close((uv_handle_t *)&a->upkeep_timer, NULL);
     uv_close((uv_handle_t *)&a->strays_timer, NULL);
     dns_close(a->dns);
     engine_close(a->engine);
@@ -131,8 +132,10 @@ static void on_hangup(uv_signal_t *handle, int signum) {
     tls_poll(((struct agent_process *)handle->data)->tls, clock_mono_ms(), true);
 }
 
-static void on_tls_timer(uv_timer_t *timer) {
-    tls_poll(((struct agent_process *)timer->data)->tls, clock_mono_ms(), false);
+static void on_upkeep_timer(uv_timer_t *timer) {
+    struct agent_process *a = timer->data;
+    notify_alive(&a->notify, clock_mono_ms());
+    tls_poll(a->tls, clock_mono_ms(), false);
 }
 
 /* Finds what runs here beside our own tasks, and offers that much less. *ret_changed: it is another amount now. */
@@ -307,13 +310,13 @@ static void signals_open(struct agent_process *a) {
     (void)uv_signal_init(&a->loop, &a->term_signal);
     (void)uv_signal_init(&a->loop, &a->int_signal);
     (void)uv_signal_init(&a->loop, &a->hup_signal);
-    (void)uv_timer_init(&a->loop, &a->tls_timer);
+    (void)uv_timer_init(&a->loop, &a->upkeep_timer);
     (void)uv_timer_init(&a->loop, &a->strays_timer);
     a->strays_timer.data = a;
     if (a->strays.n) (void)uv_timer_start(&a->strays_timer, on_strays_timer, STRAYS_MS, STRAYS_MS);
-    a->term_signal.data = a->int_signal.data = a->hup_signal.data = a->tls_timer.data = a;
+    a->term_signal.data = a->int_signal.data = a->hup_signal.data = a->upkeep_timer.data = a;
     (void)uv_signal_start(&a->hup_signal, on_hangup, SIGHUP);
-    if (a->tls) (void)uv_timer_start(&a->tls_timer, on_tls_timer, TLS_POLL_MS, TLS_POLL_MS);
+    (void)uv_timer_start(&a->upkeep_timer, on_upkeep_timer, UPKEEP_MS, UPKEEP_MS);
     (void)uv_signal_start(&a->term_signal, on_signal, SIGTERM);
     (void)uv_signal_start(&a->int_signal, on_signal, SIGINT);
 }
@@ -384,6 +387,7 @@ static int agent_run(struct agent_process *a, struct err *err) {
     rc = parts_open(a, err);
     if (rc == 0) started_log(a);
     if (rc == 0) http_masters_guess(a);
+    if (rc == 0) notify_ready(&a->notify);
     (void)uv_run(&a->loop, UV_RUN_DEFAULT);
     if (a->engine) engine_free(a->engine);
     dns_free(a->dns);
@@ -408,8 +412,10 @@ int agent_main(int argc, char **argv) {
         return rc == ERR_INVALID ? EXIT_USAGE : err_exit_status(rc);
     }
     log_setup(a->config.log_level, a->config.endpoint);
+    notify_init(&a->notify);
     rc = files_share_out(a, &err);
     if (rc == 0) rc = agent_run(a, &err);
+    notify_done(&a->notify);
     agent_config_done(&a->config);
     if (rc) {
         log_event(LOG_ERROR, "start_failed", "code=%s why=%s", err_name(rc), err.text);

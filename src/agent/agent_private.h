@@ -13,6 +13,7 @@
 #include "agent/store.h"
 #include "agent/strays.h"
 #include "agent/tasks_scope.h"
+#include "base/notify.h"
 #include "dns/dns.h"
 #include "net/host_file.h"
 #include "net/http.h"
@@ -36,7 +37,8 @@ struct agent_process {
     unsigned dns_sockets; /* its share of the descriptors */
     struct tls *tls;      /* NULL: none */
     uv_signal_t term_signal, int_signal, hup_signal;
-    uv_timer_t tls_timer;     /* looks for new certificates */
+    uv_timer_t upkeep_timer; /* feeds the watchdog, and looks after the certificate */
+    struct notify notify;
     struct strays strays;     /* what runs here and is no longer ours to order */
     struct resources offered; /* what the configuration says, less what they take */
     uv_timer_t strays_timer;  /* looks whether they have ended */

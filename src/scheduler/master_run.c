@@ -13,6 +13,7 @@
 #include "base/descriptors.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/notify.h"
 #include "consensus/log/crash_mark.h"
 #include "net/host_file.h"
 #include "net/zookeeper_server.h"
@@ -35,6 +36,7 @@ struct run {
     unsigned ticks;
     char ca[PATH_MAX]; /* absolute; "": there is no TLS */
     bool ca_told, socket_tried;
+    struct notify notify;
 };
 
 static void on_fatal(void *ctx, int exit_status) {
@@ -80,6 +82,7 @@ static void on_tick(uv_timer_t *timer) {
     master_tick(run->master, clock_mono_ms());
     host_file_update(run);
     zookeeper_update(run);
+    notify_alive(&run->notify, clock_mono_ms());
     if (master_may_end(run->master)) uv_stop(&run->loop);
 }
 
@@ -133,6 +136,7 @@ static void on_closed(void *ctx) {
 
 static void run_end(struct run *run) {
     zk_server_close(run->zookeeper);
+    notify_done(&run->notify);
     host_file_free(run->host_file);
     uv_close((uv_handle_t *)&run->term, NULL);
     uv_close((uv_handle_t *)&run->interrupt, NULL);
@@ -149,6 +153,7 @@ int master_run(const struct master_config *config) {
     struct master_process process = {.on_fatal = on_fatal};
     struct err err = {0};
     CHECK(uv_loop_init(&run.loop) == 0);
+    notify_init(&run.notify);
     crash_mark_catch();
     int rc = share_out(&process.shares, &err);
     if (rc == 0) rc = zookeeper_open(&run, config, &process.shares, &err);
@@ -160,6 +165,8 @@ int master_run(const struct master_config *config) {
     run.host_file = host_file_new(config->run_dir, "master");
     if (!config->tls.ca || !realpath(config->tls.ca, run.ca)) *run.ca = '\0';
     run_begin(&run);
+    host_file_update(&run);
+    notify_ready(&run.notify);
     log_event(LOG_INFO, "started", "node=%" PRIu64 " http=%s link=%s version=%s", config->replica.node_id,
               config->http_advertise, config->link_advertise, CONCLAVE_VERSION);
     (void)uv_run(&run.loop, UV_RUN_DEFAULT);

@@ -17,10 +17,11 @@ packages_of() {
         echo gcc libc6-dev cmake ninja-build pkg-config libuv1-dev libraft-dev liblz4-dev libprotobuf-c-dev \
             protobuf-c-compiler node-llhttp libxxhash-dev libcurl4-openssl-dev libssl-dev libyaml-dev tzdata
         ;;
+    package) echo dpkg-dev ;;
     up) echo python3 ;; # for the first service; tasks do not have the PATH of the caller
     unit) echo libcmocka-dev procps ;;
     lint) echo clang clang-format clang-tidy cppcheck libclang-rt-14-dev shellcheck git binutils ;;
-    integration) echo python3-kazoo python3-protobuf docker-compose bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap util-linux mount iproute2 nftables libfaketime ;;
+    integration) echo python3-kazoo python3-protobuf docker-compose bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap dpkg-dev util-linux mount iproute2 nftables libfaketime ;;
     clients) echo ca-certificates curl procps ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
     bench) echo chromium etcd-server nghttp2-client util-linux procps git ;;

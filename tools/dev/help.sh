@@ -10,6 +10,7 @@ cat <<'TEXT'
 
   ./dev deps [SET...]         install packages and nothing else; sets: build unit lint integration clients jepsen bench bare (all)
   ./dev build [PRESET...]     build a preset into build/PRESET: dev release asan tsan coverage fuzz tidy (release)
+  ./dev package               build the Debian package, build/conclave.deb
   ./dev lint [--all]          formatter, clang-tidy, cppcheck and our own checks of the source
   ./dev format                rewrite the C sources with clang-format
   ./dev fuzz [SECONDS]        build the fuzz targets and run each for SECONDS (60)
