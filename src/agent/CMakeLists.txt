@@ -25,5 +25,5 @@ conclave_library(conclave_agent_engine
   reporter.c retention.c runner.c systemd_scope.c tasks_scope.c
   LIBS conclave_shim_lib conclave_agent_store conclave_net PkgConfig::UV)
 conclave_library(conclave_agent
-  SOURCES agent.c api.c config.c files.c hello.c master_link.c metrics.c names.c orders.c search.c
+  SOURCES agent.c api.c config.c files.c hello.c master_link.c metrics.c names.c orders.c renewal.c search.c
   LIBS conclave_agent_engine conclave_dns conclave_net)

@@ -74,6 +74,7 @@ static void on_welcome(void *ctx) {
     struct agent_process *a = ctx;
     dns_linked(a->dns, true);
     engine_report_all(a->engine);
+    renewal_welcome(&a->renewal);
     if (a->incarnation != a->store.fence.incarnation) engine_report_again(a->engine);
     a->incarnation = a->store.fence.incarnation;
 }
@@ -128,14 +129,17 @@ static void on_signal(uv_signal_t *handle, int signum) {
 }
 
 static void on_hangup(uv_signal_t *handle, int signum) {
+    struct agent_process *a = handle->data;
     (void)signum;
-    tls_poll(((struct agent_process *)handle->data)->tls, clock_mono_ms(), true);
+    tls_poll(a->tls, clock_mono_ms(), true);
+    renewal_tick(&a->renewal, clock_mono_ms(), true);
 }
 
 static void on_upkeep_timer(uv_timer_t *timer) {
     struct agent_process *a = timer->data;
     notify_alive(&a->notify, clock_mono_ms());
     tls_poll(a->tls, clock_mono_ms(), false);
+    renewal_tick(&a->renewal, clock_mono_ms(), false);
 }
 
 /* Finds what runs here beside our own tasks, and offers that much less. *ret_changed: it is another amount now. */
@@ -335,6 +339,7 @@ static int parts_open(struct agent_process *a, struct err *err) {
     if (rc) goto close_http;
     rc = masters_open(a, err);
     if (rc) goto close_engine;
+    if (a->config.tls_renew) renewal_init(&a->renewal, &a->config.tls, a->tls, a->masters);
     signals_open(a);
     return 0;
 close_engine:

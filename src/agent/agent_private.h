@@ -10,6 +10,7 @@
 #include "agent/containment.h"
 #include "agent/engine.h"
 #include "agent/master_link.h"
+#include "agent/renewal.h"
 #include "agent/store.h"
 #include "agent/strays.h"
 #include "agent/tasks_scope.h"
@@ -38,6 +39,7 @@ struct agent_process {
     struct tls *tls;      /* NULL: none */
     uv_signal_t term_signal, int_signal, hup_signal;
     uv_timer_t upkeep_timer; /* feeds the watchdog, and looks after the certificate */
+    struct renewal renewal;
     struct notify notify;
     struct strays strays;     /* what runs here and is no longer ours to order */
     struct resources offered; /* what the configuration says, less what they take */

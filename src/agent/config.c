@@ -13,6 +13,7 @@
 #include "base/hex.h"
 #include "dns/message.h"
 #include "net/host_file.h"
+#include "net/tls_cert.h"
 #include "wire/resources_use.h"
 
 #define MEM_RESERVE_MB  1024u
@@ -153,6 +154,8 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
         {"cluster-id", FLAG_STRING, &t.cluster_id, 0, 64, false, "HEX", "obey this cluster only; else the first met"},
         CONFIG_FLAG("agent"),
         TLS_FLAGS(c.tls),
+        {"tls-renew", FLAG_BOOL, &c.tls_renew, 0, 0, false, NULL,
+         "have the leader renew the certificate, which must name this agent"},
         RUN_DIR_FLAG(c.run_dir),
         {"cgroups", FLAG_BOOL, &c.cgroups, 0, 0, false, NULL, "limit tasks by control groups where possible"},
         {"shared-tmp", FLAG_BOOL, &c.shared_tmp, 0, 0, false, NULL, "tasks see this host's /tmp, not one of their own"},
@@ -175,6 +178,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
     }
     if (rc == 0 && rest < argc) rc = err_set(err, ERR_INVALID, "'%.60s' is not expected", argv[rest]);
     if (rc == 0) rc = log_level_read(&t.log, &c.log_level, err);
+    if (rc == 0 && c.tls_renew && tls_cert_renewable(&c.tls, err)) rc = err_wrap(err, "--tls-renew");
     if (rc == 0) rc = addresses_read(&t, &c, err);
     if (rc == 0) rc = dns_read(t.dns_listen, &c, err);
     if (rc == 0 && *t.cluster_id) rc = cluster_id_read(t.cluster_id, &c, err);

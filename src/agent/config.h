@@ -34,6 +34,7 @@ struct agent_config {
     bool cluster_id_set;
     uint8_t cluster_id[16];
     struct tls_files tls;      /* none: links without TLS */
+    bool tls_renew;            /* renewal.h */
     bool cgroups;              /* use control groups where the host permits */
     bool shared_tmp;           /* tasks see the host's /tmp */
     struct address dns_listen; /* of the name server; port 0: there is none */

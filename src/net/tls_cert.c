@@ -75,6 +75,11 @@ int tls_cert_info(const char *path, struct tls_cert_info *ret, struct err *err) 
     return rc;
 }
 
+int tls_cert_renewable(const struct tls_files *files, struct err *err) {
+    if (files->ca && files->cert && files->key && *files->cert && !strcmp(files->cert, files->key)) return 0;
+    return err_set(err, ERR_INVALID, "it needs --tls-ca, and one file as both --tls-cert and --tls-key");
+}
+
 bool tls_cert_due(const struct tls_cert_info *info) {
     int64_t now_s = (int64_t)(clock_wall_ms() / 1000), made_s = info->begins_wall_s + TLS_BACKDATE_S;
     return now_s < info->begins_wall_s || now_s >= made_s + (info->ends_wall_s - made_s) / 3;

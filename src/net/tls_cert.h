@@ -36,6 +36,8 @@ int tls_cert_info(const char *path, struct tls_cert_info *ret, struct err *err);
 
 #define TLS_LIFETIME_S (90ll * 86400)
 
+/* ERR_INVALID unless the files are given in that way. */
+int tls_cert_renewable(const struct tls_files *files, struct err *err);
 /* Whether a third of its life is over, or it is not valid yet. */
 bool tls_cert_due(const struct tls_cert_info *info);
 /* Replaces the file, with mode 0600. */

@@ -325,12 +325,18 @@ static void master_keep_snapshot(struct master *m, uint64_t now_ms) {
     kept_snapshot_follow(&m->parts.kept, m->parts.loop, r.snapshot_index);
 }
 
+static void master_keep_certificate(struct master *m, uint64_t now_ms, bool now) {
+    const char *names = m->parts.freshness.ever ? state_config(m->lead.state)->http_names : NULL;
+    bool changed = issuer_tick(&m->parts.issuer, m->lead.config, names, now_ms, now);
+    tls_poll(m->parts.tls, now_ms, now || changed);
+}
+
 void master_tick(struct master *m, uint64_t now_ms) {
     struct master_parts *p = &m->parts;
     lag_note(&p->applied.lag, state_applied_index(m->lead.state), now_ms);
     api_retry_held(m->api, now_ms);
     agents_tick(p->agents, now_ms);
-    tls_poll(p->tls, now_ms, false);
+    master_keep_certificate(m, now_ms, false);
     master_keep_snapshot(m, now_ms);
     archiver_tick(&p->archiver, now_ms);
     capacity_tick(&p->capacity, m->lead.state, CAPACITY_PIECE);
@@ -347,7 +353,7 @@ void master_tick(struct master *m, uint64_t now_ms) {
 }
 
 void master_reload(struct master *m) {
-    tls_poll(m->parts.tls, clock_mono_ms(), true);
+    master_keep_certificate(m, clock_mono_ms(), true);
 }
 
 /* ---- opening and closing ---- */
@@ -356,7 +362,8 @@ static int open_tls(struct master *m, struct err *err) {
     const struct master_config *c = m->lead.config;
     struct tls_identity self = {.role = TLS_MASTER, .node = c->replica.node_id};
     memcpy(self.cluster_id, c->replica.cluster_id, sizeof self.cluster_id);
-    int rc = tls_open(&c->tls, &self, &m->parts.tls, err);
+    int rc = issuer_open(&m->parts.issuer, c, err);
+    if (rc == 0) rc = tls_open(&c->tls, &self, &m->parts.tls, err);
     if (rc == 0 && !m->parts.tls)
         log_event(LOG_WARN, "no_tls",
                   "links have no TLS, so anybody who reaches them can act as a master or an agent: keep them in a "
@@ -373,6 +380,7 @@ static int open_parts(struct master *m, struct err *err) {
     const struct agents_options links = {.loop = p->loop,
                                          .net = p->net,
                                          .tls = p->tls,
+                                         .issuer = &p->issuer,
                                          .listen = &m->lead.config->link_listen,
                                          .links_max = p->shares.links};
     rc = agents_new(&m->lead, &links, &p->agents, err);
@@ -498,6 +506,7 @@ void master_free(struct master *m) {
     effects_done(&m->effects);
     command_batch_free(m->admitted);
     tls_close(m->parts.tls);
+    issuer_done(&m->parts.issuer);
     state_free(m->lead.state);
     kept_snapshot_done(&m->parts.kept);
     archiver_done(&m->parts.archiver);

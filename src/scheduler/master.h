@@ -35,7 +35,7 @@ struct master_process { /* what a master needs of its process */
 int master_open(const struct master_config *config, const struct master_process *process, uv_loop_t *loop,
                 struct master **ret, struct err *err);
 void master_tick(struct master *m, uint64_t now_ms);
-/* Reads the certificates again. */
+/* Reads the certificates again. With the CA's key, the master first makes itself a new one. */
 void master_reload(struct master *m);
 /* Writes the HTTP addresses of all masters, this one first: "HOST:PORT,...". */
 void master_addresses(const struct master *m, char *ret, size_t size);

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "net/host_file.h"
 #include "net/zookeeper_conn.h"
+#include "net/tls_cert.h"
 #include "scheduler/master_run.h"
 #include "scheduler/peers_parse.h"
 #include "scheduler/state/level.h"
@@ -25,6 +26,8 @@ struct master_flags {
     uint64_t zk_port;
     const char *zk_path;
     struct tls_files tls;
+    const char *ca_key;
+    uint64_t certificate_ms;
     struct log_options log;
     bool chaos, reinstall, skip_hold, hold_ends, join;
 };
@@ -86,6 +89,9 @@ static int config_make(const struct master_flags *f, struct master_config *ret, 
     ret->archive_bytes = f->history_mb << 20;
     ret->level = f->level;
     ret->tls = f->tls;
+    ret->ca_key = f->ca_key;
+    ret->certificate_s = (int64_t)(f->certificate_ms / 1000);
+    if (f->ca_key && tls_cert_renewable(&f->tls, err)) return err_wrap(err, "--tls-ca-key");
     ret->chaos = f->chaos;
     ret->run_dir = f->run_dir;
     ret->zk_path = f->zk_path;
@@ -123,6 +129,7 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
                              .history_tasks = 10000,
                              .history_keep_ms = UINT64_C(7) * 86400000,
                              .history_mb = 4096,
+                             .certificate_ms = TLS_LIFETIME_S * 1000,
                              .segment_mb = 64};
     const struct flag table[] = {
         {"data-dir", FLAG_STRING, &f.data_dir, 0, 0, true, "DIR", "where the log is kept; made if it is not there"},
@@ -161,6 +168,10 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
          "set damaged or diverged data aside, and fetch it again from the leader"},
         CONFIG_FLAG("master"),
         TLS_FLAGS(f.tls),
+        {"tls-ca-key", FLAG_STRING, &f.ca_key, 1, 3000, false, "FILE",
+         "the CA's key; with it hosts can join, and certificates renew themselves"},
+        {"tls-lifetime", FLAG_TIME, &f.certificate_ms, 10000, UINT64_C(86400000) * TLS_CERT_DAYS_MAX, false, "TIME",
+         "of the certificates that this master signs (90d)"},
         RUN_DIR_FLAG(f.run_dir),
         {"skip-hold", FLAG_BOOL, &f.skip_hold, 0, 0, false, "",
          "apply again what has ended the program twice, instead of holding"},

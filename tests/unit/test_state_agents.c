@@ -91,6 +91,35 @@ static void an_agent_is_known_by_certificate_and_machine_and_has_no_volumes_yet(
     world_close(&w);
 }
 
+static enum outcome_code register_as(struct world *w, uint8_t work_dir, char *certificate) {
+    uint8_t uuid[16] = {work_dir};
+    Conclave__Log__Resources resources = CONCLAVE__LOG__RESOURCES__INIT;
+    return world_apply(w, make_packed(COMMAND(agent_register, .uuid = {16, uuid}, .hostname = "h", .http = "h:5051",
+                                              .resources = &resources, .version = "1", .certificate = certificate)
+                                          ->message));
+}
+
+static void a_record_belongs_to_one_name_and_a_revoked_name_stays_out(void **unused) {
+    (void)unused;
+    struct world w;
+    world_start(&w);
+    assert_int_equal(register_as(&w, 1, "conclave://c/agent"), OUTCOME_OK);
+    char *id = state_agent(w.state, 1)->id;
+    assert_int_equal(world_apply(&w, make_packed(COMMAND(agent_revoke, .agent_id = id)->message)), OUTCOME_REFUSED);
+    assert_int_equal(register_as(&w, 1, "conclave://c/agent/a"), OUTCOME_OK);
+    assert_int_equal(register_as(&w, 1, "conclave://c/agent/b"), OUTCOME_REFUSED);
+    assert_int_equal(register_as(&w, 1, "conclave://c/agent"), OUTCOME_REFUSED);
+    assert_int_equal(register_as(&w, 2, "conclave://c/agent/a"), OUTCOME_OK);
+    assert_int_equal(register_as(&w, 3, "conclave://c/agent/b"), OUTCOME_OK);
+    assert_int_equal(world_apply(&w, make_packed(COMMAND(agent_revoke, .agent_id = id)->message)), OUTCOME_OK);
+    assert_int_equal(state_agent(w.state, 2)->status, AGENT_GONE_STATUS);
+    assert_int_equal(state_agent(w.state, 3)->status, AGENT_ACTIVE);
+    assert_int_equal(register_as(&w, 4, "conclave://c/agent/a"), OUTCOME_REFUSED);
+    assert_int_equal(world_apply(&w, make_packed(COMMAND(agent_forget, .agent_id = id)->message)), OUTCOME_REFUSED);
+    assert_true(agent_forget_at(w.state, state_agent(w.state, 1)) == UINT64_MAX);
+    world_close(&w);
+}
+
 /* ---- forgetting ---- */
 
 static void world_forget_after(struct world *w, uint64_t ms) {
@@ -432,6 +461,7 @@ int main(void) {
         cmocka_unit_test(registering_twice_gives_the_same_id),
         cmocka_unit_test(an_agent_that_comes_back_with_less_is_admitted),
         cmocka_unit_test(ports_that_an_agent_has_no_longer_are_not_free_twice),
+        cmocka_unit_test(a_record_belongs_to_one_name_and_a_revoked_name_stays_out),
         cmocka_unit_test(an_agent_is_known_by_certificate_and_machine_and_has_no_volumes_yet),
         cmocka_unit_test(an_agent_is_forgotten_after_its_time_with_what_its_tasks_hold),
         cmocka_unit_test(an_update_to_be_acknowledged_keeps_its_agent),

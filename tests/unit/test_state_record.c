@@ -61,6 +61,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     framework->sweep_next = framework->sweep_last = 1;
     text_set(&agent->boot_id, "boot");
     text_set(&agent->certificate, "conclave://30313233343536373839616263646566/agent");
+    agent->revoked = true;
     text_set(&agent->machine_id, "machine");
     text_set(&framework->principal, "somebody");
     state_records(w.state, once, met);

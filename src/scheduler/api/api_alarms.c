@@ -14,12 +14,15 @@
 #define NOTES_MAX 8
 
 /* Open links survive the end of a certificate, but new ones cannot be opened. */
-static void alarms_of_certificate(const struct tls *links_tls, struct alarms *ret) {
-    static const char next[] = "renew it (conclave cert master --replace): masters load it without a restart";
+static void alarms_of_certificate(const struct master_parts *parts, struct alarms *ret) {
+    const char *next = parts->issuer.ca
+                           ? "the certificate renews itself, but the CA does not: see Replace the CA in OPERATING.md"
+                           : "renew it (conclave cert master --replace): masters load it without a restart";
     struct tls_stats tls;
-    if (!links_tls) return;
-    tls_stats(links_tls, &tls);
-    if (tls.expires_s > TLS_ALARM_S) return;
+    if (!parts->tls) return;
+    issuer_alarms(&parts->issuer, ret);
+    tls_stats(parts->tls, &tls);
+    if (tls.expires_s > (parts->issuer.ca ? parts->lead->config->certificate_s / 3 : TLS_ALARM_S)) return;
     if (tls.expires_s > 0)
         alarms_add(ret, "CERTIFICATE_ENDS", 0, next, "the certificate or its CA ends in %" PRId64 " days",
                    tls.expires_s / DAY_S);
@@ -50,7 +53,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     const struct master_parts *parts = call->parts;
     replica_alarms(parts->lead->replica, ret);
     leader_alarms(parts->lead, ret);
-    alarms_of_certificate(parts->tls, ret);
+    alarms_of_certificate(parts, ret);
     alarm_of_share(&parts->shares, "agents", agents_links_count(parts->agents), parts->shares.links, ret);
     struct http_stats http;
     http_server_stats(call->server, &http);

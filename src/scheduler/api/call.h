@@ -14,6 +14,7 @@
 #include "scheduler/leader/archiver.h"
 #include "scheduler/leader/capacity.h"
 #include "scheduler/leader/freshness.h"
+#include "scheduler/leader/issuer.h"
 #include "scheduler/leader/kept_snapshot.h"
 #include "scheduler/leader/leader.h"
 #include "scheduler/leader/members.h"
@@ -49,6 +50,7 @@ struct master_parts {
     struct planning *planning;
     struct zones *zones;
     struct reader *reader;
+    struct issuer issuer;
     struct applied applied;
     struct capacity capacity;
     struct kept_snapshot kept;

@@ -201,6 +201,7 @@ static void agent_events(struct event_watch *w, const struct state *state, const
     if (c->agent_returned) tell_agent(w, EVENT_agent_returned, state_agent(state, c->agent_returned->agent));
     if (c->agent_unreachable) tell_agent(w, EVENT_agent_unreachable, state_agent(state, c->agent_unreachable->agent));
     if (c->agent_evict) tell_agent(w, EVENT_agent_evicted, state_agent(state, c->agent_evict->agent));
+    if (c->agent_revoke) tell_agent(w, EVENT_agent_gone, state_agent_by_id(state, c->agent_revoke->agent_id));
     if (c->agent_gone) tell_agent(w, EVENT_agent_gone, state_agent_by_id(state, c->agent_gone->agent_id));
     if (c->agent_forget) tell_agent(w, EVENT_agent_forgotten, state_agent_by_id(state, c->agent_forget->agent_id));
     if (c->agent_drain) tell_agent(w, EVENT_agent_draining, state_agent_by_id(state, c->agent_drain->agent_id));

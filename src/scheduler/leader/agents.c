@@ -191,6 +191,8 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         frame_task_list(a, l, payload, len, &arena);
     else if (type == FRAME(LOOKUP) && ours)
         agents_lookup_take(a, l, payload, len, &arena);
+    else if (type == FRAME(CERTIFICATE_HELD) && ours)
+        agents_certificate_take(a, l, payload, len, &arena);
     else if (type == FRAME(PONG))
         frame_pong(l, payload, len, &arena);
     else if (l->state == LINK_NEW)
@@ -280,6 +282,7 @@ static void link_serve(struct agents *a, struct agent_link *l) {
     if (l->state != LINK_WELCOME || !a->lead->current || l->term != a->lead->term) return;
     if (due & DUE_MEMBERS) agents_send_members(a, l);
     if (due & DUE_NAMES) agents_send_names(a, l);
+    if (due & DUE_PING) agents_certificate_remind(a, l);
     if (due & DUE_PING) agents_ping(a, l, clock_mono_ms());
 }
 
@@ -375,6 +378,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     struct agents *a = calloc(1, sizeof *a);
     if (!a) return err_set(err, ERR_NOMEM, "out of memory");
     a->lead = lead;
+    a->issuer = given->issuer;
     a->links_max = given->links_max;
     queue_init(&a->links);
     queue_init(&a->due);

@@ -14,6 +14,7 @@
 #include "base/host_use.h"
 #include "net/link.h"
 #include "net/net.h"
+#include "scheduler/leader/issuer.h"
 #include "scheduler/leader/leader.h"
 
 #define AGENTS_PING_MS 1000
@@ -21,6 +22,7 @@
 struct agents; /* opaque */
 
 struct agents_options {
+    const struct issuer *issuer; /* may be NULL */
     uv_loop_t *loop;
     struct net *net;
     struct tls *tls; /* NULL: none */

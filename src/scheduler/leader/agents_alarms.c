@@ -27,5 +27,6 @@ void agents_alarms(struct agents *a, struct alarms *ret) {
     agents_fence_alarms(a, ret);
     alarms_of_overcommitted(a, ret);
     agents_twins_alarms(a, ret);
+    agents_identity_alarms(a, ret);
     agents_condition_alarms(a, ret);
 }

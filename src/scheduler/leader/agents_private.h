@@ -6,6 +6,7 @@
  *   agents_alarms.c     what operators should know
  *   agents_fence.c      agents that have obeyed newer masters than these
  *   agents_twins.c      two processes that claim to be one agent
+ *   agents_identity.c   the names in agents' certificates, and their renewal
  *   agents_condition.c  what an agent lacks
  *   agents_lookup.c     where the copies of a service are, for DNS
  *   agents_absent.c     what time does to agents: those that stay away, and drained ones
@@ -68,6 +69,8 @@ struct agent_link {
     uint64_t condition_ms;             /* when it became full, or got room again */
     uint64_t answered_ms;              /* when we sent the last ping that it answered */
     uint64_t process;                  /* random number of the agent's process; 0: not known */
+    uint64_t trust;                    /* of its last CertificateHeld; 0: it does not renew its certificate */
+    uint64_t signed_ms;                /* when it last asked for a certificate */
     char containment[48];              /* of its Hello; "" if it said none */
     struct buf hello;                  /* its Hello, kept while it waits */
     struct buf list;                   /* TASK_LIST frames gathered so far */
@@ -101,6 +104,13 @@ struct twin {
     uint64_t begun_ms, last_ms; /* monotonic: its first and its last try */
 };
 
+/* The last Hello that was refused because its certificate is another agent's. */
+struct impostor {
+    uint32_t agent;
+    char name[TLS_NAME_MAX + 1], from[48];
+    uint64_t last_ms; /* monotonic; 0: there was none */
+};
+
 struct agents {
     struct leader *lead;
     struct link_server *server;
@@ -118,6 +128,9 @@ struct agents {
     uint64_t absent_look_ms;                         /* when the last look for absent agents began */
     uint32_t absent_next;                            /* it goes on behind this agent; 0: it is over */
     uint64_t soft_since_ms;                          /* this term's watch over absent agents began */
+    const struct issuer *issuer;
+    uint64_t signing_paid_ms; /* when the certificates signed so far are within their rate again */
+    struct impostor impostor;
     struct buf out;
     struct report_waiting *spare_waiting; /* kept for re-use */
     unsigned spare_count;
@@ -180,6 +193,17 @@ void agents_lookup_take(struct agents *a, struct agent_link *l, const uint8_t *p
 /* Whether the agent may obey these masters. If not, the link was closed, or refused with the reason. */
 bool agents_fence_fits(struct agents *a, struct agent_link *l, const Conclave__Link__Hello *hello);
 void agents_fence_alarms(const struct agents *a, struct alarms *ret);
+
+/* ---- agents_identity.c ---- */
+
+/* Whether the link's certificate may speak for the agent, which is NULL for a new one. If not, the link was refused. */
+bool agents_identity_fits(struct agents *a, struct agent_link *l, const struct agent *agent);
+/* Takes a CERTIFICATE_HELD frame, and signs the key in it if there is one. */
+void agents_certificate_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                             struct arena *arena);
+/* Tells the agent to renew its certificate, if the CA has changed since it was made. */
+void agents_certificate_remind(struct agents *a, struct agent_link *l);
+void agents_identity_alarms(const struct agents *a, struct alarms *ret);
 
 /* ---- agents_twins.c ---- */
 

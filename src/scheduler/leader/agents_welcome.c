@@ -247,7 +247,7 @@ void agents_hello_serve(struct agents *a, struct agent_link *l, bool registered)
     const struct agent *agent = state_agent_by_uuid(a->lead->state, h->uuid.data);
     if (agent) l->agent = agent->number;
     l->process = h->process; /* 0: it sent none */
-    if (!agents_fence_fits(a, l, h))
+    if (!agents_identity_fits(a, l, agent) || !agents_fence_fits(a, l, h))
         l->state = LINK_STANDBY; /* it was refused */
     else if (agent && agent->status == AGENT_GONE_STATUS)
         agents_refuse(a, l, "the agent was marked gone by the operator", true);

@@ -30,6 +30,8 @@ struct master_config { /* of the process, for its life */
     char link_advertise[REPLICA_ADDRESS_MAX];
     char hostname[256];
     struct tls_files tls;      /* none: links without TLS */
+    const char *ca_key;        /* path; NULL: the operator renews certificates (issuer.h) */
+    int64_t certificate_s;     /* lifetime of the certificates that this master signs */
     uint64_t agent_timeout_ms; /* seeds of the configuration record */
     uint64_t framework_reregister_timeout_ms;
     uint64_t history_tasks;

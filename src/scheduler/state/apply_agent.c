@@ -3,6 +3,7 @@
  *
  *   register -> ACTIVE <-> UNREACHABLE     agent_unreachable / agent_returned, register
  *   ACTIVE, UNREACHABLE -> GONE            agent_gone: it is never taken back
+ *   any -> GONE and revoked                agent_revoke: the record stays, to keep its certificate out
  *   UNREACHABLE, GONE -> FORGOTTEN         agent_forget: it may come back, without its tasks
  *   all but ACTIVE -> no record            agent_expire: after agent_forget_ms, a FORGOTTEN one at once */
 #include <inttypes.h>
@@ -10,6 +11,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/agent_identity.h"
 #include "scheduler/state/apply.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/obligations.h"
@@ -29,8 +31,10 @@ static enum outcome_code fields_check(struct apply *a, const Conclave__Log__Agen
     return OUTCOME_OK;
 }
 
-static enum outcome_code known_check(struct apply *a, const struct agent *agent) {
+static enum outcome_code known_check(struct apply *a, const struct agent *agent, const char *certificate) {
     const struct state *state = a->state;
+    if (agent && !agent_identity_fits(agent, certificate)) return apply_refuse(a, AGENT_IDENTITY_OTHER);
+    if (agent_identity_revoked(state, agent, certificate)) return apply_refuse(a, AGENT_IDENTITY_REVOKED);
     if (!agent && (slab_count(&state->agents) >= STATE_AGENTS_MAX || state->agent_next == UINT32_MAX))
         return apply_refuse(a, "There are %d agents already", STATE_AGENTS_MAX);
     if (agent && agent->status == AGENT_GONE_STATUS) return apply_refuse(a, "Agent %.100s was marked gone", agent->id);
@@ -91,7 +95,7 @@ enum outcome_code apply_agent_register(struct apply *a, const Conclave__Log__Age
     if (resources_from_log(c->resources, &total, &err))
         return apply_refuse(a, "The agent's resources are not valid: %.100s", err.text);
     const struct agent *known = state_agent_by_uuid(a->state, c->uuid.data);
-    code = known_check(a, known);
+    code = known_check(a, known, c->certificate ? c->certificate : "");
     const char *full = growth_refusal(a->state, NULL, growth_of_register(known, c));
     if (code == OUTCOME_OK && full) code = apply_refuse(a, "%s", full);
     if (code != OUTCOME_OK) {
@@ -199,15 +203,37 @@ static void tasks_end(struct apply *a, struct agent *agent, const struct end *en
     }
 }
 
-enum outcome_code apply_agent_gone(struct apply *a, const Conclave__Log__AgentGone *c) {
-    enum outcome_code code = OUTCOME_OK;
-    struct agent *agent = apply_agent_named(a, c->agent_id, &code);
-    if (!agent) return code;
+static void agent_give_up(struct apply *a, struct agent *agent) {
     static const struct end end = {TASK_GONE_BY_OPERATOR, MESOS_REASON_AGENT_REMOVED_BY_OPERATOR,
                                    "Agent was marked gone"};
     agent_turn(a, agent, AGENT_GONE_STATUS);
     tasks_end(a, agent, &end);
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
+}
+
+enum outcome_code apply_agent_gone(struct apply *a, const Conclave__Log__AgentGone *c) {
+    enum outcome_code code = OUTCOME_OK;
+    struct agent *agent = apply_agent_named(a, c->agent_id, &code);
+    if (agent) agent_give_up(a, agent);
+    return code;
+}
+
+/* Whoever has the key may have registered further agents with it, so all records of that name are given up. */
+enum outcome_code apply_agent_revoke(struct apply *a, const Conclave__Log__AgentRevoke *c) {
+    const struct agent *named = state_agent_by_id(a->state, c->agent_id);
+    if (!named) {
+        (void)apply_refuse(a, "Agent is not known");
+        return OUTCOME_NOT_FOUND;
+    }
+    if (named->revoked) return OUTCOME_NO_CHANGE;
+    if (!agent_identity_named(named->certificate))
+        return apply_refuse(a, "The agent has no certificate of its own: use conclave agent gone, and replace the CA");
+    for (const struct agent *at = NULL; (at = state_agent_next(a->state, at ? at->number : 0));) {
+        if (strcmp(at->certificate, named->certificate) != 0) continue;
+        struct agent *agent = agent_get(a->state, at->number);
+        agent_give_up(a, agent);
+        agent->revoked = true;
+    }
     return OUTCOME_OK;
 }
 
@@ -224,6 +250,8 @@ enum outcome_code apply_agent_forget(struct apply *a, const Conclave__Log__Agent
     if (agent->status == AGENT_ACTIVE)
         return apply_refuse(a, "The agent is connected, or was a moment ago. Stop it and wait for agent_timeout_ms; "
                                "or give it up at once, for good: conclave agent gone");
+    if (agent->revoked)
+        return apply_refuse(a, "The record of a revoked agent stays, because it keeps the certificate out");
     if (agent->status == AGENT_FORGOTTEN_STATUS) return OUTCOME_NO_CHANGE;
     agent_turn(a, agent, AGENT_FORGOTTEN_STATUS);
     apply_drain_end(a, agent);

@@ -54,6 +54,7 @@
     X(principals_confirm, PrincipalsConfirm, 1)                                                                        \
     X(agent_expire, AgentExpire, 1)                                                                                    \
     X(agent_forget, AgentForget, 1)                                                                                    \
+    X(agent_revoke, AgentRevoke, 1)                                                                                    \
     X(agent_drain, AgentDrain, 1)                                                                                      \
     X(agent_undrain, AgentUndrain, 1)                                                                                  \
     X(agent_evict, AgentEvict, 1)                                                                                      \
@@ -75,6 +76,7 @@
     X(agent_undrain, agent, undrain, "give a drained agent tasks again")                                               \
     X(agent_forget, agent, forget, "remove an agent that is out of reach; it may come back as a new one")              \
     X(agent_gone, agent, gone, "give an agent up for good, and tell its tasks as gone")                                \
+    X(agent_revoke, agent, revoke, "give an agent up for good, and refuse its certificate from now on")                \
     X(task_kill, task, kill, "end a task, whatever its framework does")                                                \
     X(framework_teardown, framework, teardown, "remove a framework, and end its tasks")
 

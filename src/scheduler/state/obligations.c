@@ -48,7 +48,7 @@ struct hash128 obligation_digest(const struct state *state, const struct agent *
 }
 
 uint64_t agent_forget_at(const struct state *state, const struct agent *agent) {
-    if (agent->status == AGENT_ACTIVE) return UINT64_MAX;
+    if (agent->status == AGENT_ACTIVE || agent->revoked) return UINT64_MAX;
     if (agent->status == AGENT_FORGOTTEN_STATUS) return 0;
     return time_add(agent->away_cluster_ms, state_config(state)->agent_forget_ms);
 }

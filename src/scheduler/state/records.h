@@ -137,7 +137,8 @@
     X(18, drained, U64)         /* index of its AgentDrain; 0: it is not being drained (drain.h) */                    \
     X(19, drained_wall_ms, U64) /* when that was */                                                                    \
     X(20, evict_ms, U64)        /* cluster time from which its tasks are killed; 0: they run until they end */         \
-    X(21, evicted, FLAG)        /* that was done */
+    X(21, evicted, FLAG)        /* that was done */                                                                    \
+    X(40, revoked, FLAG)        /* its certificate is refused (agent_identity.h) */
 
 #define FRAMEWORK_RECORD(X)                                                                                            \
     X(1, number, U32) /* dense, from 1, never re-used */                                                               \
