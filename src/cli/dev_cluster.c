@@ -264,6 +264,7 @@ int dev_node_start(struct dev_cluster *c, struct dev_node *node, struct err *err
                       id,
                       (char *)"--peers",
                       peers,
+                      (char *)"--open",
                       (char *)"--chaos",
                       zookeeper,
                       (char *)"--agent-timeout-ms=10000", /* the copies of a lost agent move while somebody watches */

@@ -17,12 +17,14 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/exit_status.h"
 #include "base/log.h"
 #include "scheduler/api/access.h"
 #include "scheduler/api/api.h"
 #include "scheduler/api/event_streams.h"
 #include "scheduler/events/watch.h"
 #include "scheduler/api/series.h"
+#include "scheduler/leader/exposure.h"
 #include "scheduler/leader/frameworks.h"
 #include "scheduler/leader/members.h"
 #include "scheduler/state/level.h"
@@ -331,6 +333,13 @@ static void master_keep_certificate(struct master *m, uint64_t now_ms, bool now)
     tls_poll(m->parts.tls, now_ms, now || changed);
 }
 
+static void master_check_exposure(struct master *m) {
+    if (!m->parts.freshness.ever || !exposure_needs_open(m->lead.config) || state_config(m->lead.state)->open) return;
+    log_event(LOG_ERROR, "not_open",
+              EXPOSURE_REFUSAL ". To open this cluster, start it as before, and run conclave config set open 1");
+    master_fatal(m, EXIT_USAGE, EXPOSURE_REFUSAL);
+}
+
 void master_tick(struct master *m, uint64_t now_ms) {
     struct master_parts *p = &m->parts;
     lag_note(&p->applied.lag, state_applied_index(m->lead.state), now_ms);
@@ -342,6 +351,7 @@ void master_tick(struct master *m, uint64_t now_ms) {
     capacity_tick(&p->capacity, m->lead.state, CAPACITY_PIECE);
     freshness_tick(&p->freshness, &m->lead, now_ms);
     api_review_streams(m->api, now_ms);
+    master_check_exposure(m);
     if (p->series) series_tick(p->series, now_ms);
     if (m->stopping) master_stop_step(m, now_ms);
     if (!m->lead.current) return;

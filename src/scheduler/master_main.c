@@ -14,6 +14,7 @@
 #include "net/host_file.h"
 #include "net/zookeeper_conn.h"
 #include "net/tls_cert.h"
+#include "scheduler/leader/exposure.h"
 #include "scheduler/master_run.h"
 #include "scheduler/peers_parse.h"
 #include "scheduler/state/level.h"
@@ -29,7 +30,7 @@ struct master_flags {
     const char *ca_key;
     uint64_t certificate_ms;
     struct log_options log;
-    bool chaos, reinstall, skip_hold, hold_ends, join;
+    bool chaos, reinstall, skip_hold, hold_ends, join, open;
 };
 
 static int listen_address(const char *host, uint64_t port, const char *what, struct address *ret, struct err *err) {
@@ -88,6 +89,8 @@ static int config_make(const struct master_flags *f, struct master_config *ret, 
     ret->archive_keep_ms = f->history_keep_ms;
     ret->archive_bytes = f->history_mb << 20;
     ret->level = f->level;
+    ret->open = f->open;
+    ret->exposed = !address_is_loopback(&ret->http_listen);
     ret->tls = f->tls;
     ret->ca_key = f->ca_key;
     ret->certificate_s = (int64_t)(f->certificate_ms / 1000);
@@ -109,13 +112,21 @@ static int wrong_usage(const struct err *err) {
     return EXIT_USAGE;
 }
 
+static bool has_file(const char *dir, const char *name) {
+    char path[4096 + 32];
+    (void)snprintf(path, sizeof path, "%s/%s", dir, name);
+    return access(path, F_OK) == 0;
+}
+
 /* Whether a directory belongs to an agent. One that also has a master's identity belonged to the master first. */
 static bool agents_directory(const char *dir) {
-    char path[4096 + 32];
-    (void)snprintf(path, sizeof path, "%s/identity", dir);
-    if (access(path, F_OK) == 0) return false;
-    (void)snprintf(path, sizeof path, "%s/meta/agent.uuid", dir);
-    return access(path, F_OK) == 0;
+    return !has_file(dir, "identity") && has_file(dir, "meta/agent.uuid");
+}
+
+/* For a cluster that exists, master.c checks the same once it knows the configuration. */
+static int exposure_check(const struct master_config *c, struct err *err) {
+    bool begins = !c->replica.join && !has_file(c->replica.data_dir, "identity");
+    return begins && !c->open && exposure_needs_open(c) ? err_set(err, ERR_INVALID, EXPOSURE_REFUSAL) : 0;
 }
 
 int master_config_read(int argc, char **argv, struct master_config *ret, enum log_level *ret_level, struct err *err) {
@@ -164,6 +175,8 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
         {"history-mb", FLAG_U64, &f.history_mb, 16, 65536, false, "MB", "the most that the archive takes (4096)"},
         {"join", FLAG_BOOL, &f.join, 0, 0, false, "",
          "wait to be added to a cluster (conclave members add prints id and flags); --peers may name this master only"},
+        {"open", FLAG_BOOL, &f.open, 0, 0, false, "",
+         "begin a cluster that serves a network without TLS and users; seeds the configuration"},
         {"reinstall", FLAG_BOOL, &f.reinstall, 0, 0, false, "",
          "set damaged or diverged data aside, and fetch it again from the leader"},
         CONFIG_FLAG("master"),
@@ -184,6 +197,7 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
     int rest = argc, rc = flags_parse(table, argc, argv, &rest, err);
     if (rc == 0 && rest < argc) rc = err_set(err, ERR_INVALID, "%.60s: no operands are taken", argv[rest]);
     if (rc == 0) rc = config_make(&f, ret, listen_peers, sizeof listen_peers, err);
+    if (rc == 0) rc = exposure_check(ret, err);
     return rc ? rc : log_level_read(&f.log, ret_level, err);
 }
 

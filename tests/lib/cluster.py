@@ -122,6 +122,7 @@ class Cluster:
         self.where = where
         where.mkdir(parents=True)
         net = net or _free_net()
+        master_flags = master_flags if net.startswith("127.") else ("--open", *master_flags)
         self.cluster_id = secrets.token_hex(16)
         self.certificates = Certificates(BINARY, where / "tls", self.cluster_id) if tls or os.environ.get("CONCLAVE_TEST_TLS") else None
         hosts = [f"{net}.{11 + i}" for i in range(masters)]

@@ -57,7 +57,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     /* What the random commands never set. */
     struct agent *agent = agent_get(w.state, state_agent_next(w.state, 0)->number);
     struct framework *framework = framework_get(w.state, state_framework_next(w.state, 0)->number);
-    w.state->applied_n = w.state->incarnation = w.state->config.changed_n = 1;
+    w.state->applied_n = w.state->incarnation = w.state->config.changed_n = w.state->config.open = 1;
     framework->sweep_next = framework->sweep_last = 1;
     text_set(&agent->boot_id, "boot");
     text_set(&agent->certificate, "conclave://30313233343536373839616263646566/agent");

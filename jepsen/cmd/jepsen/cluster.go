@@ -159,7 +159,7 @@ func (c *cluster) addMaster(o options, dir string, i int, peers string, exited f
 		return err
 	}
 	p, err := c.site.NewProcess(name, name, append([]string{o.bin, "master", "--data-dir", data, "--cluster-id", clusterID,
-		"--node", fmt.Sprint(i), "--peers", peers, "--segment-mb", segment}, append(append(o.snapshots(), o.timeouts()...), tls...)...), exited)
+		"--node", fmt.Sprint(i), "--peers", peers, "--open", "--segment-mb", segment}, append(append(o.snapshots(), o.timeouts()...), tls...)...), exited)
 	c.masters, c.data = append(c.masters, p), append(c.data, data)
 	return err
 }

@@ -219,7 +219,7 @@ func (c *cluster) NonMember(id int) error {
 	c.members.gone[id] = true
 	c.mu.Unlock()
 	c.recorder.Event("nemesis", "non-member", edn.Map{"master": id, "node": node})
-	return c.begin(id, node, "--peers", strings.Join(peers, ","))
+	return c.begin(id, node, "--open", "--peers", strings.Join(peers, ","))
 }
 
 func (c *cluster) begin(id, node int, words ...string) error {

@@ -20,6 +20,7 @@
 #include "conclave/admin.pb-c.h"
 #include "scheduler/api/access.h"
 #include "scheduler/leader/agents.h"
+#include "scheduler/leader/exposure.h"
 #include "scheduler/state/config.h"
 #include "scheduler/state/level.h"
 #include "wire/json.h"
@@ -211,6 +212,10 @@ static bool change_allowed(struct call *call, const Conclave__Log__Config *confi
         return false;
     }
     if ((config->plain_http || config->n_http_names) && !call_require(call, RIGHT_ADMIN)) return false;
+    if (config->has_open && !config->open && exposure_needs_open(call->lead->config)) {
+        call_reply_text(call, 409, "The masters have no TLS, so all of them would end: give them certificates first");
+        return false;
+    }
     if (!config->has_level || config->level <= state_config(call->lead->state)->level) return true;
     if (config->level > level_max()) {
         (void)snprintf(text, sizeof text, "The leader's program (%s) knows feature levels up to %u", CONCLAVE_VERSION,

@@ -182,6 +182,8 @@ void leader_first_command(struct leader *lead, uint64_t term, struct buf *ret) {
     seed.history_tasks = (uint32_t)c->history_tasks;
     seed.has_history_bytes = lead->history_bytes != 0;
     seed.history_bytes = lead->history_bytes;
+    seed.has_open = c->open;
+    seed.open = c->open;
     const struct command *command =
         COMMAND(leader_started, .term = term, .node = c->replica.node_id, .http = (char *)c->http_advertise,
                 .link = (char *)c->link_advertise, .version = (char *)CONCLAVE_VERSION,

@@ -35,6 +35,8 @@ struct master_config { /* of the process, for its life */
     uint64_t agent_timeout_ms; /* seeds of the configuration record */
     uint64_t framework_reregister_timeout_ms;
     uint64_t history_tasks;
+    bool open;
+    bool exposed;                            /* it listens beyond loopback (exposure.h) */
     uint64_t archive_keep_ms, archive_bytes; /* bounds of the archive; 0 bytes: it is never touched */
     uint64_t level;                          /* feature level of a new cluster; 0: the newest that this program knows */
     bool chaos;                              /* fault commands allowed */

@@ -85,7 +85,8 @@
     X(7, framework_bytes, U64, 536870912, 1048576, 1099511627776,                                                      \
       "bytes in the state of a framework with its live tasks")                                                         \
     X(8, state_bytes, U64, 1073741824, 16777216, 1099511627776, "bytes in the state of everything together")           \
-    X(9, history_bytes, U64, 33554432, 0, 1099511627776, "bytes in the state of completed tasks")
+    X(9, history_bytes, U64, 33554432, 0, 1099511627776, "bytes in the state of completed tasks")                      \
+    X(40, open, U32, 0, 0, 1, "1: without TLS and users, masters serve everybody who reaches them")
 
 #define CONFIG_RECORD(X)                                                                                               \
     CONFIG_KEYS(X)                                                                                                     \
