@@ -101,6 +101,15 @@ size_t members_https(const struct leader *lead, struct member_view views[REPLICA
     return n;
 }
 
+const char *members_http_text(const struct leader *lead, char out[MEMBERS_TEXT_MAX]) {
+    struct member_view views[REPLICA_MEMBERS_MAX];
+    char *addresses[REPLICA_MEMBERS_MAX], *end = stpcpy(out, lead->config->http_advertise);
+    size_t count = members_https(lead, views, addresses);
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(addresses[i], lead->config->http_advertise) != 0) end = stpcpy(stpcpy(end, ","), addresses[i]);
+    return out;
+}
+
 static bool is_member(const struct replica_status *status, uint64_t id) {
     for (unsigned i = 0; i < status->peer_count; i++)
         if (status->peers[i].id == id) return true;

@@ -22,6 +22,10 @@ size_t members_links(const struct leader *lead, struct member_view views[REPLICA
 size_t members_https(const struct leader *lead, struct member_view views[REPLICA_MEMBERS_MAX],
                      char *ret[REPLICA_MEMBERS_MAX]);
 
+#define MEMBERS_TEXT_MAX ((REPLICA_MEMBERS_MAX + 1) * REPLICA_ADDRESS_MAX)
+/* Writes the addresses for clients with commas between, this master's first, and returns `out`. */
+const char *members_http_text(const struct leader *lead, char out[MEMBERS_TEXT_MAX]);
+
 struct members; /* opaque */
 
 int members_new(struct leader *lead, struct members **ret);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/leader/members.h"
 #include "scheduler/leader/sessions_private.h"
 
 #include <inttypes.h>
@@ -91,7 +92,7 @@ void sessions_refuse(struct http_exchange *x, enum encoding encoding, const char
     random_uuid(stream_id);
     buf_init(&message, SESSION_EVENT_MAX);
     buf_init(&record, SESSION_EVENT_MAX);
-    stream_begin(x, encoding, stream_id);
+    stream_begin(x, encoding, stream_id, NULL);
     stream_error(x, encoding, &message, &record, why);
     http_stream_end(x);
     buf_done(&message);
@@ -201,7 +202,8 @@ void sessions_subscribed(struct sessions *s, uint32_t framework, struct http_exc
         return;
     }
     session->subscribed = f->subscribed;
-    stream_begin(x, encoding, session->stream_id);
+    char masters[MEMBERS_TEXT_MAX];
+    stream_begin(x, encoding, session->stream_id, members_http_text(s->lead, masters));
     http_exchange_on_closed(x, session_on_closed, session);
     log_event(LOG_INFO, "framework_subscribed", "framework=%s number=%" PRIu32, f->id, framework);
     session_send_greeting(session, f);

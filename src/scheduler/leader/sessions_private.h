@@ -71,7 +71,7 @@ void session_send_heartbeat(struct session *session);
 /* SUBSCRIBED. */
 void session_send_greeting(struct session *session, const struct framework *f);
 /* Begins a stream with its headers. */
-void stream_begin(struct http_exchange *x, enum encoding encoding, const char *stream_id);
+void stream_begin(struct http_exchange *x, enum encoding encoding, const char *stream_id, const char *masters);
 /* ERROR, on a stream that ends then. The buffers are scratch. */
 void stream_error(struct http_exchange *x, enum encoding encoding, struct buf *message, struct buf *record,
                   const char *why);

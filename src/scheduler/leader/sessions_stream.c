@@ -168,11 +168,12 @@ void stream_error(struct http_exchange *x, enum encoding encoding, struct buf *m
     if (encode_event(&event, encoding, message, record) == 0) (void)http_stream_chunk(x, record->data, record->len);
 }
 
-void stream_begin(struct http_exchange *x, enum encoding encoding, const char *stream_id) {
+void stream_begin(struct http_exchange *x, enum encoding encoding, const char *stream_id, const char *masters) {
     const struct http_field fields[] = {
         {"Content-Type", encoding_content_type(encoding)},
         {"Mesos-Stream-Id", stream_id},
         {"Cache-Control", "no-cache"},
+        {"Conclave-Masters", masters}, /* left out if NULL */
     };
-    http_stream_begin(x, 200, fields, sizeof fields / sizeof fields[0]);
+    http_stream_begin(x, 200, fields, sizeof fields / sizeof fields[0] - !masters);
 }
