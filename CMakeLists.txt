@@ -19,6 +19,7 @@ include(ConclaveTargets)
 
 add_subdirectory(src)
 add_subdirectory(proto)
+add_subdirectory(java)
 if(CONCLAVE_TESTS)
   enable_testing()
   add_subdirectory(tests)

@@ -90,7 +90,7 @@ def main() -> int:
     build = pathlib.Path(sys.argv[1]).resolve()
     budget = [] if "--deep" in sys.argv[2:] else SHORT_PATHS
     top = pathlib.Path(__file__).resolve().parent.parent
-    ours = [top / "src", top / "tests"]
+    ours = [top / "src", top / "java", top / "tests"]
     entries = {}
     for entry in json.loads((build / "compile_commands.json").read_text()):
         if any(directory in pathlib.Path(entry["file"]).parents for directory in ours):

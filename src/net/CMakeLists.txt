@@ -12,7 +12,7 @@ else()
     ${LLHTTP_SOURCE_DIR}/llhttp.c ${LLHTTP_SOURCE_DIR}/api.c ${LLHTTP_SOURCE_DIR}/http.c)
   target_include_directories(conclave_llhttp SYSTEM PUBLIC ${LLHTTP_INCLUDE_DIR})
   target_compile_definitions(conclave_llhttp PUBLIC LLHTTP_STRICT_MODE=1)
-  target_compile_options(conclave_llhttp PRIVATE -w -fPIE)
+  target_compile_options(conclave_llhttp PRIVATE -w -fPIC)
 endif()
 
 conclave_library(conclave_net

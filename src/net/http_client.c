@@ -99,14 +99,7 @@ static void fail(struct http_client *c, int code, const char *why) {
 /* ---- the answer ---- */
 
 const char *http_client_header(const struct http_client *c, const char *name) {
-    const char *key = NULL;
-    for (size_t at = 0; at < c->fields.len && memchr(c->fields.data + at, '\0', c->fields.len - at);) {
-        const char *text = (const char *)c->fields.data + at;
-        if (key && !strcasecmp(key, name)) return text;
-        key = key ? NULL : text;
-        at += strlen(text) + 1;
-    }
-    return NULL;
+    return http_fields_find(&c->fields, name);
 }
 
 static void piece_deliver(struct http_client *c) {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/http_response.h"
 
+#include <strings.h>
+
 #define UPGRADES 2 /* what llhttp wants to hear of an answer behind which another protocol begins */
 
 static int on_headers_complete(llhttp_t *p) {
@@ -61,4 +63,15 @@ int http_response_feed(struct http_response *r, const uint8_t *data, size_t len,
         len -= n;
     }
     return 0;
+}
+
+const char *http_fields_find(const struct buf *fields, const char *name) {
+    const char *key = NULL;
+    for (size_t at = 0; at < fields->len && memchr(fields->data + at, '\0', fields->len - at);) {
+        const char *text = (const char *)fields->data + at;
+        if (key && !strcasecmp(key, name)) return text;
+        key = key ? NULL : text;
+        at += strlen(text) + 1;
+    }
+    return NULL;
 }

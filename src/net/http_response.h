@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Reads the answer of an HTTP server. The bytes may come from anybody, in pieces of any size.
- * Headers and body are thrown away unless the caller gives them a buffer. Inside src/net only. */
+ * Headers and body are thrown away unless the caller gives them a buffer. Only for src/net and libmesos.so. */
 #ifndef CONCLAVE_NET_HTTP_RESPONSE_H
 #define CONCLAVE_NET_HTTP_RESPONSE_H
 
@@ -27,5 +27,7 @@ struct http_response {
 void http_response_init(struct http_response *r);
 /* Reads on until `done`. ERR_PARSE: it is no HTTP; ERR_LIMIT: its headers do not end; then there is no status. */
 int http_response_feed(struct http_response *r, const uint8_t *data, size_t len, struct err *err);
+/* Returns the value of a header in the `fields` of a response, or NULL. */
+const char *http_fields_find(const struct buf *fields, const char *name);
 
 #endif

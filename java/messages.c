@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "messages.h"
+
+enum { EVENT_TYPE = 1 };
+enum { LAUNCH_GROUP_TASKS = 2 };
+enum { ACKNOWLEDGE_AGENT = 1, ACKNOWLEDGE_TASK = 2, ACKNOWLEDGE_UUID = 3 };
+enum { STATUS_STATE = 2, STATUS_MESSAGE = 4, STATUS_TIMESTAMP = 6, STATUS_SOURCE = 9, STATUS_REASON = 10 };
+enum { STATE_LOST = 5, STATE_DROPPED = 9, SOURCE_MASTER = 0, REASON_MASTER_DISCONNECTED = 7 };
+
+/* The field that holds the body, by type. */
+static const uint8_t call_fields[] = {
+    [CALL_SUBSCRIBE] = 3, [CALL_ACCEPT] = 4,      [CALL_DECLINE] = 5,           [CALL_REVIVE] = 15,
+    [CALL_KILL] = 6,      [CALL_ACKNOWLEDGE] = 8, [CALL_RECONCILE] = 9,         [CALL_MESSAGE] = 10,
+    [CALL_REQUEST] = 11,  [CALL_SUPPRESS] = 16,   [CALL_UPDATE_FRAMEWORK] = 19,
+};
+static const uint8_t event_fields[] = {
+    [EVENT_SUBSCRIBED] = 2, [EVENT_OFFERS] = 3,  [EVENT_RESCIND] = 4, [EVENT_UPDATE] = 5,
+    [EVENT_MESSAGE] = 6,    [EVENT_FAILURE] = 7, [EVENT_ERROR] = 8,
+};
+
+struct buf message_new(void) {
+    struct buf message;
+    buf_init(&message, MESSAGE_BYTES_MAX);
+    return message;
+}
+
+uint64_t call_type_of(struct span call) {
+    return pb_number(call, CALL_TYPE);
+}
+
+struct span call_body(struct span call) {
+    uint64_t type = call_type_of(call);
+    return pb_get(call, type < sizeof call_fields ? call_fields[type] : 0);
+}
+
+uint64_t event_type_of(struct span event) {
+    return pb_number(event, EVENT_TYPE);
+}
+
+struct span event_body(struct span event) {
+    uint64_t type = event_type_of(event);
+    return pb_get(event, type < sizeof event_fields ? event_fields[type] : 0);
+}
+
+void call_wrap(struct buf *body, enum call_type type) {
+    if (call_fields[type]) pb_wrap(body, 0, call_fields[type]);
+    pb_put_number(body, CALL_TYPE, type);
+}
+
+struct buf event_new(enum event_type type, struct span field) {
+    struct buf event = message_new();
+    pb_put(&event, ONLY_FIELD, field);
+    pb_wrap(&event, 0, event_fields[type]);
+    pb_put_number(&event, EVENT_TYPE, type);
+    return event;
+}
+
+bool acknowledge_put(struct buf *body, struct span status) {
+    struct span agent = pb_get(status, STATUS_AGENT), uuid = pb_get(status, STATUS_UUID);
+    if (agent.len == 0 || uuid.len == 0) return false;
+    pb_put(body, ACKNOWLEDGE_AGENT, agent);
+    pb_put(body, ACKNOWLEDGE_TASK, pb_get(status, STATUS_TASK));
+    pb_put(body, ACKNOWLEDGE_UUID, uuid);
+    return true;
+}
+
+void reconcile_put(struct buf *body, struct span task_id, struct span agent_id) {
+    size_t start = body->len;
+    pb_put(body, TARGET_TASK, task_id);
+    pb_put(body, TARGET_AGENT, agent_id);
+    pb_wrap(body, start, ONLY_FIELD);
+}
+
+static bool is_launch(struct span operation) {
+    return pb_number(operation, OPERATION_TYPE) == OPERATION_TYPE_LAUNCH;
+}
+
+void call_visit_tasks(struct span call, void (*visit)(void *ctx, struct span task), void *ctx) {
+    if (call_type_of(call) != CALL_ACCEPT) return;
+    for (struct span rest = call_body(call), operation; pb_next(&rest, ACCEPT_OPERATIONS, &operation);) {
+        struct span tasks = is_launch(operation)
+                                ? pb_get(operation, OPERATION_LAUNCH)
+                                : pb_get(pb_get(operation, OPERATION_LAUNCH_GROUP), LAUNCH_GROUP_TASKS);
+        for (struct span task; pb_next(&tasks, ONLY_FIELD, &task);)
+            visit(ctx, task);
+    }
+}
+
+size_t call_make_repeatable(struct buf *call) {
+    if (call_type_of(span_of_buf(call)) != CALL_ACCEPT) return 0;
+    struct span body = call_body(span_of_buf(call));
+    struct buf kept = message_new();
+    size_t removed = 0;
+    pb_copy(&kept, body, PB_BIT(ACCEPT_OPERATIONS));
+    for (struct span operation; pb_next(&body, ACCEPT_OPERATIONS, &operation);) {
+        if (is_launch(operation) || pb_get(operation, OPERATION_ID).data)
+            pb_put(&kept, ACCEPT_OPERATIONS, operation);
+        else
+            removed++;
+    }
+    call_wrap(&kept, CALL_ACCEPT);
+    pb_put(&kept, CALL_FRAMEWORK_ID, pb_get(span_of_buf(call), CALL_FRAMEWORK_ID));
+    buf_done(call);
+    *call = kept;
+    return removed;
+}
+
+struct buf event_task_lost(struct span task, bool partition_aware, uint64_t wall_ms) {
+    struct buf status = message_new();
+    pb_put(&status, STATUS_TASK, pb_get(task, TASK_ID));
+    pb_put_number(&status, STATUS_STATE, partition_aware ? STATE_DROPPED : STATE_LOST);
+    pb_put(&status, STATUS_MESSAGE, span_of_text("Master disconnected"));
+    pb_put(&status, STATUS_AGENT, pb_get(task, TASK_AGENT));
+    pb_put_double(&status, STATUS_TIMESTAMP, (double)wall_ms / 1000);
+    pb_put_number(&status, STATUS_SOURCE, SOURCE_MASTER);
+    pb_put_number(&status, STATUS_REASON, REASON_MASTER_DISCONNECTED);
+    struct buf event = event_new(EVENT_UPDATE, span_of_buf(&status));
+    buf_done(&status);
+    return event;
+}
