@@ -32,6 +32,7 @@ integration)
     # What tests fetch once a machine: in their namespaces they have no network.
     bash tools/dev/promtool.sh >/dev/null
     bash tests/page/install.sh
+    python3 -B tests/java/libmesos.py --install
     [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import systemd_host as s; s.debian_root()'
     python3 tools/dev/lanes.py integration build/dev 2
     ;;

@@ -25,6 +25,7 @@ packages_of() {
     clients) echo ca-certificates curl procps ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
     bench) echo chromium etcd-server nghttp2-client util-linux procps git ;;
+    java) echo openjdk-17-jdk-headless maven ca-certificates binutils openssl iproute2 procps util-linux ;;
     bare) echo debootstrap ca-certificates git ;;
     *) usage_error "unknown set of packages '$1'" ;;
     esac
@@ -33,7 +34,7 @@ packages_of() {
 tools_of() {
     case $1 in
     build) echo npm-or-pip ;;
-    unit) echo python ;;
+    unit | java) echo python ;;
     integration | bench) echo python node ;;
     lint) echo python go ;;
     clients) echo python node go ;;
@@ -124,7 +125,7 @@ apt_retry() {
     die "apt-get $1 failed three times"
 }
 
-[ $# -gt 0 ] || set -- build up unit lint integration clients jepsen bench bare
+[ $# -gt 0 ] || set -- build up unit lint integration clients java jepsen bench bare
 command -v dpkg-query >/dev/null && command -v apt-get >/dev/null ||
     die "this needs Debian 12 (bookworm) or a child of it: dpkg and apt-get are not here"
 

@@ -30,7 +30,7 @@ lane_of() {
 sets_of() {
     case $1 in
     lint | fuzz) echo lint ;;
-    integration) echo integration ;;
+    integration) echo integration java ;;
     clients) echo clients ;;
     jepsen) echo jepsen ;;
     esac
