@@ -8,7 +8,7 @@ cat <<'TEXT'
                               lint unit asan fuzz sim integration clients jepsen (all of them, in this order, by default)
   ./dev test clients --json   one JSON line a client (also: --rounds N)
 
-  ./dev deps [SET...]         install packages and nothing else; sets: build unit lint integration clients jepsen bench bare (all)
+  ./dev deps [SET...]         install packages and nothing else; sets: build unit lint integration clients java jepsen bench bare (all)
   ./dev build [PRESET...]     build a preset into build/PRESET: dev release asan tsan coverage fuzz tidy (release)
   ./dev package               build the Debian package, build/conclave.deb
   ./dev lint [--all]          formatter, clang-tidy, cppcheck and our own checks of the source
@@ -18,6 +18,7 @@ cat <<'TEXT'
                               gate [--off]: the 20,000 seeds, and the core without the guard
   ./dev jepsen [ARG...]       real processes as hosts, real faults, a checked history
   ./dev campaign NAME         services, jobs or updates under faults, judged by what tasks and clients record (--json)
+  ./dev frameworks NAME       spark, singularity, cassandra or hadoop: installs it, runs a job, kills two leaders (--help)
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page; on this machine's disk
   ./dev bare [--up-only]      the two commands again, in a bare Debian bookworm made by debootstrap
   ./dev clean                 remove build/

@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: Apache-2.0
+# ./dev frameworks spark|singularity|cassandra|hadoop [ARG...]: a real framework runs a job through two killed leaders.
+set -euo pipefail
+source "$CONCLAVE_TOP/tools/dev/lib.sh"
+python=(python3 -B examples/run.py "$@")
+bash tools/dev/deps.sh up
+"${python[@]}" --check-usage || exit 64
+case " $* " in *" -h "* | *" --help "*) exit 0 ;; esac
+bash tools/dev/deps.sh build unit java
+[[ -n ${CONCLAVE_BIN:-} ]] || build_release # a binary that is given is used as it is
+exec "${python[@]}"
