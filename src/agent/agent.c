@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/exit_status.h"
+#include "base/flag_values.h"
 #include "base/log.h"
 #include "base/rng.h"
 #include "base/text_file.h"
@@ -83,8 +84,7 @@ static void on_lost(void *ctx) {
     dns_linked(((struct agent_process *)ctx)->dns, false);
 }
 
-static void on_http_masters(void *ctx, char *const *masters, size_t n) {
-    struct agent_process *a = ctx;
+static void host_file_update(struct agent_process *a, char *const *masters, size_t n) {
     struct buf list;
     buf_init(&list, MASTERS_MAX * ADDRESS_TEXT_MAX);
     for (size_t i = 0; i < n && i < MASTERS_MAX; i++)
@@ -92,6 +92,16 @@ static void on_http_masters(void *ctx, char *const *masters, size_t n) {
     if (buf_append_byte(&list, '\0') == 0)
         host_file_tell(a->host_file, a->store.fence.cluster_id, (const char *)list.data);
     buf_done(&list);
+}
+
+static void on_http_masters(void *ctx, char *const *masters, size_t n) {
+    struct agent_process *a = ctx;
+    struct address first;
+    a->http_masters = (struct http_guard_list){0};
+    for (size_t i = 0; i < n; i++)
+        http_guard_add(&a->http_masters, masters[i]);
+    if (n > 0 && address_parse(masters[0], 0, 0, &first, NULL) == 0) a->http_masters_port = first.port;
+    host_file_update(a, masters, n);
 }
 
 /* Until a leader says more, the masters of before the restart are expected at the usual port. */
@@ -105,7 +115,7 @@ static void http_masters_guess(struct agent_process *a) {
         (void)address_format(&list[i], texts[i]);
         masters[i] = texts[i];
     }
-    on_http_masters(a, masters, n);
+    host_file_update(a, masters, n);
 }
 
 static void on_order(void *ctx, uint16_t type, const uint8_t *payload, size_t len) {
@@ -388,6 +398,8 @@ static int agent_run(struct agent_process *a, struct err *err) {
     containment_choose(a);
     (void)uv_loop_init(&a->loop);
     a->started_wall_ms = clock_wall_ms();
+    flag_values_set("work_dir", a->store.work); /* the absolute path, with which those of sandboxes begin */
+    files_find_log();
     a->host_file = host_file_new(a->config.run_dir, "agent");
     rc = parts_open(a, err);
     if (rc == 0) started_log(a);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What the parts of the running agent share: agent.c (wiring), hello.c (Hello and task lists), orders.c (orders and
- * reports), names.c (DNS), api.c, metrics.c and files.c (HTTP). */
+ * reports), names.c (DNS), api*.c, listings.c, metrics.c and files.c (HTTP). */
 #ifndef CONCLAVE_AGENT_AGENT_PRIVATE_H
 #define CONCLAVE_AGENT_AGENT_PRIVATE_H
 
@@ -18,7 +18,10 @@
 #include "dns/dns.h"
 #include "net/host_file.h"
 #include "net/http.h"
+#include "net/http_guard.h"
 #include "net/net.h"
+#include "operator/files.h"
+#include "operator/process.h"
 
 struct agent_process {
     struct agent_config config;
@@ -34,6 +37,9 @@ struct agent_process {
     struct master_link *masters;
     struct host_file *host_file; /* tells commands on this host where the masters are */
     struct http_server *http;
+    struct listing *listings;            /* answers that wait; the first one is being written */
+    struct http_guard_list http_masters; /* HOST:PORT of their HTTP servers, whose pages may ask here */
+    uint16_t http_masters_port;
     struct dns *dns;      /* NULL: it is off */
     unsigned dns_sockets; /* its share of the descriptors */
     struct tls *tls;      /* NULL: none */
@@ -56,6 +62,8 @@ struct agent_process {
 
 /* Appends a packed Hello. */
 int hello_make(const struct agent_process *a, bool watch_only, struct buf *ret);
+/* Returns the AgentInfo of that Hello, or NULL without memory. */
+Mesos__V1__AgentInfo *hello_info(const struct agent_process *a, struct arena *arena);
 /* Appends a packed Condition: what keeps this agent from work. */
 int condition_make(const struct agent_process *a, struct buf *ret);
 /* Sends everything it has, in as many frames as it takes. */
@@ -70,9 +78,17 @@ void names_open(struct agent_process *a);
 
 /* Appends the text of /metrics. */
 void metrics_write(const struct agent_process *a, struct buf *ret);
+/* Puts the metrics under the keys of Mesos. `agent` is the process. */
+void metrics_figures(struct figures *figures, const void *agent);
+/* Returns the sandboxes and the log, as files to serve. */
+struct file_source files_source(struct agent_process *a);
+
 void api_handle(void *ctx, const struct http_request *request);
-/* Answers /files/...; true if the path was one of these. */
-bool files_handle(struct agent_process *a, const struct http_request *request);
-void http_error_reply(struct http_exchange *x, int status, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+/* Handlers of its routes. */
+void operator_handle(struct agent_process *a, const struct http_request *request);
+void state_handle(struct agent_process *a, const struct http_request *request);
+void containers_handle(struct agent_process *a, const struct http_request *request);
+void statistics_handle(struct agent_process *a, const struct http_request *request);
+void real_paths_handle(struct agent_process *a, const struct http_request *request);
 
 #endif

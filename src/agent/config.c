@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "base/flag_values.h"
 #include "base/flags.h"
 #include "base/hex.h"
 #include "dns/message.h"
@@ -177,6 +178,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
         return 0;
     }
     if (rc == 0 && rest < argc) rc = err_set(err, ERR_INVALID, "'%.60s' is not expected", argv[rest]);
+    if (rc == 0) flag_values_keep(flags);
     if (rc == 0) rc = log_level_read(&t.log, &c.log_level, err);
     if (rc == 0 && c.tls_renew && tls_cert_renewable(&c.tls, err)) rc = err_wrap(err, "--tls-renew");
     if (rc == 0) rc = addresses_read(&t, &c, err);

@@ -49,6 +49,16 @@ static int info_make(const struct agent_process *a, struct arena *arena, struct 
     return rc ? rc : protobuf_print(&info.base, ret);
 }
 
+Mesos__V1__AgentInfo *hello_info(const struct agent_process *a, struct arena *arena) {
+    struct buf packed;
+    Mesos__V1__AgentInfo *info = NULL;
+    buf_init(&packed, ARENA_BYTES_MAX);
+    if (info_make(a, arena, &packed) == 0)
+        info = protobuf_load(&mesos__v1__agent_info__descriptor, packed.data, packed.len, arena);
+    buf_done(&packed);
+    return info;
+}
+
 /* A row for a task, in the arena. */
 static Conclave__Link__TaskKey *key_make(const struct instance *task, struct arena *arena) {
     Conclave__Link__TaskKey *key = arena_alloc(arena, sizeof *key);

@@ -59,6 +59,7 @@ int launch_read(const uint8_t *message, size_t len, struct launch **ret, struct 
     memcpy(copy, message, len);
     l->message = copy;
     l->message_len = len;
+    l->order = m;
     l->fence = m->fence;
     l->user = m->user;
     rc = content_read(l, m);

@@ -20,6 +20,7 @@ struct launch_task {
 struct launch {
     const uint8_t *message; /* as it came, for the container's directory */
     size_t message_len;
+    const Conclave__Link__Launch *order; /* that message, unpacked */
     const Conclave__Link__Fence *fence;
     const char *user;           /* FrameworkInfo.user */
     struct resources resources; /* what the container may use */

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Figures of the agent for Prometheus. */
+ * Figures of the agent for Prometheus, and under the keys of Mesos. */
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "agent/agent_private.h"
+#include "base/clock.h"
 #include "base/process_usage.h"
 #include "wire/prometheus.h"
 
@@ -94,4 +97,61 @@ void metrics_write(const struct agent_process *a, struct buf *ret) {
     metrics_alarms(ret, engine_room(a->engine));
     process_usage(&usage);
     prometheus_put_process(ret, &usage, a->started_wall_ms);
+}
+
+/* ---- the keys of Mesos ---- */
+
+static int text_order(const void *a, const void *b) {
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static void figures_frameworks(struct figures *f, const struct task_table *tasks) {
+    const char **ids = calloc(task_table_count(tasks) + 1, sizeof *ids);
+    size_t n = 0, different = 0;
+    if (!ids) return;
+    for (const struct instance *t = NULL; (t = task_table_next(tasks, t));)
+        ids[n++] = t->key.framework_id;
+    qsort(ids, n, sizeof *ids, text_order);
+    for (size_t i = 0; i < n; i++)
+        different += i == 0 || strcmp(ids[i - 1], ids[i]) != 0;
+    figure_put(f, "slave/frameworks_active", (double)different);
+    free(ids);
+}
+
+/* A task's shim counts as its executor. */
+static void figures_tasks(struct figures *f, const struct engine *engine) {
+    const struct reporter_stats *r = engine_report_stats(engine);
+    unsigned states[TASK_UNKNOWN + 1] = {0}, shims[WORKLOAD_STATES] = {0}, terminating = 0;
+    for (const struct instance *t = NULL; (t = task_table_next(engine_tasks(engine), t));) {
+        if (t->updates.latest <= TASK_UNKNOWN) states[t->updates.latest]++;
+        if (t->workload.kill != KILL_NONE && t->workload.state != WORKLOAD_ENDED)
+            terminating++;
+        else
+            shims[t->workload.state]++;
+    }
+    figure_put(f, "slave/tasks_staging", states[TASK_STAGING]);
+    figure_put(f, "slave/tasks_starting", states[TASK_STARTING]);
+    figure_put(f, "slave/tasks_running", states[TASK_RUNNING]);
+    figure_put(f, "slave/tasks_killing", states[TASK_KILLING]);
+    figure_put(f, "slave/tasks_finished", (double)r->finished);
+    figure_put(f, "slave/tasks_failed", (double)(r->failed - r->errors));
+    figure_put(f, "slave/tasks_error", (double)r->errors);
+    figure_put(f, "slave/tasks_killed", (double)r->killed);
+    figure_put(f, "slave/tasks_lost", (double)r->lost);
+    figure_put(f, "slave/executors_registering", shims[WORKLOAD_ACCEPTED] + shims[WORKLOAD_STARTING]);
+    figure_put(f, "slave/executors_running", shims[WORKLOAD_RUNNING]);
+    figure_put(f, "slave/executors_terminating", terminating);
+}
+
+void metrics_figures(struct figures *f, const void *agent) {
+    const struct agent_process *a = agent;
+    struct resources used = task_table_used(engine_tasks(a->engine));
+    figure_put(f, "slave/registered", master_link_is_welcome(a->masters));
+    figure_put(f, "slave/uptime_secs", ((double)clock_wall_ms() - (double)a->started_wall_ms) / 1000);
+    figure_put(f, "slave/executor_directory_max_allowed_age_secs", (double)a->config.kept_age_s);
+    figure_put(f, "gc/path_removals_pending", (double)kept_count(engine_tasks(a->engine)));
+    figures_put_resources(f, "slave", &a->offered, &used);
+    figures_frameworks(f, engine_tasks(a->engine));
+    figures_tasks(f, a->engine);
+    resources_done(&used);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agent/agent_private.h"
+#include "agent/supervisor.h"
 #include "base/log.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
@@ -30,7 +31,11 @@ static void kill_take(struct agent_process *a, const Conclave__Link__Kill *k) {
     if (!master_link_obeys(a->masters, k->fence)) return;
     if (!id_valid(k->framework_id) || !id_valid(k->task_id)) return;
     struct launch_key key = key_of(k->framework_id, k->task_id, k->launch);
-    engine_kill(a->engine, &key, k->has_grace_ms ? k->grace_ms : UINT64_MAX);
+    const struct instance *task = task_table_find(engine_tasks(a->engine), &key);
+    uint64_t grace_ms = k->has_grace_ms ? k->grace_ms : UINT64_MAX;
+    if (task && k->has_max_grace_ms && k->max_grace_ms < supervisor_grace(grace_ms, task->grace_ms))
+        grace_ms = k->max_grace_ms;
+    engine_kill(a->engine, &key, grace_ms);
 }
 
 static void ack_take(struct agent_process *a, const Conclave__Link__Ack *ack) {

@@ -55,6 +55,7 @@ static void update_count(struct reporter_stats *stats, uint32_t state) {
         break;
     default:
         stats->failed++;
+        stats->errors += state == TASK_ERROR;
         break;
     }
 }

@@ -24,6 +24,7 @@ struct reporter_options {
 
 struct reporter_stats {
     uint64_t started, finished, failed, killed, lost; /* updates made, by state */
+    uint64_t errors;                                  /* those of `failed` that are TASK_ERROR */
     uint64_t reports, acks;
 };
 

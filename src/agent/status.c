@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/hash.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "wire/utf8.h"
 #include "wire/protobuf.h"
@@ -23,13 +22,7 @@ static_assert((int)REASON_KILLED_DURING_LAUNCH == (int)REASON(TASK_KILLED_DURING
 static_assert((int)REASON_COMPLETION_TIME == (int)REASON(MAX_COMPLETION_TIME_REACHED), "wire number");
 
 void container_id_make(const struct launch_key *key, char ret[CONTAINER_ID_TEXT]) {
-    struct buf b;
-    buf_init(&b, 1024);
-    launch_key_container(key, &b);
-    char hex[33];
-    hash128_hex(hash128_of(b.data, b.len), hex);
-    buf_done(&b);
-    (void)snprintf(ret, CONTAINER_ID_TEXT, "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12, hex + 16, hex + 20);
+    container_id_of(key->framework_id, key->launch.index, key->launch.n, key->launch.k, ret);
 }
 
 static uintptr_t unconst(const void *p) {

@@ -6,9 +6,9 @@
 #include "agent/launch_key.h"
 #include "agent/workload.h"
 #include "base/buf.h"
+#include "wire/container_id.h"
 
-#define CONTAINER_ID_TEXT 37
-#define TASK_EXIT_LABEL   "exit_status" /* of a TaskStatus: the command's exit status, unless it is 0 */
+#define TASK_EXIT_LABEL "exit_status" /* of a TaskStatus: the command's exit status, unless it is 0 */
 
 /* The id of the key's container in the form of a UUID: always the same for the same container. */
 void container_id_make(const struct launch_key *key, char ret[CONTAINER_ID_TEXT]);

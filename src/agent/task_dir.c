@@ -172,13 +172,19 @@ static bool update_of(const uint8_t *record, size_t body, struct update *ret) {
     return true;
 }
 
+/* Returns the length of the body of the record at `at`, or 0 if no whole and sound record is there. */
+static size_t record_body(const uint8_t *data, size_t len, size_t at) {
+    if (len - at < RECORD_HEAD + 20) return 0;
+    const uint8_t *r = data + at;
+    size_t body = load_u32(r + 1);
+    if (body < 20 || body > len - at - RECORD_HEAD) return 0;
+    return load_u32(r + 5) == crc32c(crc32c(0, r, 5), r + RECORD_HEAD, body) ? body : 0;
+}
+
 size_t updates_replay(const uint8_t *data, size_t len, struct updates *ret) {
-    size_t at = 0;
-    while (len - at >= RECORD_HEAD + 20) {
+    size_t at = 0, body;
+    while ((body = record_body(data, len, at))) {
         const uint8_t *r = data + at;
-        size_t body = load_u32(r + 1);
-        if (body < 20 || body > len - at - RECORD_HEAD) break;
-        if (load_u32(r + 5) != crc32c(crc32c(0, r, 5), r + RECORD_HEAD, body)) break;
         struct update update;
         if (r[0] == RECORD_ACK)
             (void)updates_ack(ret, r + RECORD_HEAD);
@@ -206,4 +212,19 @@ int task_dir_updates_load(int work_fd, const char *container, const char *task_i
     buf_done(&b);
     (void)close(dir_fd);
     return rc;
+}
+
+void task_dir_updates_each(int work_fd, const char *container, const char *task_id,
+                           void (*take)(void *ctx, const struct update *update), void *ctx) {
+    struct err err;
+    struct update update;
+    struct buf b;
+    int dir_fd = dir_open(work_fd, container, task_id, &err);
+    if (dir_fd < 0) return;
+    buf_init(&b, UPDATES_BYTES_MAX);
+    if (file_load(dir_fd, "updates", &b, &err) == 0)
+        for (size_t at = 0, body; (body = record_body(b.data, b.len, at)); at += RECORD_HEAD + body)
+            if (update_of(b.data + at, body, &update)) take(ctx, &update);
+    buf_done(&b);
+    (void)close(dir_fd);
 }

@@ -55,6 +55,9 @@ int task_dir_updates_save(int work_fd, const char *container, const char *task_i
 /* Rebuilds `ret` (initialised, empty) and cuts a torn tail. A task without updates has none: 0. */
 int task_dir_updates_load(int work_fd, const char *container, const char *task_id, struct updates *ret,
                           struct err *err);
+/* Hands out the updates that can be read, acknowledged ones too. It changes nothing, so any thread may call it. */
+void task_dir_updates_each(int work_fd, const char *container, const char *task_id,
+                           void (*take)(void *ctx, const struct update *update), void *ctx);
 /* The pure part: how many bytes of data[0..len) are good; their records go into `ret`. */
 size_t updates_replay(const uint8_t *data, size_t len, struct updates *ret);
 

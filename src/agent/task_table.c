@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/status.h"
 #include "base/check.h"
 
 #define BUCKETS 4096
@@ -95,6 +96,13 @@ size_t task_table_count(const struct task_table *t) {
     return t->count;
 }
 
+struct resources task_table_used(const struct task_table *t) {
+    struct resources used = {0};
+    for (const struct instance *task = NULL; (task = task_table_next(t, task));)
+        if (task->workload.state != WORKLOAD_ENDED) resources_sum_add(&used, &task->resources);
+    return used;
+}
+
 static struct kept *kept_find(const struct task_table *t, const struct launch_key *key) {
     const struct queue *bucket = &t->kept_buckets[launch_key_hash(key) % BUCKETS];
     for (struct queue *at = bucket->next; at != bucket; at = at->next) {
@@ -150,23 +158,29 @@ static bool newer(const struct launch_id *a, const struct launch_id *b) {
     return a->k > b->k;
 }
 
-const char *task_table_latest_path(const struct task_table *t, const char *framework_id, const char *task_id) {
+static bool is_named(const struct launch_key *key, const char *framework_id, const char *task_id,
+                     const char *container) {
+    char id[CONTAINER_ID_TEXT];
+    if (strcmp(key->task_id, task_id) != 0 || strcmp(key->framework_id, framework_id) != 0) return false;
+    container_id_make(key, id);
+    return !container || strcmp(id, container) == 0;
+}
+
+const char *task_table_path(const struct task_table *t, const char *framework_id, const char *task_id,
+                            const char *container) {
     const char *path = NULL;
     struct launch_id best = {0};
     uint64_t slot = launch_key_hash(&(struct launch_key){framework_id, task_id, {0}}) % BUCKETS;
     for (struct queue *at = t->buckets[slot].next; at != &t->buckets[slot]; at = at->next) {
         struct instance *task = QUEUE_ENTRY(at, struct instance, in_bucket);
-        if (!task->path || strcmp(task->key.task_id, task_id) != 0 ||
-            strcmp(task->key.framework_id, framework_id) != 0 || !newer(&task->key.launch, &best))
+        if (!task->path || !is_named(&task->key, framework_id, task_id, container) || !newer(&task->key.launch, &best))
             continue;
         best = task->key.launch;
         path = task->path;
     }
     for (struct queue *at = t->kept_buckets[slot].next; at != &t->kept_buckets[slot]; at = at->next) {
         struct kept *k = QUEUE_ENTRY(at, struct kept, in_bucket);
-        if (strcmp(k->key.task_id, task_id) != 0 || strcmp(k->key.framework_id, framework_id) != 0 ||
-            !newer(&k->key.launch, &best))
-            continue;
+        if (!is_named(&k->key, framework_id, task_id, container) || !newer(&k->key.launch, &best)) continue;
         best = k->key.launch;
         path = k->path;
     }

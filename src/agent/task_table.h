@@ -68,6 +68,8 @@ struct instance *task_table_find(const struct task_table *t, const struct launch
 /* The next in order of age; `after` NULL begins, NULL ends. */
 struct instance *task_table_next(const struct task_table *t, const struct instance *after);
 size_t task_table_count(const struct task_table *t);
+/* Sums up the scalars of the tasks that have not ended. The caller owns the result. */
+struct resources task_table_used(const struct task_table *t);
 
 /* Appends the newest entry. Callers evict with kept_oldest and kept_drop. Replaces an entry of the same key. */
 int kept_add(struct task_table *t, const struct launch_key *key, const char *path, uint64_t ended_wall_ms);
@@ -77,7 +79,8 @@ size_t kept_count(const struct task_table *t);
 /* The next in order of age; `after` NULL begins, NULL ends. */
 struct kept *kept_next(const struct task_table *t, const struct kept *after);
 
-/* The container's directory of a task's newest launch that has one, live or kept; NULL if there is none. */
-const char *task_table_latest_path(const struct task_table *t, const char *framework_id, const char *task_id);
+/* Returns the directory of a task's container with this id, live or kept, or NULL. No id means the newest one. */
+const char *task_table_path(const struct task_table *t, const char *framework_id, const char *task_id,
+                            const char *container);
 
 #endif

@@ -1,1 +1,1 @@
-conclave_library(conclave_base SOURCES alarms.c blobs.c buf.c check.c clock.c crc32c.c descriptors.c err.c flags.c hash.c hex.c host_use.c latency.c log.c map.c memory.c nearest.c notify.c number.c owner.c process_usage.c rng.c settings.c slab.c text_file.c whole_file.c)
+conclave_library(conclave_base SOURCES alarms.c blobs.c buf.c check.c clock.c crc32c.c descriptors.c err.c flag_values.c flags.c hash.c hex.c host_use.c latency.c log.c map.c memory.c nearest.c notify.c number.c owner.c process_usage.c rng.c settings.c slab.c text_file.c whole_file.c)

@@ -2,6 +2,7 @@
 #include "base/log.h"
 
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +10,8 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "base/clock.h"
 
 #define LINE_MAX_BYTES 2048
 
@@ -19,6 +22,8 @@ static const char *const priorities[] = {"<7>", "<6>", "<4>", "<3>"};
 static enum log_level log_level_min = LOG_INFO;
 static const char *log_who = "";
 static bool log_to_journal;
+static atomic_uint log_raised; /* by log_verbosity_set; 0: it is not */
+static _Atomic uint64_t log_raised_until_ms;
 
 /* systemd tells device and inode of the stream that it reads (systemd.exec(5)). Whoever has sent stderr elsewhere
  * since then still has the variable. */
@@ -35,6 +40,16 @@ void log_setup(enum log_level level, const char *who) {
     log_level_min = level;
     log_who = who ? who : "";
     log_to_journal = journal_reads_stderr();
+}
+
+void log_verbosity_set(unsigned verbosity, uint64_t duration_ms) {
+    atomic_store(&log_raised_until_ms, clock_mono_ms() + duration_ms);
+    atomic_store(&log_raised, verbosity);
+}
+
+unsigned log_verbosity(void) {
+    unsigned raised = atomic_load(&log_raised);
+    return raised && clock_mono_ms() < atomic_load(&log_raised_until_ms) ? raised : log_level_min == LOG_DEBUG;
 }
 
 int log_level_read(const struct log_options *options, enum log_level *ret, struct err *err) {
@@ -60,7 +75,7 @@ static size_t begin(char *line, size_t size, enum log_level level) {
 }
 
 void log_event(enum log_level level, const char *event, const char *fmt, ...) {
-    if (level < log_level_min) return;
+    if (level < log_level_min && log_verbosity() == 0) return;
     char line[LINE_MAX_BYTES];
     size_t n = begin(line, sizeof line, level);
     int k = snprintf(line + n, sizeof line - n, "%s %s%s%s ", names[level], log_who, *log_who ? " " : "", event);

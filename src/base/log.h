@@ -8,6 +8,7 @@
 #define CONCLAVE_BASE_LOG_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "base/err.h"
 
@@ -18,6 +19,11 @@ void log_setup(enum log_level level, const char *who);
 
 /* log_event(LOG_INFO, "started", "node=%" PRIu64 " http=%s", node, http). Control characters become '?'. */
 void log_event(enum log_level level, const char *event, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+
+/* The verbosity as Mesos counts it: from 1 on, debug lines are written too. It returns to that of log_setup after the
+ * duration, or when it is set to 0. */
+void log_verbosity_set(unsigned verbosity, uint64_t duration_ms);
+unsigned log_verbosity(void);
 
 /* What a process is told about its log. */
 struct log_options {

@@ -154,6 +154,11 @@ int http_query_get(const char *query, const char *name, char *out, size_t size);
 /* Lets the page that sent the request read the answer (CORS). The caller has judged its Origin. */
 void http_allow_origin(const struct http_request *request);
 
+/* Has a 200 of type application/json sent as the script `callback(...);`, which pages of other origins may load
+ * (JSONP). The caller has judged the Referer and the callback. */
+#define HTTP_CALLBACK_BYTES 128
+void http_allow_script(const struct http_request *request, const char *callback);
+
 /* Answers and ends the exchange; the handle is dead when it returns. Content-Length is always sent, but for 1xx, 204
  * and 304, which have no body. Content-Type is sent only when it is among `fields`. Date, Connection and framing
  * headers are the server's and must not be among them. To HEAD the same is sent without the body. Copies everything. A
@@ -163,6 +168,11 @@ void http_reply(struct http_exchange *x, int status, const struct http_field *fi
                 size_t len);
 /* As http_reply with `text` as text/plain, or an empty body without Content-Type when text is NULL or "". */
 void http_reply_text(struct http_exchange *x, int status, const char *text);
+
+/* The same with a formatted text, which is cut at 1 KiB. */
+void http_reply_format(struct http_exchange *x, int status, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+/* Answers 200 with the body and frees it. A buffer that has failed gives 500. */
+void http_reply_buffer(struct http_exchange *x, const char *type, struct buf *body);
 
 /* Sends status and headers with Transfer-Encoding: chunked; to HTTP/1.0 without framing, ended by close. Releases the
  * request's memory and exempts the connection from the idle timeout. The stream goes on whatever `Connection` the

@@ -8,6 +8,10 @@
 #include "base/check.h"
 #include "net/http_conn.h"
 
+/* A script must not be cached, because a foreign page would then get it without being judged. */
+#define SCRIPT_LINES "\r\nX-Content-Type-Options: nosniff\r\nCache-Control: no-store"
+#define SCRIPT_END   ");"
+
 static uint64_t exchange_ids; /* given out in this process */
 
 /* ---- the exchange ------------------------------------------------------------------------------------------------ */
@@ -88,6 +92,10 @@ void *http_request_note(const struct http_request *request, size_t size) {
 
 void http_allow_origin(const struct http_request *request) {
     request->exchange->origin = http_request_header(request, "Origin");
+}
+
+void http_allow_script(const struct http_request *request, const char *callback) {
+    (void)snprintf(request->exchange->script, sizeof request->exchange->script, "%s(", callback);
 }
 
 uint64_t http_exchange_id(const struct http_exchange *x) {
@@ -185,9 +193,19 @@ static bool field_is_good(const struct http_field *f) {
     return true;
 }
 
+static bool says_json(const struct http_field *f) {
+    return !strcmp(f->name, "Content-Type") && !strcmp(f->value, "application/json");
+}
+
+static bool is_script(const struct http_exchange *x, int status, const struct http_field *fields, size_t field_n) {
+    for (size_t i = 0; *x->script && status == 200 && i < field_n; i++)
+        if (says_json(&fields[i])) return true;
+    return false;
+}
+
 /* Status line, Date and the caller's fields; false when a field is bad. The buffer may be left `failed`. */
 static bool write_begin(struct buf *out, const struct http_shared *shared, int status, const struct http_field *fields,
-                        size_t field_n) {
+                        size_t field_n, bool script) {
     for (size_t i = 0; i < field_n; i++)
         if (!field_is_good(&fields[i])) return false;
     char line[16] = "HTTP/1.1 000 ";
@@ -200,12 +218,12 @@ static bool write_begin(struct buf *out, const struct http_shared *shared, int s
         (void)buf_append_str(out, "\r\nDate: ");
         (void)buf_append_str(out, shared->date);
     }
-    if (shared->fixed) (void)buf_append_str(out, shared->fixed);
+    if (shared->fixed) (void)buf_append_str(out, script ? SCRIPT_LINES : shared->fixed);
     for (size_t i = 0; i < field_n; i++) {
         (void)buf_append_str(out, "\r\n");
         (void)buf_append_str(out, fields[i].name);
         (void)buf_append_str(out, ": ");
-        (void)buf_append_str(out, fields[i].value);
+        (void)buf_append_str(out, script && says_json(&fields[i]) ? "text/javascript" : fields[i].value);
     }
     return true;
 }
@@ -226,10 +244,15 @@ static void write_end(struct buf *out, const struct http_exchange *x, bool keep_
 bool http_answer_write(struct buf *out, const struct http_shared *shared, const struct http_exchange *x, int status,
                        const struct http_field *fields, size_t field_n, const void *body, size_t len, bool keep_alive) {
     bool bodiless = status < 200 || status == 204 || status == 304;
-    if (len > HTTP_REPLY_BYTES_MAX || !write_begin(out, shared, status, fields, field_n)) return false;
-    if (!bodiless) (void)buf_printf(out, "\r\nContent-Length: %zu", len);
+    bool script = is_script(x, status, fields, field_n);
+    size_t around = script ? strlen(x->script) + strlen(SCRIPT_END) : 0;
+    if (len > HTTP_REPLY_BYTES_MAX || !write_begin(out, shared, status, fields, field_n, script)) return false;
+    if (!bodiless) (void)buf_printf(out, "\r\nContent-Length: %zu", len + around);
     write_end(out, x, keep_alive);
-    if (!bodiless && !x->head_only) (void)buf_append(out, body, len);
+    if (bodiless || x->head_only) return !out->failed;
+    if (script) (void)buf_append_str(out, x->script);
+    (void)buf_append(out, body, len);
+    if (script) (void)buf_append_str(out, SCRIPT_END);
     return !out->failed;
 }
 
@@ -300,10 +323,11 @@ void http_stream_begin(struct http_exchange *x, int status, const struct http_fi
     CHECK(!x->streaming);
     struct http_conn *c = x->conn;
     x->chunked = x->minor > 0;
+    if (!is_script(x, status, fields, field_n)) *x->script = '\0';
     if (c && c->phase == PHASE_ANSWER) {
         enum http_phase next = c->peer_half_closed ? PHASE_CUT : PHASE_STREAM;
         x->keep_alive = x->keep_alive && x->chunked;
-        if (write_begin(&c->out, c->shared, status, fields, field_n)) {
+        if (write_begin(&c->out, c->shared, status, fields, field_n, *x->script != '\0')) {
             if (x->chunked) (void)buf_append_str(&c->out, "\r\nTransfer-Encoding: chunked");
             write_end(&c->out, x, x->keep_alive);
             if (c->out.failed) next = PHASE_CUT;
@@ -320,6 +344,7 @@ void http_stream_begin(struct http_exchange *x, int status, const struct http_fi
     http_exchange_release(x);
     x->streaming = true;
     if (x->conn) x->conn->shared->stats.streams++;
+    if (*x->script) (void)http_stream_chunk(x, x->script, strlen(x->script));
 }
 
 size_t http_stream_backlog(const struct http_exchange *x) {
@@ -386,6 +411,7 @@ int http_stream_chunk(struct http_exchange *x, const void *data, size_t len) {
 void http_stream_end(struct http_exchange *x) {
     CHECK_MAGIC(x, HTTP_EXCHANGE_MAGIC);
     CHECK(x->streaming);
+    if (*x->script) (void)http_stream_chunk(x, SCRIPT_END, strlen(SCRIPT_END));
     struct http_conn *c = x->conn;
     enum http_phase next = x->keep_alive ? PHASE_IDLE : PHASE_CLOSE;
     if (c && c->phase == PHASE_STREAM && x->chunked && !x->head_only && buf_append_str(&c->out, "0\r\n\r\n"))

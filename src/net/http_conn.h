@@ -127,7 +127,8 @@ struct http_exchange {
     struct http_field *fields;
     size_t field_n, field_cap;
     struct http_request request;
-    const char *origin; /* in `head`: of a page that may read the answer; NULL: none */
+    const char *origin;                   /* in `head`: of a page that may read the answer; NULL: none */
+    char script[HTTP_CALLBACK_BYTES + 1]; /* JSONP: "callback(", which stands before the body; else "" */
     void (*closed)(void *ctx);
     void *closed_ctx;
     void (*drained)(void *ctx);

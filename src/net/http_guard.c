@@ -104,14 +104,52 @@ static bool origin_is_ours(const char *text, const char *host_text, struct asked
         return true;
     const struct http_guard_ours *o = ours(asked);
     return list_has(&o->servers, origin.host, origin.port) ||
-           ((origin.port == usual || origin.port == o->port) && list_has(&o->named, origin.host, 0));
+           ((origin.port == usual || origin.port == o->port || origin.port == o->masters_port) &&
+            list_has(&o->named, origin.host, 0));
 }
 
-static int content_judge(const struct http_request *r, char *ret_why) {
+static bool referer_is_ours(const struct http_request *r, struct asked *asked) {
+    char origin[ADDRESS_TEXT_MAX + 16];
+    const char *url = http_request_header(r, "Referer"), *slashes = url ? strstr(url, "://") : NULL;
+    size_t len = slashes ? (size_t)(slashes + 3 - url) + strcspn(slashes + 3, "/?#") : 0;
+    if (len == 0 || len >= sizeof origin || http_request_header_nth(r, "Referer", 1)) return false;
+    memcpy(origin, url, len);
+    origin[len] = '\0';
+    return origin_is_ours(origin, http_request_header(r, "Host"), asked);
+}
+
+static int callback_get(const struct http_request *r, char ret[HTTP_CALLBACK_BYTES]) {
+    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_$.";
+    int rc = http_query_get(r->query, "jsonp", ret, HTTP_CALLBACK_BYTES);
+    return rc == 0 && (!*ret || ret[strspn(ret, letters)]) ? ERR_INVALID : rc;
+}
+
+static int script_judge(const struct http_request *r, struct asked *asked, char *ret_why) {
+    char callback[HTTP_CALLBACK_BYTES];
+    int rc = callback_get(r, callback);
+    if (rc == ERR_NOT_FOUND) return 0;
+    if (rc) {
+        (void)snprintf(ret_why, HTTP_GUARD_WHY_BYTES,
+                       "jsonp: wants a function's name of at most %d letters, digits and _$.", HTTP_CALLBACK_BYTES - 1);
+        return 400;
+    }
+    if (referer_is_ours(r, asked)) return 0;
+    (void)snprintf(ret_why, HTTP_GUARD_WHY_BYTES,
+                   "JSONP is answered only if the Referer names an address of this cluster, or any page could read it. "
+                   "Leave jsonp= out, or add the page's host name: conclave config set http_names NAME,...");
+    return 403;
+}
+
+static bool is_read(const struct http_request *r) {
+    return strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0;
+}
+
+static int content_judge(const struct http_request *r, struct asked *asked, char *ret_why) {
     const char *value;
     size_t n = 0;
     for (; (value = http_request_header_nth(r, "Content-Type", n)); n++) {
         if (http_type_is(value, "application/json") || http_type_is(value, "application/x-protobuf")) continue;
+        if (ours(asked)->takes && ours(asked)->takes(r->path, value)) continue;
         (void)snprintf(ret_why, HTTP_GUARD_WHY_BYTES,
                        "Expecting 'Content-Type' of application/json or application/x-protobuf");
         return 415;
@@ -146,17 +184,18 @@ int http_guard_judge(const struct http_request *r, http_guard_fill fill, void *c
         (void)snprintf(ret_why, HTTP_GUARD_WHY_BYTES, "OPTIONS is answered only for the cluster's own pages");
         return 405;
     }
-    return strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0 ? 0 : content_judge(r, ret_why);
+    return is_read(r) ? script_judge(r, &asked, ret_why) : content_judge(r, &asked, ret_why);
 }
 
 bool http_guard_admits(const struct http_request *request, http_guard_fill fill, void *ctx) {
-    char why[HTTP_GUARD_WHY_BYTES];
+    char why[HTTP_GUARD_WHY_BYTES], callback[HTTP_CALLBACK_BYTES];
     int status = http_guard_judge(request, fill, ctx, why);
     if (status) {
         http_reply_text(request->exchange, status, why);
         return false;
     }
     http_allow_origin(request);
+    if (is_read(request) && callback_get(request, callback) == 0) http_allow_script(request, callback);
     if (strcmp(request->method, "OPTIONS") != 0) return true;
     static const struct http_field permits[] = {
         {"Access-Control-Allow-Methods", "GET, POST, PUT, DELETE"},

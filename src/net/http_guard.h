@@ -10,7 +10,9 @@
  *                 with every write and with every read whose answer a page wants to see.
  *   OPTIONS       permits these origins to read and write, so that a page goes on at another master; else 405.
  *   Content-Type  of a write: JSON or protobuf, which a page of another origin may send only after a permission by
- *                 OPTIONS; else 415, and 400 for a body without a type.
+ *                 OPTIONS; else 415, and 400 for a body without a type. A server may name exceptions.
+ *   Referer       of a request with ?jsonp=: a page of one of those origins; else 403. A script tag sends no Origin.
+ *                 A foreign page can leave the Referer out, but cannot forge it.
  *
  * Programs that are no browsers name an address or a name of ours, send no Origin, and say what they send. */
 #ifndef CONCLAVE_NET_HTTP_GUARD_H
@@ -33,6 +35,8 @@ struct http_guard_ours {
     struct http_guard_list servers; /* HOST:PORT of the cluster's HTTP servers: good for Origin, their hosts for Host */
     uint16_t port;                  /* that this server listens on */
     bool any_host;                  /* the request has valid credentials, which no page of another origin has */
+    uint16_t masters_port;          /* on an agent: that of the masters, whose pages ask it; else 0 */
+    bool (*takes)(const char *path, const char *type); /* whether a path takes another Content-Type; may be NULL */
 };
 
 /* Adds one text, or several between commas. */

@@ -22,6 +22,7 @@
 #include "scheduler/api/access.h"
 #include "scheduler/api/api.h"
 #include "scheduler/api/event_streams.h"
+#include "scheduler/api/subscribers.h"
 #include "scheduler/events/watch.h"
 #include "scheduler/api/series.h"
 #include "scheduler/leader/exposure.h"
@@ -61,6 +62,7 @@ static void master_first_command(void *ctx, uint64_t term, struct buf *ret) {
 
 /* Streams, offers and filters belong to the term that has ended. */
 static void master_term_ended(struct master *m) {
+    subscribers_end(m->parts.subscribers);
     sessions_reset(m->parts.sessions);
     offers_reset(m->parts.offers);
     planning_reset(m->parts.planning);
@@ -148,7 +150,9 @@ static void master_fatal(void *ctx, int exit_status, const char *why) {
 }
 
 static void master_event(void *ctx, const struct cluster_event *event) {
-    event_ring_add(ctx, event);
+    struct master_parts *parts = ctx;
+    event_ring_add(&parts->events, event);
+    if (parts->lead->current) parts->tallies.events[event->type]++;
 }
 
 static int master_admit(void *ctx, const uint8_t *command, size_t len, struct err *err) {
@@ -460,7 +464,7 @@ int master_open(const struct master_config *config, const struct master_process 
     p->started_wall_ms = clock_wall_ms();
     kept_snapshot_init(&p->kept, config->replica.data_dir);
     event_ring_init(&p->events, p->shares.events);
-    m->watch = (struct event_watch){.on_event = master_event, .ctx = &p->events};
+    m->watch = (struct event_watch){.on_event = master_event, .ctx = p};
     m->lead.state = state_new();
     m->admitted = command_batch_new();
     p->net = net_open(loop);

@@ -8,12 +8,15 @@
 #include <unistd.h>
 
 #include "base/exit_status.h"
+#include "base/flag_values.h"
 #include "base/flags.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "net/host_file.h"
 #include "net/zookeeper_conn.h"
 #include "net/tls_cert.h"
+#include "operator/files.h"
+#include "scheduler/api/webui.h"
 #include "scheduler/leader/exposure.h"
 #include "scheduler/master_run.h"
 #include "scheduler/peers_parse.h"
@@ -26,6 +29,7 @@ struct master_flags {
     uint64_t segment_mb, snapshot_mb, history_keep_ms, history_mb;
     uint64_t zk_port;
     const char *zk_path;
+    const char *webui_dir;
     struct tls_files tls;
     const char *ca_key;
     uint64_t certificate_ms;
@@ -95,6 +99,7 @@ static int config_make(const struct master_flags *f, struct master_config *ret, 
     ret->ca_key = f->ca_key;
     ret->certificate_s = (int64_t)(f->certificate_ms / 1000);
     if (f->ca_key && tls_cert_renewable(&f->tls, err)) return err_wrap(err, "--tls-ca-key");
+    ret->webui_dir = f->webui_dir;
     ret->chaos = f->chaos;
     ret->run_dir = f->run_dir;
     ret->zk_path = f->zk_path;
@@ -173,6 +178,8 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
         {"history-keep", FLAG_TIME, &f.history_keep_ms, 0, 0, false, "TIME",
          "how long the archive keeps old entries of the log (7d); 0 deletes it"},
         {"history-mb", FLAG_U64, &f.history_mb, 16, 65536, false, "MB", "the most that the archive takes (4096)"},
+        {"webui-dir", FLAG_STRING, &f.webui_dir, 0, 0, false, "DIR",
+         "serve this folder at /, such as the page of Apache Mesos; our own is at /page/"},
         {"join", FLAG_BOOL, &f.join, 0, 0, false, "",
          "wait to be added to a cluster (conclave members add prints id and flags); --peers may name this master only"},
         {"open", FLAG_BOOL, &f.open, 0, 0, false, "",
@@ -195,6 +202,7 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
     };
     static char listen_peers[ADDRESS_TEXT_MAX];
     int rest = argc, rc = flags_parse(table, argc, argv, &rest, err);
+    if (rc == 0) flag_values_keep(table);
     if (rc == 0 && rest < argc) rc = err_set(err, ERR_INVALID, "%.60s: no operands are taken", argv[rest]);
     if (rc == 0) rc = config_make(&f, ret, listen_peers, sizeof listen_peers, err);
     if (rc == 0) rc = exposure_check(ret, err);
@@ -207,6 +215,8 @@ int master_main(int argc, char **argv) {
     struct err err = {0};
     int rc = master_config_read(argc, argv, &config, &level, &err);
     if (rc) return rc == FLAGS_HELP ? 0 : wrong_usage(&err);
+    if (config.webui_dir && webui_load(config.webui_dir, &config.webui, &err)) return wrong_usage(&err);
+    files_find_log();
     const char *data_dir = config.replica.data_dir;
     char who[32];
     (void)snprintf(who, sizeof who, "m%llu", (unsigned long long)config.replica.node_id);

@@ -131,3 +131,38 @@ void json_raw(struct json_writer *w, const void *text, size_t len) {
     value_begin(w);
     (void)buf_append(w->out, text, len);
 }
+
+void member_string(struct json_writer *w, const char *key, const char *value) {
+    json_key(w, key);
+    json_string(w, value);
+}
+
+void member_text(struct json_writer *w, const char *key, const struct buf *text) {
+    json_key(w, key);
+    json_string_len(w, text->len ? (const char *)text->data : "", text->len);
+}
+
+void member_u64(struct json_writer *w, const char *key, uint64_t value) {
+    json_key(w, key);
+    json_u64(w, value);
+}
+
+void member_bool(struct json_writer *w, const char *key, bool value) {
+    json_key(w, key);
+    json_bool(w, value);
+}
+
+void member_message(struct json_writer *w, const char *key, const ProtobufCMessage *message) {
+    json_key(w, key);
+    json_message(w, message, JSON_LISTS);
+}
+
+void member_array(struct json_writer *w, const char *key) {
+    json_key(w, key);
+    json_begin_array(w);
+}
+
+void member_object(struct json_writer *w, const char *key) {
+    json_key(w, key);
+    json_begin_object(w);
+}

@@ -54,6 +54,15 @@ void json_message(struct json_writer *w, const ProtobufCMessage *message, unsign
 /* `len` bytes that are one valid JSON value already. */
 void json_raw(struct json_writer *w, const void *text, size_t len);
 
+/* Each writes one member of an object. The caller ends an array or an object. */
+void member_string(struct json_writer *w, const char *key, const char *value);
+void member_text(struct json_writer *w, const char *key, const struct buf *text);
+void member_u64(struct json_writer *w, const char *key, uint64_t value);
+void member_bool(struct json_writer *w, const char *key, bool value);
+void member_message(struct json_writer *w, const char *key, const ProtobufCMessage *message);
+void member_array(struct json_writer *w, const char *key);
+void member_object(struct json_writer *w, const char *key);
+
 /* The pieces the writers share; each returns what buf_append says. */
 int json_append_string(struct buf *out, const char *text, size_t len); /* quoted; broken UTF-8 becomes U+FFFD */
 int json_append_double(struct buf *out, double v);                     /* finite; ERR_INVALID otherwise */

@@ -5,4 +5,7 @@
 /* What clients of Mesos' interfaces are told. Our own version stands beside it, as conclave_version. */
 #define MESOS_VERSION "1.11.0"
 
+/* What every agent can do, as names of mesos.v1.AgentInfo.Capability.Type. */
+#define MESOS_AGENT_CAPABILITIES "MULTI_ROLE", "HIERARCHICAL_ROLE", "AGENT_DRAINING"
+
 #endif

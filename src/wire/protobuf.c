@@ -250,6 +250,11 @@ int protobuf_parse(const ProtobufCMessageDescriptor *type, const uint8_t *data, 
     return 0;
 }
 
+void *protobuf_load(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t len, struct arena *arena) {
+    ProtobufCMessage *message = NULL;
+    return len && protobuf_parse(type, data, len, 0, arena, &message, NULL) == 0 ? message : NULL;
+}
+
 int protobuf_print(const ProtobufCMessage *message, struct buf *ret) {
     size_t len = protobuf_c_message_get_packed_size(message);
     if (len == 0) return ret->failed ? ERR_LIMIT : 0; /* a message of nothing but unset fields */

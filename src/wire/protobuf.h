@@ -31,6 +31,8 @@ int protobuf_check(const ProtobufCMessageDescriptor *type, const uint8_t *data, 
 /* Checks, then unpacks into the arena; the message lives as long as the arena. Adds ERR_LIMIT, ERR_NOMEM. */
 int protobuf_parse(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t len, unsigned flags,
                    struct arena *arena, ProtobufCMessage **ret, struct err *err);
+/* The same for bytes that were checked before they were kept. Returns the message, or NULL on any error. */
+void *protobuf_load(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t len, struct arena *arena);
 /* Appends the packed message; returns what buf_append says. */
 int protobuf_print(const ProtobufCMessage *message, struct buf *ret);
 /* True if the tree holds a field or an enum value that its schema does not know. Recursion is bounded as above. */

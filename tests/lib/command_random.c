@@ -46,6 +46,22 @@ static const struct agent *agent_drained(const struct state *state) {
     return agent;
 }
 
+/* A drain of the newest agent, with options that fit together. */
+static struct made random_drain(struct draw *draw, const struct state *state) {
+    Conclave__Log__Command command = CONCLAVE__LOG__COMMAND__INIT;
+    Conclave__Log__AgentDrain c = CONCLAVE__LOG__AGENT_DRAIN__INIT;
+    c.agent_id = (char *)"none";
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));)
+        if (!agent_given_up(a)) c.agent_id = a->id;
+    bool option = below(draw, 4) != 0;
+    c.has_within_ms = below(draw, 2) == 0;
+    c.has_keep_copies = c.keep_copies = option && !c.has_within_ms;
+    c.has_max_grace_ms = c.has_mark_gone = c.mark_gone = option && c.has_within_ms;
+    c.max_grace_ms = 500;
+    command.agent_drain = &c;
+    return make_packed(&command);
+}
+
 static const struct task *draw_task(struct draw *draw, const struct state *state) {
     const struct agent *away = below(draw, 4) == 0 ? agent_away(state) : NULL;
     if (away && agent_task_first(away)) return agent_task_first(away); /* its record stays as long as its tasks */
@@ -182,6 +198,7 @@ static struct made random_agent(struct draw *draw, const struct state *state) {
     case 0:
         return random_operator(draw, state, drained && below(draw, 2) ? drained->number : number);
     case 1:
+        return drained ? make_undrain(drained->number) : random_drain(draw, state);
     case 2:
     case 3:
     case 4:

@@ -539,10 +539,10 @@ static void the_newest_launch_of_a_task_is_found_among_live_and_kept(void **stat
     struct launch_key first = {"fw", "t", {5, 0, 0}}, second = {"fw", "t", {9, 0, 0}}, other = {"fw", "u", {99, 0, 0}};
     assert_non_null(task_table_add(t, &first, "p5"));
     assert_non_null(task_table_add(t, &other, "p99"));
-    assert_string_equal(task_table_latest_path(t, "fw", "t"), "p5");
+    assert_string_equal(task_table_path(t, "fw", "t", NULL), "p5");
     assert_int_equal(kept_add(t, &second, "p9", 1), 0);
-    assert_string_equal(task_table_latest_path(t, "fw", "t"), "p9");
-    assert_null(task_table_latest_path(t, "fw", "v"));
+    assert_string_equal(task_table_path(t, "fw", "t", NULL), "p9");
+    assert_null(task_table_path(t, "fw", "v", NULL));
     assert_non_null(task_table_find(t, &first));
     assert_null(task_table_find(t, &second));
     task_table_free(t);

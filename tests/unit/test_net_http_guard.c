@@ -33,7 +33,8 @@ static int judged(const struct asked *a) {
     if (a->origin) fields[n++] = (struct http_field){"origin", a->origin};
     if (a->type) fields[n++] = (struct http_field){"content-type", a->type};
     const char *body = a->body ? a->body : "";
-    const struct http_request r = {.method = a->method ? a->method : "GET",
+    const struct http_request r = {.query = "",
+                                   .method = a->method ? a->method : "GET",
                                    .path = "/conclave/v1/members",
                                    .fields = fields,
                                    .field_n = n,
@@ -153,7 +154,7 @@ static void origins_are_servers_of_the_cluster_and_named_hosts(void **state) {
     assert_judged(421, .host = "evil.example:5050", .origin = "http://evil.example:5050");
     const struct http_field twice[] = {{"Host", "m1"}, {"Origin", "http://m1"}, {"Origin", "http://evil.example"}};
     char why[HTTP_GUARD_WHY_BYTES];
-    const struct http_request r = {.method = "GET", .fields = twice, .field_n = 3};
+    const struct http_request r = {.query = "", .method = "GET", .fields = twice, .field_n = 3};
     assert_int_equal(http_guard_judge(&r, fill, NULL, why), 403);
 }
 
@@ -185,7 +186,7 @@ static void writes_say_json_or_protobuf(void **state) {
     assert_judged(0, .method = "HEAD", .host = "m1");
     const struct http_field twice[] = {{"Content-Type", "application/json"}, {"Content-Type", "text/plain"}};
     char why[HTTP_GUARD_WHY_BYTES];
-    const struct http_request r = {.method = "POST", .fields = twice, .field_n = 2};
+    const struct http_request r = {.query = "", .method = "POST", .fields = twice, .field_n = 2};
     assert_int_equal(http_guard_judge(&r, fill, NULL, why), 415);
 }
 

@@ -14,6 +14,8 @@
 #include "scheduler/api/event_streams.h"
 #include "scheduler/api/relay.h"
 #include "scheduler/api/routes.h"
+#include "scheduler/api/subscribers.h"
+#include "scheduler/api/webui.h"
 
 #define RETRIES_MAX 50 /* held requests that one turn of the loop serves */
 
@@ -42,6 +44,12 @@ struct api {
     void (*closed)(void *ctx);
     void *closed_ctx;
 };
+
+/* The files of --webui-dir belong to the route "/". */
+static const struct route *route_of(const struct api *api, const struct http_request *r) {
+    const struct route *route = route_find(r->path);
+    return !route && webui_has(api->lead->config->webui, r->path) ? route_find("/") : route;
+}
 
 enum gate { GATE_OPEN, GATE_REDIRECT, GATE_WAIT };
 
@@ -199,6 +207,7 @@ static void guard_fill(void *ctx, struct http_guard_ours *ret) {
     for (unsigned i = 0, n = members_view(lead, &status, views); i < n; i++)
         http_guard_add(&ret->servers, views[i].http);
     ret->any_host = arrival->authenticated;
+    ret->takes = route_takes;
     ret->port = lead->config->http_listen.port;
 }
 
@@ -215,7 +224,7 @@ static void request_refuse(struct api *api, const struct http_request *r, const 
 
 /* This is the one place where a request is let in. Returns its route, or NULL if it has been answered. */
 static const struct route *request_admit(struct api *api, const struct http_request *r) {
-    const struct route *route = route_find(r->path);
+    const struct route *route = route_of(api, r);
     struct refusal refusal;
     bool known = access_identify(api->parts, r, route && route_is_of_mesos(route), &refusal);
     if (!http_guard_admits(r, guard_fill, &(struct arrival){api->lead, *access_caller(r)->name != '\0'})) return NULL;
@@ -282,7 +291,7 @@ void api_retry_held(struct api *api, uint64_t now_ms) {
         }
         http_exchange_on_closed(r->exchange, NULL, NULL);
         held_forget(held);
-        if (!decided || request_serve(api, r, route_find(r->path))) reply_unavailable(r->exchange, "No leader elected");
+        if (!decided || request_serve(api, r, route_of(api, r))) reply_unavailable(r->exchange, "No leader elected");
     }
 }
 
@@ -318,6 +327,8 @@ int api_open(struct master_parts *parts, struct api **ret, struct err *err) {
     api->again.data = api;
     uv_unref((uv_handle_t *)&api->again);
     parts->event_streams = event_streams_new(parts, api->server);
+    parts->subscribers = subscribers_new(parts);
+    parts->files = (struct file_source){.loop = parts->loop, .log_dir = "/master"};
     *ret = api;
     return 0;
 }
@@ -343,6 +354,7 @@ static void on_server_closed(void *ctx) {
     struct api *api = ctx;
     answers_close(api->answers);
     event_streams_close(api->parts->event_streams);
+    subscribers_close(api->parts->subscribers);
     uv_close((uv_handle_t *)&api->again, on_timer_closed);
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "scheduler/api/access.h"
+#include "scheduler/api/webui.h"
 #include "scheduler/leader/agents.h"
 #include "scheduler/leader/offers.h"
 
@@ -53,7 +54,9 @@ static void index_text(struct call *call) {
 
 void api_index(struct call *call) {
     const char *accept = http_request_header(call->request, "Accept");
-    if (accept && strstr(accept, "text/html"))
+    if (webui_has(call->lead->config->webui, call->request->path))
+        webui_reply(call->lead->config->webui, call->request);
+    else if (accept && strstr(accept, "text/html"))
         api_page(call);
     else if (authorise(call, RIGHT_VIEW_OWN))
         index_text(call);

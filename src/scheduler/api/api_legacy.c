@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The read endpoints that tools scrape: /state, /state-summary, /slaves, /frameworks, /tasks, /version, /redirect. */
+ * The old addresses of Mesos' master, which its tools read. */
+#include "operator/process.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/handlers.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "scheduler/reader/legacy.h"
+#include "wire/legacy_json.h"
 
 #define TASKS_LIMIT_DEFAULT 100
 
@@ -16,15 +17,47 @@ static bool query_value(const struct call *call, const char *name, char *out, si
 }
 
 void api_version(struct call *call) {
-    struct buf body;
-    struct json_writer w;
-    buf_init(&body, 4096);
-    json_writer_init(&w, &body);
-    json_begin_object(&w);
-    legacy_version(&w);
-    json_end_object(&w);
-    call_reply_json(call, &body);
-    buf_done(&body);
+    process_reply_object(call->x, legacy_version);
+}
+
+void api_flags(struct call *call) {
+    process_reply_object(call->x, legacy_flags);
+}
+
+void api_unbuilt(struct call *call) {
+    operator_reply_unbuilt(call->x, call->request->path);
+}
+
+static void no_windows_write(struct json_writer *w) {
+    legacy_empty_array(w, "windows");
+}
+
+/* Maintenance cannot be scheduled. The page of Mesos reads the schedule, and takes an error for a lost master. */
+void api_maintenance_schedule(struct call *call) {
+    if (!strcmp(call->request->method, "GET"))
+        process_reply_object(call->x, no_windows_write);
+    else
+        api_unbuilt(call);
+}
+
+void api_files_read(struct call *call) {
+    files_read(&call->parts->files, call->request);
+}
+
+void api_files_browse(struct call *call) {
+    files_browse(&call->parts->files, call->request);
+}
+
+void api_files_download(struct call *call) {
+    files_download(&call->parts->files, call->request);
+}
+
+static void real_paths_write(struct json_writer *w) {
+    legacy_log(w, "/master/log");
+}
+
+void api_files_debug(struct call *call) {
+    process_reply_object(call->x, real_paths_write);
 }
 
 void api_redirect(struct call *call) {
@@ -61,6 +94,10 @@ void api_slaves(struct call *call) {
 
 void api_frameworks(struct call *call) {
     state_answer(call, QUESTION_FRAMEWORKS);
+}
+
+void api_roles(struct call *call) {
+    call_answer(call, &(struct question){.kind = QUESTION_ROLES});
 }
 
 void api_tasks(struct call *call) {

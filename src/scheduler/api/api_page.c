@@ -20,6 +20,7 @@ static const struct page_file {
     const char *path, *type, *text;
 } files[] = {
     {"/", "text/html; charset=utf-8", page_html},
+    {"/page/", "text/html; charset=utf-8", page_html}, /* also when --webui-dir has taken "/" */
     {"/page/main.js", "text/javascript; charset=utf-8", page_script},
     {"/page/style.css", "text/css; charset=utf-8", page_style},
     {"/page/icon.svg", "image/svg+xml", page_icon},

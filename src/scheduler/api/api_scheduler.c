@@ -636,7 +636,7 @@ static const struct framework *call_framework(struct call *call, const Mesos__V1
 static void scheduler_parsed(struct call *call, Mesos__V1__Scheduler__Call *c, struct arena *arena) {
     if (c->type == CALL(SUBSCRIBE)) {
         enum encoding answer;
-        if (!call_accepts(call->request, &answer))
+        if (!http_accepts(call->request, &answer))
             call_reply_text(call, 406, "Expecting 'Accept' to allow application/json or application/x-protobuf");
         else if (http_request_header(call->request, "Mesos-Stream-Id"))
             call_reply_text(call, 400, "Subscribe calls should not include the 'Mesos-Stream-Id' header");
@@ -645,6 +645,7 @@ static void scheduler_parsed(struct call *call, Mesos__V1__Scheduler__Call *c, s
         return;
     }
     const struct framework *f = call_framework(call, c);
+    if (f && (unsigned)c->type < TALLIED_CALLS) call->parts->tallies.calls[c->type]++;
     if (f) call_dispatch(call, c, f, arena);
 }
 

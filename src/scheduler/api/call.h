@@ -7,7 +7,9 @@
 
 #include "base/queue.h"
 #include "net/http.h"
+#include "net/http_accept.h"
 #include "net/net.h"
+#include "operator/files.h"
 #include "scheduler/events/ring.h"
 #include "scheduler/leader/agents.h"
 #include "scheduler/leader/applied.h"
@@ -35,6 +37,13 @@ struct large_calls {
     unsigned active;
 };
 
+#define TALLIED_CALLS 32
+
+struct tallies { /* what this process has seen while it led */
+    uint64_t events[EVENT_TYPE_COUNT];
+    uint64_t calls[TALLIED_CALLS]; /* of subscribed frameworks, by mesos.v1.scheduler.Call.Type */
+};
+
 /* The parts of a master. master.c owns them, and they outlive the API. */
 struct master_parts {
     uv_loop_t *loop;
@@ -57,6 +66,9 @@ struct master_parts {
     struct archiver archiver;
     struct event_ring events;
     struct event_streams *event_streams; /* of the API, which sets it */
+    struct subscribers *subscribers;     /* likewise */
+    struct file_source files;            /* likewise: its own log */
+    struct tallies tallies;
     struct freshness freshness;
     uint64_t requests_refused; /* with 401 or 403, before their handler */
     struct series *series;     /* NULL once the master closes */
@@ -104,8 +116,6 @@ bool call_query_text(const struct call *call, const char *name, char *ret, size_
 bool call_query_choice(const struct call *call, const char *name, const char *choices, unsigned *ret);
 /* The same for what lists have in common: search, offset and limit. */
 bool call_query_page(const struct call *call, struct question *ret);
-/* Content types of the request's Accept headers: JSON first when acceptable, then protobuf; false: neither. */
-bool call_accepts(const struct http_request *request, enum encoding *ret);
 
 /* These need no call, because they may come later: */
 

@@ -14,6 +14,17 @@ void api_frameworks(struct call *call);
 void api_tasks(struct call *call);
 void api_version(struct call *call);
 void api_redirect(struct call *call);
+void api_roles(struct call *call);
+void api_flags(struct call *call);
+void api_files_read(struct call *call);
+void api_files_browse(struct call *call);
+void api_files_download(struct call *call);
+void api_files_debug(struct call *call);
+void api_maintenance_schedule(struct call *call);
+void api_unbuilt(struct call *call);
+
+void api_operator(struct call *call); /* api_operator.c */
+void api_teardown(struct call *call);
 
 void api_page(struct call *call);  /* api_page.c */
 void api_index(struct call *call); /* api_index.c */

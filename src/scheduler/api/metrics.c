@@ -3,10 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/process_usage.h"
 #include "scheduler/api/alarms.h"
 #include "scheduler/api/handlers.h"
-#include "wire/json_write.h"
+#include "scheduler/api/metrics.h"
+#include "scheduler/api/subscribers.h"
+#include "scheduler/state/drain.h"
 #include "wire/prometheus.h"
 #include "wire/resources_use.h"
 
@@ -14,7 +17,7 @@
 
 struct metrics { /* one of the two is NULL */
     struct buf *text;
-    struct json_writer *keys;
+    struct figures *keys;
 };
 
 /* `prometheus`, `type` and `help` are as in prometheus.h. `mesos` is the key in the snapshot. A name that is NULL is
@@ -22,9 +25,7 @@ struct metrics { /* one of the two is NULL */
 static void put(const struct metrics *m, const char *prometheus, const char *mesos, const char *type, const char *help,
                 double value) {
     if (m->text && prometheus) prometheus_put(m->text, prometheus, type, help, value);
-    if (!m->keys || !mesos) return;
-    json_key(m->keys, mesos);
-    json_double(m->keys, value);
+    if (m->keys && mesos) figure_put(m->keys, mesos, value);
 }
 
 static void put_latency(const struct metrics *m, const char *name, const char *help, const struct latency *latency) {
@@ -77,17 +78,14 @@ static void metrics_loop(void *ctx, const char *name, uint64_t value) {
 }
 
 static void metrics_clients(const struct metrics *m, const struct master_parts *parts, const struct state_counts *c) {
-    put(m, "conclave_agents{status=\"active\"}", "master/slaves_active", "gauge", "agents by status", c->agents_active);
+    put(m, "conclave_agents{status=\"active\"}", NULL, "gauge", "agents by status", c->agents_active);
     put(m, "conclave_agents{status=\"unreachable\"}", "master/slaves_unreachable", NULL, NULL, c->agents_unreachable);
     put(m, "conclave_agents{status=\"gone\"}", NULL, NULL, NULL, c->agents_gone);
     put(m, "conclave_agents_connected", "master/slaves_connected", "gauge", "agents with a welcomed link",
         agents_here_count(parts->agents));
-    put(m, "conclave_frameworks{status=\"connected\"}", "master/frameworks_active", "gauge", "frameworks by status",
-        c->frameworks_connected);
-    put(m, "conclave_frameworks{status=\"disconnected\"}", "master/frameworks_disconnected", NULL, NULL,
-        c->frameworks_disconnected);
-    put(m, "conclave_streams", "master/frameworks_connected", "gauge", "live event streams",
-        sessions_count(parts->sessions));
+    put(m, "conclave_frameworks{status=\"connected\"}", NULL, "gauge", "frameworks by status", c->frameworks_connected);
+    put(m, "conclave_frameworks{status=\"disconnected\"}", NULL, NULL, NULL, c->frameworks_disconnected);
+    put(m, "conclave_streams", NULL, "gauge", "live event streams", sessions_count(parts->sessions));
     put(m, "conclave_events_sent_total", NULL, "counter", "events written to streams",
         (double)sessions_events_sent(parts->sessions));
     put(m, "conclave_offers", "master/outstanding_offers", "gauge", "outstanding offers",
@@ -103,8 +101,10 @@ static void metrics_tasks(const struct metrics *m, const struct state_counts *c)
                 {TASK_RUNNING, "running"},
                 {TASK_KILLING, "killing"},
                 {TASK_UNREACHABLE, "unreachable"}},
-      ended[] = {{TASK_FINISHED, "finished"}, {TASK_FAILED, "failed"},   {TASK_KILLED, "killed"}, {TASK_LOST, "lost"},
-                 {TASK_ERROR, "error"},       {TASK_DROPPED, "dropped"}, {TASK_GONE, "gone"}};
+      ended[] = {{TASK_FINISHED, "finished"}, {TASK_FAILED, "failed"},
+                 {TASK_KILLED, "killed"},     {TASK_LOST, "lost"},
+                 {TASK_ERROR, "error"},       {TASK_DROPPED, "dropped"},
+                 {TASK_GONE, "gone"},         {TASK_GONE_BY_OPERATOR, "gone_by_operator"}};
     char name[NAME_BYTES], key[NAME_BYTES];
     put(m, "conclave_state_bytes", NULL, "gauge", "size of the state, which state_bytes bounds", (double)c->bytes);
     put(m, "conclave_tasks_live", NULL, "gauge", "tasks not completed", (double)c->tasks_live);
@@ -120,9 +120,8 @@ static void metrics_tasks(const struct metrics *m, const struct state_counts *c)
     }
 }
 
-/* Prometheus wants bytes, the keys of Mesos are in MB. `key` is "total" or "used". */
-static void metrics_sum(const struct metrics *m, const char *metric, const char *key, const char *help,
-                        const struct resources *sum) {
+/* Prometheus wants bytes where Mesos has MB. */
+static void metrics_sum(const struct metrics *m, const char *metric, const char *help, const struct resources *sum) {
     char text[NAME_BYTES];
     const char *name;
     int64_t milli;
@@ -130,24 +129,16 @@ static void metrics_sum(const struct metrics *m, const char *metric, const char 
         double whole = (double)milli / 1000;
         (void)snprintf(text, sizeof text, "%s{name=\"%s\"}", metric, name);
         put(m, text, NULL, i ? NULL : "gauge", help, whole * (double)resources_base_units(name));
-        (void)snprintf(text, sizeof text, "master/%s_%s", name, key);
-        put(m, NULL, text, NULL, NULL, whole);
     }
 }
 
 static void metrics_resources(const struct metrics *m, struct master_parts *parts) {
     struct capacity *c = &parts->capacity;
-    const char *name;
-    int64_t whole;
     capacity_refresh(c, parts->lead->state, CAPACITY_PIECE);
     if (!c->known) return;
-    metrics_sum(m, "conclave_resources_capacity", "total", "what active agents have; mem and disk in bytes", &c->total);
-    metrics_sum(m, "conclave_resources_used", "used", "what tasks have of it", &c->used);
-    for (uint32_t i = 0; (name = resources_figure(&c->total, i, &whole)) != NULL; i++) {
-        char key[NAME_BYTES];
-        (void)snprintf(key, sizeof key, "master/%s_percent", name);
-        put(m, NULL, key, NULL, NULL, whole > 0 ? (double)resources_amount(&c->used, name) / (double)whole : 0);
-    }
+    metrics_sum(m, "conclave_resources_capacity", "what active agents have; mem and disk in bytes", &c->total);
+    metrics_sum(m, "conclave_resources_used", "what tasks have of it", &c->used);
+    if (m->keys) figures_put_resources(m->keys, "master", &c->total, &c->used);
 }
 
 static void metrics_tls(const struct metrics *m, const struct master_parts *parts) {
@@ -225,14 +216,89 @@ void api_metrics(struct call *call) {
     buf_done(&body);
 }
 
+/* ---- keys that only Mesos has ---- */
+
+/* Only the leader knows who is connected. */
+static void figures_connections(struct figures *f, const struct master_parts *parts) {
+    const struct state *state = parts->lead->state;
+    struct state_counts c;
+    uint32_t here = 0, active = 0, connected = sessions_count(parts->sessions), known = 0;
+    state_counts(state, &c);
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
+        if (a->status != AGENT_ACTIVE || !agents_here(parts->agents, a->number)) continue;
+        here++;
+        active += !agent_drains(a) && agents_offerable(parts->agents, a->number);
+    }
+    for (const struct framework *one = NULL; (one = state_framework_next(state, one ? one->number : 0));) {
+        known += one->status != FRAMEWORK_REMOVED;
+        connected += one->status == FRAMEWORK_INNER;
+    }
+    figure_put(f, "master/slaves_active", active);
+    figure_put(f, "master/slaves_inactive", c.agents_active - active);
+    figure_put(f, "master/slaves_disconnected", c.agents_active - here);
+    figure_put(f, "master/frameworks_active", connected);
+    figure_put(f, "master/frameworks_connected", connected);
+    figure_put(f, "master/frameworks_inactive", known > connected ? known - connected : 0);
+    figure_put(f, "master/frameworks_disconnected", known > connected ? known - connected : 0);
+}
+
+#define CALLS(name) (double)t->calls[MESOS__V1__SCHEDULER__CALL__TYPE__##name]
+
+static void figures_tallies(struct figures *f, const struct tallies *t) {
+    figure_put(f, "master/messages_launch_tasks", CALLS(ACCEPT));
+    figure_put(f, "master/messages_decline_offers", CALLS(DECLINE));
+    figure_put(f, "master/messages_kill_task", CALLS(KILL));
+    figure_put(f, "master/messages_reconcile_tasks", CALLS(RECONCILE));
+    figure_put(f, "master/messages_resource_request", CALLS(REQUEST));
+    figure_put(f, "master/messages_revive_offers", CALLS(REVIVE));
+    figure_put(f, "master/messages_suppress_offers", CALLS(SUPPRESS));
+    figure_put(f, "master/messages_status_update_acknowledgement", CALLS(ACKNOWLEDGE));
+    figure_put(f, "master/messages_unregister_framework", CALLS(TEARDOWN));
+    figure_put(f, "master/messages_framework_to_executor", CALLS(MESSAGE));
+    figure_put(f, "master/slave_registrations", (double)t->events[EVENT_agent_registered]);
+    figure_put(f, "master/slave_reregistrations", (double)t->events[EVENT_agent_returned]);
+    figure_put(f, "master/slave_unreachable_completed", (double)t->events[EVENT_agent_unreachable]);
+    figure_put(f, "master/slave_removals", (double)(t->events[EVENT_agent_unreachable] + t->events[EVENT_agent_gone]));
+}
+
+/* The replicated log does the work of Mesos' registrar. */
+static void figures_registrar(struct figures *f, const struct master_parts *parts) {
+    static const struct {
+        const char *key;
+        unsigned per_mille;
+    } shares[] = {{"registrar/state_store_ms/p50", 500},
+                  {"registrar/state_store_ms/p90", 900},
+                  {"registrar/state_store_ms/p95", 950},
+                  {"registrar/state_store_ms/p99", 990},
+                  {"registrar/state_store_ms/p999", 999}};
+    struct replica_status r;
+    struct replica_latencies l;
+    struct state_counts c;
+    struct member_view members[REPLICA_MEMBERS_MAX];
+    replica_status(parts->lead->replica, &r);
+    replica_latencies(parts->lead->replica, &l);
+    state_counts(parts->lead->state, &c);
+    figure_put(f, "registrar/log/recovered", parts->applied.entry != 0);
+    figure_put(f, "registrar/log/ensemble_size", members_view(parts->lead, &r, members));
+    figure_put(f, "registrar/queued_operations", (double)r.pending_commands);
+    figure_put(f, "registrar/registry_size_bytes", (double)c.bytes);
+    if (l.commit->n == 0) return;
+    figure_put(f, "registrar/state_store_ms/count", (double)l.commit->n);
+    figure_put(f, "registrar/state_store_ms/max", (double)l.commit->max_us / 1000);
+    for (size_t i = 0; i < sizeof shares / sizeof *shares; i++)
+        figure_put(f, shares[i].key, (double)latency_at(l.commit, shares[i].per_mille) / 1000);
+}
+
+void master_figures(struct figures *f, const void *call) {
+    const struct master_parts *parts = ((const struct call *)call)->parts;
+    metrics_write(&(struct metrics){.keys = f}, call);
+    figure_put(f, "master/uptime_secs", ((double)clock_wall_ms() - (double)parts->started_wall_ms) / 1000);
+    figure_put(f, "master/operator_event_stream_subscribers", subscribers_count(parts->subscribers));
+    if (parts->lead->current) figures_connections(f, parts);
+    figures_tallies(f, &parts->tallies);
+    figures_registrar(f, parts);
+}
+
 void api_metrics_snapshot(struct call *call) {
-    struct buf body;
-    struct json_writer w;
-    buf_init(&body, 1u << 20);
-    json_writer_init(&w, &body);
-    json_begin_object(&w);
-    metrics_write(&(struct metrics){.keys = &w}, call);
-    json_end_object(&w);
-    call_reply_json(call, &body);
-    buf_done(&body);
+    figures_reply(call->x, master_figures, call);
 }

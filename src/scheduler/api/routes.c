@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "operator/routes.h"
 #include "scheduler/api/handlers.h"
 
 /* Without the leading process name: "/master/state" and "/state" are one route. A row without its rights does not
@@ -25,6 +26,27 @@ static const struct route routes[] = {
     {"/slaves", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_slaves},
     {"/frameworks", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_frameworks},
     {"/tasks", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_tasks},
+
+    {"/api/v1", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_operator}, /* each call has a right of its own */
+    {"/teardown", ROUTE_LEADER | ROUTE_FORM, RIGHT_OPERATE, RIGHT_OPERATE, api_teardown},
+    {"/roles", ROUTE_LEADER, RIGHT_VIEW, RIGHT_NONE, api_roles},
+    {"/flags", 0, RIGHT_VIEW, RIGHT_NONE, api_flags},
+    {"/files/read", 0, RIGHT_ADMIN, RIGHT_NONE, api_files_read},
+    {"/files/browse", 0, RIGHT_ADMIN, RIGHT_NONE, api_files_browse},
+    {"/files/download", 0, RIGHT_ADMIN, RIGHT_NONE, api_files_download},
+    {"/files/debug", 0, RIGHT_ADMIN, RIGHT_NONE, api_files_debug},
+    {"/maintenance/schedule", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_maintenance_schedule},
+    {"/maintenance/status", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
+    {"/machine", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
+    {"/weights", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
+    {"/quota", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
+    {"/reserve", ROUTE_LEADER | ROUTE_FORM, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
+    {"/unreserve", ROUTE_LEADER | ROUTE_FORM, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
+    {"/create-volumes", ROUTE_LEADER | ROUTE_FORM, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
+    {"/destroy-volumes", ROUTE_LEADER | ROUTE_FORM, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
+    {"/system/stats", 0, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
+    {"/logging/toggle", 0, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
+    {"/help", 0, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
 
     {"/conclave/v1/status", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_status},
     {"/conclave/v1/agents", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_agents},
@@ -59,21 +81,19 @@ const struct route *route_nth(size_t i) {
     return i < sizeof routes / sizeof routes[0] ? &routes[i] : NULL;
 }
 
-/* Trailing slashes do not count, and "/state.json" is "/state". */
 const struct route *route_find(const char *path) {
     if (!strncmp(path, "/master/", 8)) path += 7;
-    size_t len = strlen(path);
-    while (len > 1 && path[len - 1] == '/')
-        len--;
     const struct route *best = NULL;
     for (size_t i = 0; i < sizeof routes / sizeof routes[0]; i++) {
-        size_t n = strlen(routes[i].path);
-        if (len < n || memcmp(path, routes[i].path, n) || (len > n && path[n] != '/' && path[n] != '.')) continue;
-        if (path[n] == '.' && strncmp(path + n, ".json", 5)) continue;
-        if (routes[i].flags & ROUTE_EXACT && len != n) continue;
-        if (!best || n > strlen(best->path)) best = &routes[i];
+        if (!route_matches(routes[i].path, path, routes[i].flags & ROUTE_EXACT)) continue;
+        if (!best || strlen(routes[i].path) > strlen(best->path)) best = &routes[i];
     }
     return best;
+}
+
+bool route_takes(const char *path, const char *type) {
+    const struct route *route = route_find(path);
+    return route && (route->flags & ROUTE_FORM) && http_type_is(type, "application/x-www-form-urlencoded");
 }
 
 bool route_changes(const struct route *route, const char *method) {

@@ -7,6 +7,7 @@
 
 enum route_flags {
     ROUTE_LEADER = 1, /* only the leader answers: 307 or 503 elsewhere */
+    ROUTE_FORM = 64,  /* its body may be a form */
     ROUTE_EXACT = 2,  /* deeper paths are not found */
     ROUTE_EARLY = 64, /* it is answered before this master can check anybody */
     ROUTE_ANY = 4 /* any master reads from its own state once it has caught up, and forwards changes to the leader */
@@ -22,6 +23,8 @@ struct route {
 
 /* The longest route that is a prefix of the path by whole components, or NULL. */
 const struct route *route_find(const char *path);
+/* Whether the path takes a body of this type, which is neither JSON nor protobuf. */
+bool route_takes(const char *path, const char *type);
 /* Whether a request of this method may change something. */
 bool route_changes(const struct route *route, const char *method);
 /* The right that a request of this method needs. */

@@ -45,6 +45,9 @@ static bool absence_look(struct agents *a, const struct agent *agent, uint64_t n
     if (soft->proposing) return false;
     if (agent_evict_due(agent, leader_cluster_ms(a->lead))) {
         absence_propose(a, agent->number, COMMAND(agent_evict, .agent = agent->number, .evict_ms = agent->evict_ms));
+    } else if (agent_gone_due(agent)) {
+        absence_propose(a, agent->number,
+                        COMMAND(agent_gone, .agent_id = agent->id, .has_drained = 1, .drained = agent->drained));
     } else if (agent->status == AGENT_ACTIVE) {
         if (soft->here || now_ms < since + state_config(a->lead->state)->agent_timeout_ms) return false;
         absence_propose(a, agent->number, COMMAND(agent_unreachable, .agent = agent->number, .since = agent->since));

@@ -8,6 +8,8 @@
 #include "scheduler/state/obligations.h"
 #include "wire/protobuf.h"
 
+#define FRAMEWORK_INFO_SENT_MAX 4096 /* bytes; every launch carries it */
+
 int agents_send(struct agents *a, struct link *link, enum link_lane lane, uint16_t type,
                 const ProtobufCMessage *message) {
     buf_clear(&a->out);
@@ -94,6 +96,10 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launched.info.data = info.data;
     launched.info.len = info.len;
     launch.user = f->user;
+    launch.role = state_role(a->lead->state, task_role(task))->name;
+    launch.framework_name = f->name;
+    launch.has_framework_info = f->info.len > 0 && f->info.len <= FRAMEWORK_INFO_SENT_MAX;
+    launch.framework_info = (ProtobufCBinaryData){.len = f->info.len, .data = f->info.data};
     (void)agents_send(a, l->link, LINK_BULK, FRAME(LAUNCH), &launch.base);
     conclave__log__resources__free_unpacked(resources, NULL);
 }
@@ -109,6 +115,9 @@ void agents_kill_on(struct agents *a, struct agent_link *l, const char *framewor
     kill.task_id = (char *)task_id;
     kill.has_grace_ms = grace_ms != STATE_GRACE_DEFAULT;
     kill.grace_ms = grace_ms;
+    const struct agent *agent = state_agent(a->lead->state, l->agent);
+    kill.has_max_grace_ms = agent && agent->has_max_grace;
+    kill.max_grace_ms = agent ? agent->max_grace_ms : 0;
     (void)agents_send(a, l->link, LINK_BULK, FRAME(KILL), &kill.base);
 }
 

@@ -171,17 +171,16 @@ static void event_attributes(const struct agent *agent, Mesos__V1__Offer *ret, s
 /* executor_ids stays empty: it names executors that a framework brought and can put further tasks under. A command
  * task's executor belongs to its agent, as in Mesos. Listing those would make an offer's cost grow with the agent's
  * tasks. */
-Mesos__V1__Offer *event_offer(const struct leader *lead, const struct offer *offer, struct arena *arena) {
-    const struct agent *agent = state_agent(lead->state, offer->agent);
-    const struct framework *framework = state_framework(lead->state, offer->framework);
+Mesos__V1__Offer *event_offer_of(const struct state *state, const char *master, const struct offer *offer,
+                                 struct arena *arena) {
+    const struct agent *agent = state_agent(state, offer->agent);
+    const struct framework *framework = state_framework(state, offer->framework);
     if (!agent || !framework) return NULL;
     Mesos__V1__Offer *o = ARENA_MESSAGE(arena, Mesos__V1__Offer, MESOS__V1__OFFER__INIT);
     Mesos__V1__OfferID *id = ARENA_MESSAGE(arena, Mesos__V1__OfferID, MESOS__V1__OFFER_ID__INIT);
     char *text = arena_alloc(arena, 128), *host = arena_alloc(arena, 256);
     if (!o || !id || !text || !host) return NULL;
     uint16_t port = address_split(agent->http, host);
-    char master[96];
-    leader_master_id(lead, master, sizeof master);
     (void)snprintf(text, 128, "%s-O%" PRIu64, master, offer->number);
     id->value = text;
     o->id = id;
@@ -196,4 +195,10 @@ Mesos__V1__Offer *event_offer(const struct leader *lead, const struct offer *off
     if (multi_role && !(o->allocation_info = event_allocation(role, arena))) return NULL;
     event_attributes(agent, o, arena);
     return o->framework_id && o->agent_id && o->url ? o : NULL;
+}
+
+Mesos__V1__Offer *event_offer(const struct leader *lead, const struct offer *offer, struct arena *arena) {
+    char master[96];
+    leader_master_id(lead, master, sizeof master);
+    return event_offer_of(lead->state, master, offer, arena);
 }

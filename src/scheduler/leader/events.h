@@ -23,6 +23,9 @@ Mesos__V1__TaskStatus *event_status_generated(const char *task_id, const char *a
 /* Describes the leader. Any master may ask while leader_known. */
 Mesos__V1__MasterInfo *event_master_info(const struct leader *lead, struct arena *arena);
 Mesos__V1__Offer *event_offer(const struct leader *lead, const struct offer *offer, struct arena *arena);
+/* The same from any copy of the state. `master` is the text of leader_master_id. */
+Mesos__V1__Offer *event_offer_of(const struct state *state, const char *master, const struct offer *offer,
+                                 struct arena *arena);
 /* {"value": text} messages. */
 Mesos__V1__TaskID *event_task_id(const char *value, struct arena *arena);
 Mesos__V1__AgentID *event_agent_id(const char *value, struct arena *arena);

@@ -29,6 +29,8 @@ struct master_config { /* of the process, for its life */
     char http_advertise[REPLICA_ADDRESS_MAX]; /* HOST:PORT that clients use */
     char link_advertise[REPLICA_ADDRESS_MAX];
     char hostname[256];
+    const char *webui_dir;     /* NULL: none */
+    struct webui *webui;       /* its files: api/webui.h */
     struct tls_files tls;      /* none: links without TLS */
     const char *ca_key;        /* path; NULL: the operator renews certificates (issuer.h) */
     int64_t certificate_s;     /* lifetime of the certificates that this master signs */

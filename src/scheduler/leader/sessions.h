@@ -23,6 +23,7 @@
 #include "net/http.h"
 #include "scheduler/allocator/offer_book.h"
 #include "scheduler/leader/leader.h"
+#include "wire/encoding.h"
 
 #define SESSIONS_HEARTBEAT_MS  5000
 #define SESSIONS_BURST_MS      50
@@ -31,7 +32,6 @@
 #define SESSIONS_STALLED_MS    15000
 #define SESSIONS_NOTES_MAX     (64u << 20) /* bytes of notes of all streams together */
 
-enum encoding { ENCODING_JSON, ENCODING_PROTOBUF };
 const char *encoding_content_type(enum encoding encoding);
 
 struct sessions; /* opaque */

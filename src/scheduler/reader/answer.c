@@ -10,16 +10,13 @@
 #include "scheduler/leader/events.h"
 #include "scheduler/reader/legacy.h"
 #include "scheduler/reader/machines.h"
+#include "scheduler/reader/operator_rows.h"
+#include "scheduler/reader/role_rows.h"
 #include "scheduler/reader/rows.h"
 #include "scheduler/reader/discovery.h"
 #include "scheduler/reader/service_rows.h"
+#include "scheduler/reader/summary.h"
 #include "wire/prometheus.h"
-
-static void member_empty_list(struct json_writer *w, const char *key) {
-    json_key(w, key);
-    json_begin_array(w);
-    json_end_array(w);
-}
 
 static void write_slaves(struct json_writer *w, const struct question *q, const struct view *view) {
     json_key(w, "slaves");
@@ -27,26 +24,26 @@ static void write_slaves(struct json_writer *w, const struct question *q, const 
     for (const struct agent *a = NULL; view_goes_on(view, w) && (a = state_agent_next(view->state, a ? a->number : 0));)
         if (!agent_given_up(a) && (!q->by_agent || !strcmp(q->agent, a->id))) legacy_slave(w, view, a);
     json_end_array(w);
-    member_empty_list(w, "recovered_slaves");
+    legacy_empty_array(w, "recovered_slaves");
 }
 
-static void write_framework_list(struct json_writer *w, const struct question *q, const struct view *view, bool removed,
-                                 bool full) {
+static void write_framework_list(struct json_writer *w, const struct question *q, const struct view *view,
+                                 bool removed) {
     json_begin_array(w);
     for (const struct framework *f = NULL;
          view_goes_on(view, w) && (f = state_framework_next(view->state, f ? f->number : 0));)
         if ((f->status == FRAMEWORK_REMOVED) == removed && (!q->by_framework || !strcmp(q->framework, f->id)) &&
             caller_sees_framework(view->caller, f))
-            legacy_framework(w, view, f, full);
+            legacy_framework(w, view, f);
     json_end_array(w);
 }
 
 static void write_frameworks(struct json_writer *w, const struct question *q, const struct view *view) {
     json_key(w, "frameworks");
-    write_framework_list(w, q, view, false, true);
+    write_framework_list(w, q, view, false);
     json_key(w, "completed_frameworks");
-    write_framework_list(w, q, view, true, true);
-    member_empty_list(w, "unregistered_frameworks");
+    write_framework_list(w, q, view, true);
+    legacy_empty_array(w, "unregistered_frameworks");
 }
 
 static void write_tasks(struct json_writer *w, const struct question *q, const struct view *view) {
@@ -56,7 +53,7 @@ static void write_tasks(struct json_writer *w, const struct question *q, const s
     json_key(w, "tasks");
     json_begin_array(w);
     for (size_t i = q->offset; numbers && i < n && i - q->offset < q->limit && view_goes_on(view, w); i++)
-        legacy_task(w, view, state_task(view->state, numbers[q->ascending ? i : n - 1 - i]));
+        legacy_task_record(w, view, state_task(view->state, numbers[q->ascending ? i : n - 1 - i]));
     json_end_array(w);
     free(numbers);
 }
@@ -78,7 +75,10 @@ static void write_leader(struct json_writer *w, const struct soft *soft) {
 static void write_state(struct json_writer *w, const struct question *q, const struct view *view) {
     struct state_counts counts;
     char pid[REPLICA_ADDRESS_MAX + 16];
+    uint32_t active = 0;
     state_counts(view->state, &counts);
+    for (const struct agent *a = NULL; (a = state_agent_next(view->state, a ? a->number : 0));)
+        active += view_agent_active(view, a);
     (void)snprintf(pid, sizeof pid, "master@%s", view->soft->http);
     legacy_version(w);
     legacy_seconds(w, "start_time", view->soft->started_wall_ms);
@@ -87,29 +87,22 @@ static void write_state(struct json_writer *w, const struct question *q, const s
     member_string(w, "pid", pid);
     member_string(w, "hostname", view->soft->hostname);
     member_string(w, "cluster", state_cluster_name(view->state));
-    member_u64(w, "activated_slaves", counts.agents_active);
-    member_u64(w, "deactivated_slaves", 0);
+    member_u64(w, "activated_slaves", active);
+    member_u64(w, "deactivated_slaves", counts.agents_active - active);
     member_u64(w, "unreachable_slaves", counts.agents_unreachable);
-    member_empty_list(w, "capabilities");
+    member_array(w, "capabilities");
+    json_string(w, "AGENT_DRAINING");
+    json_end_array(w);
     write_leader(w, view->soft);
-    json_key(w, "flags");
-    json_begin_object(w);
-    json_end_object(w);
+    if (caller_may(view->caller, RIGHT_VIEW)) {
+        legacy_log(w, "external_log_file");
+        legacy_flags(w);
+    } else {
+        legacy_empty_object(w, "flags");
+    }
     write_slaves(w, q, view);
     write_frameworks(w, q, view);
-    member_empty_list(w, "orphan_tasks");
-}
-
-static void write_summary(struct json_writer *w, const struct question *q, const struct view *view) {
-    member_string(w, "hostname", view->soft->hostname);
-    member_string(w, "cluster", state_cluster_name(view->state));
-    write_slaves(w, q, view);
-    json_key(w, "frameworks");
-    write_framework_list(w, q, view, false, false);
-    json_key(w, "task_counts");
-    json_begin_object(w);
-    legacy_counts(w, view->state);
-    json_end_object(w);
+    legacy_empty_array(w, "orphan_tasks");
 }
 
 /* By enum question_kind. */
@@ -119,9 +112,10 @@ static const struct {
     const char *type; /* of an answer that `write` makes as a whole; NULL: it writes the members of a JSON object */
 } answers[] = {
     [QUESTION_STATE] = {write_state, SOFT_AGENTS | SOFT_FRAMEWORKS, NULL},
-    [QUESTION_SUMMARY] = {write_summary, SOFT_AGENTS | SOFT_FRAMEWORKS, NULL},
+    [QUESTION_SUMMARY] = {summary_write, SOFT_AGENTS | SOFT_FRAMEWORKS, NULL},
     [QUESTION_SLAVES] = {write_slaves, SOFT_AGENTS, NULL},
     [QUESTION_FRAMEWORKS] = {write_frameworks, SOFT_FRAMEWORKS, NULL},
+    [QUESTION_ROLES] = {roles_write, SOFT_FRAMEWORKS, NULL},
     [QUESTION_TASKS] = {write_tasks, 0, NULL},
     [QUESTION_AGENT_ROWS] = {rows_agents, SOFT_AGENTS, NULL},
     [QUESTION_TASK_ROWS] = {rows_tasks, 0, NULL},
@@ -142,15 +136,19 @@ unsigned answer_parts(const struct question *q) {
 }
 
 const char *answer_type(const struct question *q) {
-    return answers[q->kind].type ? answers[q->kind].type : "application/json";
+    return answers[q->kind].type ? answers[q->kind].type : encoding_type(q->encoding);
 }
 
 void answer_write(const struct question *q, const struct view *view, struct buf *ret) {
     struct json_writer w;
-    json_writer_init(&w, ret);
-    if (!answers[q->kind].type) json_begin_object(&w);
     struct view own = *view;
     own.caller = question_caller(q);
+    if (q->form != FORM_ADDRESS) {
+        operator_answer_write(q, &own, ret);
+        return;
+    }
+    json_writer_init(&w, ret);
+    if (!answers[q->kind].type) json_begin_object(&w);
     answers[q->kind].write(&w, q, &own);
     if (!answers[q->kind].type) json_end_object(&w);
 }

@@ -11,13 +11,24 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "scheduler/reader/inbox.h"
+#include "scheduler/reader/operator_events.h"
 #include "scheduler/state/command.h"
 
-#define COPY_MAGIC 0x434f5059u
-#define LOOK_BYTES (4u << 20) /* bytes allocated between two checks of free memory; always allowed */
-#define ENTRY_END  UINT32_MAX /* fed.len: no command, but the hash behind the entry */
+#define COPY_MAGIC   0x434f5059u
+#define LOOK_BYTES   (4u << 20)   /* bytes allocated between two checks of free memory; always allowed */
+#define EVENTS_BYTES (256u << 10) /* handed to the loop at a time */
+#define ENTRY_END    UINT32_MAX   /* fed.len: no command, but the hash behind the entry */
 
-enum letter_kind { LETTER_SNAPSHOT, LETTER_SNAPSHOT_END, LETTER_COMMANDS, LETTER_JOB, LETTER_LOADED, LETTER_ENDED };
+enum letter_kind {
+    LETTER_SNAPSHOT,
+    LETTER_SNAPSHOT_END,
+    LETTER_COMMANDS,
+    LETTER_JOB,
+    LETTER_QUIET,
+    LETTER_LOADED,
+    LETTER_EVENTS,
+    LETTER_ENDED
+};
 
 struct letter {
     struct inbox_item item;
@@ -45,6 +56,8 @@ struct copy {
     struct command_batch *batch;
     struct outcome *outcome;
     struct effects effects;
+    bool subscribed; /* it writes events */
+    struct operator_events written;
     size_t taken; /* bytes since the last look at the memory */
     struct err err;
 };
@@ -59,6 +72,11 @@ static struct letter *letter_new(enum letter_kind kind) {
 static void letter_free(struct letter *letter) {
     buf_done(&letter->bytes);
     free(letter);
+}
+
+static void bytes_give(struct buf *from, struct letter *letter) {
+    letter->bytes = *from;
+    *from = (struct buf){.max = from->max};
 }
 
 /* Where its bytes are counted. */
@@ -89,9 +107,27 @@ struct fed { /* before each command in the bytes of LETTER_COMMANDS */
     uint32_t n, len;
 };
 
+static void events_hand_over(struct copy *c, size_t least) {
+    if (c->written.out.len < least && !c->written.out.failed) return;
+    struct letter *letter = letter_new(LETTER_EVENTS);
+    bytes_give(&c->written.out, letter);
+    loop_tell(c, letter);
+}
+
+static int admitted_apply(struct copy *c, const struct fed *fed, struct err *err) {
+    const struct command *command = command_batch_next(c->batch);
+    if (c->subscribed) operator_events_before(&c->written, command->message);
+    int rc = state_apply(c->state, fed->index, fed->n, command, c->outcome, &c->effects, err);
+    if (rc == 0 && c->subscribed) operator_events_after(&c->written, fed->index, fed->n, command->message, c->outcome);
+    events_hand_over(c, EVENTS_BYTES);
+    return rc;
+}
+
 static int command_apply(struct copy *c, const struct fed *fed, const uint8_t *command) {
     struct err err = {0};
-    int rc = state_follow(c->state, c->batch, fed->index, fed->n, command, fed->len, c->outcome, &c->effects, &err);
+    int rc = state_admit(c->state, c->batch, command, fed->len, &err);
+    if (rc == 0) rc = admitted_apply(c, fed, &err);
+    command_batch_clear(c->batch);
     if (rc == 0) return 0;
     return err_set(&c->err, ERR_CORRUPT, "it cannot apply command %" PRIu64 ".%" PRIu32 ": %.160s", fed->index, fed->n,
                    err.text);
@@ -114,6 +150,7 @@ static int commands_apply(struct copy *c, const struct buf *bytes) {
         rc = end ? entry_check(c, fed.index, bytes->data + at) : command_apply(c, &fed, bytes->data + at);
         at += end ? sizeof(struct hash128) : fed.len;
     }
+    events_hand_over(c, 1);
     return rc;
 }
 
@@ -130,6 +167,9 @@ static void job_answer(struct copy *c, struct copy_job *job) {
     if (atomic_load(&c->stop)) job->rc = ERR_CLOSED;
     job->us = clock_mono_us() - begun;
     if (job->rc) buf_done(&job->body);
+    if (job->question.form != FORM_SUBSCRIBED || c->subscribed) return;
+    c->subscribed = true;
+    operator_events_begin(&c->written, c->state);
 }
 
 static void letter_handle(struct copy *c, struct letter *letter);
@@ -174,7 +214,9 @@ static void letter_handle(struct copy *c, struct letter *letter) {
         loop_tell(c, letter);
         return;
     }
-    if (!stops && letter->kind == LETTER_COMMANDS) {
+    if (letter->kind == LETTER_QUIET) {
+        c->subscribed = false;
+    } else if (!stops && letter->kind == LETTER_COMMANDS) {
         (void)commands_apply(c, &letter->bytes);
     } else if (!stops) {
         int rc = memory_check(c, len);
@@ -251,6 +293,8 @@ static void on_told(uv_async_t *told) {
         }
         if (letter->job)
             c->events.answered(c->events.ctx, letter->job);
+        else if (letter->kind == LETTER_EVENTS)
+            c->events.happened(c->events.ctx, &letter->bytes);
         else if (!atomic_load(&c->stop))
             c->events.loaded(c->events.ctx);
         letter_free(letter);
@@ -301,11 +345,6 @@ static void thread_tell(struct copy *c, struct letter *letter) {
     uv_sem_post(&c->wake);
 }
 
-static void bytes_give(struct buf *from, struct letter *letter) {
-    letter->bytes = *from;
-    *from = (struct buf){.max = from->max};
-}
-
 void copy_snapshot(struct copy *c, struct buf *bytes, bool last) {
     struct letter *letter = letter_new(last ? LETTER_SNAPSHOT_END : LETTER_SNAPSHOT);
     bytes_give(bytes, letter);
@@ -336,6 +375,10 @@ void copy_job(struct copy *c, struct copy_job *job) {
     struct letter *letter = letter_new(LETTER_JOB);
     letter->job = job;
     thread_tell(c, letter);
+}
+
+void copy_quiet(struct copy *c) {
+    thread_tell(c, letter_new(LETTER_QUIET));
 }
 
 size_t copy_commands_behind(const struct copy *c) {

@@ -34,6 +34,8 @@ struct copy_job {
 struct copy_events {
     void (*loaded)(void *ctx);
     void (*answered)(void *ctx, struct copy_job *job);
+    /* Brings the events (operator_events.h) of the commands behind a job in FORM_SUBSCRIBED. It may take the bytes. */
+    void (*happened)(void *ctx, struct buf *events);
     /* err->code: 0 copy_stop; ERR_NOMEM memory is short; ERR_CORRUPT it is not, or is no longer, what the state is. */
     void (*ended)(void *ctx, const struct err *err);
     void *ctx;
@@ -53,6 +55,8 @@ void copy_entry_add(struct buf *commands, uint64_t index, struct hash128 hash);
 void copy_commands(struct copy *c, struct buf *commands);
 /* Takes the job until `answered`. */
 void copy_job(struct copy *c, struct copy_job *job);
+/* Ends the writing of events, until the next job in FORM_SUBSCRIBED. */
+void copy_quiet(struct copy *c);
 /* Bytes handed over that it has not dealt with. */
 size_t copy_commands_behind(const struct copy *c);
 size_t copy_snapshot_behind(const struct copy *c);

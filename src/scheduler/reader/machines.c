@@ -39,6 +39,7 @@ static const char *reason_of(const struct view *view, const struct agent *a) {
     if (view->soft->current && !soft->here) return "Its agent has no link to the leader.";
     if (soft->here && !soft->offerable) return "It can start no tasks; its alarm says why.";
     if (agent_overcommitted(a)) return "Its tasks were given more than it has now.";
+    if (a->keep_copies) return "It is deactivated, and takes no new tasks.";
     if (agent_drains(a)) return a->task_count ? "It is being drained." : "It is drained, and takes no tasks.";
     if (mem_permille(&soft->use) > BUSY_PERMILLE) return "More than 90 % of its memory is in use.";
     if (cpu_permille(&soft->use) > BUSY_PERMILLE) return "Its processors are more than 90 % busy.";
@@ -79,7 +80,7 @@ static void machine_write(struct json_writer *w, const struct view *view, const 
     if (a->evict_ms && !a->evicted) member_u64(w, "evict_in_ms", view_ms_until(view, a->evict_ms));
     if (view->soft->current) member_bool(w, "connected", soft->here);
     member_u64(w, "tasks", a->task_count);
-    legacy_attributes(w, a);
+    legacy_slave_attributes(w, a);
     amounts_write(w, &a->total, &a->used);
     if (use_message(soft->use, &use)) member_message(w, "use", &use.base);
     member_string(w, "reason", reason_of(view, a));

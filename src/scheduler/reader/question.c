@@ -25,6 +25,7 @@ static bool caller_same(const struct caller *a, const struct caller *b) {
 
 bool question_same(const struct question *a, const struct question *b) {
     if (!caller_same(question_caller(a), question_caller(b))) return false;
+    if (a->form != b->form || a->encoding != b->encoding) return false;
     return a->kind == b->kind && a->by_agent == b->by_agent && a->by_framework == b->by_framework &&
            a->by_task == b->by_task && a->find == b->find && a->ascending == b->ascending && a->live == b->live &&
            a->offset == b->offset && a->limit == b->limit && !strcmp(a->agent, b->agent) &&
@@ -144,6 +145,13 @@ static uint64_t frameworks_count(const struct state *state) {
     return n;
 }
 
+static uint64_t roles_count(const struct state *state) {
+    uint64_t n = 0;
+    for (const struct role *r = NULL; n <= SHORT_ROWS && (r = state_role_next(state, r ? r->number : 0));)
+        n++;
+    return n;
+}
+
 /* Any service may have a copy that waits, and then its reason needs a verdict on every machine. */
 static bool services_are_short(const struct question *q, const struct state *state, uint64_t agents) {
     const struct service *one = *q->service ? state_service_by_name(state, q->service) : NULL;
@@ -168,18 +176,20 @@ bool question_is_short(const struct question *q, const struct state *state) {
              tasks = counts.tasks_live + counts.tasks_completed, written = 0, passed = 0;
     switch (q->kind) {
     case QUESTION_STATE:
+    case QUESTION_FRAMEWORKS: /* each agent may be on offer */
         written = agents + tasks + frameworks_count(state);
         break;
     case QUESTION_SUMMARY:
         written = agents + frameworks_count(state);
-        passed = tasks;
+        passed = COMPARED * tasks;
         break;
     case QUESTION_SLAVES:
         written = q->by_agent ? 1 : agents;
         passed = agents;
         break;
-    case QUESTION_FRAMEWORKS:
-        written = tasks + frameworks_count(state);
+    case QUESTION_ROLES:
+        written = roles_count(state) + frameworks_count(state);
+        passed = COMPARED * agents;
         break;
     case QUESTION_AGENT_ROWS:
         written = agents;

@@ -9,12 +9,14 @@
 
 #include "scheduler/state/services.h"
 #include "scheduler/state/sight.h"
+#include "wire/encoding.h"
 
 enum question_kind {                           /* Mesos' first: their plain form is for the leader alone */
                      QUESTION_STATE,           /* GET /state */
                      QUESTION_SUMMARY,         /* GET /state-summary */
                      QUESTION_SLAVES,          /* GET /slaves */
                      QUESTION_FRAMEWORKS,      /* GET /frameworks */
+                     QUESTION_ROLES,           /* GET /roles */
                      QUESTION_TASKS,           /* GET /tasks */
                      QUESTION_AGENT_ROWS,      /* GET /conclave/v1/agents */
                      QUESTION_TASK_ROWS,       /* GET /conclave/v1/tasks */
@@ -30,11 +32,18 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_APPS,            /* GET /v2/apps */
 };
 
+enum question_form {
+    FORM_ADDRESS,   /* as the kind's address answers */
+    FORM_RESPONSE,  /* a Response of the operator API; for the kinds of Mesos but QUESTION_SUMMARY */
+    FORM_SUBSCRIBED /* QUESTION_STATE as the first event of its SUBSCRIBE */
+};
 enum question_order { ORDER_USUAL, ORDER_NAME, ORDER_CPUS, ORDER_MEM, ORDER_NEWEST };
 enum question_sort { SORT_ALL, SORT_SERVICES, SORT_JOBS };
 
 struct question {
     enum question_kind kind;
+    enum question_form form;
+    enum encoding encoding;
     bool by_agent, by_framework, by_task; /* only what has this id */
     bool find;                            /* or, if none has it, what people may mean by it: enum match */
     char agent[STATE_ID_MAX + 1], framework[STATE_ID_MAX + 1], task[STATE_ID_MAX + 1];

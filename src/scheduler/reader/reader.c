@@ -67,6 +67,9 @@ struct reader {
     struct buf spare;     /* of an answer that was sent: new memory costs page by page */
     uint64_t used_ms;     /* last answer */
 
+    reader_listener listener;
+    void *listener_ctx;
+
     struct copy *copy;
     enum stage stage;
     struct buf bits;        /* of the walk */
@@ -311,6 +314,17 @@ static void on_loaded(void *ctx) {
     reader_wake(r);
 }
 
+static void on_happened(void *ctx, struct buf *events) {
+    const struct reader *r = ctx;
+    if (r->listener) r->listener(r->listener_ctx, events && !events->failed ? events : NULL);
+}
+
+void reader_listen(struct reader *r, reader_listener listener, void *ctx) {
+    r->listener = listener;
+    r->listener_ctx = ctx;
+    if (!listener && r->stage == STAGE_READY) copy_quiet(r->copy);
+}
+
 static void on_ended(void *ctx, const struct err *err) {
     struct reader *r = ctx;
     uint64_t now = clock_mono_ms();
@@ -320,6 +334,7 @@ static void on_ended(void *ctx, const struct err *err) {
     body_free(r, &r->spare);
     r->copy = NULL;
     r->stage = STAGE_NONE;
+    on_happened(r, NULL);
     if (err->code) {
         log_event(err->code == ERR_NOMEM ? LOG_WARN : LOG_ERROR, "reader_failed", "why=\"%s\"", err->text);
         r->not_before_ms = now + r->limits->pause_ms;
@@ -339,7 +354,8 @@ static void copy_begin(struct reader *r, uint64_t now_ms) {
         if (r->short_of.code) requests_end(&r->waiting, ERR_NOMEM, r->short_of.text);
         return;
     }
-    const struct copy_events events = {.loaded = on_loaded, .answered = on_answered, .ended = on_ended, .ctx = r};
+    const struct copy_events events = {
+        .loaded = on_loaded, .answered = on_answered, .happened = on_happened, .ended = on_ended, .ctx = r};
     if (state_snapshot_active(r->state)) return; /* the replica's goes first */
     r->short_of = (struct err){0};
     if (copy_open(r->loop, &events, r->limits->spare_bytes, &r->copy)) {
@@ -379,6 +395,7 @@ static void copy_turn(struct reader *r, uint64_t now_ms) {
     if (r->stage == STAGE_READY && !r->job) job_begin(r);
     if (r->stage == STAGE_READY && r->job && !r->job_given) job_prepare(r);
     if (r->stage != STAGE_ENDS) commands_hand_over(r);
+    if (r->listener) r->used_ms = now_ms;
     if (r->stage != STAGE_READY || r->job || !queue_empty(&r->waiting) || now_ms < r->used_ms + r->limits->idle_ms)
         return;
     log_event(LOG_INFO, "reader_freed", "idle_ms=%" PRIu64, now_ms - r->used_ms);
@@ -414,7 +431,7 @@ void reader_entry_applied(struct reader *r, uint64_t index, struct hash128 hash)
     copy_entry_add(&r->commands, index, hash);
     if (r->commands.failed)
         copy_drop(r, r->limits->pause_ms);
-    else if (r->commands.len >= HAND_BYTES)
+    else if (r->commands.len >= HAND_BYTES || r->listener)
         commands_hand_over(r);
 }
 

@@ -69,6 +69,12 @@ void reader_forget(struct reader_request *request);
 /* Somebody waits for the memory of answers: who reads one slowly should be cut. */
 bool reader_wants_room(const struct reader *r);
 
+/* While there is a listener, the copy stays. It gets the events (operator_events.h) behind an answer in
+ * FORM_SUBSCRIBED, in order with the answers, and may take their bytes. NULL instead of events says that some were
+ * lost. A listener of NULL ends this. */
+typedef void (*reader_listener)(void *ctx, struct buf *events);
+void reader_listen(struct reader *r, reader_listener listener, void *ctx);
+
 /* ---- what the replica's callbacks tell ---- */
 
 void reader_applied(struct reader *r, struct position at, const uint8_t *command, size_t len);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/clock.h"
 
 #define AT_ONCE 32 /* records between two looks at the clock */
@@ -52,11 +53,18 @@ int soft_begin(struct soft *s, const struct soft_sources *from, unsigned parts) 
     return ERR_NOMEM;
 }
 
+static void framework_done(struct soft_framework *f) {
+    for (size_t i = 0; i < f->offer_count; i++)
+        resources_done(&f->offers[i].resources);
+    free(f->offers);
+    resources_done(&f->offered);
+}
+
 void soft_done(struct soft *s) {
     for (uint32_t i = 0; i < s->agent_count; i++)
         resources_done(&s->agents[i].offered);
     for (uint32_t i = 0; i < s->framework_count; i++)
-        resources_done(&s->frameworks[i].offered);
+        framework_done(&s->frameworks[i]);
     free(s->agents);
     free(s->frameworks);
     *s = (struct soft){0};
@@ -96,12 +104,25 @@ static bool framework_copy(struct soft *s, const struct soft_sources *from) {
     return true;
 }
 
+static void offer_add(struct soft_framework *f, const struct offer *offer) {
+    size_t n = f->offer_count++;
+    if ((n & (n - 1)) == 0) { /* the array is full at each power of two */
+        struct offer *more = realloc(f->offers, (n ? 2 * n : 1) * sizeof *more);
+        CHECK(more);
+        f->offers = more;
+    }
+    f->offers[n] = *offer;
+    f->offers[n].resources = (struct resources){0};
+    resources_copy(&f->offers[n].resources, &offer->resources);
+    resources_sum_add(&f->offered, &offer->resources);
+}
+
 static bool offer_copy(struct soft *s, const struct soft_sources *from) {
     const struct offer *offer = offers_from(from->offers, s->next_number);
     if (!offer) return false;
     s->next_number = offer->number + 1;
     const struct soft_framework *f = soft_framework(s, offer->framework);
-    if (f->connected) resources_sum_add(&s->frameworks[f - s->frameworks].offered, &offer->resources);
+    if (f->connected) offer_add(&s->frameworks[f - s->frameworks], offer);
     return true;
 }
 

@@ -34,6 +34,8 @@ struct soft_framework {
     uint32_t number;
     bool connected;
     struct resources offered;
+    struct offer *offers;
+    size_t offer_count;
 };
 
 struct soft {

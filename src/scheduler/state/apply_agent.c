@@ -14,6 +14,7 @@
 #include "scheduler/state/agent_identity.h"
 #include "scheduler/state/apply.h"
 #include "scheduler/state/bounds.h"
+#include "scheduler/state/drain.h"
 #include "scheduler/state/obligations.h"
 
 /* ---- registration ---- */
@@ -216,6 +217,7 @@ enum outcome_code apply_agent_gone(struct apply *a, const Conclave__Log__AgentGo
     struct agent *agent = apply_agent_named(a, c->agent_id, &code);
     if (agent) agent_give_up(a, agent);
     return code;
+    if (c->has_drained && (c->drained != agent->drained || !agent_gone_due(agent))) return OUTCOME_NO_CHANGE;
 }
 
 /* Whoever has the key may have registered further agents with it, so all records of that name are given up. */

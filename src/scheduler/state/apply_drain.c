@@ -12,13 +12,21 @@ bool agent_evict_due(const struct agent *agent, uint64_t cluster_ms) {
     return agent->evict_ms != 0 && !agent->evicted && agent->evict_ms <= cluster_ms;
 }
 
+bool agent_gone_due(const struct agent *agent) {
+    return agent->mark_gone && agent->task_count == 0 && !agent_given_up(agent);
+}
+
 /* A repeated drain keeps the agent's deadline, unless the command gives a new one. */
 enum outcome_code apply_agent_drain(struct apply *a, const Conclave__Log__AgentDrain *c) {
     enum outcome_code code = OUTCOME_OK;
     struct agent *agent = apply_agent_named(a, c->agent_id, &code);
     if (!agent) return code;
-    if (agent_drains(agent) && !c->has_within_ms) return OUTCOME_NO_CHANGE;
+    if (c->has_within_ms ? c->keep_copies : c->mark_gone || c->has_max_grace_ms)
+        return apply_refuse(a, "mark_gone and max_grace_ms need within_ms, and keep_copies excludes it");
+    bool stricter = c->has_within_ms || (agent->keep_copies && !c->keep_copies);
+    if (agent_drains(agent) && !stricter) return OUTCOME_NO_CHANGE;
     agent_touch(a->state, agent);
+    agent->keep_copies = c->keep_copies;
     if (!agent_drains(agent)) {
         agent->drained = a->index;
         agent->drained_wall_ms = a->wall_ms;
@@ -27,6 +35,9 @@ enum outcome_code apply_agent_drain(struct apply *a, const Conclave__Log__AgentD
         uint64_t evict_ms = time_add(a->state->cluster_ms, c->within_ms);
         agent->evict_ms = evict_ms ? evict_ms : 1; /* 0 is no time */
         agent->evicted = false;
+        agent->mark_gone = c->mark_gone;
+        agent->has_max_grace = c->has_max_grace_ms;
+        agent->max_grace_ms = c->max_grace_ms;
     }
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
     return OUTCOME_OK;
@@ -44,8 +55,8 @@ enum outcome_code apply_agent_undrain(struct apply *a, const Conclave__Log__Agen
 
 void apply_drain_end(struct apply *a, struct agent *agent) {
     agent_touch(a->state, agent);
-    agent->drained = agent->drained_wall_ms = agent->evict_ms = 0;
-    agent->evicted = false;
+    agent->drained = agent->drained_wall_ms = agent->evict_ms = agent->max_grace_ms = 0;
+    agent->evicted = agent->keep_copies = agent->mark_gone = agent->has_max_grace = false;
 }
 
 /* The tasks of an unreachable agent are killed when it returns. */

@@ -2,6 +2,7 @@
  * Draining: an operator takes an agent away without harm to its tasks. Pure.
  *
  *   AgentDrain     The agent gets no offers and no new tasks. What runs there runs on.
+ *                  Copies of services move away, unless it says keep_copies: that is DEACTIVATE_AGENT of Mesos.
  *   AgentEvict     The leader proposes it at the drain's deadline. It kills what still runs there. Each task
  *                  has its own grace. It is decided by the record and cluster time, so any leader goes on with it.
  *   AgentUndrain   The agent takes tasks again. A task whose kill is wanted ends all the same.
@@ -20,5 +21,7 @@ bool agent_drains(const struct agent *agent);
 uint32_t agent_running_tasks(const struct agent *agent);
 /* Whether AgentEvict is due at this cluster time. */
 bool agent_evict_due(const struct agent *agent, uint64_t cluster_ms);
+/* Whether a drain that ends with AgentGone is complete. */
+bool agent_gone_due(const struct agent *agent);
 
 #endif

@@ -46,7 +46,8 @@ const char *agent_fault(const struct state *state, const struct agent *agent) {
         agent->registered > agent->since)
         return "since or registered";
     if (agent->away_cluster_ms > (agent->status == AGENT_ACTIVE ? 0 : state->cluster_ms)) return "time of its absence";
-    bool drain_marks = agent->drained_wall_ms || agent->evict_ms || agent->evicted;
+    bool drain_marks = agent->drained_wall_ms || agent->evict_ms || agent->evicted || agent->keep_copies ||
+                       agent->mark_gone || agent->has_max_grace;
     if (agent->drained > state->applied_index || (!agent->drained && drain_marks) ||
         (agent->evicted && !agent->evict_ms))
         return "marks of its draining";

@@ -139,7 +139,11 @@
     X(19, drained_wall_ms, U64) /* when that was */                                                                    \
     X(20, evict_ms, U64)        /* cluster time from which its tasks are killed; 0: they run until they end */         \
     X(21, evicted, FLAG)        /* that was done */                                                                    \
-    X(40, revoked, FLAG)        /* its certificate is refused (agent_identity.h) */
+    X(22, keep_copies, FLAG)    /* these four are the options of its AgentDrain */                                     \
+    X(23, mark_gone, FLAG)                                                                                             \
+    X(24, has_max_grace, FLAG)                                                                                         \
+    X(25, max_grace_ms, U64)                                                                                           \
+    X(40, revoked, FLAG) /* its certificate is refused (agent_identity.h) */
 
 #define FRAMEWORK_RECORD(X)                                                                                            \
     X(1, number, U32) /* dense, from 1, never re-used */                                                               \

@@ -37,7 +37,8 @@ static bool lives_on(const struct look *l, uint64_t number) {
 }
 
 static bool on_drained_machine(const struct look *l, uint64_t number) {
-    return lives_on(l, number) && state_agent(l->state, state_task(l->state, number)->agent)->drained != 0;
+    const struct agent *agent = lives_on(l, number) ? state_agent(l->state, state_task(l->state, number)->agent) : NULL;
+    return agent && agent->drained && !agent->keep_copies;
 }
 
 static bool kill_due(const struct look *l, uint64_t task, uint64_t stop_ms) {

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The operator API of an agent: POST /api/v1. */
+#include <string.h>
+
+#include "agent/listings.h"
+#include "mesos/v1/agent.pb-c.h"
+
+#define ARENA_BYTES_MAX (16u << 20)
+
+/* ---- lists ---- */
+
+struct list { /* a repeated field that is being written */
+    struct message_writer *w;
+    const char *name;
+};
+
+static void list_write(struct listing *l, const char *name, unsigned stages, shown_write write) {
+    inventory_each(&l->inventory, inventory_all(&l->inventory), stages, write,
+                   &(struct list){&l->response.writer, name});
+}
+
+static struct message_writer *element_open(const struct list *list) {
+    field_open(list->w, list->name);
+    return list->w;
+}
+
+static void task_write(void *ctx, const struct shown *s) {
+    const struct list *list = ctx;
+    field_message(list->w, list->name, s->task);
+}
+
+static void tasks_write(struct listing *l) {
+    list_write(l, "launched_tasks", STAGE_LIVE, task_write);
+    list_write(l, "terminated_tasks", STAGE_TERMINATED, task_write);
+    list_write(l, "completed_tasks", STAGE_COMPLETED, task_write);
+}
+
+/* The command is left out, because its environment may have secrets. */
+static void executor_write(void *list, const struct shown *s) {
+    struct message_writer *w = element_open(list);
+    field_open(w, "executor_info");
+    field_id(w, "executor_id", s->row->key.task_id);
+    field_id(w, "framework_id", s->row->key.framework_id);
+    field_string(w, "name", s->executor_name);
+    field_string(w, "source", s->row->key.task_id);
+    field_close(w);
+    field_close(w);
+}
+
+static void executors_write(struct listing *l) {
+    list_write(l, "executors", STAGE_OPEN, executor_write);
+    list_write(l, "completed_executors", STAGE_COMPLETED, executor_write);
+}
+
+static void framework_write(void *list, const struct shown *s) {
+    struct message_writer *w = element_open(list);
+    field_message(w, "framework_info", s->framework);
+    field_close(w);
+}
+
+static void frameworks_write(struct listing *l) {
+    for (int completed = 0; completed < 2; completed++) {
+        struct list list = {&l->response.writer, completed ? "completed_frameworks" : "frameworks"};
+        for (struct span span = {0}; inventory_next_framework(&l->inventory, completed, &span);)
+            (void)inventory_first(&l->inventory, span, framework_write, &list);
+    }
+}
+
+static void part_write(struct listing *l, const char *name, void (*write)(struct listing *l)) {
+    field_open(&l->response.writer, name);
+    write(l);
+    field_close(&l->response.writer);
+}
+
+static void state_write(struct listing *l) {
+    part_write(l, "get_tasks", tasks_write);
+    part_write(l, "get_executors", executors_write);
+    part_write(l, "get_frameworks", frameworks_write);
+}
+
+static void container_write(void *list, const struct shown *s) {
+    struct message_writer *w = element_open(list);
+    Mesos__V1__ResourceStatistics statistics;
+    field_id(w, "framework_id", s->row->key.framework_id);
+    field_id(w, "executor_id", s->row->key.task_id);
+    field_string(w, "executor_name", s->executor_name);
+    field_id(w, "container_id", s->container);
+    if (s->status) field_message(w, "container_status", s->status);
+    if (shown_measure(s, &statistics)) field_message(w, "resource_statistics", &statistics);
+    field_close(w);
+}
+
+static void containers_write(struct listing *l) {
+    list_write(l, "containers", STAGE_LIVE, container_write);
+}
+
+/* ---- other calls ---- */
+
+static const Mesos__V1__Agent__Call *body(const struct operator_call *call) {
+    return call->message;
+}
+
+static void get_agent(struct agent_process *a, const struct operator_call *call) {
+    struct operator_response response;
+    struct arena arena;
+    Mesos__V1__AgentID id = MESOS__V1__AGENT_ID__INIT;
+    arena_init(&arena, ARENA_BYTES_MAX);
+    Mesos__V1__AgentInfo *info = hello_info(a, &arena);
+    id.value = a->store.agent_id;
+    if (info && *id.value) info->id = &id;
+    field_message(operator_response_begin(call, &response), "agent_info", info);
+    operator_response_send(call, &response);
+    arena_done(&arena);
+}
+
+static void get_metrics(struct agent_process *a, const struct operator_call *call) {
+    operator_get_metrics(call, metrics_figures, a);
+}
+
+static void set_logging_level(const struct operator_call *call) {
+    const Mesos__V1__Agent__Call__SetLoggingLevel *c = body(call)->set_logging_level;
+    operator_set_logging_level(call, c->level, c->duration->nanoseconds);
+}
+
+static void list_files(struct agent_process *a, const struct operator_call *call) {
+    const struct file_source source = files_source(a);
+    operator_list_files(call, &source, body(call)->list_files->path);
+}
+
+static void read_file(struct agent_process *a, const struct operator_call *call) {
+    const struct file_source source = files_source(a);
+    const Mesos__V1__Agent__Call__ReadFile *c = body(call)->read_file;
+    operator_read_file(call, &source, c->path, c->offset, c->has_length ? c->length : UINT64_MAX);
+}
+
+/* A row has one of the three functions. Calls without a row are answered 501. */
+static const struct agent_call {
+    const char *type;
+    void (*plain)(const struct operator_call *call);
+    void (*handle)(struct agent_process *a, const struct operator_call *call);
+    void (*list)(struct listing *listing);
+} calls[] = {
+    {"GET_HEALTH", .plain = operator_describe},
+    {"GET_VERSION", .plain = operator_describe},
+    {"GET_FLAGS", .plain = operator_describe},
+    {"GET_LOGGING_LEVEL", .plain = operator_describe},
+    {"SET_LOGGING_LEVEL", .plain = set_logging_level},
+    {"GET_OPERATIONS", .plain = operator_list_nothing},
+    {"GET_RESOURCE_PROVIDERS", .plain = operator_list_nothing},
+    {"GET_AGENT", .handle = get_agent},
+    {"GET_METRICS", .handle = get_metrics},
+    {"LIST_FILES", .handle = list_files},
+    {"READ_FILE", .handle = read_file},
+    {"GET_STATE", .list = state_write},
+    {"GET_TASKS", .list = tasks_write},
+    {"GET_EXECUTORS", .list = executors_write},
+    {"GET_FRAMEWORKS", .list = frameworks_write},
+    {"GET_CONTAINERS", .list = containers_write},
+};
+
+static void dispatch(struct agent_process *a, const struct operator_call *call) {
+    const struct agent_call *row = NULL;
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++)
+        if (!strcmp(calls[i].type, call->type)) row = &calls[i];
+    if (!row)
+        operator_reply_unbuilt(call->x, call->type);
+    else if (row->plain)
+        row->plain(call);
+    else if (row->handle)
+        row->handle(a, call);
+    else
+        listing_ask(a, &(struct listing){.call = *call, .write = row->list});
+}
+
+void operator_handle(struct agent_process *a, const struct http_request *request) {
+    static const struct operator_schema schema = {&mesos__v1__agent__call__descriptor,
+                                                  &mesos__v1__agent__response__descriptor};
+    struct operator_call call;
+    struct arena arena;
+    arena_init(&arena, ARENA_BYTES_MAX);
+    if (operator_call_read(request, &schema, &arena, &call)) dispatch(a, &call);
+    arena_done(&arena);
+}
