@@ -366,6 +366,7 @@ void files_download(const struct file_source *source, const struct http_request 
     d->exchange = request->exchange;
     d->file = file;
     d->at = offset < first ? first : offset;
+    if (!strcmp(request->method, "HEAD")) d->at = file.st.st_size; /* no backlog would ever pause the reading */
     (void)uv_timer_init(source->loop, &d->timer);
     d->timer.data = d;
     http_exchange_on_closed(d->exchange, on_download_gone, d);
