@@ -1,3 +1,6 @@
+pkg_check_modules(TRE REQUIRED IMPORTED_TARGET GLOBAL tre)
+conclave_library(conclave_pattern SOURCES pattern.c LIBS conclave_base PkgConfig::TRE)
+
 # These stand alone: the pure core links them without the other codecs.
 conclave_library(conclave_resources
   SOURCES canonical.c canonical_message.c names.c networks.c rights.c resources.c resources_bytes.c resources_lists.c resources_need.c

@@ -14,7 +14,7 @@ python_version_min=3.11
 packages_of() {
     case $1 in
     build)
-        echo gcc libc6-dev cmake ninja-build pkg-config libuv1-dev libraft-dev liblz4-dev libprotobuf-c-dev \
+        echo gcc libc6-dev cmake ninja-build pkg-config libuv1-dev libtre-dev libraft-dev liblz4-dev libprotobuf-c-dev \
             protobuf-c-compiler node-llhttp libxxhash-dev libcurl4-openssl-dev libssl-dev libyaml-dev tzdata
         ;;
     package) echo openjdk-17-jdk-headless dpkg-dev ;;
