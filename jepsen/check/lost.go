@@ -39,10 +39,16 @@ func noTaskLost(r *Run, at *report) {
 	}
 }
 
+// answersLateKill says whether this update is the answer to a KILL of an ended task, which is TASK_LOST as in Mesos.
+func answersLateKill(t *task, update told) bool {
+	return t.kill != nil && t.kill.Index < update.op.Index &&
+		update.op.Text("message") == "Reconciliation: Task had ended before the KILL"
+}
+
 // oneEnd judges a task that was told to be over.
 func oneEnd(r *Run, t *task, end *told, at *report) {
 	for _, other := range t.told {
-		if mesos.Terminal(other.state) && other.state != end.state {
+		if mesos.Terminal(other.state) && other.state != end.state && !answersLateKill(t, other) {
 			at.op(other.op, "task %s is told %s after %s", t.id, other.state, end.state)
 			return
 		}

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "consensus/log/entry.h"
-#include "mesos/v1/mesos.pb-c.h"
+#include "mesos/v1/scheduler.pb-c.h"
 #include "scheduler/state/command.h"
 #include "wire/arena.h"
 #include "wire/json.h"
@@ -131,6 +131,8 @@ const ProtobufCMessageDescriptor *log_message_held(const ProtobufCFieldDescripto
         {&conclave__log__task_launch__descriptor, "view", &mesos__v1__task__descriptor},
         {&conclave__log__container__descriptor, "executor", &mesos__v1__executor_info__descriptor},
         {&conclave__log__framework_subscribe__descriptor, "info", &mesos__v1__framework_info__descriptor},
+        {&conclave__log__framework_subscribe__descriptor, "constraints",
+         &mesos__v1__scheduler__offer_constraints__descriptor},
         {&conclave__log__agent_register__descriptor, "info", &mesos__v1__agent_info__descriptor},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)

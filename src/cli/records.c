@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/crc32c.h"
-#include "mesos/v1/mesos.pb-c.h"
+#include "mesos/v1/scheduler.pb-c.h"
 #include "wire/arena.h"
 #include "wire/canonical.h"
 #include "wire/json.h"
@@ -131,6 +131,7 @@ static void value_text(const struct record_field *field, const struct record_val
         break;
     case FIELD_AGENT_INFO:
     case FIELD_FRAMEWORK_INFO:
+    case FIELD_CONSTRAINTS:
     case FIELD_SERVICE_SPEC:
     case FIELD_TASK_INFO:
     case FIELD_TASK_STATUS:
@@ -161,6 +162,8 @@ static const ProtobufCMessageDescriptor *message_of(enum field_kind kind) {
         return &mesos__v1__agent_info__descriptor;
     case FIELD_FRAMEWORK_INFO:
         return &mesos__v1__framework_info__descriptor;
+    case FIELD_CONSTRAINTS:
+        return &mesos__v1__scheduler__offer_constraints__descriptor;
     case FIELD_SERVICE_SPEC:
         return &conclave__services__spec__descriptor;
     case FIELD_TASK_INFO:

@@ -129,6 +129,12 @@ static void effect_follow(struct master *m, const struct effect *e) {
         if (!agent || agent->status == AGENT_FORGOTTEN_STATUS) agents_forgotten(m->parts.agents, e->agent);
         break;
     }
+    case EFFECT_AGENT_LOST:
+        sessions_agent_lost(m->parts.sessions, e->agent);
+        break;
+    case EFFECT_KILLING:
+        if (task) sessions_killing(m->parts.sessions, task);
+        break;
     case EFFECT_FRAMEWORK_CHANGED:
     case EFFECT_RESOURCES_FREED:
         break;

@@ -21,14 +21,17 @@ TRIES = 10      # on a busy machine the leader may step down meanwhile: then not
 
 
 def paused_launch(cluster: Cluster, task_id: str, command: str, kind: str, fields: dict) -> Framework:
-    """Launches a task, and makes the other call before the ACCEPT can commit. The framework, once the ACCEPT is answered."""
+    """Launches a task, and makes the other call, or without one cuts the stream, before the ACCEPT can commit. The framework, once the ACCEPT is answered."""
     leader = cluster.leader()
     framework = Framework(leader.host, task_id)
-    offer = framework.next("OFFERS")["offers"][0]
+    if task_id.startswith("reused"):
+        framework.run(task_id, "false", cpus=8)
+        framework.update(task_id, "TASK_FAILED")
+    offer = framework.offer()
     task = task_info(offer, task_id, command)
     answers, others = [], [master for master in cluster.masters if master is not leader]
-    launch = threading.Thread(target=lambda: answers.append(framework.accept(offer, task)))
-    second = threading.Thread(target=lambda: answers.append(framework.call(kind, fields)))
+    launch = threading.Thread(target=lambda: answers.append(framework.accept(offer, task, refuse=3600)))
+    second = threading.Thread(target=lambda: answers.append(framework.call(kind, fields)) if kind else framework.close())
     try:
         for master in others:
             master.kill(signal.SIGSTOP)
@@ -42,7 +45,7 @@ def paused_launch(cluster: Cluster, task_id: str, command: str, kind: str, field
             master.kill(signal.SIGCONT)
     launch.join()
     second.join()
-    return framework if answers == [202, 202] and not early else None
+    return framework if answers == [202] * (2 if kind else 1) and not early else None
 
 
 def first_states(framework: Framework, last: str) -> list:
@@ -62,7 +65,12 @@ def tried(cluster: Cluster, name: str, command: str, last: str, kind: str, field
         cluster.ready()
         framework = paused_launch(cluster, task_id, command, kind, fields(task_id))
         if framework:
-            return first_states(framework, last)
+            if not kind:
+                framework.subscribe(framework.host)
+            with framework:
+                states = first_states(framework, last)
+                framework.offer()       # the filter ends with the task, or with the stream
+            return states
     raise AssertionError(f"no launch was under way in {TRIES} tries")
 
 
@@ -75,6 +83,14 @@ def main() -> int:
                        lambda task_id: {"tasks": [{"task_id": {"value": task_id}}]})
         check("TASK_LOST" not in states, f"a task that ran was told {states}")
 
+    def reused() -> None:
+        states = tried(cluster, "reused", "true", "TASK_FINISHED", "RECONCILE",
+                       lambda task_id: {"tasks": [{"task_id": {"value": task_id}}]})
+        check("TASK_FAILED" not in states, f"a task was told the end of an earlier one: {states}")
+
+    def cut() -> None:
+        tried(cluster, "cut", "sleep 600", "TASK_RUNNING", "", lambda _: None)
+
     def killed() -> None:
         states = tried(cluster, "killed", "sleep 600", "TASK_KILLED", "KILL", lambda task_id: {"task_id": {"value": task_id}})
         check("TASK_LOST" not in states, f"a task that was killed was told {states}")
@@ -82,7 +98,9 @@ def main() -> int:
         cluster.start()
         cluster.ready()
         status = run([("a task whose launch is under way is not declared lost", reconciled),
-                      ("a task whose launch is under way can be killed", killed)])
+                      ("a task whose launch is under way can be killed", killed),
+                      ("a launch that is under way hides an earlier task with its id", reused),
+                      ("the filter of an ACCEPT does not outlive its stream", cut)])
         if status:
             print(cluster.tails())
     finally:

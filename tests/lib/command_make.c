@@ -135,6 +135,8 @@ static struct made subscribe(const char *id, uint64_t failover_ms, uint32_t capa
     MAKE_BEGIN(FrameworkSubscribe, FRAMEWORK_SUBSCRIBE);
     c.framework_id = (char *)id;
     c.info = text_bytes("framework info");
+    c.has_constraints = count > 1;
+    c.constraints = text_bytes("offer constraints");
     c.name = "framework";
     c.user = "nobody";
     c.n_roles = count;

@@ -131,6 +131,7 @@ static void effects_act(struct sim *s) {
 
 static enum outcome_code act(struct sim *s, struct made command) {
     enum outcome_code code = world_apply(&s->w, command);
+    make_time(1000, s->w.index * 10000); /* wall time passes, so that open updates are shown again */
     effects_act(s);
     return code;
 }

@@ -211,7 +211,12 @@ static void a_repeated_update_changes_nothing_and_is_shown_or_acknowledged_again
     const struct task *task = world_task(&s.w, s.framework, s.agent, "t");
     world_report(&s.w, task, TASK_RUNNING, TASK_RUNNING, 1);
     assert_int_equal(world_report(&s.w, task, TASK_RUNNING, TASK_RUNNING, 1), OUTCOME_NO_CHANGE);
+    assert_int_equal(world_effects(&s.w, EFFECT_UPDATE), 0);
+    make_time(1000, task->changed_wall_ms + 10000);
+    assert_int_equal(world_report(&s.w, task, TASK_RUNNING, TASK_RUNNING, 1), OUTCOME_NO_CHANGE);
     assert_int_equal(world_effects(&s.w, EFFECT_UPDATE), 1);
+    assert_int_equal(world_report(&s.w, task, TASK_RUNNING, TASK_FINISHED, 1), OUTCOME_OK);
+    assert_int_equal(world_effects(&s.w, EFFECT_UPDATE), 0);
     world_ack(&s.w, task, 1);
     assert_int_equal(world_report(&s.w, task, TASK_RUNNING, TASK_RUNNING, 1), OUTCOME_NO_CHANGE);
     assert_int_equal(world_effects(&s.w, EFFECT_UPDATE), 0);

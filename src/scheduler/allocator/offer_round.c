@@ -32,7 +32,8 @@ static bool round_filtered(void *ctx, uint32_t framework, uint32_t role, uint32_
     const struct round *r = ctx;
     const struct agent *record = state_agent(r->view->state, agent);
     if (record && agent_ended_tasks(record, framework) >= ended_max(r, agent)) return true;
-    return book_filtered(r->book, framework, role, agent, free_now, r->now_ms);
+    if (book_filtered(r->book, framework, role, agent, free_now, r->now_ms)) return true;
+    return record && r->view->wanted && !r->view->wanted(r->view->ctx, framework, role, record, free_now);
 }
 
 /* The same, but frameworks that do not answer get nothing. */

@@ -35,6 +35,9 @@ struct offer_view {
     bool (*here)(void *ctx, uint32_t agent);                  /* its link is open: it can be sent a launch */
     uint32_t (*tasks_max)(void *ctx, uint32_t agent);         /* tasks that it can hold; 0: not known */
     void (*taken_back)(void *ctx, const struct offer *offer); /* the offer ends, and its framework must hear of it */
+    /* The constraints and offer filters of the role let it have these resources. NULL: there are none. */
+    bool (*wanted)(void *ctx, uint32_t framework, uint32_t role, const struct agent *agent,
+                   const struct resources *free_now);
 };
 
 /* What one round does at most. */

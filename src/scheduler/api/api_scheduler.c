@@ -12,9 +12,11 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "scheduler/api/run_rights.h"
+#include "scheduler/api/subscription.h"
 #include "scheduler/leader/events.h"
 #include "scheduler/leader/launching.h"
 #include "scheduler/leader/validate.h"
+#include "scheduler/state/obligations.h"
 #include "wire/utf8.h"
 #include "wire/json.h"
 #include "wire/protobuf.h"
@@ -31,12 +33,11 @@ struct pending {
     struct master_parts *parts;
     struct launching launching; /* ACCEPT */
     struct http_exchange *x;
-    enum encoding encoding;
     uint32_t framework;
     uint64_t *offers; /* ACCEPT: numbers of the offers it holds */
     size_t offer_count;
     uint64_t refuse_ms;
-    uint32_t role, agent;
+    uint64_t subscribed;   /* ACCEPT: framework.subscribed. Its filter must not outlive that subscription */
     struct resources left; /* ACCEPT: of the offers, not taken by its tasks */
     char **task_ids;       /* ACCEPT: in the order of the command; KILL: the one */
     size_t task_count;
@@ -73,18 +74,6 @@ static void reply_accepted(struct http_exchange *x) {
     http_reply(x, 202, NULL, 0, NULL, 0);
 }
 
-static void reply_proposal_refused(struct http_exchange *x, int rc) {
-    if (rc == ERR_LIMIT)
-        http_reply_text(x, 413, "The call is larger than 1 MiB in the log");
-    else if (rc == ERR_FULL)
-        reply_unavailable(x, "The masters' disks are nearly full. New frameworks and tasks are refused until there is "
-                             "room: conclave status names the disks");
-    else if (rc == ERR_MEMORY)
-        reply_unavailable(x, "The masters are short of memory. New frameworks and tasks are refused until some end");
-    else
-        reply_unavailable(x, rc == ERR_BUSY ? "The master is busy, try again" : "Leadership is changing, try again");
-}
-
 /* 202 once applied: what most durable calls answer. */
 static void done_accepted(void *ctx, int status, const struct outcome *outcome) {
     struct pending *p = ctx;
@@ -99,78 +88,6 @@ static void done_accepted(void *ctx, int status, const struct outcome *outcome) 
 static void propose_accepted(struct call *call, const struct command *command, uint32_t framework) {
     struct pending *p = pending_new(call, framework);
     int rc = p ? leader_propose(call->lead, call->principal, command, done_accepted, p) : ERR_BUSY;
-    if (rc == 0) return;
-    free(p);
-    reply_proposal_refused(call->x, rc);
-}
-
-/* ---- SUBSCRIBE ---- */
-
-static void done_subscribe(void *ctx, int status, const struct outcome *outcome) {
-    struct pending *p = ctx;
-    if (status)
-        reply_outcome_unknown(p->x);
-    else if (outcome->code == OUTCOME_REFUSED)
-        sessions_refuse(p->x, p->encoding, outcome->reason);
-    else if (!p->parts->lead
-                  ->current) /* applied after this master lost leadership: only the new leader can begin the stream */
-        reply_unavailable(p->x, "Leadership was lost");
-    else
-        sessions_subscribed(p->parts->sessions, outcome->framework, p->x, p->encoding);
-    pending_free(p);
-}
-
-static uint32_t capability_bits(const Mesos__V1__FrameworkInfo *info) {
-    uint32_t bits = 0;
-    for (size_t i = 0; i < info->n_capabilities; i++)
-        if (info->capabilities[i]->has_type && info->capabilities[i]->type < 32)
-            bits |= 1u << info->capabilities[i]->type;
-    return bits;
-}
-
-/* A principal speaks only for its own frameworks. Mesos answers a mismatch with 400. */
-static bool principal_matches(const struct call *call, const char *principal) {
-    if (!*call->principal || !strcmp(call->principal, principal)) return true;
-    call_reply_format(call, 400, "Authenticated principal '%s' does not match the principal set in FrameworkInfo",
-                      call->principal);
-    return false;
-}
-
-/* Makes the framework the caller's. Only an administrator takes over one from before the cluster had principals. */
-static bool principal_stamp(const struct call *call, const Mesos__V1__FrameworkID *id, Mesos__V1__FrameworkInfo *info) {
-    const struct framework *f = id ? state_framework_by_id(call->lead->state, id->value) : NULL;
-    if (!*call->principal) return true;
-    if (!info->principal || !*info->principal) info->principal = (char *)call->principal;
-    bool free_to_take = !f || (!*f->principal && caller_may(call->caller, RIGHT_ADMIN));
-    return principal_matches(call, info->principal) && (free_to_take || principal_matches(call, f->principal));
-}
-
-static void call_subscribe(struct call *call, const Mesos__V1__Scheduler__Call *c, enum encoding encoding) {
-    Mesos__V1__Scheduler__Call__Subscribe *s = c->subscribe;
-    Mesos__V1__FrameworkInfo *info = s->framework_info;
-    struct err err;
-    if (!principal_stamp(call, c->framework_id, info)) return;
-    if (validate_framework(s, &err) || run_rights_framework(call->caller, info, &err)) {
-        sessions_refuse(call->x, encoding, err.text);
-        return;
-    }
-    static char *any_role[] = {(char *)"*"};
-    const char *id = c->framework_id && c->framework_id->value[0] ? c->framework_id->value : NULL;
-    char **roles = info->role && info->role[0] ? &info->role : any_role;
-    info->id = NULL;
-    struct buf packed;
-    buf_init(&packed, REPLICA_COMMAND_MAX);
-    int rc = protobuf_print(&info->base, &packed);
-    const struct command *command =
-        COMMAND(framework_subscribe, .framework_id = (char *)id, .info = {packed.len, packed.data}, .name = info->name,
-                .user = info->user, .principal = info->principal, .has_capabilities = 1,
-                .capabilities = capability_bits(info), .n_roles = info->n_roles ? info->n_roles : 1,
-                .roles = info->n_roles ? info->roles : roles, .n_suppressed_roles = s->n_suppressed_roles,
-                .suppressed_roles = s->suppressed_roles, .failover_timeout_ms = validate_failover_ms(info));
-    struct pending *p = pending_new(call, 0);
-    if (p) p->encoding = encoding;
-    if (rc == 0) rc = p ? leader_propose(call->lead, call->principal, command, done_subscribe, p) : ERR_BUSY;
-    buf_done(&packed);
     if (rc == 0) return;
     free(p);
     reply_proposal_refused(call->x, rc);
@@ -241,6 +158,15 @@ static const char *pool_take(struct accept *accept, const struct resources *want
     return copy ? copy : "Task uses more than the offers have left";
 }
 
+static const char *allocation_refusal(const Mesos__V1__TaskInfo *t, const char *role) {
+    for (size_t i = 0; i < t->n_resources; i++) {
+        const Mesos__V1__Resource__AllocationInfo *allocation = t->resources[i]->allocation_info;
+        if (allocation && allocation->role && strcmp(allocation->role, role) != 0)
+            return "Task's resources name another role than the offers: copy their 'allocation_info', or leave it out";
+    }
+    return NULL;
+}
+
 /* One TaskLaunch of the command: refused with a text (`refusal` if that is given), or with its resources taken out of
  * the pool. */
 static int launch_make(struct accept *accept, Mesos__V1__TaskInfo *t, const char *refusal, struct arena *arena,
@@ -261,6 +187,7 @@ static int launch_make(struct accept *accept, Mesos__V1__TaskInfo *t, const char
     if (l->unauthorized && !(refusal = arena_strndup(arena, err.text, strlen(err.text)))) return ERR_LIMIT;
     if (!refusal && validate_task(t, accept->valid ? accept->agent_id : NULL, &r, &err))
         refusal = arena_strndup(arena, err.text, strlen(err.text));
+    if (!refusal && accept->role) refusal = allocation_refusal(t, accept->role);
     if (!refusal && accept->valid) refusal = pool_take(accept, &r, arena);
     l->task_id = t->task_id->value;
     l->name = t->name;
@@ -363,9 +290,13 @@ static int accept_make(const struct call *call, const Mesos__V1__Scheduler__Call
 
 /* The command is applied: what it used is in the state now, the rest of its offers is free again. */
 static void accept_release(const struct pending *p, bool launched) {
+    struct offers *offers = p->parts->offers;
+    const struct offer *first = p->offer_count ? book_offer(offers_book(offers), p->offers[0]) : NULL;
+    bool same_stream = sessions_find(p->parts->sessions, p->framework) &&
+                       state_framework(p->parts->lead->state, p->framework)->subscribed == p->subscribed;
+    if (first && same_stream) offers_refuse(offers, p->framework, first->role, first->agent, &p->left, p->refuse_ms);
     for (size_t i = 0; i < p->offer_count; i++)
-        offers_settle(p->parts->offers, p->offers[i], launched);
-    offers_refuse(p->parts->offers, p->framework, p->role, p->agent, &p->left, p->refuse_ms);
+        offers_settle(offers, p->offers[i], launched);
 }
 
 /* As in Mesos, a framework hears of an operation that it gave an id. Of the others the log of the master tells. */
@@ -425,8 +356,6 @@ static int pending_fill(struct pending *p, const struct accept *accept, const Co
     if (accept->agent_id) p->agent_id = strdup(accept->agent_id);
     if (!p->offers || (accept->agent_id && !p->agent_id)) return ERR_NOMEM;
     if (accept->valid) resources_copy(&p->left, &accept->pool);
-    p->agent = accept->agent;
-    p->role = accept->offer_count ? accept->offers[0]->role : 0;
     for (size_t i = 0; i < accept->offer_count; i++)
         p->offers[p->offer_count++] = accept->offers[i]->number;
     return pending_names(p, command);
@@ -459,6 +388,7 @@ static void call_accept(struct call *call, const Mesos__V1__Scheduler__Call__Acc
     struct pending *p = pending_new(call, f->number);
     int rc = accept_make(call, a, &accept, f, arena, &body);
     if (rc == 0) rc = p ? pending_fill(p, &accept, &body) : ERR_BUSY;
+    if (p) p->subscribed = f->subscribed;
     if (p) p->refuse_ms = accept.valid ? refuse_ms : 0;
     if (rc == 0) rc = leader_propose(call->lead, call->principal, COMMAND_OF(accept, &body), done_accept, p);
     resources_done(&accept.pool);
@@ -483,29 +413,40 @@ static void call_decline(struct call *call, const Mesos__V1__Scheduler__Call__De
 
 /* ---- the others ---- */
 
-static void call_reconcile(struct call *call, const Mesos__V1__Scheduler__Call__Reconcile *r,
-                           const struct framework *f) {
-    if (r->n_tasks > RECONCILE_TASKS_MAX) {
-        call_reply_text(call, 413, "Too many tasks in one RECONCILE");
+static void call_reconcile(struct call *call, const Mesos__V1__Scheduler__Call *c, uint32_t framework) {
+    struct sessions *sessions = call->parts->sessions;
+    bool tasks = c->type == CALL(RECONCILE);
+    size_t count = tasks ? c->reconcile->n_tasks : c->reconcile_operations->n_operations;
+    if (count > RECONCILE_TASKS_MAX) {
+        call_reply_text(call, 413, "Too many tasks or operations in one RECONCILE");
         return;
     }
-    struct sessions *sessions = call->parts->sessions;
-    if (r->n_tasks ? sessions_reconcile_tasks(sessions, f->number, r) : sessions_reconcile(sessions, f->number))
+    int rc = !tasks  ? sessions_reconcile_operations(sessions, framework, c->reconcile_operations)
+             : count ? sessions_reconcile_tasks(sessions, framework, c->reconcile)
+                     : sessions_reconcile(sessions, framework);
+    if (rc)
         reply_unavailable(
             call->x, "Earlier RECONCILE calls still wait for their answers: read the event stream, then try again");
     else
         reply_accepted(call->x);
 }
 
-/* Whether there is such a task is known when the command is applied, behind any ACCEPT before it. If there is none, or
- * it has ended, the answer is that of an explicit RECONCILE. */
+/* Answers a KILL that changes nothing, without the log. False: it must be proposed. A task whose ACCEPT is in the log
+ * is killed behind it. */
+static bool kill_is_answered(struct call *call, uint32_t framework, const Conclave__Log__TaskKill *c,
+                             const char *agent_id) {
+    const struct task *task = state_task_by_id(call->lead->state, framework, c->task_id);
+    if ((task && task_kill_changes(task, c)) || launching_has(&call->lead->launches, framework, c->task_id))
+        return false;
+    if (task && obligation_of_task(call->lead->state, task) == OWES_KILL) agents_send_kill(call->parts->agents, task);
+    sessions_kill_missed(call->parts->sessions, framework, c->task_id, agent_id);
+    reply_accepted(call->x);
+    return true;
+}
+
 static void done_kill(void *ctx, int status, const struct outcome *outcome) {
     struct pending *p = ctx;
-    if (status == 0 && p->parts->lead->current) {
-        const struct task *task = state_task_by_id(p->parts->lead->state, p->framework, p->task_ids[0]);
-        if (outcome->code != OUTCOME_REFUSED && (!task || task->completed))
-            sessions_reconcile_task(p->parts->sessions, p->framework, p->task_ids[0], p->agent_id);
-    }
+    if (status == 0) sessions_kill_missed(p->parts->sessions, p->framework, p->task_ids[0], p->agent_id);
     done_accepted(p, status, outcome);
 }
 
@@ -518,6 +459,7 @@ static void call_kill(struct call *call, const Mesos__V1__Scheduler__Call__Kill 
                 .has_agent = k->agent_id != NULL, /* a task of another agent is not killed; 0 is no agent's number */
                 .agent = agent ? agent->number : 0, .has_grace_ms = has_grace,
                 .grace_ms = has_grace ? (uint64_t)grace->nanoseconds / 1000000 : 0);
+    if (kill_is_answered(call, f->number, command->message->task_kill, k->agent_id ? k->agent_id->value : NULL)) return;
     struct pending *p = pending_new(call, f->number);
     bool ok = p && (p->task_ids = calloc(1, sizeof *p->task_ids)) && (p->task_ids[0] = strdup(k->task_id->value)) &&
               ++p->task_count && (!k->agent_id || (p->agent_id = strdup(k->agent_id->value)));
@@ -529,6 +471,10 @@ static void call_kill(struct call *call, const Mesos__V1__Scheduler__Call__Kill 
 
 static void call_acknowledge(struct call *call, const Mesos__V1__Scheduler__Call__Acknowledge *a,
                              const struct framework *f) {
+    if (!state_agent_by_id(call->lead->state, a->agent_id->value)) { /* dropped in silence, as in Mesos */
+        reply_accepted(call->x);
+        return;
+    }
     propose_accepted(call,
                      COMMAND(task_acknowledge, .framework = f->number, .task_id = a->task_id->value, .uuid = a->uuid),
                      f->number);
@@ -587,7 +533,11 @@ static void call_dispatch(struct call *call, Mesos__V1__Scheduler__Call *c, cons
         call_kill(call, c->kill, f);
         return;
     case CALL(RECONCILE):
-        call_reconcile(call, c->reconcile, f);
+    case CALL(RECONCILE_OPERATIONS):
+        call_reconcile(call, c, f->number);
+        return;
+    case CALL(UPDATE_FRAMEWORK):
+        subscription_update(call, c->update_framework, f, arena);
         return;
     case CALL(REVIVE):
         call_suppress(call, f, c->revive ? c->revive->n_roles : 0, c->revive ? c->revive->roles : NULL, false);
@@ -598,14 +548,20 @@ static void call_dispatch(struct call *call, Mesos__V1__Scheduler__Call *c, cons
     case CALL(TEARDOWN):
         call_teardown(call, f);
         return;
-    /* The allocator ignores REQUEST, as in Mesos. Inverse offers are never made, so answers name none. */
+    /* The allocator ignores REQUEST, as in Mesos. No inverse offer and no operation ever awaits an answer. */
+    case CALL(ACKNOWLEDGE_OPERATION_STATUS):
     case CALL(REQUEST):
     case CALL(ACCEPT_INVERSE_OFFERS):
     case CALL(DECLINE_INVERSE_OFFERS):
         reply_accepted(call->x);
         return;
+    case CALL(SHUTDOWN):
+    case CALL(MESSAGE):
+        call_reply_format(call, 501, "%s is for custom executors, which this version does not support",
+                          c->type == CALL(MESSAGE) ? "MESSAGE" : "SHUTDOWN");
+        return;
     default:
-        call_reply_text(call, 501, "This call is not supported by this version");
+        call_reply_text(call, 501, "The call's type is UNKNOWN: set 'type' to a call of the scheduler API");
     }
 }
 
@@ -616,7 +572,7 @@ static const struct framework *call_framework(struct call *call, const Mesos__V1
         call_reply_text(call, 400, "Framework cannot be found");
         return NULL;
     }
-    if (!principal_matches(call, f->principal)) return NULL;
+    if (!subscription_owner_is(call, f->principal)) return NULL;
     struct session *session = sessions_find(call->parts->sessions, f->number);
     if (!session) {
         call_reply_text(call, 403, "Framework is not subscribed");
@@ -634,14 +590,17 @@ static const struct framework *call_framework(struct call *call, const Mesos__V1
 }
 
 static void scheduler_parsed(struct call *call, Mesos__V1__Scheduler__Call *c, struct arena *arena) {
+    enum encoding answer = ENCODING_JSON;
+    if ((c->type == CALL(SUBSCRIBE) || c->type == CALL(RECONCILE_OPERATIONS)) &&
+        !http_accepts(call->request, &answer)) {
+        call_reply_text(call, 406, "Expecting 'Accept' to allow application/json or application/x-protobuf");
+        return;
+    }
     if (c->type == CALL(SUBSCRIBE)) {
-        enum encoding answer;
-        if (!http_accepts(call->request, &answer))
-            call_reply_text(call, 406, "Expecting 'Accept' to allow application/json or application/x-protobuf");
-        else if (http_request_header(call->request, "Mesos-Stream-Id"))
+        if (http_request_header(call->request, "Mesos-Stream-Id"))
             call_reply_text(call, 400, "Subscribe calls should not include the 'Mesos-Stream-Id' header");
         else
-            call_subscribe(call, c, answer);
+            subscription_begin(call, c, answer, arena);
         return;
     }
     const struct framework *f = call_framework(call, c);

@@ -123,3 +123,15 @@ bool call_query_u64(const struct call *call, const char *name, uint64_t *ret) {
     *ret = value;
     return true;
 }
+
+void reply_proposal_refused(struct http_exchange *x, int rc) {
+    if (rc == ERR_LIMIT)
+        http_reply_text(x, 413, "The call is larger than 1 MiB in the log");
+    else if (rc == ERR_FULL)
+        reply_unavailable(x, "The masters' disks are nearly full. New frameworks and tasks are refused until there is "
+                             "room: conclave status names the disks");
+    else if (rc == ERR_MEMORY)
+        reply_unavailable(x, "The masters are short of memory. New frameworks and tasks are refused until some end");
+    else
+        reply_unavailable(x, rc == ERR_BUSY ? "The master is busy, try again" : "Leadership is changing, try again");
+}

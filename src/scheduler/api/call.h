@@ -125,6 +125,8 @@ void reply_message(struct http_exchange *x, const ProtobufCMessage *message);
 void reply_unavailable(struct http_exchange *x, const char *text);
 /* The same for a command that may still commit. It is never 307, because the client would repeat it. */
 void reply_outcome_unknown(struct http_exchange *x);
+/* Tells a framework why leader_propose has returned `rc`. */
+void reply_proposal_refused(struct http_exchange *x, int rc);
 /* 307 to the same target at `leader`, a HOST:PORT. */
 void reply_redirect(const struct http_request *request, const char *leader);
 

@@ -142,6 +142,34 @@ Mesos__V1__TaskStatus *event_status(const struct state *state, const struct task
     return s->task_id && s->executor_id && (s->agent_id || !agent_id) ? s : NULL;
 }
 
+int event_kill_reason(const struct state *state, const struct task *task) {
+    const struct agent *agent = state_agent(state, task->agent);
+    return agent && agent->evicted ? MESOS__V1__TASK_STATUS__REASON__REASON_AGENT_DRAINING : MESOS_REASON_NONE;
+}
+
+Mesos__V1__TaskStatus *event_update(const struct state *state, const struct task *task, bool reconciliation,
+                                    struct arena *arena) {
+    Mesos__V1__TaskStatus *s = event_status(state, task, reconciliation, arena);
+    if (!s || !task->kill_wanted) return s;
+    if (task->state == TASK_RUNNING && framework_can(state_framework(state, task->framework), CAP_TASK_KILLING_STATE))
+        s->state = MESOS__V1__TASK_STATE__TASK_KILLING;
+    int reason = event_kill_reason(state, task);
+    if (task->state == TASK_KILLED && !s->has_reason && reason != MESOS_REASON_NONE) {
+        s->has_reason = 1;
+        s->reason = (Mesos__V1__TaskStatus__Reason)reason;
+    }
+    return s;
+}
+
+void event_add_unreachable_time(const struct leader *lead, Mesos__V1__TaskStatus *status, struct arena *arena) {
+    if (status->state != MESOS__V1__TASK_STATE__TASK_UNREACHABLE || !status->agent_id) return;
+    const struct agent *agent = state_agent_by_id(lead->state, status->agent_id->value);
+    uint64_t ago_ms = agent && agent->away_cluster_ms ? leader_cluster_ms(lead) - agent->away_cluster_ms : 0;
+    status->unreachable_time = ARENA_MESSAGE(arena, Mesos__V1__TimeInfo, MESOS__V1__TIME_INFO__INIT);
+    if (status->unreachable_time)
+        status->unreachable_time->nanoseconds = (int64_t)((clock_wall_ms() - ago_ms) * 1000000);
+}
+
 static Mesos__V1__Resource__AllocationInfo *event_allocation(const char *role, struct arena *arena) {
     Mesos__V1__Resource__AllocationInfo *a =
         ARENA_MESSAGE(arena, Mesos__V1__Resource__AllocationInfo, MESOS__V1__RESOURCE__ALLOCATION_INFO__INIT);
@@ -192,6 +220,8 @@ Mesos__V1__Offer *event_offer_of(const struct state *state, const char *master, 
     bool multi_role = framework->capabilities & CAP_MULTI_ROLE;
     if (resources_to_mesos(&offer->resources, multi_role ? role : NULL, arena, &o->n_resources, &o->resources))
         return NULL;
+    for (size_t i = 0; framework_can(framework, CAP_RESERVATION_REFINEMENT) && i < o->n_resources; i++)
+        o->resources[i]->role = NULL; /* the newer format has no such field */
     if (multi_role && !(o->allocation_info = event_allocation(role, arena))) return NULL;
     event_attributes(agent, o, arena);
     return o->framework_id && o->agent_id && o->url ? o : NULL;

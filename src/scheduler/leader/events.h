@@ -17,6 +17,13 @@ void *arena_message(struct arena *arena, size_t size, const void *init);
  * uuid, no data or message. NULL when the arena refuses. */
 Mesos__V1__TaskStatus *event_status(const struct state *state, const struct task *task, bool reconciliation,
                                     struct arena *arena);
+/* The same for an UPDATE event. It also shows what only masters know: that a kill is under way, and why. */
+Mesos__V1__TaskStatus *event_update(const struct state *state, const struct task *task, bool reconciliation,
+                                    struct arena *arena);
+/* REASON_AGENT_DRAINING if a drain kills the task, else MESOS_REASON_NONE. */
+int event_kill_reason(const struct state *state, const struct task *task);
+/* Completes a TASK_UNREACHABLE, and leaves other statuses alone. */
+void event_add_unreachable_time(const struct leader *lead, Mesos__V1__TaskStatus *status, struct arena *arena);
 /* A master-generated status. */
 Mesos__V1__TaskStatus *event_status_generated(const char *task_id, const char *agent_id, uint32_t state, int reason,
                                               const char *message, struct arena *arena);

@@ -10,7 +10,7 @@
 #define TEXT_MAX 65535u
 
 static bool has_number(enum note_kind kind) {
-    return kind == NOTE_TASK || kind == NOTE_RESCIND;
+    return kind == NOTE_TASK || kind == NOTE_RESCIND || kind == NOTE_FAILURE;
 }
 
 static bool has_message(enum note_kind kind) {

@@ -15,6 +15,7 @@
 #define OFFERS_GAP_MS    5    /* between rounds that events ask for */
 #define OFFERS_BATCH     512  /* in one OFFERS event */
 #define OFFERS_UNSENT_MS 60000
+#define RULES_STEPS      500000 /* for judging agents by offer constraints in one round: some 2 ms */
 
 struct offers {
     const struct leader *lead;
@@ -29,6 +30,8 @@ struct offers {
     uint64_t pass_ms;       /* all rounds of its pass */
     int64_t first_ms;
     struct offer_book book;
+    struct slab_table rules; /* struct offer_rules *, by number of each framework that has a stream */
+    struct offer_rules_budget budget;
 };
 
 static void offers_round(struct offers *o);
@@ -83,6 +86,18 @@ struct leader_listener offers_listener(struct offers *o) {
                                     .on_agent_away = on_agent_away};
 }
 
+static void rules_drop(struct offers *o, uint64_t framework) {
+    struct offer_rules **rules = slab_get(&o->rules, framework);
+    if (!rules) return;
+    offer_rules_free(*rules);
+    slab_drop(&o->rules, framework);
+}
+
+static void rules_drop_all(struct offers *o) {
+    for (uint64_t framework = 0; slab_next(&o->rules, framework, &framework);)
+        rules_drop(o, framework);
+}
+
 int offers_new(const struct leader *lead, uv_loop_t *loop, struct sessions *sessions, struct agents *agents,
                struct offers **ret) {
     struct offers *o = calloc(1, sizeof *o);
@@ -92,6 +107,8 @@ int offers_new(const struct leader *lead, uv_loop_t *loop, struct sessions *sess
     o->agents = agents;
     o->first_ms = -1;
     book_init(&o->book);
+    slab_init(&o->rules, sizeof(struct offer_rules *));
+    o->budget.bytes = lead->stream_bytes ? (int64_t)lead->stream_bytes / 2 : INT64_MAX;
     CHECK(uv_timer_init(loop, &o->round) == 0);
     o->round.data = o;
     uv_unref((uv_handle_t *)&o->round);
@@ -106,11 +123,14 @@ void offers_close(struct offers *o) {
 void offers_free(struct offers *o) {
     if (!o) return;
     book_done(&o->book);
+    rules_drop_all(o);
+    slab_done(&o->rules);
     free(o);
 }
 
 void offers_reset(struct offers *o) {
     book_clear(&o->book);
+    rules_drop_all(o);
     o->first_ms = -1;
     o->last_round_ms = 0;
     o->passing = false;
@@ -168,9 +188,48 @@ void offers_settle(struct offers *o, uint64_t number, bool launched) {
     offers_return(o, offer, 0);
 }
 
+/* ---- roles, constraints and offer filters ---- */
+
+struct offer_rules_budget *offers_rules_budget(struct offers *o) {
+    return &o->budget;
+}
+
+/* Offers and decline filters name a role by its index. Offers follow a role that moves, and its filters end. An ACCEPT
+ * in the log needs no reservation for a role that is gone, because apply refuses its tasks. */
+static void roles_follow(struct offers *o, uint32_t framework, const struct offer_rules *before,
+                         const struct offer_rules *after) {
+    uint32_t moved = 0;
+    for (uint32_t role = 0; role < STATE_ROLES_MAX; role++)
+        if (offer_rules_role_after(before, role, after) != (int)role) moved |= UINT32_C(1) << role;
+    book_revive(&o->book, framework, moved);
+    for (size_t i = o->book.count; i-- > 0;) {
+        struct offer *offer = o->book.items[i];
+        if (offer->framework != framework) continue;
+        int role = offer_rules_role_after(before, offer->role, after);
+        if (role >= 0) {
+            offer->role = (uint32_t)role;
+            continue;
+        }
+        if (!offer->accepting) sessions_rescind(o->sessions, offer);
+        book_end(&o->book, offer);
+    }
+}
+
+void offers_rules_set(struct offers *o, uint32_t framework, struct offer_rules *rules) {
+    struct offer_rules **slot = slab_get(&o->rules, framework);
+    if (slot)
+        roles_follow(o, framework, *slot, rules);
+    else
+        slot = slab_put(&o->rules, framework);
+    offer_rules_free(*slot);
+    *slot = rules;
+    offers_wake(o);
+}
+
 /* ---- what ends them from outside ---- */
 
 void offers_drop_framework(struct offers *o, uint32_t framework) {
+    rules_drop(o, framework);
     book_drop_framework(&o->book, framework, clock_mono_ms());
     offers_wake(o);
 }
@@ -269,6 +328,12 @@ static uint32_t round_tasks_max(void *ctx, uint32_t agent) {
     return agents_tasks_max(((struct offers *)ctx)->agents, agent);
 }
 
+static bool round_wanted(void *ctx, uint32_t framework, uint32_t role, const struct agent *agent,
+                         const struct resources *free_now) {
+    struct offer_rules **rules = slab_get(&((struct offers *)ctx)->rules, framework);
+    return !rules || offer_rules_want(*rules, role, agent, free_now);
+}
+
 static void round_taken_back(void *ctx, const struct offer *offer) {
     const struct offers *o = ctx;
     if (book_unanswered_since(&o->book, offer->framework) == 0)
@@ -284,8 +349,12 @@ static void offers_round(struct offers *o) {
                                     .subscribed = round_subscribed,
                                     .here = round_here,
                                     .tasks_max = round_tasks_max,
-                                    .taken_back = round_taken_back};
+                                    .taken_back = round_taken_back,
+                                    .wanted = round_wanted};
+    o->budget.steps = RULES_STEPS;
+    o->budget.postponed = false;
     o->passing = offer_round(&o->book, &view, now);
+    o->stale |= o->budget.postponed;
     size_t first = book_place(&o->book, next_number);
     if (first < o->book.count) {
         if (o->first_ms < 0) {

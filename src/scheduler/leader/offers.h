@@ -16,6 +16,7 @@
 #include "scheduler/allocator/offer_book.h"
 #include "scheduler/leader/agents.h"
 #include "scheduler/leader/leader.h"
+#include "scheduler/leader/offer_rules.h"
 #include "scheduler/leader/sessions.h"
 
 struct offers; /* opaque */
@@ -50,6 +51,12 @@ void offers_settle(struct offers *o, uint64_t number, bool launched);
 /* Keeps the agent from the framework's role for refuse_ms, unless more than `refused` is free on it. */
 void offers_refuse(struct offers *o, uint32_t framework, uint32_t role, uint32_t agent, const struct resources *refused,
                    uint64_t refuse_ms);
+
+/* Returns the budget for offer_rules_new. */
+struct offer_rules_budget *offers_rules_budget(struct offers *o);
+/* Takes over the rules of a SUBSCRIBE or UPDATE_FRAMEWORK that was applied. Offers to roles that it left are
+ * rescinded. */
+void offers_rules_set(struct offers *o, uint32_t framework, struct offer_rules *rules);
 
 /* Ends the framework's offers without an event, because its stream ended or it was removed. */
 void offers_drop_framework(struct offers *o, uint32_t framework);

@@ -3,8 +3,9 @@
 
 #include "scheduler/leader/events.h"
 
-/* The state of an unknown task, for a framework that is partition aware. */
-static uint32_t unknown_state(const struct agent *agent) {
+uint32_t reconcile_unknown_state(const struct state *state, const struct framework *f, const char *agent_id) {
+    const struct agent *agent = agent_id ? state_agent_by_id(state, agent_id) : NULL;
+    if (!framework_can(f, CAP_PARTITION_AWARE)) return TASK_LOST;
     if (!agent) return TASK_UNKNOWN;
     return agent->status == AGENT_UNREACHABLE_STATUS ? TASK_UNREACHABLE
            : agent->status == AGENT_GONE_STATUS      ? TASK_GONE_BY_OPERATOR
@@ -16,11 +17,11 @@ Mesos__V1__TaskStatus *reconcile_status(const struct leader *lead, uint32_t fram
     const struct framework *f = state_framework(lead->state, framework);
     const struct task *task = state_task_by_id(lead->state, framework, task_id);
     if (!f) return NULL;
-    if (task) return event_status(lead->state, task, true, arena);
-    const struct agent *agent = agent_id ? state_agent_by_id(lead->state, agent_id) : NULL;
-    uint32_t state = f->capabilities & CAP_PARTITION_AWARE ? unknown_state(agent) : TASK_LOST;
+    bool launching = (!task || task->completed) && launching_has(&lead->launches, framework, task_id);
+    if (task && !launching) return event_update(lead->state, task, true, arena);
+    uint32_t state = reconcile_unknown_state(lead->state, f, agent_id);
     const char *text = "Reconciliation: Task is unknown";
-    if (launching_has(&lead->launches, framework, task_id)) {
+    if (launching) {
         state = TASK_STAGING;
         text = "Reconciliation: Task is being launched";
     }

@@ -10,5 +10,7 @@
 /* `agent_id` may be NULL. NULL when the framework is gone or the arena refuses. */
 Mesos__V1__TaskStatus *reconcile_status(const struct leader *lead, uint32_t framework, const char *task_id,
                                         const char *agent_id, struct arena *arena);
+/* The state that the framework is told of an unknown task. `agent_id` may be NULL. */
+uint32_t reconcile_unknown_state(const struct state *state, const struct framework *f, const char *agent_id);
 
 #endif

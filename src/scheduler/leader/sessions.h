@@ -74,8 +74,14 @@ int sessions_offers(struct sessions *s, uint32_t framework, struct offer *const 
  * this one was not queued. */
 int sessions_reconcile(struct sessions *s, uint32_t framework);
 int sessions_reconcile_tasks(struct sessions *s, uint32_t framework, const Mesos__V1__Scheduler__Call__Reconcile *r);
-/* Sends the status of one task, as if a RECONCILE had named it. */
-void sessions_reconcile_task(struct sessions *s, uint32_t framework, const char *task_id, const char *agent_id);
+int sessions_reconcile_operations(struct sessions *s, uint32_t framework,
+                                  const Mesos__V1__Scheduler__Call__ReconcileOperations *r);
+/* Sends FAILURE to every framework. */
+void sessions_agent_lost(struct sessions *s, uint32_t agent);
+/* Sends TASK_KILLING, if the task's framework knows that state. */
+void sessions_killing(struct sessions *s, const struct task *task);
+/* Answers a KILL, unless it names a live task. As in Mesos, a completed task counts as unknown. */
+void sessions_kill_missed(struct sessions *s, uint32_t framework, const char *task_id, const char *agent_id);
 void sessions_rescind(struct sessions *s, const struct offer *offer);
 /* Ends the stream, after an ERROR event unless `error` is NULL. */
 void sessions_end(struct sessions *s, uint32_t framework, const char *error);

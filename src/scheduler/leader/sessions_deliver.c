@@ -73,6 +73,7 @@ static int note_send(struct session *session, const struct note *note) {
     if (session->full) return ERR_BUSY;
     s->work -= WORK_EVENT;
     if (note->kind == NOTE_RESCIND) return session_send_rescind(session, note->number);
+    if (note->kind == NOTE_FAILURE) return session_send_failure(session, (uint32_t)note->number);
     if (note->kind == NOTE_OPERATION) return session_send_operation(session, note);
     const struct task *task = note->kind == NOTE_TASK ? state_task(lead->state, note->number) : NULL;
     if (note->kind == NOTE_TASK && !task) return 0; /* acknowledged and forgotten */
@@ -80,12 +81,13 @@ static int note_send(struct session *session, const struct note *note) {
     arena_init(&arena, SESSION_ARENA_MAX);
     Mesos__V1__TaskStatus *status;
     if (task)
-        status = event_status(lead->state, task, false, &arena);
+        status = event_update(lead->state, task, false, &arena);
     else if (note->kind == NOTE_NAME)
         status = reconcile_status(lead, session->framework, note->task_id, note->agent_id, &arena);
     else
         status =
             event_status_generated(note->task_id, note->agent_id, note->state, note->reason, note->message, &arena);
+    if (status) event_add_unreachable_time(lead, status, &arena);
     int rc = session_send_status(session, status);
     s->work -= (int64_t)s->record.len / 64;
     arena_done(&arena);
@@ -254,8 +256,11 @@ void sessions_update_generated(struct sessions *s, uint32_t framework, const cha
 void sessions_operation_refused(struct sessions *s, uint32_t framework, const char *operation_id, const char *agent_id,
                                 const char *message) {
     struct session *session = sessions_find(s, framework);
-    const struct note note = {
-        .kind = NOTE_OPERATION, .task_id = operation_id, .agent_id = agent_id, .message = message};
+    const struct note note = {.kind = NOTE_OPERATION,
+                              .state = MESOS__V1__OPERATION_STATE__OPERATION_ERROR,
+                              .task_id = operation_id,
+                              .agent_id = agent_id,
+                              .message = message};
     if (session && !session_deliver(session, &note)) session_cut(session);
 }
 
@@ -263,6 +268,20 @@ void sessions_rescind(struct sessions *s, const struct offer *offer) {
     struct session *session = sessions_find(s, offer->framework);
     const struct note note = {.kind = NOTE_RESCIND, .number = offer->number};
     if (session && !session_deliver(session, &note)) session_cut(session);
+}
+
+/* FAILURE is only a hint beside the updates of tasks. It is dropped rather than take the room of their notes. */
+void sessions_agent_lost(struct sessions *s, uint32_t agent) {
+    const struct note note = {.kind = NOTE_FAILURE, .number = agent};
+    for (size_t i = 0; i < s->count && s->note_bytes < SESSIONS_NOTES_MAX / 2; i++)
+        if (note_keep(s->items[i], &s->items[i]->missed, &note) == 0) session_busy(s->items[i]);
+}
+
+void sessions_killing(struct sessions *s, const struct task *task) {
+    const struct state *state = s->lead->state;
+    if (!framework_can(state_framework(state, task->framework), CAP_TASK_KILLING_STATE)) return;
+    sessions_update_generated(s, task->framework, task->id, state_agent(state, task->agent)->id, TASK_KILLING,
+                              event_kill_reason(state, task), "Task is being killed");
 }
 
 bool sessions_take_offers(struct sessions *s, uint32_t framework) {
@@ -288,30 +307,63 @@ int sessions_reconcile(struct sessions *s, uint32_t framework) {
     return 0;
 }
 
-void sessions_reconcile_task(struct sessions *s, uint32_t framework, const char *task_id, const char *agent_id) {
+void sessions_kill_missed(struct sessions *s, uint32_t framework, const char *task_id, const char *agent_id) {
+    const struct state *state = s->lead->state;
+    const struct task *task = state_task_by_id(state, framework, task_id);
     struct session *session = sessions_find(s, framework);
-    const struct note note = {.kind = NOTE_NAME, .task_id = task_id, .agent_id = agent_id};
-    if (session && !session_deliver(session, &note)) session_cut(session);
+    struct note note = {.kind = NOTE_NAME, .task_id = task_id, .agent_id = agent_id};
+    if (!session || (task && !task->completed)) return;
+    if (task) {
+        note.kind = NOTE_STATUS;
+        note.state = reconcile_unknown_state(state, state_framework(state, framework), agent_id);
+        if (note.state == TASK_UNREACHABLE) note.state = TASK_GONE; /* it cannot come back */
+        note.reason = MESOS_REASON_RECONCILIATION;
+        note.message = "Reconciliation: Task had ended before the KILL";
+    }
+    if (!session_deliver(session, &note)) session_cut(session);
 }
 
-static struct note reconcile_note(const Mesos__V1__Scheduler__Call__Reconcile__Task *task) {
-    return (struct note){
-        .kind = NOTE_NAME, .task_id = task->task_id->value, .agent_id = task->agent_id ? task->agent_id->value : NULL};
-}
-
-int sessions_reconcile_tasks(struct sessions *s, uint32_t framework, const Mesos__V1__Scheduler__Call__Reconcile *r) {
-    struct session *session = sessions_find(s, framework);
+/* Queues the notes of a call: all of them, or none. */
+static int session_ask(struct session *session, const void *call, size_t count,
+                       struct note (*note_of)(const void *call, size_t i)) {
     size_t size = 0;
     if (!session) return 0;
-    for (size_t i = 0; i < r->n_tasks; i++) {
-        const struct note note = reconcile_note(r->tasks[i]);
+    for (size_t i = 0; i < count; i++) {
+        const struct note note = note_of(call, i);
         size += note_size(&note);
     }
-    if (size > notes_room(&session->asked) || s->note_bytes + size > SESSIONS_NOTES_MAX) return ERR_BUSY;
-    for (size_t i = 0; i < r->n_tasks; i++) {
-        const struct note note = reconcile_note(r->tasks[i]);
+    if (size > notes_room(&session->asked) || session->owner->note_bytes + size > SESSIONS_NOTES_MAX) return ERR_BUSY;
+    for (size_t i = 0; i < count; i++) {
+        const struct note note = note_of(call, i);
         if (note_keep(session, &session->asked, &note)) session_cut(session); /* no memory */
     }
     session_busy(session);
     return 0;
+}
+
+static struct note task_note(const void *call, size_t i) {
+    const Mesos__V1__Scheduler__Call__Reconcile *r = call;
+    const Mesos__V1__AgentID *agent = r->tasks[i]->agent_id;
+    return (struct note){
+        .kind = NOTE_NAME, .task_id = r->tasks[i]->task_id->value, .agent_id = agent ? agent->value : NULL};
+}
+
+int sessions_reconcile_tasks(struct sessions *s, uint32_t framework, const Mesos__V1__Scheduler__Call__Reconcile *r) {
+    return session_ask(sessions_find(s, framework), r, r->n_tasks, task_note);
+}
+
+/* Every operation with an id is refused, so none is ever pending. */
+static struct note operation_note(const void *call, size_t i) {
+    const Mesos__V1__Scheduler__Call__ReconcileOperations *r = call;
+    const Mesos__V1__AgentID *agent = r->operations[i]->agent_id;
+    return (struct note){.kind = NOTE_OPERATION,
+                         .state = MESOS__V1__OPERATION_STATE__OPERATION_UNKNOWN,
+                         .task_id = r->operations[i]->operation_id->value,
+                         .agent_id = agent ? agent->value : NULL,
+                         .message = "Reconciliation: Operation is unknown"};
+}
+
+int sessions_reconcile_operations(struct sessions *s, uint32_t framework,
+                                  const Mesos__V1__Scheduler__Call__ReconcileOperations *r) {
+    return session_ask(sessions_find(s, framework), r, r->n_operations, operation_note);
 }

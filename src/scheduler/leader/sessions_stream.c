@@ -91,7 +91,7 @@ int session_send_operation(struct session *session, const struct note *note) {
     agent.value = (char *)note->agent_id;
     status.operation_id = &id;
     status.agent_id = note->agent_id ? &agent : NULL;
-    status.state = MESOS__V1__OPERATION_STATE__OPERATION_ERROR;
+    status.state = (Mesos__V1__OperationState)note->state;
     status.message = (char *)note->message;
     update.status = &status;
     event.has_type = 1;
@@ -112,6 +112,20 @@ int session_send_rescind(struct session *session, uint64_t number) {
     event.has_type = 1;
     event.type = EVENT(RESCIND);
     event.rescind = &rescind;
+    return session_send(session, &event);
+}
+
+int session_send_failure(struct session *session, uint32_t agent) {
+    const struct agent *record = state_agent(session->owner->lead->state, agent);
+    Mesos__V1__AgentID id = MESOS__V1__AGENT_ID__INIT;
+    Mesos__V1__Scheduler__Event__Failure failure = MESOS__V1__SCHEDULER__EVENT__FAILURE__INIT;
+    Mesos__V1__Scheduler__Event event = MESOS__V1__SCHEDULER__EVENT__INIT;
+    if (!record) return 0; /* it was forgotten while the note waited */
+    id.value = record->id;
+    failure.agent_id = &id;
+    event.has_type = 1;
+    event.type = EVENT(FAILURE);
+    event.failure = &failure;
     return session_send(session, &event);
 }
 

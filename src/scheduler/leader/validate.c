@@ -69,6 +69,13 @@ int validate_call(const Mesos__V1__Scheduler__Call *c, struct err *err) {
         return err_set(err, ERR_INVALID, "'acknowledge.uuid' must have 16 bytes");
     if (c->type == CALL(ACKNOWLEDGE_OPERATION_STATUS) && !c->acknowledge_operation_status->agent_id)
         return err_set(err, ERR_INVALID, "Expecting 'acknowledge_operation_status.agent_id' to be present");
+    if (c->type == CALL(ACKNOWLEDGE_OPERATION_STATUS) && c->acknowledge_operation_status->uuid.len != 16)
+        return err_set(err, ERR_INVALID, "'acknowledge_operation_status.uuid' must have 16 bytes");
+    if (c->type == CALL(UPDATE_FRAMEWORK)) {
+        const Mesos__V1__FrameworkID *inner = c->update_framework->framework_info->id;
+        if (!inner || strcmp(inner->value, c->framework_id->value) != 0)
+            return err_set(err, ERR_INVALID, "'update_framework.framework_info.id' must be the same as 'framework_id'");
+    }
     if (c->type == CALL(KILL) && !id_valid(c->kill->task_id->value))
         return err_set(err, ERR_INVALID, "'kill.task_id' is not a valid id");
     return 0;
@@ -103,6 +110,12 @@ static int validate_roles(const Mesos__V1__FrameworkInfo *info, struct err *err)
     return 0;
 }
 
+size_t validate_roles_of(const Mesos__V1__FrameworkInfo *info, char *const **ret) {
+    static char *const any_role[] = {(char *)"*"};
+    *ret = info->n_roles ? info->roles : info->role && info->role[0] ? &info->role : any_role;
+    return framework_has(info, MESOS__V1__FRAMEWORK_INFO__CAPABILITY__TYPE__MULTI_ROLE) ? info->n_roles : 1;
+}
+
 int validate_framework(const Mesos__V1__Scheduler__Call__Subscribe *subscribe, struct err *err) {
     const Mesos__V1__FrameworkInfo *info = subscribe->framework_info;
     size_t bytes = protobuf_c_message_get_packed_size(&info->base);
@@ -120,11 +133,11 @@ int validate_framework(const Mesos__V1__Scheduler__Call__Subscribe *subscribe, s
         return err_set(err, ERR_INVALID, "'failover_timeout' is not a valid duration");
     int rc = validate_roles(info, err);
     if (rc) return rc;
-    bool multi = framework_has(info, MESOS__V1__FRAMEWORK_INFO__CAPABILITY__TYPE__MULTI_ROLE);
-    const char *single = info->role && info->role[0] ? info->role : "*";
+    char *const *roles;
+    size_t count = validate_roles_of(info, &roles);
     for (size_t i = 0; i < subscribe->n_suppressed_roles; i++) {
         const char *role = subscribe->suppressed_roles[i];
-        if (multi ? !among(info->roles, info->n_roles, role) : strcmp(role, single) != 0)
+        if (!among(roles, count, role))
             return err_set(err, ERR_INVALID, "suppressed role '%.80s' is not among the framework's roles", role);
     }
     return 0;

@@ -23,6 +23,8 @@
 int validate_call(const Mesos__V1__Scheduler__Call *call, struct err *err);
 /* FrameworkInfo of SUBSCRIBE: ERR_INVALID with the text of the ERROR event. */
 int validate_framework(const Mesos__V1__Scheduler__Call__Subscribe *subscribe, struct err *err);
+/* Returns how many roles a valid FrameworkInfo subscribes to, and their names. With none, *ret has "*". */
+size_t validate_roles_of(const Mesos__V1__FrameworkInfo *info, char *const **ret);
 /* What an agent reports of itself. ERR_INVALID: the text is the reason of the refusal. */
 int validate_hello(const Conclave__Link__Hello *hello, struct err *err);
 /* failover_timeout in milliseconds, after validate_framework. */

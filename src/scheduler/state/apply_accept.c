@@ -47,6 +47,7 @@ struct accept {
     const struct framework *framework;
     uint32_t role;       /* 0: the offers are not valid */
     const char *refusal; /* of the operation that is being decided; NULL: none */
+    bool group;          /* that operation is a LAUNCH_GROUP */
     uint32_t k;          /* ordinal of the next task */
 };
 
@@ -164,6 +165,8 @@ static void task_decide(struct accept *accept, const Conclave__Log__TaskLaunch *
     struct apply *a = accept->a;
     struct resources resources = {0};
     struct verdict verdict = verdict_of(accept, launch, &resources);
+    if (accept->group && verdict.mesos_reason == MESOS_REASON_TASK_INVALID)
+        verdict.mesos_reason = MESOS_REASON_TASK_GROUP_INVALID;
     const struct task *task = verdict.known;
     if (verdict.launch || verdict.record) task = task_make(accept, launch, &verdict, &resources);
     resources_done(&resources);
@@ -189,6 +192,7 @@ static void container_decide(struct accept *accept, const Conclave__Log__Contain
 /* NULL, or why the operation is refused as a whole. */
 static const char *operation_decide(struct accept *accept, const Conclave__Log__Operation *operation) {
     accept->refusal = operation_refusal(operation->type);
+    accept->group = operation->type == OPERATION_LAUNCH_GROUP;
     for (size_t i = 0; i < operation->n_containers; i++)
         container_decide(accept, operation->containers[i]);
     if (operation->n_containers || !accept->refusal) return NULL;

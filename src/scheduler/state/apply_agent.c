@@ -178,6 +178,7 @@ enum outcome_code apply_agent_unreachable(struct apply *a, const Conclave__Log__
         task_unreachable(a, QUEUE_ENTRY(at, struct task, on_agent));
     }
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
+    effect_agent(a, EFFECT_AGENT_LOST, agent);
     return OUTCOME_OK;
 }
 
@@ -207,9 +208,11 @@ static void tasks_end(struct apply *a, struct agent *agent, const struct end *en
 static void agent_give_up(struct apply *a, struct agent *agent) {
     static const struct end end = {TASK_GONE_BY_OPERATOR, MESOS_REASON_AGENT_REMOVED_BY_OPERATOR,
                                    "Agent was marked gone"};
+    bool was_active = agent->status == AGENT_ACTIVE;
     agent_turn(a, agent, AGENT_GONE_STATUS);
     tasks_end(a, agent, &end);
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
+    if (was_active) effect_agent(a, EFFECT_AGENT_LOST, agent);
 }
 
 enum outcome_code apply_agent_gone(struct apply *a, const Conclave__Log__AgentGone *c) {

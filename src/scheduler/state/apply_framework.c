@@ -20,7 +20,8 @@ static enum outcome_code texts_check(struct apply *a, const Conclave__Log__Frame
     if (strlen(c->name) > STATE_TEXT_MAX || strlen(c->user) > STATE_TEXT_MAX ||
         (c->principal && strlen(c->principal) > STATE_TEXT_MAX))
         return apply_refuse(a, "Framework's name, user or principal is longer than %d bytes", STATE_TEXT_MAX);
-    if (c->info.len > STATE_INFO_MAX) return apply_refuse(a, "FrameworkInfo is larger than %d bytes", STATE_INFO_MAX);
+    if (c->info.len + c->constraints.len > STATE_INFO_MAX)
+        return apply_refuse(a, "FrameworkInfo is larger than %d bytes", STATE_INFO_MAX);
     return OUTCOME_OK;
 }
 
@@ -116,6 +117,14 @@ static void roles_set(struct state *state, struct framework *framework, const Co
         framework->roles[i] = text_copy(c->roles[i]);
 }
 
+static void framework_connect(struct apply *a, struct framework *framework) {
+    framework->subscribed = a->index;
+    framework->since = a->index;
+    framework->since_cluster_ms = a->state->cluster_ms;
+    framework->changed_wall_ms = a->wall_ms;
+    framework_set_status(a->state, framework, FRAMEWORK_CONNECTED);
+}
+
 enum outcome_code apply_framework_subscribe(struct apply *a, const Conclave__Log__FrameworkSubscribe *c) {
     const char *id = c->framework_id && *c->framework_id ? c->framework_id : NULL;
     const char *principal = c->principal ? c->principal : "";
@@ -127,6 +136,8 @@ enum outcome_code apply_framework_subscribe(struct apply *a, const Conclave__Log
     if (framework && !apply_framework(a, framework->number, &code)) return code;
     if (framework && *principal && *framework->principal && strcmp(principal, framework->principal) != 0)
         return apply_refuse(a, "Changing a framework's principal is not allowed");
+    if (c->has_updates && (!framework || framework->subscribed != c->updates))
+        return apply_refuse(a, "The framework has subscribed again meanwhile: repeat the call with the new stream id");
     uint64_t growth = growth_of_subscribe(framework, c) + roles_new(a->state, c) * bounds_count(RECORD_ROLE, 1);
     const char *full = growth_refusal(a->state, framework, growth);
     if (full) return apply_refuse(a, "%s", full);
@@ -143,11 +154,8 @@ enum outcome_code apply_framework_subscribe(struct apply *a, const Conclave__Log
     framework->capabilities = c->has_capabilities ? c->capabilities : 0;
     framework->failover_timeout_ms = c->failover_timeout_ms;
     bytes_set(&framework->info, c->info.data, c->info.len);
-    framework->subscribed = a->index;
-    framework->since = a->index;
-    framework->since_cluster_ms = a->state->cluster_ms;
-    framework->changed_wall_ms = a->wall_ms;
-    framework_set_status(a->state, framework, FRAMEWORK_CONNECTED);
+    bytes_set(&framework->constraints, c->constraints.data, c->constraints.len);
+    if (!c->has_updates) framework_connect(a, framework);
     a->outcome->framework = framework->number;
     effect_framework(a, EFFECT_FRAMEWORK_CHANGED, framework);
     return OUTCOME_OK;

@@ -11,10 +11,29 @@
 #include "base/check.h"
 #include "scheduler/state/apply.h"
 
+#define UPDATE_REPEAT_MS 10000 /* an unacknowledged update is not shown again earlier, as in Mesos */
+
 /* ---- kill ---- */
 
+static bool kill_is_news(const struct task *task, uint64_t grace_ms) {
+    return !task->kill_wanted || grace_ms < task->grace_or_seq;
+}
+
+static bool kill_hits(const struct task *task, const Conclave__Log__TaskKill *c) {
+    return !task->completed && !task_state_terminal(task->latest_state) && (!c->has_agent || c->agent == task->agent);
+}
+
+static uint64_t kill_grace_ms(const Conclave__Log__TaskKill *c) {
+    return c->has_grace_ms ? c->grace_ms : STATE_GRACE_DEFAULT;
+}
+
+bool task_kill_changes(const struct task *task, const Conclave__Log__TaskKill *c) {
+    return kill_hits(task, c) && kill_is_news(task, kill_grace_ms(c));
+}
+
 bool apply_kill(struct apply *a, struct task *task, uint64_t grace_ms) {
-    bool news = !task->kill_wanted || grace_ms < task->grace_or_seq;
+    bool news = kill_is_news(task, grace_ms);
+    if (!task->kill_wanted && task->state == TASK_RUNNING) effect_task(a, EFFECT_KILLING, task);
     if (news) {
         task_touch(a->state, task);
         task->kill_wanted = true;
@@ -32,9 +51,7 @@ enum outcome_code apply_task_kill(struct apply *a, const Conclave__Log__TaskKill
         (void)apply_refuse(a, framework ? "Task is not known" : "Framework is not known");
         return OUTCOME_NOT_FOUND;
     }
-    if (task->completed || task_state_terminal(task->latest_state)) return OUTCOME_NO_CHANGE;
-    if (c->has_agent && c->agent != task->agent) return OUTCOME_NO_CHANGE;
-    return apply_kill(a, task, c->has_grace_ms ? c->grace_ms : STATE_GRACE_DEFAULT) ? OUTCOME_OK : OUTCOME_NO_CHANGE;
+    return kill_hits(task, c) && apply_kill(a, task, kill_grace_ms(c)) ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }
 
 /* ---- report ---- */
@@ -97,7 +114,9 @@ static enum outcome_code report_apply(struct apply *a, struct task *task, const 
     bool same = task->has_uuid && memcmp(task->uuid, c->uuid.data, sizeof task->uuid) == 0;
     if (framework->status == FRAMEWORK_REMOVED || task_lost_by_master(task)) return report_unheard(a, task, c);
     if (task->unacked) {
-        if (same) effect_task(a, EFFECT_UPDATE, task);
+        /* An agent also repeats its update to pass on a new latest state. That is no reason to show it again. */
+        if (same && !news && a->wall_ms - task->changed_wall_ms >= UPDATE_REPEAT_MS)
+            effect_task(a, EFFECT_UPDATE, task);
         return news ? OUTCOME_OK : OUTCOME_NO_CHANGE;
     }
     if (same) {

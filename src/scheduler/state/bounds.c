@@ -40,7 +40,7 @@ uint64_t growth_of_subscribe(const struct framework *known, const Conclave__Log_
     uint64_t len = c->info.len + strlen(c->name) + strlen(c->user) + (c->principal ? strlen(c->principal) : 0);
     for (size_t i = 0; i < c->n_roles; i++)
         len += strlen(c->roles[i]);
-    return growth(RECORD_FRAMEWORK, len, known ? known->record_bytes : 0);
+    return growth(RECORD_FRAMEWORK, len + c->constraints.len, known ? known->record_bytes : 0);
 }
 
 uint64_t growth_of_register(const struct agent *known, const Conclave__Log__AgentRegister *c) {

@@ -166,6 +166,7 @@ static void roles_put(struct packer *p, uint32_t number, char *const *roles, uin
 #define PUT_AGENT_INFO(tag, name)       message_put(p, tag, r->name);
 #define PUT_FRAMEWORK_STATUS(tag, name) number_put(p, tag, r->name);
 #define PUT_FRAMEWORK_INFO(tag, name)   message_put(p, tag, r->name);
+#define PUT_CONSTRAINTS(tag, name)      message_put(p, tag, r->name);
 #define PUT_SERVICE_SPEC(tag, name)     message_put(p, tag, r->name);
 #define PUT_TASK_ID(tag, name)          bytes_put(p, tag, r->name, strlen(r->name));
 #define PUT_TASK_NAME(tag, name)        bytes_put(p, tag, r->name, strlen(r->name));
@@ -408,6 +409,7 @@ static void completed_seq_take(struct unpacker *u, uint32_t number, struct task 
 #define TAKE_AGENT_INFO(tag, name)       message_take(u, tag, &r->name);
 #define TAKE_FRAMEWORK_STATUS(tag, name) r->name = (enum framework_status)number_take(u, tag, FRAMEWORK_STATUSES - 1);
 #define TAKE_FRAMEWORK_INFO(tag, name)   message_take(u, tag, &r->name);
+#define TAKE_CONSTRAINTS(tag, name)      message_take(u, tag, &r->name);
 #define TAKE_SERVICE_SPEC(tag, name)     message_take(u, tag, &r->name);
 #define TAKE_TASK_ID(tag, name)          task_id_take(u, tag);
 #define TAKE_TASK_NAME(tag, name)        task_name_take(u, tag);
@@ -493,6 +495,7 @@ static void roles_done(char **roles, uint32_t count) {
 #define DONE_SERVICE_SPEC(name)   bytes_done(&r->name);
 #define DONE_AGENT_INFO(name)     bytes_done(&r->name);
 #define DONE_FRAMEWORK_INFO(name) bytes_done(&r->name);
+#define DONE_CONSTRAINTS(name)    bytes_done(&r->name);
 
 void leader_record_done(struct leader_record *r) {
     LEADER_RECORD(DONE)

@@ -162,9 +162,10 @@
     X(14, since_cluster_ms, U64) /* cluster time of that */                                                            \
     X(15, registered_wall_ms, U64)                                                                                     \
     X(16, changed_wall_ms, U64)                                                                                        \
-    X(17, removed_seq, U64) /* place in the order of removals; 0: not removed */                                       \
-    X(18, sweep_next, U64)  /* its removal has not touched its tasks from this number */                               \
-    X(19, sweep_last, U64)  /* to this one yet (framework_sweep does); 0: none are left */
+    X(17, removed_seq, U64)         /* place in the order of removals; 0: not removed */                               \
+    X(18, sweep_next, U64)          /* its removal has not touched its tasks from this number */                       \
+    X(19, sweep_last, U64)          /* to this one yet (framework_sweep does); 0: none are left */                     \
+    X(20, constraints, CONSTRAINTS) /* for readers; the leader has them compiled (leader/offer_rules.h) */
 
 /* The numbers 3 to 5 are kept for its weight, its quota and whether somebody configured it. The role above it follows
  * from its name. */
@@ -306,6 +307,7 @@
 #define MEMBER_AGENT_STATUS(name)     enum agent_status name;
 #define MEMBER_AGENT_INFO(name)       struct bytes name; /* mesos.v1.AgentInfo */
 #define MEMBER_FRAMEWORK_STATUS(name) enum framework_status name;
+#define MEMBER_CONSTRAINTS(name)      struct bytes name; /* mesos.v1.scheduler.OfferConstraints */
 #define MEMBER_FRAMEWORK_INFO(name)   struct bytes name; /* mesos.v1.FrameworkInfo */
 #define MEMBER_SERVICE_SPEC(name)     struct bytes name; /* conclave.services.Spec */
 #define MEMBER_TASK_ID(name)          char *name;
@@ -346,6 +348,7 @@ enum field_kind {
     FIELD_AGENT_INFO,
     FIELD_FRAMEWORK_STATUS,
     FIELD_FRAMEWORK_INFO,
+    FIELD_CONSTRAINTS,
     FIELD_SERVICE_SPEC,
     FIELD_TASK_ID,
     FIELD_TASK_NAME,

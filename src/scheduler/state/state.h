@@ -71,6 +71,7 @@ enum mesos_reason {
     MESOS_REASON_AGENT_REMOVED = 11,
     MESOS_REASON_TASK_INVALID = 14,
     MESOS_REASON_TASK_UNAUTHORIZED = 15,
+    MESOS_REASON_TASK_GROUP_INVALID = 25,
     MESOS_REASON_TASK_KILLED_DURING_LAUNCH = 30,
     MESOS_REASON_AGENT_REMOVED_BY_OPERATOR = 31,
     MESOS_REASON_AGENT_REREGISTERED = 32
@@ -208,6 +209,8 @@ enum effect_type {
     EFFECT_FRAMEWORK_REMOVED, /* framework */
     EFFECT_FRAMEWORK_CHANGED, /* framework: subscribed, disconnected, suppressed or revived */
     EFFECT_AGENT_CHANGED,     /* agent: registered, returned, unreachable, given up, drained, or without a record now */
+    EFFECT_AGENT_LOST,        /* agent: it was active, and is unreachable or gone now */
+    EFFECT_KILLING,           /* task: it runs, and its kill is wanted from now on */
     EFFECT_RESOURCES_FREED    /* agent: something of it is free again */
 };
 struct effect {
@@ -435,6 +438,8 @@ struct bytes task_status(const struct state *state, const struct task *task);
 bool task_lost_by_master(const struct task *task);
 /* Its kill is wanted: by its framework, because the master declared it LOST, or because its framework was removed. */
 bool task_kill_wanted(const struct state *state, const struct task *task);
+/* Whether the command would change the task: it hits it, and is the first kill or has a shorter grace period. */
+bool task_kill_changes(const struct task *task, const Conclave__Log__TaskKill *c);
 /* True if the framework has this capability (CAP_*). */
 bool framework_can(const struct framework *framework, uint32_t capability);
 /* Index of a role, or -1. */

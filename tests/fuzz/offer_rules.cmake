@@ -1,0 +1,1 @@
+conclave_fuzzer(fuzz_offer_rules SOURCES fuzz_offer_rules.c LIBS conclave_scheduler)
