@@ -52,7 +52,8 @@ def _dictionary(message) -> dict:
 
 def encode(name: str, value: dict, encoding: str) -> bytes:
     """`name` is a message below mesos.v1, such as scheduler.Call. Required fields may be missing."""
-    return json.dumps(value).encode() if encoding == JSON else json_format.ParseDict(value, _new(name)).SerializePartialToString()
+    text = json.dumps(value).encode()
+    return text if encoding == JSON else json_format.Parse(text, _new(name)).SerializePartialToString()
 
 
 def decode(name: str, data: bytes, encoding: str) -> dict:

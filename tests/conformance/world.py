@@ -30,7 +30,7 @@ class Scheduler(Framework):
     """A Framework that speaks the encoding of its world. `seen` has all events that it has read."""
 
     def __init__(self, world, name: str, framework_id: str, subscribe: dict, info: dict):
-        self.world, self.more, self.seen, self.headers = world, subscribe, [], dict(world.headers)
+        self.world, self.more, self.seen = world, subscribe, []
         super().__init__(world.leader, name, framework_id, **info)
 
     def open(self, host: str, call: dict, timeout: float) -> Stream:
@@ -44,7 +44,7 @@ class Scheduler(Framework):
         return event
 
     def post(self, call: dict, headers: dict, timeout: float) -> tuple:
-        return self.world.post(SCHEDULER, "scheduler", call, None, {**self.headers, **headers})[:3]
+        return self.world.post(SCHEDULER, "scheduler", call, None, headers)[:3]
 
     def offer_of(self, hostname: str) -> dict:
         """The next offer of this agent. Those of others stay outstanding."""
@@ -72,8 +72,8 @@ class World:
         self.use(self.start_cluster("healthy", agents=2, master_flags=MASTER_FLAGS))
         wait_until("the survivor misses its leader", WAIT_S, lambda: not lonely.named_leader(survivor))
 
-    def start_cluster(self, name: str, **options) -> Cluster:
-        cluster = Cluster(self.where / name, net=f"127.{230 + len(self._clusters)}.{1 + os.getpid() % 254}", **options)
+    def start_cluster(self, name: str, kind=Cluster, **options) -> Cluster:
+        cluster = kind(self.where / name, net=f"127.{230 + len(self._clusters)}.{1 + os.getpid() % 254}", **options)
         self._clusters.append(cluster)
         cluster.start()
         cluster.ready()
@@ -156,8 +156,8 @@ class World:
 
     def command(self, name: str, **fields) -> None:
         """An operator's command through Conclave's own API. Its target may be gone already."""
-        answer = self.http("POST", f"/conclave/v1/commands/{name}", None, json.dumps(fields), {"Content-Type": JSON}, self.leader)
-        check(answer.status in (200, 404, 409), f"{name}: {answer.status} {answer.text}")
+        status, _, text = request(self.leader, "POST", f"/conclave/v1/commands/{name}", json.dumps(fields), timeout=WAIT_S)
+        check(status in (200, 404, 409), f"{name}: {status} {text}")
 
     def configure(self, **keys) -> None:
         def put(values):
