@@ -91,8 +91,8 @@ static void random_value(struct rng *rng, const ProtobufCFieldDescriptor *f, voi
     }
 }
 
-static void random_field(struct rng *rng, ProtobufCMessage *m, const ProtobufCFieldDescriptor *f, struct arena *arena,
-                         unsigned depth) {
+void random_field(struct rng *rng, ProtobufCMessage *m, const ProtobufCFieldDescriptor *f, struct arena *arena,
+                  unsigned depth) {
     if (f->label == PROTOBUF_C_LABEL_REPEATED) {
         size_t n = field_is_map(f) ? 1 : rng_between(rng, 1, 3), size = field_element_size(f);
         uint8_t *items = memory(arena, n * size);

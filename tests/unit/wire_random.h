@@ -11,5 +11,8 @@
 /* Never NULL; required fields are always set, others by chance and less often the deeper they lie. */
 ProtobufCMessage *random_message(struct rng *rng, const ProtobufCMessageDescriptor *type, struct arena *arena,
                                  unsigned depth);
+/* Gives one field of a message a random value. */
+void random_field(struct rng *rng, ProtobufCMessage *m, const ProtobufCFieldDescriptor *f, struct arena *arena,
+                  unsigned depth);
 
 #endif
