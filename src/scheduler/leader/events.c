@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "wire/container_id.h"
 #include "wire/mesos_version.h"
 #include "wire/protobuf.h"
 #include "wire/resources_mesos.h"
@@ -104,6 +105,37 @@ Mesos__V1__TaskStatus *event_status_generated(const char *task_id, const char *a
     return s->task_id && s->executor_id && (s->agent_id || !agent_id) ? s : NULL;
 }
 
+struct container_message {
+    Mesos__V1__ContainerStatus status;
+    Mesos__V1__ContainerID id;
+    Mesos__V1__NetworkInfo network, *networks[1];
+    Mesos__V1__NetworkInfo__IPAddress address, *addresses[1];
+    char text[CONTAINER_ID_TEXT], host[256];
+};
+
+/* Clients take the container's id and address from a TASK_RUNNING without checking that they are there. */
+Mesos__V1__ContainerStatus *event_container(const struct state *state, const struct task *task, struct arena *arena) {
+    const struct framework *f = state_framework(state, task->framework);
+    const struct agent *agent = state_agent(state, task->agent);
+    struct container_message *m = arena_alloc(arena, sizeof *m);
+    if (!m || !f) return NULL;
+    *m = (struct container_message){.status = MESOS__V1__CONTAINER_STATUS__INIT,
+                                    .id = MESOS__V1__CONTAINER_ID__INIT,
+                                    .network = MESOS__V1__NETWORK_INFO__INIT,
+                                    .networks = {&m->network},
+                                    .address = MESOS__V1__NETWORK_INFO__IPADDRESS__INIT,
+                                    .addresses = {&m->address}};
+    container_id_of(f->id, task->launch.index, task->launch.n, task->launch.k, m->text);
+    if (agent) (void)address_split(agent->http, m->host);
+    m->id.value = m->text;
+    m->address.ip_address = address_ip(m->host) ? m->host : NULL;
+    m->network.ip_addresses = m->addresses;
+    m->status.container_id = &m->id;
+    m->status.network_infos = m->networks;
+    m->status.n_network_infos = m->network.n_ip_addresses = 1;
+    return &m->status;
+}
+
 /* The status of a state that no agent has reported. Its time is that of the change, so that every reader and every
  * master tells the same. */
 static Mesos__V1__TaskStatus *status_of_record(const struct state *state, const struct task *task, bool reconciliation,
@@ -112,6 +144,7 @@ static Mesos__V1__TaskStatus *status_of_record(const struct state *state, const 
     Mesos__V1__TaskStatus *s =
         event_status_generated(task->id, task_agent_id(state, task), task->state, reason, task->message, arena);
     if (s) s->timestamp = (double)task->changed_wall_ms / 1000.0;
+    if (s && task->state == TASK_RUNNING) s->container_status = event_container(state, task, arena);
     return s;
 }
 

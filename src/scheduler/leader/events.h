@@ -24,6 +24,8 @@ Mesos__V1__TaskStatus *event_update(const struct state *state, const struct task
 int event_kill_reason(const struct state *state, const struct task *task);
 /* Completes a TASK_UNREACHABLE, and leaves other statuses alone. */
 void event_add_unreachable_time(const struct leader *lead, Mesos__V1__TaskStatus *status, struct arena *arena);
+/* The id and address of a task's container, as its agent would report them. */
+Mesos__V1__ContainerStatus *event_container(const struct state *state, const struct task *task, struct arena *arena);
 /* A master-generated status. */
 Mesos__V1__TaskStatus *event_status_generated(const char *task_id, const char *agent_id, uint32_t state, int reason,
                                               const char *message, struct arena *arena);

@@ -5,44 +5,11 @@
 
 #include "scheduler/leader/events.h"
 #include "scheduler/state/drain.h"
-#include "wire/container_id.h"
 #include "wire/protobuf.h"
 
 #define NS_PER_MS 1000000
 
 /* ---- tasks ---- */
-
-struct container_message {
-    Mesos__V1__ContainerStatus status;
-    Mesos__V1__ContainerID id;
-    Mesos__V1__NetworkInfo network, *networks[1];
-    Mesos__V1__NetworkInfo__IPAddress address, *addresses[1];
-    char text[CONTAINER_ID_TEXT], host[256];
-};
-
-/* Clients take the container's id and address from a TASK_RUNNING without checking that they are there. */
-static Mesos__V1__ContainerStatus *container_of(const struct state *state, const struct task *task,
-                                                struct arena *arena) {
-    const struct framework *f = state_framework(state, task->framework);
-    const struct agent *agent = state_agent(state, task->agent);
-    struct container_message *m = arena_alloc(arena, sizeof *m);
-    if (!m || !f) return NULL;
-    *m = (struct container_message){.status = MESOS__V1__CONTAINER_STATUS__INIT,
-                                    .id = MESOS__V1__CONTAINER_ID__INIT,
-                                    .network = MESOS__V1__NETWORK_INFO__INIT,
-                                    .networks = {&m->network},
-                                    .address = MESOS__V1__NETWORK_INFO__IPADDRESS__INIT,
-                                    .addresses = {&m->address}};
-    container_id_of(f->id, task->launch.index, task->launch.n, task->launch.k, m->text);
-    if (agent) (void)address_split(agent->http, m->host);
-    m->id.value = m->text;
-    m->address.ip_address = address_ip(m->host) ? m->host : NULL;
-    m->network.ip_addresses = m->addresses;
-    m->status.container_id = &m->id;
-    m->status.network_infos = m->networks;
-    m->status.n_network_infos = m->network.n_ip_addresses = 1;
-    return &m->status;
-}
 
 Mesos__V1__TaskStatus *view_status(const struct view *view, const struct task *task, struct arena *arena) {
     Mesos__V1__TaskStatus *s = event_status(view->state, task, false, arena);
@@ -50,8 +17,6 @@ Mesos__V1__TaskStatus *view_status(const struct view *view, const struct task *t
     if (!s->has_timestamp) s->timestamp = (double)task->changed_wall_ms / 1000;
     s->has_timestamp = 1;
     s->has_data = 0; /* it is for the framework alone */
-    if (task->state == TASK_RUNNING && !s->container_status)
-        s->container_status = container_of(view->state, task, arena);
     return s;
 }
 
@@ -68,7 +33,8 @@ static Mesos__V1__TaskStatus *start_of(const struct view *view, const struct tas
     s->state = MESOS__V1__TASK_STATE__TASK_RUNNING;
     s->has_timestamp = 1;
     s->timestamp = started < newest->timestamp ? started : newest->timestamp;
-    s->container_status = newest->container_status ? newest->container_status : container_of(view->state, task, arena);
+    s->container_status =
+        newest->container_status ? newest->container_status : event_container(view->state, task, arena);
     return s;
 }
 
