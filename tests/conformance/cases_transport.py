@@ -61,8 +61,8 @@ def heartbeats_go_on_and_an_open_update_is_repeated_after_ten_seconds(w):
 
 
 @case("0.3", "0.5", "A4.record")
-def line_feeds_and_other_scripts_survive_in_a_record(w):
-    odd = "caf\u00e9\n\U0001f600"
+def a_long_text_with_line_feeds_and_accents_survives_in_a_record(w):
+    odd = "caf\u00e9\n\U0001f600" * 10000
     expect(reconcile(w.framework(), "t", odd), {"agent_id": value(odd)})
 
 

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
- * A note is a byte for its kind, then its numbers, then its texts: u16 length with the terminator (0: none), bytes. */
+ * A note is a byte for its kind, then its numbers, then its texts: u32 length with the terminator (0: none), bytes. */
 #include "scheduler/leader/notes.h"
 
 #include <string.h>
 
 #include "base/check.h"
 #include "base/err.h"
-
-#define TEXT_MAX 65535u
 
 static bool has_number(enum note_kind kind) {
     return kind == NOTE_TASK || kind == NOTE_RESCIND || kind == NOTE_FAILURE;
@@ -32,7 +30,7 @@ bool notes_empty(const struct notes *q) {
 }
 
 static size_t text_size(const char *text) {
-    return 2 + (text ? strlen(text) + 1 : 0);
+    return 4 + (text ? strlen(text) + 1 : 0);
 }
 
 size_t note_size(const struct note *note) {
@@ -52,15 +50,12 @@ size_t notes_room(const struct notes *q) {
 
 static void text_append(struct buf *b, const char *text) {
     size_t len = text ? strlen(text) + 1 : 0;
-    (void)buf_append_u16(b, (uint16_t)len);
+    (void)buf_append_u32(b, (uint32_t)len);
     (void)buf_append(b, text, len);
 }
 
 int notes_push(struct notes *q, const struct note *note) {
-    const char *const texts[] = {note->task_id, note->agent_id, note->message};
     size_t size = note_size(note);
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-        if (texts[i] && strlen(texts[i]) >= TEXT_MAX) return ERR_LIMIT;
     if (size > notes_room(q)) return ERR_LIMIT;
     if (!buf_reserve(&q->bytes, size)) {
         q->bytes.failed = false; /* what is there stays good */
@@ -83,9 +78,9 @@ int notes_push(struct notes *q, const struct note *note) {
 }
 
 static const char *text_read(const uint8_t **at) {
-    uint16_t len = load_u16(*at);
-    const char *text = len ? (const char *)*at + 2 : NULL;
-    *at += 2 + len;
+    uint32_t len = load_u32(*at);
+    const char *text = len ? (const char *)*at + 4 : NULL;
+    *at += 4 + len;
     return text;
 }
 
