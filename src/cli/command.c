@@ -156,7 +156,8 @@ static const struct verb commands[] = {
      .about =
          "Name one directory by --node and --data-dir, or several by ID=DIR. The old masters must never run again.\n"
          "Run it without --incarnation for the first master. It prints the commands for the others, which must\n"
-         "begin with the same incarnation. If it is interrupted, run it again.",
+         "begin with the same incarnation. If it is interrupted, run it again.\n"
+         "The restored cluster kills the tasks that were started after the back-up.",
      .like = "restore"},
     {"recover", "plan", recover_plan_main, .help = "after the loss of a majority: plan how to continue",
      .about = "It writes a plan and changes nothing else. Give --data-dir for each surviving master."},

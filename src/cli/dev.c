@@ -108,10 +108,31 @@ static uint64_t leader_now(const struct dev_cluster *c) {
     return leader;
 }
 
+/* Tells whether the running cluster has removed this master. It would end as soon as it is started. */
+static bool was_removed(const struct dev_cluster *c, const struct dev_node *master) {
+    struct options o = {0};
+    struct arena arena;
+    struct err err;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    options_dev_masters(&o);
+    const Conclave__Admin__Status *s = c->fresh ? NULL : status_gather(&o, 500, &arena, &err);
+    bool removed = s && status_exit(s) != EXIT_NO_QUORUM && dev_status_check(c, s, &err) == 0;
+    for (size_t i = 0; removed && i < s->n_members; i++)
+        removed = s->members[i]->id != master->id;
+    arena_done(&arena);
+    return removed;
+}
+
 static int dev_start_all(struct dev *d, struct err *err) {
     for (unsigned i = 0; i < DEV_NODES; i++) {
         struct dev_node *n = &d->cluster.nodes[i];
+        if (dev_node_state(n) == DEV_PAUSED) (void)dev_node_signal(n, SIGCONT, err);
         if (dev_node_state(n) != DEV_DOWN) continue;
+        if (n->master && was_removed(&d->cluster, n)) {
+            fprintf(stderr, "conclave: %s was removed from the cluster, so it stays down\n", n->name);
+            n->pid = 0;
+            continue;
+        }
         int rc = i == 0 ? dev_save(&d->cluster, err) : 0;
         if (rc == 0) rc = dev_node_start(&d->cluster, n, err);
         if (rc) return rc;
@@ -153,7 +174,9 @@ static int dev_up_check(const struct dev *d, struct err *err) {
 static void address_tell(const struct options *o) {
     struct options dev = {0};
     options_dev_masters(&dev);
-    if (o->master_count > 0 && !strcmp(o->masters[0], dev.masters[0])) return;
+    for (size_t i = 0; i < o->master_count; i++)
+        for (size_t k = 0; k < dev.master_count; k++)
+            if (!strcmp(o->masters[i], dev.masters[k])) return;
     printf("\nOn this host commands speak to another cluster, unless you say:\n  export CONCLAVE_MASTERS=");
     for (size_t i = 0; i < dev.master_count; i++)
         printf("%s%s", i ? "," : "", dev.masters[i]);
@@ -196,6 +219,9 @@ static int dev_up(struct dev *d, const char *node) {
     if (rc == 0 && d->access && connection_is_plain()) rc = dev_access(&d->cluster, &err);
     if (rc) return fail(&err);
     uint64_t leader = leader_now(&d->cluster);
+    unsigned masters = 0;
+    for (unsigned i = 0; i < DEV_MASTERS; i++)
+        masters += dev_node_state(&d->cluster.nodes[i]) == DEV_RUNNING;
     char api[HOST_PORT_MAX];
     dev_node_http(dev_master(&d->cluster, leader), api);
     nodes_message(&d->cluster, leader, d->o.output);
@@ -206,7 +232,7 @@ static int dev_up(struct dev *d, const char *node) {
                "  conclave run --name web --count 3 'python3 -m http.server $PORT'\n"
                "  conclave dev kill leader      # watch the fail-over; conclave dev up starts it again\n"
                "  conclave log ls --limit 20    # see what is in the replicated log\n",
-               DEV_MASTERS, DEV_AGENTS, clock_mono_ms() - t0, leader, api);
+               masters, DEV_AGENTS, clock_mono_ms() - t0, leader, api);
     if (d->o.output == OUTPUT_TABLE) address_tell(&d->o);
     return 0;
 }

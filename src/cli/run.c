@@ -25,6 +25,7 @@
 #include "cli/command.h"
 #include "cli/connection.h"
 #include "cli/interrupt.h"
+#include "cli/lookup.h"
 #include "cli/run.h"
 #include "cli/service_put.h"
 #include "cli/task_logs.h"
@@ -74,14 +75,25 @@ struct run {
 
 /* ---- why nothing happens ---- */
 
+/* Does what shortage_tell does, for the one agent of --host. That agent may not have registered yet. */
+static bool host_shortage(const struct run *r, const struct options *leader, struct arena *arena, struct buf *ret) {
+    ProtobufCMessage *row = NULL;
+    struct err err = {0};
+    if (lookup(leader, "agent", r->host, NULL, arena, &row, &err)) {
+        (void)buf_append_str(ret, err.text);
+        return false;
+    }
+    Conclave__Admin__Agent *agent = (Conclave__Admin__Agent *)row;
+    if (agent->connected && !agent->drained)
+        return shortage_tell(&(Conclave__Admin__Agents){.n_agents = 1, .agents = &agent}, &r->need, ret);
+    (void)buf_append_str(ret, agent->drained ? "it is drained; conclave agent undrain gives it tasks again"
+                                             : "it is not connected; its log says why");
+    return false;
+}
+
 /* Asks the leader for its agents, and finds the reason in them. */
 static void shortage_ask(struct run *r) {
-    struct buf path;
-    buf_init(&path, 1024);
-    (void)buf_printf(&path, "/conclave/v1/agents%s", r->host ? "?find=" : "");
-    if (r->host) url_component(r->host, &path);
-    (void)buf_append_byte(&path, '\0');
-    const struct request request = {.method = "GET", .path = (const char *)path.data, .timeout_ms = 2000};
+    const struct request request = {.method = "GET", .path = "/conclave/v1/agents", .timeout_ms = 2000};
     struct options leader = {.master_count = 1};
     struct arena arena;
     struct buf text;
@@ -91,14 +103,15 @@ static void shortage_ask(struct run *r) {
     buf_init(&text, sizeof r->why - 1);
     struct err err;
     bool room = false;
-    if (client_ask_message(&leader, &request, &conclave__admin__agents__descriptor, &arena, &message, &err) == 0)
+    if (r->host)
+        room = host_shortage(r, &leader, &arena, &text);
+    else if (client_ask_message(&leader, &request, &conclave__admin__agents__descriptor, &arena, &message, &err) == 0)
         room = shortage_tell((const Conclave__Admin__Agents *)message, &r->need, &text);
     if (room && !r->room_seen) /* an offer is on its way, so there is nothing to tell yet */
         r->why[0] = '\0';
     else if (text.len && !text.failed)
         (void)snprintf(r->why, sizeof r->why, "%.*s", (int)text.len, (char *)text.data);
     buf_done(&text);
-    buf_done(&path);
     r->room_seen = room;
     arena_done(&arena);
 }
@@ -136,6 +149,10 @@ static void run_watch(struct run *r) {
 
 static bool is_of_host(const Mesos__V1__Offer *offer, const char *host) {
     const char *ip = offer->url && offer->url->address ? offer->url->address->ip : NULL;
+    for (size_t i = 0; i < offer->n_attributes; i++) {
+        const Mesos__V1__Attribute *a = offer->attributes[i];
+        if (a->text && !strcmp(a->name, "name") && !strcmp(a->text->value, host)) return true;
+    }
     return !strcmp(offer->hostname, host) || !strcmp(offer->agent_id->value, host) || (ip && !strcmp(ip, host));
 }
 

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "cli/command.h"
 #include "cli/interrupt.h"
+#include "cli/lookup.h"
 #include "cli/print.h"
 #include "cli/record_changes.h"
 #include "cli/records.h"
@@ -242,6 +243,25 @@ static int history_print(const struct options *o, struct history *h, struct err 
     return rc;
 }
 
+/* The leader can complete the first part of an id. That is tried last, because the log also has forgotten tasks. */
+static int history_of_prefix(const struct options *o, struct history *h, struct err *err) {
+    ProtobufCMessage *task = NULL;
+    struct arena arena;
+    struct err why;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = lookup_among_all(o, "task", h->task, NULL, &arena, &task, &why);
+    if (rc == ERR_INVALID) *err = why; /* it names the candidates */
+    if (rc == 0 && strcmp(lookup_text(task, "id"), h->task) != 0) {
+        h->task = lookup_text(task, "id");
+        h->n = 0;
+        rc = history_print(o, h, err);
+    } else {
+        rc = err->code;
+    }
+    arena_done(&arena);
+    return rc;
+}
+
 int task_history_main(int argc, char **argv) {
     static struct history history; /* too large for the stack */
     static struct err err;
@@ -258,6 +278,8 @@ int task_history_main(int argc, char **argv) {
     history.output = o.output;
     interrupt_catch();
     int rc = history_print(&o, &history, &err);
+    if (rc == ERR_NOT_FOUND && o.output == OUTPUT_TABLE && !o.data_dir && !o.export_file)
+        rc = history_of_prefix(&o, &history, &err);
     if (interrupted()) return EXIT_INTERRUPTED;
     return rc ? fail(&err) : 0;
 }

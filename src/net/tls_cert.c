@@ -59,7 +59,10 @@ int tls_cert_sign(const struct tls_cert_request *r, const struct tls_identity *i
     int rc = validity_of(r, &subject.validity, err);
     if (rc == 0) rc = paths_make(r->dir, "ca", &paths, err);
     if (rc == 0) rc = tls_authority_open(paths.certificate, paths.key, &ca, err);
-    if (rc == ERR_NOT_FOUND) return err_wrap(err, "there is no CA (conclave cert ca makes a CA)");
+    if (rc == ERR_NOT_FOUND)
+        return err_wrap(err,
+                        "--dir has no CA: name the cluster's (tls/ in the directory of conclave dev); only for a new "
+                        "cluster, conclave cert ca makes a CA");
     if (rc == 0) rc = tls_key_pair_make(&pair, err);
     if (rc == 0) rc = tls_authority_sign(ca, &subject, pair.public_key, certificate, err);
     tls_authority_close(ca);

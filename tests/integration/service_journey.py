@@ -310,6 +310,18 @@ def services_are_shown_without_a_quorum() -> None:
     typed(f"kill -9 {pids[0]} {pids[1]}; conclave ps web", "web.1.", "out of date", status=NO_QUORUM)
 
 
+def a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster() -> None:
+    typed("conclave dev clean && conclave dev up && conclave run --host a2 echo there", "there")
+    typed("conclave task history run-", "TASK_FINISHED")
+    typed("unset CONCLAVE_WAIT; conclave agent drain a2 && conclave run -t 3 --host a2 true", "for a2: it is drained", status=124)
+    typed("conclave dev pause leader")
+    check("paused" not in typed("conclave dev up", "3 masters"), "dev up leaves a master paused")
+    typed(f"conclave cert master --dir pki --cluster-id {'1' * 32} --node 4", "directory of conclave dev", status=1)
+    typed("conclave snapshot save saved && conclave snapshot restore --peers 1=127.0.0.11 saved 1=restored", "kill every running task")
+    typed("conclave dev kill m3 && conclave members remove 3")
+    check("another cluster" not in typed("conclave dev up", "m3 was removed", "2 masters"), "dev up sees two clusters")
+
+
 def main() -> int:
     need_root("service_journey", "a network of its own")
     enclose()
@@ -322,7 +334,8 @@ def main() -> int:
               a_change_whose_answer_is_lost_is_made_once, the_file_of_the_manual_is_compose_and_runs, a_stopped_service_starts_again,
               a_file_from_docker_is_told_all_its_mistakes_and_then_works_as_there, health_is_checked_where_clients_are_sent,
               an_update_that_makes_room_lacks_no_machine, a_paused_update_and_a_long_grace_are_not_in_the_way,
-              a_drained_or_silent_machine_is_shown, services_are_shown_without_a_quorum]
+              a_drained_or_silent_machine_is_shown, services_are_shown_without_a_quorum,
+              a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster]
     status = run([(claim.__name__, claim) for claim in claims], story=True)
     if status:
         print(typed("tail -n 5 state/conclave/dev/*.log; true"))

@@ -79,7 +79,7 @@ class Stumbles:
         self._says("run -e A=1=2 -e MINE -e UNSET --host a1 'echo $A $MINE ${UNSET-none}'", OK, "1=2 own none\n", MINE="own")
         self._says("run --gpus 1 true", USAGE, "gpus:1")
         self._says("run --help", OK, "empty directory", "without standard input")
-        for line, why in ("--host nosuch", "for nosuch: no agent is connected"), ("--resources racks:1", "it is no number"):
+        for line, why in ("--host nosuch", "for nosuch: there is no agent nosuch; there are"), ("--resources racks:1", "it is no number"):
             with self._start(f"run -t 30 {line} true") as run:
                 check(any(why in said for said in run.stderr), f"{line}: it does not say {why}")
                 run.terminate()
