@@ -89,7 +89,7 @@ void jvm_driver_release(JNIEnv *env, jobject self, const char *field) {
 }
 
 jobject jvm_status(JNIEnv *env, enum driver_status status) {
-    jclass type = jvm_class(env, MESOS_PACKAGE "Protos$Status");
+    jclass type = jvm_class(env, PROTO_CLASS("Status"));
     jmethodID value_of = type ? (*env)->GetStaticMethodID(env, type, "valueOf", "(I)" PROTO("Status")) : NULL;
     return value_of ? (*env)->CallStaticObjectMethod(env, type, value_of, (jint)status) : NULL;
 }

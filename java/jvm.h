@@ -9,8 +9,9 @@
 #include "driver.h"
 #include "pb.h"
 
-#define MESOS_PACKAGE "org/apache/mesos/"
-#define PROTO(name)   "L" MESOS_PACKAGE "Protos$" name ";"
+#define MESOS_PACKAGE     "org/apache/mesos/"
+#define PROTO_CLASS(name) (MESOS_PACKAGE "Protos$" name)
+#define PROTO(name)       "L" MESOS_PACKAGE "Protos$" name ";"
 
 /* Begins the definition of a native method. Its parameters are `env`, `self`, and those that are given. */
 #define NATIVE(result, name, ...)                                                                                      \
