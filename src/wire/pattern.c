@@ -244,6 +244,7 @@ static struct size branch_rewrite(struct rewriter *r) {
         if (repeat_read(r, &min, &max)) piece = repeat_emit(r, begin, piece, min, max);
         size = then(r, size, piece);
     }
+    if (size.first == 0) size.cost += 16; /* an empty branch has no transition, but TRE walks it again and again */
     return size;
 }
 

@@ -68,7 +68,7 @@ static void wrong_and_unsupported_syntax_is_refused(void **unused) {
 
 static void large_automata_are_refused(void **unused) {
     (void)unused;
-    all_refused((const char *[]){"((a{1,100}){1,100}){1,100}", "(a?){100}", "((){1000}){1000}", "(\\w*){30}",
+    all_refused((const char *[]){"((a{1,100}){1,100}){1,100}", "(a?){100}", "(){1000}", "(\\w*){30}",
                                  "((((((a?){40})*)*)*)*)*", NULL},
                 ERR_LIMIT);
 }
