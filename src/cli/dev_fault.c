@@ -201,6 +201,10 @@ static int fault_target(struct dev_cluster *c, const char *target, const Conclav
     if (!strcmp(target, "leader")) {
         if (!s->leader || !s->leader->id)
             return err_set(err, ERR_NO_QUORUM, "there is no leader now; conclave dev status shows the nodes");
+        if (s->leader->id > DEV_MASTERS)
+            return err_set(err, ERR_NOT_FOUND,
+                           "the leader, master %" PRIu64 ", was not started by conclave dev: signal it yourself",
+                           s->leader->id);
         (void)snprintf(leader, sizeof leader, "m%u", (unsigned)s->leader->id);
         target = leader;
     }
