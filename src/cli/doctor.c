@@ -141,8 +141,9 @@ static void ports_check(const struct survey *s, struct findings *f) {
         const struct surveyed *node = &s->nodes[i];
         if (node->status) master_links_check(s, node, f);
         if (node->metrics) continue;
-        findings_add(f, node->member ? VERDICT_PROBLEM : VERDICT_NOTE,
-                     node->member ? "start it, or open its HTTP port" : "run conclave doctor on a master's host",
+        findings_add(f, VERDICT_PROBLEM,
+                     node->member ? "start it, or open its HTTP port"
+                                  : "let the masters reach its HTTP port, or logs cannot be read",
                      "%s was not checked: %s", node->name, node->why);
     }
     findings_add(f, VERDICT_OK, NULL, "all links are up; %zu masters and %zu agents answered", s->masters,

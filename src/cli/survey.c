@@ -15,14 +15,15 @@
 #define ANSWER_MS         3000
 #define SILENT_AGENTS_MAX 3 /* After that many, the agents are probably behind a firewall, and no more are asked. */
 
-static void metrics_ask(struct surveyed *node, struct arena *arena) {
-    const struct request request = {.method = "GET", .path = "/metrics", .timeout_ms = ANSWER_MS};
+static void metrics_ask(struct surveyed *node, const char *master, const char *path, struct arena *arena) {
+    const struct request request = {.method = "GET", .path = path, .timeout_ms = ANSWER_MS};
     struct answer answer;
     node->asked_wall_ms = clock_wall_ms();
-    int rc = client_request(node->http, &request, &answer);
+    int rc = client_request(master, &request, &answer);
     node->answered_wall_ms = clock_wall_ms();
     if (rc == 0 && (answer.status != 200 || answer.body.len == 0))
-        rc = err_set(&answer.err, ERR_IO, "%s answers /metrics with status %d", node->http, answer.status);
+        rc = err_set(&answer.err, ERR_IO, "status %d: %.*s", answer.status, (int)answer.body.len,
+                     answer.body.len ? (char *)answer.body.data : "");
     if (rc == 0)
         node->metrics = arena_strndup(arena, (const char *)answer.body.data, answer.body.len);
     else
@@ -70,7 +71,7 @@ static void masters_ask(struct survey *s) {
         node->http = node->member->http;
         (void)snprintf(node->name, sizeof node->name, "master %" PRIu64, node->member->id);
         if (node->http)
-            metrics_ask(node, &s->arena);
+            metrics_ask(node, node->http, "/metrics", &s->arena);
         else
             node->why = "its HTTP address is not known";
         if (!node->metrics) continue;
@@ -92,7 +93,9 @@ static void agents_ask(struct survey *s, size_t most) {
         struct surveyed *node = &s->nodes[s->count++];
         node->http = agent->http;
         (void)snprintf(node->name, sizeof node->name, "agent %.80s", agent->hostname);
-        metrics_ask(node, &s->arena);
+        char path[300];
+        (void)snprintf(path, sizeof path, "/metrics?agent=%.255s", agent->id);
+        metrics_ask(node, s->status->leader->http, path, &s->arena);
         silent += !node->metrics;
     }
 }

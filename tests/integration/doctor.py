@@ -11,6 +11,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, equal, run_on  # noqa: E402
 from cluster import TOP, Cluster, Node, request, wait_until  # noqa: E402
 from faketime import clock_fake  # noqa: E402
+from secured import SecuredCluster  # noqa: E402
 
 PLANTED = "hunter2"
 
@@ -55,7 +56,7 @@ class Doctor:
         for path in "tasks", "events?follow=0":
             check(PLANTED.encode() in request(leader, "GET", f"/conclave/v1/{path}")[2], f"{path} has nothing to leave out")
         files = self._bundle("full.tar.gz")
-        equal([name for name, text in files.items() if PLANTED in text], [], "files with the planted word")
+        equal([name for name, text in files.items() if PLANTED in text or self._cluster.admin in text], [], "files with the planted word")
         equal(len(json.loads(files["tasks.json"])["tasks"]), 2, "tasks")
         check("task_failed" in [json.loads(line)["type"] for line in files["events.jsonl"].splitlines()], "the failure is missing")
         equal(sum(name.endswith(".metrics") for name in files), 5, "metrics of masters, agent and services")
@@ -88,4 +89,4 @@ class Doctor:
 
 
 if __name__ == "__main__":
-    sys.exit(run_on(Cluster(TOP / "build" / "doctor-run" / str(os.getpid()), agents=1), Doctor))
+    sys.exit(run_on(SecuredCluster(TOP / "build" / "doctor-run" / str(os.getpid()), agents=1), Doctor))

@@ -7,6 +7,7 @@
 #include "base/process_usage.h"
 #include "scheduler/api/alarms.h"
 #include "scheduler/api/handlers.h"
+#include "scheduler/api/relay.h"
 #include "scheduler/api/metrics.h"
 #include "scheduler/api/subscribers.h"
 #include "scheduler/state/drain.h"
@@ -204,7 +205,7 @@ static void metrics_write(const struct metrics *m, const struct call *call) {
     metrics_alarms(m, call);
 }
 
-void api_metrics(struct call *call) {
+static void own_metrics(const struct call *call) {
     struct buf body;
     struct process_usage usage;
     buf_init(&body, 1u << 20);
@@ -297,6 +298,19 @@ void master_figures(struct figures *f, const void *call) {
     if (parts->lead->current) figures_connections(f, parts);
     figures_tallies(f, &parts->tallies);
     figures_registrar(f, parts);
+}
+
+/* With ?agent=ID the master fetches that agent's metrics, because the CLI shows its secret to no agent. */
+void api_metrics(struct call *call) {
+    char id[STATE_ID_MAX + 1] = "";
+    if (!call_query_text(call, "agent", id, sizeof id)) return;
+    const struct agent *agent = state_agent_by_id(call->lead->state, id);
+    if (!id[0])
+        own_metrics(call);
+    else if (agent)
+        relay_agent(call, agent, "/metrics", "metrics.txt");
+    else
+        call_reply_text(call, 404, "No agent has this id: conclave agent ls lists them");
 }
 
 void api_metrics_snapshot(struct call *call) {
