@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "command_make.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/obligations.h"
@@ -49,6 +50,27 @@ static void a_drained_agent_gets_no_new_tasks_and_keeps_its_own(void **unused) {
     assert_true(takes_a_task(&s, "new"));
     assert_int_equal(world_apply(&s.w, make_undrain(s.number)), OUTCOME_NO_CHANGE);
     assert_int_equal(world_apply(&s.w, make_drain(77, -1)), OUTCOME_NOT_FOUND);
+    world_close(&s.w);
+}
+
+static void a_drain_marks_gone_only_an_agent_that_is_empty_and_still_drained(void **unused) {
+    (void)unused;
+    struct stage s;
+    stage_open(&s);
+    Conclave__Log__Command *drain =
+        COMMAND(agent_drain, .agent_id = s.agent->id, .has_mark_gone = 1, .mark_gone = 1)->message;
+    Conclave__Log__Command *gone = COMMAND(agent_gone, .agent_id = s.agent->id, .has_drained = 1)->message;
+    assert_int_equal(world_apply(&s.w, make_packed(drain)), OUTCOME_REFUSED);
+    drain->agent_drain->has_within_ms = 1;
+    assert_int_equal(world_apply(&s.w, make_packed(drain)), OUTCOME_OK);
+    assert_true(agent_gone_due(s.agent));
+    gone->agent_gone->drained = s.agent->drained;
+    world_apply(&s.w, make_undrain(s.number)); /* it overtakes the leader's proposal */
+    assert_int_equal(world_apply(&s.w, make_packed(gone)), OUTCOME_NO_CHANGE);
+    assert_true(takes_a_task(&s, "new"));
+    world_apply(&s.w, make_packed(drain));
+    gone->agent_gone->drained = s.agent->drained;
+    assert_int_equal(world_apply(&s.w, make_packed(gone)), OUTCOME_NO_CHANGE);
     world_close(&s.w);
 }
 
@@ -208,6 +230,7 @@ static void an_agent_that_was_given_up_by_mistake_may_come_back_once_forgotten(v
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_drained_agent_gets_no_new_tasks_and_keeps_its_own),
+        cmocka_unit_test(a_drain_marks_gone_only_an_agent_that_is_empty_and_still_drained),
         cmocka_unit_test(a_drain_outlives_restarts_and_absence),
         cmocka_unit_test(a_task_that_has_ended_is_not_waited_for),
         cmocka_unit_test(when_its_time_is_over_the_tasks_are_killed_with_their_own_grace),

@@ -218,9 +218,10 @@ static void agent_give_up(struct apply *a, struct agent *agent) {
 enum outcome_code apply_agent_gone(struct apply *a, const Conclave__Log__AgentGone *c) {
     enum outcome_code code = OUTCOME_OK;
     struct agent *agent = apply_agent_named(a, c->agent_id, &code);
-    if (agent) agent_give_up(a, agent);
-    return code;
+    if (!agent) return code;
     if (c->has_drained && (c->drained != agent->drained || !agent_gone_due(agent))) return OUTCOME_NO_CHANGE;
+    agent_give_up(a, agent);
+    return OUTCOME_OK;
 }
 
 /* Whoever has the key may have registered further agents with it, so all records of that name are given up. */
