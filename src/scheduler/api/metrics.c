@@ -262,16 +262,36 @@ static void figures_tallies(struct figures *f, const struct tallies *t) {
     figure_put(f, "master/slave_removals", (double)(t->events[EVENT_agent_unreachable] + t->events[EVENT_agent_gone]));
 }
 
+static void figures_timer(struct figures *f, const char *name, const struct latency *l) {
+    static const struct {
+        const char *name;
+        unsigned per_mille;
+    } shares[] = {{"p50", 500}, {"p90", 900}, {"p95", 950}, {"p99", 990}, {"p999", 999}, {"max", 1000}};
+    char key[NAME_BYTES];
+    (void)snprintf(key, sizeof key, "%s/count", name);
+    figure_put(f, key, (double)l->n);
+    for (size_t i = 0; l->n && i < sizeof shares / sizeof *shares; i++) {
+        uint64_t us = latency_at(l, shares[i].per_mille);
+        (void)snprintf(key, sizeof key, "%s/%s", name, shares[i].name);
+        figure_put(f, key, (double)(us < l->max_us ? us : l->max_us) / 1000);
+    }
+}
+
+static void figures_allocator(struct figures *f, const struct master_parts *parts) {
+    const struct capacity *c = &parts->capacity;
+    const char *name;
+    int64_t milli;
+    figure_put(f, "allocator/mesos/allocation_runs", (double)offers_rounds(parts->offers)->n);
+    figures_timer(f, "allocator/mesos/allocation_run_ms", offers_rounds(parts->offers));
+    for (uint32_t i = 0; c->known && (name = resources_figure(&c->total, i, &milli)); i++) {
+        char key[2 * NAME_BYTES];
+        (void)snprintf(key, sizeof key, "allocator/mesos/resources/%s/total", name);
+        figure_put(f, key, (double)milli / 1000);
+    }
+}
+
 /* The replicated log does the work of Mesos' registrar. */
 static void figures_registrar(struct figures *f, const struct master_parts *parts) {
-    static const struct {
-        const char *key;
-        unsigned per_mille;
-    } shares[] = {{"registrar/state_store_ms/p50", 500},
-                  {"registrar/state_store_ms/p90", 900},
-                  {"registrar/state_store_ms/p95", 950},
-                  {"registrar/state_store_ms/p99", 990},
-                  {"registrar/state_store_ms/p999", 999}};
     struct replica_status r;
     struct replica_latencies l;
     struct state_counts c;
@@ -283,11 +303,7 @@ static void figures_registrar(struct figures *f, const struct master_parts *part
     figure_put(f, "registrar/log/ensemble_size", members_view(parts->lead, &r, members));
     figure_put(f, "registrar/queued_operations", (double)r.pending_commands);
     figure_put(f, "registrar/registry_size_bytes", (double)c.bytes);
-    if (l.commit->n == 0) return;
-    figure_put(f, "registrar/state_store_ms/count", (double)l.commit->n);
-    figure_put(f, "registrar/state_store_ms/max", (double)l.commit->max_us / 1000);
-    for (size_t i = 0; i < sizeof shares / sizeof *shares; i++)
-        figure_put(f, shares[i].key, (double)latency_at(l.commit, shares[i].per_mille) / 1000);
+    figures_timer(f, "registrar/state_store_ms", l.commit);
 }
 
 void master_figures(struct figures *f, const void *call) {
@@ -297,6 +313,7 @@ void master_figures(struct figures *f, const void *call) {
     figure_put(f, "master/operator_event_stream_subscribers", subscribers_count(parts->subscribers));
     if (parts->lead->current) figures_connections(f, parts);
     figures_tallies(f, &parts->tallies);
+    figures_allocator(f, parts);
     figures_registrar(f, parts);
 }
 

@@ -29,6 +29,7 @@ struct offers {
     uint64_t round_ms;      /* how long it took */
     uint64_t pass_ms;       /* all rounds of its pass */
     int64_t first_ms;
+    struct latency rounds;
     struct offer_book book;
     struct slab_table rules; /* struct offer_rules *, by number of each framework that has a stream */
     struct offer_rules_budget budget;
@@ -259,6 +260,10 @@ uint64_t offers_outstanding(const struct offers *o) {
     return o->book.count;
 }
 
+const struct latency *offers_rounds(const struct offers *o) {
+    return &o->rounds;
+}
+
 int64_t offers_first_ms(const struct offers *o) {
     return o->first_ms;
 }
@@ -353,7 +358,9 @@ static void offers_round(struct offers *o) {
                                     .wanted = round_wanted};
     o->budget.steps = RULES_STEPS;
     o->budget.postponed = false;
+    uint64_t begun_us = clock_mono_us();
     o->passing = offer_round(&o->book, &view, now);
+    latency_add(&o->rounds, clock_mono_us() - begun_us);
     o->stale |= o->budget.postponed;
     size_t first = book_place(&o->book, next_number);
     if (first < o->book.count) {

@@ -13,6 +13,7 @@
 
 #include <uv.h>
 
+#include "base/latency.h"
 #include "scheduler/allocator/offer_book.h"
 #include "scheduler/leader/agents.h"
 #include "scheduler/leader/leader.h"
@@ -72,6 +73,8 @@ uint64_t offers_outstanding(const struct offers *o);
 void offers_of_agent(const struct offers *o, uint32_t agent, struct resources *ret);
 /* Returns the outstanding offer with this number or the next higher one, or NULL. */
 const struct offer *offers_from(const struct offers *o, uint64_t number);
+/* Returns how long the rounds of this process took. */
+const struct latency *offers_rounds(const struct offers *o);
 /* Returns the milliseconds from `current` to the first offer of this term, or -1. */
 int64_t offers_first_ms(const struct offers *o);
 

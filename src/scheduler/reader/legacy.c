@@ -6,7 +6,6 @@
 
 #include "scheduler/leader/events.h"
 #include "wire/mesos_version.h"
-#include "wire/protobuf.h"
 
 void legacy_task_record(struct json_writer *w, const struct view *view, const struct task *task) {
     struct resources taken = task_resources(task);
@@ -141,7 +140,7 @@ static void framework_write(struct json_writer *w, const struct view *view, cons
     if (full && info) {
         legacy_framework_terms(w, info);
         legacy_labels(w, info->labels);
-        legacy_empty_object(w, "offer_constraints");
+        legacy_message(w, "offer_constraints", view_constraints(f, &arena));
         details_write(w, view, f);
     }
     arena_done(&arena);

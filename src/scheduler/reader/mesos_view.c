@@ -91,6 +91,12 @@ Mesos__V1__FrameworkInfo *view_framework_info(const struct framework *f, struct 
     return info->id ? info : NULL;
 }
 
+const Mesos__V1__Scheduler__OfferConstraints *view_constraints(const struct framework *f, struct arena *arena) {
+    static const Mesos__V1__Scheduler__OfferConstraints none = MESOS__V1__SCHEDULER__OFFER_CONSTRAINTS__INIT;
+    return f->constraints.len ? protobuf_load(none.base.descriptor, f->constraints.data, f->constraints.len, arena)
+                              : &none;
+}
+
 bool view_framework_recovered(const struct view *view, const struct framework *f) {
     return f->status == FRAMEWORK_CONNECTED && !view->of_event && !soft_framework(view->soft, f->number)->connected;
 }

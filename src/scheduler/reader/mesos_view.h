@@ -4,7 +4,7 @@
 #ifndef CONCLAVE_SCHEDULER_READER_MESOS_VIEW_H
 #define CONCLAVE_SCHEDULER_READER_MESOS_VIEW_H
 
-#include "mesos/v1/mesos.pb-c.h"
+#include "mesos/v1/scheduler.pb-c.h"
 #include "scheduler/reader/view.h"
 
 #define VIEW_ARENA_MAX (32u << 20) /* for one record */
@@ -16,6 +16,7 @@ Mesos__V1__TaskStatus *view_status(const struct view *view, const struct task *t
 const char *view_task_role(const struct view *view, const struct task *task);
 
 Mesos__V1__FrameworkInfo *view_framework_info(const struct framework *f, struct arena *arena);
+const Mesos__V1__Scheduler__OfferConstraints *view_constraints(const struct framework *f, struct arena *arena);
 bool view_framework_connected(const struct view *view, const struct framework *f);
 /* It was connected to an earlier leader, and has not subscribed again yet. */
 bool view_framework_recovered(const struct view *view, const struct framework *f);

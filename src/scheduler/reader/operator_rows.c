@@ -63,6 +63,7 @@ void field_framework(struct message_writer *w, const char *name, const struct vi
     arena_init(&arena, VIEW_ARENA_MAX);
     field_open(w, name);
     field_message(w, "framework_info", view_framework_info(f, &arena));
+    field_message(w, "offer_constraints", view_constraints(f, &arena));
     field_number(w, "active", view_framework_connected(view, f));
     field_number(w, "connected", view_framework_connected(view, f));
     field_number(w, "recovered", view_framework_recovered(view, f));
