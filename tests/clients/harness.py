@@ -12,6 +12,8 @@ cluster does not know of; the round is judged on the ledgers and on what the dri
   doubled    starts beyond the first of a task
   lost       tasks whose ACCEPT was answered 202 and that were then told another end than TASK_FINISHED, or none
   refused    tasks whose ACCEPT was never answered 202 and that were told LOST; none has a start
+
+Operators' tools have a round of another kind: operator_tools.py.
 """
 import argparse
 import collections
@@ -31,8 +33,8 @@ import time
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "lib"))
 from cluster import TOP, Cluster, Timeout, wait_until  # noqa: E402
+from operator_tools import INSTALLED, PYTHON, TOOLS, ZK_PORT, ToolRound  # noqa: E402
 
-INSTALLED = TOP / "build" / "clients"
 TASKS, KILLS, VOID_MAX = 200, 2, 6
 ATTEMPTS = 5                        # at a round whose tasks run out before its kills have counted
 ALIVE_LEAST = 20
@@ -50,7 +52,8 @@ COMMAND = ('l={ledgers}/"${{MESOS_AGENT_ENDPOINT%:*}}"; echo "start $MESOS_TASK_
 CLIENTS = {
     "mesos-framework": ("0.5.3", ["node", str(HERE / "mesos-framework" / "scheduler.js")]),
     "mesos-go": ("0.0.11", [str(INSTALLED / "bin" / "scheduler")]),
-    "pymesos": ("0.3.15", [str(INSTALLED / "venv" / "bin" / "python"), str(HERE / "pymesos" / "scheduler.py")]),
+    "pymesos": ("0.3.15", [PYTHON, str(HERE / "pymesos" / "scheduler.py")]),
+    "pymesos-zk": ("0.3.15", [PYTHON, str(HERE / "pymesos" / "scheduler.py"), "--zookeeper"]),
 }
 
 
@@ -151,7 +154,7 @@ def read_ledgers(where: pathlib.Path) -> tuple:
 class Round:
     def __init__(self, name: str, where: pathlib.Path):
         self.name, self.where = name, where
-        self.cluster = Cluster(where, resources=RESOURCES, tls=True)
+        self.cluster = Cluster(where, resources=RESOURCES, tls=True, master_flags=(f"--zk-port={ZK_PORT}",))
         self.ledgers, self.told, self.driver = where / "ledgers", Told(), None
         self.kills, self.void, self.pending = [], 0, None
         self.leader = self.restart_at = self.victim = None
@@ -166,7 +169,7 @@ class Round:
         (self.where / "driver" / "logs").mkdir(parents=True)
         env = {**os.environ, "MASTERS": self.cluster.http, "TASKS": str(TASKS), "NAME": f"{self.name}-{os.getpid()}",
                "COMMAND": COMMAND.format(ledgers=shlex.quote(str(self.ledgers))), "LOGS": str(self.where / "driver" / "logs"),
-               "CLIENTS": str(INSTALLED)}
+               "CLIENTS": str(INSTALLED), "ZOOKEEPER": "zk://" + ",".join(f"{m.host}:{ZK_PORT}" for m in self.cluster.masters) + "/mesos"}
         with open(self.where / "driver.log", "ab") as log:
             self.driver = subprocess.Popen(["sh", "-c", 'exec "$@" 3>&1 1>&2', "driver", *CLIENTS[self.name][1]], env=env,
                                            cwd=self.where / "driver", stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
@@ -303,7 +306,7 @@ class Round:
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests/clients/run", description="Clients of others through two kills of the leader.")
     parser.add_argument("--rounds", type=int, default=1, metavar="N", help="rounds of each client (1)")
-    parser.add_argument("--client", action="append", choices=sorted(CLIENTS), help="this client only; may be repeated")
+    parser.add_argument("--client", action="append", choices=sorted(CLIENTS | TOOLS), help="this client only; may be repeated")
     parser.add_argument("--json", action="store_true", help="JSON lines alone on stdout")
     parser.add_argument("--keep", action="store_true", help="keep the directories of rounds that passed")
     return parser.parse_args()
@@ -314,10 +317,10 @@ def main() -> int:
     talk = sys.stderr if options.json else sys.stdout
     base = TOP / "build" / "clients-run" / str(os.getpid())
     passed = failed = 0
-    for name in options.client or CLIENTS:
-        version, sums = CLIENTS[name][0], collections.Counter()
+    for name in options.client or CLIENTS | TOOLS:
+        version, sums = (CLIENTS | TOOLS)[name][0], collections.Counter()
         for number in range(1, options.rounds + 1):
-            one = Round(name, base / f"{name}-{number}")
+            one = (ToolRound if name in TOOLS else Round)(name, base / f"{name}-{number}")
             head = f"{name} {version} round {number}"
             try:
                 for attempt in range(1, ATTEMPTS + 1):
@@ -333,7 +336,7 @@ def main() -> int:
                         one = Round(name, one.where)
                 passed += 1
                 print(f"ok {head}: {json.dumps(got)}", file=talk, flush=True)
-            except (Failure, Timeout) as error:
+            except (Failure, Timeout, AssertionError) as error:
                 got = getattr(error, "figures", {})
                 failed += 1
                 print(f"{one.cluster.tails()}\nFAILED {head}: {error}\nkept: {one.where}", file=talk, flush=True)

@@ -81,7 +81,8 @@ class Load(Scheduler):
 def main() -> int:
     load = Load()
     framework = {"user": "root", "name": os.environ["NAME"], "failover_timeout": 3600}
-    driver = TappedDriver(load, framework, os.environ["MASTERS"].split(",")[0])
+    master = os.environ["ZOOKEEPER"] if "--zookeeper" in sys.argv else os.environ["MASTERS"].split(",")[0]
+    driver = TappedDriver(load, framework, master)
     driver.start()
     load.done.wait()
     driver.stop()
