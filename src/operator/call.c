@@ -9,7 +9,8 @@
 #include "wire/recordio.h"
 
 void operator_reply_unbuilt(struct http_exchange *x, const char *name) {
-    http_reply_format(x, 501, "%.100s is not supported by this version of Conclave: docs/API.md lists what is", name);
+    http_reply_format(x, 501, "%.100s is not supported by this version of Conclave: docs/MESOS-TOOLS.md lists what is",
+                      name);
 }
 
 void operator_reply_method(const struct http_request *request, const char *allowed) {
