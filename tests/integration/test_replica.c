@@ -90,6 +90,40 @@ static void a_command_that_fits_no_segment_is_refused(void **state) {
     cluster_end(c);
 }
 
+static void newest_snapshot_rot(struct cluster *c, struct node *node) {
+    char name[DISK_NAME_MAX], path[512];
+    snapshot_name(&node->replica->local.store->snapshots[0], name);
+    (void)snprintf(path, sizeof path, "%s/%u/%s", c->dir, (unsigned)node->id, name);
+    FILE *file = fopen(path, "r+e");
+    assert_non_null(file);
+    assert_true(fputs("rot", file) >= 0);
+    assert_int_equal(fclose(file), 0);
+}
+
+static void a_leader_replaces_the_rotten_snapshot_that_a_follower_needs(void **state) {
+    (void)state;
+    struct cluster *c = start(3, 256 << 10);
+    struct replica_status status = {0};
+    unsigned behind = (unsigned)cluster_leader(c)->id % 3;
+    node_stop(c, behind);
+    c->command_bytes = 4096;
+    while (status.first_index <= 20) {
+        push(c, 10, 1, 20000);
+        replica_status(cluster_leader(c)->replica, &status);
+    }
+    cluster_run(c, 300);
+    newest_snapshot_rot(c, cluster_leader(c));
+    node_start(c, behind);
+    c->command_bytes = 8; /* too little to cause a snapshot */
+    for (unsigned round = 0; c->nodes[behind].restores == 0; round++) {
+        assert_true(round < 200);
+        push(c, 1, 1, 20000);
+        cluster_run(c, 100);
+    }
+    assert_intact(c);
+    stop(c);
+}
+
 static void an_empty_follower_catches_up_through_a_snapshot(void **state) {
     (void)state;
     struct cluster *c = start(3, 256 << 10); /* a new cluster begins when all three have met */
@@ -432,6 +466,7 @@ int main(void) {
         cmocka_unit_test(ten_thousand_commands_give_one_chain_and_a_new_leader_goes_on),
         cmocka_unit_test(the_padding_of_single_writes_counts_towards_a_snapshot),
         cmocka_unit_test(a_command_that_fits_no_segment_is_refused),
+        cmocka_unit_test(a_leader_replaces_the_rotten_snapshot_that_a_follower_needs),
         cmocka_unit_test(an_empty_follower_catches_up_through_a_snapshot),
         cmocka_unit_test(a_snapshot_that_arrives_and_is_not_wanted_leaves_neither_memory_nor_file),
         cmocka_unit_test(a_follower_far_behind_catches_up_from_the_log_under_load),

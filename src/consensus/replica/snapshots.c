@@ -172,7 +172,17 @@ bool snapshots_go_on(const struct snapshots *s) {
     return !store_snapshot_wants(store) || (s->credit_us > 0 && store_snapshot_room(store) > 0);
 }
 
+/* A follower may wait for the very snapshot that was found damaged. So the next commit causes a new one. */
+static void damaged_replace(struct snapshots *s) {
+    struct store_stats stats;
+    if (s->asked || !s->local->store || !local_leads(s->local)) return;
+    store_stats(s->local->store, &stats);
+    if (stats.snapshots_damaged > s->damaged_seen) raft_set_snapshot_threshold(&s->local->core, 1);
+    s->damaged_seen = stats.snapshots_damaged;
+}
+
 void snapshots_tick(struct snapshots *s) {
+    damaged_replace(s);
     s->credit_us = CREDIT_US;
     if (snapshots_go_on(s)) local_wake(s->local);
 }

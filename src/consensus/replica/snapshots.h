@@ -28,6 +28,7 @@ struct snapshots {
     struct applier *applier;
     uint64_t log_bytes, log_entries; /* since the last one */
     uint64_t disk_bytes_before;      /* what the log had written by then, with padding */
+    uint64_t damaged_seen;           /* how many files the store had found damaged at the last look */
     bool asked;                      /* the core waits for one of ours */
     bool open;                       /* and it is being written */
     struct buf bytes;                /* of it, on their way to the store */
