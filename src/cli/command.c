@@ -86,6 +86,8 @@ static const struct verb commands[] = {
     {"events", NULL, events_main, "[SERVICE]", .help = "show what happened, and with -f also what happens",
      .about = "A warning is marked with !. With -f it goes on at another master when one dies.", .like = "watch event"},
     {"task", "ls", task_ls_main, .help = "list the tasks and their states", .like = "top squeue queue"},
+    {"task", "show", task_show_main, "TASK",
+     .help = "show the state of a task, with its progress or the reason of its end"},
     {"task", "logs", task_logs_main, "TASK", .help = "show what a task wrote to stdout or stderr",
      .about = "The first part of the task's id is enough, if no other id begins with it.", .like = "cat"},
     {"task", "history", task_history_main, "TASK", .help = "show every command that changed a task"},

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * conclave task ls shows what the leader knows of tasks. */
+ * conclave task ls and task show print what the leader knows of tasks. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,6 +10,8 @@
 #include "cli/print.h"
 #include "cli/status.h"
 #include "conclave/admin.pb-c.h"
+#include "cli/lookup.h"
+#include "cli/plain.h"
 
 int task_ls_main(int argc, char **argv) {
     struct options o = {0};
@@ -70,6 +72,47 @@ int task_ls_main(int argc, char **argv) {
             fprintf(stderr, "conclave: %" PRIu64 " more tasks are not shown; --limit %" PRIu64 " shows all\n",
                     tasks->left_out, tasks->left_out + tasks->n_tasks);
     }
+    arena_done(&arena);
+    return rc ? fail(&err) : 0;
+}
+
+static void task_print(const Conclave__Admin__Task *t) {
+    char since[32];
+    const char *const lines[][2] = {{"task", t->id},
+                                    {"name", t->name},
+                                    {"state", t->state},
+                                    {"since", wall_text(t->changed_wall_ms, since)},
+                                    {"message", t->message},
+                                    {"host", t->host},
+                                    {"resources", t->resources},
+                                    {"service", t->service},
+                                    {"framework", t->framework}};
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        if (!lines[i][1] || !*lines[i][1]) continue;
+        printf("%-10s ", lines[i][0]);
+        print_plain(lines[i][1]);
+        (void)putchar('\n');
+    }
+}
+
+int task_show_main(int argc, char **argv) {
+    struct options o = {0};
+    const char *framework = NULL;
+    const struct flag table[] = {OPTION_FLAGS(o),
+                                 {"framework", FLAG_STRING, &framework, 0, 255, false, "ID",
+                                  "the task's framework, if several have a task of that id"},
+                                 {0}};
+    struct err err = {0};
+    struct arena arena;
+    ProtobufCMessage *task = NULL;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = lookup_among_all(&o, "task", argv[rest], framework, &arena, &task, &err);
+    if (rc == 0 && o.output == OUTPUT_TABLE)
+        task_print((const Conclave__Admin__Task *)task);
+    else if (rc == 0)
+        print_row(task);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
 }
