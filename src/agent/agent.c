@@ -306,6 +306,7 @@ static int engine_start(struct agent_process *a, struct err *err) {
         .store = &a->store,
         .scope = &a->scope,
         .containment = &a->containment,
+        .containers = &a->config.containers,
         .endpoint = a->config.endpoint,
         .ip = a->config.ip[0] ? a->config.ip : NULL,
         .tasks_max = (size_t)a->config.tasks_max,

@@ -137,6 +137,11 @@ void cgroup_leave(const struct cgroup *c) {
 static const struct cgroup_ops v1_ops = {"v1", v1_fork, v1_oom, group_remove};
 static const struct cgroup_ops v2_ops = {"v2", v2_fork, v2_oom, group_remove};
 
+/* Returns the quota for the kernel's default period of 100 ms. The kernel accepts 1 ms at least. */
+static uint64_t quota_us(const struct spec *spec) {
+    return spec->cpu_milli < 10 ? 1000 : spec->cpu_milli * 100;
+}
+
 static void v1_limit(const struct cgroup *c, const struct spec *spec) {
     const char *dir = part_dir(c, "memory");
     if (dir && spec->mem_bytes) {
@@ -145,6 +150,7 @@ static void v1_limit(const struct cgroup *c, const struct spec *spec) {
     }
     dir = part_dir(c, "cpu");
     if (dir && spec->cpu_shares) file_write_u64(dir, "cpu.shares", spec->cpu_shares);
+    if (dir && spec->cpu_milli) file_write_u64(dir, "cpu.cfs_quota_us", quota_us(spec));
     dir = part_dir(c, "pids");
     if (dir && spec->pids) file_write_u64(dir, "pids.max", spec->pids);
 }
@@ -160,6 +166,7 @@ static void v2_limit(const struct cgroup *c, const struct spec *spec) {
         uint64_t weight = 1 + (spec->cpu_shares > 2 ? spec->cpu_shares - 2 : 0) * 9999 / 262142;
         file_write_u64(dir, "cpu.weight", weight > 10000 ? 10000 : weight);
     }
+    if (spec->cpu_milli) file_write_u64(dir, "cpu.max", quota_us(spec));
     if (spec->pids) file_write_u64(dir, "pids.max", spec->pids);
 }
 

@@ -7,7 +7,7 @@
  *   v2: one directory under the unified mount, with memory.events
  *
  * Memory has a hard limit: the task's mem, but at least 32 MB. Swap counts towards it in v1, and is turned off in v2.
- * CPU is a weight, as in Mesos without quota, so an idle host's cpu is not withheld. The limit of pids stops fork
+ * CPU is a weight, with a quota only if the task's `limits` ask for one. The limit of pids stops fork
  * bombs: one task may have a quarter of the host's process numbers, and all tasks three quarters. */
 #ifndef CONCLAVE_AGENT_CGROUP_H
 #define CONCLAVE_AGENT_CGROUP_H

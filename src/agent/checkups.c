@@ -8,6 +8,7 @@
 
 #include "agent/command_check.h"
 #include "agent/health.h"
+#include "agent/runner.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -171,7 +172,9 @@ static void check_begin(struct checkup *u) {
         const struct probe_target target = {
             .port = check->port,
             .ipv6 = check->ipv6,
-            .ip = u->task->health->advertised && *c->advertised.host ? c->advertised.host : NULL,
+            .process_fd = u->task->own_network ? runner_shim_fd(u->task) : 0,
+            .ip =
+                u->task->health->advertised && !u->task->own_network && *c->advertised.host ? c->advertised.host : NULL,
             .path = check->kind == HEALTH_CHECK_HTTP ? check->path : NULL,
             .https = check->https,
             .timeout_ms = check->timeout_ms};

@@ -132,6 +132,30 @@ static int resources_read(const struct texts *t, struct agent_config *c, struct 
     return rc ? err_wrap(err, "--resources") : 0;
 }
 
+#define MB_MAX (1u << 30)
+
+/* Appends the flags of containers to a table that has room for FLAGS_MAX rows. */
+static void container_flags_add(struct container_options *o, struct flag *table) {
+    const struct flag rows[] = {
+        {"runtime", FLAG_STRING, &o->runtime, 0, 0, false, "NAME", "crun or runc; the first that is installed"},
+        {"host-paths", FLAG_STRING, &o->host_paths, 0, 0, false, "DIR,..",
+         "what tasks may mount without the right 'host'"},
+        {"registry-auth", FLAG_STRING, &o->registry_auth, 0, 0, false, "FILE",
+         "credentials of registries, as in Docker's config.json"},
+        {"image-store-mb", FLAG_U64, &o->image_store_mb, 1, MB_MAX, false, "N", "room for images; 20480"},
+        {"fetch-cache-mb", FLAG_U64, &o->fetch_cache_mb, 0, MB_MAX, false, "N", "room for cached URIs; 2048"},
+        {"fetch-mb", FLAG_U64, &o->fetch_mb, 1, MB_MAX, false, "N", "limit for the URIs of a task without disk; 4096"},
+        {"bridge-subnet", FLAG_STRING, &o->bridge_subnet, 0, 0, false, "CIDR",
+         "addresses of the bridge network; 10.213.0.0/16"},
+        {"cni-config", FLAG_STRING, &o->cni_config, 0, 0, false, "DIR", "named networks; /etc/cni/net.d"},
+        {"cni-plugins", FLAG_STRING, &o->cni_plugins, 0, 0, false, "DIR:..", "CNI plugins; /usr/lib/cni:/opt/cni/bin"},
+    };
+    *o = container_defaults;
+    while (table->name)
+        table++;
+    memcpy(table, rows, sizeof rows);
+}
+
 int agent_config_read(int argc, char **argv, struct agent_config *ret, struct err *err) {
     struct agent_config c = {.cgroups = true, .tasks_max = 10000, .kept_max = 1000, .kept_age_s = 7 * 86400};
     struct texts t = {.masters = "",
@@ -143,7 +167,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
                       .hostname = "",
                       .cluster_id = ""};
     c.work_dir = "";
-    const struct flag flags[] = {
+    struct flag flags[FLAGS_MAX] = {
         {"masters", FLAG_STRING, &t.masters, 0, 0, true, "HOST:PORT,..", "agents' link of the masters; port 5061"},
         {"work-dir", FLAG_STRING, &c.work_dir, 0, 3000, true, "DIR", "where tasks and what must survive are kept"},
         {"listen", FLAG_STRING, &t.listen, 0, 0, false, "HOST[:PORT]", "address of the HTTP server; 0.0.0.0:5051"},
@@ -172,6 +196,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
         {0},
     };
     int rest;
+    container_flags_add(&c.containers, flags);
     int rc = flags_parse(flags, argc, argv, &rest, err);
     if (rc == FLAGS_HELP) {
         ret->help = true;
@@ -182,6 +207,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
     if (rc == 0) rc = log_level_read(&t.log, &c.log_level, err);
     if (rc == 0 && c.tls_renew && tls_cert_renewable(&c.tls, err)) rc = err_wrap(err, "--tls-renew");
     if (rc == 0) rc = addresses_read(&t, &c, err);
+    if (rc == 0) rc = container_options_check(&c.containers, err);
     if (rc == 0) rc = dns_read(t.dns_listen, &c, err);
     if (rc == 0 && *t.cluster_id) rc = cluster_id_read(t.cluster_id, &c, err);
     if (rc == 0 && *t.hostname) (void)snprintf(c.hostname, sizeof c.hostname, "%.255s", t.hostname);

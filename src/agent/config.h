@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "agent/container_host.h"
 #include "agent/master_link.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -39,6 +40,7 @@ struct agent_config {
     bool shared_tmp;           /* tasks see the host's /tmp */
     struct address dns_listen; /* of the name server; port 0: there is none */
     bool dns;                  /* tasks get a resolv.conf that names it */
+    struct container_options containers;
     uint64_t tasks_max, kept_max, kept_age_s;
     enum log_level log_level;
     bool adopt; /* the work directory may be another machine's */

@@ -37,6 +37,16 @@ static int parents_make(int work_fd, const char *path, struct err *err) {
     return 0;
 }
 
+/* It tries again, because the thread that removes old containers also removes the empty parent. */
+static int directory_make(int work_fd, const char *path, struct err *err) {
+    for (int tries = 1;; tries++) {
+        int rc = parents_make(work_fd, path, err);
+        if (rc || mkdirat(work_fd, path, 0755) == 0) return rc;
+        if (errno == EEXIST) return err_set(err, ERR_EXISTS, "%.100s exists", path);
+        if (errno != ENOENT || tries == 3) return err_sys(err, errno, "making %.100s", path);
+    }
+}
+
 static int launch_write(int dir_fd, const void *launch, size_t len, struct err *err) {
     static const uint8_t head[SEALED_HEAD];
     struct buf b;
@@ -65,15 +75,10 @@ static int directory_fill(int dir_fd, const void *launch, size_t launch_len, str
 }
 
 int container_dir_create(int work_fd, const char *path, const void *launch, size_t launch_len, struct err *err) {
-    int rc = parents_make(work_fd, path, err);
+    int rc = directory_make(work_fd, path, err);
+    if (rc == ERR_EXISTS && (rc = container_dir_discard(work_fd, path, err)) == 0)
+        rc = directory_make(work_fd, path, err);
     if (rc) return rc;
-    if (mkdirat(work_fd, path, 0755) != 0) {
-        if (errno != EEXIST) return err_sys(err, errno, "making %.100s", path);
-        rc = container_dir_discard(work_fd, path, err);
-        if (rc == 0) rc = parents_make(work_fd, path, err);
-        if (rc == 0 && mkdirat(work_fd, path, 0755) != 0) rc = err_sys(err, errno, "making %.100s", path);
-        if (rc) return rc;
-    }
     int fd = dir_open(work_fd, path, err);
     if (fd < 0) return fd;
     rc = directory_fill(fd, launch, launch_len, err);
@@ -82,9 +87,13 @@ int container_dir_create(int work_fd, const char *path, const void *launch, size
 }
 
 int container_dir_spec_write(int work_fd, const char *path, const struct buf *spec, struct err *err) {
+    return container_dir_write(work_fd, path, "spec", spec, err);
+}
+
+int container_dir_write(int work_fd, const char *path, const char *file, const struct buf *bytes, struct err *err) {
     int fd = dir_open(work_fd, path, err);
     if (fd < 0) return fd;
-    int rc = file_replace(fd, "spec", spec->data, spec->len, false, err);
+    int rc = file_replace(fd, file, bytes->data, bytes->len, false, err);
     (void)close(fd);
     return rc;
 }
@@ -130,8 +139,7 @@ pid_t container_dir_shim(int work_fd, const char *path) {
     return pid;
 }
 
-/* Reads a small file of the directory as text. */
-static int text_load(int work_fd, const char *path, const char *file, char *ret, size_t size) {
+int container_dir_text(int work_fd, const char *path, const char *file, char *ret, size_t size) {
     char name[CONTAINER_PATH_MAX + 16];
     (void)snprintf(name, sizeof name, "%s/%s", path, file);
     int fd = openat(work_fd, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
@@ -145,7 +153,7 @@ static int text_load(int work_fd, const char *path, const char *file, char *ret,
 
 bool container_dir_started(int work_fd, const char *path, uint32_t *ret_pid, uint64_t *ret_at_ms) {
     char text[64];
-    if (text_load(work_fd, path, "started", text, sizeof text) != 0) return false;
+    if (container_dir_text(work_fd, path, "started", text, sizeof text) != 0) return false;
     unsigned pid = 0;
     unsigned long long at = 0;
     bool whole = strchr(text, '\n') && sscanf(text, "%u %llu", &pid, &at) == 2;
@@ -155,8 +163,12 @@ bool container_dir_started(int work_fd, const char *path, uint32_t *ret_pid, uin
 }
 
 bool container_dir_up(int work_fd, const char *path) {
+    return container_dir_has(work_fd, path, "up");
+}
+
+bool container_dir_has(int work_fd, const char *path, const char *file) {
     char name[CONTAINER_PATH_MAX + 16];
-    (void)snprintf(name, sizeof name, "%s/up", path);
+    (void)snprintf(name, sizeof name, "%s/%s", path, file);
     return faccessat(work_fd, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
 }
 

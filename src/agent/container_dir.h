@@ -9,6 +9,8 @@
  *   exit     exit record                                     shim, or the agent where it was killed
  *   tasks/   a directory for each task                       agent (task_dir.h)
  *
+ * A container that needs preparing has further files (preparer.h).
+ *
  * All of it must survive the death of the agent and of the shim. It need not survive a loss of power, which the journal
  * is for, so nothing here is synced. */
 #ifndef CONCLAVE_AGENT_CONTAINER_DIR_H
@@ -29,6 +31,7 @@ void container_dir_path(const struct launch_key *key, char ret[CONTAINER_PATH_MA
 /* Makes the directory with `launch`, `lock` and an empty `tasks`. A directory that is there already and is unknown to
  * the journal never started anything, and is removed first. */
 int container_dir_create(int work_fd, const char *path, const void *launch, size_t launch_len, struct err *err);
+int container_dir_write(int work_fd, const char *path, const char *file, const struct buf *bytes, struct err *err);
 int container_dir_spec_write(int work_fd, const char *path, const struct buf *spec, struct err *err);
 
 /* Takes a directory back under its lock, so that a shim which is just coming up cannot start from it. ERR_LOCKED: a
@@ -40,6 +43,9 @@ int container_dir_remove(int work_fd, const char *path, struct err *err);
 
 /* The live shim's process id; 0 if no shim holds the lock. */
 pid_t container_dir_shim(int work_fd, const char *path);
+bool container_dir_has(int work_fd, const char *path, const char *file);
+/* Reads a small file of the directory as text. ERR_NOT_FOUND or ERR_IO. */
+int container_dir_text(int work_fd, const char *path, const char *file, char *ret, size_t size);
 /* Whether the command was exec'd. */
 bool container_dir_up(int work_fd, const char *path);
 /* The start marker: false if there is none. A marker that is being written has pid 0. */

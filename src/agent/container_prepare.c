@@ -8,10 +8,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/container_order.h"
 #include "agent/plan.h"
+#include "agent/preparer.h"
 #include "agent/status.h"
 #include "agent/task_dir.h"
 #include "base/check.h"
+#include "wire/resources_use.h"
 
 #define ARENA_BYTES_MAX (8u << 20)
 
@@ -28,6 +31,7 @@ struct preparation {
     char cgroup_text[SPEC_CGROUPS_MAX][CGROUP_PATH_MAX + 128];
     char container_id[CONTAINER_ID_TEXT];
     char sandbox[TASK_PATH_MAX + 4096];
+    char runtime[PATH_MAX];
 };
 
 static int refuse(struct preparation *p, int code, uint32_t state, int reason, const char *text) {
@@ -89,18 +93,45 @@ static void host_describe(struct preparation *p) {
     cgroups_name(p);
 }
 
+/* Leaves `ret` empty for a container that needs no preparer. */
+static int order_make(struct preparation *p, const struct launch *launch, struct buf *ret, struct err *err) {
+    const Mesos__V1__TaskInfo *info = p->task->info;
+    struct container_request request;
+    char directory[CONTAINER_PATH_MAX + 4096];
+    int rc = container_request_read(info->container, &request, err);
+    if (rc == 0) rc = container_host_check(p->on->options, p->on->containment, &request, p->runtime, err);
+    if (rc || !p->spec.prepare) return rc;
+    (void)snprintf(directory, sizeof directory, "%s/%s", p->on->store->work, p->path);
+    const struct container_order order = {.options = p->on->options,
+                                          .containment = p->on->containment,
+                                          .command = info->command,
+                                          .container = info->container,
+                                          .container_id = p->container_id,
+                                          .work = p->on->store->work,
+                                          .directory = directory,
+                                          .role = launch->role,
+                                          .runtime = request.image ? p->runtime : NULL,
+                                          .any_host_path = launch->host_right,
+                                          .disk_bytes = resources_limits(&launch->resources).disk_bytes};
+    return container_order_make(&order, &p->spec, &p->arena, ret, err);
+}
+
 static int directory_make(struct preparation *p, const struct launch *launch) {
     struct err err = {0};
-    struct buf spec;
+    struct buf spec, order;
     int fd = p->on->store->work_fd;
     const struct task_owner owner = {p->host.uid, p->host.gid};
     buf_init(&spec, SPEC_BYTES_MAX * 2);
-    int rc = spec_encode(&p->spec, &spec, &err);
+    buf_init(&order, ORDER_BYTES_MAX);
+    int rc = order_make(p, launch, &order, &err);
+    if (rc == 0) rc = spec_encode(&p->spec, &spec, &err);
     int code = rc ? ERR_INVALID : ERR_IO; /* what fails from here on is no fault of the task */
     if (rc == 0) rc = container_dir_create(fd, p->path, launch->message, launch->message_len, &err);
     if (rc == 0) rc = task_dir_create(fd, p->path, p->task->key.task_id, p->host.switch_user ? &owner : NULL, &err);
+    if (rc == 0 && order.len) rc = container_dir_write(fd, p->path, PREPARER_ORDER, &order, &err);
     if (rc == 0) rc = container_dir_spec_write(fd, p->path, &spec, &err);
     buf_done(&spec);
+    buf_done(&order);
     if (rc == 0) return 0;
     (void)container_dir_discard(fd, p->path, NULL); /* an unfinished directory is of no use, and takes room */
     return refuse(p, code, TASK_FAILED, REASON_LAUNCH_FAILED, err.text);

@@ -4,12 +4,15 @@
 #define CONCLAVE_AGENT_CONTAINER_PREPARE_H
 
 #include "agent/cgroup.h"
+#include "agent/container_host.h"
 #include "agent/launch.h"
 #include "agent/store.h"
 #include "agent/workload.h"
 
 struct prepare_host { /* borrowed */
     const struct store *store;
+    const struct container_options *options;
+    const struct containment *containment;
     const struct cgroup_host *groups; /* where the groups of containers are made */
     const char *endpoint;             /* HOST:PORT for the tasks' environment */
 };

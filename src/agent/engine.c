@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "scheduler/state/obligations.h"
+#include "wire/task_container.h"
 #include "wire/task_fields.h"
 
 struct engine {
@@ -121,12 +122,24 @@ static void forget(struct engine *e, struct instance *task) {
 
 /* ---- launch ---- */
 
+static void container_describe(struct instance *task, const Mesos__V1__TaskInfo *info) {
+    struct container_request request;
+    struct task_limits limits;
+    (void)container_request_read(info->container, &request, NULL);
+    (void)task_limits_read(info, &limits, NULL);
+    task->prepared = plan_prepares(info->command, &request);
+    task->has_image = request.image != NULL;
+    task->own_network = request.network != NULL;
+    task->mem_limit = limits.mem_bytes == UINT64_MAX ? 0 : limits.mem_bytes;
+}
+
 /* Fills in the task's resources, time limits, health check and display fields. Returns false if memory runs out. */
 static bool describe(struct instance *task, const struct launch_task *launched) {
     const Mesos__V1__TaskInfo *info = launched->info;
     char warning[WORKLOAD_TEXT_MAX];
     task_fields_warn(info, warning, sizeof warning);
     resources_copy(&task->resources, &launched->resources);
+    container_describe(task, info);
     task->grace_ms = plan_grace_ms(info);
     task->completion_ms = plan_completion_ms(info);
     task->name = strdup(info->name);
@@ -164,8 +177,11 @@ static int container_add(struct engine *e, const char *path, const struct launch
 }
 
 static int container_launch(struct engine *e, const struct launch *launch, struct workload_outcome *refusal) {
-    const struct prepare_host host = {
-        .store = e->store, .groups = &e->options.scope->groups, .endpoint = e->options.endpoint};
+    const struct prepare_host host = {.store = e->store,
+                                      .options = e->options.containers,
+                                      .containment = e->options.containment,
+                                      .groups = &e->options.scope->groups,
+                                      .endpoint = e->options.endpoint};
     char path[CONTAINER_PATH_MAX];
     if (task_table_count(e->tasks) >= e->options.tasks_max)
         return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED,

@@ -13,6 +13,7 @@
 
 #include <uv.h>
 
+#include "agent/container_host.h"
 #include "agent/containment.h"
 #include "agent/launch.h"
 #include "agent/lifecycle.h"
@@ -29,15 +30,16 @@ struct engine;
 
 struct engine_options {
     uv_loop_t *loop;
-    struct net *net;                       /* on the loop; borrowed */
-    struct store *store;                   /* borrowed */
-    struct tasks_scope *scope;             /* borrowed */
-    const struct containment *containment; /* what this host permits; borrowed */
-    const char *endpoint;                  /* HOST:PORT for the tasks' environment; borrowed */
-    const char *ip;                        /* for container_status; NULL: none; borrowed */
-    size_t tasks_max;                      /* live or unacknowledged; more are refused with TASK_FAILED */
-    bool few_files;                        /* the limit of open files set tasks_max, not the operator */
-    size_t kept_max;                       /* directories of ended tasks */
+    struct net *net;                            /* on the loop; borrowed */
+    struct store *store;                        /* borrowed */
+    struct tasks_scope *scope;                  /* borrowed */
+    const struct containment *containment;      /* what this host permits; borrowed */
+    const struct container_options *containers; /* borrowed */
+    const char *endpoint;                       /* HOST:PORT for the tasks' environment; borrowed */
+    const char *ip;                             /* for container_status; NULL: none; borrowed */
+    size_t tasks_max;                           /* live or unacknowledged; more are refused with TASK_FAILED */
+    bool few_files;                             /* the limit of open files set tasks_max, not the operator */
+    size_t kept_max;                            /* directories of ended tasks */
     uint64_t kept_age_ms;
     /* Sends an update to the leader. 0: queued; ERR_BUSY: call engine_pump when it can go on; ERR_CLOSED: there is no
      * leader, call engine_report_all when there is one. */

@@ -62,6 +62,8 @@ int launch_read(const uint8_t *message, size_t len, struct launch **ret, struct 
     l->order = m;
     l->fence = m->fence;
     l->user = m->user;
+    l->role = m->role ? m->role : "*";
+    l->host_right = m->host_right;
     rc = content_read(l, m);
     CHECK((rc != 0) == (l->fault.code != 0));
     *ret = l;

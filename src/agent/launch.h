@@ -22,6 +22,8 @@ struct launch {
     size_t message_len;
     const Conclave__Link__Launch *order; /* that message, unpacked */
     const Conclave__Link__Fence *fence;
+    const char *role;
+    bool host_right;
     const char *user;           /* FrameworkInfo.user */
     struct resources resources; /* what the container may use */
     struct launch_task *tasks;

@@ -10,6 +10,7 @@
 #include "agent/disk_limits.h"
 #include "agent/health.h"
 #include "agent/lost_shim.h"
+#include "agent/network_release.h"
 #include "agent/runner.h"
 #include "agent/shim.h"
 #include "agent/supervisor.h"
@@ -26,6 +27,7 @@ struct lifecycle {
     struct runner *runner;
     struct disk_limits *limits;
     struct checkups *checkups;
+    struct network_release *networks;
     struct queue to_start; /* instance.in_start */
     struct queue due;      /* instance.in_due */
     uv_timer_t due_timer;
@@ -197,7 +199,7 @@ static void spawn(struct lifecycle *l, struct instance *task) {
           journal_find(l->options.store->journal, &task->key));
     int rc = runner_spawn(l->runner, task, &err);
     if (rc == 0) {
-        on_event(l, task, WORKLOAD_SPAWNED, NULL);
+        on_event(l, task, task->prepared ? WORKLOAD_PREPARE : WORKLOAD_SPAWNED, NULL);
         disk_limits_add(l->limits, task);
         return;
     }
@@ -235,25 +237,37 @@ static void on_up(void *ctx, struct instance *task) {
     on_event(l, task, WORKLOAD_UP, &outcome);
 }
 
-/* Reads the shim's exit record and turns it into a workload event. `signal` as in runner.h. */
-static void shim_gone(struct lifecycle *l, struct instance *task, int signal) {
+/* Reads the shim's exit record and turns it into a workload event. */
+static void end_take(void *ctx, struct instance *task) {
+    struct lifecycle *l = ctx;
     struct err err = {0};
     struct workload_outcome outcome = {0};
     struct exit_record *record = &outcome.exit;
     int work_fd = l->options.store->work_fd;
     CHECK(task->path && task->workload.state != WORKLOAD_ENDED);
     int rc = container_dir_exit(work_fd, task->path, record, &err);
-    if (rc || record->kind == EXIT_SHIM_LOST) lost_shim_settle(work_fd, task, signal, record);
+    if (rc && l->options.store->rebooted && !task->ordered_us) { /* an earlier agent started it */
+        on_event(l, task, WORKLOAD_REBOOTED, &outcome);
+        return;
+    }
+    if (rc || record->kind == EXIT_SHIM_LOST) lost_shim_settle(work_fd, task, task->shim_signal, record);
     if (record->kind == EXIT_NOT_RUN && record->code) host_watch_start_failed(l->options.host, record->text);
     on_event(l, task, record->kind == EXIT_SHIM_LOST ? WORKLOAD_SHIM_LOST : WORKLOAD_EXITED, &outcome);
     CHECK(task->workload.state == WORKLOAD_ENDED);
+}
+
+/* `signal` is as in runner.h. */
+static void shim_gone(struct lifecycle *l, struct instance *task, int signal) {
+    task->shim_signal = signal;
+    checkups_remove(l->checkups, task);
+    if (!network_release_begin(l->networks, task)) end_take(l, task);
 }
 
 static void on_gone(void *ctx, struct instance *task, int signal) {
     struct lifecycle *l = ctx;
     struct err err = {0};
     /* A shim that an earlier agent spawned may have won the directory: then that one is the task's. */
-    if (task->workload.state == WORKLOAD_STARTING && runner_adopt(l->runner, task, false, &err) == 0) return;
+    if (task->workload.state != WORKLOAD_RUNNING && runner_adopt(l->runner, task, false, &err) == 0) return;
     shim_gone(l, task, signal);
 }
 
@@ -266,7 +280,7 @@ static uint32_t workload_load(const struct lifecycle *l, struct instance *task, 
     int work_fd = l->options.store->work_fd;
     uint64_t at_ms = 0;
     uint32_t inner = 0;
-    w->state = up ? WORKLOAD_RUNNING : WORKLOAD_STARTING;
+    w->state = up ? WORKLOAD_RUNNING : task->prepared ? WORKLOAD_PREPARING : WORKLOAD_STARTING;
     (void)container_dir_started(work_fd, task->path, &inner, &at_ms);
     w->up_ms = up ? at_ms : 0;
     if (task_dir_kill_read(work_fd, task->path, task->key.task_id, &note) == 0) {
@@ -280,7 +294,6 @@ static uint32_t workload_load(const struct lifecycle *l, struct instance *task, 
 
 void lifecycle_resume(struct lifecycle *l, struct instance *task) {
     struct err err = {0};
-    struct exit_record record;
     const struct store *store = l->options.store;
     CHECK(task->path && task->workload.state == WORKLOAD_ACCEPTED);
     if (task_state_terminal(task->updates.latest)) {
@@ -298,11 +311,6 @@ void lifecycle_resume(struct lifecycle *l, struct instance *task) {
         return;
     }
     l->stats.recovered_ended++;
-    if (container_dir_exit(store->work_fd, task->path, &record, &err) != 0 && store->rebooted) {
-        const struct workload_outcome outcome = {0};
-        on_event(l, task, WORKLOAD_REBOOTED, &outcome);
-        return;
-    }
     shim_gone(l, task, 0);
 }
 
@@ -335,7 +343,8 @@ int lifecycle_open(const struct lifecycle_options *options, struct lifecycle **r
                                               .on_over = on_health_over,
                                               .ctx = l};
     l->checkups = checkups_new(&checkups);
-    CHECK(l->limits && l->checkups); /* a few hundred bytes, at the start of the process */
+    l->networks = network_release_new(options->loop, options->store, end_take, l);
+    CHECK(l->limits && l->checkups && l->networks); /* a few hundred bytes, at the start of the process */
     (void)uv_timer_init(options->loop, &l->due_timer);
     l->due_timer.data = l;
     *ret = l;
@@ -346,6 +355,7 @@ void lifecycle_close(struct lifecycle *l) {
     runner_close(l->runner);
     disk_limits_close(l->limits);
     checkups_close(l->checkups);
+    network_release_close(l->networks);
     uv_close((uv_handle_t *)&l->due_timer, NULL);
 }
 
@@ -353,6 +363,7 @@ void lifecycle_free(struct lifecycle *l) {
     runner_free(l->runner);
     disk_limits_free(l->limits);
     checkups_free(l->checkups);
+    free(l->networks);
     queue_remove(&l->due); /* The tasks outlive the heads of these queues. */
     queue_remove(&l->to_start);
     free(l);

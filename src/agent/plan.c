@@ -8,6 +8,7 @@
 #include "wire/health_check.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_use.h"
+#include "wire/task_container.h"
 #include "wire/task_labels.h"
 
 #define MEM_MIN_BYTES      ((uint64_t)MEM_MIN_MB << 20)
@@ -30,6 +31,7 @@ static int refuse(struct workload_outcome *r, uint32_t state, int reason, const 
 }
 
 const char *plan_user(const Mesos__V1__TaskInfo *task, const char *framework_user) {
+    if (container_image(task->container)) framework_user = "root"; /* The image decides, unless the command does. */
     return task->command && task->command->user && *task->command->user ? task->command->user
            : framework_user                                             ? framework_user
                                                                         : "";
@@ -60,45 +62,9 @@ const char *plan_role(const Mesos__V1__TaskInfo *task) {
 static int kind_check(const Mesos__V1__TaskInfo *task, struct workload_outcome *refusal) {
     if (task->executor)
         return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "Custom executors are not supported by this agent yet");
-    if (task->container && (task->container->docker || task->container->mesos) &&
-        (task->container->docker || task->container->mesos->image))
-        return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "Container images are not supported by this agent yet");
-    if (task->container && task->container->n_volumes)
-        return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID,
-                      "Container volumes are not supported by this agent yet");
+    struct err err = {0};
+    if (task_container_check(task, &err) != 0) return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "%s", err.text);
     if (!task->command) return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "The task has no command");
-    return 0;
-}
-
-static bool ends_with(const char *text, const char *end) {
-    size_t a = strlen(text), b = strlen(end);
-    return a >= b && strcmp(text + a - b, end) == 0;
-}
-
-static bool is_archive(const char *name) {
-    static const char *const ends[] = {".tar", ".tgz",    ".tar.gz", ".tbz2", ".tar.bz2",
-                                       ".txz", ".tar.xz", ".gz",     ".zip"};
-    for (size_t i = 0; i < sizeof ends / sizeof ends[0]; i++)
-        if (ends_with(name, ends[i])) return true;
-    return false;
-}
-
-static int uri_plan(const Mesos__V1__CommandInfo__URI *uri, struct spec *ret, struct workload_outcome *refusal) {
-    const char *path = strncmp(uri->value, "file://", 7) == 0 ? uri->value + 7 : uri->value;
-    if (path[0] != '/')
-        return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED,
-                      "Cannot fetch %.300s: this agent fetches absolute paths of its own host only", uri->value);
-    const char *slash = strrchr(path, '/');
-    const char *name = uri->output_file ? uri->output_file : slash + 1;
-    bool executable = uri->has_executable && uri->executable;
-    if (!id_valid(name) || strcmp(name, "stdout") == 0 || strcmp(name, "stderr") == 0)
-        return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "Cannot fetch %.300s: not a file name", uri->value);
-    if (!executable && uri->extract && is_archive(path))
-        return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED,
-                      "Cannot fetch %.300s: this agent does not extract archives yet", uri->value);
-    if (ret->uri_n == SPEC_URIS_MAX)
-        return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "More than %d URIs", SPEC_URIS_MAX);
-    ret->uris[ret->uri_n++] = (struct spec_uri){path, name, executable};
     return 0;
 }
 
@@ -180,16 +146,17 @@ static bool ports_set(const Mesos__V1__TaskInfo *task, struct arena *arena, stru
 
 static int env_plan(const Mesos__V1__TaskInfo *task, const struct launch_key *key, const struct plan_host *host,
                     struct arena *arena, struct spec_command *ret, struct workload_outcome *refusal) {
+    bool plain = !container_image(task->container); /* An image has its own PATH, HOME and users. */
     const char *const own[][2] = {
-        {"PATH", DEFAULT_PATH},
-        {"HOME", host->sandbox},
+        {"PATH", plain ? DEFAULT_PATH : NULL},
+        {"HOME", plain ? host->sandbox : NULL},
         {"MESOS_FRAMEWORK_ID", key->framework_id},
         {"MESOS_EXECUTOR_ID", key->task_id},
         {"MESOS_TASK_ID", key->task_id},
         {"MESOS_SLAVE_ID", host->agent_id},
         {"MESOS_AGENT_ENDPOINT", host->endpoint},
         {"MESOS_DIRECTORY", host->sandbox},
-        {"MESOS_SANDBOX", host->sandbox},
+        {"MESOS_SANDBOX", plain ? host->sandbox : CONTAINER_SANDBOX},
         {"MESOS_CONTAINER_ID", host->container_id},
         {"MESOS_CHECKPOINT", "1"},
         {"MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD", "5secs"},
@@ -198,8 +165,9 @@ static int env_plan(const Mesos__V1__TaskInfo *task, const struct launch_key *ke
     };
     bool ok = true;
     for (size_t i = 0; ok && i < sizeof own / sizeof own[0]; i++)
-        ok = env_set(ret, arena, own[i][0], own[i][1]);
-    if (host->user) ok = ok && env_set(ret, arena, "USER", host->user) && env_set(ret, arena, "LOGNAME", host->user);
+        ok = !own[i][1] || env_set(ret, arena, own[i][0], own[i][1]);
+    if (host->user && plain)
+        ok = ok && env_set(ret, arena, "USER", host->user) && env_set(ret, arena, "LOGNAME", host->user);
     ok = ok && ports_set(task, arena, ret);
     return ok ? variables_plan(task->command, arena, ret, refusal) : env_full(refusal);
 }
@@ -244,12 +212,57 @@ static void limits_plan(const struct resources *r, const struct plan_host *host,
     ret->output_bytes = plan_output_bytes(limits.disk_bytes);
 }
 
+static bool has_controller(const struct plan_host *host, const char *prefix) {
+    for (size_t i = 0; i < host->cgroup_n; i++)
+        if (host->cgroup_version == 2 || !strncmp(host->cgroups[i], prefix, strlen(prefix))) return true;
+    return false;
+}
+
+/* Resources are limited where the host can. A limit that the task sets itself must bind, or the task is refused. */
+static int own_limits_plan(const Mesos__V1__TaskInfo *task, uint64_t pids, const struct plan_host *host,
+                           struct spec *ret, struct workload_outcome *refusal) {
+    struct task_limits limits;
+    const char *missing = NULL;
+    (void)task_limits_read(task, &limits, NULL);
+    if (limits.mem_bytes > ret->mem_bytes) ret->mem_bytes = limits.mem_bytes == UINT64_MAX ? 0 : limits.mem_bytes;
+    if (limits.cpu_milli != UINT64_MAX) ret->cpu_milli = limits.cpu_milli;
+    if (pids && pids < ret->pids) ret->pids = pids;
+    if (limits.mem_bytes && ret->mem_bytes && !has_controller(host, "memory:")) missing = "memory";
+    if (ret->cpu_milli && !has_controller(host, "cpu:")) missing = "cpu";
+    if (pids && !has_controller(host, "pids:")) missing = "pids";
+    if (!missing) return 0;
+    return refuse(
+        refusal, TASK_FAILED, REASON_LAUNCH_FAILED,
+        "This agent cannot enforce the task's limit, because it has no control group for %s: leave the limit out",
+        missing);
+}
+
+bool plan_prepares(const Mesos__V1__CommandInfo *command, const struct container_request *r) {
+    return container_needs_mounts(r) || (command && command->n_uris);
+}
+
+static void container_plan(const Mesos__V1__CommandInfo *command, const struct container_request *r,
+                           const struct plan_host *host, struct arena *arena, struct spec *ret) {
+    ret->prepare = plan_prepares(command, r);
+    ret->own_network = r->network != NULL;
+    if (r->hostname)
+        ret->hostname = arena_strndup(arena, r->hostname, strlen(r->hostname));
+    else if (r->network)
+        ret->hostname = host->container_id;
+    /* A task that chooses its mounts could deceive a set-uid program with its own /etc. */
+    ret->no_new_privs = container_needs_mounts(r) || r->capabilities_set;
+    ret->caps_dropped = r->capabilities_set ? ~r->bounding : 0;
+    ret->caps_granted = r->granted;
+    for (size_t i = 0; i < SPEC_RLIMITS; i++)
+        ret->rlimits[i] = (struct spec_rlimit){r->rlimits[i].name, r->rlimits[i].soft, r->rlimits[i].hard};
+}
+
 int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, const struct resources *resources,
               const struct plan_host *host, struct arena *arena, struct spec *ret, struct workload_outcome *refusal) {
+    struct container_request request;
     int rc = kind_check(task, refusal);
-    if (rc == 0) rc = command_plan(task->command, &ret->command, refusal);
-    for (size_t i = 0; rc == 0 && i < task->command->n_uris; i++)
-        rc = uri_plan(task->command->uris[i], ret, refusal);
+    (void)container_request_read(task->container, &request, NULL);
+    if (rc == 0 && !request.image) rc = command_plan(task->command, &ret->command, refusal);
     if (rc == 0) rc = env_plan(task, key, host, arena, &ret->command, refusal);
     if (rc == 0) rc = check_plan(task, arena, ret, refusal);
     if (rc == 0) rc = labels_plan(task, ret, refusal);
@@ -261,5 +274,6 @@ int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, con
     ret->gid = host->gid;
     for (size_t i = 0; i < host->group_n && i < sizeof ret->groups / sizeof ret->groups[0]; i++)
         ret->groups[ret->group_n++] = host->groups[i];
-    return 0;
+    container_plan(task->command, &request, host, arena, ret);
+    return own_limits_plan(task, request.pids, host, ret, refusal);
 }

@@ -9,6 +9,7 @@
 #include "agent/workload.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "wire/arena.h"
+#include "wire/container_request.h"
 #include "wire/resources.h"
 
 struct plan_host { /* facts of the agent; borrowed */
@@ -34,6 +35,9 @@ const char *plan_user(const Mesos__V1__TaskInfo *task, const char *framework_use
  * ERR_INVALID: *refusal is the outcome of a WORKLOAD_REFUSED event. */
 int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, const struct resources *resources,
               const struct plan_host *host, struct arena *arena, struct spec *ret, struct workload_outcome *refusal);
+
+/* Tells whether the container needs the preparer. With an image, plan_make leaves the command to container_order.h. */
+bool plan_prepares(const Mesos__V1__CommandInfo *command, const struct container_request *r);
 
 #define MEM_MIN_MB 32 /* A memory limit is never lower, because a shell and its tools need this much. */
 

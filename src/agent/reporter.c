@@ -8,15 +8,18 @@
 
 #include "agent/health.h"
 #include "agent/plan.h"
+#include "agent/preparer.h"
 #include "agent/status.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/rng.h"
 
-#define RESEND_FIRST_MS  5000
-#define RESEND_MAX_MS    60000
-#define STATUS_BYTES_MAX 16384
+#define RESEND_FIRST_MS   5000
+#define RESEND_MAX_MS     60000
+#define PROGRESS_PAUSE_MS 5000
+#define STATUS_BYTES_MAX  16384
 
 struct reporter {
     struct reporter_options options;
@@ -41,6 +44,8 @@ void reporter_free(struct reporter *r) {
 
 static void update_count(struct reporter_stats *stats, uint32_t state) {
     switch (state) {
+    case TASK_STARTING:
+        break;
     case TASK_RUNNING:
         stats->started++;
         break;
@@ -68,20 +73,28 @@ static int update_keep(const struct store *store, const struct instance *task, c
                 : task_dir_update_add(store->work_fd, task->path, task->key.task_id, update, err);
 }
 
+/* Returns the agent's address, or the task's own, or NULL while it has none. */
+static const char *address_of(const struct reporter *r, const struct instance *task, char *own, size_t size) {
+    if (!task->own_network) return r->options.ip;
+    return container_dir_text(r->options.store->work_fd, task->path, PREPARER_ADDRESS, own, size) == 0 && *own ? own
+                                                                                                               : NULL;
+}
+
 void reporter_add(struct reporter *r, struct instance *task, const struct workload_update *update,
                   const uint8_t uuid[16]) {
     const struct store *store = r->options.store;
     bool health_alone = update->state == TASK_RUNNING && update->health != HEALTH_UNKNOWN;
     struct buf status;
+    char address[64];
     struct err err = {0};
     buf_init(&status, STATUS_BYTES_MAX);
     const struct status_facts facts = {.agent_id = store->agent_id,
-                                       .ip = r->options.ip,
+                                       .ip = address_of(r, task, address, sizeof address),
                                        .wall_ms = clock_wall_ms(),
                                        .pid = task->workload.pid,
                                        .by_agent = task->by_agent};
     struct workload_update told = *update;
-    int64_t asked_mb = RESOURCES_MEMORY_MB(&task->resources);
+    int64_t asked_mb = task->mem_limit ? (int64_t)(task->mem_limit >> 20) : RESOURCES_MEMORY_MB(&task->resources);
     if (told.reason == REASON_MEMORY_LIMIT)
         (void)snprintf(told.text, sizeof told.text, "%.120s (%" PRId64 " MB); ask for more, as with --mem",
                        update->text, asked_mb < MEM_MIN_MB ? MEM_MIN_MB : asked_mb);
@@ -90,7 +103,7 @@ void reporter_add(struct reporter *r, struct instance *task, const struct worklo
     memcpy(made.uuid, uuid, sizeof made.uuid);
     if (rc == 0) rc = updates_add(&task->updates, &made);
     CHECK(rc || updates_head(&task->updates));
-    if (rc == 0) rc = update_keep(store, task, &made, health_alone, &err);
+    if (rc == 0) rc = update_keep(store, task, &made, health_alone || update->state == TASK_STARTING, &err);
     if (rc) log_event(LOG_ERROR, "update_not_kept", "task=%s code=%s %s", task->key.task_id, err_name(rc), err.text);
     buf_done(&status);
     log_event(LOG_INFO, "task_update", "framework=%s task=%s launch=%" PRIu64 ".%u.%u state=%s %s",
@@ -156,10 +169,30 @@ void reporter_all(struct reporter *r) {
     reporter_pump(r);
 }
 
+/* Reports what a slow preparer does. A new line waits until the last one is acknowledged, so none pile up. */
+static void progress_report(struct reporter *r, struct instance *task, uint64_t now) {
+    struct workload_update update = {.state = TASK_STARTING, .reason = REASON_NONE};
+    uint8_t uuid[16];
+    if (updates_head(&task->updates) || now < task->ordered_us / 1000 + 500 ||
+        now < task->progress_ms + PROGRESS_PAUSE_MS)
+        return;
+    (void)container_dir_text(r->options.store->work_fd, task->path, PREPARER_PROGRESS, update.text, sizeof update.text);
+    size_t len = strlen(update.text);
+    while (len && strchr(" \n", update.text[len - 1]))
+        update.text[--len] = '\0';
+    uint64_t hash = hash64_of(update.text, len);
+    if (len == 0 || hash == task->progress_hash) return;
+    task->progress_hash = hash;
+    task->progress_ms = now;
+    random_bytes(uuid, sizeof uuid);
+    reporter_add(r, task, &update, uuid);
+}
+
 void reporter_tick(struct reporter *r) {
     const struct task_table *tasks = r->options.tasks;
     uint64_t now = clock_mono_ms();
     for (struct instance *t = task_table_next(tasks, NULL); t; t = task_table_next(tasks, t)) {
+        if (t->workload.state == WORKLOAD_PREPARING) progress_report(r, t, now);
         if (t->sends == 0 || !updates_head(&t->updates)) continue;
         uint64_t wait = t->sends < 5 ? (uint64_t)RESEND_FIRST_MS << (t->sends - 1) : RESEND_MAX_MS;
         if (now - t->sent_ms >= (wait < RESEND_MAX_MS ? wait : RESEND_MAX_MS)) reporter_due(r, t);

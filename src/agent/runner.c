@@ -24,7 +24,8 @@ struct runner {
     const char *work, *endpoint;
     const struct containment *containment;
     struct tasks_scope *scope;
-    int program_fd; /* the shim's; our own binary where the host forbids programs in memory */
+    int program_fd;  /* the shim's; our own binary where the host forbids programs in memory */
+    int preparer_fd; /* 0 until a task needs it */
     uv_loop_t *loop;
     uv_timer_t up_timer;
     struct runner_callbacks callbacks;
@@ -145,6 +146,7 @@ void runner_close(struct runner *r) {
         watch_end(QUEUE_ENTRY(r->watches.next, struct watch, in_runner));
     uv_close((uv_handle_t *)&r->up_timer, NULL);
     (void)close(r->program_fd);
+    if (r->preparer_fd) (void)close(r->preparer_fd);
 }
 
 void runner_free(struct runner *r) {
@@ -186,6 +188,14 @@ static int pid_open(pid_t pid) {
     return (int)syscall(SYS_pidfd_open, pid, 0);
 }
 
+static int preparer_load(struct runner *r, struct err *err) {
+    int fd = preparer_image_open(), high = fd < 0 ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, SPAWN_FD_MIN), sys = errno;
+    if (fd >= 0) (void)close(fd);
+    if (high < 0) return err_sys(err, sys, "loading the preparer's program");
+    r->preparer_fd = high;
+    return 0;
+}
+
 /* The shim writes to `notice_fd` when the command runs. */
 static int shim_start(struct runner *r, const struct instance *task, int notice_fd, pid_t *ret_pid, int *ret_pid_fd,
                       struct err *err) {
@@ -198,6 +208,7 @@ static int shim_start(struct runner *r, const struct instance *task, int notice_
     (void)snprintf(tmp, sizeof tmp, "%s/" TASK_TMP, sandbox);
     bool own_tmp = r->containment->tmp || r->containment->var_tmp;
     int rc = own_tmp ? task_dir_tmp_make(r->work_fd, task->path, task_id, err) : 0;
+    if (rc == 0 && task->prepared && !r->preparer_fd) rc = preparer_load(r, err);
     if (rc) return rc;
     int fd = fcntl(notice_fd, F_DUPFD_CLOEXEC, SPAWN_FD_MIN);
     if (fd < 0) return err_sys(err, errno, "starting the shim");
@@ -210,6 +221,7 @@ static int shim_start(struct runner *r, const struct instance *task, int notice_
                                 .tmp = tmp,
                                 .mark = marked ? (char *)mark.data : NULL,
                                 .program_fd = r->program_fd,
+                                .preparer_fd = task->prepared ? r->preparer_fd : 0,
                                 .notice_fd = fd,
                                 .groups = &r->scope->shims,
                                 .containment = r->containment};
@@ -271,6 +283,10 @@ void runner_end(struct instance *task) {
         runner_signal(task, SIGCONT);
         runner_signal(task, SHIM_FORCE);
     }
+}
+
+int runner_shim_fd(const struct instance *task) {
+    return task->watch ? task->watch->pid_fd : -1;
 }
 
 uint32_t runner_command_pid(const struct instance *task, uint32_t inner) {

@@ -40,6 +40,8 @@ void runner_signal(struct instance *task, int sig);
 /* Kills a shim that does not obey, and with it its task. A shim that is no init is woken and gets the signal again
  * instead, because only it can find the task's processes. */
 void runner_end(struct instance *task);
+/* Returns the shim's process descriptor, by which setns(2) enters its namespaces, or -1. It is borrowed. */
+int runner_shim_fd(const struct instance *task);
 /* Translates the command's pid `inner` from the shim's namespace to the host's. Returns 0 if it is not known. */
 uint32_t runner_command_pid(const struct instance *task, uint32_t inner);
 

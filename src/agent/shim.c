@@ -8,8 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -17,15 +19,21 @@
 #include "agent/cgroup.h"
 #include "agent/descendants.h"
 #include "agent/output_trim.h"
+#include "agent/preparer.h"
 #include "agent/shim_check.h"
 #include "agent/shim_child.h"
+#include "agent/shim_prepare.h"
 #include "agent/spec.h"
 #include "base/clock.h"
 
 struct shim {
     bool init; /* of a PID namespace of its own: whatever else runs in it is of the task */
     struct cgroup group;
-    int tmp_fd, var_tmp_fd; /* until the command is forked; -1: none */
+    struct shim_files files; /* the child's */
+    bool preparer_files;     /* the agent has passed the descriptors of preparer.h */
+    pid_t preparer;          /* 0: none runs */
+    int preparer_status;
+    bool runtime; /* the child is the OCI runtime, and the command's pid is not known yet */
     struct output_trim output;
     int lock_fd;
     int signal_fd;
@@ -106,8 +114,8 @@ static int record_reserve(void) {
 }
 
 /* The marker: from here on this launch counts as started, whatever happens. */
-static int marker_make(pid_t child) {
-    int fd = open("started", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+static int marker_make(const char *name, pid_t child) {
+    int fd = open(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) return -errno;
     char text[64];
     int n = snprintf(text, sizeof text, "%d %llu\n", (int)child, (unsigned long long)clock_mono_ms());
@@ -116,24 +124,59 @@ static int marker_make(pid_t child) {
     return written == n ? 0 : -EIO;
 }
 
-/* The host's /tmp is for the child's URIs only. */
-static void tmp_release(struct shim *s) {
-    if (s->tmp_fd >= 0) (void)close(s->tmp_fd);
-    if (s->var_tmp_fd >= 0) (void)close(s->var_tmp_fd);
+/* The host's /tmp and the cache are for the preparer only. */
+static void files_release(const struct shim *s) {
+    if (s->files.tmp_fd >= 0) (void)close(s->files.tmp_fd);
+    if (s->files.var_tmp_fd >= 0) (void)close(s->files.var_tmp_fd);
+    if (s->preparer_files) (void)close_range(PREPARER_FD_PROGRAM, PREPARER_FD_CACHE, 0);
 }
 
 /* A descriptor that the agent left open for us, closed by exec; -1 if it is none of ours. */
-static int tmp_take(int fd) {
+static int directory_fd_take(int fd) {
     int flags = fcntl(fd, F_GETFL);
     if (flags >= 0 && (flags & O_PATH) && fcntl(fd, F_SETFD, FD_CLOEXEC) == 0) return fd;
     (void)close(fd);
     return -1;
 }
 
+static void signals_take(struct shim *s);
+
+/* Runs the preparer while the child waits. Returns whether the command may run. */
+static bool prepare(struct shim *s, int host_network) {
+    int errors = memfd_create("stderr", MFD_CLOEXEC);
+    pid_t pid = errors < 0 ? -1 : shim_preparer_start(&s->files, host_network, errors);
+    if (pid < 0) {
+        record_fail(s, "starting the preparer", errno);
+        return false;
+    }
+    for (s->preparer = pid; s->preparer; signals_take(s))
+        (void)poll(&(struct pollfd){.fd = s->signal_fd, .events = POLLIN}, 1, -1);
+    if (s->preparer_status) shim_failure_note("The container's preparer", s->preparer_status, errors, &s->record);
+    if (s->ended) shim_failure_note("The task's process", s->wait_status, -1, &s->record);
+    (void)close(errors);
+    if (!spec.stop_signal) spec.stop_signal = shim_number_read(PREPARER_STOP_SIGNAL);
+    s->runtime = spec.runtime && !s->record.kind;
+    return !s->record.kind;
+}
+
+/* A child that is gone shows at waitpid. */
+static void child_release(struct shim *s, int go_fd, int host_network) {
+    char byte;
+    (void)send(go_fd, "g", 1, 0);
+    if (spec.prepare && read(go_fd, &byte, 1) == 1 && prepare(s, host_network)) (void)send(go_fd, "g", 1, 0);
+    (void)close(go_fd);
+    if (host_network >= 0) (void)close(host_network);
+    files_release(s);
+}
+
 /* Forks the child into its group, makes the marker and lets it go. Returns -1 to go on. */
 static int child_start(struct shim *s) {
-    int go[2], status[2];
-    if (pipe2(go, O_CLOEXEC) != 0 || pipe2(status, O_CLOEXEC) != 0) {
+    int go[2], status[2], host_network;
+    if (shim_namespaces_make(&spec, &host_network) != 0) {
+        record_fail(s, "making the task's network and host name", errno);
+        return record_write(s);
+    }
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, go) != 0 || pipe2(status, O_CLOEXEC) != 0) {
         record_fail(s, "pipe", errno);
         return record_write(s);
     }
@@ -141,11 +184,12 @@ static int child_start(struct shim *s) {
     output_trim_open(&s->output, spec.sandbox, spec.output_bytes, clock_mono_ms());
     s->child = s->group.ops->fork(&s->group);
     if (s->child == 0) {
-        const struct shim_files files = {go[0], status[1], s->tmp_fd, s->var_tmp_fd};
+        s->files.go_fd = go[0];
+        s->files.status_fd = status[1];
+        files_release(s);
         (void)close(go[1]);
-        shim_child_run(&spec, &files);
+        shim_child_run(&spec, &s->files);
     }
-    tmp_release(s);
     if (s->child < 0) {
         record_fail(s, "fork", errno);
         s->group.ops->remove(&s->group);
@@ -154,7 +198,7 @@ static int child_start(struct shim *s) {
     (void)close(go[0]);
     (void)close(status[1]);
     int rc = record_reserve();
-    if (rc == 0) rc = marker_make(s->child);
+    if (rc == 0) rc = marker_make("started", s->child);
     if (rc != 0) {
         (void)kill(s->child, SIGKILL);
         (void)waitpid(s->child, NULL, 0);
@@ -163,11 +207,19 @@ static int child_start(struct shim *s) {
         record_fail(s, "start marker and room for the exit record", -rc);
         return record_write(s);
     }
-    ssize_t told = write(go[1], "g", 1);
-    (void)told; /* a child that is gone shows at waitpid */
-    (void)close(go[1]);
+    child_release(s, go[1], host_network);
     s->status_fd = status[0];
     return -1;
+}
+
+/* After a preparation the marker is renewed, because health checks and time limits count from the command's start. */
+static void up_tell(const struct shim *s) {
+    if (spec.prepare && marker_make("started.tmp", s->child) == 0) (void)rename("started.tmp", "started");
+    int fd = open("up", O_WRONLY | O_CREAT | O_CLOEXEC, 0600); /* for an agent that comes later */
+    if (fd >= 0) (void)close(fd);
+    ssize_t told = write(SHIM_FD_NOTICE, "up\n", 3);
+    (void)told; /* the agent may be gone */
+    (void)close(SHIM_FD_NOTICE);
 }
 
 /* End of file without a byte means that exec closed the pipe: the command runs. */
@@ -179,21 +231,34 @@ static void status_take(struct shim *s) {
         text[n] = '\0';
         s->record.kind = EXIT_NOT_RUN;
         (void)snprintf(s->record.text, sizeof s->record.text, "%s", text);
-    } else if (!s->ended) {
-        int fd = open("up", O_WRONLY | O_CREAT | O_CLOEXEC, 0600); /* for an agent that comes later */
-        if (fd >= 0) (void)close(fd);
-        ssize_t told = write(SHIM_FD_NOTICE, "up\n", 3);
-        (void)told; /* the agent may be gone */
+    } else if (!s->ended && !s->record.kind && !spec.runtime) {
+        up_tell(s);
     }
-    (void)close(SHIM_FD_NOTICE);
     (void)close(s->status_fd);
     s->status_fd = -1;
+}
+
+/* The runtime exits once the command runs, and the shim inherits the command. Until then nothing else is reaped, so
+ * the status of a short command is kept. */
+static void runtime_reap(struct shim *s) {
+    int status;
+    if (waitpid(s->child, &status, WNOHANG) <= 0) return;
+    s->runtime = false;
+    s->child = status == 0 ? shim_number_read(RUNTIME_PID) : 0;
+    s->ended = s->child <= 0;
+    if (s->ended)
+        shim_failure_note("The container's runtime", status, open(RUNTIME_LOG, O_RDONLY | O_CLOEXEC), &s->record);
+    else
+        up_tell(s);
 }
 
 static void children_reap(struct shim *s) {
     int status;
     pid_t pid;
+    if (s->runtime) runtime_reap(s);
+    if (s->runtime) return;
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+        if (pid == s->preparer) s->preparer = 0, s->preparer_status = status;
         shim_check_reaped(&s->check, pid, &spec, &s->group);
         if (pid != s->child || s->ended) continue;
         s->ended = true;
@@ -224,6 +289,10 @@ static void signals_take(struct shim *s) {
     while (read(s->signal_fd, &info, sizeof info) == (ssize_t)sizeof info) {
         if (info.ssi_signo == SIGCHLD) {
             children_reap(s);
+        } else if ((s->preparer || s->runtime) && (info.ssi_signo == SHIM_TERMINATE || info.ssi_signo == SHIM_FORCE) &&
+                   is_order(s, &info)) {
+            s->record = (struct exit_record){.kind = EXIT_NOT_RUN, .text = "Killed while its container was prepared"};
+            task_signal(s, SIGKILL);
         } else if (info.ssi_signo == SHIM_TERMINATE && is_order(s, &info)) {
             s->stopping = true;
             task_signal(s, stop_signal());
@@ -285,9 +354,10 @@ int shim_main(int argc, char **argv) {
     (void)prctl(PR_SET_NAME, "conclave-shim");
     (void)setsid(); /* fails if the spawn made the session already */
     struct shim s = {.init = getpid() == 1, .lock_fd = -1, .status_fd = -1, .check.title = argv[0]};
-    s.tmp_fd = tmp_take(SHIM_FD_TMP);
-    s.var_tmp_fd = tmp_take(SHIM_FD_VAR_TMP);
-    (void)close_range(SHIM_FD_VAR_TMP + 1, ~0U, 0);
+    s.files.tmp_fd = directory_fd_take(SHIM_FD_TMP);
+    s.files.var_tmp_fd = directory_fd_take(SHIM_FD_VAR_TMP);
+    s.preparer_files = directory_fd_take(PREPARER_FD_CACHE) >= 0;
+    (void)close_range(s.preparer_files ? PREPARER_FD_LOCKS : PREPARER_FD_PROGRAM, ~0U, 0);
     if (fcntl(SHIM_FD_NOTICE, F_SETFD, FD_CLOEXEC) < 0) (void)open("/dev/null", O_WRONLY | O_CLOEXEC);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     (void)umask(022);

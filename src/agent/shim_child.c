@@ -4,13 +4,19 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <linux/capability.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 static _Noreturn void fail(int status_fd, const char *what, const char *name, int sys) {
@@ -39,37 +45,49 @@ static void user_switch(const struct spec *spec, int status_fd) {
     if (setresuid(spec->uid, spec->uid, spec->uid) != 0) fail(status_fd, "cannot become", "the user", errno);
 }
 
-/* A URI names a file of the host, also where the task has a /tmp of its own. */
-static int source_open(const char *path, const struct shim_files *files) {
-    static const char tmp[] = "/tmp/", var_tmp[] = "/var/tmp/";
-    int at = AT_FDCWD;
-    if (files->tmp_fd >= 0 && strncmp(path, tmp, sizeof tmp - 1) == 0)
-        at = files->tmp_fd, path += sizeof tmp - 1;
-    else if (files->var_tmp_fd >= 0 && strncmp(path, var_tmp, sizeof var_tmp - 1) == 0)
-        at = files->var_tmp_fd, path += sizeof var_tmp - 1;
-    while (at != AT_FDCWD && *path == '/')
-        path++;
-    return openat(at, path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+/* A task may lower the agent's hard limits, but not raise them. A runtime sets finite limits itself. */
+static void rlimits_set(const struct spec *spec, int status_fd) {
+    for (unsigned i = 0; i < SPEC_RLIMITS; i++) {
+        const struct spec_rlimit *l = &spec->rlimits[i];
+        struct rlimit now;
+        if (!l->name) continue;
+        if (getrlimit(i, &now) != 0 || l->hard > now.rlim_max)
+            fail(status_fd, "cannot go above the agent's own hard limit of", l->name, EPERM);
+        if (spec->runtime && l->soft != UINT64_MAX) continue;
+        if (setrlimit(i, &(struct rlimit){l->soft, l->hard}) != 0)
+            fail(status_fd, "cannot set the limit", l->name, errno);
+    }
 }
 
-/* Copies with the task's own rights: a framework reads no file of this host that its user may not read. */
-static void uri_copy(const struct spec_uri *uri, const struct shim_files *files) {
-    struct stat st;
-    int status_fd = files->status_fd;
-    int in = source_open(uri->source, files);
-    if (in < 0 || fstat(in, &st) != 0) fail(status_fd, "cannot fetch", uri->source, errno);
-    if (!S_ISREG(st.st_mode)) fail(status_fd, "cannot fetch, not a regular file:", uri->source, EINVAL);
-    int out = open(uri->name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, uri->executable ? 0755 : 0644);
-    if (out < 0) fail(status_fd, "cannot fetch into", uri->name, errno);
-    char block[32768];
-    ssize_t n;
-    while ((n = read(in, block, sizeof block)) > 0)
-        for (ssize_t done = 0, k; done < n; done += k)
-            if ((k = write(out, block + done, (size_t)(n - done))) <= 0)
-                fail(status_fd, "cannot fetch into", uri->name, errno);
-    if (n < 0) fail(status_fd, "cannot fetch", uri->source, errno);
-    (void)close(in);
-    (void)close(out);
+static void capabilities_bound(const struct spec *spec, int status_fd) {
+    for (unsigned i = 0; i < 64; i++)
+        if (spec->caps_dropped >> i & 1 && prctl(PR_CAPBSET_DROP, i) != 0 && errno != EINVAL)
+            fail(status_fd, "cannot drop", "a capability", errno);
+    if (spec->caps_granted) (void)prctl(PR_SET_KEEPCAPS, 1);
+}
+
+static void capabilities_grant(const struct spec *spec, int status_fd) {
+    struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
+    uint32_t low = (uint32_t)spec->caps_granted, high = (uint32_t)(spec->caps_granted >> 32);
+    const struct __user_cap_data_struct sets[] = {{low, low, low}, {high, high, high}};
+    if (!spec->caps_granted || !spec->switch_user) return;
+    long rc = syscall(SYS_capset, &head, sets);
+    for (unsigned i = 0; rc == 0 && i < 64; i++)
+        if (spec->caps_granted >> i & 1) rc = prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, i, 0, 0);
+    if (rc) fail(status_fd, "cannot grant", "the effective capabilities", errno);
+}
+
+/* A runtime gives its stdin to the container's user, so that must not be the host's /dev/null. runc has no switch for
+ * its control groups, but it leaves them alone when it cannot write to them. */
+static void runtime_surround(const struct spec *spec, int status_fd) {
+    struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY};
+    int empty[2];
+    if (chdir("/") != 0 || pipe2(empty, O_CLOEXEC) != 0 || dup2(empty[0], STDIN_FILENO) < 0)
+        fail(status_fd, "cannot open", "stdin", errno);
+    if (spec->runtime == RUNTIME_RUNC &&
+        (unshare(CLONE_NEWNS) != 0 ||
+         mount_setattr(AT_FDCWD, "/sys/fs/cgroup", AT_RECURSIVE, &read_only, sizeof read_only) != 0))
+        fail(status_fd, "cannot protect", "the control groups", errno);
 }
 
 static void sandbox_enter(const struct spec *spec, int status_fd) {
@@ -81,8 +99,12 @@ static void sandbox_enter(const struct spec *spec, int status_fd) {
 }
 
 static void rights_drop(const struct spec *spec, int status_fd) {
+    if (spec->no_new_privs && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
+        fail(status_fd, "cannot set", "no_new_privs", errno);
+    capabilities_bound(spec, status_fd);
     user_switch(spec, status_fd);
     (void)prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); /* the shim's own (spawn.c) */
+    capabilities_grant(spec, status_fd);
     /* The command dies with its parent even if the shim is not an init, because nobody else would see it end. This
      * comes after the change of user, which would clear the setting. */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -92,6 +114,16 @@ static void rights_drop(const struct spec *spec, int status_fd) {
 static void working_dir_enter(const struct spec *spec, int status_fd) {
     if (spec->working_dir && chdir(spec->working_dir) != 0)
         fail(status_fd, "cannot enter the working directory", spec->working_dir, errno);
+}
+
+static void confine(const struct spec *spec, int status_fd) {
+    rlimits_set(spec, status_fd);
+    if (spec->runtime) {
+        runtime_surround(spec, status_fd);
+        return;
+    }
+    rights_drop(spec, status_fd);
+    working_dir_enter(spec, status_fd);
 }
 
 /* `environ` is the command's. */
@@ -112,10 +144,9 @@ _Noreturn void shim_child_run(const struct spec *spec, const struct shim_files *
     sandbox_enter(spec, status_fd);
     output_open(spec, "stdout", STDOUT_FILENO, status_fd);
     output_open(spec, "stderr", STDERR_FILENO, status_fd);
-    rights_drop(spec, status_fd);
-    for (size_t i = 0; i < spec->uri_n; i++)
-        uri_copy(&spec->uris[i], files);
-    working_dir_enter(spec, status_fd);
+    /* The output is open before the preparer puts any file of the task into the sandbox. */
+    if (spec->prepare && (send(files->go_fd, &go, 1, 0) != 1 || read(files->go_fd, &go, 1) != 1)) _exit(127);
+    confine(spec, status_fd);
     environ = (char **)(void *)spec->command.env;
     command_run(&spec->command, status_fd);
 }
@@ -124,8 +155,7 @@ _Noreturn void shim_child_check(const struct spec *spec, int output_fd) {
     sandbox_enter(spec, output_fd);
     if (dup2(output_fd, STDOUT_FILENO) < 0 || dup2(output_fd, STDERR_FILENO) < 0)
         fail(output_fd, "cannot redirect", "the output", errno);
-    rights_drop(spec, output_fd);
-    working_dir_enter(spec, output_fd);
+    confine(spec, output_fd);
     environ = (char **)(void *)spec->command.env;
     for (size_t i = 0; i < spec->check.env_n; i++)
         (void)putenv((char *)(uintptr_t)spec->check.env[i]);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The shim's child between fork and exec. It waits until it is in its control group and marked as started. Then it sets
- * up session, sandbox, files, user and URIs, and turns into the command. The command of a health check comes into being
+ * up session, sandbox, files, limits and user, and turns into the command. The command of a health check is started
  * in the same way (shim_check.h). */
 #ifndef CONCLAVE_AGENT_SHIM_CHILD_H
 #define CONCLAVE_AGENT_SHIM_CHILD_H
@@ -8,7 +8,7 @@
 #include "agent/spec.h"
 
 struct shim_files {
-    int go_fd;      /* one byte: go on; end of file: the shim gave up */
+    int go_fd;      /* a socket; one byte: go on; end of file: the shim gave up */
     int status_fd;  /* takes the reason of a failure; exec closes it */
     int tmp_fd;     /* the host's /tmp, -1 where the task sees it anyway */
     int var_tmp_fd; /* its /var/tmp */

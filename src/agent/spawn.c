@@ -11,11 +11,14 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "agent/clone_into.h"
+#include "agent/crash_point.h"
+#include "agent/preparer.h"
 #include "agent/shim.h"
 #include "agent/spawn_mounts.h"
 #include "base/text_file.h"
@@ -63,6 +66,14 @@ static int files_set(const struct spawn *s) {
     return dup2(s->notice_fd, SHIM_FD_NOTICE) < 0 ? -1 : 0;
 }
 
+/* The cache is opened before the mounts hide it. */
+static int preparer_files_set(const struct spawn *s) {
+    if (chdir(s->work) != 0 || (mkdir(CACHE_DIRECTORY, 0700) != 0 && errno != EEXIST)) return -1;
+    int fd = open(CACHE_DIRECTORY, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0 || dup2(fd, PREPARER_FD_CACHE) < 0 || fcntl(PREPARER_FD_CACHE, F_SETFD, 0) != 0) return -1;
+    return dup2(s->preparer_fd, PREPARER_FD_PROGRAM) < 0 ? -1 : 0;
+}
+
 /* Resets signals with raw system calls. ThreadSanitizer keeps the agent's handlers in memory that the child shares, and
  * its sigaction would overwrite them. */
 static void signals_reset(void) {
@@ -89,12 +100,13 @@ static int groups_enter(const struct spawn_groups *groups, bool in_v2) {
 
 static const char *steps_take(const struct child *child) {
     const struct spawn *s = child->spawn;
-    char *const envp[] = {s->mark, NULL};
+    char *const envp[] = {s->mark, crash_point_variable(), NULL};
     if (setsid() < 0) return "making a session";
     if (groups_enter(child->groups, child->in_v2) != 0) return "entering the control group of shims";
     if (s->containment->user_namespace && user_map(child) != 0) return "mapping the user";
     if (s->containment->user_namespace && capability_keep() != 0) return "keeping a capability";
     if (s->notice_fd >= 0 && files_set(s) != 0) return "setting up files";
+    if (s->preparer_fd && preparer_files_set(s) != 0) return "opening the cache";
     if (chdir(s->directory) != 0) return "entering the directory of the launch";
     const char *failed = s->containment->namespaces ? spawn_mounts_make(s) : NULL;
     if (failed || s->program_fd < 0) return failed;

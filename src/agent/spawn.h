@@ -30,6 +30,7 @@ struct spawn {                             /* all borrowed; paths are absolute *
     const char *tmp;                       /* becomes the task's /tmp and /var/tmp */
     char *mark;                            /* its one variable (strays.h); NULL: none */
     int program_fd;                        /* the shim's program */
+    int preparer_fd;                       /* the preparer's program; 0: the container needs no preparation */
     int notice_fd;                         /* becomes SHIM_FD_NOTICE */
     const struct spawn_groups *groups;     /* that the shim is to live in; NULL: the agent's */
     const struct containment *containment; /* what this host permits */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/spec.h"
 
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,6 +41,21 @@ static void put_command(struct buf *b, const struct spec_command *c, const char 
         put(b, env, c->env[i]);
 }
 
+static void put_container(struct buf *b, const struct spec *s) {
+    if (s->prepare) put_u64(b, "prepare", 1);
+    if (s->runtime) put_u64(b, "runtime", s->runtime);
+    if (s->own_network) put_u64(b, "own-network", 1);
+    if (s->hostname) put(b, "hostname", s->hostname);
+    if (s->no_new_privs) put_u64(b, "no-new-privs", 1);
+    if (s->caps_dropped) put_u64(b, "caps-dropped", s->caps_dropped);
+    if (s->caps_granted) put_u64(b, "caps-granted", s->caps_granted);
+    if (s->cpu_milli) put_u64(b, "cpu-quota", s->cpu_milli);
+    for (unsigned i = 0; i < SPEC_RLIMITS; i++) {
+        const struct spec_rlimit *l = &s->rlimits[i];
+        if (l->name) (void)buf_printf(b, "rlimit=%u %" PRIu64 " %" PRIu64 " %s%c", i, l->soft, l->hard, l->name, 0);
+    }
+}
+
 int spec_encode(const struct spec *s, struct buf *ret, struct err *err) {
     size_t start = ret->len;
     static const uint8_t head[HEAD];
@@ -50,10 +66,7 @@ int spec_encode(const struct spec *s, struct buf *ret, struct err *err) {
     put_command(ret, &s->command, "file", "arg", "env");
     put_command(ret, &s->check, "check-file", "check-arg", "check-env");
     if (s->check_timeout_ms) put_u64(ret, "check-timeout", s->check_timeout_ms);
-    for (size_t i = 0; i < s->uri_n; i++) {
-        put(ret, "uri", s->uris[i].source);
-        put(ret, s->uris[i].executable ? "uri-exec" : "uri-file", s->uris[i].name);
-    }
+    put_container(ret, s);
     if (s->switch_user) {
         put_u64(ret, "uid", s->uid);
         put_u64(ret, "gid", s->gid);
@@ -87,15 +100,13 @@ static int list_add(const char **list, size_t *n, size_t max, const char *value)
     return 0;
 }
 
-static int uri_take(struct spec *s, const char *key, const char *value) {
-    if (strcmp(key, "uri") == 0) {
-        if (s->uri_n == SPEC_URIS_MAX) return ERR_LIMIT;
-        s->uris[s->uri_n++] = (struct spec_uri){.source = value};
-        return 0;
-    }
-    if (s->uri_n == 0) return ERR_CORRUPT;
-    s->uris[s->uri_n - 1].name = value;
-    s->uris[s->uri_n - 1].executable = strcmp(key, "uri-exec") == 0;
+static int rlimit_take(struct spec *s, const char *value) {
+    unsigned i;
+    uint64_t soft, hard;
+    int name_at = 0;
+    if (sscanf(value, "%u %" SCNu64 " %" SCNu64 " %n", &i, &soft, &hard, &name_at) < 3 || i >= SPEC_RLIMITS)
+        return ERR_CORRUPT;
+    s->rlimits[i] = (struct spec_rlimit){value + name_at, soft, hard};
     return 0;
 }
 
@@ -111,6 +122,13 @@ static int number_take(struct spec *s, const char *key, const char *value) {
     if (strcmp(key, "output") == 0) return s->output_bytes = v, 0;
     if (strcmp(key, "check-timeout") == 0) return s->check_timeout_ms = v, 0;
     if (strcmp(key, "stop-signal") == 0) return s->stop_signal = (int)v, v < NSIG ? 0 : ERR_CORRUPT;
+    if (strcmp(key, "prepare") == 0) return s->prepare = v != 0, 0;
+    if (strcmp(key, "own-network") == 0) return s->own_network = v != 0, 0;
+    if (strcmp(key, "no-new-privs") == 0) return s->no_new_privs = v != 0, 0;
+    if (strcmp(key, "caps-dropped") == 0) return s->caps_dropped = v, 0;
+    if (strcmp(key, "caps-granted") == 0) return s->caps_granted = v, 0;
+    if (strcmp(key, "cpu-quota") == 0) return s->cpu_milli = v, 0;
+    if (strcmp(key, "runtime") == 0) return s->runtime = (enum spec_runtime)v, v <= RUNTIME_RUNC ? 0 : ERR_CORRUPT;
     if (strcmp(key, "group") != 0) return ERR_INCOMPATIBLE;
     if (s->group_n == sizeof s->groups / sizeof s->groups[0]) return ERR_LIMIT;
     s->groups[s->group_n++] = (uint32_t)v;
@@ -125,7 +143,8 @@ static int pair_take(struct spec *s, const char *key, const char *value) {
     if (strcmp(part, "file") == 0) return c->file = value, 0;
     if (strcmp(part, "arg") == 0) return list_add(c->args, &c->arg_n, SPEC_STRINGS_MAX, value);
     if (strcmp(part, "env") == 0) return list_add(c->env, &c->env_n, SPEC_STRINGS_MAX, value);
-    if (strncmp(key, "uri", 3) == 0) return uri_take(s, key, value);
+    if (strcmp(key, "rlimit") == 0) return rlimit_take(s, value);
+    if (strcmp(key, "hostname") == 0) return s->hostname = value, 0;
     if (strcmp(key, "cgroup") == 0) {
         if (s->cgroup_n == SPEC_CGROUPS_MAX) return ERR_LIMIT;
         return s->cgroups[s->cgroup_n++] = value, 0;
@@ -148,8 +167,6 @@ int spec_decode(char *data, size_t len, struct spec *ret, struct err *err) {
     if (!ret->command.file || ret->command.arg_n == 0) return err_set(err, ERR_CORRUPT, "no command");
     if (ret->check.file && ret->check.arg_n == 0) return err_set(err, ERR_CORRUPT, "a check without arguments");
     if (!ret->sandbox) return err_set(err, ERR_CORRUPT, "no sandbox");
-    for (size_t i = 0; i < ret->uri_n; i++)
-        if (!ret->uris[i].name) return err_set(err, ERR_CORRUPT, "a uri without a name");
     return 0;
 }
 

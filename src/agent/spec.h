@@ -23,13 +23,14 @@
 #define EXIT_MAGIC       0x58534e43u /* "CNSX" */
 #define SPEC_BYTES_MAX   (1u << 20)
 #define SPEC_STRINGS_MAX 2048 /* arguments, and environment variables, and groups */
-#define SPEC_URIS_MAX    64
+#define SPEC_RLIMITS     16
 #define SPEC_CGROUPS_MAX 4
 
-struct spec_uri {
-    const char *source; /* absolute path on this host */
-    const char *name;   /* file name in the sandbox */
-    bool executable;
+enum spec_runtime { RUNTIME_NONE, RUNTIME_CRUN, RUNTIME_RUNC };
+
+struct spec_rlimit {
+    const char *name; /* NULL: not set */
+    uint64_t soft, hard;
 };
 
 struct spec_command {
@@ -47,9 +48,14 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     const char *sandbox;       /* absolute path of the directory that gets stdout, stderr and the URIs */
     const char *working_dir;   /* of the command and its check; NULL: the sandbox */
     int stop_signal;           /* asks the task to end; 0: SIGTERM */
-    struct spec_uri uris[SPEC_URIS_MAX];
-    size_t uri_n;
-    bool switch_user; /* set uid, gid and groups */
+    bool prepare;              /* the preparer runs before the command (preparer.h) */
+    enum spec_runtime runtime; /* the commands are this runtime's, which applies user and working directory */
+    bool own_network;
+    const char *hostname; /* NULL: the host's */
+    bool no_new_privs;
+    uint64_t caps_dropped, caps_granted;      /* from the bounding set; to a user other than root */
+    struct spec_rlimit rlimits[SPEC_RLIMITS]; /* indexed by RLIMIT_* */
+    bool switch_user;                         /* set uid, gid and groups */
     uint32_t uid, gid;
     uint32_t groups[64];
     size_t group_n;
@@ -58,6 +64,7 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     size_t cgroup_n;
     uint64_t mem_bytes;    /* 0: no limit */
     uint64_t cpu_shares;   /* 1024 a cpu; 0: leave */
+    uint64_t cpu_milli;    /* the quota; 0: none */
     uint64_t pids;         /* 0: no limit */
     uint64_t output_bytes; /* what stdout and stderr keep each; 0: all */
 };

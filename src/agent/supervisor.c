@@ -19,6 +19,7 @@ enum supervisor_action supervisor_decide(const struct workload *w, uint64_t comp
     case WORKLOAD_ACCEPTED:
         return SUPERVISOR_START;
     case WORKLOAD_STARTING:
+    case WORKLOAD_PREPARING:
     case WORKLOAD_RUNNING:
         if (w->kill != KILL_NONE) return kill_decide(w, now_ms, ret_wake_ms);
         if (completion_ms == 0 || w->up_ms == 0) return SUPERVISOR_WAIT;
@@ -32,7 +33,7 @@ enum supervisor_action supervisor_decide(const struct workload *w, uint64_t comp
 }
 
 bool supervisor_late(const struct workload *w, uint64_t now_ms) {
-    return (w->state == WORKLOAD_STARTING || w->state == WORKLOAD_RUNNING) && w->kill != KILL_NONE &&
+    return w->state != WORKLOAD_ACCEPTED && w->state != WORKLOAD_ENDED && w->kill != KILL_NONE &&
            now_ms >= w->kill_since_ms + w->kill_grace_ms + SUPERVISOR_LATE_MS;
 }
 

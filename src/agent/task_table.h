@@ -34,14 +34,19 @@ struct instance {
     struct resources resources;
     struct workload workload;
     struct updates updates;
-    uint64_t grace_ms;       /* the task's own kill grace; UINT64_MAX: none */
-    uint64_t completion_ms;  /* 0: no limit */
-    uint64_t disk_used;      /* bytes of its sandbox when it was last measured */
-    uint64_t measured_ms;    /* 0: never */
-    struct disk_walk *walk;  /* half done; owned by disk_limits.c; NULL: none rests */
-    uint64_t sent_ms;        /* when the head was last sent; 0: never */
-    unsigned sends;          /* how often it was sent since it became the head */
-    uint64_t ordered_us;     /* when its LAUNCH arrived; 0 if that was before a restart */
+    uint64_t grace_ms;                   /* the task's own kill grace; UINT64_MAX: none */
+    uint64_t completion_ms;              /* 0: no limit */
+    uint64_t disk_used;                  /* bytes of its sandbox when it was last measured */
+    uint64_t measured_ms;                /* 0: never */
+    struct disk_walk *walk;              /* half done; owned by disk_limits.c; NULL: none rests */
+    uint64_t sent_ms;                    /* when the head was last sent; 0: never */
+    unsigned sends;                      /* how often it was sent since it became the head */
+    uint64_t ordered_us;                 /* when its LAUNCH arrived; 0 if that was before a restart */
+    uint64_t mem_limit;                  /* bytes, from TaskInfo.limits; 0: its resources are its limit */
+    uint64_t progress_ms, progress_hash; /* of the last TASK_STARTING */
+    int shim_signal;                     /* that killed its shim; 0: none, or not known */
+    bool prepared;                       /* its container needs the preparer */
+    bool has_image, own_network;
     bool by_agent;           /* its end was decided here, not by its command */
     struct watch *watch;     /* owned by the runner while there is a shim */
     struct health *health;   /* owned; NULL: nothing checks it */

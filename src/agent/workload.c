@@ -11,6 +11,7 @@
 #define TO(state) (WORKLOAD_##state + 1)
 static const uint8_t table[WORKLOAD_STATES][WORKLOAD_EVENTS] = {
     [WORKLOAD_ACCEPTED] = {[WORKLOAD_SPAWNED] = TO(STARTING),
+                           [WORKLOAD_PREPARE] = TO(PREPARING),
                            [WORKLOAD_REFUSED] = TO(ENDED),
                            [WORKLOAD_REBOOTED] = TO(ENDED),
                            [WORKLOAD_KILL] = TO(ENDED)},
@@ -19,6 +20,11 @@ static const uint8_t table[WORKLOAD_STATES][WORKLOAD_EVENTS] = {
                            [WORKLOAD_SHIM_LOST] = TO(ENDED),
                            [WORKLOAD_REBOOTED] = TO(ENDED),
                            [WORKLOAD_KILL] = TO(STARTING)},
+    [WORKLOAD_PREPARING] = {[WORKLOAD_UP] = TO(RUNNING),
+                            [WORKLOAD_EXITED] = TO(ENDED),
+                            [WORKLOAD_SHIM_LOST] = TO(ENDED),
+                            [WORKLOAD_REBOOTED] = TO(ENDED),
+                            [WORKLOAD_KILL] = TO(PREPARING)},
     [WORKLOAD_RUNNING] = {[WORKLOAD_EXITED] = TO(ENDED),
                           [WORKLOAD_SHIM_LOST] = TO(ENDED),
                           [WORKLOAD_REBOOTED] = TO(ENDED),
@@ -83,6 +89,10 @@ static struct workload_update *wanted_end_add(const struct workload *w, struct w
 }
 
 static void exit_update(struct workload *w, const struct exit_record *end, struct workload_change *ret) {
+    if (end->kind == EXIT_NOT_RUN && w->kill == KILL_DISK) {
+        (void)snprintf(wanted_end_add(w, ret)->text, WORKLOAD_TEXT_MAX, "%.200s: %s", end->text, w->kill_why);
+        return;
+    }
     if (end->kind == EXIT_NOT_RUN) {
         bool killed = w->kill == KILL_ORDER;
         struct workload_update *u = update_add(ret, killed ? TASK_KILLED : TASK_FAILED,
@@ -92,7 +102,7 @@ static void exit_update(struct workload *w, const struct exit_record *end, struc
         return;
     }
     bool success = end->kind == EXIT_STATUS && end->code == 0;
-    if (w->state == WORKLOAD_STARTING) (void)update_add(ret, TASK_RUNNING, REASON_NONE); /* it was up, unseen */
+    if (w->state != WORKLOAD_RUNNING) (void)update_add(ret, TASK_RUNNING, REASON_NONE); /* it was up, unseen */
     struct workload_update *u;
     const char *why = w->kill_why;
     if (w->kill != KILL_NONE)
@@ -126,6 +136,7 @@ bool workload_step(struct workload *w, enum workload_event event, const struct w
     if (next == 0) return false;
     switch (event) {
     case WORKLOAD_SPAWNED:
+    case WORKLOAD_PREPARE:
         break;
     case WORKLOAD_REFUSED:
         CHECK(task_state_terminal(o->state));
@@ -158,14 +169,14 @@ bool workload_step(struct workload *w, enum workload_event event, const struct w
 }
 
 const char *workload_state_name(enum workload_state state) {
-    static const char *const names[WORKLOAD_STATES] = {"accepted", "starting", "running", "ended"};
+    static const char *const names[WORKLOAD_STATES] = {"accepted", "starting", "preparing", "running", "ended"};
     CHECK(state < WORKLOAD_STATES);
     return names[state];
 }
 
 const char *workload_event_name(enum workload_event event) {
-    static const char *const names[WORKLOAD_EVENTS] = {"spawned",   "refused",  "up",  "exited",
-                                                       "shim_lost", "rebooted", "kill"};
+    static const char *const names[WORKLOAD_EVENTS] = {"spawned",   "refused",  "up",   "exited",
+                                                       "shim_lost", "rebooted", "kill", "prepare"};
     CHECK(event < WORKLOAD_EVENTS);
     return names[event];
 }

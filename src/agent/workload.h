@@ -8,8 +8,10 @@
  *      | REFUSED, KILL     | EXITED, SHIM_LOST, REBOOTED
  *      +-------------------+----------------+-------> ENDED
  *
- * Updates that come out: RUNNING once, when the command has been exec'd, then exactly one terminal state. There is no
- * TASK_STARTING: it would cost a commit a task, and a framework learns all that it needs from RUNNING. */
+ * A container with an image, URIs, volumes or a network takes PREPARING instead of STARTING, by the event PREPARE.
+ *
+ * Updates that come out: RUNNING once, when the command has been exec'd, then exactly one terminal state. TASK_STARTING
+ * costs a commit, so only a preparation that takes long reports it (reporter.h). */
 #ifndef CONCLAVE_AGENT_WORKLOAD_H
 #define CONCLAVE_AGENT_WORKLOAD_H
 
@@ -17,10 +19,11 @@
 #include <stdint.h>
 
 enum workload_state {
-    WORKLOAD_ACCEPTED, /* on disk, not started */
-    WORKLOAD_STARTING, /* a shim was spawned; whether the command runs is not known yet */
-    WORKLOAD_RUNNING,  /* the command was exec'd */
-    WORKLOAD_ENDED,    /* a terminal update was made */
+    WORKLOAD_ACCEPTED,  /* on disk, not started */
+    WORKLOAD_STARTING,  /* a shim was spawned; whether the command runs is not known yet */
+    WORKLOAD_PREPARING, /* a shim was spawned, and runs the preparer first */
+    WORKLOAD_RUNNING,   /* the command was exec'd */
+    WORKLOAD_ENDED,     /* a terminal update was made */
     WORKLOAD_STATES
 };
 
@@ -32,6 +35,7 @@ enum workload_event {
     WORKLOAD_SHIM_LOST, /* its shim was killed, and all else with it; outcome.exit says why */
     WORKLOAD_REBOOTED,  /* the same after a reboot of the host */
     WORKLOAD_KILL,      /* outcome.cause, at_ms, grace_ms */
+    WORKLOAD_PREPARE,   /* as SPAWNED, for a container that needs the preparer */
     WORKLOAD_EVENTS
 };
 

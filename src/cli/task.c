@@ -7,11 +7,11 @@
 #include "base/check.h"
 #include "cli/client.h"
 #include "cli/command.h"
+#include "cli/lookup.h"
+#include "cli/plain.h"
 #include "cli/print.h"
 #include "cli/status.h"
 #include "conclave/admin.pb-c.h"
-#include "cli/lookup.h"
-#include "cli/plain.h"
 
 int task_ls_main(int argc, char **argv) {
     struct options o = {0};

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/probe.h"
 
+#include <fcntl.h>
 #include <netinet/in.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -224,6 +226,20 @@ static void request_write(struct probe *p, const char *host, const char *path) {
         host, p->target.port);
 }
 
+/* A socket stays in the namespace where it was made, so this thread is away for one call only. */
+static int socket_elsewhere(uv_tcp_t *tcp, int process_fd, int family) {
+    int own = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC), fd = -1;
+    if (own >= 0 && setns(process_fd, CLONE_NEWNET) == 0) {
+        fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        int back = setns(own, CLONE_NEWNET);
+        CHECK(back == 0);
+    }
+    if (own >= 0) (void)close(own);
+    if (fd >= 0 && uv_tcp_open(tcp, fd) == 0) return 0;
+    if (fd >= 0) (void)close(fd);
+    return UV_EAGAIN;
+}
+
 struct probe *probe_start(struct net *net, const struct probe_target *target,
                           void (*done)(void *ctx, const struct probe_answer *answer), void *ctx) {
     static const struct net_stream_events events = {on_received, on_ended, on_sent, on_stream_closed};
@@ -252,7 +268,9 @@ struct probe *probe_start(struct net *net, const struct probe_target *target,
                    target->path ? target->path : "");
     if (p->http) request_write(p, host, target->path);
 
-    p->refused = uv_tcp_connect(&p->connect, &p->stream.tcp, (const struct sockaddr *)&to, on_connected);
+    if (target->process_fd) p->refused = socket_elsewhere(&p->stream.tcp, target->process_fd, to.ss_family);
+    if (!p->refused)
+        p->refused = uv_tcp_connect(&p->connect, &p->stream.tcp, (const struct sockaddr *)&to, on_connected);
     if (p->refused || target->timeout_ms) /* a refusal is told from the loop, as all else */
         (void)uv_timer_start(&p->timer, on_timer, p->refused ? 0 : target->timeout_ms, 0);
     return p;

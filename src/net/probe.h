@@ -26,6 +26,7 @@ struct probe_target {
     const char *ip;   /* at this address instead, which probe_is_local has accepted; or NULL */
     const char *path; /* of the GET, without spaces and control characters; NULL: a connection is enough */
     bool https;
+    int process_fd;      /* connects in the network namespace of this process; 0: in ours */
     uint64_t timeout_ms; /* until the headers of the answer are there; 0: it may take any time */
 };
 

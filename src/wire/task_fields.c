@@ -36,7 +36,7 @@ static const struct task_field task_info[] = {
     HONOURED(labels),
     HONOURED(discovery),
     HONOURED(max_completion_time),
-    REFUSED(limits, "leave it out: the task's resources are its limits"),
+    HONOURED(limits),
 };
 
 static const struct task_field command_info[] = {
@@ -44,7 +44,7 @@ static const struct task_field command_info[] = {
 };
 
 static const struct task_field uri[] = {
-    HONOURED(value), HONOURED(executable), HONOURED(extract), WARNED(cache), HONOURED(output_file),
+    HONOURED(value), HONOURED(executable), HONOURED(extract), HONOURED(cache), HONOURED(output_file),
 };
 
 static const struct task_field environment[] = {HONOURED(variables)};
@@ -56,45 +56,53 @@ static const struct task_field variable[] = {
     REFUSED(secret, "give the variable a 'value'"),
 };
 
-#define NO_IMAGES "run a plain command (container images cannot be run)"
+#define AUTH_FILE "give the agents a file with --registry-auth"
 
+/* container_request.h checks the values in a container. */
 static const struct task_field container_info[] = {
-    HONOURED(type),
-    REFUSED(volumes, "name the host's paths in the command"),
-    REFUSED(hostname, "leave it out: tasks have their host's name"),
-    REFUSED(docker, NO_IMAGES),
-    HONOURED(mesos),
-    WARNED(network_infos),
-    HONOURED(linux_info),
-    WARNED(rlimit_info),
-    REFUSED(tty_info, LEAVE_OUT),
-};
+    HONOURED(type),       HONOURED(volumes),     HONOURED(hostname),
+    HONOURED(docker),     HONOURED(mesos),       HONOURED(network_infos),
+    HONOURED(linux_info), HONOURED(rlimit_info), REFUSED(tty_info, LEAVE_OUT)};
 
-static const struct task_field mesos_info[] = {REFUSED(image, NO_IMAGES)};
+static const struct task_field mesos_info[] = {HONOURED(image)};
 
-/* Below network_infos, which is warned of as a whole, HONOURED means no more than that. */
-#define HOST_NETWORK "leave it out: tasks use their host's network"
+static const struct task_field image[] = {HONOURED(type), HONOURED(docker), HONOURED(cached),
+                                          REFUSED(appc, "use a Docker or OCI image")};
 
-static const struct task_field network_info[] = {
-    HONOURED(ip_addresses),
-    REFUSED(name, HOST_NETWORK),
-    REFUSED(groups, HOST_NETWORK),
-    HONOURED(labels),
-    REFUSED(port_mappings, "have the command listen on ports of its resources: tasks use their host's network"),
-};
+static const struct task_field docker_image[] = {HONOURED(name), REFUSED(credential, AUTH_FILE),
+                                                 REFUSED(config, AUTH_FILE)};
 
-static const struct task_field ip_address[] = {HONOURED(protocol), REFUSED(ip_address, HOST_NETWORK)};
+static const struct task_field volume[] = {HONOURED(mode), HONOURED(container_path), HONOURED(host_path),
+                                           HONOURED(source), REFUSED(image, LEAVE_OUT)};
 
-static const struct task_field linux_info[] = {
-    REFUSED(capability_info, LEAVE_OUT),
-    REFUSED(bounding_capabilities, LEAVE_OUT),
-    REFUSED(effective_capabilities, LEAVE_OUT),
-    REFUSED(share_pid_namespace, LEAVE_OUT),
-    REFUSED(seccomp, LEAVE_OUT),
-    REFUSED(ipc_mode, LEAVE_OUT),
-    REFUSED(shm_size, LEAVE_OUT),
-    REFUSED(share_cgroups, LEAVE_OUT),
-};
+static const struct task_field volume_source[] = {HONOURED(type),
+                                                  HONOURED(docker_volume),
+                                                  HONOURED(host_path),
+                                                  HONOURED(sandbox_path),
+                                                  REFUSED(secret, "use a host path"),
+                                                  REFUSED(csi_volume, "use a host path")};
+
+static const struct task_field docker_volume[] = {HONOURED(driver), HONOURED(name), REFUSED(driver_options, LEAVE_OUT)};
+
+static const struct task_field host_path[] = {HONOURED(path), REFUSED(mount_propagation, LEAVE_OUT)};
+
+static const struct task_field network_info[] = {HONOURED(ip_addresses), HONOURED(name), HONOURED(port_mappings),
+                                                 REFUSED(groups, LEAVE_OUT), WARNED(labels)};
+
+static const struct task_field ip_address[] = {WARNED(protocol),
+                                               REFUSED(ip_address, "leave it out: the network chooses the address")};
+
+static const struct task_field linux_info[] = {HONOURED(capability_info),
+                                               HONOURED(bounding_capabilities),
+                                               HONOURED(effective_capabilities),
+                                               HONOURED(share_pid_namespace),
+                                               HONOURED(seccomp),
+                                               HONOURED(ipc_mode),
+                                               HONOURED(shm_size),
+                                               REFUSED(share_cgroups, LEAVE_OUT)};
+
+static const struct task_field seccomp[] = {HONOURED(unconfined),
+                                            REFUSED(profile_name, "leave it out: images get the default profile")};
 
 static const struct task_field kill_policy[] = {HONOURED(grace_period)};
 
@@ -130,6 +138,13 @@ static const struct task_field_type types[] = {
     ROWS(environment__variable, variable),
     ROWS(container_info, container_info),
     ROWS(container_info__mesos_info, mesos_info),
+    ROWS(image, image),
+    ROWS(image__docker, docker_image),
+    ROWS(volume, volume),
+    ROWS(volume__source, volume_source),
+    ROWS(volume__source__docker_volume, docker_volume),
+    ROWS(volume__source__host_path, host_path),
+    ROWS(seccomp_info, seccomp),
     ROWS(network_info, network_info),
     ROWS(network_info__ipaddress, ip_address),
     ROWS(linux_info, linux_info),

@@ -330,13 +330,13 @@ def runs_without(c: World) -> None:
     """what a task can do without is named in its TASK_RUNNING, what it cannot in its TASK_ERROR"""
     with Framework(c) as f:
         offer = f.offer()
-        container = {"type": "MESOS", "network_infos": [{}], "rlimit_info": {"rlimits": [{"type": "RLMT_CORE"}]}}
+        container = {"type": "MESOS", "network_infos": [{"labels": {}}]}
         ill = {**task(offer, "checked"), "check": {"type": "TCP", "tcp": {"port": 1}}}
         f.accept(offer, {**task(offer, "mild", "true"), "container": container}, ill)
         refused = f.update("checked", "TASK_ERROR")
         check("'check'" in refused["message"], refused)
         running = f.update("mild", "TASK_RUNNING")
-        equal(running["message"], "The task runs without container.network_infos, container.rlimit_info", running)
+        equal(running["message"], "The task runs without container.network_infos.labels", running)
         f.acknowledge(running)
         f.acknowledge(f.update("mild", "TASK_FINISHED"))
 

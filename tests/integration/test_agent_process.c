@@ -274,16 +274,16 @@ static void a_container_of_several_tasks_is_refused_for_each(void **state) {
 static void what_cannot_be_run_fails_with_its_reason(void **state) {
     (void)state;
     master_launch_json(&master, "image", 1,
-                       "\"command\":{\"value\":\"x\"},\"container\":{\"type\":\"DOCKER\",\"docker\":{\"image\":\"i\"}}",
+                       "\"command\":{\"value\":\"x\"},\"container\":{\"type\":\"DOCKER\",\"docker\":{\"image\":\"-\"}}",
                        "root");
     master_launch_json(&master, "file", 2, "\"command\":{\"shell\":false,\"value\":\"/no/such/file\"}", "root");
     master_launch_json(&master, "uri", 3, "\"command\":{\"value\":\"x\",\"uris\":[{\"value\":\"/no/such/uri\"}]}",
                        "root");
     AWAIT(master_count(&master, TASK_ERROR), 1);
     AWAIT(master_count(&master, TASK_FAILED), 2);
-    assert_non_null(strstr(master_report(&master, "image", TASK_ERROR)->message, "images are not supported"));
+    assert_non_null(strstr(master_report(&master, "image", TASK_ERROR)->message, "must be [REGISTRY/]NAME"));
     assert_non_null(strstr(master_report(&master, "file", TASK_FAILED)->message, "No such file"));
-    assert_non_null(strstr(master_report(&master, "uri", TASK_FAILED)->message, "cannot fetch /no/such/uri"));
+    assert_non_null(strstr(master_report(&master, "uri", TASK_FAILED)->message, "/no/such/uri: opening it"));
     assert_null(master_report(&master, "file", TASK_RUNNING));
     if (geteuid() == 0) {
         master_launch_json(&master, "user", 4, "\"command\":{\"value\":\"id -un\"}", "nobody-of-that-name");

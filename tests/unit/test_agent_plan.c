@@ -153,15 +153,15 @@ static void what_cannot_be_run_is_refused_with_a_reason(void **state) {
         const char *json;
         uint32_t state;
     } cases[] = {
-        {TASK("\"command\":{\"value\":\"x\"},\"container\":{\"type\":\"DOCKER\",\"docker\":{\"image\":\"i\"}}"),
+        {TASK("\"command\":{\"value\":\"x\"},\"container\":{\"type\":\"DOCKER\",\"docker\":{\"image\":\"-\"}}"),
          TASK_ERROR},
         {TASK("\"executor\":{\"executor_id\":{\"value\":\"e\"},\"command\":{\"value\":\"x\"}}"), TASK_ERROR},
         {TASK("\"data\":\"\""), TASK_ERROR},
         {TASK("\"command\":{\"value\":\"\"}"), TASK_ERROR},
-        {TASK("\"command\":{\"value\":\"x\",\"uris\":[{\"value\":\"http://h/x\"}]}"), TASK_FAILED},
-        {TASK("\"command\":{\"value\":\"x\",\"uris\":[{\"value\":\"/a/b.tar.gz\"}]}"), TASK_FAILED},
-        {TASK("\"command\":{\"value\":\"x\",\"uris\":[{\"value\":\"/a/b\",\"output_file\":\"../b\"}]}"), TASK_FAILED},
-        {TASK("\"command\":{\"value\":\"x\",\"uris\":[{\"value\":\"/a/stdout\"}]}"), TASK_FAILED},
+        {TASK("\"command\":{\"value\":\"x\",\"uris\":[{\"value\":\"gopher://h/x\"}]}"), TASK_ERROR},
+        {TASK("\"command\":{\"value\":\"x\",\"uris\":[{\"value\":\"/a/\"}]}"), TASK_ERROR},
+        {TASK("\"command\":{\"value\":\"x\",\"uris\":[{\"value\":\"/a/b\",\"output_file\":\"../b\"}]}"), TASK_ERROR},
+        {TASK("\"command\":{\"value\":\"x\",\"uris\":[{\"value\":\"/a/stdout\"}]}"), TASK_ERROR},
         {TASK("\"command\":{\"value\":\"x\",\"environment\":{\"variables\":[{\"name\":\"a=b\",\"value\":\"\"}]}}"),
          TASK_ERROR},
     };
@@ -172,16 +172,14 @@ static void what_cannot_be_run_is_refused_with_a_reason(void **state) {
     }
 }
 
-static void a_local_file_is_copied_and_an_executable_archive_too(void **state) {
+static void uris_need_the_preparer_and_a_plain_command_does_not(void **state) {
     (void)state;
     assert_int_equal(plan(TASK("\"command\":{\"value\":\"x\",\"uris\":[{\"value\":\"file:///a/b\"},"
                                "{\"value\":\"/a/c.gz\",\"executable\":true,\"output_file\":\"d\"}]}")),
                      0);
-    assert_int_equal(spec.uri_n, 2);
-    assert_string_equal(spec.uris[0].source, "/a/b");
-    assert_string_equal(spec.uris[0].name, "b");
-    assert_string_equal(spec.uris[1].name, "d");
-    assert_true(spec.uris[1].executable);
+    assert_true(spec.prepare);
+    assert_int_equal(plan(TASK("\"command\":{\"value\":\"x\"},\"container\":{\"type\":\"MESOS\"}")), 0);
+    assert_false(spec.prepare);
 }
 
 static void kill_policy_and_completion_time_are_read(void **state) {
@@ -242,7 +240,7 @@ int main(void) {
         cmocka_unit_test(a_plain_command_runs_its_own_argv),
         cmocka_unit_test(a_check_that_is_a_command_is_the_shims),
         cmocka_unit_test(what_cannot_be_run_is_refused_with_a_reason),
-        cmocka_unit_test(a_local_file_is_copied_and_an_executable_archive_too),
+        cmocka_unit_test(uris_need_the_preparer_and_a_plain_command_does_not),
         cmocka_unit_test(kill_policy_and_completion_time_are_read),
         cmocka_unit_test(a_status_has_what_clients_read),
     };

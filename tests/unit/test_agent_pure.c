@@ -290,7 +290,7 @@ static void a_spec_survives_the_round_trip(void **state) {
     in->check.args[in->check.arg_n++] = "check-me";
     in->check.env[in->check.env_n++] = "X=2";
     in->check_timeout_ms = 1500;
-    in->uris[in->uri_n++] = (struct spec_uri){"/bin/true", "t", true};
+    in->rlimits[7] = (struct spec_rlimit){"NOFILE", 5, UINT64_MAX};
     in->switch_user = true, in->uid = 7, in->gid = 8, in->groups[in->group_n++] = 9;
     in->mem_bytes = 1u << 30, in->output_bytes = 4096;
     struct buf b;
@@ -308,7 +308,8 @@ static void a_spec_survives_the_round_trip(void **state) {
     assert_string_equal(out->command.args[1], "a=b\n\"");
     assert_null(out->command.args[2]);
     assert_string_equal(out->command.env[0], "X=1=2");
-    assert_true(out->uris[0].executable && out->uid == 7 && out->groups[0] == 9 && out->mem_bytes == 1u << 30);
+    assert_true(out->rlimits[7].hard == UINT64_MAX && out->uid == 7 && out->groups[0] == 9 &&
+                out->mem_bytes == 1u << 30);
     assert_int_equal(out->output_bytes, 4096);
     assert_string_equal(out->check.file, "true");
     assert_string_equal(out->check.args[0], "check-me");

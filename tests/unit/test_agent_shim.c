@@ -33,7 +33,6 @@
 static char work[64];
 static int work_fd, image_fd;
 static struct containment in;
-static const char *uri;   /* fetched as "fetched"; NULL: none */
 static char group[320];   /* of the task, as "controller:directory"; "": none */
 static const char *check; /* a script; NULL: its health is not checked */
 static uint64_t check_timeout_ms;
@@ -87,7 +86,6 @@ static void directory_make(const char *file, const char *script) {
         spec.check.env[spec.check.env_n++] = "GREETING=hi";
         spec.check_timeout_ms = check_timeout_ms;
     }
-    if (uri) spec.uris[spec.uri_n++] = (struct spec_uri){uri, "fetched", false};
     if (*group) spec.cgroups[spec.cgroup_n++] = group, spec.cgroup_version = 1;
     struct buf b;
     buf_init(&b, SPEC_BYTES_MAX);
@@ -424,20 +422,6 @@ static void the_shim_obeys_nobody_inside(void **state) {
     assert_int_equal(record().code, 6);
 }
 
-static void a_file_of_the_hosts_tmp_is_fetched(void **state) {
-    (void)state;
-    char source[64] = "/tmp/conclave-uri-XXXXXX";
-    int fd = mkstemp(source);
-    assert_int_equal(write(fd, "of the host", 11), 11);
-    (void)close(fd);
-    uri = source;
-    directory_make("/bin/sh", "cat fetched; ls /tmp | wc -l; ls -l /proc/self/fd | wc -l");
-    uri = NULL;
-    assert_int_equal(shim_wait(shim_spawn()), SHIM_DONE);
-    (void)unlink(source);
-    assert_string_equal(output("stdout"), "of the host0\n5\n");
-}
-
 static void a_shim_is_small(void **state) {
     (void)state;
     directory_make("/bin/sh", "echo x > ready; exec sleep 60");
@@ -665,7 +649,6 @@ int main(void) {
         T(a_sandbox_is_closed_to_other_users, &no),
         T(shared_memory_ends_with_its_task, &yes),
         T(the_shim_obeys_nobody_inside, &yes),
-        T(a_file_of_the_hosts_tmp_is_fetched, &yes),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     return geteuid() == 0 ? failed + as_ordinary_user() : failed;

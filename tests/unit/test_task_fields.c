@@ -11,8 +11,9 @@
 #include "wire/task_fields.h"
 
 /* Messages that are taken, or judged, as a whole. One that comes new into the schema must be decided field by field. */
-static const char *const wholes[] = {"TaskID",        "AgentID",      "Resource",  "Labels",
-                                     "DiscoveryInfo", "DurationInfo", "RLimitInfo"};
+static const char *const wholes[] = {"TaskID",        "AgentID",      "Resource",       "Labels",
+                                     "DiscoveryInfo", "DurationInfo", "RLimitInfo",     "DockerInfo",
+                                     "SandboxPath",   "PortMapping",  "CapabilityInfo", "LimitsEntry"};
 
 static bool is_whole(const ProtobufCMessageDescriptor *type) {
     for (size_t i = 0; i < sizeof wholes / sizeof wholes[0]; i++)
@@ -109,10 +110,10 @@ static void what_a_task_runs_without_is_named(void **state) {
          "The task runs without health_check.command.uris, health_check.command.user"},
         {",\"container\":{\"type\":\"MESOS\",\"linux_info\":{},\"network_infos\":[]}", ""},
         {",\"container\":{\"type\":\"MESOS\",\"network_infos\":[{},{\"labels\":{}}],\"rlimit_info\":{}}",
-         "The task runs without container.network_infos, container.rlimit_info"},
+         "The task runs without container.network_infos.labels"},
         {",\"data\":\"AAAA\",\"command\":{\"value\":\"x\",\"uris\":[{\"value\":\"/f\",\"cache\":true},{\"value\":\"/"
          "g\",\"cache\":true}]}",
-         "The task runs without data, command.uris.cache"},
+         "The task runs without data"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         char text[1024], said[512];

@@ -218,8 +218,8 @@ static void a_task_has_an_id_its_agent_and_one_workload(void **state) {
     assert_said(task_said("t", CPU, ""), "neither");
     assert_said(task_said("t", CPU, TASK_COMMAND ",\"executor\":{\"executor_id\":{\"value\":\"e\"}}"), "both");
     assert_said(task_said("t", CPU, ",\"executor\":{\"executor_id\":{\"value\":\"e\"}}"), "'executor'");
-    assert_said(task_said("t", CPU, TASK_COMMAND ",\"container\":{\"type\":\"DOCKER\",\"docker\":{\"image\":\"i\"}}"),
-                "'container.docker'");
+    assert_said(task_said("t", CPU, TASK_COMMAND ",\"container\":{\"type\":\"DOCKER\",\"docker\":{\"image\":\"-\"}}"),
+                "'container.docker.image'");
     assert_said(task_said("t", CPU, TASK_COMMAND ",\"container\":{\"type\":\"DOCKER\"}"), "'container.type'");
     assert_said(task_said("t", CPU,
                           TASK_COMMAND
@@ -286,21 +286,20 @@ static void what_cannot_be_done_is_refused_by_its_name(void **state) {
                       "\"secret\":{}}]}}}",
          "'health_check.command.environment.variables.secret'"},
         {TASK_COMMAND ",\"check\":{\"type\":\"COMMAND\"}", "'check'"},
-        {TASK_COMMAND ",\"limits\":{\"cpus\":{\"value\":2}}", "'limits'"},
+        {TASK_COMMAND ",\"limits\":{\"disk\":{\"value\":2}}", "'limits'"},
         {LINUX("\"share_pid_namespace\":true"), "'container.linux_info.share_pid_namespace'"},
-        {LINUX("\"share_pid_namespace\":false"), "'container.linux_info.share_pid_namespace'"},
-        {LINUX("\"effective_capabilities\":{}"), "'container.linux_info.effective_capabilities'"},
-        {LINUX("\"shm_size\":1"), "'container.linux_info.shm_size'"},
+        {LINUX("\"share_pid_namespace\":false"), ""},
+        {LINUX("\"effective_capabilities\":{}"), ""},
+        {LINUX("\"shm_size\":1"), ""},
         {LINUX(""), ""},
-        {NETWORK("{\"name\":\"net\"}"), "'container.network_infos.name'"},
-        {NETWORK("{\"port_mappings\":[{\"host_port\":1,\"container_port\":2}]}"),
-         "'container.network_infos.port_mappings'"},
+        {NETWORK("{\"name\":\"../net\"}"), "'container.network_infos.name'"},
+        {NETWORK("{\"port_mappings\":[{\"host_port\":1,\"container_port\":2}]}"), "'port_mappings' need the network"},
         {NETWORK("{\"ip_addresses\":[{\"protocol\":\"IPv4\"},{\"ip_address\":\"10.0.0.9\"}]}"),
          "'container.network_infos.ip_addresses.ip_address'"},
         {NETWORK("{\"ip_addresses\":[{\"protocol\":\"IPv4\"}]}"), ""},
         {CONTAINER("\"rlimit_info\":{\"rlimits\":[{\"type\":\"RLMT_CORE\"}]}"), ""},
         {CONTAINER("\"volumes\":[{\"mode\":\"RW\",\"container_path\":\"/x\"}]"), "'container.volumes'"},
-        {CONTAINER("\"hostname\":\"h\""), "'container.hostname'"},
+        {CONTAINER("\"hostname\":\"h h\""), "'container.hostname'"},
         {CONTAINER("\"tty_info\":{}"), "'container.tty_info'"},
         {",\"command\":{\"value\":\"x\",\"environment\":{\"variables\":[{\"name\":\"V\",\"type\":\"SECRET\",\"secret\":"
          "{}}]}}",

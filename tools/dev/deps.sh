@@ -15,7 +15,8 @@ packages_of() {
     case $1 in
     build)
         echo gcc libc6-dev cmake ninja-build pkg-config libuv1-dev libtre-dev libraft-dev liblz4-dev libprotobuf-c-dev \
-            protobuf-c-compiler node-llhttp libxxhash-dev libcurl4-openssl-dev libssl-dev libyaml-dev tzdata
+            protobuf-c-compiler node-llhttp libxxhash-dev libcurl4-openssl-dev libssl-dev libyaml-dev tzdata \
+            libarchive-dev libjansson-dev libmd-dev
         ;;
     package) echo openjdk-17-jdk-headless dpkg-dev ;;
     up) echo python3 ;; # for the first service; tasks do not have the PATH of the caller
@@ -23,6 +24,7 @@ packages_of() {
     lint) echo clang clang-format clang-tidy cppcheck libclang-rt-14-dev shellcheck git binutils ;;
     integration) echo python3-kazoo python3-protobuf docker-compose bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap dpkg-dev util-linux mount iproute2 nftables libfaketime ;;
     clients) echo ca-certificates curl procps ;;
+    containers) echo crun runc skopeo umoci containernetworking-plugins iptables iproute2 docker-registry busybox-static zstd ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
     bench) echo chromium etcd-server nghttp2-client util-linux procps git ;;
     java) echo openjdk-17-jdk-headless maven ca-certificates binutils openssl iproute2 procps util-linux ;;
@@ -132,6 +134,7 @@ command -v dpkg-query >/dev/null && command -v apt-get >/dev/null ||
 wanted=()
 for set_name in "$@"; do
     names=$(packages_of "$set_name")
+    case $set_name in integration | clients | bench) names+=" $(packages_of containers)" ;; esac
     for name in $names; do
         is_installed "$name" || wanted+=("$name")
     done

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "wire/container_request.h"
+
 static int run_check(const struct caller *caller, const char *role, const char *user, struct err *err) {
     if (caller_runs(caller, role, user)) return 0;
     return err_set(err, ERR_FORBIDDEN,
@@ -30,25 +32,29 @@ int run_rights_framework(const struct caller *caller, const Mesos__V1__Framework
     return rc;
 }
 
-/* Returns the first field that gives power over the host, or NULL. */
-static const char *container_host_field(const Mesos__V1__ContainerInfo *c) {
-    if (!c) return NULL;
-    const Mesos__V1__LinuxInfo *os = c->linux_info;
-    if (c->docker && c->docker->privileged) return "container.docker.privileged";
-    if (os && (os->capability_info || os->effective_capabilities || os->bounding_capabilities))
-        return "the capabilities in container.linux_info";
-    if (os && os->share_pid_namespace) return "container.linux_info.share_pid_namespace";
-    for (size_t i = 0; i < c->n_volumes; i++)
-        if (c->volumes[i]->host_path || (c->volumes[i]->source && c->volumes[i]->source->host_path))
-            return "a host path in container.volumes";
-    return NULL;
+/* Host paths are left to the agent, which knows its --host-paths and where links lead. */
+static int container_check(const struct caller *caller, const char *role, const Mesos__V1__ContainerInfo *container,
+                           const Mesos__V1__CommandInfo *command, struct err *err) {
+    struct container_request request;
+    if (!container) return 0;
+    if (container->linux_info && container->linux_info->share_pid_namespace &&
+        host_check(caller, "container.linux_info.share_pid_namespace", err))
+        return err->code;
+    if (container_request_read(container, &request, NULL) != 0) return 0; /* Validation refuses it. */
+    int rc = host_check(caller, container_needs_host(&request), err);
+    if (rc || !container_counts_as_root(&request, command) || caller_runs(caller, role, "root")) return rc;
+    return err_set(err, ERR_FORBIDDEN,
+                   "The principal '%s' needs the right 'run %.50s as root' for capabilities or an image's own user: "
+                   "name a user of the agents",
+                   caller->name, role);
 }
 
 int run_rights_task(const struct caller *caller, const char *role, const char *framework_user,
                     const Mesos__V1__TaskInfo *task, struct err *err) {
     const char *own = task->command ? task->command->user : NULL;
-    int rc = run_check(caller, role, user_or_root(own && *own ? own : framework_user), err);
-    return rc ? rc : host_check(caller, container_host_field(task->container), err);
+    const char *usual = container_image(task->container) ? NULL : framework_user;
+    int rc = container_check(caller, role, task->container, task->command, err);
+    return rc ? rc : run_check(caller, role, user_or_root(own && *own ? own : usual), err);
 }
 
 int run_rights_spec(const struct caller *caller, const char *role, const Conclave__Services__Spec *spec,

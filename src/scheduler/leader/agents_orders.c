@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Messages to agents: refusals, the leader's address, orders. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/log.h"
 #include "scheduler/leader/agents_private.h"
+#include "scheduler/leader/authenticate.h"
 #include "scheduler/state/obligations.h"
 #include "wire/protobuf.h"
 
@@ -73,6 +75,15 @@ void agents_send_leader(struct agents *a, struct agent_link *l) {
     (void)agents_send(a, l->link, LINK_CONTROL, FRAME(LEADER), &leader.base);
 }
 
+/* Tells whether the task's owner may mount every path of a host. */
+static bool has_host_right(const struct leader *lead, const struct framework *f) {
+    const struct principal *owner = state_principal(lead->state, f->principal);
+    struct caller caller;
+    if (!access_checked(lead) || strchr(f->principal, ':')) return true; /* local:USER, of the admin socket */
+    caller_init(&caller, f->principal, owner ? owner->rights : "");
+    return caller_may(&caller, RIGHT_HOST);
+}
+
 void agents_send_launch(struct agents *a, const struct task *task) {
     struct agent_link *l = agents_link_of(a, task->agent);
     const struct framework *f = state_framework(a->lead->state, task->framework);
@@ -100,6 +111,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.framework_name = f->name;
     launch.has_framework_info = f->info.len > 0 && f->info.len <= FRAMEWORK_INFO_SENT_MAX;
     launch.framework_info = (ProtobufCBinaryData){.len = f->info.len, .data = f->info.data};
+    launch.has_host_right = launch.host_right = has_host_right(a->lead, f);
     (void)agents_send(a, l->link, LINK_BULK, FRAME(LAUNCH), &launch.base);
     conclave__log__resources__free_unpacked(resources, NULL);
 }

@@ -5,9 +5,11 @@
 #include <string.h>
 
 #include "scheduler/state/state.h"
+#include "wire/container_request.h"
 #include "wire/health_check.h"
 #include "wire/names.h"
 #include "wire/resources_mesos.h"
+#include "wire/task_container.h"
 #include "wire/task_fields.h"
 #include "wire/task_labels.h"
 
@@ -171,12 +173,12 @@ static int validate_workload(const Mesos__V1__TaskInfo *t, struct err *err) {
     int rc = task_fields_check(t, err);
     if (rc) return rc;
     if (!t->command) return err_set(err, ERR_INVALID, "Task sets neither 'command' nor 'executor'");
-    if (t->container && t->container->type == MESOS__V1__CONTAINER_INFO__TYPE__DOCKER)
-        return err_set(err, ERR_INVALID,
-                       "Task sets 'container.type' to DOCKER, which this version does not support: set it to MESOS");
+    rc = task_container_check(t, err);
+    if (rc) return rc;
     bool shell = !t->command->has_shell || t->command->shell;
-    if (shell && !t->command->value) return err_set(err, ERR_INVALID, "Shell command has no 'value'");
-    if (!shell && !t->command->value && t->command->n_arguments == 0)
+    bool no_value = !t->command->value && !container_image(t->container); /* An image has a default command. */
+    if (shell && no_value) return err_set(err, ERR_INVALID, "Shell command has no 'value'");
+    if (no_value && t->command->n_arguments == 0)
         return err_set(err, ERR_INVALID, "Command has neither 'value' nor 'arguments'");
     if (t->command->environment)
         for (size_t i = 0; i < t->command->environment->n_variables; i++)

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/network_release.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "agent/container_host.h"
+#include "agent/crash_point.h"
+#include "agent/preparer.h"
+#include "agent/shim_image.h"
+#include "base/log.h"
+
+#define AT_ONCE  4
+#define ATTEMPTS 3
+
+struct slot {
+    struct network_release *owner;
+    struct instance *task; /* NULL: free */
+    unsigned attempts;
+    uv_process_t process;
+};
+
+struct network_release {
+    uv_loop_t *loop;
+    const struct store *store;
+    void (*done)(void *ctx, struct instance *task);
+    void *ctx;
+    bool closing;
+    struct queue waiting; /* instance.in_start, which is unused once the shim was spawned */
+    struct slot slots[AT_ONCE];
+};
+
+static void slot_run(struct slot *s);
+
+static bool is_owed(const struct network_release *r, const struct instance *task) {
+    return container_dir_has(r->store->work_fd, task->path, PREPARER_NETWORK);
+}
+
+static void slots_fill(struct network_release *r) {
+    for (struct slot *s = r->slots; s < r->slots + AT_ONCE && !queue_empty(&r->waiting); s++) {
+        if (s->task) continue;
+        *s = (struct slot){.owner = r, .task = QUEUE_ENTRY(r->waiting.next, struct instance, in_start)};
+        queue_remove(&s->task->in_start);
+        slot_run(s);
+    }
+}
+
+static void on_closed(uv_handle_t *handle) {
+    struct slot *s = handle->data;
+    struct network_release *r = s->owner;
+    struct instance *task = s->task;
+    if (r->closing) return;
+    bool owed = is_owed(r, task);
+    if (owed && ++s->attempts < ATTEMPTS) {
+        slot_run(s);
+        return;
+    }
+    if (owed)
+        log_event(LOG_ERROR, "network_not_released",
+                  "task=%s its address and port rules may remain; %s/" PREPARER_NETWORK " describes them",
+                  task->key.task_id, task->path);
+    s->task = NULL;
+    r->done(r->ctx, task);
+    slots_fill(r);
+}
+
+static void on_exited(uv_process_t *process, int64_t status, int signal) {
+    (void)status, (void)signal;
+    uv_close((uv_handle_t *)process, on_closed);
+}
+
+static void slot_run(struct slot *s) {
+    char directory[CONTAINER_PATH_MAX + 4096], program[32];
+    char *argv[] = {(char[]){"conclave-prepare"}, (char[]){"release"}, NULL};
+    char *env[] = {container_tools_path(), crash_point_variable(), NULL};
+    uv_stdio_container_t stdio[3] = {[STDERR_FILENO] = {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO}};
+    int fd = preparer_image_open();
+    (void)snprintf(program, sizeof program, "/proc/self/fd/%d", fd);
+    (void)snprintf(directory, sizeof directory, "%s/%s", s->owner->store->work, s->task->path);
+    const uv_process_options_t options = {.exit_cb = on_exited,
+                                          .file = program,
+                                          .args = argv,
+                                          .env = env,
+                                          .cwd = directory,
+                                          .stdio_count = 3,
+                                          .stdio = stdio};
+    s->process.data = s;
+    if (CRASH_POINT("release", uv_spawn(s->owner->loop, &s->process, &options)) != 0) on_exited(&s->process, 0, 0);
+    if (fd >= 0) (void)close(fd);
+}
+
+bool network_release_begin(struct network_release *r, struct instance *task) {
+    if (!task->prepared || !is_owed(r, task)) return false;
+    queue_push(&r->waiting, &task->in_start);
+    slots_fill(r);
+    return true;
+}
+
+struct network_release *network_release_new(uv_loop_t *loop, const struct store *store,
+                                            void (*done)(void *ctx, struct instance *task), void *ctx) {
+    struct network_release *r = malloc(sizeof *r);
+    if (!r) return NULL;
+    *r = (struct network_release){.loop = loop, .store = store, .done = done, .ctx = ctx};
+    queue_init(&r->waiting);
+    return r;
+}
+
+void network_release_close(struct network_release *r) {
+    r->closing = true;
+    queue_remove(&r->waiting);
+    for (struct slot *s = r->slots; s < r->slots + AT_ONCE; s++)
+        if (s->task && !uv_is_closing((uv_handle_t *)&s->process)) uv_close((uv_handle_t *)&s->process, NULL);
+}

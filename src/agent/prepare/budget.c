@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/prepare/budget.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "agent/crash_point.h"
+
+int budget_take(struct budget *b, uint64_t bytes, struct err *err) {
+    if (bytes > b->max - b->used)
+        return err_set(err, ERR_LIMIT, "the task's files take more than %" PRIu64 " MB; ask for more disk",
+                       b->max >> 20);
+    b->used += bytes;
+    return 0;
+}
+
+int budget_write(struct budget *b, int fd, const void *data, size_t len, struct err *err) {
+    int rc = budget_take(b, len, err);
+    for (size_t done = 0; rc == 0 && done < len;) {
+        ssize_t n = CRASH_POINT("fetched bytes", write(fd, (const char *)data + done, len - done));
+        if (n <= 0) return err_sys(err, errno, "writing it");
+        done += (size_t)n;
+    }
+    return rc;
+}
+
+int budget_copy(struct budget *b, int from, int to, struct err *err) {
+    char block[65536];
+    for (;;) {
+        ssize_t n = read(from, block, sizeof block);
+        if (n <= 0) return n < 0 ? err_sys(err, errno, "reading it") : 0;
+        int rc = budget_write(b, to, block, (size_t)n, err);
+        if (rc) return rc;
+    }
+}

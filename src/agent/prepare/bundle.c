@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/prepare/bundle.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/prepare/oci_process.h"
+#include "agent/prepare/paths.h"
+#include "agent/prepare/seccomp.h"
+#include "agent/preparer.h"
+
+#define SHM_BYTES (64u << 20)
+
+static json_t *words(const char *text) {
+    json_t *list = json_array();
+    for (char *rest = text_of("%s", text); rest;)
+        (void)json_array_append_new(list, json_string(strsep(&rest, " ")));
+    return list;
+}
+
+static void mount_add(json_t *list, const char *type, const char *source, const char *target, const char *options) {
+    (void)json_array_append_new(list, json_pack("{ss ss ss so}", "type", type, "source", source, "destination", target,
+                                                "options", words(options)));
+}
+
+static int directory_make(int dir_fd, const char *name, mode_t mode) {
+    return mkdirat(dir_fd, name, mode) == 0 ? path_open(dir_fd, name, O_PATH, 0) : -1;
+}
+
+/* Layers are named by descriptors, because paths may hold commas. With "volatile" the unmount syncs nothing. */
+static int root_mount(const struct job *job, const char *image, struct err *err) {
+    int layer = directory_make(AT_FDCWD, text_of("%s/../" TASK_LAYER, job->order->sandbox), 0700);
+    int upper = layer < 0 ? -1 : directory_make(layer, "upper", 0755);
+    int work = upper < 0 ? -1 : directory_make(layer, "work", 0700);
+    int lower = work < 0 ? -1 : path_open(AT_FDCWD, text_of("%s/rootfs", image), O_PATH, 0);
+    if (lower < 0 || mkdir("rootfs", 0755) != 0) return err_sys(err, errno, "making its writable layer");
+    const char *options = text_of(
+        "lowerdir=/proc/self/fd/%d,upperdir=/proc/self/fd/%d,workdir=/proc/self/fd/%d,volatile", lower, upper, work);
+    if (mount("overlay", "rootfs", "overlay", MS_NODEV, options) == 0) return 0;
+    return err_sys(err, errno, "the agent's --work-dir must be on a file system that overlayfs can use, such as ext4");
+}
+
+static json_t *system_mounts(const struct job *job) {
+    const struct container_request *r = &job->request;
+    json_t *list = json_array();
+    mount_add(list, "proc", "proc", "/proc", "nosuid noexec nodev");
+    mount_add(list, "sysfs", "sysfs", "/sys", r->privileged ? "nosuid noexec nodev" : "nosuid noexec nodev ro");
+    if (r->privileged) {
+        mount_add(list, "bind", "/dev", "/dev", "rbind nosuid");
+    } else {
+        mount_add(list, "tmpfs", "tmpfs", "/dev", "nosuid mode=755 size=1m");
+        mount_add(list, "devpts", "devpts", "/dev/pts", "nosuid noexec newinstance ptmxmode=0666 mode=0620 gid=5");
+        mount_add(list, "mqueue", "mqueue", "/dev/mqueue", "nosuid noexec nodev");
+    }
+    mount_add(list, "tmpfs", "shm", "/dev/shm",
+              text_of("nosuid noexec nodev mode=1777 size=%" PRIu64, r->shm_bytes ? r->shm_bytes : SHM_BYTES));
+    mount_add(list, "bind", job->order->sandbox, CONTAINER_SANDBOX, "bind nosuid nodev");
+    return list;
+}
+
+/* The task sees its own control groups, read-only. The JVM and others size themselves by these limits. */
+static void groups_add(const struct job *job, json_t *list) {
+    for (size_t i = 0; i < job->order->n_cgroups; i++) {
+        char *directory = text_of("%s", job->order->cgroups[i]);
+        const char *controller = strsep(&directory, ":");
+        if (i == 0 && *controller)
+            mount_add(list, "tmpfs", "tmpfs", "/sys/fs/cgroup", "nosuid noexec nodev mode=755 size=4k");
+        if (directory && access(directory, F_OK) == 0)
+            mount_add(list, "bind", directory, text_of("/sys/fs/cgroup/%s", controller), "bind nosuid noexec nodev ro");
+    }
+}
+
+/* A runtime may remount a volume with exactly the options that it is given, so they repeat the mount's flags. */
+static int volumes_add(const struct job *job, const struct mounts *mounts, json_t *list, struct err *err) {
+    for (size_t i = 0; i < mounts->n; i++) {
+        const struct mounted *m = &mounts->items[i];
+        const char *name = text_of("volume%zu", i);
+        int rc = mount_attach_below(job, m, AT_FDCWD, name, err);
+        if (rc) return rc;
+        const char *options = text_of("rbind%s%s%s", m->attributes & MOUNT_ATTR_RDONLY ? " ro" : "",
+                                      m->attributes & MOUNT_ATTR_NODEV ? " nodev nosuid" : "",
+                                      m->attributes & MOUNT_ATTR_NOEXEC ? " noexec" : "");
+        mount_add(list, "bind", path_of(m->fd),
+                  *m->target == '/' ? m->target : text_of(CONTAINER_SANDBOX "/%s", m->target), options);
+    }
+    return 0;
+}
+
+static json_t *linux_make(const struct container_request *r) {
+    json_t *object = json_pack("{s[{ss}]}", "namespaces", "type", "mount");
+    if (r->privileged) return object;
+    int rc = json_object_set_new(object, "maskedPaths",
+                                 words("/proc/acpi /proc/kcore /proc/keys /proc/latency_stats /proc/timer_list "
+                                       "/proc/scsi /sys/firmware /sys/devices/virtual/powercap"));
+    rc |= json_object_set_new(object, "readonlyPaths",
+                              words("/proc/asound /proc/bus /proc/fs /proc/irq /proc/sys /proc/sysrq-trigger"));
+    if (!r->unconfined) rc |= json_object_set_new(object, "seccomp", seccomp_profile(r->bounding));
+    return rc ? NULL : object;
+}
+
+static int json_save(const json_t *value, const char *name, struct err *err) {
+    return value && json_dump_file(value, name, JSON_COMPACT) == 0 ? 0 : err_sys(err, errno, "writing %s", name);
+}
+
+int bundle_make(const struct job *job, const char *image, json_t *process, const struct mounts *mounts,
+                struct err *err) {
+    const char *bundle = text_of("%s/" RUNTIME_BUNDLE, job->order->directory);
+    json_t *list = system_mounts(job);
+    if (mkdir(bundle, 0700) != 0 || mount("bundle", bundle, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0700,size=64m") != 0 ||
+        chdir(bundle) != 0)
+        return err_sys(err, errno, "making its bundle");
+    groups_add(job, list);
+    int rc = root_mount(job, image, err);
+    if (rc == 0) rc = volumes_add(job, mounts, list, err);
+    for (size_t i = 0; rc == 0 && i < job->order->n_checks; i++)
+        rc = json_save(oci_process_derive(process, job->order->checks[i]), job->order->checks[i]->file, err);
+    if (rc) return rc;
+    (void)umount2("/sys/fs/cgroup/unified", MNT_DETACH); /* crun refuses to run beside a hybrid hierarchy */
+    return json_save(json_pack("{ss so s{ss sb} so so}", "ociVersion", "1.0.2", "process", process, "root", "path",
+                               "rootfs", "readonly", job->request.read_only, "mounts", list, "linux",
+                               linux_make(&job->request)),
+                     "config.json", err);
+}

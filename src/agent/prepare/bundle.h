@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Makes the OCI bundle that crun or runc starts: an overlay on the image, the volumes, and config.json.
+ *
+ * All of it is mounted in the shim's namespace and ends with the shim. The runtime makes only a mount namespace. The
+ * other namespaces and the control groups are the shim's, as for a plain command. */
+#ifndef CONCLAVE_AGENT_PREPARE_BUNDLE_H
+#define CONCLAVE_AGENT_PREPARE_BUNDLE_H
+
+#include <jansson.h>
+
+#include "agent/prepare/volumes.h"
+
+/* `image` is the path of an entry of the image store. */
+int bundle_make(const struct job *job, const char *image, json_t *process, const struct mounts *mounts,
+                struct err *err);
+
+#endif

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/prepare/cache.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sha2.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/crash_point.h"
+#include "agent/disk_usage.h"
+#include "agent/prepare/job.h"
+#include "agent/preparer.h"
+#include "agent/sealed.h"
+#include "agent/tree.h"
+#include "base/hash.h"
+#include "base/text_file.h"
+
+struct entry {
+    char *key;
+    uint64_t bytes, used_ns;
+};
+
+static bool lock(int fd, const char *name, short type, int command) {
+    struct flock range = {
+        .l_type = type, .l_whence = SEEK_SET, .l_start = (off_t)(hash64_of(name, strlen(name)) >> 2), .l_len = 1};
+    return fcntl(fd, command, &range) == 0;
+}
+
+static void unlock(int fd, const char *name) {
+    (void)lock(fd, name, F_UNLCK, F_OFD_SETLK);
+}
+
+int cache_open(const char *name, int locks_fd, uint64_t bytes_max, struct cache *ret, struct err *err) {
+    if (mkdirat(PREPARER_FD_CACHE, name, 0700) != 0 && errno != EEXIST)
+        return err_sys(err, errno, "making cache/%s", name);
+    *ret = (struct cache){openat(PREPARER_FD_CACHE, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC), locks_fd, bytes_max};
+    return ret->dir_fd < 0 ? err_sys(err, errno, "opening cache/%s", name) : 0;
+}
+
+const char *cache_key(const char *text) {
+    char hex[SHA256_DIGEST_STRING_LENGTH];
+    return text_of("n%.48s", SHA256Data((const uint8_t *)text, strlen(text), hex));
+}
+
+bool cache_use(const struct cache *c, const char *key) {
+    if (lock(c->locks_fd, key, F_RDLCK, F_OFD_SETLKW) && utimensat(c->dir_fd, key, NULL, 0) == 0) return true;
+    unlock(c->locks_fd, key);
+    return false;
+}
+
+int cache_begin(const struct cache *c, const char *key, struct err *err) {
+    const char *tmp = text_of("%s.tmp", key);
+    if (!lock(c->locks_fd, tmp, F_WRLCK, F_OFD_SETLKW)) return err_sys(err, errno, "locking the cache");
+    int rc = tree_remove(c->dir_fd, tmp, err);
+    return rc || mkdirat(c->dir_fd, tmp, 0700) == 0 ? rc : err_sys(err, errno, "making an entry of the cache");
+}
+
+static bool always(void *ctx) {
+    (void)ctx;
+    return true;
+}
+
+uint64_t cache_measure(const struct cache *c, const char *path) {
+    struct disk_walk *walk = disk_walk_new(c->dir_fd, path, UINT64_MAX);
+    uint64_t bytes = walk && disk_walk_run(walk, always, NULL) ? disk_walk_bytes(walk) : 0;
+    disk_walk_free(walk);
+    return bytes;
+}
+
+int cache_commit(const struct cache *c, const char *path, const char *key, struct err *err) {
+    const char *size = text_of("%" PRIu64 "\n", cache_measure(c, path));
+    int fd = openat(c->dir_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return err_sys(err, errno, "opening the new entry of the cache");
+    int rc = file_replace(fd, "size", size, strlen(size), true, err);
+    (void)close(fd);
+    if (rc) return rc;
+    if (!lock(c->locks_fd, key, F_RDLCK, F_OFD_SETLKW)) return err_sys(err, errno, "locking the cache");
+    if (CRASH_POINT("cache entry", renameat(c->dir_fd, path, c->dir_fd, key)) == 0 || errno == ENOTEMPTY ||
+        errno == EEXIST)
+        return 0;
+    return err_sys(err, errno, "adding an entry to the cache");
+}
+
+void cache_end(const struct cache *c, const char *key) {
+    const char *tmp = text_of("%s.tmp", key);
+    (void)tree_remove(c->dir_fd, tmp, NULL);
+    unlock(c->locks_fd, tmp);
+}
+
+/* The entry is renamed first, so that a half-removed one is never used. */
+static bool evict(const struct cache *c, const char *key) {
+    const char *tmp = text_of("%s.tmp", key);
+    if (!lock(c->locks_fd, tmp, F_WRLCK, F_OFD_SETLK)) return false;
+    bool gone = lock(c->locks_fd, key, F_WRLCK, F_OFD_SETLK) &&
+                CRASH_POINT("eviction", renameat(c->dir_fd, key, c->dir_fd, tmp)) == 0;
+    unlock(c->locks_fd, key);
+    cache_end(c, key);
+    return gone;
+}
+
+/* Returns true for a complete entry. It removes abandoned entries and names that lead nowhere. */
+static bool entry_look(const struct cache *c, char *name, struct entry *ret) {
+    struct stat st;
+    char size[24];
+    if (*name == '.' || fstatat(c->dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) != 0) return false;
+    if (S_ISLNK(st.st_mode)) {
+        if (faccessat(c->dir_fd, name, F_OK, 0) != 0) (void)unlinkat(c->dir_fd, name, 0);
+        return false;
+    }
+    if (strchr(name, '.')) {
+        if (lock(c->locks_fd, name, F_WRLCK, F_OFD_SETLK)) cache_end(c, strsep(&name, "."));
+        return false;
+    }
+    (void)text_file_read(c->dir_fd, text_of("%s/size", name), size, sizeof size);
+    *ret = (struct entry){name, strtoull(size, NULL, 10),
+                          (uint64_t)st.st_mtim.tv_sec * 1000000000 + (uint64_t)st.st_mtim.tv_nsec};
+    return true;
+}
+
+static int by_use(const void *a, const void *b) {
+    const struct entry *x = a, *y = b;
+    return x->used_ns < y->used_ns ? -1 : x->used_ns > y->used_ns;
+}
+
+static void entries_trim(const struct cache *c) {
+    struct dirent **names;
+    int count = scandirat(c->dir_fd, ".", &names, NULL, NULL);
+    struct entry *entries = count > 0 ? calloc((size_t)count, sizeof *entries) : NULL;
+    uint64_t total = 0;
+    size_t n = 0;
+    if (!entries) return;
+    for (int i = 0; i < count; i++)
+        if (entry_look(c, names[i]->d_name, &entries[n])) total += entries[n++].bytes;
+    qsort(entries, n, sizeof *entries, by_use);
+    for (size_t i = 0; i < n && total > c->bytes_max; i++)
+        if (evict(c, entries[i].key)) total -= entries[i].bytes;
+    free(entries);
+}
+
+void cache_trim(const struct cache *c) {
+    struct cache other = *c; /* A second open file conflicts with the caller's own locks, as it must. */
+    other.locks_fd = openat(PREPARER_FD_CACHE, CACHE_LOCKS, O_RDWR | O_CLOEXEC);
+    if (other.locks_fd < 0) return;
+    entries_trim(&other);
+    (void)close(other.locks_fd);
+}

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * A bounded directory of entries that many preparers share. It holds images, and another one holds fetched files.
+ *
+ *   KEY/       a complete entry, with its size in the file `size`; its time of change is that of its last use
+ *   KEY.tmp/   an entry that is being made or removed
+ *   KEY        or a symbolic link: another name of an entry
+ *
+ * Each name has a byte in one lock file. Users hold a read lock, makers and removers a write lock. The locks belong to
+ * the open file, so the kernel releases them when its last holder dies, and nothing needs recovery. */
+#ifndef CONCLAVE_AGENT_PREPARE_CACHE_H
+#define CONCLAVE_AGENT_PREPARE_CACHE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/err.h"
+
+struct cache {
+    int dir_fd, locks_fd;
+    uint64_t bytes_max;
+};
+
+int cache_open(const char *name, int locks_fd, uint64_t bytes_max, struct cache *ret, struct err *err);
+/* Returns a key for any text: its SHA-256, because tasks of different owners choose the texts. */
+const char *cache_key(const char *text);
+/* Tells whether the entry exists. If so, it stays until `locks_fd` is closed. */
+bool cache_use(const struct cache *c, const char *key);
+
+/* Waits until nobody else makes this key, and creates the empty directory KEY.tmp. */
+int cache_begin(const struct cache *c, const char *key, struct err *err);
+/* Renames the directory `path`, whose content is on disk, to the entry `key`, and uses it. An existing entry wins. */
+int cache_commit(const struct cache *c, const char *path, const char *key, struct err *err);
+/* Removes what is left of KEY.tmp, and lets the next maker in. */
+void cache_end(const struct cache *c, const char *key);
+
+uint64_t cache_measure(const struct cache *c, const char *path);
+/* Removes what dead makers have left, and the least recently used entries above the bound that nobody uses. */
+void cache_trim(const struct cache *c);
+
+#endif

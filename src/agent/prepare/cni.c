@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/prepare/cni.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <jansson.h>
+#include <linux/sockios.h>
+#include <net/if.h>
+#include <sched.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/crash_point.h"
+#include "agent/embedded.h"
+#include "agent/prepare/tool.h"
+#include "agent/preparer.h"
+#include "agent/sealed.h"
+
+#define INTERFACE "eth0"
+#define BRIDGE    "conclave0"
+#define LEASES    "/run/conclave-bridge" /* All agents of a host share the bridge, and so its addresses. */
+
+static const char *text_at(const json_t *object, const char *key) {
+    const char *text = json_string_value(json_object_get(object, key));
+    return text ? text : "";
+}
+
+/* ---- networks ---- */
+
+/* Returns the configuration list with this name, or NULL. */
+static json_t *network_load(const char *directory, const char *name) {
+    glob_t files;
+    if (glob(text_of("%s/*.{conflist,conf,json}", directory), GLOB_BRACE, NULL, &files) != 0) return NULL;
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        json_t *config = json_load_file(files.gl_pathv[i], 0, NULL);
+        if (strcmp(text_at(config, "name"), name) != 0) continue;
+        if (json_object_get(config, "plugins")) return config;
+        return json_pack("{ss ss s[o]}", "name", name, "cniVersion", text_at(config, "cniVersion"), "plugins", config);
+    }
+    return NULL;
+}
+
+static int masquerade_rule(const char *verb, const char *subnet, struct err *err) {
+    return tool_run(&(struct tool){.argv = ARGV("iptables", "-w", "-t", "nat", verb, "POSTROUTING", "-s", subnet, "!",
+                                                "-o", BRIDGE, "-j", "MASQUERADE")},
+                    err);
+}
+
+/* One rule serves the whole bridge. The plugin's own rules per container are slower, and a crash can leak them. */
+static int bridge_open(const char *subnet, json_t **ret, struct err *err) {
+    (void)mkdir(LEASES, 0700);
+    int lock = open(LEASES, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (lock < 0 || flock(lock, LOCK_EX) != 0) return err_sys(err, errno, "locking " LEASES);
+    int rc = masquerade_rule("-C", subnet, err);
+    if (rc == ERR_IO) rc = masquerade_rule("-A", subnet, err);
+    (void)close(lock);
+    json_t *ipam = json_pack("{ss ss ss}", "type", "host-local", "subnet", subnet, "dataDir", LEASES);
+    json_t *plugin = json_pack("{ss ss sb sb so}", "type", "bridge", "bridge", BRIDGE, "isDefaultGateway", 1,
+                               "hairpinMode", 1, "ipam", ipam);
+    *ret = json_pack("{ss ss s[o]}", "name", "conclave", "cniVersion", "0.4.0", "plugins", plugin);
+    return rc;
+}
+
+/* Gives the ports to the plugins that map ports. A network without one gets portmap. */
+static void ports_add(const struct container_request *r, json_t *plugins) {
+    json_t *ports = json_array(), *config = json_pack("{so}", "portMappings", ports);
+    bool taken = false;
+    for (size_t i = 0; i < r->port_n; i++)
+        (void)json_array_append_new(ports,
+                                    json_pack("{si si ss}", "hostPort", r->mappings[i].host, "containerPort",
+                                              r->mappings[i].inside, "protocol", r->mappings[i].udp ? "udp" : "tcp"));
+    for (size_t i = 0; i < json_array_size(plugins); i++) {
+        json_t *plugin = json_array_get(plugins, i);
+        const json_t *able = json_object_get(json_object_get(plugin, "capabilities"), "portMappings");
+        if (json_is_true(able)) taken = json_object_set(plugin, "runtimeConfig", config) == 0;
+    }
+    if (!taken) (void)json_array_append_new(plugins, json_pack("{ss so}", "type", "portmap", "runtimeConfig", config));
+}
+
+/* ---- plugins ---- */
+
+static const char *plugin_find(const char *directories, const char *type) {
+    char *rest = text_of("%s", directories);
+    for (const char *directory; *type && (directory = strsep(&rest, ":")) != NULL;) {
+        const char *path = text_of("%s/%s", directory, type);
+        if (access(path, X_OK) == 0) return path;
+    }
+    return NULL;
+}
+
+/* `network` is a configuration list with our keys "container", "path" and "result". ADD replaces the result. */
+static int plugin_run(json_t *network, size_t index, const char *verb, const char *namespace, struct err *err) {
+    json_t *config = json_copy(json_array_get(json_object_get(network, "plugins"), index));
+    const char *type = text_at(config, "type"), *program = plugin_find(text_at(network, "path"), type);
+    if (!program)
+        return err_set(err, ERR_NOT_FOUND,
+                       "this agent lacks the CNI plugin '%.60s': apt install containernetworking-plugins", type);
+    (void)json_object_update_new(config, json_pack("{ss ss sO*}", "name", text_at(network, "name"), "cniVersion",
+                                                   text_at(network, "cniVersion"), "prevResult",
+                                                   json_object_get(network, "result")));
+    (void)setenv("CNI_COMMAND", verb, 1);
+    (void)setenv("CNI_CONTAINERID", text_at(network, "container"), 1);
+    (void)setenv("CNI_PATH", text_at(network, "path"), 1);
+    (void)setenv("CNI_NETNS", namespace, 1);
+    (void)setenv("CNI_IFNAME", INTERFACE, 1);
+    const char *text = json_dumps(config, JSON_COMPACT);
+    int input = text ? embedded_open("config", text, text + strlen(text)) : -1,
+        output = memfd_create("result", MFD_CLOEXEC);
+    if (input < 0 || output < 0 || lseek(input, 0, SEEK_SET) != 0) return err_sys(err, errno, "starting %.60s", type);
+    int rc = tool_run(&(struct tool){.argv = ARGV(program), .input = input, .output = output}, err);
+    json_t *answer = json_load_file(text_of("/proc/self/fd/%d", output), 0, NULL);
+    if (rc && *text_at(answer, "msg")) return err_set(err, rc, "%.60s: %s", type, text_at(answer, "msg"));
+    if (rc == 0 && answer && !strcmp(verb, "ADD")) (void)json_object_set_new(network, "result", answer);
+    return rc;
+}
+
+static int network_save(const struct job *job, const json_t *network, struct err *err) {
+    const char *text = json_dumps(network, JSON_COMPACT);
+    return text ? file_replace(job->dir_fd, PREPARER_NETWORK, text, strlen(text), true, err)
+                : err_set(err, ERR_NOMEM, "no memory");
+}
+
+static const char *address_of(const json_t *network) {
+    const json_t *result = json_object_get(network, "result");
+    const char *cidr = text_at(json_array_get(json_object_get(result, "ips"), 0), "address");
+    if (!*cidr) cidr = text_at(json_object_get(result, "ip4"), "ip"); /* before CNI 0.3 */
+    return text_of("%.*s", (int)strcspn(cidr, "/"), cidr);
+}
+
+int cni_add(const struct job *job, const char **ret_address, struct err *err) {
+    const Conclave__Prepare__Order *o = job->order;
+    json_t *network = network_load(o->cni_config, job->request.network);
+    int rc =
+        !network && !strcmp(job->request.network, NETWORK_BRIDGE) ? bridge_open(o->bridge_subnet, &network, err) : 0;
+    if (rc) return rc;
+    json_t *plugins = json_object_get(network, "plugins");
+    if (!json_array_size(plugins))
+        return err_set(err, ERR_NOT_FOUND, "no valid CNI configuration in %.150s on this agent has that name",
+                       o->cni_config);
+    if (job->request.port_n) ports_add(&job->request, plugins);
+    (void)json_object_update_new(network, json_pack("{ss ss}", "container", o->container_id, "path", o->cni_plugins));
+    rc = network_save(job, network, err);
+    for (size_t i = 0; rc == 0 && i < json_array_size(plugins); i++) {
+        rc = plugin_run(network, i, "ADD", "/proc/1/ns/net", err);
+        if (rc == 0) rc = network_save(job, network, err);
+    }
+    *ret_address = address_of(network);
+    return rc ? rc : file_replace(job->dir_fd, PREPARER_ADDRESS, *ret_address, strlen(*ret_address), false, err);
+}
+
+/* ---- release ---- */
+
+static void interface_make(const char *address) {
+    struct ifreq request = {.ifr_name = INTERFACE};
+    struct sockaddr_in in = {.sin_family = AF_INET};
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) return;
+    if (inet_pton(AF_INET, address, &in.sin_addr) == 1 && ioctl(fd, SIOCBRADDBR, INTERFACE) == 0) {
+        memcpy(&request.ifr_addr, &in, sizeof in);
+        (void)ioctl(fd, SIOCSIFADDR, &request);
+    }
+    (void)close(fd);
+}
+
+/* With "ipMasq" a plugin removes its NAT rules only for addresses that it finds in the container's namespace. That has
+ * ended with the shim, so the plugin gets a new namespace with the same address. */
+static int stand_in_make(const json_t *network, const char **ret_path, struct err *err) {
+    const json_t *masquerade = json_object_get(json_array_get(json_object_get(network, "plugins"), 0), "ipMasq");
+    if (!json_is_true(masquerade)) return 0;
+    int host = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
+    if (host < 0 || unshare(CLONE_NEWNET) != 0) return err_sys(err, errno, "making a network namespace");
+    interface_make(address_of(network));
+    *ret_path = text_of("/proc/%d/fd/%d", (int)getpid(), open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC));
+    return setns(host, CLONE_NEWNET) == 0 ? 0 : err_sys(err, errno, "returning to the host's network");
+}
+
+int cni_release(struct err *err) {
+    const char *namespace = "";
+    int fd = open(PREPARER_NETWORK, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return errno == ENOENT ? 0 : err_sys(err, errno, "opening its record");
+    (void)flock(fd, LOCK_EX); /* An earlier agent's release may still run. */
+    json_t *network = json_loadfd(fd, 0, NULL);
+    int rc = network ? stand_in_make(network, &namespace, err) : err_set(err, ERR_CORRUPT, "its record is damaged");
+    if (rc) return rc;
+    for (size_t i = json_array_size(json_object_get(network, "plugins")); i-- > 0;) {
+        int one = plugin_run(network, i, "DEL", namespace, err);
+        if (one && one != ERR_NOT_FOUND) rc = one; /* A missing plugin has added nothing. */
+    }
+    if (rc == 0) (void)CRASH_POINT("network released", unlink(PREPARER_NETWORK));
+    return rc;
+}

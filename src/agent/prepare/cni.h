@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Connects a container to a network by CNI plugins, and disconnects it.
+ *
+ * The file PREPARER_NETWORK is on disk before the first plugin runs. It holds all that DEL needs, so the agent can
+ * release address and ports after any crash, and after the network's configuration has changed. */
+#ifndef CONCLAVE_AGENT_PREPARE_CNI_H
+#define CONCLAVE_AGENT_PREPARE_CNI_H
+
+#include "agent/prepare/job.h"
+
+/* Connects the shim's network namespace. *ret_address is the container's IP address, or "". */
+int cni_add(const struct job *job, const char **ret_address, struct err *err);
+/* Undoes cni_add for the container in the working directory, whose shim is gone. It may be repeated. */
+int cni_release(struct err *err);
+
+#endif

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/prepare/download.h"
+
+#include <curl/curl.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/prepare/paths.h"
+#include "agent/prepare/tool.h"
+#include "agent/shim.h"
+
+#define STALL_SECONDS 60L
+#define REDIRECTS_MAX 10L
+
+struct transfer {
+    int to, rc;
+    struct budget *budget;
+    struct err *err;
+};
+
+/* A URI names a file of the host, also where the task has a /tmp of its own. */
+static int source_open(const char *path) {
+    bool tmp = path_within(path, "/tmp");
+    int host = tmp ? SHIM_FD_TMP : path_within(path, "/var/tmp") ? SHIM_FD_VAR_TMP : -1;
+    int flags = host < 0 ? -1 : fcntl(host, F_GETFL);
+    if (flags >= 0 && (flags & O_PATH)) path = text_of(".%s", path + strlen(tmp ? "/tmp" : "/var/tmp"));
+    return path_open(*path == '/' ? AT_FDCWD : host, path, O_RDONLY | O_NONBLOCK | O_NOCTTY, 0);
+}
+
+static int file_get(const char *path, const struct transfer *t) {
+    struct stat st;
+    int from = source_open(path);
+    if (from < 0 || fstat(from, &st) != 0) return err_sys(t->err, errno, "opening it on the agent");
+    return S_ISREG(st.st_mode) ? budget_copy(t->budget, from, t->to, t->err)
+                               : err_set(t->err, ERR_INVALID, "it is not a regular file");
+}
+
+static size_t on_data(char *data, size_t size, size_t n, void *ctx) {
+    struct transfer *t = ctx;
+    t->rc = budget_write(t->budget, t->to, data, size * n, t->err);
+    return t->rc ? 0 : size * n;
+}
+
+static int network_get(const char *url, struct transfer *t) {
+    char why[CURL_ERROR_SIZE] = "";
+    const char *authorities = getenv("SSL_CERT_FILE");
+    CURL *curl = curl_easy_init();
+    if (!curl) return err_set(t->err, ERR_NOMEM, "no memory");
+    (void)curl_easy_setopt(curl, CURLOPT_URL, url);
+    (void)curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https,ftp,ftps");
+    (void)curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, 1L);
+    (void)curl_easy_setopt(curl, CURLOPT_MAXREDIRS, REDIRECTS_MAX);
+    (void)curl_easy_setopt(curl, CURLOPT_FAILONERROR, 1L);
+    (void)curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, STALL_SECONDS);
+    (void)curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 100L);
+    (void)curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, STALL_SECONDS);
+    (void)curl_easy_setopt(curl, CURLOPT_USERAGENT, "conclave/" CONCLAVE_VERSION);
+    (void)curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, why);
+    (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
+    (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, t);
+    if (authorities) (void)curl_easy_setopt(curl, CURLOPT_CAINFO, authorities);
+    CURLcode code = curl_easy_perform(curl);
+    curl_easy_cleanup(curl);
+    return t->rc || code == CURLE_OK ? t->rc : err_set(t->err, ERR_IO, "%s", *why ? why : curl_easy_strerror(code));
+}
+
+/* The client writes the file itself, so the kernel enforces the budget. */
+static int hadoop_get(const char *url, const struct transfer *t) {
+    const char *home = getenv("HADOOP_HOME"), *client = home ? text_of("%s/bin/hadoop", home) : "hadoop";
+    rlim_t room = t->budget->max - t->budget->used + 1;
+    (void)setrlimit(RLIMIT_FSIZE, &(struct rlimit){room, room});
+    int rc = tool_run(
+        &(struct tool){.argv = ARGV(client, "fs", "-cat", url), .output = t->to, .seconds = TOOL_SECONDS_LONG}, t->err);
+    int over = budget_take(t->budget, (uint64_t)lseek(t->to, 0, SEEK_END), t->err);
+    return over ? over : rc;
+}
+
+int download(const struct uri *uri, int to, struct budget *budget, struct err *err) {
+    struct transfer t = {.to = to, .budget = budget, .err = err};
+    if (uri->source == URI_FILE) return file_get(uri->from, &t);
+    return uri->source == URI_NETWORK ? network_get(uri->from, &t) : hadoop_get(uri->from, &t);
+}

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Reads one URI into a file: from this host, by libcurl, or by the hadoop client. It runs as the task's user. */
+#ifndef CONCLAVE_AGENT_PREPARE_DOWNLOAD_H
+#define CONCLAVE_AGENT_PREPARE_DOWNLOAD_H
+
+#include "agent/prepare/budget.h"
+#include "wire/uri.h"
+
+int download(const struct uri *uri, int to, struct budget *budget, struct err *err);
+
+#endif

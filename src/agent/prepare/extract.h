@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Unpacks an archive into the working directory with libarchive. It refuses entries that lead out of the directory,
+ * directly or through a link, and devices. Files belong to the caller and lose their set-id bits. */
+#ifndef CONCLAVE_AGENT_PREPARE_EXTRACT_H
+#define CONCLAVE_AGENT_PREPARE_EXTRACT_H
+
+#include "agent/prepare/budget.h"
+
+/* `single` is NULL for tar and zip. Otherwise `fd` is one compressed file, which gets this name. */
+int extract(int fd, const char *single, struct budget *budget, struct err *err);
+
+#endif

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Finds a user in an image's own /etc/passwd and /etc/group. */
+#ifndef CONCLAVE_AGENT_PREPARE_IMAGE_USER_H
+#define CONCLAVE_AGENT_PREPARE_IMAGE_USER_H
+
+#include "agent/prepare/job.h"
+
+/* `text` is USER[:GROUP], by names or numbers. Links in the image cannot lead out of `root_fd`. */
+int image_user_find(int root_fd, const char *text, struct job_user *ret, struct err *err);
+/* Returns the user's home directory, or "/". */
+const char *image_user_home(int root_fd, uid_t uid);
+
+#endif

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/prepare/job.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/preparer.h"
+#include "agent/sealed.h"
+#include "base/check.h"
+
+char *text_of(const char *fmt, ...) {
+    va_list ap;
+    char *text;
+    va_start(ap, fmt);
+    int n = vasprintf(&text, fmt, ap);
+    va_end(ap);
+    CHECK(n >= 0);
+    return text;
+}
+
+static void user_take(const Conclave__Prepare__User *from, struct job_user *ret) {
+    *ret = (struct job_user){.uid = from ? from->uid : geteuid(), .gid = from ? from->gid : getegid()};
+    for (size_t i = 0; from && i < from->n_groups && i < JOB_GROUPS_MAX; i++)
+        ret->groups[ret->group_n++] = from->groups[i];
+}
+
+int job_open(struct job *ret, struct err *err) {
+    struct buf file;
+    (void)close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
+    ret->step = "read the container's order";
+    ret->dir_fd = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (ret->dir_fd < 0) return err_sys(err, errno, "opening its directory");
+    buf_init(&file, ORDER_BYTES_MAX);
+    int rc = file_load(ret->dir_fd, PREPARER_ORDER, &file, err);
+    if (rc == 0) rc = sealed_check(file.data, file.len, ORDER_MAGIC, err);
+    if (rc) return rc;
+    ret->order = conclave__prepare__order__unpack(NULL, file.len - SEALED_HEAD, file.data + SEALED_HEAD);
+    if (!ret->order) return err_set(err, ERR_CORRUPT, "it is of another version");
+    for (size_t i = 0; i < ret->order->n_tool_env; i++)
+        (void)putenv(ret->order->tool_env[i]);
+    user_take(ret->order->user, &ret->user);
+    return container_request_read(ret->order->container, &ret->request, err);
+}
+
+_Noreturn void job_exit(const struct job *job, int rc, const struct err *err) {
+    char *line = rc ? text_of("Cannot %s: %s", job->step, err->text) : NULL;
+    for (char *at = line; at && (at = strchr(at, '\n')) != NULL;)
+        *at = ' ';
+    if (line) (void)dprintf(STDERR_FILENO, "%s\n", line);
+    _exit(rc ? 1 : 0);
+}
+
+void job_progress(const struct job *job, const char *text) {
+    int progress = openat(job->dir_fd, PREPARER_PROGRESS, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (progress < 0) return;
+    (void)dprintf(progress, "%-255.255s\n", text); /* The fixed width covers the previous line. */
+    (void)close(progress);
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the preparer and the fetcher know of their container. Both are short-lived and leave memory to their exit. */
+#ifndef CONCLAVE_AGENT_PREPARE_JOB_H
+#define CONCLAVE_AGENT_PREPARE_JOB_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "base/err.h"
+#include "conclave/prepare.pb-c.h"
+#include "wire/container_request.h"
+
+#define JOB_GROUPS_MAX 64
+#define MEGABYTE       1048576.0
+
+struct job_user {
+    uid_t uid;
+    gid_t gid;
+    size_t group_n;
+    gid_t groups[JOB_GROUPS_MAX];
+};
+
+struct job {
+    const Conclave__Prepare__Order *order;
+    struct container_request request;
+    struct job_user user; /* who runs the task */
+    int dir_fd;           /* the container's directory */
+    const char *step;     /* what is being done, as in "pull the image X"; a failure is told with it */
+};
+
+/* Reads the order in the working directory, and takes the tools' environment from it. */
+int job_open(struct job *ret, struct err *err);
+/* Prints the reason of a failure for the parent, and exits. */
+_Noreturn void job_exit(const struct job *job, int rc, const struct err *err);
+/* Says what takes time now. The agent passes it on as TASK_STARTING. */
+void job_progress(const struct job *job, const char *text);
+
+/* Returns the formatted text in new memory. It ends the process if there is none. */
+char *text_of(const char *fmt, ...) __attribute__((format(printf, 1, 2), returns_nonnull));
+
+#endif

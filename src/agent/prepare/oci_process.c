@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/prepare/oci_process.h"
+
+#include <string.h>
+#include <sys/prctl.h>
+
+#include "wire/container_values.h"
+
+static void texts_append(json_t *list, char *const *texts, size_t n) {
+    for (size_t i = 0; i < n; i++)
+        (void)json_array_append_new(list, json_string(texts[i]));
+}
+
+/* docs/CONTAINERS.md has these rules as a table. */
+static json_t *args_make(const struct job *job, const json_t *image) {
+    const Mesos__V1__CommandInfo *c = job->order->command;
+    const char *entrypoint = job->request.entrypoint;
+    bool value = c->value && *c->value;
+    if (value && c->shell) return json_pack("[sss]", "/bin/sh", "-c", c->value);
+    json_t *args = json_array();
+    if (value && !job->request.docker) {
+        texts_append(args, &c->value, 1);
+        if (c->n_arguments) texts_append(args, c->arguments + 1, c->n_arguments - 1);
+        return args;
+    }
+    if (!entrypoint) (void)json_array_extend(args, json_object_get(image, "Entrypoint"));
+    if (entrypoint && *entrypoint) (void)json_array_append_new(args, json_string(entrypoint));
+    texts_append(args, &c->value, value);
+    texts_append(args, c->arguments, c->n_arguments);
+    if (!value && !c->n_arguments && !entrypoint) (void)json_array_extend(args, json_object_get(image, "Cmd"));
+    return args;
+}
+
+/* A later variable replaces an earlier one of the same name. */
+static void env_set(json_t *env, const char *variable) {
+    const char *equals = variable ? strchr(variable, '=') : NULL;
+    if (!equals) return;
+    for (size_t i = json_array_size(env); i-- > 0;)
+        if (!strncmp(json_string_value(json_array_get(env, i)), variable, (size_t)(equals - variable) + 1))
+            (void)json_array_remove(env, i);
+    (void)json_array_append_new(env, json_string(variable));
+}
+
+static json_t *env_make(const struct job *job, const json_t *image, const char *home) {
+    json_t *env = json_pack("[s]", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
+    const json_t *own = json_object_get(image, "Env");
+    env_set(env, text_of("HOME=%s", home));
+    for (size_t i = 0; i < json_array_size(own); i++)
+        env_set(env, json_string_value(json_array_get(own, i)));
+    for (size_t i = 0; i < job->order->n_env; i++)
+        env_set(env, job->order->env[i]);
+    for (size_t i = 0; i < job->request.env.n; i++)
+        env_set(env, job->request.env.items[i]);
+    return env;
+}
+
+static const char *directory_of(const struct job *job, const json_t *image) {
+    const char *own = json_string_value(json_object_get(image, "WorkingDir"));
+    if (job->request.working_dir) return job->request.working_dir;
+    if (job->order->working_dir) return job->order->working_dir;
+    if (own && *own) return *own == '/' ? own : text_of("/%s", own);
+    return job->request.docker ? "/" : CONTAINER_SANDBOX;
+}
+
+/* "All" means all that the agent has. */
+static json_t *capability_list(uint64_t set) {
+    json_t *list = json_array();
+    for (unsigned i = 0; i < CAPABILITY_COUNT; i++)
+        if (set >> i & 1 && prctl(PR_CAPBSET_READ, i) == 1)
+            (void)json_array_append_new(list, json_sprintf("CAP_%s", capability_name(i)));
+    return list;
+}
+
+static json_t *capabilities_make(const struct job *job) {
+    json_t *bounding = capability_list(job->request.bounding), *granted = capability_list(job->request.granted);
+    json_t *held = job->user.uid == 0 ? bounding : granted;
+    return json_pack("{sO sO sO sO sO}", "bounding", bounding, "permitted", held, "effective", held, "inheritable",
+                     granted, "ambient", granted);
+}
+
+static json_t *user_make(const struct job_user *user) {
+    json_t *groups = json_array();
+    for (size_t i = 0; i < user->group_n; i++)
+        (void)json_array_append_new(groups, json_integer(user->groups[i]));
+    return json_pack("{sI sI so}", "uid", (json_int_t)user->uid, "gid", (json_int_t)user->gid, "additionalGids",
+                     groups);
+}
+
+/* Jansson has no unsigned numbers, so the largest signed one stands for "unlimited". */
+static json_int_t limit_of(uint64_t value) {
+    return value > INT64_MAX ? INT64_MAX : (json_int_t)value;
+}
+
+static json_t *rlimits_make(const struct container_request *r) {
+    json_t *list = json_array();
+    for (const struct container_rlimit *l = r->rlimits; l < r->rlimits + CONTAINER_RLIMITS; l++)
+        if (l->name && l->soft != UINT64_MAX) /* The runtime inherits an unlimited one from the shim's child. */
+            (void)json_array_append_new(list, json_pack("{ss+ sI sI}", "type", "RLIMIT_", l->name, "soft",
+                                                        limit_of(l->soft), "hard", limit_of(l->hard)));
+    return list;
+}
+
+int oci_process_make(const struct job *job, const json_t *image, const char *home, json_t **ret, struct err *err) {
+    json_t *args = args_make(job, image);
+    if (json_array_size(args) == 0)
+        return err_set(err, ERR_INVALID, "the image has no default command, so the task must give one");
+    *ret = json_pack("{so so ss so so so sb}", "args", args, "env", env_make(job, image, home), "cwd",
+                     directory_of(job, image), "user", user_make(&job->user), "capabilities", capabilities_make(job),
+                     "rlimits", rlimits_make(&job->request), "noNewPrivileges", !job->request.privileged);
+    return *ret ? 0 : err_set(err, ERR_NOMEM, "no memory");
+}
+
+json_t *oci_process_derive(const json_t *process, const Conclave__Prepare__Process *other) {
+    json_t *copy = json_deep_copy(process), *args = json_object_get(copy, "args");
+    (void)json_array_clear(args);
+    texts_append(args, &other->program, 1);
+    if (other->n_args) texts_append(args, other->args + 1, other->n_args - 1);
+    for (size_t i = 0; i < other->n_env; i++)
+        env_set(json_object_get(copy, "env"), other->env[i]);
+    return copy;
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Merges a task's command with its image's configuration into the "process" object of the OCI runtime specification. */
+#ifndef CONCLAVE_AGENT_PREPARE_OCI_PROCESS_H
+#define CONCLAVE_AGENT_PREPARE_OCI_PROCESS_H
+
+#include <jansson.h>
+
+#include "agent/prepare/job.h"
+
+/* `image` is the "config" object of the image, or NULL. */
+int oci_process_make(const struct job *job, const json_t *image, const char *home, json_t **ret, struct err *err);
+/* Returns a copy of the task's process with another command and further variables. */
+json_t *oci_process_derive(const json_t *process, const Conclave__Prepare__Process *other);
+
+#endif

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/prepare/paths.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/openat2.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+int path_open(int dir_fd, const char *path, int flags, uint64_t resolve) {
+    const struct open_how how = {.flags = (uint64_t)(flags | O_CLOEXEC),
+                                 .mode = flags & O_CREAT ? 0644 : 0,
+                                 .resolve = resolve | RESOLVE_NO_MAGICLINKS};
+    return (int)syscall(SYS_openat2, dir_fd, path, &how, sizeof how);
+}
+
+static int part_make(int dir_fd, const char *name, bool file, const struct job_user *owner) {
+    bool made = (file ? mknodat(dir_fd, name, S_IFREG | 0644, 0) : mkdirat(dir_fd, name, 0755)) == 0;
+    if (made ? fchownat(dir_fd, name, owner->uid, owner->gid, AT_SYMLINK_NOFOLLOW) != 0 : errno != EEXIST) return -1;
+    return path_open(dir_fd, name, O_PATH, RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS);
+}
+
+int path_make(int dir_fd, const char *path, bool file, const struct job_user *owner) {
+    char *rest = text_of("%s", path);
+    int fd = path_open(dir_fd, ".", O_PATH, 0);
+    for (const char *name; fd >= 0 && (name = strsep(&rest, "/")) != NULL;) {
+        if (!*name) continue;
+        int next = part_make(fd, name, file && !rest, owner);
+        (void)close(fd);
+        fd = next;
+    }
+    return fd;
+}
+
+const char *path_of(int fd) {
+    char path[PATH_MAX];
+    ssize_t n = readlink(text_of("/proc/self/fd/%d", fd), path, sizeof path);
+    return text_of("%.*s", n > 0 ? (int)n : 0, path);
+}
+
+bool path_within(const char *path, const char *directory) {
+    size_t len = strcmp(directory, "/") ? strlen(directory) : 0;
+    return *path && !strncmp(path, directory, len) && (path[len] == '/' || !path[len]);
+}
+
+static bool is_shared(const struct job *job, const char *path) {
+    char *list = text_of("%s", job->order->host_paths), real[PATH_MAX];
+    if (path_within(path, job->order->work) || path_within(job->order->work, path)) return false;
+    for (const char *one; (one = strsep(&list, ",")) != NULL;)
+        if (realpath(one, real) && path_within(path, real)) return true;
+    return false;
+}
+
+int host_path_open(const struct job *job, const char *path, struct err *err) {
+    int fd = path_open(AT_FDCWD, path, O_PATH, 0), sys = errno;
+    if (!job->order->any_host_path && !is_shared(job, fd >= 0 ? path_of(fd) : path))
+        return err_set(err, ERR_FORBIDDEN, "%.120s is outside this agent's --host-paths, so it needs the right 'host'",
+                       path);
+    return fd >= 0 ? fd : err_sys(err, sys, "%.150s on this agent", path);
+}

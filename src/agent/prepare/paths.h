@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Opens paths that a task has chosen, without being led astray by symbolic links. */
+#ifndef CONCLAVE_AGENT_PREPARE_PATHS_H
+#define CONCLAVE_AGENT_PREPARE_PATHS_H
+
+#include <stdint.h>
+
+#include "agent/prepare/job.h"
+
+/* openat2(2) with O_CLOEXEC. A new file gets mode 0644. Returns -1 with errno. */
+int path_open(int dir_fd, const char *path, int flags, uint64_t resolve);
+/* Opens a path below `dir_fd` as O_PATH, following no link. Missing parts become directories of `owner`, but the last
+ * one becomes a file if `file` is set. Returns -1 with errno. */
+int path_make(int dir_fd, const char *path, bool file, const struct job_user *owner);
+/* Returns the absolute path that an open file really has, or "". */
+const char *path_of(int fd);
+/* Tells whether `path` is `directory` or lies below it. */
+bool path_within(const char *path, const char *directory);
+/* Opens a path of the host as O_PATH if the task may use it. Returns the descriptor or an error. */
+int host_path_open(const struct job *job, const char *path, struct err *err);
+
+#endif

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The preparer's program (agent/preparer.h). `conclave-prepare` gets a container ready, and `conclave-prepare release`
+ * gives back its network.
+ *
+ * It works with two mount namespaces. The task's view hides the work directory and the host's /tmp, and the fetcher
+ * runs there. The host's view has those covers removed, and images and volumes are opened there. The shim ends up with
+ * the task's view for a plain command. With an image it keeps the host's, because the runtime makes a new root. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/crash_point.h"
+#include "agent/embedded.h"
+#include "agent/prepare/bundle.h"
+#include "agent/prepare/cni.h"
+#include "agent/prepare/etc_files.h"
+#include "agent/prepare/image_store.h"
+#include "agent/prepare/image_user.h"
+#include "agent/prepare/oci_process.h"
+#include "agent/prepare/paths.h"
+#include "agent/prepare/tool.h"
+#include "agent/preparer.h"
+#include "agent/sealed.h"
+#include "agent/shim.h"
+
+#define IMAGE_CONFIG_MAX (1u << 20)
+
+EMBED(fetcher_program, FETCHER_PATH);
+
+struct preparer {
+    struct job job;
+    int task_view;     /* a mount namespace; -1: this process is in it, or nobody needs it */
+    const char *image; /* its entry in the store */
+    json_t *process;
+    struct mounts mounts;
+};
+
+static int view_open(void) {
+    return open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
+}
+
+static bool is_covered(int fd) {
+    return fcntl(fd, F_GETFL) >= 0 && (fcntl(fd, F_GETFL) & O_PATH);
+}
+
+static int views_split(struct preparer *p) {
+    if (p->job.request.image && !p->job.order->command->n_uris) return 0;
+    int shims = view_open();
+    if (shims < 0 || unshare(CLONE_NEWNS) != 0) return -1;
+    p->task_view = p->job.request.image ? view_open() : shims;
+    if (p->task_view < 0) return -1;
+    return p->job.request.image ? setns(shims, CLONE_NEWNS) : 0;
+}
+
+static int host_view_enter(struct preparer *p, struct err *err) {
+    const Conclave__Prepare__Order *o = p->job.order;
+    p->job.step = "set up the container's mounts";
+    if (getppid() != 1) return err_set(err, ERR_FORBIDDEN, "the shim has no namespaces of its own");
+    if (views_split(p) != 0 || umount2(o->work, MNT_DETACH) != 0)
+        return err_sys(err, errno, "uncovering the work directory");
+    if (is_covered(SHIM_FD_TMP)) (void)umount2("/tmp", MNT_DETACH);
+    if (is_covered(SHIM_FD_VAR_TMP)) (void)umount2("/var/tmp", MNT_DETACH);
+    if (o->own_resolv_conf && p->job.request.network) (void)umount2("/etc/resolv.conf", MNT_DETACH);
+    return 0;
+}
+
+static int stop_signal_save(const struct job *job, const char *name, struct err *err) {
+    if (name && !strncmp(name, "SIG", 3)) name += 3;
+    for (int sig = 1; name && sig < NSIG; sig++) {
+        const char *number = text_of("%d", sig);
+        if (!strcmp(name, number) || (sigabbrev_np(sig) && !strcmp(name, sigabbrev_np(sig))))
+            return file_replace(job->dir_fd, PREPARER_STOP_SIGNAL, number, strlen(number), false, err);
+    }
+    return 0;
+}
+
+/* Takes user, command and stop signal from the image, and gives the sandbox to that user. */
+static int image_read(struct preparer *p, struct err *err) {
+    struct job *job = &p->job;
+    struct buf text;
+    buf_init(&text, IMAGE_CONFIG_MAX);
+    int entry = path_open(AT_FDCWD, p->image, O_PATH, 0),
+        root = path_open(entry, "rootfs", O_PATH | O_DIRECTORY | O_NOFOLLOW, 0);
+    int rc = root < 0 ? err_sys(err, errno, "opening its root") : file_load(entry, "config.json", &text, err);
+    if (rc) return rc;
+    const json_t *whole = json_loadb((char *)text.data, text.len, 0, NULL), *config = json_object_get(whole, "config");
+    if (!whole) return err_set(err, ERR_PARSE, "its configuration is not valid JSON");
+    const char *user = job->request.user ? job->request.user : json_string_value(json_object_get(config, "User"));
+    if (job->request.user || !job->order->user) rc = image_user_find(root, user ? user : "", &job->user, err);
+    if (rc == 0 && chown(job->order->sandbox, job->user.uid, job->user.gid) != 0)
+        rc = err_sys(err, errno, "giving the sandbox to its user");
+    if (rc == 0) rc = stop_signal_save(job, json_string_value(json_object_get(config, "StopSignal")), err);
+    return rc ? rc : oci_process_make(job, config, image_user_home(root, job->user.uid), &p->process, err);
+}
+
+static int image_get(struct preparer *p, struct err *err) {
+    p->job.step = text_of("pull the image %.150s", p->job.request.image);
+    int rc = image_store_get(&p->job, &p->image, err);
+    if (rc) return rc;
+    p->job.step = text_of("use the image %.150s", p->job.request.image);
+    return image_read(p, err);
+}
+
+static int fetcher_exec(void *ctx, struct err *err) {
+    const struct preparer *p = ctx;
+    char *const argv[] = {text_of("conclave-fetch"), text_of("%u", p->job.user.uid), text_of("%u", p->job.user.gid),
+                          NULL};
+    const int passed[] = {SHIM_FD_TMP, SHIM_FD_VAR_TMP, PREPARER_FD_CACHE};
+    for (size_t i = 0; i < sizeof passed / sizeof *passed; i++)
+        (void)fcntl(passed[i], F_SETFD, 0);
+    int program = embedded_open(argv[0], fetcher_program, fetcher_program_end);
+    if (program >= 0 && (p->task_view < 0 || setns(p->task_view, CLONE_NEWNS) == 0) && fchdir(p->job.dir_fd) == 0)
+        (void)CRASH_POINT("fetcher", fexecve(program, argv, environ));
+    return err_sys(err, errno, "starting the fetcher");
+}
+
+static int uris_fetch(struct preparer *p, struct err *err) {
+    p->job.step = "fetch the task's files";
+    return tool_run(
+        &(struct tool){.argv = ARGV("the fetcher"), .run = fetcher_exec, .ctx = p, .seconds = TOOL_SECONDS_LONG}, err);
+}
+
+static int network_join(struct preparer *p, struct err *err) {
+    const struct container_request *r = &p->job.request;
+    const char *address = "";
+    if (r->network && strcmp(r->network, NETWORK_NONE) != 0) {
+        p->job.step = text_of("join the network %s", r->network);
+        job_progress(&p->job, text_of("Joining the network %s", r->network));
+        int rc = cni_add(&p->job, &address, err);
+        if (rc) return rc;
+    }
+    p->job.step = "write the container's files in /etc";
+    return r->image || r->network || r->hostname ? etc_files_add(&p->job, address, &p->mounts, err) : 0;
+}
+
+static int task_view_finish(struct preparer *p, struct err *err) {
+    uint64_t shm = p->job.request.shm_bytes;
+    if (setns(p->task_view, CLONE_NEWNS) != 0) return err_sys(err, errno, "entering the task's mounts");
+    if (shm && mount("shm", "/dev/shm", "tmpfs", MS_NOSUID | MS_NODEV, text_of("mode=1777,size=%" PRIu64, shm)) != 0)
+        return err_sys(err, errno, "mounting /dev/shm");
+    return mounts_attach(&p->job, &p->mounts, err);
+}
+
+static int prepare(struct preparer *p, struct err *err) {
+    int rc = job_open(&p->job, err);
+    bool mounts = rc == 0 && container_needs_mounts(&p->job.request);
+    if (mounts) rc = host_view_enter(p, err);
+    if (rc == 0 && p->job.request.image) rc = image_get(p, err);
+    if (rc == 0 && p->job.order->command->n_uris) rc = uris_fetch(p, err);
+    if (rc || !mounts) return rc;
+    rc = network_join(p, err);
+    if (rc == 0) rc = volumes_open(&p->job, &p->mounts, err);
+    if (rc) return rc;
+    p->job.step = "set up the container";
+    return p->image ? bundle_make(&p->job, p->image, p->process, &p->mounts, err) : task_view_finish(p, err);
+}
+
+int main(int argc, char **argv) {
+    static struct preparer p = {.task_view = -1, .job.step = "release the container's network"};
+    struct err err = {0};
+    (void)prctl(PR_SET_NAME, "conclave-prep");
+    (void)umask(022);
+    job_exit(&p.job, argc > 1 && !strcmp(argv[1], "release") ? cni_release(&err) : prepare(&p, &err), &err);
+}

@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/prepare/volumes.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/prepare/paths.h"
+#include "base/check.h"
+#include "wire/uri.h"
+
+static int mount_keep(struct mounts *mounts, int fd, const char *target, uint64_t attributes, struct err *err) {
+    struct mount_attr attr = {.attr_set = attributes};
+    struct stat st;
+    CHECK(mounts->n < sizeof mounts->items / sizeof *mounts->items);
+    if (fd < 0 || fstat(fd, &st) != 0 || mount_setattr(fd, "", AT_EMPTY_PATH | AT_RECURSIVE, &attr, sizeof attr) != 0)
+        return err_sys(err, errno, "making the mount");
+    mounts->items[mounts->n++] = (struct mounted){fd, target, S_ISDIR(st.st_mode), attributes};
+    return 0;
+}
+
+int mounts_add(struct mounts *mounts, int source, const char *target, uint64_t attributes, struct err *err) {
+    int fd = open_tree(source, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | AT_RECURSIVE);
+    return mount_keep(mounts, fd, target, attributes, err);
+}
+
+static int tmpfs_make(uint64_t bytes) {
+    int fs = fsopen("tmpfs", FSOPEN_CLOEXEC);
+    if (fs < 0 || (bytes && fsconfig(fs, FSCONFIG_SET_STRING, "size", text_of("%" PRIu64, bytes), 0) != 0)) return -1;
+    return fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) == 0 ? fsmount(fs, FSMOUNT_CLOEXEC, 0) : -1;
+}
+
+static int source_open(const struct job *job, const struct container_volume *v, struct err *err) {
+    if (v->kind == VOLUME_HOST || v->kind == VOLUME_DEVICE) return host_path_open(job, v->source, err);
+    if (v->kind == VOLUME_NAMED) { /* Other users of the host must not reach what containers leave there. */
+        (void)mkdir(text_of("%s/volumes", job->order->work), 0700);
+        (void)mkdir(job->order->volumes, 0700);
+    }
+    int parent = path_open(AT_FDCWD, v->kind == VOLUME_NAMED ? job->order->volumes : job->order->sandbox, O_PATH, 0);
+    int fd = parent < 0 ? -1 : path_make(parent, v->source, false, &job->user);
+    if (fd < 0 && errno == ELOOP) return err_set(err, ERR_INVALID, "%.150s leads through a symbolic link", v->source);
+    return fd >= 0 ? fd : err_sys(err, errno, "making %.150s", v->source);
+}
+
+static int volume_open(const struct job *job, const struct container_volume *v, struct mounts *mounts,
+                       struct err *err) {
+    bool devices = v->kind == VOLUME_DEVICE || job->request.privileged;
+    uint64_t attributes = (v->read_only ? MOUNT_ATTR_RDONLY : 0) | (v->no_exec ? MOUNT_ATTR_NOEXEC : 0) |
+                          (devices ? 0 : MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID);
+    if (v->kind == VOLUME_TMPFS) return mount_keep(mounts, tmpfs_make(v->bytes), v->target, attributes, err);
+    int source = source_open(job, v, err);
+    return source < 0 ? source : mounts_add(mounts, source, v->target, attributes, err);
+}
+
+static int by_target(const void *a, const void *b) {
+    return strcmp(((const struct container_volume *)a)->target, ((const struct container_volume *)b)->target);
+}
+
+int volumes_open(struct job *job, struct mounts *mounts, struct err *err) {
+    struct container_request *r = &job->request;
+    int rc = 0;
+    qsort(r->volumes, r->volume_n, sizeof *r->volumes, by_target);
+    for (size_t i = 0; rc == 0 && i < r->volume_n; i++) {
+        job->step = text_of("mount the volume %.150s", r->volumes[i].target);
+        rc = volume_open(job, &r->volumes[i], mounts, err);
+    }
+    return rc;
+}
+
+static int attach(const struct mounted *m, int target, struct err *err) {
+    if (target >= 0 && move_mount(m->fd, "", target, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) == 0)
+        return 0;
+    return err_sys(err, errno, "attaching a %s there", m->directory ? "directory" : "file");
+}
+
+int mount_attach_below(const struct job *job, const struct mounted *m, int dir_fd, const char *path, struct err *err) {
+    return attach(m, path_make(dir_fd, path, !m->directory, &job->user), err);
+}
+
+/* The shim shares the mounts of a plain command and runs as root, so the paths that it uses must stay as they are. */
+static int attach_absolute(const struct job *job, const struct mounted *m, struct err *err) {
+    const char *const kept[] = {"/proc", "/sys", "/dev/null", job->order->work};
+    int target = path_open(AT_FDCWD, m->target, O_PATH, 0);
+    if (target < 0) return err_sys(err, errno, "without an image, that path must exist on the agent");
+    const char *real = path_of(target);
+    for (size_t i = 0; i < sizeof kept / sizeof *kept; i++)
+        if (!*real || path_within(real, kept[i]) || path_within(kept[i], real))
+            return err_set(err, ERR_FORBIDDEN, "without an image, no volume can cover %.150s or lie in it", kept[i]);
+    return attach(m, target, err);
+}
+
+int mounts_attach(struct job *job, const struct mounts *mounts, struct err *err) {
+    int sandbox = path_open(AT_FDCWD, job->order->sandbox, O_PATH, 0), rc = 0;
+    for (size_t i = 0; rc == 0 && i < mounts->n; i++) {
+        const struct mounted *m = &mounts->items[i];
+        job->step = text_of("mount the volume %.150s", m->target);
+        if (*m->target == '/')
+            rc = attach_absolute(job, m, err);
+        else if (uri_is_output(m->target))
+            rc = err_set(err, ERR_FORBIDDEN, "that is the task's output");
+        else
+            rc = mount_attach_below(job, m, sandbox, m->target, err);
+    }
+    return rc;
+}

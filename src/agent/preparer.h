@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The contract between agent, shim and preparer. The preparer (prepare/preparer.c) is a program that the shim runs
+ * before the command, if a container needs an image, URIs, volumes or a network. It lives in the shim's namespaces.
+ * So it goes on while the agent restarts, and the task's kill ends it with all its tools.
+ *
+ * Its working directory is the container's. It exits with 0, or prints one line with the reason to stderr. */
+#ifndef CONCLAVE_AGENT_PREPARER_H
+#define CONCLAVE_AGENT_PREPARER_H
+
+#define PREPARER_FD_PROGRAM 6 /* These follow the descriptors of shim.h. */
+#define PREPARER_FD_CACHE   7 /* the directory CACHE_DIRECTORY */
+#define PREPARER_FD_LOCKS   8 /* CACHE_LOCKS; the shim keeps it open, which keeps the image in the store */
+
+#define CACHE_DIRECTORY "cache" /* in the work directory */
+#define CACHE_LOCKS     "locks" /* in that */
+#define TASK_LAYER      "layer" /* beside the sandbox: what the task has changed in its image */
+
+#define ORDER_MAGIC     0x4f534e43u /* "CNSO" */
+#define ORDER_BYTES_MAX (4u << 20)
+
+/* Files in the container's directory: */
+#define PREPARER_ORDER       "order"       /* conclave.prepare.Order, sealed; by the agent */
+#define PREPARER_PROGRESS    "progress"    /* one line for people */
+#define PREPARER_NETWORK     "network"     /* exists from before the first CNI ADD until the last DEL has succeeded */
+#define PREPARER_ADDRESS     "address"     /* the container's IP address */
+#define PREPARER_STOP_SIGNAL "stop-signal" /* the number of the image's stop signal */
+#define RUNTIME_BUNDLE       "bundle" /* a tmpfs in the shim's namespace, with the OCI bundle and the runtime's state */
+#define RUNTIME_PID          RUNTIME_BUNDLE "/pid"
+#define RUNTIME_LOG          RUNTIME_BUNDLE "/log"
+
+#endif

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "wire/container_values.h"
+
+#include <string.h>
+#include <strings.h>
+#include <sys/resource.h>
+
+#define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+
+bool container_name_valid(const char *text, const char *more, size_t len_max) {
+    for (const char *at = text; *at; at++)
+        if (!strchr(ALPHANUMERIC, *at) && (at == text || !strchr(more, *at))) return false;
+    return *text && strlen(text) <= len_max;
+}
+
+bool container_path_valid(const char *path) {
+    for (const char *at = path; (at = strstr(at, "..")) != NULL; at++)
+        if ((at == path || at[-1] == '/') && (at[2] == '/' || !at[2])) return false;
+    return *path && strlen(path) <= 1024;
+}
+
+const char *image_disk_path(const char *image) {
+    static const char *const transports[] = {"oci:", "oci-archive:", "docker-archive:"};
+    for (size_t i = 0; i < sizeof transports / sizeof *transports; i++)
+        if (!strncmp(image, transports[i], strlen(transports[i]))) return image + strlen(transports[i]);
+    return NULL;
+}
+
+const char *image_name_fault(const char *image) {
+    const char *path = image_disk_path(image);
+    if (path) return *path == '/' && container_path_valid(path) ? NULL : "needs an absolute path without '..'";
+    if (container_name_valid(image, "._-/:@", 512) && !strstr(image, ":/")) return NULL;
+    return "must be [REGISTRY/]NAME[:TAG], oci:DIR:TAG, oci-archive:FILE or docker-archive:FILE";
+}
+
+static const char *source_fault(const struct container_volume *v) {
+    if (v->kind == VOLUME_TMPFS) return NULL;
+    if (v->kind == VOLUME_NAMED)
+        return container_name_valid(v->source, "._-", 200)
+                   ? NULL
+                   : "needs an absolute path, or a name of letters, digits and ._-";
+    if (!container_path_valid(v->source)) return "needs a source of 1 to 1024 bytes without '..'";
+    if (v->kind == VOLUME_SANDBOX) return *v->source == '/' ? "needs a sandbox path that is relative" : NULL;
+    return *v->source == '/' ? NULL : "needs a host path that is absolute";
+}
+
+const char *container_volume_add(struct container_request *r, struct container_volume volume) {
+    if (r->volume_n == CONTAINER_LIST_MAX) return "is one more than the 128 volumes that a task can have";
+    if (!container_path_valid(volume.target) || !volume.target[strspn(volume.target, "/.")])
+        return "needs a path in the container that is not the root and has no '..'";
+    for (size_t i = 0; i < r->volume_n; i++)
+        if (!strcmp(r->volumes[i].target, volume.target)) return "has the same path in the container as another volume";
+    r->volumes[r->volume_n++] = volume;
+    return source_fault(&volume);
+}
+
+const char *container_rlimit_set(struct container_request *r, const char *name, uint64_t soft, uint64_t hard) {
+#define ROW(name) [RLIMIT_##name] = #name
+    static const char *const names[CONTAINER_RLIMITS] = {
+        ROW(AS),   ROW(CORE),   ROW(CPU),   ROW(DATA), ROW(FSIZE),  ROW(LOCKS),  ROW(MEMLOCK),    ROW(MSGQUEUE),
+        ROW(NICE), ROW(NOFILE), ROW(NPROC), ROW(RSS),  ROW(RTPRIO), ROW(RTTIME), ROW(SIGPENDING), ROW(STACK)};
+#undef ROW
+    if (soft > hard) return "has a soft limit above its hard limit";
+    for (size_t i = 0; i < CONTAINER_RLIMITS; i++) {
+        if (strcasecmp(name, names[i]) != 0) continue;
+        r->rlimits[i] = (struct container_rlimit){names[i], soft > INT64_MAX ? UINT64_MAX : soft,
+                                                  hard > INT64_MAX ? UINT64_MAX : hard};
+        return NULL;
+    }
+    return "names no known limit";
+}
+
+const char *capability_name(unsigned number) {
+    int value = MESOS__V1__CAPABILITY_INFO__CAPABILITY__CHOWN + (int)number;
+    return protobuf_c_enum_descriptor_get_value(&mesos__v1__capability_info__capability__descriptor, value)->name;
+}

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "wire/resources_task.h"
+
+#include <math.h>
+#include <string.h>
+
+#define LIMIT_MAX 1e9 /* cpus or MB; anything above is no limit */
+
+static double requested(const Mesos__V1__TaskInfo *task, const char *name) {
+    double sum = 0;
+    for (size_t i = 0; i < task->n_resources; i++)
+        if (task->resources[i]->scalar && !strcmp(task->resources[i]->name, name))
+            sum += task->resources[i]->scalar->value;
+    return sum;
+}
+
+int task_limits_read(const Mesos__V1__TaskInfo *task, struct task_limits *ret, struct err *err) {
+    *ret = (struct task_limits){0};
+    for (size_t i = 0; i < task->n_limits; i++) {
+        const char *name = task->limits[i]->key ? task->limits[i]->key : "";
+        double value = task->limits[i]->value ? task->limits[i]->value->value : 0, request = requested(task, name);
+        bool cpus = !strcmp(name, "cpus");
+        if (!cpus && strcmp(name, "mem") != 0)
+            return err_set(err, ERR_INVALID, "Task's 'limits' names '%.60s': only cpus and mem can have a limit", name);
+        if (isnan(value) || value < 0.001 || value + 0.0005 < request)
+            return err_set(err, ERR_INVALID,
+                           "Task's 'limits' has %g for %s: it must be positive and at least the %g of its resources",
+                           value, name, request);
+        *(cpus ? &ret->cpu_milli : &ret->mem_bytes) =
+            value > LIMIT_MAX ? UINT64_MAX : (uint64_t)llround(value * (cpus ? 1000 : 1 << 20));
+    }
+    return 0;
+}
+
+bool task_has_port(const Mesos__V1__TaskInfo *task, uint16_t port) {
+    for (size_t i = 0; i < task->n_resources; i++) {
+        const Mesos__V1__Value__Ranges *ranges = task->resources[i]->ranges;
+        if (!ranges || task->resources[i]->type != MESOS__V1__VALUE__TYPE__RANGES ||
+            strcmp(task->resources[i]->name, "ports") != 0)
+            continue;
+        for (size_t k = 0; k < ranges->n_range; k++)
+            if (ranges->range[k]->begin <= port && port <= ranges->range[k]->end) return true;
+    }
+    return false;
+}

@@ -1,0 +1,151 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tasks with images: the store, the image's configuration, both runtimes, volumes and confinement."""
+import base64
+import crypt
+import json
+import os
+import pathlib
+import tarfile
+
+from rig import PATIENCE, WHERE, Tasks, docker, main, plain, volume
+from claims import check, equal
+from cluster import wait_until
+from enclosed import groups
+from images import Registry, entry, link, tool
+
+STATUS = "grep -E '^(CapEff|NoNewPrivs|Seccomp):' /proc/self/status | cut -f2"
+
+
+def denied(*lines: str) -> str:
+    """A script that prints those of the lines that succeed."""
+    return "; ".join(f"if ({line}) >/dev/null; then echo '{line}'; fi" for line in lines)
+
+
+class ImageTasks(Tasks):
+    def __init__(self, cluster):
+        super().__init__(cluster)
+        self.registry = Registry(WHERE / "registry")
+        self.image = self.registry.push("box")
+        self.data = WHERE / "data"
+        self.data.mkdir()
+        (self.data / "file").write_text("host\n")
+
+    def tasks_of_one_image_pull_it_once_and_write_apart(self):
+        tasks = self.launch_all([self.info("mkdir /mine && cat /name", docker(self.image)) for _ in range(6)])
+        equal({end["message"] for end in self.ends(tasks)}, {"Command exited with status 0"})
+        equal(({self.file(task) for task in tasks}, self.registry.pulls("box")), ({"box"}, 1))
+        self.fails("exited with status 7", "exit 7", docker(self.image))
+
+    def the_configuration_of_the_image_is_honoured(self):
+        script = entry("entry", b'#!/bin/sh\necho $@ $A $HOME $PWD $(id -u) $(id -G); touch $MESOS_SANDBOX/x')
+        image = self.registry.push("app", script, config=("entrypoint=/entry", "cmd=usual", "env=A=image", "user=app", "workingdir=/tmp"))
+        mesos = plain(mesos={"image": {"type": "DOCKER", "docker": {"name": image}}})
+        for container in docker(image), mesos:
+            equal(self.output({"shell": False}, container), "usual image /home/app /tmp 1234 1235 77")
+        own = {"shell": False, "value": "echo", "arguments": ["b", "c"], "user": "root", "environment": {"variables": [{"name": "A", "value": "task"}]}}
+        equal(self.output(own, docker(image)), "echo b c task /root /tmp 0 0")
+        equal(self.output(own, mesos), "c")
+        equal(self.output({}, docker(image, "entrypoint=/entry", "user=5:extra", "workdir=/bin", "env=A=p")), "p / /bin 5 77")
+        equal(self.output({"value": "stat -c %U $MESOS_SANDBOX/file", "uris": [{"value": f"{self.data}/file"}]}, docker(image)), "app")
+        equal(os.stat("/dev/null").st_uid, 0)
+
+    def only_a_forced_pull_follows_a_tag(self):
+        image = self.registry.push("tag", entry("v", b"1"))
+        equal([self.output("cat /v", docker(image, force_pull_image=True)) for _ in range(2)] + [self.registry.pulls("tag")], ["1", "1", 1])
+        self.registry.push("tag", entry("v", b"2"))
+        equal([self.output("cat /v", docker(image, force_pull_image=force)) for force in (False, True, False)], ["1", "2", "2"])
+
+    def images_come_from_disk_too(self):
+        layout = f"oci:{self.registry.layout}:box"
+        archives = [f"{kind}:{WHERE}/{kind}.tar" for kind in ("oci-archive", "docker-archive")]
+        for archive in archives:
+            tool("skopeo", "copy", "-q", layout, archive)
+        equal([self.output("cat /name", docker(image)) for image in (layout, *archives)], ["box"] * 3)
+
+    def credentials_come_from_a_file(self):
+        (WHERE / "users").write_text("ada:" + crypt.crypt("secret", crypt.mksalt(crypt.METHOD_BLOWFISH, rounds=16)))
+        private = Registry(WHERE / "private", "127.0.0.1:5001", auth={"htpasswd": {"realm": "r", "path": str(WHERE / "users")}})
+        image = private.push("closed", flags=("--dest-creds=ada:secret",))
+        self.fails("authentication required", "true", docker(image))
+        (WHERE / "auth.json").write_text(json.dumps({"auths": {private.address: {"auth": base64.b64encode(b"ada:secret").decode()}}}))
+        equal(self.output("cat /name", docker(image)), "closed")
+
+    def the_store_keeps_its_bound_and_images_in_use(self):
+        task = self.launch("trap 'cat /name; exit' USR1; echo ready; sleep 600", docker(self.registry.push("held", config=("stopsignal=SIGUSR1",))))
+        wait_until("its trap", PATIENCE, lambda: self.file(task))
+        for name in "ab":
+            self.output("true", docker(self.registry.push(name, entry("zeros", bytes(5 << 20)))))
+        equal(sorted(path.read_text() for path in self.agent.dir.glob("cache/images/[0-9a-f]*/rootfs/name")), ["b", "held"])
+        self.kill(task)
+        equal(self.file(task), "ready\nheld")
+        self.fails("--image-store-mb", "true", docker(self.registry.push("bomb", entry("zeros", bytes(13 << 20)))))
+
+    def failures_have_reasons(self):
+        self.fails("manifest unknown", "true", docker(f"{self.image}:none"))
+        self.fails("no default command", {}, docker(self.image))
+        self.fails("`missing` not found", {"shell": False, "value": "missing"}, docker(self.image))
+        self.fails("no user 'bob'", "true", docker(self.image, "user=bob"))
+        self.fails("/absent on this agent: No such file", "true", docker(self.image, "volume=/absent:/a"))
+        self.fails("'gpus' is not supported", "true", docker(self.image, "gpus=all"), state="TASK_ERROR")
+
+    def a_container_is_confined_unless_it_asks(self):
+        escapes = denied("mount -t tmpfs t /tmp", "mknod /tmp/n c 1 5", "unshare -U true", "ls /proc/1/root/", "ls /proc/1/cwd/", "hostname x",
+                         "echo x >/proc/sys/kernel/domainname", "mkdir /sys/fs/cgroup/pids/x", "ls /proc/$$/fd/3")
+        equal(self.output(f"{STATUS}; {escapes}", docker(self.image)), "00000000a00405fb 1 2")
+        equal(self.output(STATUS, docker(self.image, "cap-drop=ALL", "cap-add=NET_RAW", "security-opt=seccomp=unconfined")), "0000000000002000 1 0")
+        self.output("mount -t tmpfs t /tmp", docker(self.image, privileged=True))
+        equal(self.output("head -c3 /dev/mine | wc -c; ulimit -n; hostname; grep db /etc/hosts; grep ^nameserver /etc/resolv.conf",
+                          docker(self.image, "device=/dev/zero:/dev/mine", "ulimit=nofile=77", "hostname=h", "add-host=db:10.0.0.9", "dns=10.0.0.53")),
+              "3 77 h 10.0.0.9 db nameserver 10.0.0.53")
+
+    def a_hostile_image_reaches_nothing(self):
+        image = self.registry.push("evil", entry("../" * 12 + f"{self.data}/up"), link("out", self.data), entry("out/file", b"evil"),
+                                   entry("zero", type=tarfile.CHRTYPE, devmajor=1, devminor=5), entry("etc/group", type=tarfile.FIFOTYPE),
+                                   link("mnt", self.data), link("etc/passwd", "/../../../../../../../../etc/shadow"))
+        equal(self.output("grep -q evil /out/file || exit; " + denied("head -c1 /zero", "grep host /out/file"), docker(image)), "")
+        equal({path.name: path.read_text() for path in self.data.iterdir()}, {"file": "host\n"})
+
+    def volumes_of_every_kind_are_mounted(self):
+        named = {"mode": "RW", "container_path": "/named", "source": {"type": "DOCKER_VOLUME", "docker_volume": {"driver": "local", "name": "db"}}}
+        volumes = (volume(self.data, "/ro", "RO"), volume(self.data / "file", "/one"), volume("in/box", "/box"), named)
+        script = "cat /ro/file /one; echo kept >/named/k; echo box >/box/b; cat $MESOS_SANDBOX/in/box/b; touch /t/x || exit; "
+        equal(self.output(script + denied("touch /ro/x", "touch /x", "head -c 2000000 /dev/zero >/t/x", "head -c 2000000 /dev/zero >/dev/shm/x"),
+                          docker(self.image, "tmpfs=/t:size=1m", "read-only=true", "shm-size=1m", volumes=volumes)), "host host box")
+        equal(self.output("cat /n/k", docker(self.image, "volume=db:/n:ro")), "kept")
+
+    def a_plain_command_has_volumes_too(self):
+        script = "cat /mnt/file d/e/file; grep NoNew /proc/self/status; " + denied("touch /mnt/x", f"ls {self.agent.dir}/meta")
+        equal(self.output(script, plain(volumes=[volume(self.data, "/mnt", "RO"), volume(self.data, "d/e")])), "host host NoNewPrivs: 1")
+        self.fails("no volume can cover /sys", "true", plain(volumes=[volume("x", "/sys/fs")]))
+        check(not os.path.exists("/mnt/file"), "the host sees none of it")
+
+    def _runs_checked_in_its_groups(self):
+        health = {"type": "COMMAND", "command": {"value": "grep box /name && grep 'Seccomp:.2' /proc/self/status"}, "delay_seconds": 0,
+                  "interval_seconds": 0.5, "grace_period_seconds": 0}
+        task = self.launch("exec sleep 600", docker(self.image), more={"health_check": health})
+        running = self.until(task, "TASK_RUNNING")["container_status"]
+        checked = self.until(task, "TASK_RUNNING")
+        check(checked["healthy"], checked)
+        check(running["container_id"]["value"] in pathlib.Path(f"/proc/{running['executor_pid']}/cgroup").read_text(), "its control group")
+        check("Terminated" in self.kill(task)["message"], "the stop signal reaches it")
+        equal([path for top in groups() for path in top.rglob(running["container_id"]["value"])], [])
+
+    def a_health_check_runs_inside_the_container(self):
+        self._runs_checked_in_its_groups()
+
+    def runc_does_the_same(self):
+        self.restart_agent("--runtime", "runc")
+        self.fails("runc run failed", {"shell": False, "value": "missing"}, docker(self.image))
+        self._runs_checked_in_its_groups()
+        self.a_container_is_confined_unless_it_asks()
+        self.volumes_of_every_kind_are_mounted()
+
+    def an_agent_without_the_tools_says_what_to_install(self):
+        self.restart_agent(before=("env", "PATH=/nowhere"))
+        self.fails("apt install crun skopeo umoci", "true", docker(self.image))
+        equal(self.output("echo plain"), "plain")
+
+
+if __name__ == "__main__":
+    main(ImageTasks, "--image-store-mb", "12", "--registry-auth", f"{WHERE}/auth.json")

@@ -1,0 +1,85 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Networks of containers: none, the bridge and named ones. Each gives back its address and rules, however the task ends."""
+import json
+import os
+import pathlib
+import signal
+
+from rig import PATIENCE, WHERE, Tasks, docker, main, network_inventory, plain
+from claims import check, equal
+from cluster import request, wait_until
+from images import Registry
+
+
+def address_of(status: dict) -> str:
+    return status["container_status"]["network_infos"][0]["ip_addresses"][0]["ip_address"]
+
+
+def answers(host: str) -> None:
+    wait_until(f"{host} answers", PATIENCE, lambda: request(host, "GET", "/name")[2] == b"box")
+
+
+def nothing_is_left() -> None:
+    equal([one for one in network_inventory() if "veth" not in one], [], "rules and addresses")
+    wait_until("the kernel removes the interface", PATIENCE, lambda: not network_inventory(), 0.2)
+
+
+class Networks(Tasks):
+    def __init__(self, cluster):
+        super().__init__(cluster)
+        self.image = Registry(WHERE / "registry").push("box")
+        ipam = {"type": "host-local", "subnet": "10.99.0.0/24", "dataDir": "/run/conclave-bridge"}
+        blue = {"cniVersion": "0.4.0", "name": "blue", "type": "bridge", "bridge": "blue0", "isDefaultGateway": True, "ipMasq": True, "ipam": ipam}
+        (WHERE / "blue.conf").write_text(json.dumps(blue))
+        (WHERE / "half.conflist").write_text(json.dumps({"cniVersion": "0.4.0", "name": "half", "plugins": [blue, {"type": "absent"}]}))
+        (WHERE / "bad.conf").write_text("{")
+
+    def the_network_is_the_hosts_or_none(self):
+        fetch = "wget -qO- 127.0.0.1:5000/v2/ || echo alone"
+        equal([self.output(fetch, docker(self.image, network=kind)) for kind in ("HOST", "NONE")], ["{}", "alone"])
+
+    def the_bridge_maps_ports_and_tells_the_address(self):
+        container = docker(self.image, "user=app", network="BRIDGE", port_mappings=[{"host_port": 31001, "container_port": 80}])
+        self.fails("add it to the task's resources", "true", container, state="TASK_ERROR")
+        task = self.launch("httpd -f", container, port=31001)
+        address = address_of(self.until(task, "TASK_RUNNING"))
+        answers("127.0.0.1:31001")
+        equal(self.output(f"wget -qO- {address}/name", docker(self.image, network="BRIDGE")), "box")
+        check(any(address in line for line in network_inventory()), "the inventory sees the task")
+        self.kill(task)
+        nothing_is_left()
+
+    def health_checks_connect_inside_the_network(self):
+        for port, healthy in (80, True), (5000, False):     # The host has a server at 5000.
+            health = {"type": "TCP", "tcp": {"port": port}, "delay_seconds": 0, "interval_seconds": 0.1,
+                      "grace_period_seconds": PATIENCE * healthy, "consecutive_failures": 9999}
+            task = self.launch("httpd -f -p 127.0.0.1:80", docker(self.image, network="NONE"), more={"health_check": health})
+            check("network_infos" not in self.until(task, "TASK_RUNNING")["container_status"], "it has no address")
+            equal(self.until(task, "TASK_RUNNING")["healthy"], healthy)
+            self.kill(task)
+
+    def a_named_network_is_released_after_the_death_of_shim_and_agent(self):
+        joined = [{"name": "blue", "port_mappings": [{"host_port": 31002, "container_port": 80}]}]
+        task = self.launch("exec httpd -f", {**docker(self.image, network="USER"), "network_infos": joined}, port=31002)
+        running = self.until(task, "TASK_RUNNING")
+        equal(address_of(running), "10.99.0.2")
+        answers("127.0.0.1:31002")
+        self.agent.kill()
+        os.kill(int(pathlib.Path(f"/proc/{running['container_status']['executor_pid']}/stat").read_text().split()[3]), signal.SIGKILL)
+        self.restart_agent()
+        self.until(task, "TASK_FAILED")
+        nothing_is_left()
+
+    def a_plain_command_joins_a_network_too(self):
+        found = self.output("hostname; hostname -i", plain(hostname="mine", network_infos=[{"name": "blue"}]))
+        check(found.startswith("mine 10.99.0."), found)
+
+    def a_failed_join_has_a_reason_and_is_undone(self):
+        self.fails("no valid CNI configuration", "true", plain(network_infos=[{"name": "red"}]))
+        self.fails("lacks the CNI plugin 'absent'", "true", plain(network_infos=[{"name": "half"}]))
+        nothing_is_left()
+
+
+if __name__ == "__main__":
+    main(Networks, "--cni-config", str(WHERE))
