@@ -22,7 +22,7 @@ conclave_library(conclave_shim_lib SOURCES cgroup.c cgroup_base.c cgroup_host.c 
   shim.c shim_check.c shim_child.c shim_image.c shim_prepare.c spawn.c spawn_mounts.c LIBS conclave_agent_core)
 add_dependencies(conclave_shim_lib conclave_preparer)
 # Its child leaves its stack by exec, never by return. AddressSanitizer would keep the marks of that memory for the next one.
-set_source_files_properties(spawn.c spawn_mounts.c PROPERTIES COMPILE_OPTIONS -fno-sanitize=all)
+set_source_files_properties(crash_point.c spawn.c spawn_mounts.c PROPERTIES COMPILE_OPTIONS -fno-sanitize=all)
 conclave_library(conclave_agent_store SOURCES container_dir.c container_launch.c journal.c removal.c store.c strays.c task_dir.c task_table.c LIBS conclave_agent_core)
 conclave_library(conclave_agent_engine
   SOURCES checkups.c command_check.c container_prepare.c disk_limits.c disk_scan.c engine.c host_watch.c lifecycle.c lost_shim.c recovery.c

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/crash_point.h"
 #include "agent/removal.h"
 #include "agent/sealed.h"
 
@@ -57,7 +58,7 @@ static int launch_write(int dir_fd, const void *launch, size_t len, struct err *
     if (rc == 0) {
         sealed_close(b.data, b.len, LAUNCH_MAGIC);
         int fd = openat(dir_fd, "launch", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        ssize_t n = fd < 0 ? -1 : write(fd, b.data, b.len);
+        ssize_t n = fd < 0 ? -1 : CRASH_POINT("launch", write(fd, b.data, b.len));
         if (n != (ssize_t)b.len) rc = err_sys(err, n < 0 ? errno : ENOSPC, "writing launch");
         if (fd >= 0) (void)close(fd);
     }

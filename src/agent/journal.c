@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/crash_point.h"
 #include "agent/sealed.h"
 #include "base/check.h"
 #include "base/crc32c.h"
@@ -269,12 +270,12 @@ int journal_sync(struct journal *j, struct err *err) {
     if (b->failed || b->len > j->capacity - j->end) return file_rewrite(j, err);
     group_close(b, 0, j->number + 1);
     for (size_t done = 0; done < b->len;) {
-        ssize_t n = pwrite(j->fd, b->data + done, b->len - done, (off_t)(j->end + done));
+        ssize_t n = CRASH_POINT("journal", pwrite(j->fd, b->data + done, b->len - done, (off_t)(j->end + done)));
         if (n < 0 && errno == EINTR) continue;
         if (n <= 0) return err_sys(err, n < 0 ? errno : EIO, "writing journal %s", j->name);
         done += (size_t)n;
     }
-    if (fdatasync(j->fd) != 0) return err_sys(err, errno, "syncing journal %s", j->name);
+    if (CRASH_POINT("journal sync", fdatasync(j->fd)) != 0) return err_sys(err, errno, "syncing journal %s", j->name);
     j->end += b->len;
     j->number++;
     buf_clear(b);

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/crash_point.h"
 #include "agent/tree.h"
 
 #define DIRECTORY "removing"
@@ -39,7 +40,7 @@ int removal_run(int work_fd, const char *path, struct err *err) {
     name_make(work_fd, path, name, sizeof name);
     (void)mkdirat(work_fd, DIRECTORY, 0700);
     /* Where it cannot move, as on a full disk without that directory, it is removed where it stands. */
-    return tree_remove(work_fd, renameat(work_fd, path, work_fd, name) == 0 ? name : path, err);
+    return tree_remove(work_fd, CRASH_POINT("removal", renameat(work_fd, path, work_fd, name)) == 0 ? name : path, err);
 }
 
 size_t removal_again(int work_fd, struct err *err) {

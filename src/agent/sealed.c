@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/crash_point.h"
 #include "base/crc32c.h"
 
 void sealed_close(uint8_t *file, size_t len, uint32_t magic) {
@@ -24,9 +25,9 @@ int sealed_check(const void *file, size_t len, uint32_t magic, struct err *err) 
     return 0;
 }
 
-static int write_all(int fd, const uint8_t *data, size_t len) {
+static int write_all(const char *name, int fd, const uint8_t *data, size_t len) {
     for (size_t done = 0; done < len;) {
-        ssize_t n = write(fd, data + done, len - done);
+        ssize_t n = CRASH_POINT(name, write(fd, data + done, len - done));
         if (n < 0 && errno == EINTR) continue;
         if (n <= 0) return n < 0 ? errno : EIO;
         done += (size_t)n;
@@ -39,11 +40,11 @@ int file_replace(int dir_fd, const char *name, const void *data, size_t len, boo
     (void)snprintf(tmp, sizeof tmp, "%s.tmp", name);
     int fd = openat(dir_fd, tmp, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd < 0) return err_sys(err, errno, "creating %s", tmp);
-    int sys = write_all(fd, data, len);
-    if (sys == 0 && sync && fsync(fd) != 0) sys = errno;
+    int sys = write_all(name, fd, data, len);
+    if (sys == 0 && sync && CRASH_POINT(name, fsync(fd)) != 0) sys = errno;
     (void)close(fd);
-    if (sys == 0 && renameat(dir_fd, tmp, dir_fd, name) != 0) sys = errno;
-    if (sys == 0 && sync && fsync(dir_fd) != 0) sys = errno;
+    if (sys == 0 && CRASH_POINT(name, renameat(dir_fd, tmp, dir_fd, name)) != 0) sys = errno;
+    if (sys == 0 && sync && CRASH_POINT(name, fsync(dir_fd)) != 0) sys = errno;
     return sys ? err_sys(err, sys, "writing %s", name) : 0;
 }
 
@@ -54,8 +55,8 @@ int file_overwrite(int dir_fd, const char *name, const void *data, size_t len, s
     int rc = 0;
     if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size != (off_t)len)
         rc = err_set(err, ERR_INVALID, "%s is not a file of %zu bytes", name, len);
-    int sys = rc ? 0 : write_all(fd, data, len);
-    if (rc == 0 && sys == 0 && fdatasync(fd) != 0) sys = errno;
+    int sys = rc ? 0 : write_all(name, fd, data, len);
+    if (rc == 0 && sys == 0 && CRASH_POINT(name, fdatasync(fd)) != 0) sys = errno;
     (void)close(fd);
     return sys ? err_sys(err, sys, "writing %s", name) : rc;
 }

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "agent/cgroup.h"
+#include "agent/crash_point.h"
 #include "agent/descendants.h"
 #include "agent/output_trim.h"
 #include "agent/preparer.h"
@@ -64,9 +65,10 @@ static int record_write(struct shim *s) {
     size_t len = exit_record_encode(&s->record, bytes);
     int fd = open("exit.tmp", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) return SHIM_FAILED;
-    bool ok = write(fd, bytes, len) == (ssize_t)len && ftruncate(fd, (off_t)len) == 0;
+    bool ok = CRASH_POINT("exit", write(fd, bytes, len)) == (ssize_t)len &&
+              CRASH_POINT("exit", ftruncate(fd, (off_t)len)) == 0;
     (void)close(fd);
-    return ok && rename("exit.tmp", "exit") == 0 ? SHIM_DONE : SHIM_FAILED;
+    return ok && CRASH_POINT("exit", rename("exit.tmp", "exit")) == 0 ? SHIM_DONE : SHIM_FAILED;
 }
 
 /* Takes the lock and reads the spec. */
@@ -108,7 +110,7 @@ static int signals_open(void) {
 static int record_reserve(void) {
     int fd = open("exit.tmp", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) return -errno;
-    int sys = posix_fallocate(fd, 0, EXIT_RECORD_MAX);
+    int sys = CRASH_POINT("room for exit", posix_fallocate(fd, 0, EXIT_RECORD_MAX));
     (void)close(fd);
     return -sys;
 }
@@ -119,7 +121,7 @@ static int marker_make(const char *name, pid_t child) {
     if (fd < 0) return -errno;
     char text[64];
     int n = snprintf(text, sizeof text, "%d %llu\n", (int)child, (unsigned long long)clock_mono_ms());
-    ssize_t written = write(fd, text, (size_t)n);
+    ssize_t written = CRASH_POINT(name, write(fd, text, (size_t)n));
     (void)close(fd);
     return written == n ? 0 : -EIO;
 }
@@ -214,8 +216,9 @@ static int child_start(struct shim *s) {
 
 /* After a preparation the marker is renewed, because health checks and time limits count from the command's start. */
 static void up_tell(const struct shim *s) {
-    if (spec.prepare && marker_make("started.tmp", s->child) == 0) (void)rename("started.tmp", "started");
-    int fd = open("up", O_WRONLY | O_CREAT | O_CLOEXEC, 0600); /* for an agent that comes later */
+    if (spec.prepare && marker_make("started.tmp", s->child) == 0)
+        (void)CRASH_POINT("started", rename("started.tmp", "started"));
+    int fd = CRASH_POINT("up", open("up", O_WRONLY | O_CREAT | O_CLOEXEC, 0600)); /* for an agent that comes later */
     if (fd >= 0) (void)close(fd);
     ssize_t told = write(SHIM_FD_NOTICE, "up\n", 3);
     (void)told; /* the agent may be gone */

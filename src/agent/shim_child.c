@@ -19,6 +19,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "agent/crash_point.h"
+
 static _Noreturn void fail(int status_fd, const char *what, const char *name, int sys) {
     char text[WORKLOAD_TEXT_MAX];
     int n = snprintf(text, sizeof text, "%s %.300s: %s", what, name, strerror(sys));
@@ -133,7 +135,7 @@ static _Noreturn void command_run(const struct spec_command *command, int status
     sigset_t none;
     (void)sigemptyset(&none);
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
-    (void)execvp(command->file, (char **)(void *)command->args);
+    (void)CRASH_POINT("command", execvp(command->file, (char **)(void *)command->args));
     fail(status_fd, "cannot run", command->file, errno);
 }
 

@@ -111,7 +111,7 @@ static const char *steps_take(const struct child *child) {
     const char *failed = s->containment->namespaces ? spawn_mounts_make(s) : NULL;
     if (failed || s->program_fd < 0) return failed;
     signals_reset();
-    (void)syscall(SYS_execveat, s->program_fd, "", child->argv, envp, AT_EMPTY_PATH);
+    (void)CRASH_POINT("shim", syscall(SYS_execveat, s->program_fd, "", child->argv, envp, AT_EMPTY_PATH));
     return "running the shim";
 }
 

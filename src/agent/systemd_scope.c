@@ -15,6 +15,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/crash_point.h"
+
 bool systemd_runs(void) {
     struct stat st;
     return stat("/run/systemd/system", &st) == 0 && S_ISDIR(st.st_mode);
@@ -47,7 +49,8 @@ static int child_start(const char *const argv[], int out_fd, pid_t *ret_pid) {
     (void)posix_spawnattr_setsigmask(&attr, &none);
     (void)posix_spawnattr_setsigdefault(&attr, &all);
     (void)posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    int sys = posix_spawnp(ret_pid, argv[0], &actions, &attr, (char *const *)(uintptr_t)argv, environ);
+    int sys = CRASH_POINT("systemd-run",
+                          posix_spawnp(ret_pid, argv[0], &actions, &attr, (char *const *)(uintptr_t)argv, environ));
     (void)posix_spawn_file_actions_destroy(&actions);
     (void)posix_spawnattr_destroy(&attr);
     return sys;

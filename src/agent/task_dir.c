@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/crash_point.h"
 #include "agent/sealed.h"
 #include "base/crc32c.h"
 
@@ -123,7 +124,8 @@ static int record_append(int work_fd, const char *container, const char *task_id
     (void)snprintf(name, sizeof name, "%s/updates", path);
     int fd = openat(work_fd, name, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
     int rc = 0;
-    if (fd < 0 || write(fd, b.data, b.len) != (ssize_t)b.len) rc = err_sys(err, errno, "writing updates");
+    if (fd < 0 || CRASH_POINT("updates", write(fd, b.data, b.len)) != (ssize_t)b.len)
+        rc = err_sys(err, errno, "writing updates");
     if (fd >= 0) (void)close(fd);
     buf_done(&b);
     return rc;
@@ -206,7 +208,8 @@ int task_dir_updates_load(int work_fd, const char *container, const char *task_i
     if (rc == 0 && b.len) {
         size_t good = updates_replay(b.data, b.len, ret);
         int fd = good < b.len ? openat(dir_fd, "updates", O_WRONLY | O_NOFOLLOW | O_CLOEXEC) : -1;
-        if (good < b.len && (fd < 0 || ftruncate(fd, (off_t)good) != 0)) rc = err_sys(err, errno, "cutting updates");
+        if (good < b.len && (fd < 0 || CRASH_POINT("torn updates", ftruncate(fd, (off_t)good)) != 0))
+            rc = err_sys(err, errno, "cutting updates");
         if (fd >= 0) (void)close(fd);
     }
     buf_done(&b);

@@ -1,0 +1,40 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Finds durable writes and execs of the agent that stand outside CRASH_POINT, and so outside the crash matrix."""
+import re
+import sys
+
+from source_rules import TOP, tracked
+
+CALL = re.compile(r"(?<![\w>.])(p?writev?(?=\([^;]*,[^;]*,)|f(data)?sync|syncfs|rename(at2?)?|ftruncate|(posix_)?fallocate|"
+                  r"f?exec[lv]\w*|posix_spawnp?|uv_spawn|syscall(?=\(SYS_exec))\(")
+MARK = re.compile(r"CRASH_POINT\([^;,]*,\s*$")
+# A write to a pipe or a socket keeps its result in `told`.
+NOT_A_FILE = re.compile(r"\btold = |STDERR_FILENO")
+NOT_DURABLE = {
+    "embedded.c": "write",                          # a file in memory
+    "spawn.c": "write", "tasks_scope.c": "write",   # control groups
+    "host_watch.c": "posix_spawn",                  # tries whether a process can be made, and runs no program
+    "output_trim.c": "pwrite ftruncate fallocate",  # the task's own output, which recovery does not read
+    "tree.c": "renameat",                           # inside a directory that is being removed
+}
+
+
+def faults_of(name: str, text: str) -> list:
+    code = re.sub(r"/\*.*?\*/", lambda comment: "\n" * comment[0].count("\n"), text, flags=re.S)
+    faults, excused = [], NOT_DURABLE.get(name.removeprefix("src/agent/"), "").split()
+    for call in CALL.finditer(code):
+        number = code.count("\n", 0, call.start())
+        if not (MARK.search(code[:call.start()]) or call[1] in excused or (call[1] == "write" and NOT_A_FILE.search(code.split("\n")[number]))):
+            faults.append(f"{name}:{number + 1}: {call[1]} stands outside CRASH_POINT (src/agent/crash_point.h)")
+    return faults
+
+
+def main() -> int:
+    faults = [fault for name in tracked(".c") if name.startswith("src/agent/") for fault in faults_of(name, (TOP / name).read_text())]
+    print("\n".join(faults + [f"crash points: {len(faults)} faults"]))
+    return 1 if faults else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
