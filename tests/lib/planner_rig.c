@@ -59,7 +59,7 @@ static void order_obey(struct rig *rig, const struct task *task) {
     const struct state *state = rig->w.state;
     if (!task || task->completed || state_agent(state, task->agent)->status != AGENT_ACTIVE) return;
     if (task->kill_wanted) {
-        rig_report(rig, task, TASK_KILLED);
+        if (task->number != rig->deaf) rig_report(rig, task, TASK_KILLED);
         return;
     }
     const char *command = state_version(state, state_slot_of_task(state, task->number)->version)->parsed->command;

@@ -174,6 +174,34 @@ static void a_copy_with_nowhere_to_go_stays_on_its_drained_machine(void **unused
     assert_steady_and_spread("v1");
 }
 
+static void a_stop_first_drain_stops_no_copy_that_has_nowhere_to_go(void **unused) {
+    (void)unused;
+    put(3, SERVER("'command':'v1','update':{'order':'stop-first'}"), 500);
+    for (uint32_t agent = 1; agent <= 3; agent++)
+        (void)rig_apply(&rig, make_drain(agent, -1));
+    rig_run(&rig, 100000);
+    assert_int_equal(serving("v1"), 3);
+    rig.watch = two_serve_and_three_run_at_most;
+    (void)rig_apply(&rig, make_undrain(3));
+    rig_run(&rig, 40000);
+    assert_int_equal(service_copies_on(web(), 3), 3);
+}
+
+static void a_stop_first_drain_waits_for_a_healthy_successor(void **unused) {
+    (void)unused;
+    put(6, SERVER("'command':'sick','health':{'tcp':true},'update':{'order':'stop-first'}"), 500);
+    (void)rig_apply(&rig, make_drain(1, -1));
+    rig_run(&rig, 100000);
+    assert_int_equal(service_copies_on(web(), 1), 1);
+}
+
+static void copies_start_before_all_slots_are_made(void **unused) {
+    (void)unused;
+    rig.w.checked = false;
+    put(10000, V1, 200);
+    assert_true(web()->slot_count < 10000 && live() > 0);
+}
+
 static void scaling_down_drains_and_stopping_does_not(void **unused) {
     (void)unused;
     put(3, V1, 500);
@@ -291,6 +319,28 @@ static void a_waiting_copy_does_not_take_the_room_that_an_update_has_made(void *
     (void)rig_apply(&rig, make_gone(copy(1)->agent));
     put(3, SERVER("'command':'v2','max_per_machine':1"), 100000);
     assert_true(web()->phase == SERVICE_STEADY && serving("v2") == 2);
+}
+
+static void an_update_makes_room_among_many_machines_while_another_version_waits(void **unused) {
+    (void)unused;
+    rig_close(&rig);
+    rig_open(&rig, 400, machine);
+    put(2, "{'command':'v1','max_per_machine':1,'constraints':['node.id == 30313233-0-S9']}", 2000);
+    rig.forgetful = true; /* the searches of both versions then begin at the same tick */
+    put(2, "{'command':'v2','max_per_machine':1,'constraints':['node.id == 30313233-0-S9']}", RIG_TICK_MS);
+    rig.forgetful = false;
+    rig_run(&rig, 70000);
+    assert_true(web()->phase == SERVICE_STEADY && serving("v2") == 1);
+}
+
+static void a_copy_restarts_while_another_one_is_slow_to_end(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    rig.deaf = nth(1)->task;
+    put(3, SERVER("'command':'v2','update':{'order':'stop-first'}"), 11000);
+    rig_report(&rig, copy(2), TASK_FAILED);
+    rig_run(&rig, 3000);
+    assert_true(nth(1)->old_task == rig.deaf && copy(2));
 }
 
 static void a_rollback_passes_over_an_update_that_was_given_up(void **unused) {
@@ -466,6 +516,9 @@ int main(void) {
         TEST(a_copy_leaves_the_machine_where_it_keeps_failing),
         TEST(a_drain_moves_copies_first),
         TEST(a_copy_with_nowhere_to_go_stays_on_its_drained_machine),
+        TEST(a_stop_first_drain_stops_no_copy_that_has_nowhere_to_go),
+        TEST(a_stop_first_drain_waits_for_a_healthy_successor),
+        TEST(copies_start_before_all_slots_are_made),
         TEST(scaling_down_drains_and_stopping_does_not),
         TEST(the_one_machine_that_fits_is_found_among_many),
         TEST(offers_are_rescinded_after_a_second_unless_services_have_their_share),
@@ -475,6 +528,8 @@ int main(void) {
         TEST(a_late_failure_takes_back_the_copies_that_were_updated),
         TEST(an_update_during_an_update_returns_to_the_last_good_version),
         TEST(a_waiting_copy_does_not_take_the_room_that_an_update_has_made),
+        TEST(an_update_makes_room_among_many_machines_while_another_version_waits),
+        TEST(a_copy_restarts_while_another_one_is_slow_to_end),
         TEST(a_rollback_passes_over_an_update_that_was_given_up),
         TEST(a_lost_machine_does_not_use_up_the_deadline_of_an_update),
         TEST(failed_versions_do_not_push_out_good_ones),

@@ -53,6 +53,11 @@ static bool is_avoided(const struct task *const ends[AVOIDED_MAX], const struct 
     return false;
 }
 
+static bool is_barred(const struct machines *m, const struct slot *slot, const struct agent *agent) {
+    const uint64_t *kept_ms = slot->replace_ms ? NULL : slab_get(m->kept, agent->number);
+    return kept_ms && m->view->mono_ms < *kept_ms;
+}
+
 static struct machine *best_for(struct machines *m, const struct slot *slot, enum offered offered) {
     const struct task *old = state_task(m->view->state, slot->old_task);
     const struct task *failed = slot->failures ? slot_end(m->view->state, slot, 0) : NULL;
@@ -66,7 +71,8 @@ static struct machine *best_for(struct machines *m, const struct slot *slot, enu
         uint64_t failed_there = failed && failed->agent == at->agent->number;
         uint64_t rank = staying << 34 | (uint64_t)at->offered << 33 | failed_there << 32 | at->tasks;
         rank |= (uint64_t)is_avoided(ends, at->agent) << 63;
-        if (rank >= best_rank || (at->offered && offered == OFFERED_PASS_OVER)) continue;
+        if (rank >= best_rank || (at->offered && offered == OFFERED_PASS_OVER) || is_barred(m, slot, at->agent))
+            continue;
         best = at;
         best_rank = rank;
     }

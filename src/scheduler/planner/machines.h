@@ -18,6 +18,8 @@ enum offered { OFFERED_PASS_OVER, OFFERED_WAIT, OFFERED_RESCIND };
 
 struct machines {
     unsigned looked, rescinded; /* agents */
+    /* Set by the caller. For each agent, the monotonic time until which it takes only successors of old copies. */
+    const struct slab_table *kept;
     /* private */
     const struct planner_view *view;
     const struct version *version;

@@ -2,6 +2,7 @@
 #include "scheduler/planner/planner.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "scheduler/planner/copy_launch.h"
@@ -24,16 +25,23 @@
 #define ROOM_KEPT_MS   1500
 #define ZONE_LOOK_MS   60000 /* due times are recomputed at this interval, because tzdata may have changed */
 
+/* The search for machines for one version. In a large cluster it takes several visits. */
+struct search {
+    uint32_t agent;  /* it goes on behind this one */
+    uint64_t looked; /* machines in a row that did not fit */
+};
+
 /* What the planner remembers of a service. Its times are monotonic. */
 struct memory {
     uint64_t revision;  /* that the times below are about */
     uint32_t under_way; /* commands */
     uint64_t next_slot; /* where the next visit goes on; 0: at the first */
     uint64_t retry_ms, zone_ms;
-    uint64_t waiting_ms;    /* since when a copy has found no machine; 0: none waits */
-    uint32_t agent, looked; /* where the search for machines stands, and how many it has seen in vain */
+    uint64_t waiting_ms; /* since when a copy has found no machine; 0: none waits */
+    struct search searches[SERVICE_VERSIONS];
     uint64_t unplaced;      /* a version that fitted nowhere in this walk over the slots */
-    uint64_t room_ms;       /* until then, what an old copy frees is kept for its successor */
+    struct slab_table kept; /* see machines.h */
+    uint64_t kept_ms;       /* the latest time in `kept` */
     bool needed_machine;    /* in this walk over the slots */
 };
 
@@ -53,6 +61,7 @@ struct visit {
     const struct service *service;
     struct memory *memory;
     unsigned step_count, launch_count;
+    uint64_t searched; /* the version for which has_nowhere_to_go has collected machines */
     Conclave__Log__Step steps[SERVICE_STEP_SLOTS];
     const struct slot *launches[VISIT_LAUNCHES]; /* all of one version */
 };
@@ -67,6 +76,9 @@ struct planner *planner_new(void) {
 
 void planner_free(struct planner *planner) {
     if (!planner) return;
+    struct memory *memory;
+    for (uint64_t number = 0; (memory = slab_next(&planner->memories, number, &number)); number++)
+        slab_done(&memory->kept);
     slab_done(&planner->memories);
     slab_done(&planner->launching);
     free(planner);
@@ -109,7 +121,9 @@ void planner_settle(struct planner *planner, struct offer_book *book, struct pla
 
 /* Other slots must not take the place of an old copy that ends before its successor is launched. */
 static void room_keep(struct visit *v, const struct slot *slot) {
-    if (slot->old_task && !slot->task) v->memory->room_ms = v->view->mono_ms + ROOM_KEPT_MS;
+    if (!slot->old_task || slot->task) return;
+    uint64_t *until_ms = get_or_put(&v->memory->kept, state_task(v->view->state, slot->old_task)->agent);
+    *until_ms = v->memory->kept_ms = v->view->mono_ms + ROOM_KEPT_MS;
 }
 
 static void step_add(struct visit *v, enum step what, const struct slot *slot) {
@@ -178,9 +192,23 @@ static bool fits_in_old_place(const struct visit *v, const struct slot *slot) {
                .misfit == MISFIT_NONE;
 }
 
+/* Collects the next machines that fit the version. The wanted version shares its search with no other. */
+static struct search *search_advance(struct visit *v, uint64_t number) {
+    struct planner *planner = v->planner;
+    const struct version *version = state_version(v->view->state, number);
+    struct search *search =
+        &v->memory->searches[number == v->service->version ? 0 : 1 + version->ordinal % (SERVICE_VERSIONS - 1)];
+    if (search->looked == 0) search->agent = planner->agent;
+    planner->machines.kept = &v->memory->kept;
+    machines_collect(&planner->machines, v->view, version, &planner->launching, &search->agent);
+    planner->agent = search->agent;
+    planner->work += WORK_AGENT * planner->machines.looked;
+    search->looked = machines_left(&planner->machines) ? 0 : search->looked + planner->machines.looked;
+    return search;
+}
+
 /* No machine of the whole cluster takes the copies of this visit. */
 static void search_failed(struct visit *v) {
-    v->memory->looked = 0;
     v->memory->unplaced = v->launches[0]->version;
     for (unsigned i = 0; i < v->launch_count && waited_ms(v) >= PLANNER_PATIENCE_MS; i++)
         if (fits_in_old_place(v, v->launches[i])) step_add(v, STEP_make_room, v->launches[i]);
@@ -189,13 +217,14 @@ static void search_failed(struct visit *v) {
 /* Returns how many launches it has proposed. */
 static unsigned launches_place(struct visit *v, enum offered offered) {
     unsigned placed = 0;
-    for (; placed < v->launch_count; placed++) {
+    for (unsigned i = 0; i < v->launch_count; i++) {
         struct resources taken;
-        const struct agent *agent = machines_choose(&v->planner->machines, v->launches[placed], offered, &taken);
-        if (!agent) break;
-        bool proposed = launch_propose(v, v->launches[placed], agent, &taken);
+        const struct agent *agent = machines_choose(&v->planner->machines, v->launches[i], offered, &taken);
+        if (!agent) continue; /* a machine that is barred to this slot may take the next one */
+        bool proposed = launch_propose(v, v->launches[i], agent, &taken);
         resources_done(&taken);
         if (!proposed) break;
+        placed++;
     }
     return placed;
 }
@@ -205,15 +234,10 @@ static void launches_plan(struct visit *v) {
     struct memory *memory = v->memory;
     struct state_counts counts;
     state_counts(v->view->state, &counts);
-    if (memory->looked == 0) memory->agent = planner->agent;
-    machines_collect(&planner->machines, v->view, state_version(v->view->state, v->launches[0]->version),
-                     &planner->launching, &memory->agent);
-    planner->agent = memory->agent;
-    planner->work += WORK_AGENT * planner->machines.looked;
-    memory->looked = machines_left(&planner->machines) ? 0 : memory->looked + planner->machines.looked;
+    const struct search *search = search_advance(v, v->launches[0]->version);
     bool all = launches_place(v, offered_rule(v, &counts)) == v->launch_count;
     if (planner->machines.rescinded || (!all && !memory->waiting_ms)) memory->waiting_ms = v->view->mono_ms;
-    if (memory->looked >= counts.agents_active + counts.agents_unreachable + counts.agents_gone) search_failed(v);
+    if (search->looked >= counts.agents_active + counts.agents_unreachable + counts.agents_gone) search_failed(v);
 }
 
 /* ---- one service ---- */
@@ -241,7 +265,7 @@ static void job_plan(struct visit *v) {
 
 /* Notes a slot that needs a machine. False: it has to wait for the next visit. */
 static bool launch_note(struct visit *v, const struct slot *slot) {
-    bool waits = slot->version == v->memory->unplaced || v->view->mono_ms < v->memory->room_ms;
+    bool waits = slot->version == v->memory->unplaced;
     v->memory->needed_machine = true;
     if (v->view->agents_return || (waits && !slot->replace_ms)) return true;
     if (v->launch_count == VISIT_LAUNCHES || (v->launch_count && v->launches[0]->version != slot->version))
@@ -256,6 +280,31 @@ static bool verdict_missing(const struct visit *v, const struct slot *slot) {
     return task && v->view->places(v->view->ctx, task->agent) == 0;
 }
 
+/* A drain does not stop a copy first while no machine could take its successor. One search serves the whole visit. */
+static bool has_nowhere_to_go(struct visit *v, const struct slot *slot) {
+    if (slot->task || slot->old_version != slot->version) return false;
+    v->memory->needed_machine = true;
+    if (v->searched != slot->version) (void)search_advance(v, slot->version);
+    v->searched = slot->version;
+    return !machines_left(&v->planner->machines);
+}
+
+/* Whether a step that is due has to wait, for a reason that only the leader knows. */
+static bool step_waits(struct visit *v, const struct slot *slot, enum step step) {
+    if (step == STEP_time_out) return verdict_missing(v, slot);
+    return step == STEP_withdraw && has_nowhere_to_go(v, slot);
+}
+
+static void walk_begin(struct memory *memory, uint64_t mono_ms) {
+    if (!memory->needed_machine) {
+        memory->waiting_ms = 0;
+        memset(memory->searches, 0, sizeof memory->searches);
+    }
+    if (mono_ms >= memory->kept_ms) slab_done(&memory->kept);
+    memory->needed_machine = false;
+    memory->unplaced = 0;
+}
+
 /* Notes what is due for the next slots. */
 static void slots_look(struct visit *v) {
     const struct state *state = v->view->state;
@@ -263,15 +312,13 @@ static void slots_look(struct visit *v) {
     uint32_t replacing = v->service->replacing, most = service_rollout(state, v->service)->parallelism;
     if (!slot) {
         slot = service_slot_after(v->service, NULL);
-        if (!v->memory->needed_machine) v->memory->waiting_ms = 0;
-        v->memory->needed_machine = false;
-        v->memory->unplaced = 0;
+        walk_begin(v->memory, v->view->mono_ms);
     }
     for (unsigned n = 0; slot && n < VISIT_SLOTS && v->step_count + VISIT_LAUNCHES < SERVICE_STEP_SLOTS; n++) {
         enum step step = slot_step(state, slot, v->view->cluster_ms);
         if (step == STEP_launch && !launch_note(v, slot)) break;
         if (step == STEP_begin && replacing++ >= most) step = STEP_none;
-        if (step == STEP_time_out && verdict_missing(v, slot)) step = STEP_none;
+        if (step_waits(v, slot, step)) step = STEP_none;
         if (step != STEP_launch && step != STEP_none) step_add(v, step, slot);
         if (slot->old_stop_ms && slot->old_stop_ms <= v->view->cluster_ms) room_keep(v, slot);
         v->planner->work++;
@@ -284,11 +331,15 @@ static void slots_look(struct visit *v) {
 static bool service_visit(struct visit *v) {
     struct memory *memory = v->memory;
     if (memory->under_way) return false;
-    if (memory->revision != v->service->revision) *memory = (struct memory){.revision = v->service->revision};
+    if (memory->revision != v->service->revision) {
+        if (memory->revision) slab_done(&memory->kept);
+        *memory = (struct memory){.revision = v->service->revision};
+        slab_init(&memory->kept, sizeof(uint64_t));
+    }
     if (v->view->mono_ms < memory->retry_ms) return false;
     enum step step = service_step(v->view->state, v->service, v->view->cluster_ms);
     if (step != STEP_none) step_add(v, step, NULL);
-    if (steps_propose(v)) return false;
+    if (steps_propose(v) && step != STEP_grow) return false; /* the first copies do not wait for the last slots */
     slots_look(v);
     if (v->launch_count) launches_plan(v);
     (void)steps_propose(v);
@@ -300,10 +351,13 @@ static bool service_visit(struct visit *v) {
 
 /* Forgets the services that are gone, from where the pass stands up to `end`. */
 static void memories_forget(struct planner *planner, uint64_t end) {
-    const struct memory *memory;
+    struct memory *memory;
     for (uint64_t number = planner->service + 1;
-         (memory = slab_next(&planner->memories, number, &number)) && number < end; number++)
-        if (!memory->under_way) slab_drop(&planner->memories, number);
+         (memory = slab_next(&planner->memories, number, &number)) && number < end; number++) {
+        if (memory->under_way) continue;
+        slab_done(&memory->kept);
+        slab_drop(&planner->memories, number);
+    }
 }
 
 bool planner_run(struct planner *planner, const struct planner_view *view) {
@@ -318,6 +372,7 @@ bool planner_run(struct planner *planner, const struct planner_view *view) {
         }
         v.memory = get_or_put(&planner->memories, v.service->number);
         v.launch_count = 0;
+        v.searched = 0;
         if (!service_visit(&v)) planner->service = v.service->number;
     }
     return true;

@@ -92,6 +92,7 @@ static void slot_step_take(struct apply *a, const struct service *service, struc
     case STEP_discard:
         copy_leave(a, slot->task, slot->version, true, &slot->stop_ms);
         if (step == STEP_undo) copies_exchange(slot, slot->old_task, slot->old_version);
+        if (!slot->old_task && service->phase == SERVICE_STEADY) slot->replace_ms = 0; /* a drain was called off */
         break;
     case STEP_retarget:
         slot->version = service->version;

@@ -95,9 +95,10 @@ static enum step replacing_step(const struct look *l) {
         if (moving && !slot->task && !on_drained_machine(l, slot->old_task)) return STEP_undo;
         if (passed || rollout->stop_first) return STEP_withdraw;
     }
-    /* In a rollback or drain, an unhealthy copy blocks further replacements to protect the other copies. It stops
-     * blocking when all slots have the wanted version. */
-    if (!slot->old_task && (passed || (!updating && all_slots_updated(l->state, l->service)))) return STEP_finish;
+    /* In a rollback or drain, an unhealthy copy blocks further replacements to protect the other copies. The last copy
+     * of a rollback has no others to protect. */
+    bool last = l->service->phase == SERVICE_ROLLING_BACK && all_slots_updated(l->state, l->service);
+    if (!slot->old_task && (passed || last)) return STEP_finish;
     if (updating && !passed && !slot->ready_ms && !slot->old_stop_ms &&
         l->now >= time_add(slot->replace_ms, rollout->deadline_ms))
         return STEP_time_out;
