@@ -77,9 +77,13 @@ static const char *address_text(const CopyRow *copy, char ret[CELL_BYTES]) {
 static const char *note_text(const CopyRow *copy, char ret[CELL_BYTES]) {
     const char *end = copy->n_ends ? copy->ends[0]->message : "";
     if (copy->next_try_ms) return cell(ret, "next try in %" PRIu64 " s; %s", (copy->next_try_ms + 999) / 1000, end);
+    if (!strcmp(copy->status, "unreachable")) return "its machine is unreachable; it may still run";
     if (copy->silent) return "its machine is silent";
     if (copy->run && !strcmp(copy->run->result, "cancelled")) return "replaced by the next run, or the job was stopped";
     if (copy->old) return "being replaced";
+    for (size_t i = service_copy_ended(copy); copy->run && i < copy->n_ends; i++)
+        if (!strcmp(copy->ends[i]->state, "TASK_LOST"))
+            return cell(ret, "may have run twice; %s: %s", copy->ends[i]->task, copy->ends[i]->message);
     if (service_copy_ended(copy)) return end;
     if (copy->n_ends &&
         (!strcmp(copy->ends[0]->state, "TASK_LOST") || !strcmp(copy->ends[0]->state, "TASK_UNREACHABLE")))

@@ -195,7 +195,9 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     return start_give_up(w, view, &t);
 }
 
-static enum outcome job_judge(const struct watch *w, const ServiceRow *job) {
+static enum outcome job_judge(const struct watch *w, const ServiceView *view) {
+    const ServiceRow *job = view->services[0];
+    const Conclave__Services__Restart *restart = service_wanted(view).spec->restart;
     char when[32];
     if (!job->cron)
         service_say(w->c, "%s: it runs once; conclave logs %s -f shows its output", job->name, job->name);
@@ -203,6 +205,9 @@ static enum outcome job_judge(const struct watch *w, const ServiceRow *job) {
         service_say(w->c, "%s: the next run is at %s", job->name, service_time_text(job->next_due_wall_ms, when));
     else
         return time_over(w, 0) ? give_up(w, "the leader has not planned its next run; see conclave status") : GOES_ON;
+    if (restart && restart->condition && strcmp(restart->condition, "none") != 0)
+        service_say(w->c, "%s: a run whose machine is unreachable is repeated elsewhere, so its work may be done twice",
+                    job->name);
     return SUCCEEDED;
 }
 
@@ -214,7 +219,7 @@ static enum outcome judge(struct watch *w, const ServiceView *view) {
     if (!w->awaited.version) return end_judge(w, view);
     if (!view || view->services[0]->stopped) return give_up(w, "it is stopped or removed");
     const ServiceRow *s = view->services[0];
-    if (s->job) return job_judge(w, s);
+    if (s->job) return job_judge(w, view);
     return s->deployment || s->version != w->awaited.version ? update_judge(w, view) : start_judge(w, view);
 }
 

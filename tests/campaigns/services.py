@@ -143,6 +143,17 @@ class Services:
     def leader_and_machines_cut_off(self) -> None:
         self._cut_off([self.world.leading()], self._busy_machines(2))
 
+    def all_machines_cut_off(self) -> list:
+        """Nothing can replace a copy, so every one must be taken back. Returns the rules that were broken."""
+        def resting() -> set:
+            return {life.task for life in self.world.ledger.running() if life.service not in self.updating}
+        before = resting()
+        self.world.partition(*self.world.agents)
+        until("every machine is unreachable", lambda: self.world.status().get("agents", {}).get("unreachable") == MACHINES)
+        self.world.heal()
+        self.settle()
+        return [f"not-taken-back: {task} began or ended after all machines were cut off" for task in before ^ resting()]
+
     # ---- the verdict ----
 
     def _unreachable(self) -> list:
@@ -197,7 +208,7 @@ def part(rounds, where) -> tuple:
         time.sleep(random.uniform(0, 1))
         done[name] += 1
     broken, figures = services.judge()
-    return broken, {**done, **figures}
+    return broken + services.all_machines_cut_off(), {**done, **figures}
 
 
 FULL = {f"faults-{number}": functools.partial(part, shuffled_rounds) for number in range(1, 6)}

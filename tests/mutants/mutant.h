@@ -44,6 +44,8 @@
     X(DEADLINE_PASSES, "deadline-passes", "a copy that misses its deadline counts as replaced")                        \
     X(RUN_REPEATED, "run-repeated", "a run that is lost or fails is started again")                                    \
     X(QUEUE_IGNORED, "queue-ignored", "a run does not wait for the one before it")                                     \
+    X(GIVEN_UP_EARLY, "given-up-early", "an unreachable copy is lost before it has a replacement")                     \
+    X(FIRST_TAKES_ALL, "first-takes-all", "the first machine that returns replaces the copies of the others")          \
     X(MISSED_UNTOLD, "missed-untold", "runs that were missed are not counted")                                         \
     X(CLOCK_BELIEVED, "clock-believed", "the leader starts runs by its own clock alone")
 

@@ -65,6 +65,21 @@ static void put(uint32_t count, const char *json, uint64_t then_ms) {
     rig_run(&rig, then_ms);
 }
 
+static void cut_off(uint32_t agent) {
+    assert_int_equal(rig_apply(&rig, make_unreachable(agent, state_agent(rig.w.state, agent)->since)), OUTCOME_OK);
+}
+
+static void cut_all_off(uint64_t then_ms) {
+    for (uint32_t agent = 1; agent <= 3; agent++)
+        cut_off(agent);
+    rig_run(&rig, then_ms);
+}
+
+static void come_back(uint32_t agent, uint64_t then_ms) {
+    assert_int_equal(rig_apply(&rig, make_returned(agent)), OUTCOME_OK);
+    rig_run(&rig, then_ms);
+}
+
 static void three_serve_and_four_run_at_most(struct rig *unused) {
     (void)unused;
     assert_int_equal(serving("v"), 3);
@@ -132,13 +147,64 @@ static void a_lost_copy_starts_elsewhere_and_ends_when_its_machine_returns(void 
     (void)unused;
     put(3, V1, 500);
     uint32_t agent = copy(1)->agent;
-    (void)rig_apply(&rig, make_unreachable(agent, state_agent(rig.w.state, agent)->since));
+    cut_off(agent);
     assert_int_equal(serving("v1"), 2);
     rig_run(&rig, 200);
     assert_true(serving("v1") == 3 && live() == 4);
     (void)rig_apply(&rig, make_returned(agent));
     rig_run(&rig, 200);
     assert_true(serving("v1") == 3 && live() == 3);
+}
+
+static void no_copy_restarts_when_all_machines_return_one_by_one(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    cut_all_off(600000);
+    assert_int_equal(serving("v1"), 0);
+    for (uint32_t agent = 1; agent <= 3; agent++)
+        come_back(agent, 30000);
+    assert_true(nth(1)->attempt == 1 && nth(2)->attempt == 1 && nth(3)->attempt == 1);
+    assert_steady_and_spread("v1");
+}
+
+static void a_machine_that_stays_away_is_awaited_for_one_more_timeout(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    cut_all_off(1000);
+    come_back(1, state_config(rig.w.state)->agent_timeout_ms - 1000);
+    put(4, V1, 500);
+    assert_int_equal(serving("v1"), 2);
+    rig_run(&rig, 1000);
+    assert_int_equal(serving("v1"), 4);
+}
+
+static void a_copy_that_fits_nowhere_else_is_taken_back_unless_it_was_stopped(void **unused) {
+    (void)unused;
+    put(3, SERVER("'command':'v1','max_per_machine':1"), 500);
+    const struct task *first = copy(1);
+    cut_off(first->agent);
+    rig_run(&rig, 600000);
+    come_back(first->agent, 0);
+    assert_ptr_equal(slot_endpoint(rig.w.state, nth(1)), first);
+    cut_all_off(0);
+    assert_int_equal(RIG_DO(&rig, service_remove, .name = WEB), OUTCOME_OK);
+    rig_run(&rig, 500);
+    assert_true(!web() && first->state == TASK_LOST && first->kill_wanted);
+}
+
+static void an_update_waits_for_all_machines_but_not_for_one(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    put(3, V2, 1000);
+    cut_all_off(600000);
+    for (uint32_t agent = 1; agent <= 3; agent++)
+        come_back(agent, 500);
+    assert_int_equal(serving("v1"), 3);
+    rig_run(&rig, 47000);
+    assert_steady_and_spread("v2");
+    cut_off(copy(1)->agent);
+    put(3, SERVER("'command':'v3','max_per_machine':2"), 60000);
+    assert_true(web()->phase == SERVICE_STEADY && serving("v3") == 3);
 }
 
 static void a_copy_leaves_the_machine_where_it_keeps_failing(void **unused) {
@@ -363,7 +429,7 @@ static void a_lost_machine_does_not_use_up_the_deadline_of_an_update(void **unus
     put(1, SERVER("'command':'sick','health':{'tcp':true}"), 500);
     rig.silent = copy(1)->agent;
     rig_run(&rig, 80000);
-    (void)rig_apply(&rig, make_unreachable(rig.silent, state_agent(rig.w.state, rig.silent)->since));
+    cut_off(rig.silent);
     rig_run(&rig, 70000);
     assert_true(web()->phase == SERVICE_UPDATING && copy(1) && copy(1)->agent != rig.silent);
     rig_run(&rig, 6000);
@@ -453,6 +519,28 @@ static void a_run_that_overlaps_is_skipped_or_queued_or_replaces(void **unused) 
     assert_true(nth(3)->result == SLOT_CANCELLED && copy(4) && live() == 1);
 }
 
+static void a_run_that_succeeds_while_it_is_cut_off_is_not_repeated(void **unused) {
+    (void)unused;
+    put(1, "{'command':'v1','schedule':{},'restart':{'condition':'on-failure'}}", 500);
+    const struct task *run = copy(1);
+    cut_all_off(600000);
+    come_back(run->agent % 3 + 1, 10000);
+    come_back(run->agent, 0);
+    rig_report(&rig, run, TASK_FINISHED);
+    rig_run(&rig, 100000);
+    assert_true(nth(1)->result == SLOT_FINISHED && nth(1)->attempt == 1);
+}
+
+static void an_unreachable_run_is_given_up_for_the_next_one(void **unused) {
+    (void)unused;
+    put(1, JOB("v1", ""), 60000);
+    cut_off(copy(1)->agent);
+    rig_run(&rig, 50000);
+    assert_int_equal(nth(1)->result, SLOT_OPEN);
+    rig_run(&rig, 10000);
+    assert_true(nth(1)->result == SLOT_LOST && copy(2));
+}
+
 static void skipped_runs_do_not_push_out_the_last_one_that_ran(void **unused) {
     (void)unused;
     put(1, JOB("v1", ",'keep':2"), 300000);
@@ -513,6 +601,10 @@ int main(void) {
         TEST(the_delay_doubles_up_to_five_minutes_and_three_ends_are_kept),
         TEST(ten_good_minutes_forgive_failures_and_attempts_run_out),
         TEST(a_lost_copy_starts_elsewhere_and_ends_when_its_machine_returns),
+        TEST(no_copy_restarts_when_all_machines_return_one_by_one),
+        TEST(a_machine_that_stays_away_is_awaited_for_one_more_timeout),
+        TEST(a_copy_that_fits_nowhere_else_is_taken_back_unless_it_was_stopped),
+        TEST(an_update_waits_for_all_machines_but_not_for_one),
         TEST(a_copy_leaves_the_machine_where_it_keeps_failing),
         TEST(a_drain_moves_copies_first),
         TEST(a_copy_with_nowhere_to_go_stays_on_its_drained_machine),
@@ -539,6 +631,8 @@ int main(void) {
         TEST(each_due_time_runs_once_and_the_last_runs_are_kept),
         TEST(only_the_latest_missed_run_is_made_up_and_none_after_a_restore),
         TEST(a_run_that_overlaps_is_skipped_or_queued_or_replaces),
+        TEST(a_run_that_succeeds_while_it_is_cut_off_is_not_repeated),
+        TEST(an_unreachable_run_is_given_up_for_the_next_one),
         TEST(skipped_runs_do_not_push_out_the_last_one_that_ran),
         TEST(a_single_run_has_its_attempts_and_goes_a_day_later),
         TEST(nobody_else_speaks_for_the_inner_framework),

@@ -32,7 +32,8 @@ HUNT_TASKS = [("d", 3, 2), ("d", 5, 1)] # those of agents and offers: only mode 
 TASKS = ["offer-freed", "offer-kept", "list-cut", "update-dropped", "journal-unsynced"]
 HUNT_SERVICES = [("e", 3, 2), ("e", 5, 1)]
 SERVICES = ["all-at-once", "drain-skipped", "delay-skipped", "withdrawn-early", "health-ignored", "deadline-ignored",
-            "deadline-passes", "run-repeated", "queue-ignored", "missed-untold", "clock-believed"]
+            "deadline-passes", "run-repeated", "queue-ignored", "missed-untold", "clock-believed", "given-up-early",
+            "first-takes-all"]
 # Corrections of the guard that a seed finds soon; the others have their directed test (tests/sim/test_directed.c).
 CORRECTIONS = ["guard-a", "guard-b", "guard-d", "guard-k", "guard-l", "guard-n"]
 

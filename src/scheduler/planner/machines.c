@@ -54,6 +54,8 @@ static bool is_avoided(const struct task *const ends[AVOIDED_MAX], const struct 
 }
 
 static bool is_barred(const struct machines *m, const struct slot *slot, const struct agent *agent) {
+    const struct task *unreachable = state_task(m->view->state, slot->task);
+    if (unreachable && placement_awaits_return(m->view->state, unreachable, agent, m->view->cluster_ms)) return true;
     const uint64_t *kept_ms = slot->replace_ms ? NULL : slab_get(m->kept, agent->number);
     return kept_ms && m->view->mono_ms < *kept_ms;
 }

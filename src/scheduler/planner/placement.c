@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/model.h"
 #include "wire/protobuf.h"
 
 #define INFO_ARENA_BYTES (4u << 20)
@@ -71,4 +72,11 @@ struct placement placement_judge(const struct state *state, const struct version
         return (struct placement){MISFIT_PER_MACHINE, NULL};
     if ((what = free_short(&version->policy.need, agent, leaving))) return (struct placement){MISFIT_FULL, what};
     return (struct placement){ready ? MISFIT_NONE : MISFIT_NOT_READY, NULL};
+}
+
+bool placement_awaits_return(const struct state *state, const struct task *unreachable, const struct agent *agent,
+                             uint64_t cluster_ms) {
+    uint64_t back_ms = agent->back_cluster_ms;
+    return back_ms && back_ms >= state_agent(state, unreachable->agent)->away_cluster_ms &&
+           cluster_ms < time_add(back_ms, state_config(state)->agent_timeout_ms);
 }

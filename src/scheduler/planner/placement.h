@@ -29,4 +29,9 @@ struct placement {
 struct placement placement_judge(const struct state *state, const struct version *version, const struct agent *agent,
                                  bool ready, const struct task *leaving);
 
+/* Whether the agent was unreachable together with the copy's machine, and has been back for less than agent_timeout_ms.
+ * It does not replace the copy then, because that machine is likely to return too. */
+bool placement_awaits_return(const struct state *state, const struct task *unreachable, const struct agent *agent,
+                             uint64_t cluster_ms);
+
 #endif

@@ -21,6 +21,7 @@
 
 #define VISIT_SLOTS    2000
 #define VISIT_LAUNCHES 64
+#define PROBED_MAX     8   /* machines that one call of all_machines_away looks at */
 #define RETRY_MS       500 /* after a refused command */
 #define ROOM_KEPT_MS   1500
 #define ZONE_LOOK_MS   60000 /* due times are recomputed at this interval, because tzdata may have changed */
@@ -50,6 +51,7 @@ struct planner {
     struct slab_table launching; /* by agent: the number of launches under way */
     uint64_t service;            /* the pass goes on behind this one */
     uint32_t agent;              /* where the last search for machines ended */
+    uint32_t probed;             /* all_machines_away goes on behind this agent */
     uint32_t under_way;
     unsigned work; /* of this piece */
     struct machines machines;
@@ -289,8 +291,24 @@ static bool has_nowhere_to_go(struct visit *v, const struct slot *slot) {
     return !machines_left(&v->planner->machines);
 }
 
+/* A copy is given up only when some machine could go on in its place. */
+static bool all_machines_away(struct visit *v, const struct slot *slot) {
+    const struct planner_view *view = v->view;
+    const struct task *copy =
+        state_task(view->state, copy_unreachable(view->state, slot->task) ? slot->task : slot->old_task);
+    for (unsigned n = 0; n < PROBED_MAX; n++, v->planner->work++) {
+        const struct agent *agent = state_agent_next(view->state, v->planner->probed);
+        if (agent && agent->status == AGENT_ACTIVE && view->places(view->ctx, agent->number) > 0 &&
+            !placement_awaits_return(view->state, copy, agent, view->cluster_ms))
+            return false;
+        v->planner->probed = agent ? agent->number : 0;
+    }
+    return true;
+}
+
 /* Whether a step that is due has to wait, for a reason that only the leader knows. */
 static bool step_waits(struct visit *v, const struct slot *slot, enum step step) {
+    if (step == STEP_give_up) return all_machines_away(v, slot);
     if (step == STEP_time_out) return verdict_missing(v, slot);
     return step == STEP_withdraw && has_nowhere_to_go(v, slot);
 }

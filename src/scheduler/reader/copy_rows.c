@@ -71,6 +71,8 @@ static void end_write(struct json_writer *w, const struct view *view, const stru
     struct arena arena;
     arena_init(&arena, ROW_ARENA_MAX);
     const char *message = view_task_message(view, task, &arena);
+    if (task->state == TASK_LOST && task->latest_state == TASK_FINISHED)
+        message = "It was given up while its machine was unreachable, but it finished there";
     json_begin_object(w);
     task_members(w, view->state, task);
     member_string(w, "message", message ? message : "");
@@ -84,6 +86,7 @@ static const char *copy_status(const struct state *state, const struct slot *slo
     if (!task && slot->result != SLOT_OPEN) return slot_result_name(slot->result);
     if (!task) return !wanted ? "stopped" : slot->failures ? "restarting" : "waiting";
     if (!wanted || task->kill_wanted || (old ? slot->old_stop_ms : slot->stop_ms)) return "stopping";
+    if (task->state == TASK_UNREACHABLE) return "unreachable";
     if (task->has_healthy && !task->healthy) return "unhealthy";
     return copy_ready(state, task->number, old ? slot->old_version : slot->version) ? "running" : "starting";
 }

@@ -27,7 +27,7 @@ struct exam {
     const struct version *wanted;
     struct diagnosis *d;
     int64_t *budget;
-    struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent;
+    struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable;
     uint32_t alive, finished;
     const struct slot *last_ended; /* the newest run with an end of its own */
 };
@@ -67,6 +67,10 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
         e->finished += slot->result == SLOT_FINISHED;
         if (slot->result != SLOT_SKIPPED) e->last_ended = slot;
         if (slot->result != SLOT_FINISHED && !e->service->job) finding_add(&e->given_up, slot);
+        return;
+    }
+    if (copy_unreachable(state, slot->task)) {
+        finding_add(&e->unreachable, slot);
         return;
     }
     if (!task && slot_step(state, slot, e->view->soft->cluster_ms) == STEP_launch && !fits_in_old_place(state, slot))
@@ -131,6 +135,19 @@ static const char *placing_trouble(const struct exam *e) {
     misfits_say(&misfits, &e->d->reason);
     e->d->misfits = malloc(sizeof misfits);
     if (e->d->misfits) *e->d->misfits = misfits;
+    return "waiting";
+}
+
+static const char *unreachable_trouble(const struct exam *e) {
+    if (!e->unreachable.example) return NULL;
+    say_who(e, e->unreachable.count, "is on an unreachable machine", "are on unreachable machines");
+    SAY(e, ", and will be taken back on return; ");
+    if (slot_restarts(e->view->state, e->unreachable.example, SLOT_LOST)) {
+        SAY(e, "a replacement needs a machine that has room and has been reachable for ");
+        say_seconds(e, state_config(e->view->state)->agent_timeout_ms / 1000);
+    } else {
+        SAY(e, "the restart policy allows no replacement, and conclave agent gone gives a machine up");
+    }
     return "waiting";
 }
 
@@ -239,8 +256,8 @@ static const char *service_status(const struct exam *e) {
 
 static const char *status_of(const struct exam *e) {
     static const char *(*const troubles[])(const struct exam *) = {
-        update_trouble,  room_trouble,  placing_trouble,
-        failing_trouble, clock_trouble, last_run_trouble}; /* the first one that applies is told */
+        update_trouble,      room_trouble,  placing_trouble, failing_trouble,
+        unreachable_trouble, clock_trouble, last_run_trouble}; /* the first one that applies is told */
     if (e->service->removed) return "removing";
     if (e->service->stopped) return e->alive ? "stopping" : "stopped";
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {

@@ -41,6 +41,10 @@ void apply_drain_end(struct apply *a, struct agent *agent);
 bool apply_kill(struct apply *a, struct task *task, uint64_t grace_ms);
 /* Frees the task's resources, with the effect that says so. */
 void apply_release(struct apply *a, struct task *task);
+/* Tells the framework that the task is unreachable. If the state already knows how it ended, that is told instead,
+ * because the agent may never return to send its last update.
+ * A copy of a service is UNREACHABLE until its kill is wanted, and only then LOST. */
+void apply_unreachable(struct apply *a, struct task *task);
 /* Its framework is gone: what has ended goes to the history, the rest is to be killed. */
 void apply_orphan(struct apply *a, struct task *task);
 /* Ends a task by a state that apply makes; the framework is told, unless it has been removed. */

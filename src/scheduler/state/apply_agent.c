@@ -64,6 +64,7 @@ static struct agent *agent_make(struct apply *a, const Conclave__Log__AgentRegis
 /* An unreachable agent is here again, and its tasks go on where they were. `rebooted`: nothing that ran on its host
  * runs any more. Those tasks stay UNREACHABLE until the agent reports how they ended. */
 static void agent_back(struct apply *a, struct agent *agent, bool rebooted) {
+    agent->back_cluster_ms = a->state->cluster_ms;
     for (struct queue *at = agent->tasks.next; at != &agent->tasks; at = at->next) {
         struct task *task = QUEUE_ENTRY(at, struct task, on_agent);
         if (task_lost_by_master(task)) {
@@ -150,23 +151,6 @@ enum outcome_code apply_agent_returned(struct apply *a, const Conclave__Log__Age
     return OUTCOME_OK;
 }
 
-/* Tells the framework that the task is unreachable. If the state already knows how it ended, that is told instead,
- * because the agent may never return to send its last update. */
-static void task_unreachable(struct apply *a, struct task *task) {
-    const struct framework *framework = framework_get(a->state, task->framework);
-    if (task_state_terminal(task->state)) return;
-    if (task_state_terminal(task->latest_state)) {
-        apply_finish(a, task, task->latest_state, MESOS_REASON_AGENT_REMOVED,
-                     "The task has ended; its agent is unreachable");
-        return;
-    }
-    uint32_t shown = lost_state(framework, TASK_UNREACHABLE);
-    task_set_generated(a->state, task, shown, MESOS_REASON_AGENT_REMOVED, "Agent is unreachable", a->wall_ms);
-    /* LOST is final for the framework: the task must not run on when the agent is back. */
-    if (shown == TASK_LOST) task->kill_wanted = true;
-    if (framework->status != FRAMEWORK_REMOVED) effect_task(a, EFFECT_UPDATE, task);
-}
-
 enum outcome_code apply_agent_unreachable(struct apply *a, const Conclave__Log__AgentUnreachable *c) {
     enum outcome_code code = OUTCOME_OK;
     struct agent *agent = agent_of(a, c->agent, &code);
@@ -175,7 +159,7 @@ enum outcome_code apply_agent_unreachable(struct apply *a, const Conclave__Log__
     agent_turn(a, agent, AGENT_UNREACHABLE_STATUS);
     for (struct queue *at = agent->tasks.next, *next; at != &agent->tasks; at = next) {
         next = at->next; /* a task that has ended leaves the queue */
-        task_unreachable(a, QUEUE_ENTRY(at, struct task, on_agent));
+        apply_unreachable(a, QUEUE_ENTRY(at, struct task, on_agent));
     }
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
     effect_agent(a, EFFECT_AGENT_LOST, agent);

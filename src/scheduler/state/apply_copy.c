@@ -32,29 +32,6 @@ void update_fail(struct apply *a, const struct service *service, uint64_t task, 
     service_phase_set(a, changed, version->policy.update.pauses ? SERVICE_PAUSED : SERVICE_ROLLING_BACK);
 }
 
-/* ---- launch ---- */
-
-bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
-                 const Conclave__Log__TaskLaunch *launch) {
-    const Conclave__Log__CopyOf *of = launch->copy_of;
-    const struct slot *slot = of ? state_slot(state, of->slot) : NULL;
-    char id[STATE_ID_MAX + 1];
-    if (!slot || slot->version != of->version || slot_step(state, slot, state->cluster_ms) != STEP_launch) return false;
-    const struct service *service = state_service(state, slot->service);
-    uint32_t most = state_version(state, slot->version)->parsed->max_per_machine;
-    return service->framework == accept->framework && service->revision == of->revision &&
-           slot_next_id(state, slot, id) == of->attempt && strcmp(id, launch->task_id) == 0 &&
-           (most == 0 || service_copies_on(service, accept->agent) < most);
-}
-
-void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struct task *task) {
-    struct slot *slot = slot_change(a->state, of->slot);
-    slot_take(a->state, slot, task->number);
-    slot->attempt = of->attempt;
-    slot->not_before_ms = 0;
-    slot_changed(a->state, slot);
-}
-
 /* ---- the end ---- */
 
 /* Says how a copy has ended. `killed`: somebody wanted that. */
@@ -75,16 +52,15 @@ static void restart_decide(const struct state *state, struct slot *slot, const s
                            enum slot_result end) {
     const struct policy *policy = &state_version(state, slot->version)->policy;
     bool job = state_service(state, slot->service)->job;
-    bool machine_lost = end == SLOT_LOST && task->mesos_reason != MESOS_REASON_NONE;
+    bool lost_by_agent = end == SLOT_LOST && task->mesos_reason == MESOS_REASON_NONE;
+    enum slot_result counted = lost_by_agent ? SLOT_FAILED : end;
     if (slot->stop_ms && !job) return; /* the planner ended it, so the restart policy has no say */
-    bool again = policy->restart.condition == RESTART_ANY ||
-                 (policy->restart.condition == RESTART_ON_FAILURE && end != SLOT_FINISHED);
-    if (again && !job && (machine_lost || end == SLOT_CANCELLED)) return; /* not its fault: it starts again at once */
-    if (!again || end == SLOT_CANCELLED || slot->last_attempt ||
-        (policy->restart.max_attempts && slot->failures >= policy->restart.max_attempts)) {
+    if (!slot_restarts(state, slot, counted)) {
         slot->result = end;
         return;
     }
+    if (!job && (counted == SLOT_LOST || counted == SLOT_CANCELLED))
+        return; /* not its fault: it starts again at once */
     slot->not_before_ms = time_add(state->cluster_ms, restart_delay_ms(policy, slot->failures));
     if (slot->failures < UINT32_MAX) slot->failures++;
 }
@@ -113,11 +89,18 @@ static void old_copy_ended(const struct apply *a, struct slot *slot) {
     slot->old_task = slot->old_version = slot->old_stop_ms = 0;
 }
 
+/* A late report or a kill may have changed a copy after its machine was marked. */
+static void unreachable_follow(struct apply *a, struct task *task) {
+    if (task_state_terminal(task->state) || state_agent(a->state, task->agent)->status == AGENT_ACTIVE) return;
+    apply_unreachable(a, task);
+}
+
 static void copy_follow(struct apply *a, struct task *task) {
     const struct slot *found = state_slot_of_task(a->state, task->number);
     bool killed = task->kill_wanted || (task->state == TASK_KILLED && task->mesos_reason != MESOS_REASON_NONE);
     if (task->unacked) apply_acknowledge(a, task);
     if (task->number != found->task && task->number != found->old_task) return;
+    unreachable_follow(a, task);
     struct slot *slot = slot_change(a->state, found->number);
     uint64_t window_ms = state_version(a->state, slot->version)->policy.restart.window_ms;
     bool job = state_service(a->state, slot->service)->job; /* a long run that fails must still use up its attempts */
@@ -128,6 +111,9 @@ static void copy_follow(struct apply *a, struct task *task) {
         else
             old_copy_ended(a, slot);
         slot_end_add(a->state, slot, task->number);
+    } else if (slot->replace_ms && task->number == slot->task &&
+               task->mesos_reason == MESOS_REASON_AGENT_REREGISTERED) {
+        slot->replace_ms = slot_time(a->state->cluster_ms); /* a copy that is taken back gets the whole deadline */
     }
     slot_changed(a->state, slot);
 }
@@ -138,4 +124,39 @@ void copies_follow(struct apply *a) {
         if (touched.kind == RECORD_TASK && ((const struct task *)touched.record)->in_slot)
             copy_follow(a, touched.record);
     }
+}
+
+void copy_give_up(struct apply *a, uint64_t number) {
+    if (!copy_unreachable(a->state, number)) return;
+    struct task *task = slab_get(&a->state->tasks, number);
+    task_touch(a->state, task);
+    task->kill_wanted = true;
+}
+
+/* ---- launch ---- */
+
+bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
+                 const Conclave__Log__TaskLaunch *launch) {
+    const Conclave__Log__CopyOf *of = launch->copy_of;
+    const struct slot *slot = of ? state_slot(state, of->slot) : NULL;
+    char id[STATE_ID_MAX + 1];
+    if (!slot || slot->version != of->version || slot_step(state, slot, state->cluster_ms) != STEP_launch) return false;
+    const struct service *service = state_service(state, slot->service);
+    uint32_t most = state_version(state, slot->version)->parsed->max_per_machine;
+    return service->framework == accept->framework && service->revision == of->revision &&
+           slot_next_id(state, slot, id) == of->attempt && strcmp(id, launch->task_id) == 0 &&
+           (most == 0 || service_copies_on(service, accept->agent) < most);
+}
+
+void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struct task *task) {
+    struct task *unreachable = slab_get(&a->state->tasks, state_slot(a->state, of->slot)->task);
+    if (unreachable) { /* invariant copies_are_taken_back */
+        copy_give_up(a, unreachable->number);
+        copy_follow(a, unreachable);
+    }
+    struct slot *slot = slot_change(a->state, of->slot);
+    slot_take(a->state, slot, task->number);
+    slot->attempt = of->attempt;
+    slot->not_before_ms = 0;
+    slot_changed(a->state, slot);
 }

@@ -15,10 +15,18 @@ static void runs_cancel(struct state *state, const struct service *job) {
     }
 }
 
+/* A run on an unreachable machine does not count, because it is given up for the next one. */
+static uint32_t runs_ahead(const struct state *state, const struct service *job) {
+    for (const struct slot *run = NULL; job->open == 1 && (run = service_slot_before(job, run));)
+        if (run->result == SLOT_OPEN)
+            return !copy_unreachable(state, run->task) || slot_restarts(state, run, SLOT_LOST);
+    return job->open;
+}
+
 static struct slot *run_add(struct apply *a, const struct service *job, uint64_t due) {
     enum overlap overlap = state_version(a->state, job->version)->policy.overlap;
     const struct slot *last = service_slot_last(job);
-    bool skipped = job->open >= (overlap == OVERLAP_SKIP ? 1 : JOB_QUEUE_MAX);
+    bool skipped = runs_ahead(a->state, job) >= (overlap == OVERLAP_SKIP ? 1 : JOB_QUEUE_MAX);
     if (overlap == OVERLAP_REPLACE && !skipped) runs_cancel(a->state, job);
     struct slot *run = slot_put(a->state, ++a->state->slot_last);
     run->service = job->number;

@@ -24,6 +24,8 @@ void service_phase_set(struct apply *a, struct service *service, enum service_ph
 /* The update fails: the service returns to its previous version, or pauses. `task` may be 0. */
 void update_fail(struct apply *a, const struct service *service, uint64_t task, const char *why);
 
+/* If the copy is unreachable, it is lost at the end of this command, and killed when its machine returns. */
+void copy_give_up(struct apply *a, uint64_t task);
 /* Whether a launch for an inner framework is still wanted, on this agent. */
 bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
                  const Conclave__Log__TaskLaunch *launch);

@@ -97,6 +97,21 @@ bool apply_end_known(struct apply *a, struct task *task, int mesos_reason, const
     return true;
 }
 
+void apply_unreachable(struct apply *a, struct task *task) {
+    const struct framework *framework = framework_get(a->state, task->framework);
+    if (task_state_terminal(task->state)) return;
+    if (task_state_terminal(task->latest_state)) {
+        apply_finish(a, task, task->latest_state, MESOS_REASON_AGENT_REMOVED,
+                     "The task has ended; its agent is unreachable");
+        return;
+    }
+    uint32_t shown = task->in_slot && !task->kill_wanted ? TASK_UNREACHABLE : lost_state(framework, TASK_UNREACHABLE);
+    task_set_generated(a->state, task, shown, MESOS_REASON_AGENT_REMOVED, "Agent is unreachable", a->wall_ms);
+    /* LOST is final for the framework: the task must not run on when the agent is back. */
+    if (shown == TASK_LOST) task->kill_wanted = true;
+    if (framework->status != FRAMEWORK_REMOVED) effect_task(a, EFFECT_UPDATE, task);
+}
+
 /* Handles a task whose framework is removed and cannot acknowledge. An ended task goes to the history. Any other is
  * killed, and holds its resources until its agent reports the end. */
 void apply_orphan(struct apply *a, struct task *task) {

@@ -23,8 +23,9 @@ static void copy_leave(const struct apply *a, uint64_t task, uint64_t version, b
 
 static void copy_kill_if_due(struct apply *a, uint64_t number, uint64_t stop_ms) {
     struct task *task = slab_get(&a->state->tasks, number);
-    if (task && stop_ms && stop_ms <= now_of(a) && !task->kill_wanted && !task_state_terminal(task->latest_state))
-        (void)apply_kill(a, task, STATE_GRACE_DEFAULT);
+    if (!task || !stop_ms || stop_ms > now_of(a)) return;
+    copy_give_up(a, number);
+    if (!task->kill_wanted && !task_state_terminal(task->latest_state)) (void)apply_kill(a, task, STATE_GRACE_DEFAULT);
 }
 
 static void failures_forget(struct slot *slot) {
@@ -101,6 +102,10 @@ static void slot_step_take(struct apply *a, const struct service *service, struc
         break;
     case STEP_retire:
         slot_retire(a, service, slot);
+        break;
+    case STEP_give_up:
+        copy_give_up(a, slot->task);
+        copy_give_up(a, slot->old_task);
         break;
     case STEP_time_out:
         slot_time_out(a, service, slot);

@@ -83,7 +83,10 @@ bool apply_latest(struct apply *a, struct task *task, uint32_t latest) {
 }
 
 static void report_take(struct apply *a, struct task *task, const Conclave__Log__TaskReport *c) {
-    task_set_state(a->state, task, c->state, a->wall_ms);
+    /* A report that was under way when the agent was marked does not bring a copy back. */
+    bool late =
+        task->in_slot && !task_state_terminal(c->state) && state_agent(a->state, task->agent)->status != AGENT_ACTIVE;
+    task_set_state(a->state, task, late ? TASK_UNREACHABLE : c->state, a->wall_ms);
     task->has_uuid = true;
     memcpy(task->uuid, c->uuid.data, sizeof task->uuid);
     task->has_healthy = c->has_healthy;

@@ -305,7 +305,8 @@ void task_set_generated(struct state *state, struct task *task, uint32_t new_sta
     task->mesos_reason = (int16_t)mesos_reason;
     task->message = reason_text ? pool_text(&state->pool, reason_text) : NULL;
     if (task->confirmed) task_sent_done(state, task); /* the status; a TaskInfo is needed still */
-    task->has_healthy = task->healthy = false;
+    /* Agents report health only when it changes, so a copy that may be taken back keeps its last verdict. */
+    if (!task->in_slot || task_state_terminal(new_state)) task->has_healthy = task->healthy = false;
     if (task->unacked) {
         task->unacked = false;
         task->has_uuid = false; /* The agent's repetition counts as new, unless acknowledge_late comes first. */

@@ -119,6 +119,8 @@ static const char *surroundings_fault(const struct state *state, const struct ta
     if (framework->status == FRAMEWORK_REMOVED && !task_unswept(state, task) &&
         (!task->kill_wanted || task->unacked || task_state_terminal(task->latest_state)))
         return "not being killed though its framework is removed";
+    if (task->in_slot && !ended && agent->status != AGENT_ACTIVE && task->state != TASK_UNREACHABLE)
+        return "a copy counts as reachable, and its agent does not";
     if (framework->status == FRAMEWORK_INNER && !task->in_slot && !task_lost_by_master(task))
         return "a copy without a slot"; /* invariant one_copy_per_slot */
     return NULL;

@@ -143,7 +143,8 @@
     X(23, mark_gone, FLAG)                                                                                             \
     X(24, has_max_grace, FLAG)                                                                                         \
     X(25, max_grace_ms, U64)                                                                                           \
-    X(40, revoked, FLAG) /* its certificate is refused (agent_identity.h) */
+    X(30, back_cluster_ms, U64) /* cluster time of its last return from being unreachable; 0: never */                 \
+    X(40, revoked, FLAG)        /* its certificate is refused (agent_identity.h) */
 
 #define FRAMEWORK_RECORD(X)                                                                                            \
     X(1, number, U32) /* dense, from 1, never re-used */                                                               \

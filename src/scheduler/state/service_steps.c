@@ -42,7 +42,7 @@ static bool on_drained_machine(const struct look *l, uint64_t number) {
 }
 
 static bool kill_due(const struct look *l, uint64_t task, uint64_t stop_ms) {
-    return stop_ms && stop_ms <= l->now && lives_on(l, task);
+    return stop_ms && stop_ms <= l->now && (lives_on(l, task) || copy_unreachable(l->state, task));
 }
 
 static enum step launch_step(const struct look *l) {
@@ -115,6 +115,16 @@ static bool wants_replacing(const struct look *l) {
     return !rolling && on_drained_machine(l, slot->task);
 }
 
+/* An unreachable copy is lost only with the launch of its replacement, unless it holds something up. */
+static enum step unreachable_step(const struct look *l) {
+    const struct slot *slot = l->slot;
+    bool restarts = slot_restarts(l->state, slot, SLOT_LOST);
+    if (slot->replace_ms || slot->stop_ms) return STEP_give_up;
+    if (l->service->job && !restarts) return l->service->open > 1 ? STEP_give_up : STEP_none;
+    if (l->outdated) return STEP_give_up;
+    return restarts ? STEP_launch : STEP_none;
+}
+
 static bool may_begin(const struct look *l) {
     const struct rollout *rollout = service_rollout(l->state, l->service);
     uint64_t last = l->service->progress_ms;
@@ -130,6 +140,7 @@ enum step slot_step(const struct state *state, const struct slot *slot, uint64_t
                            .outdated = slot->version != service->version && service->phase != SERVICE_PAUSED};
     if (kill_due(&l, slot->task, slot->stop_ms) || kill_due(&l, slot->old_task, slot->old_stop_ms)) return STEP_kill;
     if (!slot_wanted(service, slot)) return unwanted_step(&l);
+    if (copy_unreachable(state, slot->task) || copy_unreachable(state, slot->old_task)) return unreachable_step(&l);
     if (service->job) return run_step(&l);
     if (slot->replace_ms) return l.outdated ? overtaken_step(&l) : replacing_step(&l);
     if (l.outdated && !slot->task && service->proven) return STEP_retarget;

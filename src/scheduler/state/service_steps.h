@@ -31,6 +31,7 @@
     X(discard)   /* the new copy goes, because yet another version is wanted */                                        \
     X(retarget)  /* it has no copy, and takes the wanted version */                                                    \
     X(retire)    /* it is not wanted any more, and its copies go */                                                    \
+    X(give_up)   /* its unreachable copies are lost, because an update or a later run waits for them */                \
     X(time_out)  /* its new copy was not healthy in time, so the update fails */                                       \
     /* of a service */                                                                                                 \
     X(grow)     /* it gets more slots */                                                                               \

@@ -107,6 +107,20 @@ bool copy_ready(const struct state *state, uint64_t task, uint64_t version) {
            (copy->healthy || !state_version(state, version)->parsed->health);
 }
 
+bool copy_unreachable(const struct state *state, uint64_t task) {
+    const struct task *copy = state_task(state, task);
+    return copy && copy->state == TASK_UNREACHABLE && !task_state_terminal(copy->latest_state);
+}
+
+bool slot_restarts(const struct state *state, const struct slot *slot, enum slot_result end) {
+    const struct policy *policy = &state_version(state, slot->version)->policy;
+    bool again = policy->restart.condition == RESTART_ANY ||
+                 (policy->restart.condition == RESTART_ON_FAILURE && end != SLOT_FINISHED);
+    if (!state_service(state, slot->service)->job && (end == SLOT_LOST || end == SLOT_CANCELLED)) return again;
+    return again && end != SLOT_CANCELLED && !slot->last_attempt &&
+           (!policy->restart.max_attempts || slot->failures < policy->restart.max_attempts);
+}
+
 bool slot_wanted(const struct service *service, const struct slot *slot) {
     return !service->stopped && (service->job ? !slot->cancelled : slot->index <= service->count);
 }

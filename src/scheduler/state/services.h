@@ -109,6 +109,10 @@ const char *slot_result_name(uint32_t result);  /* "open", "finished", "failed",
 
 /* Whether a copy runs, is healthy if its version has a check, and is not being killed. Task 0 is not ready. */
 bool copy_ready(const struct state *state, uint64_t task, uint64_t version);
+/* Whether the copy is on an unreachable machine. It keeps its slot until it is replaced, and may be taken back. */
+bool copy_unreachable(const struct state *state, uint64_t task);
+/* Whether the restart policy gives the slot another attempt after such an end. */
+bool slot_restarts(const struct state *state, const struct slot *slot, enum slot_result end);
 /* Whether the slot is to have a copy: its service is not stopped, and was not scaled below it. */
 bool slot_wanted(const struct service *service, const struct slot *slot);
 /* Returns the one copy of the slot to which clients are sent, or NULL. A new copy takes the place of the old one when

@@ -7,7 +7,7 @@ target_include_directories(conclave_cluster PUBLIC ../../lib)
 target_link_libraries(conclave_cluster PUBLIC conclave_scheduler_test conclave_agent conclave_options)
 foreach(symbol store_append store_truncate store_set_term store_set_vote store_bootstrap store_load store_snapshot_put
                store_snapshot_begin replica_open state_new rng_seed_system abort
-               spec_read slot_step copy_ready job_clock replica_clock_agreed # mutants_services.c
+               spec_read slot_step copy_ready job_clock placement_awaits_return replica_clock_agreed # mutants_services.c
                offers_accept offers_settle agents_merge report_send) # the last row: mutants.c
   target_link_options(conclave_cluster PUBLIC "LINKER:--wrap=${symbol}")
 endforeach()

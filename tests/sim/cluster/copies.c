@@ -93,6 +93,22 @@ static void judge_due(struct cluster *c, const struct service *job) {
     all->next_due = run->due + COPIES_PERIOD_S;
 }
 
+/* A copy of a service at rest is lost only for a replacement, and a machine that has just returned gives none. */
+static void judge_loss(struct cluster *c, const struct state *state, struct copy *copy, const struct task *task,
+                       const struct slot *slot) {
+    const struct service *service = state_service(state, slot->service);
+    const struct agent *own = state_agent(state, task->agent);
+    const struct task *next = state_task(state, slot->task);
+    bool lost = copy->awaited && task->state == TASK_LOST && !task->completed && !own->evicted;
+    uint64_t back_ms = next == NULL ? 0 : state_agent(state, next->agent)->back_cluster_ms;
+    if (lost && next == NULL) cluster_red(c, "lost-early", "%s is given up, and nothing replaces it", copy->id);
+    if (lost && back_ms > own->away_cluster_ms &&
+        state_cluster_ms(state) < back_ms + state_config(state)->agent_timeout_ms)
+        cluster_red(c, "not-awaited", "%s is replaced on a machine that has only just returned", copy->id);
+    copy->awaited = !service->job && service->phase == SERVICE_STEADY && slot_wanted(service, slot) &&
+                    slot->replace_ms == 0 && slot->stop_ms == 0 && !task->kill_wanted;
+}
+
 static void judge_copy(struct cluster *c, const struct state *state, struct copy *copy, bool by_planner) {
     const struct task *task = state_task(state, copy->task);
     const struct slot *slot = state_slot(state, copy->slot);
@@ -104,6 +120,7 @@ static void judge_copy(struct cluster *c, const struct state *state, struct copy
     if (listed && (copy->on == NULL || strcmp(copy->command, "sick") == 0))
         cluster_red(c, "sick-listed", "clients are sent to %s, which has never been healthy", copy->id);
     if (task == NULL || slot == NULL) return;
+    judge_loss(c, state, copy, task, slot);
     if (task->state == TASK_FAILED && !copy->killed && !copy->leaves) copy->failed_ms = now_ms;
     copy->leaves = slot->task != copy->task || slot->stop_ms > 0;
     if (task->kill_wanted && !copy->killed && by_planner && task->healthy &&

@@ -3,11 +3,13 @@
 #include "../../mutants/mutant.h"
 #include "consensus/replica.h"
 #include "scheduler/planner/job_clock.h"
+#include "scheduler/planner/placement.h"
 #include "scheduler/state/service_steps.h"
 
 __typeof__(spec_read) __real_spec_read, __wrap_spec_read;
 __typeof__(slot_step) __real_slot_step, __wrap_slot_step;
 __typeof__(copy_ready) __real_copy_ready, __wrap_copy_ready;
+__typeof__(placement_awaits_return) __real_placement_awaits_return, __wrap_placement_awaits_return;
 __typeof__(job_clock) __real_job_clock, __wrap_job_clock;
 __typeof__(replica_clock_agreed) __real_replica_clock_agreed, __wrap_replica_clock_agreed;
 
@@ -25,6 +27,7 @@ enum step __wrap_slot_step(const struct state *state, const struct slot *slot, u
     enum step step = __real_slot_step(state, slot, cluster_ms);
     if (MUTANT(DEADLINE_IGNORED) && step == STEP_time_out) return STEP_none;
     if (MUTANT(DEADLINE_PASSES) && step == STEP_time_out && slot->old_task == 0) return STEP_finish;
+    if (MUTANT(GIVEN_UP_EARLY) && step == STEP_launch && slot->task != 0) return STEP_give_up;
     if (step != STEP_none) return step;
     if (MUTANT(WITHDRAWN_EARLY) && slot->task != 0 && slot->old_task != 0 && slot->old_stop_ms == 0)
         return STEP_withdraw;
@@ -36,6 +39,11 @@ bool __wrap_copy_ready(const struct state *state, uint64_t task, uint64_t versio
     const struct task *copy = state_task(state, task);
     if (MUTANT(HEALTH_IGNORED) && copy != NULL && copy->state == TASK_RUNNING && !copy->kill_wanted) return true;
     return __real_copy_ready(state, task, version);
+}
+
+bool __wrap_placement_awaits_return(const struct state *state, const struct task *unreachable,
+                                    const struct agent *agent, uint64_t cluster_ms) {
+    return !MUTANT(FIRST_TAKES_ALL) && __real_placement_awaits_return(state, unreachable, agent, cluster_ms);
 }
 
 bool __wrap_job_clock(const struct service *job, const struct cron *cron, const struct zone *zone, uint64_t wall_s,

@@ -160,6 +160,30 @@ static void update_under_fire(struct cluster *c, const char *command) {
     if (!c->red) nemesis_heal(c);
 }
 
+static bool all_unreachable(struct cluster *c) {
+    struct state_counts counts = {.agents_active = 1};
+    if (nemesis_leader(c) != NULL) state_counts(nemesis_leader(c)->state, &counts);
+    return counts.agents_active == 0;
+}
+
+static void machine_cut(struct cluster *c, unsigned machine, bool cut) {
+    for (unsigned i = 0; i < HOSTS_MAX; i++)
+        c->cut[i][HOSTS_MAX + machine] = c->cut[HOSTS_MAX + machine][i] = cut;
+}
+
+static void all_machines_cut_off(struct cluster *c) {
+    if (!nemesis_may(c, "all machines are cut off until they are unreachable, and return one by one")) return;
+    for (unsigned i = 0; i < c->world->machine_count; i++)
+        machine_cut(c, i, true);
+    (void)cluster_until(c, all_unreachable, SETTLE_MS);
+    for (unsigned i = 0; i < c->world->machine_count; i++) {
+        cluster_run(c, 500);
+        machine_cut(c, i, false);
+    }
+    settle(c, OWNED_DB);
+    settle(c, OWNED_WEB);
+}
+
 void owner_end(struct cluster *c) {
     static const char *const commands[] = {"good", "sick", "huge"};
     c->hosts[0].wall_ahead_ms = 0;
@@ -168,6 +192,7 @@ void owner_end(struct cluster *c) {
     settle(c, OWNED_DB);
     settle(c, OWNED_WEB);
     if (!c->red && nemesis_one_in(c, 2)) update_under_fire(c, commands[nemesis_pick(c, 0, 2)]);
+    if (!c->red && nemesis_one_in(c, 3)) all_machines_cut_off(c);
     for (unsigned ms = 0; !c->red && (nemesis_leader(c) == NULL || state_service_count(nemesis_leader(c)->state) > 0);
          ms += 500) {
         for (enum owned of = 0; of < OWNED_COUNT; of++)
