@@ -136,6 +136,8 @@ static int restart_read(struct reader *r, char *text) {
     if (!strcmp(text, "always") || !strcmp(text, "unless-stopped")) text = (char *)"any";
     if (!strcmp(text, "no") || !strcmp(text, "never")) text = (char *)"none";
     bool counted = !strncmp(text, "on-failure:", strlen("on-failure:"));
+    spec->restart->has_max_attempts = false; /* the short form says it all, so an earlier limit goes */
+    spec->restart->max_attempts = 0;
     spec->restart->condition = counted ? (char *)"on-failure" : text;
     return counted ? field_read(r, KEY_NUMBER, text + strlen("on-failure:"),
                                 key_place(&spec->restart->base, "max_attempts"))

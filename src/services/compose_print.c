@@ -6,6 +6,7 @@
 #include "services/compose_keys.h"
 #include "services/compose_tree.h"
 #include "services/compose_time.h"
+#include "wire/json_lex.h"
 #include "wire/resources_compose.h"
 
 struct printer {
@@ -134,7 +135,8 @@ void compose_print(struct json_writer *w, const struct compose_service *service)
 
 /* ---- YAML. It is made from the JSON above, whose texts and lists are YAML already. ---- */
 
-#define PLAIN_KEY "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
+#define SURROGATE_PAIR_BYTES 12
+#define PLAIN_KEY            "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
 
 static const char *string_end(const char *at) {
     for (at++; *at != '"'; at++)
@@ -142,12 +144,29 @@ static const char *string_end(const char *at) {
     return at + 1;
 }
 
+/* Copies a part of the JSON. YAML has no surrogate pairs, so each becomes the character itself. */
+static void yaml_copy(const char *at, const char *end, const char *dollar, struct buf *ret) {
+    for (size_t len; at < end; at += len) {
+        bool pair = !strncasecmp(at, "\\ud", 3) && at[3] >= '8';
+        char character[SURROGATE_PAIR_BYTES];
+        len = pair ? SURROGATE_PAIR_BYTES : *at == '\\' ? 2 : 1;
+        if (pair)
+            (void)buf_append(ret, character,
+                             json_unescape(&(struct json_text){(const uint8_t *)at, len, true}, character));
+        else if (*at == '$')
+            (void)buf_append_str(ret, dollar);
+        else
+            (void)buf_append(ret, at, len);
+    }
+}
+
 /* Each of the two returns where its part of the JSON ends. */
 static const char *yaml_value(const char *at, struct buf *ret) {
     for (bool list = false; list || (*at != ',' && *at != '}');) {
         if (*at == '[' || *at == ']') list = *at == '[';
-        for (const char *end = *at == '"' ? string_end(at) : at + 1; at < end; at++)
-            (void)buf_append(ret, *at == '$' ? "$$" : at, *at == '$' ? 2 : 1);
+        const char *end = *at == '"' ? string_end(at) : at + 1;
+        yaml_copy(at, end, "$$", ret);
+        at = end;
     }
     return at;
 }
@@ -157,7 +176,9 @@ static const char *yaml_map(const char *at, int indent, struct buf *ret) {
     while (*at++ != '}') {
         int len = (int)(string_end(at) - at), plain = (int)strspn(at + 1, PLAIN_KEY) == len - 2;
         const char *value = at + len + 1;
-        (void)buf_printf(ret, "\n%*s%.*s:%s", indent, "", len - 2 * plain, at + plain, *value == '{' ? "" : " ");
+        (void)buf_printf(ret, "\n%*s", indent, "");
+        yaml_copy(at + plain, at + len - plain, "$", ret);
+        (void)buf_append_str(ret, *value == '{' ? ":" : ": ");
         at = *value == '{' ? yaml_map(value, indent + 2, ret) : yaml_value(value, ret);
     }
     return at;

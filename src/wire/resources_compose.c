@@ -18,6 +18,8 @@ static int value_append(const char *name, const char *value, struct buf *ret, st
     uint64_t count;
     if (!len || unit[strspn(unit, size ? "bBkKmMgGtTi" : "")])
         return err_set(err, ERR_PARSE, "'%.40s' is not %s", value, size ? "a size such as 256M" : "a number");
+    if (!size && strspn(value, "0.") == len)
+        return err_set(err, ERR_PARSE, "0 does not mean unlimited here; give what one copy needs, as in 0.1");
     if (!size || (!kilo && *unit && strcasecmp(unit, "b") != 0)) {
         (void)buf_printf(ret, "%s%s", *value == '.' ? "0" : "", value);
         return 0;

@@ -210,6 +210,28 @@ static void hostile_documents_meet_a_bound(void **state) {
     assert_prints(body(largest), largest);
 }
 
+static void a_short_restart_policy_replaces_the_limit_of_attempts(void **state) {
+    (void)state;
+    struct compose_service service = body("{command: a, restart: 'on-failure:3'}");
+    assert_int_equal(compose_set(&service, "restart", (const char *[]){"always"}, 1, &arena, &err), 0);
+    assert_prints(service, "{`command`:`a`,`deploy`:{`restart_policy`:{`condition`:`any`}}}");
+}
+
+static void a_printed_file_keeps_characters_beyond_16_bits(void **state) {
+    (void)state;
+    const char *json = "{`command`:`\\ud83d\\ude00 \\\\ud83d \\ud7a3`,`labels`:{`\\ud83d\\ude00`:`$`}}";
+    struct compose_service service = body(json);
+    service.name = "web";
+    assert_int_equal(compose_file_print(&service, &text), 0);
+    assert_means(text_take(), json);
+}
+
+static void a_copy_cannot_ask_for_no_processor(void **state) {
+    (void)state;
+    assert_refused(WEB3 "  deploy: {resources: {reservations: {cpus: 0}}}",
+                   "line 4: deploy.resources.reservations.cpus: 0 does not");
+}
+
 static void single_keys_change_and_the_difference_shows(void **state) {
     (void)state;
     const char *json = "{command: a, environment: {A: 1, B: 2}, healthcheck: {test: t}, deploy: {replicas: 2}}";
@@ -235,6 +257,9 @@ int main(void) {
         cmocka_unit_test(variables_are_replaced_and_ports_are_not),
         cmocka_unit_test(errors_name_the_line_and_the_key),
         cmocka_unit_test(hostile_documents_meet_a_bound),
+        cmocka_unit_test(a_short_restart_policy_replaces_the_limit_of_attempts),
+        cmocka_unit_test(a_printed_file_keeps_characters_beyond_16_bits),
+        cmocka_unit_test(a_copy_cannot_ask_for_no_processor),
         cmocka_unit_test(single_keys_change_and_the_difference_shows),
     };
     arena_init(&arena, COMPOSE_FILE_ARENA);
