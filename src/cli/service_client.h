@@ -19,12 +19,16 @@ typedef Conclave__Catalog__Services ServiceView; /* of one service: services[0],
 struct service_client {
     struct options o;
     bool shows_only;    /* without a quorum, what one master knows will do */
+    bool show_values;   /* differences include the values of variables */
     bool stale;         /* that has happened */
     bool answered;      /* so the cluster exists, and is worth waiting for */
     bool sent;          /* a change was made, or may have been */
     struct arena arena; /* for what lives as long as the command */
     struct err err;     /* of each function that takes a client */
 };
+
+#define SHOW_VALUES_FLAG(c)                                                                                            \
+    { "show-values", FLAG_BOOL, &(c).show_values, 0, 0, false, "", "print the values of environment variables" }
 
 /* Reads the flags as options_parse does, and prepares the client. */
 int service_client_begin(struct service_client *c, const struct flag *table, int argc, char **argv, int *ret_rest,

@@ -110,7 +110,7 @@ static int service_plan(struct project *p, size_t i, bool plan_only) {
     if (rc) return rc;
     const ServiceRow *old = p->before[i] ? p->before[i]->services[0] : NULL;
     buf_init(&changes, COMPOSE_FILE_MAX);
-    bool differs = service_compare(service, p->before[i], &changes);
+    bool differs = service_compare(c, service, p->before[i], &changes);
     const char *action = !old ? "create" : differs ? "update" : old->stopped ? "start" : "unchanged";
     if (old && old->job != (service->spec->schedule != NULL))
         rc = err_set(&c->err, ERR_EXISTS, "it exists as a %s, and that cannot change; conclave down removes it",
@@ -173,6 +173,7 @@ int up_main(int argc, char **argv) {
     bool plan_only = false;
     const struct flag table[] = {OPTION_FLAGS(p.client.o),
                                  WAITING_FLAGS(p.waiting),
+                                 SHOW_VALUES_FLAG(p.client),
                                  {"plan", FLAG_BOOL, &plan_only, 0, 0, false, "", "only show what would change"},
                                  {"file,f", FLAG_ABSENT, .help = "the file needs no flag: conclave up FILE"},
                                  {0}};

@@ -23,7 +23,7 @@ static void rollback_tell(const struct service_client *c, const ServiceView *bef
     buf_init(&changes, COMPOSE_FILE_MAX);
     service_say(c, "%s: rollback", before->services[0]->name);
     (void)compose_diff(&(struct compose_service){.spec = service_wanted(before).spec},
-                       &(struct compose_service){.spec = to->stored}, &changes);
+                       &(struct compose_service){.spec = to->stored}, c->show_values, &changes);
     service_say_lines(c, &changes);
     buf_done(&changes);
 }
@@ -33,8 +33,11 @@ static int operate(enum change_kind kind, int argc, char **argv) {
     struct service_change change = {.kind = kind};
     struct waiting waiting = {0};
     const struct flag to = {"to", FLAG_U64, &change.number, 1, 0, false, "VERSION", "as conclave history lists it"};
-    const struct flag table[] = {
-        OPTION_FLAGS(c.o), WAITING_FLAGS(waiting), kind == CHANGE_ROLLBACK ? to : (struct flag){0}, {0}};
+    const struct flag table[] = {OPTION_FLAGS(c.o),
+                                 WAITING_FLAGS(waiting),
+                                 kind == CHANGE_ROLLBACK ? to : (struct flag){0},
+                                 SHOW_VALUES_FLAG(c),
+                                 {0}};
     ServiceView *before[COMPOSE_FILE_SERVICES] = {0};
     struct awaited awaited[COMPOSE_FILE_SERVICES];
     struct service_names names = {.count = 0};

@@ -5,16 +5,17 @@
 #include "cli/command.h"
 #include "cli/print.h"
 
-bool service_compare(struct compose_service *service, const ServiceView *before, struct buf *ret) {
+bool service_compare(const struct service_client *c, struct compose_service *service, const ServiceView *before,
+                     struct buf *ret) {
     if (!before) {
         if (!service->spec->user) service->spec->user = (char *)options_user();
-        return compose_diff(NULL, service, ret) > 0;
+        return compose_diff(NULL, service, c->show_values, ret) > 0;
     }
     const struct compose_service old = service_wanted(before);
     if (!service->spec->user) service->spec->user = old.spec->user;
     if (!service->role) service->role = old.role;
     if (!service->has_count && !service->spec->schedule) service->has_count = old.has_count, service->count = old.count;
-    return compose_diff(&old, service, ret) > 0;
+    return compose_diff(&old, service, c->show_values, ret) > 0;
 }
 
 static int put_and_wait(struct service_put *p, const struct compose_service *service, const ServiceView *before) {
@@ -34,7 +35,7 @@ static int taken_check(struct service_client *c, struct compose_service *service
     if (before && !strcmp(before->services[0]->status, "removing"))
         return err_set(&c->err, ERR_EXISTS, "%s is being removed; try again when its copies have ended", service->name);
     buf_init(&changes, COMPOSE_FILE_MAX);
-    bool differs = service_compare(service, before, &changes) && before;
+    bool differs = service_compare(c, service, before, &changes) && before;
     if (differs) service_say(c, "%s would change:", service->name);
     if (differs) service_say_lines(c, &changes);
     buf_done(&changes);
@@ -130,7 +131,7 @@ static int update(struct service_put *p) {
     service.name = p->name;
     if (service_flags_apply(&p->flags, &service, &c->arena, &c->err)) return usage_error(&c->err);
     buf_init(&changes, COMPOSE_FILE_MAX);
-    service_say(c, "%s: %s", p->name, service_compare(&service, before, &changes) ? "update" : "unchanged");
+    service_say(c, "%s: %s", p->name, service_compare(c, &service, before, &changes) ? "update" : "unchanged");
     service_say_lines(c, &changes);
     buf_done(&changes);
     return put_and_wait(p, &service, before);
@@ -141,6 +142,7 @@ int update_main(int argc, char **argv) {
     struct flag table[FLAGS_MAX] = {
         OPTION_FLAGS(p.client.o),
         WAITING_FLAGS(p.waiting),
+        SHOW_VALUES_FLAG(p.client),
         {"command", FLAG_ABSENT, .help = "the new command stands at the end: conclave update web 'COMMAND'"},
     };
     int rest, code;

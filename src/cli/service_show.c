@@ -222,7 +222,7 @@ static void version_print(const struct service_client *c, const ServiceView *vie
                 v->failure ? "  failed: " : "", v->failure ? v->failure : "");
     buf_init(&changes, COMPOSE_FILE_MAX);
     const struct compose_service before = {.spec = base ? base->stored : NULL}, after = {.spec = v->stored};
-    if (!compose_diff(base ? &before : NULL, &after, &changes) && base)
+    if (!compose_diff(base ? &before : NULL, &after, c->show_values, &changes) && base)
         service_say(c, "  the same as version %" PRIu64, base->version);
     service_say_lines(c, &changes);
     buf_done(&changes);
@@ -263,6 +263,7 @@ static int show_main(int (*show)(struct service_client *c, ServiceView *view), i
     const struct flag table[] = {
         OPTION_FLAGS(c.o),
         {"all,a", FLAG_ABSENT, .help = "what is stopped is shown too; conclave task ls -a lists ended tasks"},
+        show == history_show ? (struct flag)SHOW_VALUES_FLAG(c) : (struct flag){0},
         {0}};
     ServiceView *view = NULL;
     int rest, code;

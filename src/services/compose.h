@@ -60,8 +60,9 @@ void compose_print(struct json_writer *w, const struct compose_service *service)
 int compose_file_print(const struct compose_service *service, struct buf *ret);
 
 /* Appends one line for each key that differs: "~ command: a -> b", "+ environment.A: 1" or "- user: www". `before` may
- * be NULL. Returns how many lines there are. */
-unsigned compose_diff(const struct compose_service *before, const struct compose_service *after, struct buf *ret);
+ * be NULL. Variables often hold secrets, so their values appear only with `values`. Returns the number of lines. */
+unsigned compose_diff(const struct compose_service *before, const struct compose_service *after, bool values,
+                      struct buf *ret);
 
 /* Sets one key, such as "deploy.placement.constraints", as if a body had these values for it. So flags need no rules of
  * their own. Variables and labels are added to those that exist. Without values the key is removed, and then it may

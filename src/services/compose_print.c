@@ -223,19 +223,23 @@ static void value_append(const struct tree *value, bool quoted, struct buf *ret)
     (void)buf_append_str(ret, value->first ? "]" : "{}");
 }
 
-static unsigned trees_diff(const char *outer, const char *key, const struct tree *a, const struct tree *b,
+static unsigned trees_diff(const char *outer, const char *key, const struct tree *a, const struct tree *b, bool values,
                            struct buf *ret) {
     char path[2 * TREE_KEY_MAX];
     unsigned lines = 0;
     (void)snprintf(path, sizeof path, "%.200s%s%s", outer, *outer ? "." : "", key);
     for (const struct tree_item *item = b && b->kind == TREE_MAP ? b->first : NULL; item; item = item->next) {
         const struct tree_item *old = tree_find(a, item->key);
-        lines += trees_diff(path, item->key, old ? old->value : NULL, item->value, ret);
+        lines += trees_diff(path, item->key, old ? old->value : NULL, item->value, values, ret);
     }
     for (const struct tree_item *item = a && a->kind == TREE_MAP ? a->first : NULL; item; item = item->next)
-        if (!tree_find(b, item->key)) lines += trees_diff(path, item->key, item->value, NULL, ret);
+        if (!tree_find(b, item->key)) lines += trees_diff(path, item->key, item->value, NULL, values, ret);
     if (lines || (a && b && (a->kind == TREE_MAP || values_equal(a, b)))) return lines;
     (void)buf_printf(ret, "%c %s: ", !a ? '+' : !b ? '-' : '~', path);
+    if (!values && !strcmp(outer, "environment")) {
+        (void)buf_append_str(ret, "(hidden)\n");
+        return 1;
+    }
     if (a) value_append(a, false, ret);
     if (a && b) (void)buf_append_str(ret, " -> ");
     if (b) value_append(b, false, ret);
@@ -255,7 +259,8 @@ static int service_tree(const struct compose_service *service, struct arena *are
     return rc;
 }
 
-unsigned compose_diff(const struct compose_service *before, const struct compose_service *after, struct buf *ret) {
+unsigned compose_diff(const struct compose_service *before, const struct compose_service *after, bool values,
+                      struct buf *ret) {
     const struct tree *a = NULL, *b = NULL;
     struct arena arena;
     unsigned lines = 1;
@@ -263,7 +268,7 @@ unsigned compose_diff(const struct compose_service *before, const struct compose
     if ((before && service_tree(before, &arena, &a)) || service_tree(after, &arena, &b))
         (void)buf_append_str(ret, "~ the specifications are too large to compare\n");
     else
-        lines = trees_diff("", "", a, b, ret);
+        lines = trees_diff("", "", a, b, values, ret);
     arena_done(&arena);
     return lines;
 }

@@ -35,8 +35,8 @@ static void round_trip(const struct compose_service *service, const struct compo
     CHECK(json_writer_finish(&w) == 0 && compose_body_read(text.data, text.len, &arena, &again, &err) == 0);
     size_t len = conclave__services__spec__pack(service->spec, before);
     CHECK(len == conclave__services__spec__pack(again.spec, after) && !memcmp(before, after, len));
-    CHECK(compose_diff(service, &again, &text) == 0);
-    (void)compose_diff(other, service, &text);
+    CHECK(compose_diff(service, &again, false, &text) == 0);
+    (void)compose_diff(other, service, true, &text);
     buf_done(&text);
     arena_done(&arena);
 }

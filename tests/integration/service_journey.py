@@ -137,7 +137,8 @@ def a_broken_update_goes_back_and_says_why() -> None:
     equal(serving().keys(), before, "the copies that serve")
     typed("conclave logs web --previous", "No module named http.sever")
     typed("conclave why web", "No module named http.sever")
-    typed("conclave history web", "failed: ", "+ environment.PAGE: two")
+    typed("conclave history web", "failed: ", "+ environment.PAGE: (hidden)")
+    typed("conclave history web --show-values", "+ environment.PAGE: two")
     typed("conclave status", "1 IN TROUBLE", "web: Version 3 was rolled back")
     typed("conclave rollback web --to 3", "does not stay up", "No module named http.sever", "--to VERSION", status=ERROR)
     typed("conclave rollback web", "rolled back already", status=ERROR)
@@ -147,9 +148,9 @@ def a_broken_update_goes_back_and_says_why() -> None:
 
 
 def a_rollback_brings_the_old_page_back() -> None:
-    typed("conclave update web -e PAGE=four", "~ environment.PAGE: two -> four")
+    typed("conclave update web -e PAGE=four", "~ environment.PAGE: (hidden)")
     equal(pages(), ["four\n"] * 2)
-    typed("conclave rollback web", "(version 2)", "~ environment.PAGE: four -> two")
+    typed("conclave rollback web --show-values", "(version 2)", "~ environment.PAGE: four -> two")
     typed("conclave history web | grep -e ^version.4 -e ^It", "from 2", "rolled back to version 2")
     equal(pages(), ["two\n"] * 2)
 
@@ -241,7 +242,7 @@ def the_file_of_the_manual_is_compose_and_runs() -> None:
     typed("conclave up shop.yaml", "shop: 2 of 2 copies are up", "report: the next run")
     equal(len(pages("shop")), 2)
     equal(typed("echo GREETING=hi > .env; USER=other conclave up shop.yaml --plan"),
-          "shop: update\n  ~ environment.GREETING: hello -> hi\nreport: unchanged\n")
+          "shop: update\n  ~ environment.GREETING: (hidden)\nreport: unchanged\n")
     typed("conclave down shop.yaml", "shop: removed", "report: removed")
 
 

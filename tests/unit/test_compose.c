@@ -236,7 +236,7 @@ static void single_keys_change_and_the_difference_shows(void **state) {
     (void)state;
     const char *json = "{command: a, environment: {A: 1, B: 2}, healthcheck: {test: t}, deploy: {replicas: 2}}";
     struct compose_service before = body(json), after = body(json);
-    assert_int_equal(compose_diff(&before, &after, &text), 0);
+    assert_int_equal(compose_diff(&before, &after, true, &text), 0);
     assert_int_equal(compose_set(&after, "command", (const char *[]){"b", "c"}, 2, &arena, &err), 0);
     assert_int_equal(compose_set(&after, "environment", (const char *[]){"C="}, 1, &arena, &err), 0);
     assert_int_equal(compose_set(&after, "deploy.replicas", (const char *[]){"5"}, 1, &arena, &err), 0);
@@ -245,7 +245,9 @@ static void single_keys_change_and_the_difference_shows(void **state) {
     assert_int_equal(compose_set(&after, "x-schedule.zone", NULL, 0, &arena, &err), 0);
     assert_int_equal(compose_set(&after, "environment.A", NULL, 0, &arena, &err), ERR_PARSE);
     assert_int_equal(compose_set(&after, "user.name", NULL, 0, &arena, &err), ERR_PARSE);
-    assert_int_equal(compose_diff(&before, &after, &text), 5);
+    assert_int_equal(compose_diff(&before, &after, false, &text), 5);
+    assert_non_null(strstr(text_take(), "+ environment.C: (hidden)\n- environment.A: (hidden)\n"));
+    assert_int_equal(compose_diff(&before, &after, true, &text), 5);
     assert_string_equal(text_take(), quoted("~ command: a -> [`b`, `c`]\n+ environment.C: ``\n- environment.A: 1\n"
                                             "~ deploy.replicas: 2 -> 5\n- healthcheck.test: t\n"));
 }
