@@ -202,17 +202,26 @@ static int change_send(struct service_client *c, const struct service_change *ch
         [CHANGE_RUN] = {"POST", "/run"},
         [CHANGE_REMOVE] = {"DELETE", ""},
     };
-    char path[200], body[64] = "{}";
+    char body[64] = "{}";
+    struct buf path;
     struct answer answer;
     ProtobufCMessage *changed = NULL;
-    (void)snprintf(path, sizeof path, SERVICES_PATH "/%s%s?if_revision=%" PRIu64 "%s", change_name(change),
-                   routes[change->kind][1], revision_of(change->before), change->dry_run ? "&dry_run=1" : "");
+    buf_init(&path, CLIENT_ANSWER_MAX);
+    (void)buf_printf(&path, SERVICES_PATH "/%s%s?if_revision=%" PRIu64 "%s", change_name(change),
+                     routes[change->kind][1], revision_of(change->before), change->dry_run ? "&dry_run=1" : "");
+    if (change->source) {
+        (void)buf_append_str(&path, "&source=");
+        url_component(change->source, &path);
+    }
+    CHECK(buf_append_byte(&path, '\0') == 0);
     if (change->kind == CHANGE_SCALE || change->number)
         (void)snprintf(body, sizeof body, "{\"%s\":%" PRIu64 "}", change->kind == CHANGE_SCALE ? "count" : "version",
                        change->number);
-    const struct request request = {
-        .method = routes[change->kind][0], .path = path, .body = change->put ? service_json(c, change->put) : body};
+    const struct request request = {.method = routes[change->kind][0],
+                                    .path = (const char *)path.data,
+                                    .body = change->put ? service_json(c, change->put) : body};
     int rc = ask(c, request, &answer, ret_unsure);
+    buf_done(&path);
     c->sent |= !change->dry_run && (rc == 0 || *ret_unsure);
     if (rc) return rc;
     rc = answer_message(&answer, &conclave__catalog__changed__descriptor, &c->arena, &changed, &c->err);

@@ -67,6 +67,7 @@ struct service_change {
     enum change_kind kind;
     const ServiceView *before;         /* NULL: there is no such service yet */
     const struct compose_service *put; /* of CHANGE_PUT */
+    const char *source;                /* names the file that `put` comes from, or NULL */
     bool dry_run;                      /* the masters only check `put` */
     uint64_t number;                   /* the count of CHANGE_SCALE; the version of CHANGE_ROLLBACK, or 0 */
 };

@@ -18,7 +18,8 @@
 struct project {
     struct service_client client;
     struct waiting waiting;
-    const char *path;
+    const char *path, *source;
+    bool take_over;
     struct compose_file file;
     struct env_line defaults[DEFAULTS_MAX]; /* from the file .env */
     size_t default_count;
@@ -86,6 +87,7 @@ static int project_read(struct project *p, bool names_only) {
                                : compose_file_read(text.data, text.len, &host, &c->arena, &p->file, &c->err)))
         rc = err_wrap(&c->err, "%.60s", basename(p->path));
     buf_done(&text);
+    p->source = service_file_source(c, p->path, &p->file);
     return rc;
 }
 
@@ -107,6 +109,9 @@ static int service_plan(struct project *p, size_t i, bool plan_only) {
     struct buf changes;
     uint64_t version;
     int rc = service_look(c, service->name, &c->arena, &p->before[i]);
+    if (rc == 0 && !p->take_over)
+        rc = service_source_check(c, p->before[i], p->source,
+                                  "names are shared by the whole cluster, so rename yours or give --take-over");
     if (rc) return rc;
     const ServiceRow *old = p->before[i] ? p->before[i]->services[0] : NULL;
     buf_init(&changes, COMPOSE_FILE_MAX);
@@ -127,6 +132,8 @@ static int service_plan(struct project *p, size_t i, bool plan_only) {
         plan_json(service->name, action, &changes);
     } else {
         service_say(c, "%s: %s", service->name, action);
+        if (old && !old->source && p->source)
+            service_say(c, "  it was made without a file; %s takes it over", p->source);
         if (old || plan_only) service_say_lines(c, &changes);
     }
     buf_done(&changes);
@@ -160,7 +167,8 @@ static int project_up(struct project *p, char **names, int count, bool plan_only
         if (service_plan(p, i, plan_only)) rc = err_wrap(&c->err, "nothing was changed");
     if (rc || plan_only) return rc;
     for (size_t i = 0; i < p->file.count; i++) {
-        const struct service_change change = {CHANGE_PUT, p->before[i], .put = &p->file.services[i]};
+        const struct service_change change = {CHANGE_PUT, p->before[i], .put = &p->file.services[i],
+                                              .source = p->source};
         p->awaited[i].name = change.put->name;
         if (service_send(c, &change, &p->awaited[i].version))
             return err_wrap(&c->err, "stopped at %s, after %zu of %zu services", change.put->name, i, p->file.count);
@@ -171,12 +179,14 @@ static int project_up(struct project *p, char **names, int count, bool plan_only
 int up_main(int argc, char **argv) {
     static struct project p;
     bool plan_only = false;
-    const struct flag table[] = {OPTION_FLAGS(p.client.o),
-                                 WAITING_FLAGS(p.waiting),
-                                 SHOW_VALUES_FLAG(p.client),
-                                 {"plan", FLAG_BOOL, &plan_only, 0, 0, false, "", "only show what would change"},
-                                 {"file,f", FLAG_ABSENT, .help = "the file needs no flag: conclave up FILE"},
-                                 {0}};
+    const struct flag table[] = {
+        OPTION_FLAGS(p.client.o),
+        WAITING_FLAGS(p.waiting),
+        SHOW_VALUES_FLAG(p.client),
+        {"take-over", FLAG_BOOL, &p.take_over, 0, 0, false, "", "also change services of another file"},
+        {"plan", FLAG_BOOL, &plan_only, 0, 0, false, "", "only show what would change"},
+        {"file,f", FLAG_ABSENT, .help = "the file needs no flag: conclave up FILE"},
+        {0}};
     int rest, code;
     if (service_client_begin(&p.client, table, argc, argv, &rest, &code)) return code;
     if (rest < argc && (is_path(argv[rest]) || !service_file_usual())) p.path = argv[rest++];
@@ -197,6 +207,7 @@ static int down_find(struct project *p, char **names, size_t *count) {
         const char *name = p->awaited[i].name = of_file ? p->file.services[i].name : names[i];
         rc = of_file ? service_look(&p->client, name, &p->client.arena, &p->before[i])
                      : service_need(&p->client, name, &p->before[i]);
+        if (rc == 0) rc = service_source_check(&p->client, p->before[i], p->source, "name the services that you mean");
     }
     return rc;
 }

@@ -2,7 +2,9 @@
 #include "cli/service_names.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -26,6 +28,21 @@ const char *service_file_usual(void) {
     return NULL;
 }
 
+/* Only the last directory counts, as in Compose, so that the same checkout works on another host. */
+const char *service_file_source(struct service_client *c, const char *path, const struct compose_file *file) {
+    char whole[PATH_MAX];
+    if (file->name) return file->name;
+    if (!strcmp(path, "-") || !realpath(path, whole)) return NULL;
+    const char *slash = memrchr(whole, '/', (size_t)(basename(whole) - 1 - whole)), *source = slash ? slash + 1 : whole;
+    return arena_strndup(&c->arena, source, strlen(source));
+}
+
+int service_source_check(struct service_client *c, const ServiceView *view, const char *source, const char *advice) {
+    const ServiceRow *s = view ? view->services[0] : NULL;
+    if (!s || !s->source || !source || !strcmp(s->source, source)) return 0;
+    return err_set(&c->err, ERR_EXISTS, "%s belongs to another file, %.80s; %s", s->name, s->source, advice);
+}
+
 int service_names_find(struct service_client *c, char **operands, int count, struct service_names *ret) {
     struct compose_file file = {0};
     struct buf text;
@@ -33,6 +50,7 @@ int service_names_find(struct service_client *c, char **operands, int count, str
         return err_set(&c->err, ERR_INVALID, "give at most %d names at a time", COMPOSE_FILE_SERVICES);
     for (ret->count = 0; ret->count < (size_t)count; ret->count++)
         ret->items[ret->count] = operands[ret->count];
+    ret->source = NULL;
     if (count) return 0;
     const char *path = service_file_usual();
     if (!path) return err_set(&c->err, ERR_INVALID, "SERVICE is missing, and this directory has no compose.yaml");
@@ -41,6 +59,7 @@ int service_names_find(struct service_client *c, char **operands, int count, str
     if (rc == 0 && compose_file_names(text.data, text.len, &c->arena, &file, &c->err))
         rc = err_wrap(&c->err, "%s", path);
     buf_done(&text);
+    ret->source = service_file_source(c, path, &file);
     for (; ret->count < file.count; ret->count++)
         ret->items[ret->count] = file.services[ret->count].name;
     return rc;

@@ -46,8 +46,10 @@ static int operate(enum change_kind kind, int argc, char **argv) {
     if (kind == CHANGE_SCALE && count_read(argv + rest, argc - rest, &change.number, &c.err))
         return usage_error(&c.err);
     int rc = service_names_find(&c, argv + rest, kind == CHANGE_SCALE ? 1 : argc - rest, &names);
-    for (size_t i = 0; i < names.count && rc == 0; i++)
+    for (size_t i = 0; i < names.count && rc == 0; i++) {
         rc = service_need(&c, names.items[i], &before[i]);
+        if (rc == 0) rc = service_source_check(&c, before[i], names.source, "name the services that you mean");
+    }
     if (rc && names.count > 1) rc = err_wrap(&c.err, "nothing was changed");
     for (size_t i = 0; i < names.count && rc == 0; i++) {
         awaited[i].name = names.items[i];

@@ -435,6 +435,8 @@ int compose_file_read(const void *text, size_t len, const struct compose_host *h
     }
     if (r.mistakes)
         return err_set(err, ERR_PARSE, "%u %s to be changed", r.mistakes, r.mistakes == 1 ? "line has" : "lines have");
+    const struct tree_item *name = tree_find(top, "name");
+    if (name && name->value->kind == TREE_TEXT && *name->value->text) file.name = name->value->text;
     *ret = file;
     return 0;
 }

@@ -30,6 +30,7 @@ struct compose_service {
 };
 
 struct compose_file {
+    const char *name; /* its top-level key `name`, or NULL */
     struct compose_service *services;
     size_t count;
 };

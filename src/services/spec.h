@@ -14,6 +14,7 @@
 #include "wire/resources_need.h"
 
 #define SERVICE_NAME_MAX      63 /* bytes of a DNS label */
+#define SERVICE_SOURCE_MAX    255
 #define SERVICE_COUNT_MAX     100000
 #define SPEC_PACKED_MAX       24576 /* packed; a copy's TaskInfo and view together then fit into 64 KiB */
 #define SPEC_LIST_MAX         256   /* arguments, variables or labels */

@@ -291,6 +291,19 @@ def a_paused_update_and_a_long_grace_are_not_in_the_way() -> None:
         equal(down.wait(timeout=60), 0, "down")
 
 
+def a_file_does_not_touch_the_service_of_another_file() -> None:
+    for team in "red", "blue":
+        (WHERE / team).mkdir()
+        (WHERE / team / "compose.yaml").write_text(f"services:\n  store: {{command: {team}, deploy: {{replicas: 0}}}}\n")
+    typed("conclave run -d --name store --count 0 red && conclave up -d red/compose.yaml", "red/compose.yaml takes it over")
+    typed("conclave update -d store other && cd red && conclave up -d")
+    for verb in "up", "up --plan", "stop", "down":
+        typed(f"cd blue && conclave {verb}", "store belongs to another file, red/compose.yaml", status=ERROR)
+    equal(ps("store")["services"][0]["command"], "red")
+    typed("echo 'name: both' | tee -a red/compose.yaml blue/compose.yaml; conclave up -d --take-over blue/compose.yaml", "red -> blue")
+    typed("conclave down red/compose.yaml", "store: removed")
+
+
 def a_drained_or_silent_machine_is_shown() -> None:
     typed("unset CONCLAVE_WAIT; conclave agent drain a1 && conclave status && conclave agent ls && conclave agent undrain a1",
           "1 drained", "name:a1;rack:r1")
@@ -335,6 +348,7 @@ def main() -> int:
               a_change_whose_answer_is_lost_is_made_once, the_file_of_the_manual_is_compose_and_runs, a_stopped_service_starts_again,
               a_file_from_docker_is_told_all_its_mistakes_and_then_works_as_there, health_is_checked_where_clients_are_sent,
               an_update_that_makes_room_lacks_no_machine, a_paused_update_and_a_long_grace_are_not_in_the_way,
+              a_file_does_not_touch_the_service_of_another_file,
               a_drained_or_silent_machine_is_shown, services_are_shown_without_a_quorum,
               a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster]
     status = run([(claim.__name__, claim) for claim in claims], story=True)

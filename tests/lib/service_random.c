@@ -42,8 +42,8 @@ static struct made random_put(struct draw *draw, char *name) {
     spec.update = &update;
     spec.schedule = *name == 'j' ? &schedule : NULL;
     uint32_t count = below(draw, 4);
-    return MAKE(service_put, .name = name, .spec = &spec, .role = ONE_OF(roles), .has_count = count > 1,
-                .count = count);
+    return MAKE(service_put, .name = name, .spec = &spec, .role = ONE_OF(roles), .source = count == 3 ? name : NULL,
+                .has_count = count > 1, .count = count);
 }
 
 static struct made random_wish(struct draw *draw, char *name) {

@@ -91,11 +91,12 @@ static void propose(const struct call *call, struct change *c, const struct comm
 }
 
 static void put(const struct call *call, struct change *c) {
-    char role[STATE_ID_MAX + 1] = "";
+    char role[STATE_ID_MAX + 1] = "", source[SERVICE_SOURCE_MAX + 1] = "";
     struct compose_service s = {0};
     struct arena arena;
     struct err err = {0};
-    if (!call_query_text(call, "role", role, sizeof role)) return;
+    if (!call_query_text(call, "role", role, sizeof role) || !call_query_text(call, "source", source, sizeof source))
+        return;
     arena_init(&arena, COMPOSE_BODY_ARENA);
     int rc = compose_body_read(call->request->body, call->request->body_len, &arena, &s, &err);
     if (rc == 0 && s.spec->schedule && zones_check(call->parts->zones, s.spec->schedule, &err)) rc = ERR_INVALID;
@@ -104,8 +105,8 @@ static void put(const struct call *call, struct change *c) {
     } else {
         c->runs = s.spec->schedule && !s.spec->schedule->cron;
         propose(call, c,
-                COMMAND(service_put, OF(c), .spec = s.spec, .has_count = s.has_count, .count = s.count,
-                        .role = *role ? role : (char *)s.role));
+                COMMAND(service_put, OF(c), .spec = s.spec, .source = *source ? source : NULL, .has_count = s.has_count,
+                        .count = s.count, .role = *role ? role : (char *)s.role));
     }
     arena_done(&arena);
 }
@@ -152,8 +153,8 @@ static void verb_serve(const struct call *call, struct change *c, const char *ve
 /* A mistyped dry_run or if_revision must not make the change that it was to prevent. */
 static bool query_known(const char *at) {
     for (; at && *at; at += strcspn(at, "&"), at += *at == '&')
-        if (*at != '&' && strncmp(at, "role=", 5) != 0 && strncmp(at, "dry_run=", 8) != 0 &&
-            strncmp(at, "if_revision=", 12) != 0)
+        if (*at != '&' && strncmp(at, "role=", 5) != 0 && strncmp(at, "source=", 7) != 0 &&
+            strncmp(at, "dry_run=", 8) != 0 && strncmp(at, "if_revision=", 12) != 0)
             return false;
     return true;
 }
@@ -165,8 +166,9 @@ void service_change_serve(struct call *call, const char *name, const char *verb)
     c.conditional = http_query_get(call->request->query, "if_revision", (char[1]){0}, 1) != ERR_NOT_FOUND;
     if (!call_query_u64(call, "if_revision", &c.if_revision) || !call_query_u64(call, "dry_run", &c.dry_run)) return;
     if (!query_known(call->request->query))
-        call_reply_text(call, 400,
-                        "The query has an unknown key: a change takes role=ROLE, dry_run=1 and if_revision=N");
+        call_reply_text(
+            call, 400,
+            "The query has an unknown key: a change takes role=ROLE, source=FILE, dry_run=1 and if_revision=N");
     else if (!*verb && !strcmp(method, "PUT"))
         put(call, &c);
     else if (!strcmp(method, *verb ? "POST" : "DELETE"))

@@ -69,6 +69,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     member_bool(w, "stopped", s->stopped);
     member_bool(w, "job", s->job);
     command_write(w, wanted->parsed);
+    if (*s->source) member_string(w, "source", s->source);
     member_string(w, "framework", state_framework(state, s->framework)->id);
     member_u64(w, "created_wall_ms", s->created_wall_ms);
     member_u64(w, "changed_wall_ms", s->changed_wall_ms);

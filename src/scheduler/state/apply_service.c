@@ -100,6 +100,8 @@ static enum outcome_code put_check(struct apply *a, const Conclave__Log__Service
     bool job = c->spec->schedule != NULL;
     if (service_name_check(c->name, &err) || spec_read(c->spec, &policy, &err)) return apply_refuse(a, "%s", err.text);
     policy_done(&policy);
+    if (c->source && strlen(c->source) > SERVICE_SOURCE_MAX)
+        return apply_refuse(a, "The source of a service has at most %d bytes", SERVICE_SOURCE_MAX);
     if (c->has_count && c->count > 1 && count_check(a, job, c->count) != OUTCOME_OK) return OUTCOME_REFUSED;
     if (!known && state_service_count(a->state) >= STATE_SERVICES_MAX)
         return apply_refuse(a, "There are %d services and jobs already: remove some with conclave down",
@@ -140,13 +142,16 @@ enum outcome_code apply_service_put(struct apply *a, const Conclave__Log__Servic
     const struct bytes spec = {packed, conclave__services__spec__pack(c->spec, packed)};
     bool differs = !known || !spec_equal(spec, state_version(a->state, known->version)->spec);
     bool counts = c->has_count && !c->spec->schedule, runs = differs && c->spec->schedule && !c->spec->schedule->cron;
-    if (!differs && !known->stopped && !(counts && c->count != known->count)) return OUTCOME_NO_CHANGE;
+    if (!differs && !known->stopped && !(counts && c->count != known->count) &&
+        (!c->source || text_equal(c->source, known->source)))
+        return OUTCOME_NO_CHANGE;
     if (differs && room_check(a, spec) != OUTCOME_OK) return OUTCOME_REFUSED;
     if (runs && slot_growth_refusal(a->state)) return apply_refuse(a, "%s", slot_growth_refusal(a->state));
     if (!known) known = service_make(a, c);
     if (!known) return OUTCOME_REFUSED;
     struct service *service = service_revise(a, known->number);
     if (differs) version_add(a, service, spec);
+    if (c->source) text_set(&service->source, c->source);
     if (counts) service->count = c->count;
     service->stopped = false;
     if (runs) job_run_now(a, service);
