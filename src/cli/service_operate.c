@@ -25,6 +25,9 @@ static void rollback_tell(const struct service_client *c, const ServiceView *bef
     (void)compose_diff(&(struct compose_service){.spec = service_wanted(before).spec},
                        &(struct compose_service){.spec = to->stored}, c->show_values, &changes);
     service_say_lines(c, &changes);
+    if (!before->services[0]->job)
+        service_say(c, "  the count stays %u, because it is no part of a version; conclave scale changes it",
+                    before->services[0]->count);
     buf_done(&changes);
 }
 

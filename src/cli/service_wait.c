@@ -98,7 +98,7 @@ static const char *step_text(const ServiceView *view) {
     return strcmp(s->phase, "updating") ? "watching that a copy stays up" : "watching a new copy";
 }
 
-/* A rollback has no deadline, because it has nothing to return to. Returns the last end of a copy that holds it up. */
+/* Returns the last end of a copy that holds a rollback up. */
 static const Conclave__Catalog__End *rollback_obstacle(const ServiceView *view) {
     const ServiceRow *s = view->services[0];
     for (size_t i = 0; i < view->n_copies && !strcmp(s->phase, "rolling-back"); i++) {
@@ -133,6 +133,11 @@ static enum outcome update_judge(struct watch *w, const ServiceView *view) {
         service_last_output(w->c, s, end->task, stderr);
         return give_up(w,
                        "the rollback waits for that copy; conclave rollback %s --to VERSION or conclave update ends it",
+                       s->name);
+    }
+    if (s->deployment->stuck) {
+        (void)give_up(w, "%s", s->reason);
+        return give_up(w, "the masters keep trying; conclave rollback %s --to VERSION or conclave update ends that",
                        s->name);
     }
     (void)snprintf(text, sizeof text, "%s version %" PRIu64 ": %u of %u copies done%s%s",

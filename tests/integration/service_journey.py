@@ -150,7 +150,7 @@ def a_broken_update_goes_back_and_says_why() -> None:
 def a_rollback_brings_the_old_page_back() -> None:
     typed("conclave update web -e PAGE=four", "~ environment.PAGE: (hidden)")
     equal(pages(), ["four\n"] * 2)
-    typed("conclave rollback web --show-values", "(version 2)", "~ environment.PAGE: four -> two")
+    typed("conclave rollback web --show-values", "(version 2)", "~ environment.PAGE: four -> two", "the count stays 2")
     typed("conclave history web | grep -e ^version.4 -e ^It", "from 2", "rolled back to version 2")
     equal(pages(), ["two\n"] * 2)
 
@@ -161,6 +161,7 @@ def what_does_not_come_up_says_why() -> None:
           "conclave why crash", status=ERROR)
     wait_until("the delay is shown", 60, lambda: re.search(r"next try in \d+ s; .*status 7", typed("conclave ps crash")), 0.1)
     wait_until("its output is shown", 60, lambda: "| oops" in typed("conclave why crash"), 0.1)
+    typed("conclave why crash", " on 127.0.0.2")
     fixed = "--name fixed --count 3 --restart on-failure:1 --set deploy.restart_policy.delay=100ms 'python3 -m http.server 8080'"
     typed(f"conclave run -d {fixed}")
     wait_until("two copies give up", 90, lambda: sum(copy["status"] == "failed" for copy in ps("fixed")["copies"]) >= 2, 0.1)
@@ -180,6 +181,11 @@ def jobs_run_by_the_clock_and_on_demand() -> None:
     typed("conclave job history nightly", "finished")
     typed("conclave update nightly --zone UTC && conclave job ls", "-02-29T03:00:00Z")
     typed("conclave why nightly", "The last run", "The next run is at")
+    succeeded = typed("curl -sL --noproxy '*' 127.0.0.1{1,2,3}:5050/metrics | grep -m1 'last_success.*nightly'")
+    check(float(succeeded.split()[-1]) > 1e9, succeeded)
+    typed("conclave job run --name once --restart on-failure 'sleep 600'", "may be done twice")
+    typed("conclave stop once && conclave restart once")
+    equal(ps("once")["services"][0]["status"], "cancelled")
     typed("conclave job run --name hangs --timeout 100ms 'sleep 600'")
     wait_until("the time limit ends it", 60, lambda: ps("hangs")["services"][0]["status"] == "failed", 0.1)
     typed("name=$(conclave run -d -e WHO=me 'echo left by $WHO') && conclave logs -f $name && conclave down $name", "| left by me")
@@ -267,6 +273,7 @@ def health_is_checked_where_clients_are_sent() -> None:
     typed(f"{line} --name open 'python3 -m http.server -b ${{MESOS_AGENT_ENDPOINT%:*}} $PORT'")
     wait_until("the published address is healthy", 90, lambda: serving("open"), 0.1)
     wait_until("the address is named", 60, lambda: "no connection to 127.0.0.2" in typed("conclave why hidden"), 0.1)
+    typed("conclave ps hidden", "leaves discovery at its first failed check")
     typed("conclave down hidden open")
 
 
@@ -304,13 +311,20 @@ def a_file_does_not_touch_the_service_of_another_file() -> None:
     typed("conclave down red/compose.yaml", "store: removed")
 
 
+def a_rollback_that_finds_no_machine_ends_the_waiting() -> None:
+    typed("conclave run -d --name huge --cpus 100 --set deploy.rollback_config.x-deadline=1s --set deploy.update_config.monitor=0 'sleep 600'")
+    typed("conclave update huge --cpus 0.1")
+    typed("CONCLAVE_WAIT= conclave rollback huge", "missed its deadline of 1 s: 1 copy cannot be placed", "--to VERSION", status=ERROR)
+    typed("conclave down huge")
+
+
 def a_drained_or_silent_machine_is_shown() -> None:
     typed("unset CONCLAVE_WAIT; conclave agent drain a1 && conclave status && conclave agent ls && conclave agent undrain a1",
           "1 drained", "name:a1;rack:r1")
     typed("conclave config set agent_timeout_ms 600000")
     typed("conclave dev kill a1", "the agent is silent")
     wait_until("ps says so", 60, lambda: "its machine is silent" in typed("conclave ps one"), 0.1)
-    typed("conclave ps", "starts elsewhere when the silence has lasted 10 min")
+    typed("conclave ps", "starts elsewhere when the silence has lasted 10 min", "stays in DNS")
 
 
 def a_stopped_service_starts_again() -> None:
@@ -349,6 +363,7 @@ def main() -> int:
               a_file_from_docker_is_told_all_its_mistakes_and_then_works_as_there, health_is_checked_where_clients_are_sent,
               an_update_that_makes_room_lacks_no_machine, a_paused_update_and_a_long_grace_are_not_in_the_way,
               a_file_does_not_touch_the_service_of_another_file,
+              a_rollback_that_finds_no_machine_ends_the_waiting,
               a_drained_or_silent_machine_is_shown, services_are_shown_without_a_quorum,
               a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster]
     status = run([(claim.__name__, claim) for claim in claims], story=True)

@@ -27,7 +27,7 @@ struct exam {
     const struct version *wanted;
     struct diagnosis *d;
     int64_t *budget;
-    struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable;
+    struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable, overdue;
     uint32_t alive, finished;
     const struct slot *last_ended; /* the newest run with an end of its own */
 };
@@ -55,6 +55,13 @@ static bool fits_in_old_place(const struct state *state, const struct slot *slot
                           .misfit == MISFIT_NONE;
 }
 
+/* A rollback has nothing to return to, so it does not fail at its deadline. It is only reported as stuck. */
+static bool is_overdue(const struct exam *e, const struct slot *slot) {
+    return e->service->phase == SERVICE_ROLLING_BACK && slot->version == e->service->version && slot->replace_ms &&
+           !slot->ready_ms && !slot->old_stop_ms && slot->result != SLOT_FINISHED &&
+           e->view->soft->cluster_ms >= slot->replace_ms + e->wanted->policy.rollback.deadline_ms;
+}
+
 static void slot_examine(struct exam *e, const struct slot *slot) {
     const struct state *state = e->view->state;
     const struct task *task = state_task(state, slot->task);
@@ -63,6 +70,7 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
     if (!slot_wanted(e->service, slot)) return;
     e->d->ready += slot_endpoint(state, slot) != NULL;
     e->d->updated += slot->version == e->service->version && !slot->replace_ms;
+    if (is_overdue(e, slot)) finding_add(&e->overdue, slot);
     if (slot->result != SLOT_OPEN) {
         e->finished += slot->result == SLOT_FINISHED;
         if (slot->result != SLOT_SKIPPED) e->last_ended = slot;
@@ -101,13 +109,15 @@ static void say_seconds(const struct exam *e, uint64_t seconds) {
         SAY(e, "%" PRIu64 " h", seconds / 3600);
 }
 
-/* Appends " (Command exited with status 1)". The task may be NULL. */
-static void say_witness(const struct exam *e, const struct task *task) {
+/* Appends " on HOST (Command exited with status 1)". The task may be NULL. */
+static void say_witness(const struct exam *e, const struct task *task, bool several) {
     struct arena arena;
     if (!task) return;
     arena_init(&arena, STATUS_ARENA);
     const char *message = view_task_message(e->view, task, &arena);
     if ((!message || !*message) && task_state_terminal(task->state)) message = task_state_name(task->state);
+    const struct agent *agent = state_agent(e->view->state, task->agent);
+    if (agent) SAY(e, "%s on %.64s", several ? ", one of them" : "", agent->hostname);
     if (message && *message) SAY(e, " (%.*s)", MESSAGE_BYTES, message);
     arena_done(&arena);
     e->d->witness = task;
@@ -115,7 +125,7 @@ static void say_witness(const struct exam *e, const struct task *task) {
 
 static void say_failure(const struct exam *e) {
     SAY(e, ": %s", e->d->failed->failure);
-    say_witness(e, state_task(e->view->state, e->d->failed->failed_task));
+    say_witness(e, state_task(e->view->state, e->d->failed->failed_task), false);
 }
 
 /* ---- trouble: each returns the status, or NULL if it has nothing to say ---- */
@@ -158,17 +168,18 @@ static const char *failing_trouble(const struct exam *e) {
         uint64_t wait_ms = view_ms_until(e->view, slot->not_before_ms);
         say_who(e, e->crashing.count, "has ended", "have ended");
         if (slot->failures > 1) SAY(e, " %" PRIu32 " times in a row", slot->failures);
-        say_witness(e, slot_end(state, slot, 0));
+        say_witness(e, slot_end(state, slot, 0), e->crashing.count > 1 || slot->failures > 1);
         SAY(e, "; %s", wait_ms ? "next try in " : "the next try is under way");
         if (wait_ms) say_seconds(e, (wait_ms + 999) / 1000);
         if (e->d->witness && e->d->witness->has_healthy && !e->d->witness->healthy)
             SAY(e, "; if it only starts slowly, update it with --set healthcheck.start_period=1m");
     } else if (e->unhealthy.example) {
         say_who(e, e->unhealthy.count, "is unhealthy", "are unhealthy");
-        say_witness(e, state_task(state, e->unhealthy.example->task));
+        say_witness(e, state_task(state, e->unhealthy.example->task), e->unhealthy.count > 1);
+        SAY(e, "; a copy leaves discovery at its first failed check, and healthcheck.retries only delays its kill");
     } else if (e->given_up.example) {
         say_who(e, e->given_up.count, "has ended", "have ended");
-        say_witness(e, slot_end(state, e->given_up.example, 0));
+        say_witness(e, slot_end(state, e->given_up.example, 0), e->given_up.count > 1);
         SAY(e, ", and the restart policy allows no further try");
     } else {
         return NULL;
@@ -198,6 +209,23 @@ static const char *room_trouble(const struct exam *e) {
     return "waiting";
 }
 
+static const char *stuck_trouble(const struct exam *e) {
+    struct state_counts counts;
+    if (e->service->phase != SERVICE_STEADY && e->unreachable.count) {
+        state_counts(e->view->state, &counts);
+        e->d->stuck = counts.agents_active == 0;
+        if (e->d->stuck) return unreachable_trouble(e);
+    }
+    if (!e->overdue.count) return NULL;
+    e->d->stuck = true;
+    SAY(e, "The rollback to version %" PRIu64 " has missed its deadline of ", e->wanted->ordinal);
+    say_seconds(e, e->wanted->policy.rollback.deadline_ms / 1000);
+    SAY(e, ": ");
+    if (!placing_trouble(e) && !failing_trouble(e))
+        say_who(e, e->overdue.count, "is not healthy yet", "are not healthy yet");
+    return "failing";
+}
+
 static const char *update_trouble(const struct exam *e) {
     if (!e->d->failed || e->service->phase == SERVICE_STEADY) return NULL;
     SAY(e, "The update to version %" PRIu64 " has failed and is %s", e->d->failed->ordinal,
@@ -210,7 +238,7 @@ static const char *last_run_trouble(const struct exam *e) {
     const struct slot *run = e->service->job ? e->last_ended : NULL;
     if (!run || (run->result != SLOT_FAILED && run->result != SLOT_LOST)) return NULL;
     SAY(e, "The run %s %s", run->label, run->result == SLOT_LOST ? "was lost" : "has failed");
-    say_witness(e, slot_end(e->view->state, run, 0));
+    say_witness(e, slot_end(e->view->state, run, 0), false);
     return e->service->open ? "running" : e->wanted->parsed->schedule->cron ? "failing" : "failed";
 }
 
@@ -229,7 +257,8 @@ static const char *job_status(const struct exam *e) {
         SAY(e, "%" PRIu64 " %s missed before the run %s", last->missed, last->missed == 1 ? "run was" : "runs were",
             last->label);
     if (e->service->open) return e->d->running ? "running" : "starting";
-    return e->wanted->parsed->schedule->cron ? "scheduled" : "finished";
+    if (e->wanted->parsed->schedule->cron) return "scheduled";
+    return e->last_ended && e->last_ended->result == SLOT_CANCELLED ? "cancelled" : "finished";
 }
 
 static const char *service_status(const struct exam *e) {
@@ -242,6 +271,7 @@ static const char *service_status(const struct exam *e) {
         say_who(e, e->silent.count, "is on a silent machine, and starts", "are on silent machines, and start");
         SAY(e, " elsewhere when the silence has lasted ");
         say_seconds(e, state_config(e->view->state)->agent_timeout_ms / 1000);
+        SAY(e, "; such a copy stays in DNS until then, because it serves on if only its agent is down");
     } else if (e->d->failed && complete) {
         SAY(e, "Version %" PRIu64 " was rolled back", e->d->failed->ordinal);
         say_failure(e);
@@ -256,8 +286,8 @@ static const char *service_status(const struct exam *e) {
 
 static const char *status_of(const struct exam *e) {
     static const char *(*const troubles[])(const struct exam *) = {
-        update_trouble,      room_trouble,  placing_trouble, failing_trouble,
-        unreachable_trouble, clock_trouble, last_run_trouble}; /* the first one that applies is told */
+        stuck_trouble,   update_trouble,      room_trouble,  placing_trouble,
+        failing_trouble, unreachable_trouble, clock_trouble, last_run_trouble}; /* the first one that applies is told */
     if (e->service->removed) return "removing";
     if (e->service->stopped) return e->alive ? "stopping" : "stopped";
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {

@@ -12,6 +12,7 @@ struct diagnosis { /* borrows from the view */
     const struct service *service;
     const char *status; /* as Service in catalog.proto lists them */
     bool trouble;
+    bool stuck;                   /* its update or rollback has no end in sight */
     struct buf reason;            /* empty: there is nothing to say */
     const struct task *witness;   /* whose output explains the reason; NULL: none */
     const struct version *failed; /* of the last update; NULL: it has not failed */

@@ -37,6 +37,7 @@ static void deployment_write(struct json_writer *w, const struct state *state, c
     if (from) member_u64(w, "from", from->ordinal);
     member_u64(w, "done", d->updated);
     member_u64(w, "replacing", s->replacing);
+    if (d->stuck) member_bool(w, "stuck", true);
     if (d->failed) member_string(w, "failure", d->failed->failure);
     json_end_object(w);
 }
@@ -237,6 +238,19 @@ void overview_write(struct json_writer *w, const struct question *q, const struc
 
 /* ---- metrics ---- */
 
+static void job_metrics_write(struct json_writer *w, const struct listing *l) {
+    const char *type = "gauge";
+    for (size_t i = 0; i < l->count; i++) {
+        const struct service *job = l->items[i].service;
+        char name[160];
+        if (!job->job) continue;
+        (void)snprintf(name, sizeof name, "conclave_job_last_success_timestamp_seconds{service=\"%s\"}", job->name);
+        prometheus_put(w->out, name, type, "when a run last finished; 0 if none has",
+                       (double)job->success_wall_ms / 1000);
+        type = NULL;
+    }
+}
+
 void service_metrics_write(struct json_writer *w, const struct question *q, const struct view *view) {
     static const char *const gauges[][2] = {
         {"conclave_service_copies_wanted", "copies that a service is to have; 0 for a job"},
@@ -260,5 +274,6 @@ void service_metrics_write(struct json_writer *w, const struct question *q, cons
             (void)snprintf(name, sizeof name, "%s{service=\"%s\"}", gauges[g][0], s->name);
             prometheus_put(w->out, name, i ? NULL : "gauge", gauges[g][1], (double)values[g]);
         }
+    job_metrics_write(w, &l);
     listing_done(&l);
 }

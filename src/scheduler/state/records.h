@@ -225,9 +225,10 @@
     X(14, created_wall_ms, U64)                                                                                        \
     X(15, changed_wall_ms, U64) /* of the revision or the phase */                                                     \
     X(16, job, FLAG)                                                                                                   \
-    X(17, due_after, U64) /* all due times up to this one are dealt with; seconds since 1970 */                        \
-    X(18, next_due, U64)  /* the first one after it; 0: the leader has still to say */                                 \
-    X(19, source, TEXT)   /* names the Compose file that last applied it; "": none did */
+    X(17, due_after, U64)       /* all due times up to this one are dealt with; seconds since 1970 */                  \
+    X(18, next_due, U64)        /* the first one after it; 0: the leader has still to say */                           \
+    X(19, source, TEXT)         /* names the Compose file that last applied it; "": none did */                        \
+    X(20, success_wall_ms, U64) /* when a run last finished; 0: none has */
 
 #define VERSION_RECORD(X)                                                                                              \
     X(1, number, U64)                                                                                                  \
