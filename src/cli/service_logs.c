@@ -14,14 +14,16 @@
 #include "scheduler/state/state.h"
 #include "services/compose_tree.h"
 
-#define SLOTS_MAX   100              /* whose output is shown */
-#define SOURCES_MAX (10 * SLOTS_MAX) /* two copies and three ends of each slot, in two looks */
-#define LINE_BYTES  65536            /* of a line that is held back until it is complete */
-#define TAIL_BYTES  4096             /* that are read for each line of --tail */
-#define TAIL_ALL    UINT64_MAX
-#define LAST_LINES  5
-#define LOOK_MS     300
-#define SILENT_MS   10000 /* until a machine that did not answer is asked again */
+#define SLOTS_MAX     100              /* whose output is shown */
+#define SOURCES_MAX   (10 * SLOTS_MAX) /* two copies and three ends of each slot, in two looks */
+#define LINE_BYTES    65536            /* of a line that is held back until it is complete */
+#define TAIL_BYTES    4096             /* that are read for each line of --tail */
+#define TAIL_ALL      UINT64_MAX
+#define LAST_LINES    5
+#define LOOK_MS       300
+#define ASK_MS        30000
+#define SILENT_ASK_MS 500   /* for a machine that is known to be silent; it may only be reconnecting */
+#define SILENT_MS     10000 /* until a machine that did not answer is asked again */
 
 static const char *const streams[] = {"stdout", "stderr"};
 
@@ -33,6 +35,7 @@ struct source { /* the output of one task */
     bool listed;       /* by the last look at the service */
     bool ended;        /* the next read is the last */
     bool done;
+    bool silent; /* the leader has no link to its machine */
 };
 
 struct logs {
@@ -59,9 +62,15 @@ static int file_ask(const struct logs *l, const struct source *s, size_t stream,
     (void)buf_append_str(&path, "&framework=");
     url_component(l->framework, &path);
     CHECK(buf_append_byte(&path, '\0') == 0);
-    const struct request request = {
-        .method = "GET", .path = (const char *)path.data, .timeout_ms = 30000, .download = true};
-    int rc = client_ask(&l->c->o, &request, ret, &l->c->err);
+    const struct request request = {.method = "GET",
+                                    .path = (const char *)path.data,
+                                    .timeout_ms = s->silent ? SILENT_ASK_MS : ASK_MS,
+                                    .download = true};
+    struct options asked = l->c->o;
+    if (s->silent) asked.master_count = 1;
+    int rc = client_ask(&asked, &request, ret, &l->c->err);
+    if (rc && rc != ERR_NOT_FOUND && s->silent)
+        rc = err_set(&l->c->err, ERR_IO, "its machine is silent; see conclave agent ls");
     buf_done(&path);
     return rc;
 }
@@ -125,6 +134,13 @@ static int stream_copy(const struct logs *l, struct source *s, size_t stream) {
     int rc = tail ? tail_seek(l, s, stream) : 0;
     if (rc == 0) rc = file_ask(l, s, stream, "download", (int64_t)*offset, &answer);
     if (rc) return rc == ERR_NOT_FOUND ? 0 : rc;
+    if (answer.size < *offset) {
+        fprintf(stderr, "conclave: %s: its %s was emptied, so lines may be missing\n", s->task, streams[stream]);
+        answer_done(&answer);
+        *offset = 0;
+        s->tail = TAIL_ALL;
+        return stream_copy(l, s, stream); /* only once, because no size is below 0 */
+    }
     if (answer.gone > *offset && !tail)
         fprintf(stderr, "conclave: %s: the agent has deleted %" PRIu64 " bytes of older %s\n", s->task,
                 answer.gone - *offset, streams[stream]);
@@ -170,7 +186,7 @@ static bool is_wanted(const struct logs *l, const char *task) {
 }
 
 /* A task that is not shown is noted too, so that a later look does not take it for a new one. */
-static void source_note(struct logs *l, const char *task, bool ended, bool shown) {
+static void source_note(struct logs *l, const char *task, bool ended, bool shown, bool silent) {
     struct source *s = l->sources;
     if (!is_wanted(l, task)) return;
     while (s < l->sources + l->count && strcmp(s->task, task) != 0)
@@ -183,6 +199,7 @@ static void source_note(struct logs *l, const char *task, bool ended, bool shown
     }
     s->listed = true;
     s->ended = ended;
+    s->silent = silent;
 }
 
 /* The first look picks the current copies or the previous ones. Of a job it picks the newest run, or the one before.
@@ -199,8 +216,9 @@ static void sources_update(struct logs *l, const ServiceView *view, bool first) 
         if (!wanted || ++slots > SLOTS_MAX) continue;
         bool current = !first || (copy->run ? slots == 1u + l->previous : !l->previous);
         for (size_t k = copy->n_ends; k-- > 0;)
-            source_note(l, copy->ends[k]->task, true, copy->run || !first ? current : k == 0 && (l->previous || ended));
-        source_note(l, copy->task, ended, current);
+            source_note(l, copy->ends[k]->task, true, copy->run || !first ? current : k == 0 && (l->previous || ended),
+                        !strcmp(copy->ends[k]->state, "TASK_LOST"));
+        source_note(l, copy->task, ended, current, copy->silent);
     }
     if (first && slots > SLOTS_MAX && !view->services[0]->job)
         fprintf(stderr, "conclave: only %d copies are shown; conclave logs %s.N shows copy N\n", SLOTS_MAX, l->wanted);

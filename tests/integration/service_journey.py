@@ -318,6 +318,15 @@ def a_rollback_that_finds_no_machine_ends_the_waiting() -> None:
     typed("conclave down huge")
 
 
+def logs_go_on_when_the_file_shrinks() -> None:
+    typed("conclave run -d --name cut 'seq 100; until grep -q @cut /proc/net/unix; do sleep 0.1; done; : >stdout; echo anew; sleep 600'")
+    with in_background("conclave logs cut -f") as (_, printed), socket.socket(socket.AF_UNIX) as gate:
+        printed("| 100")
+        gate.bind("\0cut")
+        printed("| anew")
+    typed("conclave down cut")
+
+
 def a_drained_or_silent_machine_is_shown() -> None:
     typed("unset CONCLAVE_WAIT; conclave agent drain a1 && conclave status && conclave agent ls && conclave agent undrain a1",
           "1 drained", "name:a1;rack:r1")
@@ -325,6 +334,7 @@ def a_drained_or_silent_machine_is_shown() -> None:
     typed("conclave dev kill a1", "the agent is silent")
     wait_until("ps says so", 60, lambda: "its machine is silent" in typed("conclave ps one"), 0.1)
     typed("conclave ps", "starts elsewhere when the silence has lasted 10 min", "stays in DNS")
+    typed("conclave logs one", "its machine is silent", status=ERROR)
 
 
 def a_stopped_service_starts_again() -> None:
@@ -364,6 +374,7 @@ def main() -> int:
               an_update_that_makes_room_lacks_no_machine, a_paused_update_and_a_long_grace_are_not_in_the_way,
               a_file_does_not_touch_the_service_of_another_file,
               a_rollback_that_finds_no_machine_ends_the_waiting,
+              logs_go_on_when_the_file_shrinks,
               a_drained_or_silent_machine_is_shown, services_are_shown_without_a_quorum,
               a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster]
     status = run([(claim.__name__, claim) for claim in claims], story=True)
