@@ -129,6 +129,12 @@ static int environment_read(const struct flag *flags, struct flag_found *found, 
         name[n] = '\0';
         const char *text = flags[i].type == FLAG_ABSENT || flags[i].type == FLAG_LIST ? NULL : getenv(name);
         if (!text || !*text) continue;
+        /* Commands share the environment, and one's switch may be another's duration, as --wait is. */
+        const struct flag as_time = {.name = flags[i].name, .type = FLAG_TIME};
+        uint64_t ms;
+        if (flags[i].type == FLAG_BOOL && isalpha((unsigned char)text[strlen(text) - 1]) &&
+            time_read(&as_time, text, &ms, &(struct err){0}) == 0)
+            continue;
         int rc = value_read(&flags[i], text, &found[i], err);
         if (rc) return err ? err_wrap(err, "in the environment") : rc;
     }

@@ -2,6 +2,7 @@
 #include "cli/completion.h"
 
 #include <ctype.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
@@ -34,6 +35,7 @@ struct line {
     int count;
     const char *typed;   /* the word to complete */
     int kept;            /* length of the "--flag=" that it begins with, or 0 */
+    const char *operand; /* the last one, or NULL */
     const char *masters; /* value of --master, or NULL */
 };
 
@@ -68,6 +70,19 @@ static void on_alarm(int number) {
     _exit(0);
 }
 
+static void versions_offer(struct line *l, const struct options *o) {
+    struct service_client c = {.o = *o, .shows_only = true};
+    ServiceView *view = NULL;
+    arena_init(&c.arena, CLIENT_ANSWER_MAX);
+    (void)service_look(&c, l->operand, &c.arena, &view);
+    for (size_t i = 0; view && i < view->n_versions; i++) {
+        char number[24];
+        (void)snprintf(number, sizeof number, "%" PRIu64, view->versions[i]->version);
+        if (!view->versions[i]->wanted) offer(l, number, view->versions[i]->failure ? "failed" : "");
+    }
+    arena_done(&c.arena);
+}
+
 static void ids_offer(struct line *l, const char *noun) {
     struct options o = {.masters_text = l->masters};
     struct err err;
@@ -79,6 +94,7 @@ static void ids_offer(struct line *l, const char *noun) {
     if (known && (strstr(noun, "SERVICE") || strstr(noun, "JOB"))) service_each(&o, strstr(noun, "JOB"), offer, l);
     if (known && !strcmp(l->command->noun, "logs") && !strcmp(noun, "SERVICE") && strchr(l->typed, '.'))
         lookup_each(&o, "task", l->typed, offer, l);
+    if (known && !strcmp(noun, "VERSION") && l->operand) versions_offer(l, &o);
     (void)alarm(0);
 }
 
@@ -132,6 +148,7 @@ static void arguments_offer(const struct flag *flags, void *ctx) {
     for (int i = 0; i < l->count; i++) {
         const char *word = l->words[i], *value = word;
         if (!open && (flags_ended || word[0] != '-' || !word[1])) {
+            l->operand = word;
             flags_ended |= operands++ == verb_command_at(l->command);
         } else if (!open) {
             flags_ended = !strcmp(word, "--");

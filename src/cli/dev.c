@@ -338,6 +338,8 @@ static int dev_clean(struct dev *d, const char *node) {
     for (unsigned i = DEV_MASTERS; i < DEV_NODES; i++)
         groups_remove(&d->cluster.nodes[i]);
     if (dev_remove(&d->cluster, &others, &err)) return fail(&err);
+    if (d->o.output == OUTPUT_TABLE)
+        printf("The dev cluster, its tasks and its data in %s are removed.\n", d->cluster.dir);
     if (others) fprintf(stderr, "conclave: %s stays, because it has files of others\n", d->cluster.dir);
     return 0;
 }

@@ -34,12 +34,14 @@ struct events {
     bool has_incarnation;
     uint32_t incarnation;
     bool answered, ended, any;
+    bool leaderless;   /* that was said, and no event has come since */
     unsigned failures; /* masters in a row that sent no stream */
 };
 
 static void event_print(struct events *e, const Conclave__Tools__EventLine *event, const char *json, size_t len) {
     char wall[32];
     e->any = true;
+    e->leaderless = false;
     if (e->o.output != OUTPUT_TABLE) {
         rows_text(&e->rows, json, len);
         return;
@@ -48,6 +50,13 @@ static void event_print(struct events *e, const Conclave__Tools__EventLine *even
     printf("%.19sZ  %-12s %c ", wall_text(event->time_ms, wall), e->position, warns ? '!' : ' ');
     print_plain(event->text ? event->text : event->type);
     (void)putchar('\n');
+}
+
+static void leaderless_note(struct events *e) {
+    (void)fflush(stdout);
+    if (!e->leaderless)
+        fprintf(stderr, "conclave: note: this master knows no leader, so it gets no new events; see conclave status\n");
+    e->leaderless = true;
 }
 
 /* Returns false to leave this master. */
@@ -70,7 +79,9 @@ static bool line_take(struct events *e, Conclave__Tools__EventLine *line, const 
         text_plain(line->text);
         fprintf(stderr, "conclave: note: %s\n", line->text);
     }
-    return strcmp(line->type, "heartbeat") != 0 || line->leader != 0; /* a master without a leader may be cut off */
+    if (strcmp(line->type, "heartbeat") != 0 || line->leader != 0) return true;
+    leaderless_note(e);
+    return false; /* a master without a leader may be cut off */
 }
 
 static bool on_line(void *ctx, const char *json, size_t len) {
@@ -99,10 +110,11 @@ static int master_read(struct events *e, const char *master, struct err *err) {
 
 static int masters_read(struct events *e, struct err *err) {
     struct err why = {0};
-    (void)client_leader_first(&e->o);
+    bool led = client_leader_first(&e->o);
     size_t masters = e->o.master_count;
     for (size_t i = 0; i < masters || (masters > 0 && e->follow && e->answered); i++) {
         int rc = master_read(e, e->o.masters[i % masters], &why);
+        if (e->ended && !led) leaderless_note(e);
         if (e->ended || interrupted() || ferror(stdout)) return 0;
         if (rc == ERR_INVALID || rc == ERR_FORBIDDEN) return err_set(err, rc, "%s", why.text);
         if (e->failures++ == masters) fprintf(stderr, "conclave: note: no master answers; waiting for one\n");

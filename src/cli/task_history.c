@@ -281,5 +281,9 @@ int task_history_main(int argc, char **argv) {
     if (rc == ERR_NOT_FOUND && o.output == OUTPUT_TABLE && !o.data_dir && !o.export_file)
         rc = history_of_prefix(&o, &history, &err);
     if (interrupted()) return EXIT_INTERRUPTED;
+    if (rc == 0 && o.output == OUTPUT_TABLE && fflush(stdout) == 0)
+        fprintf(stderr,
+                "conclave: note: these are the fields of the log; conclave events --task %s tells it in words\n",
+                history.task);
     return rc ? fail(&err) : 0;
 }

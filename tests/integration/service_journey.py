@@ -151,6 +151,8 @@ def a_rollback_brings_the_old_page_back() -> None:
     typed("conclave update web -e PAGE=four", "~ environment.PAGE: (hidden)")
     equal(pages(), ["four\n"] * 2)
     typed("conclave rollback web --show-values", "(version 2)", "~ environment.PAGE: four -> two", "the count stays 2")
+    equal(typed("conclave complete rollback web --to '' | cut -f1").split(), ["4", "3", "1"])
+    typed("conclave task history web.1.1", "conclave events --task web.1.1")
     typed("conclave history web | grep -e ^version.4 -e ^It", "from 2", "rolled back to version 2")
     equal(pages(), ["two\n"] * 2)
 
@@ -328,7 +330,7 @@ def logs_go_on_when_the_file_shrinks() -> None:
 
 
 def a_drained_or_silent_machine_is_shown() -> None:
-    typed("unset CONCLAVE_WAIT; conclave agent drain a1 && conclave status && conclave agent ls && conclave agent undrain a1",
+    typed("conclave agent drain a1 && conclave status && conclave agent ls && conclave agent undrain a1",
           "1 drained", "name:a1;rack:r1")
     typed("conclave config set agent_timeout_ms 600000")
     typed("conclave dev kill a1", "the agent is silent")
@@ -346,6 +348,7 @@ def a_stopped_service_starts_again() -> None:
 def services_are_shown_without_a_quorum() -> None:
     pids = [master["pid"] for master in json.loads(typed("conclave dev up -o json"))["masters"]]
     typed(f"kill -9 {pids[0]} {pids[1]}; conclave ps web", "web.1.", "out of date", status=NO_QUORUM)
+    typed("conclave events", "knows no leader")
 
 
 def a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster() -> None:
@@ -381,7 +384,7 @@ def main() -> int:
     if status:
         print(typed("tail -n 5 state/conclave/dev/*.log; true"))
     else:
-        typed("conclave dev clean")
+        typed("conclave dev clean", "are removed")
         shutil.rmtree(WHERE)
     return status
 
