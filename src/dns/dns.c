@@ -25,9 +25,10 @@ struct dns {
 };
 
 static void answer(struct dns *dns, struct dns_request *request, const Conclave__Link__Endpoints *endpoints,
-                   uint32_t ttl_s) {
+                   uint32_t ttl_s, bool stale) {
     struct dns_reply reply;
     domain_reply(&request->query, endpoints, ttl_s, &dns->rng, &reply);
+    if (stale) dns_reply_mark_stale(&reply);
     dns_request_reply(request, reply.data, reply.len);
 }
 
@@ -42,7 +43,7 @@ static void answer_from(struct dns *dns, struct dns_request *request, const stru
     }
     dns->stats.fresh += found->verdict == CACHE_FRESH;
     dns->stats.stale += found->verdict == CACHE_STALE;
-    answer(dns, request, endpoints, found->ttl_s);
+    answer(dns, request, endpoints, found->ttl_s, found->verdict == CACHE_STALE);
     conclave__link__endpoints__free_unpacked(endpoints, NULL);
 }
 
@@ -89,7 +90,7 @@ static void on_request(void *ctx, struct dns_request *request) {
         dns_forward(&dns->forwarder, request);
     } else if (!*name.service) {
         dns->stats.fresh++;
-        answer(dns, request, NULL, CACHE_FRESH_MS / 1000);
+        answer(dns, request, NULL, CACHE_FRESH_MS / 1000, false);
     } else if (!service_try(dns, request, dns->held_count < DNS_HELD_MAX)) {
         queue_push(&dns->held, &request->on_list);
         if (dns->held_count++ == 0) (void)uv_timer_start(&dns->timer, on_timer, TICK_MS, TICK_MS);

@@ -149,6 +149,17 @@ void dns_reply_end(struct dns_reply *r) {
     r->len = opt_write(r->query, DNS_UDP_MAX, r->code, r->data, r->len);
 }
 
+void dns_reply_mark_stale(struct dns_reply *r) {
+    enum { OPTION_EXTENDED_ERROR = 15, STALE_ANSWER = 3, OPTION_HEAD_BYTES = 4 };
+    static const char text[] = "the agent reaches no leader";
+    const size_t value_len = 2 + sizeof text - 1, len = OPTION_HEAD_BYTES + value_len;
+    if (!r->query->edns || r->len + len > (r->query->stream ? DNS_MESSAGE_MAX : r->query->udp_max)) return;
+    uint8_t *at = dns_store16(r->data + r->len - 2, len); /* the reply ends with the length of its OPT record's data */
+    at = dns_store16(dns_store16(at, OPTION_EXTENDED_ERROR), value_len);
+    memcpy(dns_store16(at, STALE_ANSWER), text, sizeof text - 1);
+    r->len += len;
+}
+
 size_t dns_name_write(const char *text, uint8_t *ret) {
     size_t len = 0;
     while (*text) {

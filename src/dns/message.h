@@ -73,6 +73,8 @@ void dns_reply_begin(struct dns_reply *reply, const struct dns_query *query, enu
  * If a record of the answer section does not fit, the reply is marked as truncated. */
 size_t dns_reply_add(struct dns_reply *reply, enum dns_section section, struct dns_record record);
 void dns_reply_end(struct dns_reply *reply);
+/* Marks an ended reply as a Stale Answer (RFC 8914), which dig shows. That needs EDNS and some room. */
+void dns_reply_mark_stale(struct dns_reply *reply);
 /* Writes a valid name, given with dots, as labels. Returns the length. */
 size_t dns_name_write(const char *text, uint8_t *ret);
 

@@ -62,11 +62,11 @@ def query(name: str, number: int = 1) -> bytes:
     return struct.pack(">6H", number, 0x100, 1, 0, 0, 0) + labels + b"\0\0\1\0\1"
 
 
-def dig(*words: str, server: str = FIRST) -> tuple:
+def dig(*words: str, server: str = FIRST, says: str = "") -> tuple:
     """The status, and the data of the answers in sorted order."""
     text = subprocess.run(["dig", "-r", f"@{server}", "+tries=1", "+timeout=30", "+noall", "+comments", "+answer", *words],
                           capture_output=True, text=True, check=True).stdout
-    check("malformed" not in text and "extra bytes" not in text, text)
+    check("malformed" not in text and "extra bytes" not in text and says in text, text)
     records = [line.split(None, 4)[4] for line in text.splitlines() if line and line[0] != ";"]
     return re.search(r"status: (\w+)", text)[1], sorted(records)
 
@@ -152,7 +152,7 @@ class Names:
         for name in "new.conclave", "newer.conclave":       # each is held 4 s, so the last answer about web expires
             equal(dig("web.conclave"), ("NOERROR", self.hosts), "a known name")
             equal(dig(name)[0], "SERVFAIL", "a name that was never looked up")
-        equal(dig("web.conclave", "+tcp"), ("NOERROR", self.hosts), "an old answer")
+        equal(dig("web.conclave", "+tcp", says="Stale Answer"), ("NOERROR", self.hosts), "an old answer")
 
     def a_query_is_held_until_there_is_a_leader(self) -> None:
         def held() -> bool:     # on a crowded machine an election may take longer than a query is held
