@@ -135,6 +135,12 @@ static void runs_print(const ServiceView *view) {
                                            due, NULL});
     }
     table_print_free(t);
+    const ServiceRow *job = view->services[0];
+    char from[32], until[32];
+    if (job->unknown_from_wall_ms)
+        printf("The cluster was restored: runs due from %s to %s are not known, and are not made up.\n",
+               service_time_text(job->unknown_from_wall_ms, from),
+               service_time_text(job->unknown_until_wall_ms, until));
 }
 
 /* ---- ps and job ls ---- */

@@ -141,6 +141,11 @@ bool replica_clock_agreed(const struct replica *r, uint64_t wall_ms) {
     return peer_healths_clock_agreed(&r->healths, wall_ms);
 }
 
+const char *replica_election_cause(const struct replica *r) {
+    CHECK_MAGIC(r, REPLICA_MAGIC);
+    return r->local.view.cause;
+}
+
 void replica_read(struct replica *r, void (*cb)(void *ctx, int status), void *ctx) {
     CHECK_MAGIC(r, REPLICA_MAGIC);
     reads_add(&r->reads, cb, ctx);

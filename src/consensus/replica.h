@@ -158,6 +158,8 @@ uint64_t replica_memory(const struct replica *replica);
 
 /* Whether `wall_ms`, just read from our clock, is within 30 s of the median of a majority's clocks. */
 bool replica_clock_agreed(const struct replica *replica, uint64_t wall_ms);
+/* Within first_command: why this node has campaigned, as static text. NULL: it has known no leader since its start. */
+const char *replica_election_cause(const struct replica *replica);
 
 /* Linearizable read: cb(ctx, 0) once this node has applied everything that was committed anywhere before the call; or
  * cb(ctx, ERR_NO_QUORUM | ERR_CLOSED). Called exactly once, at most 1 s later, never inside the call. The leader asks a

@@ -157,6 +157,8 @@ def restore(size: Size, where) -> tuple:
     wait_scheduled(world, restored)
     scheduled = time.time()
     until("every job runs again", lambda: len({life.service for life in world.ledger.lives() if life.due > scheduled}) == size.jobs)
+    for words in ("events", "-n", "1000"), ("job", "history"):
+        check("The cluster was restored" in world.command(*words, world.ledger.lives()[0].service), f"{words} does not tell of the restore")
     due, lives, _, broken = jobs.finish(scheduled)
     broken += judges.never_due(lives, jobs.due(jobs.created, lost) | jobs.due(restored, time.time()))
     return broken, {"runs_unknown_to_backup": sum(saved < life.due <= lost for life in lives), "due_times": len(due),

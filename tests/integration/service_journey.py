@@ -145,6 +145,8 @@ def a_broken_update_goes_back_and_says_why() -> None:
     typed("conclave rollback web --to 2")
     equal(ps("web")["services"][0]["reason"], "", "the reason after the next change")
     typed("conclave events web -n 200", "killed: its service was scaled down", "killed: another copy replaces it")
+    typed("conclave events web --type task_killed", ": another copy replaces it")
+    typed("conclave events --type leader", "no leader since its start", "the process of the last leader ended")
 
 
 def a_rollback_brings_the_old_page_back() -> None:

@@ -137,9 +137,12 @@ bool election_settle(struct election *e) {
     struct guard_view view = view_of(e);
     if (view.leader_id != 0) {
         e->last_leader = view.leader_id;
+        e->cause = core_leads(core) ? "it had led before, and had lost its majority" : "the last leader was silent";
         e->deferring = false;
         e->yield_until_ms = 0;
     }
+    if (core->state == RAFT_CANDIDATE && core->candidate_state.disrupt_leader) e->cause = "the last leader handed over";
+    view.cause = e->cause;
     if (core->state != RAFT_FOLLOWER) e->hurry = false;
     /* A split vote: the core would wait a whole election timeout before the next round. */
     if (view.role == GUARD_CANDIDATE && (e->view.role != GUARD_CANDIDATE || e->view.term != view.term))
@@ -163,6 +166,7 @@ bool election_peer_dead(struct election *e, uint64_t id) {
     core->follower_state.randomized_election_timeout = spread(e);
     core->election_timer_start = border_now(e->border);
     e->hurry = true;
+    e->cause = "the process of the last leader ended";
     e->border->count.leaders_forgotten++;
     return true;
 }

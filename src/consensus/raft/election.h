@@ -22,6 +22,7 @@ struct election {
     uint64_t timer_leader; /* the running timer was set for these three */
     unsigned timer_members;
     uint64_t timer_config;
+    const char *cause;       /* what a campaign that began now would be due to */
     bool hurry;              /* election_peer_dead ended the wait */
     uint64_t since_ms;       /* when the present role and term began */
     uint64_t asked_ms;       /* when votes were last asked for */

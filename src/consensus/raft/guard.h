@@ -68,6 +68,7 @@ struct guard_view {
     enum guard_role role;
     uint64_t term;
     uint64_t leader_id; /* 0 while none is known; ourselves while leading */
+    const char *cause;  /* of a candidate: why it campaigns, as static text; NULL: it has known no leader */
 };
 
 struct guard_config {

@@ -18,7 +18,8 @@
 /* X(type, whether it is a warning, sentence). In a sentence $t is the task, $s the service, $h the host, $l the leader
  * and $d the detail. $: is a colon and the detail, if there is one. $k is "Service" or "Job". */
 #define EVENT_TYPES(X)                                                                                                 \
-    X(leader_elected, false, "Master $l became the leader")                                                            \
+    X(leader_elected, false, "Master $l became the leader$:")                                                          \
+    X(cluster_restored, true, "The cluster was restored from an earlier state; what happened since is not known")      \
     X(config_changed, false, "The configuration was changed$:")                                                        \
     X(master_added, false, "Master $d is being added")                                                                 \
     X(master_removed, false, "Master $d is being removed")                                                             \

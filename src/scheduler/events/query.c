@@ -89,6 +89,7 @@ static bool text_match(const char *wanted, const char *text) {
 bool event_query_match(const struct event_query *q, const struct cluster_event *event) {
     const char *const *texts = event->texts;
     if (q->leaders && event->type == EVENT_leader_elected) return true;
+    if (event->type == EVENT_cluster_restored) return q->types[event->type]; /* it concerns every subject */
     return q->types[event->type] && text_match(q->task, texts[EVENT_TASK]) &&
            text_match(q->service, texts[EVENT_SERVICE]) && text_match(q->framework, texts[EVENT_FRAMEWORK]) &&
            (text_match(q->agent, texts[EVENT_AGENT]) || text_match(q->agent, texts[EVENT_HOST])) &&

@@ -45,16 +45,32 @@ static const char *task_reason(const struct state *state, const struct task *tas
     return ret;
 }
 
-/* Returns NULL if the command and the state do not tell. */
-static const char *kill_reason(const struct state *state, const struct task *task, const Conclave__Log__Command *c) {
-    const struct slot *slot =
-        c->service_step || c->job_run || c->job_trigger ? state_slot_of_task(state, task->number) : NULL;
-    if (!slot) return c->task_kill ? "an operator or its framework asked for it" : NULL;
+static const char *stop_reason(const struct state *state, const struct slot *slot, const struct task *task) {
     const struct service *service = state_service(state, slot->service);
     if (service->stopped) return service->removed ? "its service was removed" : "its service was stopped";
     if (service->job) return "a later run replaces it";
     if (!slot_wanted(service, slot)) return "its service was scaled down";
     return state_agent(state, task->agent)->drained ? "its machine is drained" : "another copy replaces it";
+}
+
+/* Returns NULL if the command and the state do not tell. */
+static const char *kill_reason(const struct state *state, const struct task *task, const Conclave__Log__Command *c) {
+    const struct slot *slot =
+        c->service_step || c->job_run || c->job_trigger ? state_slot_of_task(state, task->number) : NULL;
+    if (!slot) return c->task_kill ? "an operator or its framework asked for it" : NULL;
+    return stop_reason(state, slot, task);
+}
+
+/* The agent only knows the signal that has ended a task, and the slot forgets the reason with the report. */
+static const char *reported_stop(const struct state *state, const Conclave__Log__TaskReport *report) {
+    const struct framework *f =
+        report->state == TASK_KILLED ? state_framework_by_id(state, report->framework_id) : NULL;
+    const struct task *task = f ? state_task_by_id(state, f->number, report->task_id) : NULL;
+    const struct slot *slot = task && task->kill_wanted ? state_slot_of_task(state, task->number) : NULL;
+    if (!slot) return NULL;
+    bool planned =
+        (task->number == slot->task && slot->stop_ms) || (task->number == slot->old_task && slot->old_stop_ms);
+    return planned ? stop_reason(state, slot, task) : NULL;
 }
 
 static void tell_task_with(struct event_watch *w, const struct state *state, const struct task *task,
@@ -76,8 +92,9 @@ static void tell_task_with(struct event_watch *w, const struct state *state, con
 static void tell_task(struct event_watch *w, const struct state *state, const struct task *task,
                       enum cluster_event_type type) {
     char reason[EVENT_TEXT_MAX + 1];
-    tell_task_with(w, state, task, type,
-                   event_type_warns(type) || type == EVENT_task_killed ? task_reason(state, task, reason) : NULL);
+    const char *detail = type == EVENT_task_killed ? w->stopped : NULL;
+    if (!detail && (event_type_warns(type) || type == EVENT_task_killed)) detail = task_reason(state, task, reason);
+    tell_task_with(w, state, task, type, detail);
 }
 
 static enum cluster_event_type type_of_state(uint32_t task_state) {
@@ -266,7 +283,10 @@ static void command_events(struct event_watch *w, const struct state *state, con
     if (c->member_remove && outcome->code != OUTCOME_REFUSED)
         tell_master(w, EVENT_master_removed, c->member_remove->id);
     if (outcome->code != OUTCOME_OK) return;
-    if (c->leader_started) tell(w, EVENT_leader_elected, NULL);
+    if (w->restored) tell(w, EVENT_cluster_restored, NULL);
+    if (c->leader_started)
+        tell(w, EVENT_leader_elected,
+             c->leader_started->cause ? c->leader_started->cause : "it has known no leader since its start");
     if (c->config_set) tell_config(w, state_config(state), c->config_set->config);
     if (c->member_add) tell_master(w, EVENT_master_added, outcome->member);
     agent_events(w, state, c, outcome);
@@ -274,6 +294,9 @@ static void command_events(struct event_watch *w, const struct state *state, con
 }
 
 void event_watch_before(struct event_watch *w, const struct state *state, const Conclave__Log__Command *command) {
+    const struct leader_record *last = state_leader(state);
+    w->restored = command->leader_started && last->index && last->incarnation != state_incarnation(state);
+    w->stopped = command->task_report ? reported_stop(state, command->task_report) : NULL;
     if (command->agent_expire) agent_remember(w, state_agent(state, command->agent_expire->agent));
 }
 

@@ -187,6 +187,7 @@ void leader_first_command(struct leader *lead, uint64_t term, struct buf *ret) {
     const struct command *command =
         COMMAND(leader_started, .term = term, .node = c->replica.node_id, .http = (char *)c->http_advertise,
                 .link = (char *)c->link_advertise, .version = (char *)CONCLAVE_VERSION,
+                .cause = lead->replica ? (char *)replica_election_cause(lead->replica) : NULL,
                 .cluster_id = {sizeof c->replica.cluster_id, (uint8_t *)c->replica.cluster_id},
                 .seed = state_config(lead->state)->set ? NULL : &seed);
     /* apply takes the larger of this time and the state's */

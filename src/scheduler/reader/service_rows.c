@@ -47,6 +47,10 @@ static void schedule_write(struct json_writer *w, const struct service *job,
     if (schedule->cron) member_string(w, "cron", schedule->cron);
     if (schedule->zone) member_string(w, "zone", schedule->zone);
     if (job->next_due && job->next_due < INT64_MAX / 1000) member_u64(w, "next_due_wall_ms", job->next_due * 1000);
+    if (job->unknown_from && job->unknown_from <= job->unknown_until) {
+        member_u64(w, "unknown_from_wall_ms", job->unknown_from * 1000);
+        member_u64(w, "unknown_until_wall_ms", job->unknown_until * 1000);
+    }
     if (job->slot_count) run_write(w, "last_run", service_slot_last(job));
 }
 

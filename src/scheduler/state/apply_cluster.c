@@ -55,6 +55,7 @@ enum outcome_code apply_leader_started(struct apply *a, const Conclave__Log__Lea
     leader->index = a->index;
     leader->term = c->term;
     leader->node = c->node;
+    leader->incarnation = state->incarnation;
     leader->cluster_ms = state->cluster_ms;
     leader->wall_ms = a->wall_ms;
     text_set(&leader->http, c->http);

@@ -64,6 +64,7 @@ enum outcome_code apply_job_run(struct apply *a, const Conclave__Log__JobRun *c)
         run->missed_from = c->missed ? c->due : 0;
     }
     struct service *changed = service_change(a->state, job->number);
+    if (job->unknown_from && !job->unknown_until) changed->unknown_until = c->due_after;
     changed->due_after = c->due_after;
     changed->next_due = c->next_due;
     return OUTCOME_OK;

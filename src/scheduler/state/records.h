@@ -67,7 +67,8 @@
     X(5, wall_ms, U64)                                                                                                 \
     X(6, http, TEXT)                                                                                                   \
     X(7, link, TEXT)                                                                                                   \
-    X(8, version, TEXT)
+    X(8, version, TEXT)                                                                                                \
+    X(9, incarnation, U32) /* less than the state's: no master has led since the restore */
 
 /* X(number, key, kind, default, smallest, largest, what it is): the keys of conclave.log.Config that are numbers, as
  * `conclave config` shows them. A key that nobody has set has the value of the first leader's flag, or else the
@@ -228,7 +229,9 @@
     X(17, due_after, U64)       /* all due times up to this one are dealt with; seconds since 1970 */                  \
     X(18, next_due, U64)        /* the first one after it; 0: the leader has still to say */                           \
     X(19, source, TEXT)         /* names the Compose file that last applied it; "": none did */                        \
-    X(20, success_wall_ms, U64) /* when a run last finished; 0: none has */
+    X(20, success_wall_ms, U64) /* when a run last finished; 0: none has */                                            \
+    X(21, unknown_from, U64)    /* the first due time after the back-up of the last restore; 0: none */                \
+    X(22, unknown_until, U64)   /* when the job was scheduled again; 0: not yet */
 
 #define VERSION_RECORD(X)                                                                                              \
     X(1, number, U64)                                                                                                  \

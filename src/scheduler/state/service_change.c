@@ -153,7 +153,9 @@ static void run_restore(struct state *state, uint64_t number) {
 void services_begin_incarnation(struct state *state) {
     for (const struct service *job = NULL; (job = state_service_next(state, job ? job->number : 0));) {
         if (!job->job) continue;
-        service_change(state, job->number)->next_due = 0;
+        struct service *changed = service_change(state, job->number);
+        changed->unknown_from = job->next_due;
+        changed->next_due = changed->unknown_until = 0;
         for (const struct slot *run = NULL; (run = service_slot_after(job, run));)
             if (run->result == SLOT_OPEN) run_restore(state, run->number);
     }
