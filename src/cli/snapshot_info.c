@@ -9,6 +9,7 @@
 #include "base/hex.h"
 #include "cli/print.h"
 #include "cli/records.h"
+#include "scheduler/state/services.h"
 
 #define STATE_BYTES_MAX ((size_t)1 << 30) /* as masters take it */
 
@@ -19,6 +20,10 @@ static bool on_record(void *ctx, enum record_kind kind, uint64_t number, const u
     info->kinds[kind - 1].count++;
     info->kinds[kind - 1].bytes += len;
     return true;
+}
+
+uint64_t snapshot_wall_ms(const struct state *state) {
+    return state_leader(state)->wall_ms + state_cluster_ms(state) - state_leader(state)->cluster_ms;
 }
 
 void snapshot_info_make(struct snapshot_info *ret, const char *file, uint64_t bytes, const uint8_t cluster_id[16],
@@ -42,6 +47,11 @@ void snapshot_info_make(struct snapshot_info *ret, const char *file, uint64_t by
     m->state_bytes = archive->state_len;
     m->last_leader = leader->node;
     m->last_leader_wall = leader->index ? (char *)(uintptr_t)wall_text(leader->wall_ms, ret->wall) : NULL;
+    m->state_wall = leader->index ? (char *)(uintptr_t)wall_text(snapshot_wall_ms(state), ret->state_wall) : NULL;
+    m->services = ret->services;
+    for (const struct service *s = NULL;
+         m->n_services < SNAPSHOT_SERVICES_NAMED && (s = state_service_next(state, s ? s->number : 0));)
+        ret->services[m->n_services++] = s->name;
     m->members = ret->member_pointers;
     for (unsigned i = 0; i < archive->member_count; i++) {
         Conclave__Tools__SnapshotMember *member = ret->member_pointers[i] = &ret->members[i];
@@ -70,6 +80,10 @@ void snapshot_info_print(const struct snapshot_info *info) {
     printf("  incarnation  %" PRIu32 ", feature level %" PRIu32 "\n", m->incarnation, m->level);
     if (m->last_leader_wall)
         printf("  last leader  master %" PRIu64 ", since %s\n", m->last_leader, m->last_leader_wall);
+    if (m->state_wall) printf("  last change  %s\n", m->state_wall);
+    for (size_t i = 0; i < m->n_services; i++)
+        printf("%s%s", i ? ", " : "  services     ", m->services[i]);
+    if (m->n_services) printf("%s\n", info->kinds[RECORD_SERVICE - 1].count > m->n_services ? ", ..." : "");
     printf("  state hash   %s\n", m->hash);
     printf("  size         %" PRIu64 " bytes, %" PRIu64 " unpacked\n", m->bytes, m->state_bytes);
     for (size_t i = 0; i < m->n_members; i++) {

@@ -7,10 +7,13 @@
 #include "consensus/log/archive.h"
 #include "scheduler/state/state.h"
 
+#define SNAPSHOT_SERVICES_NAMED 20
+
 struct snapshot_info {
     Conclave__Tools__SnapshotInfo message; /* points into this struct, the archive and the state */
     /* private */
-    char cluster[33], hash[33], applied[48], wall[32];
+    char cluster[33], hash[33], applied[48], wall[32], state_wall[32];
+    char *services[SNAPSHOT_SERVICES_NAMED];
     Conclave__Tools__SnapshotMember members[ARCHIVE_MEMBERS_MAX], *member_pointers[ARCHIVE_MEMBERS_MAX];
     Conclave__Tools__Count kinds[RECORD_LAST], *kind_pointers[RECORD_LAST];
 };
@@ -19,6 +22,8 @@ struct snapshot_info {
  * known. `file` is borrowed. */
 void snapshot_info_make(struct snapshot_info *ret, const char *file, uint64_t bytes, const uint8_t cluster_id[16],
                         const struct archive *archive, const struct state *state);
+/* Returns when the state's last command was given, by the last leader's clock. */
+uint64_t snapshot_wall_ms(const struct state *state);
 void snapshot_info_print(const struct snapshot_info *info);
 
 /* Writes the state into the archive; archive_done frees it. */

@@ -18,6 +18,7 @@ struct restore {
     const char *peers, *cluster_text, *data_dir;
     uint64_t node, incarnation;
     bool set_aside;
+    uint64_t wall_ms; /* of the last change in the file */
     struct archive_member members[REPLICA_MEMBERS_MAX];
     unsigned member_count;
     struct {
@@ -132,6 +133,7 @@ static void report(const struct options *o, const struct restore *r, const char 
         if (*r->directories[i].aside) printf(", old files in %s", r->directories[i].aside);
         (void)putchar('\n');
     }
+    printf("The state is that of %s; later changes are lost.\n", wall_text(r->wall_ms, (char[32]){0}));
     print_next(r, file, next->number);
 }
 
@@ -153,6 +155,7 @@ static int restore(const char *file, struct restore *r, struct incarnation *next
     uint64_t bytes;
     int rc = snapshot_open(file, cluster, &archive, &state, &bytes, &fault, err);
     if (rc) return rc;
+    r->wall_ms = snapshot_wall_ms(state);
     rc = cluster_check(r, cluster, err);
     if (rc == 0) {
         uint32_t number = r->incarnation ? (uint32_t)r->incarnation

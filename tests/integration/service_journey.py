@@ -331,6 +331,13 @@ def logs_go_on_when_the_file_shrinks() -> None:
     typed("conclave down cut")
 
 
+def a_back_up_says_what_it_holds() -> None:
+    typed("conclave snapshot save backup && conclave snapshot inspect backup", "last change  20", "services     web, nightly")
+    restore = "conclave snapshot restore backup --peers 1=127.0.0.1 1=restored"
+    typed(restore, "The state is that of 20")
+    typed(restore, "add --set-aside", status=ERROR)
+
+
 def a_drained_or_silent_machine_is_shown() -> None:
     typed("conclave agent drain a1 && conclave status && conclave agent ls && conclave agent undrain a1",
           "1 drained", "name:a1;rack:r1")
@@ -380,6 +387,7 @@ def main() -> int:
               a_file_does_not_touch_the_service_of_another_file,
               a_rollback_that_finds_no_machine_ends_the_waiting,
               logs_go_on_when_the_file_shrinks,
+              a_back_up_says_what_it_holds,
               a_drained_or_silent_machine_is_shown, services_are_shown_without_a_quorum,
               a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster]
     status = run([(claim.__name__, claim) for claim in claims], story=True)
