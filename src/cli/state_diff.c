@@ -13,6 +13,7 @@
 #include "cli/record_changes.h"
 #include "cli/records.h"
 #include "cli/replay.h"
+#include "cli/service_labels.h"
 #include "conclave/tools.pb-c.h"
 
 #define TEXT_MAX     (1u << 20)        /* bytes of an id */
@@ -50,6 +51,7 @@ struct diff {
     enum output output;
     struct rows rows;
     uint64_t changes;
+    struct service_labels labels;
 };
 
 static void table_change(const Conclave__Tools__StateChange *c) {
@@ -77,10 +79,11 @@ static void change_print(struct diff *d, const struct record *before, const stru
     record_id(one, &id);
     record_changes_init(&changes);
     record_diff(before, after, on_record_change, &changes);
+    service_labels_apply(&d->labels, one->kind, &changes);
     Conclave__Tools__StateChange c = CONCLAVE__TOOLS__STATE_CHANGE__INIT;
     c.kind = (char *)(uintptr_t)record_kind_name(one->kind);
     c.number = one->number;
-    c.id = id.data && *id.data ? (char *)id.data : NULL;
+    c.id = id.data && *id.data ? (char *)id.data : (char *)service_labels_id(&d->labels, one);
     c.change = (char *)(uintptr_t)(!before->data ? "added" : !after->data ? "removed" : "changed");
     c.fields = changes.rows;
     c.n_fields = changes.n;
@@ -125,7 +128,8 @@ static int order_check(const struct log_position *a, const struct log_position *
     return 0;
 }
 
-static int states_take(const struct options *o, struct moment at[2], struct records records[2], struct err *err) {
+static int states_take(const struct options *o, struct moment at[2], struct records records[2],
+                       struct service_labels *labels, struct err *err) {
     const struct log_position *from = &at[0].position, *to = &at[1].position;
     struct log_source *source = NULL;
     struct replay replay = {0};
@@ -135,6 +139,7 @@ static int states_take(const struct options *o, struct moment at[2], struct reco
     if (rc == 0) rc = order_check(from, to, err);
     if (rc == 0) rc = replay_at(source, from, &replay, err);
     if (rc == 0) state_records(replay.state, on_record, &records[0]);
+    if (rc == 0) service_labels_add(labels, replay.state);
     if (rc == 0 && from->whole && to->index - from->index <= NEAR_ENTRIES) {
         rc = replay_to(&replay, to, NULL, NULL, err);
     } else if (rc == 0) { /* the rest of an entry cannot be applied, and a later snapshot may be a shorter way */
@@ -142,6 +147,7 @@ static int states_take(const struct options *o, struct moment at[2], struct reco
         rc = replay_at(source, to, &replay, err);
     }
     if (rc == 0) state_records(replay.state, on_record, &records[1]);
+    if (rc == 0) service_labels_add(labels, replay.state);
     if (rc == 0 && (records[0].bytes.failed || records[1].bytes.failed))
         rc = err_set(err, ERR_LIMIT, "the state is too large to be compared");
     replay_done(&replay);
@@ -179,14 +185,16 @@ int state_diff_main(int argc, char **argv) {
     buf_init(&records[0].bytes, RECORDS_MAX);
     buf_init(&records[1].bytes, RECORDS_MAX);
     int rc = positions_parse(argv + rest, argc - rest, at, &err);
-    if (rc == 0) rc = states_take(&o, at, records, &err);
     struct diff diff = {.output = o.output};
+    service_labels_init(&diff.labels);
+    if (rc == 0) rc = states_take(&o, at, records, &diff.labels, &err);
     if (rc == 0) {
         if (o.output != OUTPUT_TABLE) rows_begin(&diff.rows, o.output);
         diff_print(&diff, &records[0], &records[1]);
         if (o.output != OUTPUT_TABLE) rows_end(&diff.rows);
         if (o.output == OUTPUT_TABLE && diff.changes == 0) printf("no difference\n");
     }
+    service_labels_done(&diff.labels);
     buf_done(&records[0].bytes);
     buf_done(&records[1].bytes);
     if (interrupted()) return EXIT_INTERRUPTED;

@@ -185,8 +185,8 @@ def jobs_run_by_the_clock_and_on_demand() -> None:
     typed("conclave job history nightly", "finished")
     typed("conclave update nightly --zone UTC && conclave job ls", "-02-29T03:00:00Z")
     typed("conclave why nightly", "The last run", "The next run is at")
-    succeeded = typed("curl -sL --noproxy '*' 127.0.0.1{1,2,3}:5050/metrics | grep -m1 'last_success.*nightly'")
-    check(float(succeeded.split()[-1]) > 1e9, succeeded)
+    succeeded = "curl -s --noproxy '*' 127.0.0.11:5050/metrics/services | grep 'last_success.*nightly'"
+    wait_until("the gauge has the time", 60, lambda: float(typed(succeeded).split()[-1]) > 1e9, 0.1)
     typed("conclave job run --name once --restart on-failure 'sleep 600'", "may be done twice")
     typed("conclave stop once && conclave restart once")
     equal(ps("once")["services"][0]["status"], "cancelled")
@@ -331,6 +331,12 @@ def logs_go_on_when_the_file_shrinks() -> None:
     typed("conclave down cut")
 
 
+def a_comparison_numbers_versions_as_the_history_does() -> None:
+    update = json.loads(typed("conclave events one --type service_updated -o jsonl"))
+    index = int(update["id"].split(".")[0])
+    typed(f"conclave state diff {index - 1} {index}", "version: 1 -> 2", "phase: steady -> updating", "2 of one")
+
+
 def a_back_up_says_what_it_holds() -> None:
     typed("conclave snapshot save backup && conclave snapshot inspect backup", "last change  20", "services     web, nightly")
     restore = "conclave snapshot restore backup --peers 1=127.0.0.1 1=restored"
@@ -387,7 +393,7 @@ def main() -> int:
               a_file_does_not_touch_the_service_of_another_file,
               a_rollback_that_finds_no_machine_ends_the_waiting,
               logs_go_on_when_the_file_shrinks,
-              a_back_up_says_what_it_holds,
+              a_back_up_says_what_it_holds, a_comparison_numbers_versions_as_the_history_does,
               a_drained_or_silent_machine_is_shown, services_are_shown_without_a_quorum,
               a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster]
     status = run([(claim.__name__, claim) for claim in claims], story=True)
