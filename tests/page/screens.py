@@ -114,6 +114,15 @@ class Screens:
         self._when("services/shop", lambda now: not old & {copy.get("task") for copy in now["copies"]})
         self.tab.click("versions", "link")
         self.tab.sees("Version 3, compared with 2")
+        self.tab.click("placement", "link")
+        self.tab.sees("would take one more copy")
+        hosts = self.page.locator("main a.name").all_inner_texts()
+        check(len(hosts) > 1 and hosts == sorted(hosts), f"the machines are not in order: {hosts}")
+        self.tab.go("history?type=service")
+        self.page.locator(".events li", has_text="now has version 2").first.get_by_role("button", name="From").click()
+        self.page.locator(".events li", has_text="updated to version 4").get_by_role("button", name="To").click()
+        self.tab.sees("version2→4phasesteady→updating")
+        self.tab.go("service?id=shop")
 
     def an_update_does_not_overwrite_what_changed_meanwhile(self) -> None:
         self.cluster.service("shop", phase="steady")
@@ -123,6 +132,9 @@ class Screens:
         self.page.locator("dialog .solid").click()
         self.tab.sees("revision", "[role=alert]")
         self.tab.click("Cancel")
+
+    def _with_log(self, expression: str):
+        return self.page.locator(".log").evaluate(f"(log) => {expression}")
 
     def logs_are_followed_filtered_and_downloaded(self) -> None:
         copies = self.cluster.service("shop", ready=3, phase="steady")["copies"]
@@ -134,6 +146,11 @@ class Screens:
         self.tab.sees("listening", ".log")
         lines = self.page.locator(".log .stdout")
         lines.nth(lines.count()).wait_for()
+        self.page.get_by_label("Follow").uncheck()      # so that no new line scrolls it
+        self._with_log("log.style.maxHeight = log.style.minHeight = '40px'")
+        self.tab.look("light", 390)
+        wait_until("the log is at its end", 30, lambda: self._with_log("log.scrollHeight - log.scrollTop - log.clientHeight < 2"))
+        self.tab.look("light", 1280)
         self.page.get_by_label("Filter lines").fill("LISTEN")
         expect(lines).to_have_count(1)
         with self.page.expect_download() as download:

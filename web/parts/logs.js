@@ -57,14 +57,25 @@ export function Logs({ sources, named, children }) {
   const { search = '', file } = route.value.settings;
   const [follow, setFollow] = useState(true);
   const { lines, errors } = useLines(sources, follow);
-  const box = useRef(), atEnd = useRef(true);
+  const box = useRef(), atEnd = useRef(true), width = useRef();
   const matches = ({ tail, text }) => (!file || tail.path === file) &&
     `${named ? tail.source.task : ''} ${text}`.toLowerCase().includes(search.toLowerCase());
   const matching = lines.filter(matches);
-  useLayoutEffect(() => {
+  const stayAtEnd = () => {
+    if (!box.current) return;
+    width.current = box.current.clientWidth;
     if (atEnd.current) box.current.scrollTop = box.current.scrollHeight;
-  }, [lines, search, file]);
-  const scrolled = ({ target }) => (atEnd.current = target.scrollHeight - target.scrollTop - target.clientHeight < 30);
+  };
+  useLayoutEffect(stayAtEnd, [lines, search, file]);
+  useEffect(() => {
+    const observer = new ResizeObserver(stayAtEnd);
+    observer.observe(box.current);
+    return () => observer.disconnect();
+  }, []);
+  // A new width wraps the lines anew and scrolls the box. That is not the reader leaving the end.
+  const scrolled = ({ target: { clientWidth, clientHeight, scrollHeight, scrollTop } }) => {
+    if (clientWidth === width.current) atEnd.current = scrollHeight - scrollTop - clientHeight < 30;
+  };
   const tools = html`
     <${Search} label="Filter lines" />
     <${Setting} label="Output" name="file" options=${{ '': 'stdout and stderr', stdout: 'stdout', stderr: 'stderr' }} />

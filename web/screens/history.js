@@ -30,9 +30,13 @@ const Moment = ({ label, name, value = '' }) => html`
 const KINDS = ['service', 'agent', 'framework', 'task'];
 const rank = ({ kind }) => (KINDS.includes(kind) ? KINDS.indexOf(kind) : KINDS.length);
 
+// Of a service, only the masters need these. conclave state diff prints them.
+const INNER = ['number', 'framework', 'revision', 'previous', 'proven', 'progress_ms', 'attempt_floor', 'due_after'];
+const forPeople = (kind, fields) => fields.filter(({ field }) => kind !== 'service' || !INNER.includes(field));
+
 function withTimes({ field, before, after }) {
   const shown = (value) => (field.endsWith('wall_ms') && value > 0 ? timeText(Number(value)) : value);
-  return { field, before: shown(before), after: shown(after) };
+  return { field: field.replace(/_wall_ms$/, ''), before: shown(before), after: shown(after) };
 }
 
 function Changes({ from, to }) {
@@ -47,7 +51,8 @@ function Changes({ from, to }) {
         ${changes.toSorted((a, b) => rank(a) - rank(b)).map(({ kind, id, number, change, fields = [] }) => html`
           <details open=${change === 'changed' && KINDS.includes(kind)}>
             <summary><${Badge} word=${change} tone=${TONES[change]} /> ${kind} <b>${id || number || ''}</b></summary>
-            <${Difference} fields=${fields.map(withTimes)} same="The whole record was ${change}." />
+            <${Difference} fields=${forPeople(kind, fields).map(withTimes)}
+              same=${change === 'changed' ? 'Only inner counters changed.' : `The whole record was ${change}.`} />
           </details>`)}`}
     <//>`;
 }

@@ -179,6 +179,28 @@ void service_write(struct json_writer *w, const struct question *q, const struct
     listing_done(&l);
 }
 
+static int hostname_order(const void *left, const void *right) {
+    const struct agent *a = *(const struct agent *const *)left, *b = *(const struct agent *const *)right;
+    int order = strverscmp(a->hostname, b->hostname);
+    return order ? order : (a->number > b->number) - (a->number < b->number);
+}
+
+static void verdicts_write(struct json_writer *w, const struct question *q, const struct view *view,
+                           const struct misfits *misfits, struct page *page) {
+    const struct agent **sorted = calloc((size_t)misfits->machines + 1, sizeof(const struct agent *));
+    size_t count = 0;
+    if (!sorted) {
+        view_fail(w);
+        return;
+    }
+    for (const struct agent *a = NULL; (a = state_agent_next(view->state, a ? a->number : 0));)
+        if (!agent_given_up(a) && (!q->by_agent || match_agent(a, q->agent) >= MATCH_HOST)) sorted[count++] = a;
+    qsort(sorted, count, sizeof(const struct agent *), hostname_order);
+    for (size_t i = 0; i < count; i++)
+        if (page_takes(page)) misfit_machine_write(w, view, misfits->version, sorted[i]);
+    free(sorted);
+}
+
 void why_write(struct json_writer *w, const struct question *q, const struct view *view) {
     struct listing l = listing_make(w, q, view);
     struct page page = question_page(q);
@@ -193,9 +215,7 @@ void why_write(struct json_writer *w, const struct question *q, const struct vie
     member_u64(w, "fit", misfits.fit);
     misfits_write(w, &misfits);
     member_array(w, "machines");
-    for (const struct agent *a = NULL; l.count && (a = state_agent_next(view->state, a ? a->number : 0));)
-        if (!agent_given_up(a) && (!q->by_agent || match_agent(a, q->agent) >= MATCH_HOST) && page_takes(&page))
-            misfit_machine_write(w, view, misfits.version, a);
+    if (l.count) verdicts_write(w, q, view, &misfits, &page);
     json_end_array(w);
     member_u64(w, "left_out", page.left_out);
     listing_done(&l);
