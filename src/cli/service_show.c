@@ -79,7 +79,8 @@ static const char *note_text(const CopyRow *copy, char ret[CELL_BYTES]) {
     if (copy->next_try_ms) return cell(ret, "next try in %" PRIu64 " s; %s", (copy->next_try_ms + 999) / 1000, end);
     if (!strcmp(copy->status, "unreachable")) return "its machine is unreachable; it may still run";
     if (copy->silent) return "its machine is silent";
-    if (copy->run && !strcmp(copy->run->result, "cancelled")) return "replaced by the next run, or the job was stopped";
+    if (copy->run && !strcmp(copy->run->result, "cancelled"))
+        return "by a later run, stop, a drain or task kill; conclave events says which";
     if (copy->old) return "being replaced";
     for (size_t i = service_copy_ended(copy); copy->run && i < copy->n_ends; i++)
         if (!strcmp(copy->ends[i]->state, "TASK_LOST"))

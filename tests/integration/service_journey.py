@@ -344,6 +344,13 @@ def a_back_up_says_what_it_holds() -> None:
     typed(restore, "add --set-aside", status=ERROR)
 
 
+def a_run_that_a_drain_kills_says_so() -> None:
+    typed("conclave job run --name evicted --constraint node.attributes.name==a2 'sleep 600'")
+    wait_until("it runs", 60, lambda: ps("evicted")["services"][0]["running"], 0.1)
+    typed("conclave agent drain a2 --within 0 --wait && conclave agent undrain a2")
+    typed("conclave ps evicted && conclave events evicted", "a drain or task kill", "the time to drain its machine is over")
+
+
 def a_drained_or_silent_machine_is_shown() -> None:
     typed("conclave agent drain a1 && conclave status && conclave agent ls && conclave agent undrain a1",
           "1 drained", "name:a1;rack:r1")
@@ -394,6 +401,7 @@ def main() -> int:
               a_rollback_that_finds_no_machine_ends_the_waiting,
               logs_go_on_when_the_file_shrinks,
               a_back_up_says_what_it_holds, a_comparison_numbers_versions_as_the_history_does,
+              a_run_that_a_drain_kills_says_so,
               a_drained_or_silent_machine_is_shown, services_are_shown_without_a_quorum,
               a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster]
     status = run([(claim.__name__, claim) for claim in claims], story=True)

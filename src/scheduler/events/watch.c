@@ -57,6 +57,7 @@ static const char *stop_reason(const struct state *state, const struct slot *slo
 static const char *kill_reason(const struct state *state, const struct task *task, const Conclave__Log__Command *c) {
     const struct slot *slot =
         c->service_step || c->job_run || c->job_trigger ? state_slot_of_task(state, task->number) : NULL;
+    if (c->agent_evict) return "the time to drain its machine is over";
     if (!slot) return c->task_kill ? "an operator or its framework asked for it" : NULL;
     return stop_reason(state, slot, task);
 }
