@@ -35,7 +35,8 @@ static void ask_all_next(struct detector *d, const struct master_list *list, boo
 
 static void round_begin(struct detector *d) {
     if (d->slow && d->slow_rounds < SLOW_ROUNDS_MAX) d->slow_rounds++;
-    d->slow = false;
+    d->slow = d->admitted = false;
+    d->refuser.port = 0;
     d->count = d->next = 0;
     d->round_began_ms = clock_mono_ms();
     ask_all_next(d, &d->masters.hosts, d->masters.zookeeper);
@@ -81,26 +82,33 @@ static int master_ask(struct exchange *x, const struct address *master, uint64_t
     return rc;
 }
 
+static bool master_leads(struct detector *d, const struct address *master, uint64_t deadline_ms) {
+    struct exchange x;
+    struct err err;
+    exchange_init(&x, d->endpoint);
+    int status = master_ask(&x, master, deadline_ms, &err);
+    d->admitted |= status == 405 || status == 307 || status == 503;
+    if (status == 401 || status == 403 || status == 421) d->refuser = *master;
+    if (status != 405) detector_failed(d, master, &x, &err);
+    exchange_close(&x);
+    return status == 405;
+}
+
 bool detector_step(struct detector *d, struct address *ret) {
     if (detector_round_ended(d)) round_begin(d);
     struct candidate candidate = d->round[d->next++];
     uint64_t deadline_ms = clock_mono_ms() + (ASK_MS << d->slow_rounds);
     if (candidate.zookeeper) {
         zookeeper_ask(d, &candidate.address, deadline_ms);
-        return false;
-    }
-    struct exchange x;
-    struct err err;
-    exchange_init(&x, d->endpoint);
-    int status = master_ask(&x, &candidate.address, deadline_ms, &err);
-    /* A master that refuses this client will refuse the SUBSCRIBE too, and the framework then hears why. */
-    bool found = status == 405 || status == 401 || status == 403 || status == 421 || status == 426;
-    if (found)
+    } else if (master_leads(d, &candidate.address, deadline_ms)) {
         *ret = candidate.address;
-    else
-        detector_failed(d, &candidate.address, &x, &err);
-    exchange_close(&x);
-    return found;
+        return true;
+    }
+    /* A master that lags may not know a new secret yet. So a refusal counts only if no other master disagrees.
+     * The SUBSCRIBE is then refused too, and the framework hears why. */
+    if (!detector_round_ended(d) || !d->refuser.port || d->admitted) return false;
+    *ret = d->refuser;
+    return true;
 }
 
 void detector_succeeded(struct detector *d, const struct exchange *stream) {

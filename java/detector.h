@@ -24,7 +24,9 @@ struct detector {
     uint64_t round_began_ms;
     unsigned slow_rounds; /* rounds in which a candidate ran out of time; each doubles the time limit */
     bool slow;
-    struct err failure; /* why the last candidate was of no use */
+    bool admitted;          /* a master of this round did not refuse the client */
+    struct address refuser; /* one that did; its port is 0 if there is none */
+    struct err failure;     /* why the last candidate was of no use */
 };
 
 /* Asks the next candidate. Returns true if *ret is worth a SUBSCRIBE. */

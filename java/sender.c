@@ -5,7 +5,7 @@
 #include "messages.h"
 #include "note.h"
 
-#define CONNECT_MS      2000
+#define CONNECT_MS      2000 /* later attempts get WRITE_MS, because a name server may be slow */
 #define WRITE_MS        10000
 #define ANSWER_MS       60000
 #define IDLE_MS         5000 /* an older connection is not used again, because the server may be about to close it */
@@ -29,7 +29,7 @@ static void outcome_unknown(struct sender *s) {
 static int send_first(struct sender *s, const struct exchange *stream, struct err *err) {
     uint64_t now = clock_mono_ms();
     if (now - s->sent_ms > IDLE_MS || !exchange_is_reusable(&s->exchange)) {
-        int rc = exchange_open(&s->exchange, &stream->server, now + CONNECT_MS, err);
+        int rc = exchange_open(&s->exchange, &stream->server, now + (s->attempts ? WRITE_MS : CONNECT_MS), err);
         if (rc) return rc;
     }
     s->in_flight = true;

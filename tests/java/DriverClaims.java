@@ -43,9 +43,10 @@ public class DriverClaims extends Claims {
         equal(master.accept("DECLINE").getDecline().getFilters().getRefuseSeconds(), 5.0);
         driver.killTask(TASK);
         equal(master.accept("KILL").getKill().getTaskId(), TASK);
-        driver.reconcileTasks(Collections.nCopies(5000, STATUS));
+        driver.reconcileTasks(Collections.nCopies(10_001, STATUS));
         equal(master.accept("RECONCILE").getReconcile().getTasksList(),
-            Collections.nCopies(5000, Call.Reconcile.Task.newBuilder().setTaskId(TASK).setSlaveId(Framework.AGENT).build()));
+            Collections.nCopies(10_000, Call.Reconcile.Task.newBuilder().setTaskId(TASK).setSlaveId(Framework.AGENT).build()));
+        equal(master.accept("RECONCILE").getReconcile().getTasksCount(), 1);
         driver.reconcileTasks(List.of());
         check(master.accept("RECONCILE").hasReconcile(), "an implicit RECONCILE has no body");
         driver.suppressOffers();

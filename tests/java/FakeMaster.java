@@ -30,7 +30,7 @@ class FakeMaster extends Claims {
     final BlockingQueue<Request> requests = new LinkedBlockingQueue<>();
     final int port = server.getLocalPort();
     final String address = "127.0.0.1:" + port;
-    private volatile String answerToGet;
+    volatile String answerToGet;
     private int streams;
     double heartbeatSeconds = 600;
     Request stream;

@@ -70,6 +70,13 @@ public class MasterClaims extends Claims {
         equal(framework.next("error").get(1), "Master refused authentication");
     }
 
+    public void a_lagging_master_that_refuses_the_credential_is_passed_over() throws Exception {
+        FakeMaster lagging = new FakeMaster();
+        lagging.answerToGet = "401 Unauthorized";
+        new Framework(lagging.address + "," + master.address, "name", "new secret").registerAt(master);
+        equal(lagging.requests.size(), 0);
+    }
+
     public void a_subscribe_is_repeated_after_503_and_is_an_error_after_400() throws Exception {
         Framework framework = new Framework(master.address).start();
         master.next("SUBSCRIBE").answer("503 Service Unavailable", "no leader");
