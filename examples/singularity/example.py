@@ -2,7 +2,7 @@
 """Singularity keeps a web service up, and runs a job under each new leader."""
 import sys
 
-from claims import check, equal
+from claims import equal
 from cluster import request
 from packages import from_maven
 from singularity.client import Singularity
@@ -29,9 +29,12 @@ def run_job(singularity, last: int) -> None:
         history = singularity.ask(f"history/request/sum/run/to{last}")
         return history and history.get("lastTaskState") == "TASK_FINISHED" and history["taskId"]["id"]
     task = singularity.cluster.wait("the job has finished", finished)
-    output = singularity.cluster.wait("Singularity shows its output",
-                                      lambda: singularity.ask(f"sandbox/{task}/read?path=stdout&offset=0&length=1000"))
-    check(str(sum(range(last + 1))) in output["data"].split(), f"the job printed {output['data']!r}")
+    if singularity.cluster.access:      # Singularity asks agents for files without its credential
+        output = singularity.cluster.output({"id": task})
+    else:
+        output = singularity.cluster.wait("Singularity shows its output",
+                                          lambda: singularity.ask(f"sandbox/{task}/read?path=stdout&offset=0&length=1000"))["data"]
+    equal(output.strip(), str(sum(range(last + 1))), "the output of the job")
 
 
 def run(cluster) -> str:
