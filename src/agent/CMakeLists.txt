@@ -30,5 +30,5 @@ conclave_library(conclave_agent_engine
   LIBS conclave_shim_lib conclave_agent_store conclave_net PkgConfig::UV)
 conclave_library(conclave_agent
   SOURCES agent.c api.c config.c files.c hello.c master_link.c metrics.c names.c orders.c renewal.c search.c
-  api_legacy.c api_operator.c inventory.c listings.c task_usage.c
+  api_legacy.c api_operator.c inventory.c listings.c permit_cache.c permits.c task_usage.c
   LIBS conclave_agent_engine conclave_operator conclave_dns conclave_net)

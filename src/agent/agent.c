@@ -46,6 +46,7 @@ static void agent_stop(struct agent_process *a, int status) {
     uv_close((uv_handle_t *)&a->hup_signal, NULL);
     uv_close((uv_handle_t *)&a->upkeep_timer, NULL);
     uv_close((uv_handle_t *)&a->strays_timer, NULL);
+    permits_close(a->permits);
     dns_close(a->dns);
     engine_close(a->engine);
     a->parts = 2;
@@ -296,7 +297,9 @@ static int masters_open(struct agent_process *a, struct err *err) {
         .ctx = a,
     };
     a->incarnation = a->store.fence.incarnation;
-    return master_link_open(&options, &a->masters, err);
+    int rc = master_link_open(&options, &a->masters, err);
+    if (rc == 0 && a->tls) a->permits = permits_new(&a->loop, a->masters, api_handle, a);
+    return rc;
 }
 
 static int engine_start(struct agent_process *a, struct err *err) {

@@ -10,6 +10,7 @@
 #include "agent/containment.h"
 #include "agent/engine.h"
 #include "agent/master_link.h"
+#include "agent/permits.h"
 #include "agent/renewal.h"
 #include "agent/store.h"
 #include "agent/strays.h"
@@ -37,6 +38,7 @@ struct agent_process {
     struct master_link *masters;
     struct host_file *host_file; /* tells commands on this host where the masters are */
     struct http_server *http;
+    struct permits *permits;
     struct listing *listings;            /* answers that wait; the first one is being written */
     struct http_guard_list http_masters; /* HOST:PORT of their HTTP servers, whose pages may ask here */
     uint16_t http_masters_port;
@@ -90,5 +92,8 @@ void state_handle(struct agent_process *a, const struct http_request *request);
 void containers_handle(struct agent_process *a, const struct http_request *request);
 void statistics_handle(struct agent_process *a, const struct http_request *request);
 void real_paths_handle(struct agent_process *a, const struct http_request *request);
+
+/* permits_allow for a file. A sandbox is for the owner of its framework, and any other path for administrators. */
+bool files_allow(struct agent_process *a, const struct http_request *request, const char *path);
 
 #endif

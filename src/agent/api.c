@@ -69,28 +69,29 @@ enum methods { READS, ANY_METHOD };
 static const struct agent_route {
     const char *path;
     enum methods methods;
+    enum right right; /* RIGHT_RUN: and the caller must own the file that the query names */
     void (*handle)(struct agent_process *a, const struct http_request *request);
 } routes[] = {
-    {"/health", READS, health_handle},
-    {"/ready", READS, ready_handle},
-    {"/version", READS, version_handle},
-    {"/flags", READS, flags_handle},
-    {"/metrics", READS, metrics_handle},
-    {"/metrics/snapshot", READS, figures_handle},
-    {"/state", READS, state_handle},
-    {"/containers", READS, containers_handle},
-    {"/monitor/statistics", READS, statistics_handle},
-    {"/files/read", READS, read_handle},
-    {"/files/browse", READS, browse_handle},
-    {"/files/download", READS, download_handle},
-    {"/files/debug", READS, real_paths_handle},
-    {"/api/v1", ANY_METHOD, operator_handle},
-    {"/api/v1/executor", ANY_METHOD, unbuilt_handle},
-    {"/api/v1/resource_provider", ANY_METHOD, unbuilt_handle},
-    {"/containerizer/debug", ANY_METHOD, unbuilt_handle},
-    {"/system/stats", ANY_METHOD, unbuilt_handle},
-    {"/logging/toggle", ANY_METHOD, unbuilt_handle},
-    {"/help", ANY_METHOD, unbuilt_handle},
+    {"/health", READS, RIGHT_ANYBODY, health_handle},
+    {"/ready", READS, RIGHT_ANYBODY, ready_handle},
+    {"/version", READS, RIGHT_ANYBODY, version_handle},
+    {"/flags", READS, RIGHT_VIEW, flags_handle},
+    {"/metrics", READS, RIGHT_VIEW, metrics_handle},
+    {"/metrics/snapshot", READS, RIGHT_VIEW, figures_handle},
+    {"/state", READS, RIGHT_VIEW, state_handle},
+    {"/containers", READS, RIGHT_VIEW, containers_handle},
+    {"/monitor/statistics", READS, RIGHT_VIEW, statistics_handle},
+    {"/files/read", READS, RIGHT_RUN, read_handle},
+    {"/files/browse", READS, RIGHT_RUN, browse_handle},
+    {"/files/download", READS, RIGHT_RUN, download_handle},
+    {"/files/debug", READS, RIGHT_ADMIN, real_paths_handle},
+    {"/api/v1", ANY_METHOD, RIGHT_VIEW_OWN, operator_handle},
+    {"/api/v1/executor", ANY_METHOD, RIGHT_VIEW_OWN, unbuilt_handle},
+    {"/api/v1/resource_provider", ANY_METHOD, RIGHT_VIEW_OWN, unbuilt_handle},
+    {"/containerizer/debug", ANY_METHOD, RIGHT_VIEW_OWN, unbuilt_handle},
+    {"/system/stats", ANY_METHOD, RIGHT_VIEW_OWN, unbuilt_handle},
+    {"/logging/toggle", ANY_METHOD, RIGHT_VIEW_OWN, unbuilt_handle},
+    {"/help", ANY_METHOD, RIGHT_VIEW_OWN, unbuilt_handle},
 };
 
 static const struct agent_route *route_of(const char *path) {
@@ -121,9 +122,33 @@ static void guard_fill(void *ctx, struct http_guard_ours *ret) {
     ret->port = a->config.listen.port;
 }
 
+static void guard_fill_any_host(void *ctx, struct http_guard_ours *ret) {
+    guard_fill(ctx, ret);
+    ret->any_host = true;
+}
+
+/* Masters and principals may use any host name. Only the leader can tell whether this is a principal. */
+static bool guard_admits(struct agent_process *a, const struct http_request *request) {
+    char why[HTTP_GUARD_WHY_BYTES];
+    bool has_credentials = a->permits && !a->stopping &&
+                           (http_request_header(request, "Authorization") || request->identity.role == TLS_MASTER);
+    if (!has_credentials || http_guard_judge(request, guard_fill, a, why) != 421)
+        return http_guard_admits(request, guard_fill, a);
+    return permits_allow(a->permits, request, (struct permit_need){.right = RIGHT_VIEW_OWN, .foreign_host = true}) &&
+           http_guard_admits(request, guard_fill_any_host, a);
+}
+
+static bool route_allows(struct agent_process *a, const struct agent_route *route, const struct http_request *request) {
+    char path[FILES_PATH_BYTES];
+    if (route->right == RIGHT_RUN && http_query_get(request->query, "path", path, sizeof path) == 0)
+        return files_allow(a, request, path);
+    return permits_allow(a->permits, request,
+                         (struct permit_need){.right = route->right, .own_api = route->handle == metrics_handle});
+}
+
 void api_handle(void *ctx, const struct http_request *request) {
     struct agent_process *a = ctx;
-    if (!http_guard_admits(request, guard_fill, a)) return;
+    if (!guard_admits(a, request)) return;
     const struct agent_route *route = route_of(request->path);
     if (!route)
         http_reply_text(request->exchange, 404, "Not found");
@@ -131,6 +156,6 @@ void api_handle(void *ctx, const struct http_request *request) {
         operator_reply_method(request, "GET");
     else if (!a->engine || !a->masters || a->stopping) /* still taking back its tasks */
         http_reply_text(request->exchange, 503, "The agent is not up yet");
-    else
+    else if (route_allows(a, route, request))
         route->handle(a, request);
 }

@@ -136,32 +136,41 @@ static void read_file(struct agent_process *a, const struct operator_call *call)
 /* A row has one of the three functions. Calls without a row are answered 501. */
 static const struct agent_call {
     const char *type;
+    enum right right; /* for a file, files_allow decides */
     void (*plain)(const struct operator_call *call);
     void (*handle)(struct agent_process *a, const struct operator_call *call);
     void (*list)(struct listing *listing);
 } calls[] = {
-    {"GET_HEALTH", .plain = operator_describe},
-    {"GET_VERSION", .plain = operator_describe},
-    {"GET_FLAGS", .plain = operator_describe},
-    {"GET_LOGGING_LEVEL", .plain = operator_describe},
-    {"SET_LOGGING_LEVEL", .plain = set_logging_level},
-    {"GET_OPERATIONS", .plain = operator_list_nothing},
-    {"GET_RESOURCE_PROVIDERS", .plain = operator_list_nothing},
-    {"GET_AGENT", .handle = get_agent},
-    {"GET_METRICS", .handle = get_metrics},
-    {"LIST_FILES", .handle = list_files},
-    {"READ_FILE", .handle = read_file},
-    {"GET_STATE", .list = state_write},
-    {"GET_TASKS", .list = tasks_write},
-    {"GET_EXECUTORS", .list = executors_write},
-    {"GET_FRAMEWORKS", .list = frameworks_write},
-    {"GET_CONTAINERS", .list = containers_write},
+    {"GET_HEALTH", RIGHT_VIEW_OWN, .plain = operator_describe},
+    {"GET_VERSION", RIGHT_VIEW_OWN, .plain = operator_describe},
+    {"GET_FLAGS", RIGHT_VIEW, .plain = operator_describe},
+    {"GET_LOGGING_LEVEL", RIGHT_VIEW, .plain = operator_describe},
+    {"SET_LOGGING_LEVEL", RIGHT_OPERATE, .plain = set_logging_level},
+    {"GET_OPERATIONS", RIGHT_VIEW_OWN, .plain = operator_list_nothing},
+    {"GET_RESOURCE_PROVIDERS", RIGHT_VIEW_OWN, .plain = operator_list_nothing},
+    {"GET_AGENT", RIGHT_VIEW_OWN, .handle = get_agent},
+    {"GET_METRICS", RIGHT_VIEW, .handle = get_metrics},
+    {"LIST_FILES", RIGHT_RUN, .handle = list_files},
+    {"READ_FILE", RIGHT_RUN, .handle = read_file},
+    {"GET_STATE", RIGHT_VIEW, .list = state_write},
+    {"GET_TASKS", RIGHT_VIEW, .list = tasks_write},
+    {"GET_EXECUTORS", RIGHT_VIEW, .list = executors_write},
+    {"GET_FRAMEWORKS", RIGHT_VIEW, .list = frameworks_write},
+    {"GET_CONTAINERS", RIGHT_VIEW, .list = containers_write},
 };
 
-static void dispatch(struct agent_process *a, const struct operator_call *call) {
+static bool call_allowed(struct agent_process *a, const struct http_request *request, const struct agent_call *row,
+                         const Mesos__V1__Agent__Call *c) {
+    if (row->handle == list_files) return files_allow(a, request, c->list_files->path);
+    if (row->handle == read_file) return files_allow(a, request, c->read_file->path);
+    return permits_allow(a->permits, request, (struct permit_need){.right = row->right});
+}
+
+static void dispatch(struct agent_process *a, const struct http_request *request, const struct operator_call *call) {
     const struct agent_call *row = NULL;
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++)
         if (!strcmp(calls[i].type, call->type)) row = &calls[i];
+    if (row && !call_allowed(a, request, row, body(call))) return;
     if (!row)
         operator_reply_unbuilt(call->x, call->type);
     else if (row->plain)
@@ -178,6 +187,6 @@ void operator_handle(struct agent_process *a, const struct http_request *request
     struct operator_call call;
     struct arena arena;
     arena_init(&arena, ARENA_BYTES_MAX);
-    if (operator_call_read(request, &schema, &arena, &call)) dispatch(a, &call);
+    if (operator_call_read(request, &schema, &arena, &call)) dispatch(a, request, &call);
     arena_done(&arena);
 }

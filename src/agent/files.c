@@ -100,3 +100,22 @@ static int path_open(const void *ctx, const char *path, struct served_file *ret)
 struct file_source files_source(struct agent_process *a) {
     return (struct file_source){.loop = &a->loop, .log_dir = "/slave", .open = path_open, .ctx = a};
 }
+
+/* Reads the framework from the directory that will be opened, so that the check and the open cannot disagree. */
+static bool framework_of(const struct agent_process *a, const char *path, char ret[ID_BYTES_MAX + 1]) {
+    static const char prefix[] = "/frameworks/";
+    char sandbox[TASK_PATH_MAX];
+    const char *inner = behind_agent(a, path);
+    if (!virtual_path(a, inner, sandbox) && !real_path(a, path, sandbox)) /* its owner will get 404 */
+        return !strncmp(inner, prefix, strlen(prefix)) && component(inner + strlen(prefix), ret, ID_BYTES_MAX + 1);
+    const char *name = sandbox + strcspn(sandbox, "/") + 1;
+    return http_percent_decode(name, strcspn(name, "/"), false, ret, ID_BYTES_MAX + 1) == 0;
+}
+
+bool files_allow(struct agent_process *a, const struct http_request *request, const char *path) {
+    char framework[ID_BYTES_MAX + 1];
+    bool owned = framework_of(a, path, framework);
+    return permits_allow(
+        a->permits, request,
+        (struct permit_need){.right = owned ? RIGHT_RUN : RIGHT_ADMIN, .framework_id = owned ? framework : NULL});
+}

@@ -69,6 +69,8 @@ void order_take(struct agent_process *a, uint16_t type, const uint8_t *payload, 
         rc = dns_endpoints_take(a->dns, payload, len, &err);
     else if (type == FRAME(CERTIFICATE_NEW))
         rc = renewal_take(&a->renewal, payload, len, &err);
+    else if (type == FRAME(PERMIT) && !a->stopping)
+        rc = permits_take(a->permits, payload, len, &err);
     else if (type == FRAME(TASK_LIST_WANTED))
         task_list_send(a); /* any other type is a newer master's, and nothing that an agent must know */
     if (rc == 0) return;

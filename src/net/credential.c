@@ -82,5 +82,5 @@ void credential_refuse(const struct http_request *request, int status, const cha
     if (status == 401)
         fields[1] =
             (struct http_field){"WWW-Authenticate", browser ? "Bearer realm=\"conclave\"" : "Basic realm=\"conclave\""};
-    http_reply(request->exchange, status, fields, status == 403 ? 1 : 2, why, strlen(why));
+    http_reply(request->exchange, status, fields, status == 401 || status == 503 ? 2 : 1, why, strlen(why));
 }

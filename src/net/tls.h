@@ -45,7 +45,8 @@ struct tls_identity {
 /* What the other side of a connection must be; its cluster is always ours. */
 struct tls_expect {
     enum tls_role role;
-    uint64_t node; /* 0: any */
+    uint64_t node;               /* 0: any */
+    char name[TLS_NAME_MAX + 1]; /* of an agent; "": any */
 };
 
 /* Reads text[0..len) as an identity: exactly the form above, lower-case digits, a node id without leading zeros. 0, or

@@ -81,6 +81,9 @@ static int identity_check(const struct tls_conn *c, const struct tls_identity *p
     if (!c->any_role && peer->role != c->expect.role)
         return err_set(err, ERR_FORBIDDEN, "its certificate is for %s, expected was a %s", text,
                        tls_role_name(c->expect.role));
+    if (*c->expect.name && strcmp(peer->name, c->expect.name) != 0)
+        return err_set(err, ERR_FORBIDDEN, "its certificate is for %s, expected was the agent %s", text,
+                       c->expect.name);
     if (c->expect.node && peer->node != c->expect.node)
         return err_set(err, ERR_FORBIDDEN, "its certificate is for %s, expected was node %" PRIu64, text,
                        c->expect.node);

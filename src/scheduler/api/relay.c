@@ -213,12 +213,15 @@ static void agent_failed(struct relay *r, const struct http_client_answer *answe
 
 void relay_agent(const struct call *call, const struct agent *agent, const char *target, const char *file_name) {
     struct relay relay = {.call = *call, .count = &call->parts->relayed_reads, .failed = agent_failed};
-    const struct http_client_request request = {.address = agent->http,
-                                                .target = target,
-                                                .timeout_ms = PATIENCE_MS,
-                                                .piece = on_piece,
-                                                .expect = {.role = TLS_AGENT},
-                                                .bytes_per_s = FILE_BYTES_PER_S};
+    struct tls_identity known;
+    struct http_client_request request = {.address = agent->http,
+                                          .target = target,
+                                          .timeout_ms = PATIENCE_MS,
+                                          .piece = on_piece,
+                                          .expect = {.role = TLS_AGENT},
+                                          .bytes_per_s = FILE_BYTES_PER_S};
+    if (tls_identity_parse(agent->certificate, strlen(agent->certificate), &known) == 0)
+        memcpy(request.expect.name, known.name, sizeof known.name);
     (void)snprintf(relay.host, sizeof relay.host, "%s", agent->hostname);
     if (file_name)
         (void)snprintf(relay.disposition, sizeof relay.disposition, "attachment; filename=\"%.120s\"", file_name);

@@ -193,7 +193,9 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         agents_lookup_take(a, l, payload, len, &arena);
     else if (type == FRAME(CERTIFICATE_HELD) && ours)
         agents_certificate_take(a, l, payload, len, &arena);
-    else if (type == FRAME(PONG))
+    else if (type == FRAME(PERMIT_WANTED) && ours)
+        agents_permit_take(a, l, payload, len, &arena);
+    else if (type == FRAME(PONG) && l->state != LINK_NEW)
         frame_pong(l, payload, len, &arena);
     else if (l->state == LINK_NEW)
         agents_refuse(a, l, "the first frame must be a Hello", false);

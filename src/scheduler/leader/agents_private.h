@@ -9,6 +9,7 @@
  *   agents_identity.c   the names in agents' certificates, and their renewal
  *   agents_condition.c  what an agent lacks
  *   agents_lookup.c     where the copies of a service are, for DNS
+ *   agents_permit.c     whether an agent may answer an HTTP request
  *   agents_absent.c     what time does to agents: those that stay away, and drained ones
  *   agents_orders.c     refusals, orders, who leads
  *   agents_links.c      which agent is on which link
@@ -186,6 +187,11 @@ void agents_condition_alarms(struct agents *a, struct alarms *ret);
 
 /* Answers a LOOKUP frame, unless lookups have used up their share of the thread. */
 void agents_lookup_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                        struct arena *arena);
+
+/* ---- agents_permit.c ---- */
+
+void agents_permit_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
                         struct arena *arena);
 
 /* ---- agents_fence.c ---- */
