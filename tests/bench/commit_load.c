@@ -271,6 +271,13 @@ struct framework {
     size_t submitted;
 };
 
+static CURL *easy_new(void) {
+    CURL *easy = curl_easy_init();
+    curl_easy_setopt(easy, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+    curl_easy_setopt(easy, CURLOPT_XOAUTH2_BEARER, getenv("CONCLAVE_TOKEN"));
+    return easy;
+}
+
 static size_t drop_body(char *data, size_t size, size_t n, void *ctx) {
     (void)data;
     (void)ctx;
@@ -371,7 +378,7 @@ static void framework_open(struct framework *f) {
     char url[256];
     const char *id = f->load->framework_id;
     bool known = id[0] != '\0';
-    CHECK((f->stream = curl_easy_init()) && (f->calls = curl_easy_init()) && (f->multi = curl_multi_init()));
+    CHECK((f->stream = easy_new()) && (f->calls = easy_new()) && (f->multi = curl_multi_init()));
     buf_init(&f->body, 16u << 20);
     buf_init(&f->subscribe, 4096);
     recordio_decoder_init(&f->records, 8u << 20);
@@ -464,7 +471,7 @@ static uint64_t writes_of(const struct framework *f) {
     static const char name[] = "\nconclave_log_writes_total ";
     char url[256];
     struct buf body;
-    CURL *call = curl_easy_init();
+    CURL *call = easy_new();
     CHECK(call);
     buf_init(&body, 16u << 20);
     (void)snprintf(url, sizeof url, "http://%s/metrics", f->http);

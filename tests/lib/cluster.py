@@ -15,6 +15,7 @@ import subprocess
 import sys
 import time
 
+import leaks
 from certificates import Certificates
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
@@ -233,6 +234,8 @@ class Cluster:
         return sorted(ours)
 
     def stop(self) -> None:
+        if self.certificates:
+            leaks.record(self.where)
         for node in self.agents + self.masters:
             node.kill()
         for node in self.agents + self.masters:

@@ -6,13 +6,30 @@ import ssl
 import subprocess
 
 from claims import equal
-from cluster import BINARY, Cluster, Endpoint, request, wait_until
+from cluster import BINARY, TOP, Cluster, Endpoint, connect, request, wait_until
 
 AGENT_HTTP = 5051
 
 
+def run_directory():
+    """A new name that is short enough for the path of a socket. Process ids repeat in namespaces."""
+    return TOP / "build" / "access-run" / os.urandom(3).hex()
+
+
 def basic(name: str, secret: str) -> str:
     return "Basic " + base64.b64encode(f"{name}:{secret}".encode()).decode()
+
+
+def request_text(host: Endpoint, path: str) -> bytes:
+    return "\r\n".join([f"GET {path} HTTP/1.1", f"Host: {host}", *(f"{key}: {value}" for key, value in host.headers.items()), "\r\n"]).encode()
+
+
+def stream_open(host: Endpoint, path: str = "/conclave/v1/events"):
+    """The socket of a GET that was answered 200."""
+    sock = connect(host, 60)
+    sock.sendall(request_text(host, path))
+    equal(sock.recv(12), b"HTTP/1.1 200", path)
+    return sock
 
 
 class SecuredCluster(Cluster):
@@ -21,6 +38,12 @@ class SecuredCluster(Cluster):
         super().__init__(where, *arguments, tls=True, **settings)
         self.ca, self.admin = str(self.certificates.directory / "ca.pem"), ""
         self.context = self.tls_context()
+
+    def agent(self, number: int):
+        """Each agent has a certificate with its own name."""
+        node = super().agent(number)
+        node.arguments[node.arguments.index("--tls-ca"):] = self.certificates.agent(node.name)
+        return node
 
     def tls_context(self, flags: list = None) -> ssl.SSLContext:
         """Trusts this cluster. With the --tls flags of a process, it shows that one's certificate."""
