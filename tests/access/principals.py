@@ -4,7 +4,6 @@
 import base64
 import getpass
 import json
-import os
 import pathlib
 import signal
 import sys
@@ -12,20 +11,13 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, equal, run_on  # noqa: E402
-from cluster import TOP, Endpoint, connect, request, wait_until  # noqa: E402
+from cluster import Endpoint, request, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import Stream, subscribe_call, task_info  # noqa: E402
-from secured import SecuredCluster, basic  # noqa: E402
+from secured import SecuredCluster, basic, run_directory, stream_open  # noqa: E402
 
 ME = getpass.getuser()
-WHERE = TOP / "build" / "access-run" / f"p{os.getpid()}"
-
-
-def events_open(host: Endpoint):
-    sock = connect(host, 60)
-    sock.sendall(f"GET /conclave/v1/events HTTP/1.1\r\nHost: {host}\r\nAuthorization: {host.headers['Authorization']}\r\n\r\n".encode())
-    check(sock.recv(4096).startswith(b"HTTP/1.1 200"), "the stream opens")
-    return sock
+WHERE = run_directory()
 
 
 def seconds_until_cut(sock) -> float:
@@ -106,7 +98,7 @@ class Principals:
 
     def a_revoked_right_ends_the_streams_at_every_master(self):
         secret = self.c.user("bob", "view")
-        streams = [events_open(self.c.at(master, secret)) for master in self.c.masters]
+        streams = [stream_open(self.c.at(master, secret)) for master in self.c.masters]
         self.c.must("user", "grant", "bob", "host")
         wait_until("the stream outlives a grant", 30, lambda: b"heartbeat" in streams[0].recv(65536))
         self.c.must("user", "revoke", "bob", "view")
@@ -117,7 +109,7 @@ class Principals:
         first = self.c.user("cy", "view")
         second = self.c.must("user", "token", "cy", "--keep-old", "1h").strip()
         equal([self._status(first), self._status(second)], [200, 200])
-        stream = events_open(self.c.at(self.c.leading(), second))
+        stream = stream_open(self.c.at(self.c.leading(), second))
         third = self.c.must("user", "token", "cy").strip()
         equal([self._status(one) for one in (first, second, third)], [401, 401, 200])
         seconds_until_cut(stream)
@@ -155,7 +147,7 @@ class Principals:
     def a_master_without_a_leader_ends_its_streams(self):
         self.c.must("snapshot", "save", str(WHERE / "backup"))
         self.c.must("user", "rm", "ada")
-        stream = events_open(self.c.masters[0].host)
+        stream = stream_open(self.c.masters[0].host)
         for master in self.c.masters[1:]:
             master.kill()
         check(seconds_until_cut(stream) > 5, "an election must not end it")

@@ -62,10 +62,10 @@ class Tab:
 
 
 @contextlib.contextmanager
-def open_tab():
+def open_tab(*flags: str):
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"),
-                                             args=["--disable-gpu", "--disable-quic", "--no-proxy-server"])
+                                             args=["--disable-gpu", "--disable-quic", "--no-proxy-server", *flags])
         try:
             yield Tab(browser)
         finally:

@@ -13,3 +13,5 @@ conclave_test(test_net_tls SOURCES test_net_tls.c LIBS conclave_net)
 target_include_directories(test_net_tls PRIVATE ../lib)
 conclave_test(test_net_probe SOURCES test_net_probe.c LIBS conclave_net)
 target_include_directories(test_net_probe PRIVATE ../lib)
+
+conclave_test(test_access SOURCES test_access.c LIBS conclave_agent conclave_net)

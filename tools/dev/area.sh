@@ -38,5 +38,6 @@ integration)
     ;;
 clients) bash tests/clients/run "$@" ;;
 jepsen) bash jepsen/run --test "$@" ;;
+secrets) python3 -B tests/access/leak_search.py ;;
 *) usage_error "unknown area '$area'" ;;
 esac

@@ -6,7 +6,7 @@
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
-all_areas=(lint unit asan fuzz sim integration clients jepsen)
+all_areas=(lint unit asan fuzz sim integration clients jepsen secrets)
 total_limit_s=3900
 
 # An area's share of that time: those of a lane add up to no more. asan and fuzz build their programs first.
@@ -14,6 +14,7 @@ limit_of() {
     case $1 in
     unit | fuzz | sim) echo 600 ;;
     lint) echo 900 ;;
+    secrets) echo 300 ;;
     *) echo 1200 ;;
     esac
 }
@@ -23,6 +24,7 @@ limit_of() {
 lane_of() {
     case $1 in
     integration | clients | jepsen) echo waits ;;
+    secrets) echo last ;; # it searches what all others have left
     *) echo works ;;
     esac
 }
@@ -42,6 +44,7 @@ has_runner() {
     sim) grep -qs 'LABELS.*sim' build/dev/tests/sim/CTestTestfile.cmake ;;
     integration) grep -qs 'LABELS.*integration' build/dev/tests/integration/CTestTestfile.cmake ;;
     lint) [ -e tools/lint ] ;;
+    secrets) [ -e tests/access/leak_search.py ] ;;
     fuzz) compgen -G 'tests/fuzz/fuzz_*.c' >/dev/null ;;
     clients) [ -e tests/clients/run ] ;;
     jepsen) [ -e jepsen/run ] ;;
@@ -86,6 +89,8 @@ SECONDS=0
 build_preset dev || finish 0 1 0 1
 build_release || finish 0 1 0 1
 export CONCLAVE_BIN=$CONCLAVE_TOP/build/conclave
+export CONCLAVE_LEAK_LEDGER=$logs/leaks.jsonl
+: >"$CONCLAVE_LEAK_LEDGER"
 say "built in $SECONDS s"
 
 # run_area AREA LIMIT_S: the area in a process group of its own, which timeout ends; so it must be told when we are ended.
@@ -127,7 +132,7 @@ judge_area() {
     fi
 }
 
-# run_lane waits|works: its areas, one after the other.
+# run_lane waits|works|last: its areas, one after the other.
 run_lane() {
     local area
     trap '[ -z "$running" ] || kill -TERM "$running"; exit 143' TERM INT HUP
@@ -146,6 +151,9 @@ for lane in waits works; do
     lanes+=($!)
 done
 trap 'kill -TERM "${lanes[@]}" 2>/dev/null || true; wait; exit 143' TERM INT HUP
+wait
+run_lane last &
+lanes=($!)
 wait
 trap - TERM INT HUP
 

@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What each caller must get from each route and call. It is written by hand from docs/ACCESS.md; matrix.py fails if a row is missing.
+
+The owner has a framework in the role "shared" and a service in the role "private". All their names contain "victim". The other
+framework's principal runs in "shared" too. Changes name things that do not exist, so that all cells find the same cluster."""
+
+STRANGERS = ("nobody", "wrong secret", "expired token", "revoked principal", "agent's certificate", "other agent's certificate")
+PRINCIPALS = ("other framework", "viewer", "operator", "owner", "admin")
+
+# "ok" is the status of the row, and nothing of the owner in the answer. With "sees" the answer names the owner's work.
+# An administrator may see it anywhere. A certificate of a foreign CA ends every handshake.
+RULES = """
+#            strangers  other  viewer  operator  owner  admin
+public       ok         ok     ok      ok        ok     ok
+principal    401        ok     ok      ok        ok     ok
+own-list     401        ok     sees    sees      sees   sees
+own-by-name  401        404    sees    sees      sees   sees
+view         401        403    ok      ok        403    ok
+view-work    401        403    sees    sees      403    sees
+operate      401        403    403     ok        403    ok
+admin        401        403    403     403       403    ok
+owner        401        403    403     403       sees   sees
+own-file     401        404    403     403       sees   sees
+framework    401        400    403     403       ok     400
+"""
+
+# RULE STATUS METHOD TARGET[,TARGET...] [BODY]. A target without a slash in front is below /conclave/v1.
+MASTER = """
+public       200 GET    /,/page/main.js,/health,/ready,/version
+public       307 GET    /redirect
+principal    200 GET    /slaves,/maintenance/schedule,status,agents,machines,masters,series,whoami
+principal    501 GET    /maintenance/status,/machine,/weights,/quota,/system/stats,/logging/toggle,/help
+principal    501 POST   /reserve,/unreserve,/create-volumes,/destroy-volumes
+own-list     200 GET    /state,/master/state.json,/state-summary,/frameworks,/tasks,/v2/apps,/metrics/services
+own-list     200 GET    /tasks?task_id=victim-task,/frameworks?framework_id=$framework
+own-list     200 GET    frameworks,frameworks?find=$framework,tasks,tasks?find=vic,services?copies=1,overview,http_sd,events?follow=0
+own-by-name  200 GET    services/victim-web,services/victim-web/why,services/victim-web/endpoints,/v2/apps/victim-web
+view         200 GET    /metrics,/metrics/snapshot,/flags,/roles,config,members,hash,read,snapshots
+view         405 GET    commands/agent_gone
+own-file     200 GET    files/read?task=victim-task&path=stdout&offset=0,files/browse?task=victim-task&framework=$framework
+own-file     200 GET    files/download?task=victim-task&path=stdout,files/download?task=victim-web.1.1&path=stdout
+owner        200 PUT    services/victim-web?dry_run=1 {"command": "true", "user": "$user"}
+owner        200 DELETE services/victim-web?dry_run=1
+owner        200 POST   services/victim-web/scale?dry_run=1 {"count": 2}
+owner        200 POST   services/victim-web/restart?dry_run=1,services/victim-web/rollback?dry_run=1
+owner        200 POST   services/victim-web/stop?dry_run=1,services/victim-web/run?dry_run=1
+operate      200 PUT    config {"history_tasks": 9000}
+operate      404 POST   commands/agent_drain,commands/agent_undrain,commands/agent_forget,commands/agent_gone,commands/agent_revoke {"agent_id": "none"}
+operate      404 POST   commands/task_kill {"framework_id": "none", "task_id": "none"}
+operate      404 POST   commands/framework_teardown {"framework_id": "none"}
+operate      400 POST   /teardown
+admin        200 PUT    config {"plain_http": ""}
+admin        200 PUT    config {"http_names": [""]}
+admin        404 POST   members {"verb": "promote", "id": 99}
+admin        200 GET    users,log,archive,/files/read?path=/master/log,/files/browse?path=/master,/files/debug
+admin        404 GET    /files/download?path=/none
+admin        404 GET    snapshot
+admin        400 GET    diff
+admin        200 GET    audit
+admin        409 POST   users/principal_add {"name": "admin", "kind": "person", "rights": "", "secret_hash": "$bytes"}
+admin        404 POST   users/principal_secret {"name": "none", "secret_hash": "$bytes"}
+admin        404 POST   users/principal_rights,users/principal_remove {"name": "none"}
+admin        200 POST   users/principals_confirm {"incarnation": 0}
+"""
+
+AGENT = """
+public       200 GET    /health,/ready,/version
+principal    501 GET    /containerizer/debug,/system/stats,/logging/toggle,/help
+principal    501 POST   /api/v1/executor,/api/v1/resource_provider
+view         200 GET    /flags,/metrics,/metrics/snapshot
+view-work    200 GET    /state,/slave(1)/state,/containers,/monitor/statistics
+owner        200 GET    /files/read?offset=0&path=$sandbox/stdout,/files/browse?path=$sandbox,/files/download?path=$sandbox/stdout
+owner        200 GET    /files/download?path=$directory/stdout
+admin        200 GET    /files/read?path=/slave/log
+admin        200 GET    /files/debug
+"""
+
+# RULE STATUS TYPE[,TYPE...] [the member of the call]
+BOTH_CALLS = """
+principal    200 GET_HEALTH,GET_VERSION,GET_OPERATIONS
+view         200 GET_FLAGS,GET_LOGGING_LEVEL,GET_METRICS {}
+operate      200 SET_LOGGING_LEVEL {"level": 0, "duration": {"nanoseconds": 1}}
+"""
+
+MASTER_CALLS = BOTH_CALLS + """
+principal    200 GET_MASTER,GET_AGENTS,GET_EXECUTORS
+own-list     200 GET_STATE,GET_FRAMEWORKS,GET_TASKS
+view         200 GET_ROLES
+view-work    200 SUBSCRIBE
+admin        404 LIST_FILES,READ_FILE {"path": "/none", "offset": 0}
+operate      400 TEARDOWN {"framework_id": $id}
+operate      400 DRAIN_AGENT,DEACTIVATE_AGENT,REACTIVATE_AGENT {"agent_id": $id}
+operate      404 MARK_AGENT_GONE {"agent_id": $id}
+principal    501 GET_WEIGHTS,UPDATE_WEIGHTS,GET_QUOTA,UPDATE_QUOTA,SET_QUOTA,REMOVE_QUOTA {"role": "r", "quota_request": {}}
+principal    501 RESERVE_RESOURCES,UNRESERVE_RESOURCES,CREATE_VOLUMES,DESTROY_VOLUMES {"agent_id": $id}
+principal    501 GROW_VOLUME,SHRINK_VOLUME {"volume": $disk, "addition": $disk, "subtract": {"value": 1}}
+principal    501 GET_MAINTENANCE_STATUS,GET_MAINTENANCE_SCHEDULE,UPDATE_MAINTENANCE_SCHEDULE,START_MAINTENANCE,STOP_MAINTENANCE {"schedule": {}}
+"""
+
+AGENT_CALLS = BOTH_CALLS + """
+principal    200 GET_AGENT,GET_RESOURCE_PROVIDERS
+view-work    200 GET_STATE,GET_TASKS,GET_EXECUTORS,GET_FRAMEWORKS,GET_CONTAINERS
+owner        200 LIST_FILES {"path": "$sandbox"}
+owner        200 READ_FILE {"path": "$sandbox/stdout", "offset": 0}
+principal    501 LAUNCH_NESTED_CONTAINER,WAIT_NESTED_CONTAINER,KILL_NESTED_CONTAINER,REMOVE_NESTED_CONTAINER {"container_id": $id}
+principal    501 LAUNCH_NESTED_CONTAINER_SESSION,ATTACH_CONTAINER_INPUT,ATTACH_CONTAINER_OUTPUT {"container_id": $id}
+principal    501 LAUNCH_CONTAINER,WAIT_CONTAINER,KILL_CONTAINER,REMOVE_CONTAINER,PRUNE_IMAGES {"container_id": $id}
+principal    501 ADD_RESOURCE_PROVIDER_CONFIG,UPDATE_RESOURCE_PROVIDER_CONFIG {"info": {"type": "t", "name": "n"}}
+principal    501 REMOVE_RESOURCE_PROVIDER_CONFIG,MARK_RESOURCE_PROVIDER_GONE {"type": "t", "name": "n", "resource_provider_id": $id}
+"""
+
+# Every caller knows the id of the owner's framework and of its stream.
+SCHEDULER_CALLS = """
+framework    202 ACCEPT,DECLINE,ACCEPT_INVERSE_OFFERS,DECLINE_INVERSE_OFFERS,REVIVE,SUPPRESS,REQUEST,RECONCILE {"offer_ids": [$id]}
+framework    202 KILL,ACKNOWLEDGE {"task_id": $id, "agent_id": $id, "uuid": "$bytes"}
+framework    501 SHUTDOWN,MESSAGE {"executor_id": $id, "agent_id": $id, "data": ""}
+framework    202 RECONCILE_OPERATIONS,ACKNOWLEDGE_OPERATION_STATUS {"operation_id": $id, "agent_id": $id, "uuid": "$bytes"}
+framework    200 UPDATE_FRAMEWORK,SUBSCRIBE {"framework_info": $info}
+framework    202 TEARDOWN
+"""
+
+
+def on_link(frame: str, caller: str) -> str:
+    """The answer to a first frame on the agents' port. The Hello claims the record of the first agent."""
+    if "agent's" not in caller:
+        return "no handshake"
+    return "WELCOME" if frame == "HELLO" and caller == "agent's certificate" else "REFUSED"
+
+
+ON_PEER_PORT = "no handshake"       # for every frame and caller, because none is a master
+
+# These two protocols have no credentials, so all callers are the same. They may read where the leader and the services are, and no more.
+ZOOKEEPER = {"exists": "answered", "getData": "answered", "getChildren": "answered", "create": "refused", "delete": "refused",
+             "setData": "refused", "setACL": "refused", "multi": "refused"}
+DNS = {"A": "answered", "SRV": "answered", "AXFR": "refused", "UPDATE": "refused"}
