@@ -198,7 +198,7 @@ func (c *cluster) Add(id int) error {
 // Begin starts an added master.
 func (c *cluster) Begin(id int) error {
 	node := c.nodeOf(id)
-	if err := c.begin(id, node, "--join", "--peers", fmt.Sprintf("%d=%s", node, c.peer(id))); err != nil {
+	if err := c.begin(id, node, "--join", "--open", "--peers", fmt.Sprintf("%d=%s", node, c.peer(id))); err != nil {
 		return err
 	}
 	c.mu.Lock()

@@ -52,7 +52,7 @@ static void master_identify(const struct leader *lead, const struct http_request
 bool access_identify(const struct master_parts *parts, const struct http_request *r, bool mesos_api,
                      struct refusal *ret_refusal) {
     const struct leader *lead = parts->lead;
-    if (!parts->tls && !r->local && !state_access_on(lead->state)) return true;
+    if (!parts->tls && !r->local && !access_checked(lead)) return true;
     struct pass *pass = http_request_note(r, sizeof *pass);
     CHECK(pass);
     pass->credential.scheme = CREDENTIAL_NONE;

@@ -8,6 +8,7 @@
 #include "scheduler/api/alarms.h"
 #include "scheduler/leader/agents.h"
 #include "scheduler/leader/events.h"
+#include "scheduler/state/agent_identity.h"
 #include "scheduler/state/principals.h"
 
 #define DAY_S     86400
@@ -74,12 +75,24 @@ static void note_add(struct arena *arena, Conclave__Admin__Status *status, const
     if (copy) status->notes[status->n_notes++] = copy;
 }
 
+static bool agents_share_certificate(const struct state *state) {
+    for (const struct agent *agent = NULL; (agent = state_agent_next(state, agent ? agent->number : 0));)
+        if (agent->status == AGENT_ACTIVE && *agent->certificate && !agent_identity_named(agent->certificate))
+            return true;
+    return false;
+}
+
 static void notes_collect(const struct call *call, Conclave__Admin__Status *ret) {
     const struct config_record *config = state_config(call->lead->state);
     char text[NETWORKS_BYTES + 100];
     (void)snprintf(text, sizeof text, "the secrets of frameworks travel readable from %s (key plain_http)",
                    config->plain_http);
     if (*config->plain_http) note_add(call->arena, ret, text);
+    (void)snprintf(text, sizeof text, "the cluster is open: whoever reaches port %u is root on every agent",
+                   call->lead->config->http_listen.port);
+    if (config->open && !state_access_on(call->lead->state)) note_add(call->arena, ret, text);
+    if (call->parts->tls && agents_share_certificate(call->lead->state))
+        note_add(call->arena, ret, "agents share a certificate: each can pose as another, none is revocable");
 }
 
 int api_alarms(const struct call *call, Conclave__Admin__Status *ret) {

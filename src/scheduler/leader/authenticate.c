@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "scheduler/leader/exposure.h"
 
 bool refusal_set(struct refusal *ret, int status, const char *fmt, ...) {
     va_list ap;
@@ -15,7 +16,7 @@ bool refusal_set(struct refusal *ret, int status, const char *fmt, ...) {
 }
 
 bool access_checked(const struct leader *lead) {
-    return state_access_on(lead->state);
+    return state_access_on(lead->state) || (lead->config->exposed && !exposure_is_open(lead));
 }
 
 const struct principal *principal_of(const struct state *state, const struct credential *credential) {
@@ -41,6 +42,13 @@ bool authenticate(const struct leader *lead, const struct evidence *e, struct ca
         return true;
     }
     caller_init(ret, "", "");
+    if (!state_config(lead->state)->set)
+        return refusal_set(ret_refusal, 503,
+                           "This master has no state yet: ask another one, or run conclave status as root on its host");
+    if (!state_access_on(lead->state))
+        return refusal_set(ret_refusal, 401,
+                           "This cluster is not open, and has no users yet: run conclave user add NAME admin as root "
+                           "on a master's host");
     if (!transport_allowed(lead->state, e))
         return refusal_set(ret_refusal, 403,
                            "Plain HTTP is not answered here: use https on the same port. For frameworks without TLS "

@@ -15,4 +15,10 @@ static inline bool exposure_needs_open(const struct master_config *config) {
     return config->exposed && !(config->tls.cert && *config->tls.cert);
 }
 
+/* The seed counts only while there is no state, and so nothing that a request could see or change. */
+static inline bool exposure_is_open(const struct leader *lead) {
+    const struct config_record *config = state_config(lead->state);
+    return config->set ? config->open != 0 : lead->config->open;
+}
+
 #endif
