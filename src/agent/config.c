@@ -7,13 +7,13 @@
 #include <sys/statvfs.h>
 #include <sys/sysinfo.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include "base/flag_values.h"
 #include "base/flags.h"
 #include "base/hex.h"
 #include "dns/message.h"
 #include "net/host_file.h"
+#include "net/own_address.h"
 #include "net/tls_cert.h"
 #include "wire/resources_use.h"
 
@@ -51,20 +51,6 @@ static int cluster_id_read(const char *text, struct agent_config *c, struct err 
     return rc;
 }
 
-/* The first IPv4 address of this host that is not loopback, else 127.0.0.1. */
-static void own_address(char *ret, size_t size) {
-    uv_interface_address_t *list;
-    int n = 0;
-    (void)snprintf(ret, size, "127.0.0.1");
-    if (uv_interface_addresses(&list, &n) != 0) return;
-    for (int i = 0; i < n; i++)
-        if (!list[i].is_internal && list[i].address.address4.sin_family == AF_INET) {
-            (void)uv_ip4_name(&list[i].address.address4, ret, size);
-            break;
-        }
-    uv_free_interface_addresses(list, n);
-}
-
 static bool wildcard(const char *host) {
     return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
 }
@@ -81,7 +67,7 @@ static int addresses_read(const struct texts *t, struct agent_config *c, struct 
         rc = address_parse(t->advertise, c->listen.port, ADDRESS_PORT_ZERO, &advertise, err);
         if (rc) return err_wrap(err, "--advertise");
     } else if (wildcard(c->listen.host)) {
-        own_address(advertise.host, sizeof advertise.host);
+        own_address_first(&advertise);
     }
     (void)address_format(&advertise, c->endpoint);
     if (address_to_sockaddr(&advertise, &numeric, NULL) == 0)

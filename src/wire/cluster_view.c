@@ -89,6 +89,8 @@ static void members_merge(Conclave__Admin__Status *best, const struct views *v) 
         row->snapshot_index = own->snapshot_index;
         row->has_certificate_ends_s = own->has_certificate_ends_s;
         row->certificate_ends_s = own->certificate_ends_s;
+        row->has_ca_key = own->has_ca_key;
+        row->ca_key = own->ca_key;
     }
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "scheduler/state/command.h"
+#include "scheduler/state/join_tokens.h"
 
 #define CLUSTER   "0123456789abcdef"
 #define FRAMEWORK 6 /* sizes of the pools */
@@ -273,16 +274,39 @@ static struct made random_task(struct draw *draw, const struct state *state) {
     }
 }
 
+/* Few masters come and go, by hand or with a token. */
+static struct made random_member(struct draw *draw, const struct state *state) {
+    static char *const peers[] = {"10.0.0.4:5060", "10.0.0.5:5060", "10.0.0.6:5060"};
+    const struct join_token *token = state_join_token_next(state, 0);
+    Conclave__Log__MemberAdd member = CONCLAVE__LOG__MEMBER_ADD__INIT;
+    uint8_t hash[16] = {(uint8_t)(1 + below(draw, 4))};
+    uint64_t number = token ? token->number + below(draw, 2) : 0;
+    member.peer = member.http = member.link = peers[below(draw, 3)];
+    switch (below(draw, 8)) {
+    case 0:
+        return make_member_add(member.peer, below(draw, 5));
+    case 1:
+        return make_member_remove(below(draw, 8));
+    case 2:
+        return make_packed(COMMAND(join_token_revoke, .id = number)->message);
+    case 3:
+        return make_packed(COMMAND(member_promoted, .id = token ? token->member : 0)->message);
+    case 4:
+    case 5:
+        return make_packed(COMMAND(member_join, .token = number, .host = {16, hash}, .member = &member)->message);
+    default:
+        return make_packed(COMMAND(join_token_add, .hash = {16, hash}, .agent = hash[0] == 1,
+                                   .expires_wall_ms = below(draw, 8) ? UINT64_MAX : 1)
+                               ->message);
+    }
+}
+
 struct made command_random(struct draw *draw, const struct state *state) {
     draw->cluster_ms += below(draw, 64) == 0 ? 1000 : below(draw, 4); /* after a second agents may be forgotten */
     make_time(draw->cluster_ms - (below(draw, 16) == 0 ? 3 : 0), 1700000000000 + draw->cluster_ms);
     uint32_t kind = below(draw, 128);
     if (kind < 2 || !state_leader(state)->index) return make_leader(state_leader(state)->term + 1, CLUSTER);
-    if (kind == 127) { /* few masters come and go */
-        static const char *const peers[] = {"10.0.0.4:5060", "10.0.0.5:5060", "10.0.0.6:5060"};
-        if (below(draw, 2)) return make_member_add(peers[below(draw, 3)], below(draw, 5));
-        return make_member_remove(below(draw, 8));
-    }
+    if (kind == 127) return random_member(draw, state);
     if (kind < 3) return random_config(draw, state);
     if (kind < 10) return random_subscribe(draw, state);
     if (kind < 16) return random_framework_end(draw, state);

@@ -47,7 +47,8 @@ static void test_every_route_has_its_right(void **state) {
     for (; (route = route_nth(n)); n++) {
         if (route->read == RIGHT_NONE || !route->handler || route_find(route->path) != route)
             fail_msg("%s", route->path);
-        if (route->change == RIGHT_ANYBODY) fail_msg("anybody may change %s", route->path);
+        bool token_in_body = !strcmp(route->path, "/conclave/v1/join");
+        if (route->change == RIGHT_ANYBODY && !token_in_body) fail_msg("anybody may change %s", route->path);
     }
     assert_true(n > 0);
 }

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/state/command.h"
+#include "scheduler/state/join_tokens.h"
 #include "state_world.h"
 
 static uint64_t add(struct world *w, const char *peer, uint64_t highest) {
@@ -78,8 +80,59 @@ static void a_snapshot_keeps_them(void **state) {
     world_close(&w);
 }
 
+static enum outcome_code token_add(struct world *w, uint16_t seed, bool agent, uint64_t expires) {
+    uint8_t hash[16] = {0};
+    store_u16(hash, seed);
+    return world_apply(
+        w,
+        make_packed(COMMAND(join_token_add, .hash = {16, hash}, .agent = agent, .expires_wall_ms = expires)->message));
+}
+
+/* Returns the id that the master gets, or 0. */
+static uint64_t join(struct world *w, uint64_t token, uint8_t host, char *peer) {
+    Conclave__Log__MemberAdd member = CONCLAVE__LOG__MEMBER_ADD__INIT;
+    uint8_t hash[16] = {host};
+    member.peer = member.http = member.link = peer;
+    member.highest = 1;
+    (void)world_apply(
+        w, make_packed(COMMAND(member_join, .token = token, .host = {16, hash}, .member = &member)->message));
+    return w->outcome->member;
+}
+
+static void a_token_admits_one_master_who_may_ask_again_until_it_votes(void **state) {
+    (void)state;
+    struct world w;
+    world_start(&w);
+    assert_int_equal(token_add(&w, 1, false, UINT64_MAX), OUTCOME_OK);
+    assert_int_equal(token_add(&w, 2, true, UINT64_MAX), OUTCOME_OK);
+    assert_int_equal(token_add(&w, 3, false, 0), OUTCOME_OK);
+    for (uint64_t useless = 2; useless <= 4; useless++)
+        assert_int_equal(join(&w, useless, 1, "a:1"), 0);
+    assert_int_equal(join(&w, 1, 1, "a:1"), 2);
+    assert_int_equal(join(&w, 1, 1, "a:1"), 2);
+    assert_int_equal(join(&w, 1, 2, "a:1"), 0);
+    assert_int_equal(join(&w, 1, 1, "b:1"), 0);
+    assert_int_equal(world_apply(&w, make_packed(COMMAND(member_promoted, .id = 2)->message)), OUTCOME_OK);
+    assert_int_equal(join(&w, 1, 1, "a:1"), 0);
+    world_close(&w);
+}
+
+static void tokens_are_bounded_and_end_with_their_incarnation(void **state) {
+    (void)state;
+    struct world w;
+    world_start(&w);
+    assert_int_equal(token_add(&w, 0, true, 0), OUTCOME_OK); /* it has expired, and makes room */
+    for (uint16_t i = 1; i <= JOIN_TOKENS_MAX + 1; i++)
+        assert_int_equal(token_add(&w, i, true, UINT64_MAX), i <= JOIN_TOKENS_MAX ? OUTCOME_OK : OUTCOME_REFUSED);
+    state_begin_incarnation(w.state, state_incarnation(w.state) + 1, w.index);
+    assert_null(state_join_token_next(w.state, 0));
+    world_close(&w);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_token_admits_one_master_who_may_ask_again_until_it_votes),
+        cmocka_unit_test(tokens_are_bounded_and_end_with_their_incarnation),
         cmocka_unit_test(an_id_is_above_every_one_that_is_known_and_never_given_twice),
         cmocka_unit_test(one_that_never_came_in_makes_room_for_the_next_at_its_address),
         cmocka_unit_test(what_is_over_a_bound_is_refused),

@@ -341,7 +341,7 @@ static void a_kind_that_is_to_come_is_refused_with_its_name(void **unused) {
     size_t end = SNAPSHOT_MAGIC_BYTES;
     while (bytes.data[end] != RECORD_END)
         end += SNAPSHOT_RECORD_BYTES + load_u32(bytes.data + end + 1);
-    bytes.data[end] = 14;
+    bytes.data[end] = 16;
     assert_int_equal(state_restore(w.state, bytes.data, bytes.len, &w.err), ERR_INCOMPATIBLE);
     if (!strstr(w.err.text, "records of kind 'volume'")) fail_msg("%s", w.err.text);
     bytes.data[end] = 99;

@@ -75,6 +75,8 @@ static Conclave__Admin__Member *status_member(const struct master_parts *parts, 
         tls_stats(parts->tls, &tls);
         out->has_certificate_ends_s = 1;
         out->certificate_ends_s = tls.expires_s;
+        out->has_ca_key = lead->config->ca_key != NULL;
+        out->ca_key = parts->issuer.ca && !parts->issuer.failure.code;
     }
     if (r->role == REPLICA_LEADER) {
         uint64_t match = self ? r->last_index : p->match_index;

@@ -53,10 +53,13 @@ void admin_diff(struct call *call);    /* api_diff.c */
 void sandbox_read(struct call *call);  /* api_sandbox.c */
 void sandbox_browse(struct call *call);
 void sandbox_download(struct call *call);
-void admin_config(struct call *call);  /* api_config.c */
-void admin_members(struct call *call); /* api_members.c */
-void admin_command(struct call *call); /* api_operate.c */
-void admin_users(struct call *call);   /* api_users.c */
+void admin_config(struct call *call);      /* api_config.c */
+void admin_ca(struct call *call);          /* api_join.c */
+void admin_join(struct call *call);        /* api_join.c */
+void admin_join_tokens(struct call *call); /* api_join_tokens.c */
+void admin_members(struct call *call);     /* api_members.c */
+void admin_command(struct call *call);     /* api_operate.c */
+void admin_users(struct call *call);       /* api_users.c */
 void admin_whoami(struct call *call);
 void admin_audit(struct call *call);
 void admin_events(struct call *call); /* event_streams.c */

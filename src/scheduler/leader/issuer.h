@@ -7,6 +7,9 @@
 #include "net/tls_authority.h"
 #include "scheduler/leader/leader.h"
 
+#define ISSUER_NO_KEY                                                                                                  \
+    "The leader lacks the CA's key (--tls-ca-key), so no host can join: see With a CA of your own in OPERATING.md"
+
 struct issuer {               /* begins as all zero */
     struct tls_authority *ca; /* NULL: this master has no key */
     uint64_t looked_ms;

@@ -125,6 +125,33 @@ static void sweep(struct leader *lead, const struct replica_status *status) {
     }
 }
 
+static void on_promoted(void *ctx, int status, const char *why) {
+    (void)status, (void)why; /* the replica logs them, and the next look tries again */
+    members_change_end(ctx);
+}
+
+/* Gives the masters that joined with a token their votes. An even number of voters tolerates no more failures than one
+ * voter less, so a single learner waits for a second one. */
+static void promote_joined(struct members *members, const struct replica_status *status) {
+    struct leader *lead = members->lead;
+    struct replica_change change = {.type = REPLICA_PROMOTE};
+    unsigned voters = 0, ready = 0;
+    struct err err;
+    for (unsigned i = 0; i < status->peer_count; i++) {
+        const struct replica_peer_status *peer = &status->peers[i];
+        const struct member_record *record = state_member(lead->state, peer->id);
+        const struct replica_change asked = {.type = REPLICA_PROMOTE, .id = peer->id};
+        voters += peer->voter;
+        if (!record || !record->awaits_vote) continue;
+        if (peer->voter)
+            (void)leader_propose(lead, NULL, COMMAND(member_promoted, .id = peer->id), NULL, NULL);
+        else if (replica_change_check(lead->replica, &asked, &err) == 0 && ready++ == 0)
+            change.id = peer->id;
+    }
+    if (ready < (voters % 2 ? 2 : 1) || !members_change_begin(members)) return;
+    if (replica_change(lead->replica, &change, on_promoted, members, &err)) members_change_end(members);
+}
+
 bool members_tick(struct members *members, uint64_t now_ms) {
     struct replica_status status;
     if (now_ms < members->look_ms) return false;
@@ -133,6 +160,7 @@ bool members_tick(struct members *members, uint64_t now_ms) {
     bool others = status.configuration_index != members->announced;
     members->announced = status.configuration_index;
     if (others) members->sweep_ms = now_ms + SWEEP_MS;
+    if (status.change_ms < 0 && !members->changing) promote_joined(members, &status);
     if (now_ms < members->sweep_ms || status.change_ms >= 0 || members->changing) return others;
     members->sweep_ms = now_ms + SWEEP_MS;
     sweep(members->lead, &status);

@@ -36,8 +36,8 @@ bool members_change_begin(struct members *members);
 void members_change_end(struct members *members);
 bool members_changing(const struct members *members);
 
-/* A current leader calls this every tick. It removes the records of masters that never joined. True: the members have
- * changed since the last tick, and agents must hear of it. */
+/* A current leader calls this every tick. It promotes masters that joined with a token, and removes the records of
+ * those that never joined. True: the members have changed since the last tick, and agents must hear of it. */
 bool members_tick(struct members *members, uint64_t now_ms);
 
 #endif

@@ -50,6 +50,7 @@ void task_touch(struct state *state, struct task *task) {
 
 static struct record_tally *tally_of(enum record_kind kind, void *record) {
     if (kind == RECORD_PRINCIPAL) return &((struct principal *)record)->tally;
+    if (kind == RECORD_JOIN_TOKEN) return &((struct join_token *)record)->tally;
     if (kind == RECORD_AUDIT) return &((struct audit *)record)->tally;
     if (kind == RECORD_SERVICE) return &((struct service *)record)->tally;
     return kind == RECORD_VERSION ? &((struct version *)record)->tally : &((struct slot *)record)->tally;

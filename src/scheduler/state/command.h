@@ -45,6 +45,10 @@
     X(agent_gone, AgentGone, 1)                                                                                        \
     X(framework_sweep, FrameworkSweep, 1)                                                                              \
     X(member_add, MemberAdd, 1)                                                                                        \
+    X(join_token_add, JoinTokenAdd, 1)                                                                                 \
+    X(join_token_revoke, JoinTokenRevoke, 1)                                                                           \
+    X(member_join, MemberJoin, 1)                                                                                      \
+    X(member_promoted, MemberPromoted, 1)                                                                              \
     X(member_remove, MemberRemove, 1)                                                                                  \
     X(member_request, MemberRequest, 1)                                                                                \
     X(principal_add, PrincipalAdd, 1)                                                                                  \

@@ -29,10 +29,11 @@
     X(11, slot, SLOT, struct slot)                                                                                     \
     X(12, principal, PRINCIPAL, struct principal)                                                                      \
     X(13, audit, AUDIT, struct audit)                                                                                  \
+    X(14, join_token, JOIN_TOKEN, struct join_token)                                                                   \
     X(15, end, END, struct end_record)
 
 /* X(number, name): kinds that are to come. A snapshot that holds one is refused with its name. */
-#define RECORDS_RESERVED(X) X(14, volume)
+#define RECORDS_RESERVED(X) X(16, volume)
 
 #define GLOBALS_RECORD(X)                                                                                              \
     X(1, applied_index, U64) /* position of the last command */                                                        \
@@ -56,7 +57,8 @@
     X(19, slot_last, U64)                                                                                              \
     X(30, principal_last, U64)                                                                                         \
     X(31, audit_last, U64)                                                                                             \
-    X(32, principals_unconfirmed, FLAG) /* since a restore */
+    X(32, principals_unconfirmed, FLAG) /* since a restore */                                                          \
+    X(40, join_token_last, U64)
 
 /* The last leader_started. */
 #define LEADER_RECORD(X)                                                                                               \
@@ -103,7 +105,16 @@
     X(1, id, U64) /* never given twice */                                                                              \
     X(2, peer, TEXT)                                                                                                   \
     X(3, http, TEXT)                                                                                                   \
-    X(4, link, TEXT)
+    X(4, link, TEXT)                                                                                                   \
+    X(5, awaits_vote, FLAG) /* it has joined with a token, and the leader promotes it */
+
+#define JOIN_TOKEN_RECORD(X)                                                                                           \
+    X(1, number, U64)                                                                                                  \
+    X(2, secret_hash, BYTES16)                                                                                         \
+    X(3, agent, FLAG) /* for any number of agents; else for one master */                                              \
+    X(4, expires_wall_ms, U64)                                                                                         \
+    X(5, member, U64)   /* the master that has used it; 0: none */                                                     \
+    X(6, host, BYTES16) /* hash of the secret of that master's host */
 
 /* The texts that /conclave/v1/agents shows as they are, in fields of the same names (admin.proto). */
 #define AGENT_SHOWN(X)                                                                                                 \
@@ -337,7 +348,7 @@ enum record_kind {
     RECORDS(RECORD_ENUM)
 #undef RECORD_ENUM
 };
-#define RECORD_LAST RECORD_AUDIT /* from RECORD_AGENT to this one, each kind has a table by number */
+#define RECORD_LAST RECORD_JOIN_TOKEN /* from RECORD_AGENT to this one, each kind has a table by number */
 
 enum field_kind {
     FIELD_U64,

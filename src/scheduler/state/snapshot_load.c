@@ -148,6 +148,11 @@ static int principal_take(struct state_loader *r, const uint8_t *data, size_t le
     return 0;
 }
 
+static int join_token_take(struct state_loader *r, const uint8_t *data, size_t len) {
+    uint64_t number = number_new(r, &r->state->join_tokens, table_end(r->state, RECORD_JOIN_TOKEN), data, len);
+    return number ? read_into(r, RECORD_JOIN_TOKEN, join_token_put(r->state, number), data, len) : ERR_CORRUPT;
+}
+
 static int audit_take(struct state_loader *r, const uint8_t *data, size_t len) {
     uint64_t number = number_new(r, &r->state->audits, table_end(r->state, RECORD_AUDIT), data, len);
     return number ? read_into(r, RECORD_AUDIT, audit_put(r->state, number), data, len) : ERR_CORRUPT;
@@ -335,6 +340,9 @@ static int record_take(struct state_loader *r, enum record_kind kind, const uint
         break;
     case RECORD_AUDIT:
         rc = audit_take(r, data, len);
+        break;
+    case RECORD_JOIN_TOKEN:
+        rc = join_token_take(r, data, len);
         break;
     case RECORD_END:
         rc = end_take(r, data, len);

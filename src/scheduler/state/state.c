@@ -23,6 +23,7 @@ static void state_init(struct state *state) {
     slab_init(&state->slots, sizeof(struct slot));
     slab_init(&state->principals, sizeof(struct principal));
     slab_init(&state->audits, sizeof(struct audit));
+    slab_init(&state->join_tokens, sizeof(struct join_token));
     queue_init(&state->history);
     queue_init(&state->removed);
     command_arena_init(&state->arena);
@@ -46,6 +47,7 @@ static void state_done(struct state *state) {
     services_done(state);
     principals_done(state);
     audits_done(state);
+    slab_done(&state->join_tokens);
     slab_done(&state->tasks);
     slab_done(&state->roles);
     slab_done(&state->frameworks);
@@ -129,6 +131,7 @@ void state_begin_incarnation(struct state *state, uint32_t incarnation, uint64_t
     state->applied_index = index;
     state->applied_n = 0;
     state->principals_unconfirmed = state_access_on(state);
+    join_tokens_expire(state, UINT64_MAX);
     services_begin_incarnation(state);
 }
 

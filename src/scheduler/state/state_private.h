@@ -13,6 +13,7 @@
 #include "base/map.h"
 #include "base/slab.h"
 #include "scheduler/state/command.h"
+#include "scheduler/state/join_tokens.h"
 #include "scheduler/state/model.h"
 #include "scheduler/state/pool.h"
 #include "scheduler/state/principals.h"
@@ -58,7 +59,7 @@ struct state {
     char cluster_name[9]; /* from cluster_id */
 
     /* records */
-    struct slab_table agents, frameworks, roles, tasks, services, versions, slots, principals, audits;
+    struct slab_table agents, frameworks, roles, tasks, services, versions, slots, principals, audits, join_tokens;
     struct queue history; /* struct task.in_history, oldest first */
     struct queue removed; /* struct framework.in_removed, oldest first */
 
@@ -230,6 +231,12 @@ void audits_done(struct state *state);
 /* ---- snapshot.c ---- */
 /* The record changes or goes: a snapshot that is under way and has not written it yet does so now. */
 void epoch_save(struct state *state, enum record_kind kind, uint64_t number);
+
+/* ---- join_tokens.c ---- */
+
+struct join_token *join_token_put(struct state *state, uint64_t number); /* empty and touched */
+/* Drops the tokens that have expired by that time. */
+void join_tokens_expire(struct state *state, uint64_t wall_ms);
 
 /* ---- members.c: masters ---- */
 /* Appends a record; its id is above all others, and there is room. */

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Which of its addresses this host gives to others. */
+#ifndef CONCLAVE_NET_OWN_ADDRESS_H
+#define CONCLAVE_NET_OWN_ADDRESS_H
+
+#include "net/address.h"
+
+/* The first IPv4 address that is not loopback, else 127.0.0.1. The port stays. */
+void own_address_first(struct address *ret);
+/* The source address of packets to `peer`, which may be a name. Nothing is sent to it. False: there is no route. */
+bool own_address_towards(const struct address *peer, struct address *ret);
+/* Whether `address` is a number that no interface of this host has. */
+bool own_address_lacks(const struct address *address);
+
+#endif

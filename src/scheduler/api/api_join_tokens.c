@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * /conclave/v1/join-tokens: GET lists the tokens, POST makes one, and DELETE revokes one (join.proto). */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "conclave/join.pb-c.h"
+#include "net/join_token.h"
+#include "scheduler/api/handlers.h"
+#include "scheduler/leader/events.h"
+#include "scheduler/state/join_tokens.h"
+#include "wire/json.h"
+
+#define DAY_MS       UINT64_C(86400000)
+#define VALID_MAX_MS (366 * DAY_MS)
+
+struct token_call {
+    struct leader *lead;
+    struct http_exchange *x;
+    char text[JOIN_TOKEN_BYTES]; /* of a new token; "" for a revocation */
+    uint8_t hash[16];
+};
+
+static Conclave__Join__Token row_of(const struct join_token *token) {
+    Conclave__Join__Token row = CONCLAVE__JOIN__TOKEN__INIT;
+    row.id = token->number;
+    row.kind = (char *)(token->agent ? "agent" : "master");
+    row.state = (char *)(token->member ? "used" : clock_wall_ms() < token->expires_wall_ms ? "valid" : "expired");
+    row.expires_wall_ms = token->expires_wall_ms;
+    return row;
+}
+
+static void tokens_reply(struct http_exchange *x, const struct state *state) {
+    Conclave__Join__Token rows[JOIN_TOKENS_MAX], *pointers[JOIN_TOKENS_MAX];
+    Conclave__Join__Tokens out = CONCLAVE__JOIN__TOKENS__INIT;
+    const struct join_token *token = state_join_token_next(state, 0);
+    for (; token && out.n_tokens < JOIN_TOKENS_MAX; token = state_join_token_next(state, token->number)) {
+        rows[out.n_tokens] = row_of(token);
+        pointers[out.n_tokens] = &rows[out.n_tokens];
+        out.n_tokens++;
+    }
+    out.tokens = pointers;
+    reply_message(x, &out.base);
+}
+
+static void made_reply(struct token_call *c) {
+    const struct join_token *token = state_join_token(c->lead->state, c->hash);
+    CHECK(token);
+    Conclave__Join__Token row = row_of(token);
+    row.token = c->text;
+    row.host = (char *)c->lead->config->http_advertise;
+    reply_message(c->x, &row.base);
+}
+
+static void on_applied(void *ctx, int status, const struct outcome *outcome) {
+    struct token_call *c = ctx;
+    if (status)
+        reply_outcome_unknown(c->x);
+    else if (outcome->code != OUTCOME_OK)
+        http_reply_text(c->x, outcome->code == OUTCOME_NOT_FOUND ? 404 : 409, outcome->reason);
+    else if (*c->text)
+        made_reply(c);
+    else
+        tokens_reply(c->x, c->lead->state);
+    explicit_bzero(c, sizeof *c);
+    free(c);
+}
+
+static void propose(struct call *call, const struct command *command, const struct token_call *given) {
+    struct token_call *c = malloc(sizeof *c);
+    if (c) *c = *given;
+    int rc = c ? leader_propose(call->lead, call->principal, command, on_applied, c) : ERR_NOMEM;
+    if (rc == 0) return;
+    free(c);
+    call_reply_not_proposed(call, rc);
+}
+
+static void token_create(struct call *call) {
+    const struct tls_authority *ca = call->parts->issuer.ca;
+    struct token_call c = {.lead = call->lead, .x = call->x};
+    ProtobufCMessage *message = NULL;
+    struct err err;
+    if (json_parse_exact(&conclave__join__token_request__descriptor, call->request->body, call->request->body_len,
+                         call->arena, &message, &err)) {
+        call_reply_text(call, 400, err.text);
+        return;
+    }
+    const Conclave__Join__TokenRequest *asked = (const Conclave__Join__TokenRequest *)message;
+    uint64_t valid_ms = asked->has_valid_ms ? asked->valid_ms : DAY_MS;
+    if (valid_ms < 1000 || valid_ms > VALID_MAX_MS) {
+        call_reply_text(call, 400, "A token is valid for one second to one year");
+    } else if (call->parts->tls && !ca) {
+        call_reply_text(call, 409, ISSUER_NO_KEY);
+    } else {
+        join_token_make(asked->agent, ca ? ca->bundle : NULL, c.text);
+        join_hash(c.text, c.hash);
+        propose(call,
+                COMMAND(join_token_add, .hash = {sizeof c.hash, c.hash}, .agent = asked->agent,
+                        .expires_wall_ms = clock_wall_ms() + valid_ms),
+                &c);
+    }
+}
+
+static void token_revoke(struct call *call) {
+    uint64_t id = 0;
+    if (call_query_u64(call, "id", &id))
+        propose(call, COMMAND(join_token_revoke, .id = id), &(struct token_call){.lead = call->lead, .x = call->x});
+}
+
+void admin_join_tokens(struct call *call) {
+    const char *method = call->request->method;
+    if (!strcmp(method, "GET"))
+        tokens_reply(call->x, call->lead->state);
+    else if (!strcmp(method, "POST"))
+        token_create(call);
+    else if (!strcmp(method, "DELETE"))
+        token_revoke(call);
+    else
+        call_reply_text(call, 405, "GET, POST a TokenRequest in JSON, or DELETE with ?id=");
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The tokens with which hosts join (net/join_token.h). The state has only their hashes. All of them end with a restore
+ * or a recovery, because the state may then have forgotten that one was used or revoked. */
+#ifndef CONCLAVE_SCHEDULER_STATE_JOIN_TOKENS_H
+#define CONCLAVE_SCHEDULER_STATE_JOIN_TOKENS_H
+
+#include "scheduler/state/services.h"
+
+#define JOIN_TOKENS_MAX 256
+
+struct join_token {
+    JOIN_TOKEN_RECORD(RECORD_FIELD_MEMBER)
+    struct record_tally tally; /* private */
+};
+
+/* The one with the lowest number above `after`, or NULL. */
+const struct join_token *state_join_token_next(const struct state *state, uint64_t after);
+const struct join_token *state_join_token(const struct state *state, const uint8_t hash[16]);
+/* Why this host may not use the token now; NULL if it may. `token` may be NULL. */
+const char *join_token_refusal(const struct join_token *token, const uint8_t host[16], uint64_t wall_ms);
+
+#endif
