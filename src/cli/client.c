@@ -31,6 +31,10 @@ static size_t on_body(char *data, size_t size, size_t n, void *ctx) {
 static CURL *easy_new(const char *host_port, const struct request *r, struct answer *a,
                       struct curl_slist **ret_headers) {
     CURL *easy = connection_open(host_port, r->path, r->anonymous);
+    if (r->unverified) {
+        curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);
+        curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);
+    }
     *a = (struct answer){0};
     buf_init(&a->body, CLIENT_ANSWER_MAX);
     curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, r->download ? DOWNLOAD_MS : (long)r->timeout_ms);

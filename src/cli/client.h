@@ -32,9 +32,10 @@ struct request {
     const char *body;       /* JSON, or NULL */
     const char *headers[4]; /* additional headers; NULL ends them */
     unsigned timeout_ms;
-    bool anonymous; /* by plain HTTP without credentials, to see whether an agent answers at all */
-    bool download;  /* the time limit is that for silence */
-    bool follow;    /* follow up to 5 redirects */
+    bool unverified; /* by HTTPS, from a server whose certificate cannot be checked yet (ca_fetch.h) */
+    bool anonymous;  /* by plain HTTP without credentials, to see whether an agent answers at all */
+    bool download;   /* the time limit is that for silence */
+    bool follow;     /* follow up to 5 redirects */
 };
 
 /* Sends the request to one HOST:PORT. Returns 0 when an answer of any status came. Otherwise returns the error, which

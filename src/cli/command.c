@@ -101,6 +101,18 @@ static const struct verb commands[] = {
                   "conclave help agent lists the commands that show, drain and forget agents."},
     {"framework", "ls", framework_ls_main, .help = "list the frameworks, and how many tasks each has",
      .like = "frameworks schedulers"},
+    {"init", NULL, init_main, .help = "begin a cluster, with a master and an agent on this host",
+     .about = "It makes the CA and the user admin, fills in /etc/conclave/conclave.conf, starts the units, and prints\n"
+              "how other hosts join. If it is interrupted, run it again. A data directory that is there is used.",
+     .like = "setup bootstrap install"},
+    {"join", NULL, join_main, "HOST TOKEN", .help = "add this host to a cluster, as a master and an agent",
+     .about =
+         "HOST is any master. conclave join-token create prints the whole command. With - as TOKEN it is read from\n"
+         "the standard input, which keeps it out of the logs of sudo and the shell. If it is interrupted, run it "
+         "again."},
+    {"join-token", "create", join_token_create_main, .help = "make a token with which a host joins", .like = "token"},
+    {"join-token", "ls", join_token_ls_main, .help = "list the join tokens", .like = "tokens"},
+    {"join-token", "revoke", join_token_revoke_main, "NUMBER", .help = "make a join token useless"},
     {"master", NULL, master_main, .help = "run a master", .about = "A cluster has three or five of them."},
     {"members", "ls", members_ls_main, .help = "list the masters, their roles and how far each is behind",
      .like = "member masters peers"},
@@ -133,6 +145,8 @@ static const struct verb commands[] = {
     {"config", "get", config_get_main, "[KEY]", .help = "show the cluster's configuration"},
     {"config", "set", config_set_main, "KEY VALUE",
      .help = "change one key of the configuration, or raise the feature level"},
+    {"config", "check", config_check_main, "[FILE]", .help = "check this host's configuration file",
+     .about = "FILE is /etc/conclave/conclave.conf by default. The certificates that it names are checked too."},
     {"hash", NULL, hash_main, .help = "compare the masters' states at one position of the log"},
     {"log", "ls", log_ls_main, .help = "list commands in the log of masters, a data directory or an export"},
     {"log", "tail", log_tail_main, .help = "show the last commands, and with -f also new ones", .like = "tail"},

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/client_settings.h"
 #include "cli/connection.h"
 #include "cli/login_file.h"
 #include "cli/print.h"
@@ -33,6 +34,7 @@ static void masters_take(struct options *o, const struct address *list, size_t n
 
 /* What this user and this host know of clusters. */
 struct known {
+    struct client_settings settings;
     struct login login;
     struct address login_masters[MASTERS_MAX];
     size_t login_n; /* 0: nobody has logged in */
@@ -47,6 +49,8 @@ static void known_read(struct known *k) {
         rc = address_list_parse(k->login.masters, MASTER_HTTP_PORT, ADDRESS_URL, k->login_masters, MASTERS_MAX,
                                 &k->login_n, &err);
     if (rc && rc != ERR_NOT_FOUND) fprintf(stderr, "conclave: note: the login is not used: %s\n", err.text);
+    rc = client_settings_read(client_settings_path(), &k->settings, &err);
+    if (rc == ERR_INVALID) fprintf(stderr, "conclave: note: the configuration file is not used: %s\n", err.text);
     (void)host_files_read(getenv("CONCLAVE_RUN_DIR"), &k->host, &k->several);
 }
 
@@ -62,6 +66,10 @@ static int masters_choose(struct options *o, const char *text, const struct know
     } else if (k->login_n) {
         o->masters_by = MASTERS_BY_LOGIN;
         masters_take(o, k->login_masters, k->login_n);
+    } else if (k->settings.master && address_list_parse(k->settings.master, MASTER_HTTP_PORT, ADDRESS_URL, list,
+                                                        MASTERS_MAX, &n, NULL) == 0) {
+        o->masters_by = MASTERS_BY_FILE;
+        masters_take(o, list, n);
     } else if (k->host.master_n || k->several.code) { /* with several, commands that ask nobody go on */
         o->masters_by = MASTERS_BY_HOST;
         (void)snprintf(o->masters_why, sizeof o->masters_why, "%s", k->several.text);
@@ -99,6 +107,7 @@ static void connection_choose(const struct options *o, bool https, const struct 
         if (access(k->host.ca, R_OK) == 0) c.ca = or_else(c.ca, k->host.ca);
         if (!c.token) c.socket = or_else(c.socket, k->host.socket);
     }
+    if (o->masters_by != MASTERS_BY_DEV) c.ca = or_else(c.ca, k->settings.ca);
     connection_set(&c);
 }
 
@@ -107,6 +116,7 @@ int options_masters_read(struct options *o, struct err *err) {
     struct known known = {.login_n = 0};
     known_read(&known);
     int rc = masters_choose(o, text, &known, err);
+    if (o->masters_by == MASTERS_BY_FILE) text = known.settings.master;
     if (rc == 0) connection_choose(o, text && strcasestr(text, "https://"), &known);
     return rc;
 }
@@ -116,9 +126,14 @@ int masters_silent(const struct options *o, const char *why, struct err *err) {
         [MASTERS_BY_FLAG] = "check --master, and whether the masters run",
         [MASTERS_BY_ENVIRONMENT] = "check CONCLAVE_MASTERS, and whether the masters run",
         [MASTERS_BY_LOGIN] = "these are the masters of your conclave login; conclave logout forgets them",
+        [MASTERS_BY_FILE] = "check master in /etc/conclave/conclave.conf, and whether the masters run",
         [MASTERS_BY_HOST] = "this host's cluster has masters that do not run, or cannot be reached",
     };
     if (o->master_count == 0) return err_set(err, ERR_NO_QUORUM, "%s; choose by --master", o->masters_why);
+    if (o->masters_by == MASTERS_BY_DEV && client_settings_of_member())
+        return err_set(
+            err, ERR_NO_QUORUM,
+            "no master answers, because Conclave does not run on this host: systemctl status 'conclave-*' says why");
     if (o->masters_by == MASTERS_BY_DEV)
         return err_set(err, ERR_NO_QUORUM,
                        "no master answers, for no cluster is known here: --master HOST names one, and conclave dev up "

@@ -23,6 +23,7 @@ enum masters_by {
     MASTERS_BY_FLAG,        /* --master */
     MASTERS_BY_ENVIRONMENT, /* CONCLAVE_MASTERS */
     MASTERS_BY_LOGIN,       /* conclave login */
+    MASTERS_BY_FILE,        /* client_settings.h */
     MASTERS_BY_HOST,        /* masters and agents that run on this host: net/host_file.h */
     MASTERS_BY_DEV          /* nobody: they would be those of conclave dev */
 };

@@ -279,6 +279,9 @@ int record_summary(const struct record *record, struct buf *ret) {
         [RECORD_SERVICE] = " revision count version stopped ",
         [RECORD_VERSION] = " service ordinal failure ",
         [RECORD_SLOT] = " service index attempt task version ",
+        [RECORD_PRINCIPAL] = " kind rights ",
+        [RECORD_AUDIT] = " principal action ",
+        [RECORD_JOIN_TOKEN] = " agent expires_wall_ms member ",
     };
     char wanted[64];
     const char *separator = "";

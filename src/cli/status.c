@@ -147,6 +147,15 @@ static void status_print_work(const Conclave__Admin__Status *s, struct arena *ar
         print_line_end((size_t)printf("            %s: ", all->services[i]->name), all->services[i]->reason);
 }
 
+static void status_print_ca(const Conclave__Admin__Status *s) {
+    size_t given = 0, keys = 0;
+    for (size_t i = 0; i < s->n_members; i++) {
+        given += s->members[i]->has_ca_key != 0;
+        keys += s->members[i]->ca_key != 0;
+    }
+    if (given) printf("CA          its key is on %zu of %zu masters\n", keys, s->n_members);
+}
+
 static void status_print(const Conclave__Admin__Status *s, struct arena *arena) {
     char since[32];
     if (status_exit(s) == EXIT_NO_QUORUM)
@@ -159,6 +168,7 @@ static void status_print(const Conclave__Admin__Status *s, struct arena *arena) 
     else
         printf("leader      none, term %" PRIu64 "\n", s->term);
     printf("log         committed %" PRIu64 ", applied %" PRIu64 "\n", s->commit, s->applied);
+    status_print_ca(s);
     status_print_work(s, arena);
     printf("frameworks  %" PRIu64 " connected\ntasks       %" PRIu64 " live", s->frameworks, s->tasks_live);
     status_print_tasks(s, false, ": ");

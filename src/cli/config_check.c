@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave config check reads conclave.conf exactly as master, agent and commands do, and starts nothing. */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/config.h"
+#include "base/settings.h"
+#include "cli/client_settings.h"
+#include "cli/command.h"
+#include "cli/options.h"
+#include "net/tls_cert.h"
+#include "scheduler/master_run.h"
+
+static int certificate_check(const struct tls_files *files, const struct tls_identity *self, struct err *err) {
+    struct tls *tls = NULL;
+    int rc = tls_open(files, self, &tls, err);
+    tls_close(tls);
+    return rc;
+}
+
+static int master_check(char *path, struct err *err) {
+    static struct master_config c;
+    char *argv[] = {(char[]){"master"}, (char[]){"--config"}, path};
+    struct tls_authority *ca = NULL;
+    enum log_level level;
+    int rc = master_config_read(3, argv, &c, &level, err);
+    if (rc) return rc;
+    struct tls_identity self = {.role = TLS_MASTER, .node = c.replica.node_id};
+    memcpy(self.cluster_id, c.replica.cluster_id, sizeof self.cluster_id);
+    rc = c.ca_key ? tls_authority_open(c.tls.ca, c.ca_key, &ca, err) : certificate_check(&c.tls, &self, err);
+    tls_authority_close(ca);
+    return rc;
+}
+
+static int agent_check(char *path, struct err *err) {
+    static struct agent_config c;
+    char *argv[] = {(char[]){"agent"}, (char[]){"--config"}, path};
+    struct tls_identity self = {.role = TLS_AGENT};
+    int rc = agent_config_read(3, argv, &c, err);
+    if (rc) return rc;
+    memcpy(self.cluster_id, c.cluster_id, sizeof self.cluster_id);
+    rc = certificate_check(&c.tls, &self, err);
+    agent_config_done(&c);
+    return rc;
+}
+
+static int client_check(char *path, struct err *err) {
+    struct client_settings c;
+    struct tls_cert_info info;
+    int rc = client_settings_read(path, &c, err);
+    return rc == 0 && c.ca ? tls_cert_info(c.ca, &info, err) : rc;
+}
+
+int config_check_main(int argc, char **argv) {
+    static const struct {
+        const char *name;
+        int (*check)(char *path, struct err *err);
+    } sections[] = {{"master", master_check}, {"agent", agent_check}, {"client", client_check}};
+    static struct settings file;
+    const struct flag table[] = {{0}};
+    struct err err = {0};
+    int rest, code = usage_parse(table, argc, argv, &rest, &err);
+    if (code) return code == FLAGS_HELP ? 0 : usage_error(&err);
+    char *path = rest < argc ? argv[rest] : (char *)client_settings_path();
+    if (settings_read(path, &file, &err)) {
+        (void)fail(&err);
+        return 1;
+    }
+    for (size_t i = 0; i < sizeof sections / sizeof *sections; i++) {
+        bool used = settings_has(&file, sections[i].name), wrong = used && sections[i].check(path, &err);
+        printf("[%s] %s\n", sections[i].name, wrong ? err.text : used ? "is valid" : "sets nothing");
+        if (wrong) code = 1;
+    }
+    return code;
+}

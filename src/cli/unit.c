@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/unit.h"
+
+#include <spawn.h>
+#include <stdio.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cli/client.h"
+
+#define WAIT_MS     120000
+#define SAY_MS      5000
+#define PAUSE_US    100000
+#define CHECK_EVERY 10 /* pauses */
+
+/* What the program prints goes to stderr. */
+static bool succeeds(const char *const *argv) {
+    posix_spawn_file_actions_t actions;
+    pid_t pid;
+    int status = 1;
+    if (posix_spawn_file_actions_init(&actions) != 0) return false;
+    if (posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO) == 0 &&
+        posix_spawnp(&pid, argv[0], &actions, NULL, (char *const *)(uintptr_t)argv, environ) == 0)
+        (void)waitpid(pid, &status, 0);
+    (void)posix_spawn_file_actions_destroy(&actions);
+    return status == 0;
+}
+
+static bool systemctl(const char *verb, const char *unit) {
+    return succeeds((const char *[]){"systemctl", "--quiet", verb, unit, NULL});
+}
+
+static int unit_failed(const char *unit, const char *what, struct err *err) {
+    (void)succeeds((const char *[]){"journalctl", "--no-pager", "--output=cat", "--lines=8", "--unit", unit, NULL});
+    return err_set(err, ERR_IO, "%s %s; the end of its journal is above. Remove the cause, and give this command again",
+                   unit, what);
+}
+
+int unit_start(const char *unit, bool restart, struct err *err) {
+    bool started = systemctl("enable", unit) && systemctl(restart ? "restart" : "start", unit);
+    return started ? 0 : unit_failed(unit, "does not start", err);
+}
+
+int unit_await(const char *unit, const char *host_port, const char *hint, struct err *err) {
+    const struct request request = {.method = "GET", .path = "/ready", .timeout_ms = 2000, .anonymous = true};
+    uint64_t begun_ms = clock_mono_ms();
+    bool said = false;
+    for (unsigned tries = 1; clock_mono_ms() < begun_ms + WAIT_MS; tries++) {
+        struct answer answer;
+        bool ready = client_request(host_port, &request, &answer) == 0 && answer.status == 200;
+        answer_done(&answer);
+        if (ready) return 0;
+        if (tries % CHECK_EVERY == 0 && !systemctl("is-active", unit)) return unit_failed(unit, "has ended", err);
+        if (!said && clock_mono_ms() > begun_ms + SAY_MS) {
+            fprintf(stderr, "conclave: waiting for %s; %s\n", unit, hint);
+            said = true;
+        }
+        (void)usleep(PAUSE_US);
+    }
+    return unit_failed(unit, "is not ready after two minutes", err);
+}
