@@ -12,7 +12,7 @@ root=$work/debian/conclave
 
 last_commit() { TZ=UTC git -C "$here" log -1 --date=format-local:%Y%m%d%H%M%S --format="$1" 2>/dev/null; }
 
-DESTDIR=$root cmake --install "$build" --prefix /usr --strip >/dev/null
+DESTDIR=$root flock "$build" cmake --install "$build" --prefix /usr --strip >/dev/null
 [ $# -lt 3 ] || install -s "$3" "$root/usr/bin/conclave"
 gzip -9n "$root"/usr/share/man/man1/*.1
 install -D -m 644 -t "$root/lib/systemd/system" "$here"/*.service

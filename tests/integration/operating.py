@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The first day of an operator who has docs/OPERATING.md and nothing else. Hosts with a real systemd get a cluster with TLS; masters are
+"""The first day of an operator who has docs/OPERATING.md and the package. Hosts with a real systemd get a cluster with TLS; masters are
 added, replaced, repaired, upgraded, lost by majority and all together, and brought back. Every command of the document is typed as it
 stands (operating_manual.py), and no other; what the test does itself is to break things, and to look. Needs root."""
 import concurrent.futures
@@ -9,17 +9,19 @@ import os
 import pathlib
 import re
 import shutil
+import ssl
 import sys
+import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, equal, need_root, run  # noqa: E402
-from cluster import BINARY, TOP, request, wait_until  # noqa: E402
+from cluster import TOP, Endpoint, request, wait_until  # noqa: E402
 from enclosed import enclose  # noqa: E402
 from framework import Framework  # noqa: E402
 from operating_manual import Manual, Operator  # noqa: E402
 from promtool import promtool  # noqa: E402
 from scheduler_api import NotSubscribed  # noqa: E402
-from systemd_host import SystemdHost, bridge, debian_root  # noqa: E402
+from systemd_host import SystemdHost, bridge, debian_root, package  # noqa: E402
 from task_processes import task_processes  # noqa: E402
 
 WHERE = TOP / "build" / "operating-run"
@@ -46,7 +48,7 @@ class Day:
         self._manual = Manual(TOP / "docs/OPERATING.md")
         self._operator = Operator(self._manual, self._machine, self._hosts, WHERE / "screen")
         self._operator.screen.touch()
-        self._follow, self._tasks = self._operator.follow, {}
+        self._follow, self._tasks, self._secret = self._operator.follow, {}, ""
 
     def told(self) -> str:
         """For a report of a failure: what the operator has seen, and what the services have said since."""
@@ -68,10 +70,60 @@ class Day:
             shutil.copy(home / "id_ed25519.pub", host.path("/root/.ssh/authorized_keys"))
             (home / host.address).unlink(missing_ok=True)       # the connection to a lost host
 
+    def _at(self, address: str, secret: str = "") -> Endpoint:
+        """By HTTPS with the operator's CA, as the test's own user. The address is checked against the certificate."""
+        return Endpoint(address, ssl.create_default_context(cafile=self._machine.path("/root/ca.pem")), f"Bearer {secret or self._secret}")
+
+    @staticmethod
+    def _processes() -> dict:
+        """Of the frameworks' tasks. The copies of the service move when a host is lost."""
+        return {task: pid for task, pid in task_processes(AGENT).items() if not task.startswith("site.")}
+
+    def _copies(self) -> list:
+        """The addresses of the service, once all copies answer."""
+        def answering():
+            found = re.findall(r" running .* (10[\d.]+:\d+)", self._hosts[ONE].run("conclave", "ps", "site").stdout)
+            return len(found) == 3 and all(request(copy, "GET", "/")[0] == 200 for copy in found) and found
+        return wait_until("three copies answer", 60, answering, 0.2)
+
+    def _under_load(self, title: str) -> None:
+        """Follows a section while the service is asked and tasks are launched. No request may fail, and no accepted task may be lost."""
+        copies, done, accepted, before = self._copies(), threading.Event(), [], task_processes(AGENT)
+        name = title.split()[0].lower()
+
+        def load() -> int:
+            for turn in range(10 ** 6):
+                equal([request(copy, "GET", "/", timeout=30)[0] for copy in copies], [200] * 3, "the copies' answers")
+                host = self._hosts[list(self._operator.masters)[turn % 3]]
+                if host.run("conclave", "run", "-d", "--cpus", "0.01", f"echo {turn} >>/srv/{name}", timeout=120).returncode == 0:
+                    accepted.append(str(turn))
+                if done.wait(0.2):
+                    break
+            return 3 * (turn + 1)
+
+        def ran() -> list:
+            return [line for host in self._operator.masters for line in self._hosts[host].run("cat", f"/srv/{name}").stdout.split()]
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            requests = pool.submit(load)
+            try:
+                self._follow(title)
+            finally:
+                done.set()
+        check(requests.result() and accepted, "there was no load")
+        wait_until("every accepted task has run", 60, lambda: set(accepted) <= set(ran()), 0.2)
+        wait_until("the same processes run as before", 30, lambda: task_processes(AGENT) == before)
+        equal(len(ran()), len(set(ran())), "runs, and tasks that ran")
+        print(f"{title}: {requests.result()} requests answered, {len(accepted)} tasks accepted and run once")
+
+    def _keys(self) -> set:
+        return {key for address in self._operator.masters for file in self._hosts[address].path("/var/lib/conclave-tls").glob("*/*.[pk]e[my]")
+                for key in re.findall(r"BEGIN PRIVATE KEY-+\n.*\n(.*)", file.read_text(encoding="ascii"))}
+
     def _status(self) -> dict:
         """As the leader tells it."""
         for address in self._operator.masters:
-            status = json.loads(request(address, "GET", "/conclave/v1/status", timeout=2)[2])
+            status = json.loads(request(self._at(address), "GET", "/conclave/v1/status", timeout=2)[2])
             if status.get("leader", {}).get("id") == status["node"]:
                 return status
         raise ValueError("no leader")
@@ -80,7 +132,7 @@ class Day:
         def subscribed():
             for address in self._operator.masters:
                 try:
-                    return Framework(address, name, failover_timeout=100000)
+                    return Framework(self._at(address), name, failover_timeout=100000)
                 except NotSubscribed:
                     continue
             return None
@@ -95,14 +147,6 @@ class Day:
         for address, task_id in tasks.items():
             framework.offers = [offers[address]]
             framework.run(task_id, command)
-
-    def _promote(self, address: str) -> None:
-        """When the operator sees that it is not behind any more."""
-        def ready() -> bool:
-            member = next(one for one in self._status()["members"] if one["id"] == int(self._operator.masters[address]))
-            return member.get("connected") and member.get("lag_entries", 1000) < 10
-        wait_until(f"the master of {address} has caught up", 20, ready)
-        self._follow("Add a master", 4)
 
     def _damage(self, address: str) -> None:
         """A bit turns in the middle of the master's log."""
@@ -121,12 +165,8 @@ class Day:
         """All masters are lost, and the agents and their tasks are not."""
         for address in self._operator.masters:
             self._lost_disk(address)
-        self._operator.masters = {ONE: "1", TWO: "2", THREE: "3"}
-        printed = self._follow("Restore a cluster from a back-up")
-        commands = [line.strip() for line in printed.splitlines() if line.startswith("  conclave snapshot restore")]
-        for address, command in zip((TWO, THREE), commands, strict=True):
-            self._operator.type(address, command)
-        self._follow("Begin a cluster", 3)
+        self._hosts[ONE].do("rm", "-r", "/var/lib/conclave-tls/master")
+        self._follow("Restore a cluster from a back-up")
         self._well(agents=3)
 
     def _unreachable(self, agents: int) -> None:
@@ -134,7 +174,7 @@ class Day:
         wait_until("the agent that is left is back", 20, lambda: self._status().get("agents_back") == 1)
         for timeout in 1000, 75000:
             body = json.dumps({"agent_timeout_ms": timeout})
-            wait_until("the time is set", 20, lambda body=body: request(ONE, "PUT", "/conclave/v1/config", body)[0] == 200)
+            wait_until("the time is set", 20, lambda body=body: request(self._at(ONE), "PUT", "/conclave/v1/config", body)[0] == 200)
             wait_until(f"{agents} agents are unreachable", 15, lambda: self._status()["agents"].get("unreachable") == agents)
 
     def _lost_disk(self, address: str) -> None:
@@ -151,13 +191,7 @@ class Day:
             return {one["id"] for one in status["members"]} == {int(number) for number in self._operator.masters.values()} \
                 and all(one["role"] == "voter" for one in status["members"]) and status.get("agents_back") == agents
         wait_until(f"{len(self._operator.masters)} masters and {agents} agents", 30, well)
-        equal(task_processes(AGENT), self._tasks, "the tasks' processes")
-
-    def _add(self, address: str) -> None:
-        """From its second step on, because the first differs."""
-        self._follow("Add a master", 1, 4, HOST=address)
-        number = self._operator.words["ID"]
-        self._operator.masters[address] = number
+        equal(self._processes(), self._tasks, "the tasks' processes")
 
     # ---- the document ----
 
@@ -165,25 +199,31 @@ class Day:
         bridge(ONE)
         self._boot(self._machine, *self._hosts.values())
         self._machine.path("/root/build").mkdir()
-        shutil.copy(BINARY, self._machine.path("/root/build/conclave"))
-        self._operator.masters = {ONE: "1", TWO: "2", THREE: "3"}
-        self._follow("Begin a cluster", 0, 2)
-        self._operator.follow_at_once("Prepare a host", *self._hosts)
-        check("hello from host" in self._follow("Begin a cluster", 2), "the first task has said nothing")
-        self._well(agents=4)
-        check("no_tls" not in self._log(ONE, "conclave*"), "links are plain")
+        shutil.copy(package(WHERE / "conclave.deb"), self._machine.path("/root/build"))
+        self._operator.masters = dict.fromkeys((ONE, TWO, THREE))
+        self._follow("Begin a cluster")
+        self._copies()
+        check("hello from host" in self._follow("Work from your machine"), "the first task has said nothing")
+        self._secret = self._hosts[ONE].do("conclave", "user", "add", "test", "admin").strip()
+        self._well(agents=3)
         self._follow("Operating")
+
+    def add_an_agent_and_change_its_settings(self) -> None:
+        self._follow("Add an agent", HOST=FOUR)
+        equal(list(self._hosts[FOUR].path("/var/lib/conclave-tls").rglob("ca.key")), [], "the CA's key on an agent")
+        self._follow("Change the settings of a host")
+        wait_until("the attribute is known", 20, lambda: b'"r1"' in request(self._at(self._status()["leader"]["http"]), "GET", "/slaves")[2])
+        equal(request(self._at(f"{FOUR}:5051"), "GET", "/health")[0], 200, "the agent by HTTPS")
+        self._well(agents=4)
 
     def watch_it(self) -> None:
         """Prometheus takes its files, and finds everybody that they name."""
-        for name in "/root/docs", "/etc/prometheus":
-            self._machine.path(name).mkdir(parents=True)
-        shutil.copy(TOP / "docs/alerts.yml", self._machine.path("/root/docs"))
+        self._machine.do("sh", "-c", "mkdir /etc/prometheus && useradd prometheus")     # as its package does
         self._follow("Watch it")
         file = self._machine.path("/etc/prometheus/prometheus.yml")
         check("rules found" in promtool("its configuration", "config", str(file)), "it has no alerts")
-        targets = re.findall(r'"([\d.]+:\d+)"', file.read_text(encoding="utf-8"))
-        equal([request(target, "GET", "/metrics")[0] for target in targets], [200] * 6, f"/metrics of {targets}")
+        targets, secret = set(re.findall(r'"([\d.]+:\d+)"', file.read_text(encoding="utf-8"))), file.with_name("secret").read_text().strip()
+        equal([request(self._at(target, secret), "GET", "/metrics")[0] for target in targets], [200] * 6, f"/metrics of {targets}")
 
     def end_the_tasks_of_a_host(self) -> None:
         with self._subscribed("short") as framework:
@@ -199,53 +239,42 @@ class Day:
         self._run(framework, {ONE: "orphan-1", TWO: "orphan-2"})
         framework.close()
         self._follow("End a task or a framework", 0, 1, TASK="orphan-1")
-        wait_until("one task has ended", 15, lambda: task_processes(AGENT).keys() == {"orphan-2"})
+        wait_until("one task has ended", 15, lambda: self._processes().keys() == {"orphan-2"})
         self._follow("End a task or a framework", 1, FRAMEWORK=framework.id)
-        wait_until("all have ended", 15, lambda: not task_processes(AGENT))
+        wait_until("all have ended", 15, lambda: not self._processes())
 
     def run_tasks_that_stay(self) -> None:
         """One on each host, of a framework that may be away for long."""
         framework = self._subscribed("web")
         self._run(framework, {ONE: "web-7", TWO: "web-5", THREE: "web-6", FOUR: "web-8"})
         framework.close()
-        self._tasks = task_processes(AGENT)
+        self._tasks = self._processes()
         equal(len(self._tasks), 4, "tasks")
 
     def configure_and_look_into_the_log(self) -> None:
-        self._follow("Protect the HTTP ports")
+        self._follow("Give the cluster a name")
         self._follow("Change the configuration")
-        changed = json.loads(request(ONE, "GET", "/conclave/v1/config")[2])["changed"]
+        changed = json.loads(request(self._at(ONE), "GET", "/conclave/v1/config")[2])["changed"]
         self._follow("Look into the log and the state", **{"4711.2": changed, "4711": changed.split(".")[0], "4800": self._status()["applied"]})
 
-    def add_a_master_have_it_lead_and_remove_it(self) -> None:
-        printed = self._follow("Add a master", 0, 1, HOST=FOUR)
-        self._add(FOUR)
-        text = self._hosts[FOUR].path("/etc/conclave/master.env").read_text(encoding="ascii").partition("FLAGS=")[2]
-        flags = " ".join(text.replace("\\\n", " ").split())
-        check(flags in printed.replace(":5060", "").replace("DIR", MASTER), f"it tells other flags than {flags}")
-        self._promote(FOUR)
-        self._follow("Have another master lead, or take its vote")
-        self._well(agents=4)
-        del self._operator.masters[FOUR]
-        self._follow("Remove a master")
+    def have_another_master_lead(self) -> None:
+        follower = next(number for number in self._operator.masters.values() if int(number) != self._status()["node"])
+        self._follow("Have another master lead, or take its vote", ID=follower)
         self._well(agents=4)
 
     def replace_a_lost_host(self) -> None:
         self._hosts[TWO].power_cut()
-        del self._tasks["web-5"], self._operator.masters[TWO]
-        self._follow("Replace a master", HOST=FOUR)
-        self._add(FOUR)
-        self._operator.finish()
+        del self._tasks["web-5"]
+        self._follow("Add a master", HOST=FOUR)
+        self._follow("Remove a master", 0, 1, ID=self._operator.masters.pop(TWO))
         self._follow("Drain a host, or give it up", 2, 3, HOST=TWO)
-        self._operator.type("", f"export CONCLAVE_MASTERS={','.join(self._operator.masters)}")
         self._well(agents=3)
 
     def replace_a_lost_disk(self) -> None:
         self._lost_disk(THREE)
         self._follow("Remove a master", HOST=THREE, ID=self._operator.masters.pop(THREE))
-        self._follow("Add a master", 0, 1)
-        self._add(THREE)
-        self._promote(THREE)
+        self._hosts[THREE].do("conclave", "config", "check")
+        self._follow("Add a master")
         self._well(agents=3)
 
     def restart_and_reinstall(self) -> None:
@@ -256,19 +285,28 @@ class Day:
         self._follow("Reinstall a master", 1)
 
     def upgrade(self) -> None:
-        shutil.copy(NEXT, self._machine.path("/root/build/conclave"))
+        shutil.copy(package(WHERE / "conclave.deb", NEXT, "1:0"), self._machine.path("/root/build"))
         leader = wait_until("a leader", 20, self._status)["leader"]["id"]
         self._operator.masters = dict(sorted(self._operator.masters.items(), key=lambda one: one[1] == str(leader)))
-        self._follow("Upgrade")
+        self._under_load("Upgrade")
         equal(self._status()["level"], 2, "the level")
         self._well(agents=3)
 
-    def renew_certificates(self) -> None:
-        self._follow("Renew certificates")
-        for address in self._operator.masters:
-            for unit in "conclave-master", "conclave-agent":
-                wait_until(f"{unit} of {address} has new ones", 15, lambda unit=unit, address=address: "tls_reloaded" in self._log(address, unit))
+    def rotate_keys_and_secrets(self) -> None:
+        keys, secret = self._keys(), self._machine.path("/etc/prometheus/secret").read_text().strip()
+        equal(len(keys), 7, "keys of three masters, three agents and the CA")
+        self._follow("Rotate keys and secrets")
+        wait_until("only the CA has its old key", 30, lambda: len(self._keys() & keys) == 1)
+        equal(request(self._at(ONE, secret), "GET", "/metrics")[0], 401, "the old secret")
         self._well(agents=3)
+
+    def replace_the_ca(self) -> None:
+        keys, old = self._keys(), self._machine.path("/root/ca.pem").read_text()
+        self._under_load("Replace the CA")
+        equal(self._keys() & keys, set(), "keys of before")
+        self._well(agents=3)
+        wait_until("no agent trusts the old CA", 30,
+                   lambda: all(old not in self._hosts[host].path("/etc/conclave/ca.pem").read_text() for host in self._operator.masters))
 
     def back_up(self) -> None:
         self._follow("Back up a cluster")
@@ -284,11 +322,8 @@ class Day:
         self._follow("Drain a host, or give it up", 3, HOST=THREE)
         self._follow("Drain a host, or give it up", 2, 3, HOST=FOUR)
         self._boot(self._hosts[TWO], self._hosts[THREE])
-        self._operator.follow_at_once("Prepare a host", TWO, THREE)
         for address in TWO, THREE:
-            self._follow("Add a master", 0, 1, HOST=address)
-            self._add(address)
-            self._promote(address)
+            self._follow("Add a master", HOST=address)
         self._well(agents=3)
 
     def drain_a_host(self) -> None:
@@ -316,11 +351,42 @@ class Day:
         self._follow("The last copy is damaged")
         self._restore()
 
-    def everything_was_typed(self) -> None:
-        equal(self._manual.never_typed(), [], "blocks that nobody has typed")
+    def type_the_commands_in_sentences(self) -> None:
         position = f"{self._status()['applied']}.0"
         for command in self._manual.in_sentences_only():
             self._operator.type(ONE, command, **{"DIR": MASTER, "INDEX.N": position})
+
+    def no_secret_is_in_a_journal_the_data_or_a_back_up(self) -> None:
+        secrets = {*self._keys(), self._secret, *re.findall(r"cv[jt]_\w{32,}", self._operator.screen.read_text(errors="replace"))}
+        for address in self._operator.masters:
+            self._hosts[address].path("/root/secrets").write_text("\n".join(secrets))
+            found = self._hosts[address].run("bash", "-c", f"grep -rlFf /root/secrets /root/secrets <(journalctl --output=export) /var/log /etc "
+                                             f"{MASTER} {AGENT} /root/backup /proc/[0-9]*/cmdline", timeout=120)
+            equal(found.stdout, "/root/secrets\n", f"files of {address} with one of {len(secrets)} secrets")
+
+    def lock_a_host_out(self) -> None:
+        self._follow("Lock a host out", HOST=TWO)
+        wait_until("its agent has ended", 30, lambda: self._hosts[TWO].run("systemctl", "is-failed", "conclave-agent").returncode == 0)
+
+    def remove_everything(self) -> None:
+        for address in self._operator.masters:
+            host = self._hosts[address]
+            self._follow("Remove Conclave from a host", 0, 1, HOST=address)
+            check(host.path(MASTER + "/identity").exists(), "the purge has deleted the data")
+            self._follow("Remove Conclave from a host", 1)
+            equal(host.do("find", "/etc", "/usr", "/var/lib", "-iname", "*conclave*"), "", "what is left")
+        equal(task_processes(AGENT), {}, "tasks")
+
+    def begin_in_the_other_ways(self) -> None:
+        self._follow("An open cluster", HOST=ONE)
+        self._follow("Without the package", HOST=TWO)
+        self._follow("With a CA of your own")
+        for address, status in (ONE, 200), (TWO, 403):
+            equal(self._hosts[address].do("conclave", "run", "echo it runs"), "it runs\n")
+            equal(request(address, "GET", "/state")[0], status, f"a stranger at {address}")
+
+    def everything_was_typed(self) -> None:
+        equal(self._manual.never_typed(), [], "blocks that nobody has typed")
 
 
 def main() -> int:

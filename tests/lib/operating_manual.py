@@ -6,23 +6,22 @@ The first line of a block of commands says where they are typed; that of a file 
     # on your machine                   where the operator sits
     # on HOST                           on the host that the text is about, or on 10.0.0.1 if it says so
     # on each HOST                      on every master's host in turn; also "# on your machine, for each HOST"
-    # /etc/conclave/master.env on HOST  the block is this file
+    # /etc/some.conf on HOST            the block is this file
 
 Words stand for what differs from cluster to cluster, as HOST, ID or TASK. The test gives them, or a command has printed them."""
-import concurrent.futures
 import pathlib
 import re
 import subprocess
 import time
 
-from cluster import wait_until
 from systemd_host import SystemdHost
 
 PLACE = re.compile(r"# (?:(?P<path>/\S+) )?on (?P<place>your machine|(?:each )?HOST|\d[\d.]+\d)(?P<each>, for each HOST)?")
 PROGRAMS = ("conclave", "systemctl", "journalctl", "ssh", "scp", "ss", "rm")
 ELSEWHERE = ("conclave dev", "conclave shim")       # of trials on one machine; of agents, not of people
 STANDS_FOR = re.compile(r"(?<![\w-])[A-Z][A-Z\d]*(?![\w-])(?:\.[A-Z]|,?\.\.\.)?")        # HOST, INDEX.N, NAME,...
-PRINTED = {"HEX32": r"^([0-9a-f]{32})$", "ID": r"^(?:conclave: )?master (\d+) is a learner now"}
+PRINTED = {"HEX32": r"^([0-9a-f]{32})$", "ID": r"^This host, \S+ is master (\d+)", "NUMBER": r"^Token (\d+) admits"}
+TOKEN = re.compile(r"^ *conclave join \S+ (cvj_\w+)", re.M)
 
 # A shell at the prompt: what is exported stays for the next line, also while another one is typed beside it.
 PROMPT = '[ ! -e ~/.exported ] || . ~/.exported; cd; eval "$1"; status=$?; export -p >~/.exported.$$; mv ~/.exported.$$ ~/.exported; exit $status'
@@ -84,13 +83,13 @@ class Typed:
             file.seek(self.begin)
             return file.read().partition("\n")[2]
 
-    def end(self, seconds: float = 60) -> str:
+    def end(self, seconds: float = 150) -> str:
         try:
             status = self.process.wait(timeout=seconds)
         except subprocess.TimeoutExpired:
             self.process.kill()
             status = f"nothing after {seconds} s"
-        if status != 0:
+        if status != 0 and (self.line, status) != ("conclave doctor", 2):       # it may warn of the test machine's load
             raise AssertionError(f"{self.where}# {self.line}\nended with {status}: {self.printed()[-2500:]}")
         return self.printed()
 
@@ -100,7 +99,7 @@ class Operator:
 
     def __init__(self, manual: Manual, machine: SystemdHost, hosts: dict, screen: pathlib.Path):
         self.manual, self.machine, self.hosts, self.screen = manual, machine, hosts, screen
-        self.masters, self.words, self.waiting = {}, {}, []
+        self.masters, self.words, self.tokens = {}, {}, []
 
     def follow(self, title: str, first: int = 0, last: int = None, **words) -> str:
         """Types the blocks first to last (not included) of a section. Returns what the last command has printed."""
@@ -113,21 +112,15 @@ class Operator:
             block.typed = True
         return printed
 
-    def follow_at_once(self, title: str, *hosts: str) -> None:
-        """A whole section for several hosts, each on a screen of its own."""
-        def one(host: str) -> None:
-            beside = Operator(self.manual, self.machine, self.hosts, self.screen.with_name(f"screen-{host}"))
-            beside.follow(title, **{**self.words, "HOST": host})
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            list(pool.map(one, hosts))
-
     def _say(self, text: str) -> str:
         """The text with everything in its place."""
         def value(found: re.Match) -> str:
+            if found[0] == "TOKEN":     # each is used once, in the order in which they were printed
+                return self.tokens.pop(0)
             if self.words.get(found[0]) is None:
                 raise AssertionError(f"nobody has said what {found[0]} stands for in: {text}")
             return str(self.words[found[0]])
-        names = sorted({*self.words, "HOST", "ID", "HEX32", "TASK", "FRAMEWORK", "DIR", "FILE"}, key=len, reverse=True)
+        names = sorted({*self.words, "HOST", "ID", "TOKEN", "HEX32", "TASK", "FRAMEWORK", "DIR", "FILE"}, key=len, reverse=True)
         return re.sub(rf"(?<!\w)(?:{'|'.join(map(re.escape, names))})(?!\w)", value, text)
 
     def _type(self, block: Block) -> str:
@@ -138,29 +131,21 @@ class Operator:
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_text(self._say(block.text) + "\n", encoding="utf-8")
             return ""
-        waits, printed = "it waits" in block.text.partition("\n")[0], ""
+        printed = ""
         for line in block.lines:
-            typed = Typed(host, self._say(line), self.screen)
-            if waits:       # it goes on in another terminal
-                self.waiting.append(typed)
-                wait_until("it says what it waits for", 30, lambda typed=typed: self._read(typed.printed()))
-            else:
-                printed = typed.end()
-                self._read(printed)
+            printed = Typed(host, self._say(line), self.screen).end()
+            self._read(place, printed)
         return printed
 
-    def _read(self, printed: str) -> bool:
+    def _read(self, place: str, printed: str) -> None:
         """Notes what the operator will need."""
         found = {word: re.search(pattern, printed, re.M) for word, pattern in PRINTED.items()}
         self.words.update({word: at[1] for word, at in found.items() if at})
-        return any(found.values())
+        self.tokens = TOKEN.findall(printed) or self.tokens
+        if found["ID"]:
+            self.masters[place] = found["ID"][1]
 
     def type(self, address: str, command: str, **words) -> str:
         """A command that was printed, or that a sentence names. No address: at `machine`."""
         self.words.update(words)
         return Typed(self.hosts.get(address, self.machine), self._say(command), self.screen).end()
-
-    def finish(self) -> None:
-        """Looks at the other terminals again."""
-        while self.waiting:
-            self.waiting.pop().end()

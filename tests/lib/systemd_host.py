@@ -12,9 +12,9 @@ import signal
 import subprocess
 
 import enclosed
-from cluster import TOP, wait_until
+from cluster import BINARY, TOP, wait_until
 
-SYSTEM = ("systemd", "dbus", "iproute2", "openssh-server", "openssh-client", "openssl")
+SYSTEM = ("systemd", "dbus", "iproute2", "openssh-server", "openssh-client", "openssl", "python3", "curl")
 BRIDGE, OWN = "hosts", 254      # the test's end of the network has this number in it
 
 START = r"""
@@ -66,10 +66,16 @@ exec unshare --cgroup sh -euc '
 def debian_root() -> str:
     """The directory of a root with systemd, and with the libraries that docs/OPERATING.md tells to install for the program. Call it before
     the test is enclosed: the first time it needs the network."""
-    libraries = re.search(r"apt-get install --yes (.+)", (TOP / "docs/OPERATING.md").read_text(encoding="utf-8"))[1].split()
+    libraries = re.search(r"apt-get install --yes (.+)", (TOP / "docs/OPERATING.md").read_text(encoding="utf-8").replace("\\\n", ""))[1].split()
     made = subprocess.run(["bash", str(TOP / "tools/dev/root.sh"), *SYSTEM, *libraries], stdout=subprocess.PIPE, text=True, check=True,
                           env={**os.environ, "CONCLAVE_TOP": str(TOP)})
     return made.stdout.strip()
+
+
+def package(file: pathlib.Path, *program_and_version: str) -> pathlib.Path:
+    """Builds the Debian package of the build under test."""
+    subprocess.run(["bash", TOP / "packaging/build.sh", pathlib.Path(BINARY).resolve().parent, file, *program_and_version], check=True)
+    return file
 
 
 def has_version_1() -> bool:
@@ -134,7 +140,8 @@ class SystemdHost:
 
     def enter(self, *command: str) -> list:
         """The command line that runs `command` in there."""
-        return ["nsenter", f"--target={self.pid}", "--mount", "--pid", "--uts", "--ipc", "--net", "--cgroup", "--root", "--wdns=/", *command]
+        return ["env", "--unset=CONCLAVE_RUN_DIR",
+                "nsenter", f"--target={self.pid}", "--mount", "--pid", "--uts", "--ipc", "--net", "--cgroup", "--root", "--wdns=/", *command]
 
     def run(self, *command: str, timeout: float = 30) -> subprocess.CompletedProcess:
         return subprocess.run(self.enter(*command), capture_output=True, text=True, timeout=timeout, stdin=subprocess.DEVNULL, check=False)

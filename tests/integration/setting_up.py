@@ -1,0 +1,149 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""The package, conclave init and conclave join on hosts with a real systemd: as README says, interrupted, and misused. Needs root."""
+import concurrent.futures
+import json
+import pathlib
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+from claims import check, equal, need_root, run  # noqa: E402
+from cluster import TOP, request, wait_until  # noqa: E402
+from enclosed import enclose  # noqa: E402
+from operating_manual import ENVIRONMENT, TOKEN  # noqa: E402
+from systemd_host import SystemdHost, bridge, debian_root, package  # noqa: E402
+
+WHERE = TOP / "build" / "setting-up-run"
+UNITS = "conclave-master conclave-agent"
+
+
+def sh(host: SystemdHost, line: str, status: int = 0, says: str = "") -> str:
+    done = host.run(*ENVIRONMENT, "bash", "-c", f"cd; exec 2>&1; {line}", timeout=200)
+    check(done.returncode == status and says in done.stdout, f"{host.name}# {line}\nended with {done.returncode}: {done.stdout}")
+    return done.stdout
+
+
+def interrupted(host: SystemdHost, *words: str) -> str:
+    """Kills the command before its first rename, then before its second, and so on. Returns the output of the run that gets through."""
+    for count in range(1, 30):
+        done = subprocess.run(["strace", "-f", "-o", "/dev/null", "-e", f"inject=/^rename:signal=KILL:when={count}",
+                               *host.enter(*ENVIRONMENT, "conclave", *words)], capture_output=True, text=True, timeout=200, check=False)
+        if done.returncode != -9:
+            break
+    check(done.returncode == 0 and count > 3, f"run {count} ended with {done.returncode}: {done.stderr}")
+    return done.stdout
+
+
+class SettingUp:
+    def __init__(self, root: str):
+        self._hosts = self._one, self._two, self._three = [SystemdHost(WHERE, root, f"host{n}", address=f"10.0.0.{n}") for n in (1, 2, 3)]
+        bridge(self._one.address)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            built = pool.submit(package, WHERE / "conclave.deb")
+            list(pool.map(SystemdHost.start, self._hosts))
+        for host in self._hosts:
+            shutil.copy(built.result(), host.path("/root"))
+
+    def _roles(self) -> list:
+        return [(one["id"], one["role"]) for one in json.loads(self._two.run(*ENVIRONMENT, "conclave", "status", "--json").stdout)["members"]]
+
+    def _reset(self) -> None:
+        for host in self._hosts:
+            sh(host, f"systemctl stop {UNITS}; systemctl stop 'conclave-tasks-*'; rm -rf /var/lib/conclave* /etc/conclave/*")
+
+    def the_commands_of_readme_give_a_service(self) -> None:
+        lines, printed, begun = re.findall(r"^host(\d)# (.*)", (TOP / "README.md").read_text(encoding="utf-8"), re.M), "", time.monotonic()
+        for number, line in lines:
+            if "TOKEN" in line:
+                line = line.replace("TOKEN", TOKEN.findall(printed)[int(number) - 2])
+                check(line in printed, f"init has not printed: {line}")
+            if "ADDRESS" in line:
+                address = re.findall(r"10[\d.]+:3\d+", printed)[0]
+                wait_until("the server listens", 60, lambda address=address: request(address, "GET", "/"))
+                line = line.replace("ADDRESS", address)
+            printed += sh(self._hosts[int(number) - 1], line)
+        print(f"{len(lines)} commands and {time.monotonic() - begun:.1f} s until a service answers")
+        check(len(lines) <= 6 and "Directory listing" in printed, printed)
+        wait_until("three voters", 30, lambda: self._roles() == [(1, "voter"), (2, "voter"), (3, "voter")])
+        sh(self._two, "conclave status || true", says="its key is on 3 of 3 masters")
+
+    def the_package_has_its_parts_and_restarts_nothing(self) -> None:
+        sh(self._one, "cd /usr/share; ls man/man1/conclave-init.1.gz bash-completion/completions/conclave zsh/vendor-completions/_conclave")
+        pids = sh(self._one, f"systemctl show --value --property=MainPID {UNITS}")
+        equal(sh(self._one, f"stat -c %U /proc/{pids.split()[0]}"), "conclave\n", "the master's user")
+        sh(self._one, "apt-get install -y --reinstall ./conclave.deb && conclave config check", says="was not restarted")
+        equal(sh(self._one, f"systemctl show --value --property=MainPID {UNITS}"), pids, "the processes")
+
+    def other_users_of_a_host_get_nothing(self) -> None:
+        sh(self._one, "runuser -u nobody conclave status", 1, "conclave login")
+        sh(self._one, "runuser -u nobody conclave init", 1, "as root")
+        equal(sh(self._one, "find /var/lib/conclave-tls -type f -perm /077 ! -name ca.pem"), "", "secrets that others can read")
+
+    def the_watchdog_is_fed_and_ends_a_process_that_hangs(self) -> None:
+        def shown(key: str) -> list:
+            return sh(self._three, f"systemctl show --value --property={key} {UNITS}").split()
+        fed = set(shown("WatchdogTimestampMonotonic"))
+        wait_until("both have fed it again", 30, lambda: not fed & set(shown("WatchdogTimestampMonotonic")), 0.3)
+        sh(self._three, f"sed -i 's/^WatchdogSec=.*/WatchdogSec=2/' /lib/systemd/system/conclave-*; systemctl daemon-reload; systemctl restart {UNITS}")
+        sh(self._three, f"systemctl kill --signal=STOP {UNITS}")
+        wait_until("both were started again", 60, lambda: "0" not in shown("NRestarts"), 0.3)
+
+    def a_purged_host_goes_on_with_its_data(self) -> None:
+        sh(self._three, "apt-get purge -y conclave && apt-get install -y ./conclave.deb && conclave init", says="is master 3 and an agent")
+
+    def the_first_master_begins_no_second_cluster_on_an_empty_disk(self) -> None:
+        sh(self._one, "systemctl stop conclave-master; rm -r /var/lib/conclave/*; conclave init", 1, "belongs to cluster")
+        token = TOKEN.search(sh(self._two, "conclave join-token create"))[1]
+        sh(self._one, f"conclave join 10.0.0.2 {token}", 1, "conclave members remove 1")
+        sh(self._one, "ip link set eth0 down; systemctl start conclave-master")
+        wait_until("it waits", 60, lambda: "waiting_to_be_added" in sh(self._one, "journalctl -u conclave-master"), 0.3)
+        sh(self._one, "ip link set eth0 up")
+
+    def init_and_join_go_on_wherever_they_are_killed(self) -> None:
+        self._reset()
+        first, _ = TOKEN.findall(interrupted(self._one, "init"))
+        interrupted(self._two, "join", "10.0.0.1", first)
+        sh(self._three, f"conclave join 10.0.0.1 {first}", 1, "Another host has used this token")
+        interrupted(self._three, "join", "10.0.0.2", TOKEN.search(sh(self._two, "conclave join-token create --agent"))[1], "--agent")
+        equal(self._roles(), [(1, "voter"), (2, "learner")], "the members")
+        equal(len(sh(self._one, "conclave agent ls -o jsonl").splitlines()), 3, "agents")
+
+    def a_token_is_shown_to_nobody_else(self) -> None:
+        token = f"cvj_agent_{'1' * 32}_{'2' * 32}"
+        sh(self._three, f"conclave join 10.0.0.1 {token}", 1, "no secret was sent")
+        with socket.create_server(("10.0.0.254", 5050)) as silent, concurrent.futures.ThreadPoolExecutor() as pool:
+            silent.settimeout(60)
+            joining = pool.submit(sh, self._three, f"exec conclave join 10.0.0.254 {token}", 3)
+            with silent.accept()[0]:
+                check(token not in sh(self._three, "cat /proc/[0-9]*/cmdline || true", says="10.0.0.254"), "it is on a command line")
+            joining.result()
+
+    def hosts_join_an_open_cluster_which_can_be_closed(self) -> None:
+        self._reset()
+        sh(self._two, f"conclave join 10.0.0.1 {TOKEN.search(sh(self._one, 'conclave init --open'))[1]}")
+        sh(self._two, "conclave status || true", says="whoever reaches port 5050 is root on every agent")
+        sh(self._one, "conclave snapshot save backup && sed -i '/^open = true/d' /etc/conclave/conclave.conf")
+        for host in self._two, self._one:
+            sh(host, "systemctl stop conclave-master; rm -r /var/lib/conclave/*")
+        printed = sh(self._one, "conclave snapshot restore backup --peers 1=10.0.0.1 1=/var/lib/conclave && conclave init")
+        sh(self._two, f"conclave join 10.0.0.1 {TOKEN.search(printed)[1]}")
+        equal(request(self._two.address, "GET", "/state")[0], 403, "a stranger")
+
+
+def main() -> int:
+    need_root("setting_up", "hosts of its own")
+    root = debian_root()
+    enclose()
+    shutil.rmtree(WHERE, ignore_errors=True)
+    WHERE.mkdir(parents=True)
+    test = SettingUp(root)
+    return run([(name, getattr(test, name)) for name in vars(SettingUp) if name[0] != "_"], story=True)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
