@@ -6,6 +6,7 @@ import http.client
 import json
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 
@@ -170,6 +171,7 @@ class Claims:
 
 
 def main() -> int:
+    shutil.rmtree(WHERE, ignore_errors=True)
     cluster = Cluster(WHERE, agents=2, master_flags=(f"--webui-dir={WEBUI}/", "--election-ms=2000"))
     for node in cluster.masters:
         node.arguments[:0] = ["prlimit", "--nofile=512"]      # it lowers the bound on subscribers
