@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "wire/protobuf.h"
 #include "wire/resources_mesos.h"
+#include "wire/resources_task.h"
 #include "wire/resources_use.h"
 
 #define ARENA_BYTES_MAX (64u << 20)
@@ -159,9 +160,20 @@ bool inventory_first(struct inventory *all, struct span span, shown_write write,
 
 #define SET(message, field, known, value) ((message)->has_##field = (known), (message)->field = (value))
 
+/* A task's resources are its limits, unless it names others. An infinite one is left out. */
+static void limits_set(const struct launch *launch, Mesos__V1__ResourceStatistics *ret) {
+    const struct resources_limits asked = resources_limits(&launch->resources);
+    struct task_limits own = {0};
+    (void)task_limits_read(launch->tasks[0].info, &own, NULL);
+    uint64_t cpu_milli = own.cpu_milli ? own.cpu_milli : asked.cpu_milli;
+    uint64_t mem_bytes = own.mem_bytes ? own.mem_bytes : asked.mem_bytes;
+    SET(ret, cpus_limit, cpu_milli != UINT64_MAX, (double)cpu_milli / 1000);
+    SET(ret, mem_limit_bytes, mem_bytes != 0 && mem_bytes != UINT64_MAX, mem_bytes);
+    SET(ret, disk_limit_bytes, asked.disk_bytes != 0, asked.disk_bytes);
+}
+
 bool shown_measure(const struct shown *s, Mesos__V1__ResourceStatistics *ret) {
     struct inventory *all = s->inventory;
-    const struct resources_limits limits = resources_limits(&s->launch->resources);
     struct task_usage usage;
     if (!all->processes) all->processes = process_list_read();
     if (!task_usage_measure(all->processes, container_dir_shim(all->work_fd, s->row->path), &all->groups, s->container,
@@ -173,11 +185,9 @@ bool shown_measure(const struct shown *s, Mesos__V1__ResourceStatistics *ret) {
     SET(ret, threads, true, usage.threads);
     SET(ret, cpus_user_time_secs, true, usage.user_s);
     SET(ret, cpus_system_time_secs, true, usage.system_s);
-    SET(ret, cpus_limit, true, (double)limits.cpu_milli / 1000);
     SET(ret, mem_rss_bytes, true, usage.rss_bytes);
     SET(ret, mem_total_bytes, usage.total_bytes != 0, usage.total_bytes);
-    SET(ret, mem_limit_bytes, limits.mem_bytes != 0, limits.mem_bytes);
-    SET(ret, disk_limit_bytes, limits.disk_bytes != 0, limits.disk_bytes);
+    limits_set(s->launch, ret);
     SET(ret, disk_used_bytes, s->row->disk_measured, s->row->disk_used);
     return true;
 }

@@ -40,8 +40,9 @@ int json_parse_exact(const ProtobufCMessageDescriptor *type, const uint8_t *text
                      ProtobufCMessage **ret, struct err *err);
 
 enum json_print_flag {
-    JSON_ONLY_SET = 1, /* leave unset fields with defaults out */
-    JSON_LISTS = 2,    /* print repeated fields without elements too, as [] or {} */
+    JSON_ONLY_SET = 1,   /* leave unset fields with defaults out */
+    JSON_LISTS = 2,      /* print repeated fields without elements too, as [] or {} */
+    JSON_ANY_DOUBLE = 4, /* print "Infinity", "-Infinity" and "NaN" as strings instead of failing */
 };
 
 /* Appends the message. On failure nothing is appended: ERR_INVALID (a required message is NULL, a double is NaN or

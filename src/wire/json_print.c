@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "wire/json.h"
 
+#include <math.h>
 #include <string.h>
 
 #include "wire/json_write.h"
@@ -90,6 +91,11 @@ static int string_print(struct json_printer *p, const char *text) {
     return text ? json_append_string(p->out, text, strlen(text)) : ERR_INVALID;
 }
 
+static int double_print(const struct json_printer *p, double value) {
+    if (isfinite(value) || !(p->flags & JSON_ANY_DOUBLE)) return json_append_double(p->out, value);
+    return buf_append_str(p->out, isnan(value) ? "\"NaN\"" : value > 0 ? "\"Infinity\"" : "\"-Infinity\"");
+}
+
 static int scalar_print(struct json_printer *p, const ProtobufCFieldDescriptor *f, const void *slot) {
     switch (f->type) {
     case PROTOBUF_C_TYPE_INT32:
@@ -109,7 +115,7 @@ static int scalar_print(struct json_printer *p, const ProtobufCFieldDescriptor *
     case PROTOBUF_C_TYPE_FLOAT:
         return json_append_double(p->out, (double)*(const float *)slot);
     case PROTOBUF_C_TYPE_DOUBLE:
-        return json_append_double(p->out, *(const double *)slot);
+        return double_print(p, *(const double *)slot);
     case PROTOBUF_C_TYPE_BOOL:
         return buf_append_str(p->out, *(const protobuf_c_boolean *)slot ? "true" : "false");
     default:

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "wire/legacy_json.h"
 
+#include <math.h>
+
 #include "base/flag_values.h"
 #include "wire/json.h"
 #include "wire/mesos_version.h"
@@ -19,7 +21,7 @@ void legacy_empty_object(struct json_writer *w, const char *key) {
 void legacy_message(struct json_writer *w, const char *key, const void *message) {
     if (!message) return;
     json_key(w, key);
-    json_message(w, message, 0);
+    json_message(w, message, JSON_ANY_DOUBLE);
 }
 
 void legacy_seconds(struct json_writer *w, const char *key, uint64_t ms) {
@@ -133,6 +135,20 @@ static void status_write(struct json_writer *w, const Mesos__V1__TaskStatus *sta
     json_end_object(w);
 }
 
+static void limits_write(struct json_writer *w, const Mesos__V1__Task *task) {
+    member_object(w, "limits");
+    for (size_t i = 0; i < task->n_limits; i++) {
+        const Mesos__V1__Task__LimitsEntry *limit = task->limits[i];
+        if (!limit->key || !limit->value) continue;
+        json_key(w, limit->key);
+        if (isfinite(limit->value->value))
+            json_double(w, limit->value->value);
+        else
+            json_string(w, "Infinity");
+    }
+    json_end_object(w);
+}
+
 void legacy_task(struct json_writer *w, const Mesos__V1__Task *task, const struct resources *resources,
                  const char *role) {
     json_begin_object(w);
@@ -148,6 +164,7 @@ void legacy_task(struct json_writer *w, const Mesos__V1__Task *task, const struc
     for (size_t i = 0; i < task->n_statuses; i++)
         status_write(w, task->statuses[i]);
     json_end_array(w);
+    if (task->n_limits) limits_write(w, task);
     if (task->user) member_string(w, "user", task->user);
     legacy_labels(w, task->labels);
     legacy_message(w, "discovery", task->discovery);

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/check.h"
+#include "wire/json.h"
 #include "wire/protobuf.h"
 #include "wire/resources_mesos.h"
 
@@ -125,7 +126,7 @@ void field_message(struct message_writer *w, const char *name, const void *messa
     const ProtobufCFieldDescriptor *field = key_write(w, name, PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
     CHECK(field->descriptor == m->descriptor);
     if (is_json(w)) {
-        json_message(&w->json, m, 0);
+        json_message(&w->json, m, JSON_ANY_DOUBLE);
         return;
     }
     varint_append(w->out, protobuf_c_message_get_packed_size(m));

@@ -3,8 +3,10 @@
 
 bool task_view_of(const Mesos__V1__TaskInfo *info, struct task_view_message *ret) {
     Mesos__V1__Task *view = &ret->task;
-    *ret = (struct task_view_message){MESOS__V1__TASK__INIT, MESOS__V1__TASK_ID__INIT, MESOS__V1__FRAMEWORK_ID__INIT,
-                                      MESOS__V1__AGENT_ID__INIT};
+    *ret = (struct task_view_message){.task = MESOS__V1__TASK__INIT,
+                                      .id = MESOS__V1__TASK_ID__INIT,
+                                      .framework = MESOS__V1__FRAMEWORK_ID__INIT,
+                                      .agent = MESOS__V1__AGENT_ID__INIT};
     /* The schema requires these. They stay empty, so that equal tasks share one view. */
     ret->id.value = ret->framework.value = ret->agent.value = view->name = (char *)"";
     view->task_id = &ret->id;
@@ -16,5 +18,13 @@ bool task_view_of(const Mesos__V1__TaskInfo *info, struct task_view_message *ret
     view->health_check = info->health_check;
     view->kill_policy = info->kill_policy;
     view->user = info->command ? info->command->user : NULL;
-    return view->labels || view->discovery || view->container || view->health_check || view->kill_policy || view->user;
+    view->limits = ret->limits;
+    for (size_t i = 0; i < info->n_limits && i < TASK_VIEW_LIMITS; i++) {
+        mesos__v1__task__limits_entry__init(&ret->entries[i]);
+        ret->entries[i].key = info->limits[i]->key;
+        ret->entries[i].value = info->limits[i]->value;
+        view->limits[view->n_limits++] = &ret->entries[i];
+    }
+    return view->n_limits || view->labels || view->discovery || view->container || view->health_check ||
+           view->kill_policy || view->user;
 }

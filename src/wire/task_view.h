@@ -7,11 +7,14 @@
 
 #include "mesos/v1/mesos.pb-c.h"
 
+#define TASK_VIEW_LIMITS 2 /* only processors and memory can have one */
+
 struct task_view_message { /* points into itself, so it must not be moved */
     Mesos__V1__Task task;
     Mesos__V1__TaskID id;
     Mesos__V1__FrameworkID framework;
     Mesos__V1__AgentID agent;
+    Mesos__V1__Task__LimitsEntry entries[TASK_VIEW_LIMITS], *limits[TASK_VIEW_LIMITS];
 };
 
 /* The view borrows from `info`. False: the task has nothing that a view would hold. */

@@ -83,6 +83,14 @@ def the_state_is_the_same_as_a_whole_in_parts_and_in_subscribed(w):
         expect(having(agents, "agent_info.hostname", "a2"), [{"offered_resources": scalars(cpus=8), "allocated_resources": ABSENT}])
 
 
+@case("D1.GET_TASKS", "F0.task", "F2.statistics")
+def an_infinite_limit_is_shown(w):
+    start(w.framework(), "a1", "unlimited", limits={"mem": value("Infinity")})
+    expect(w.operator("GET_TASKS")["tasks"], [{"limits": {"mem": value(lambda found: float(found) == float("inf"))}}])
+    expect(w.get("/tasks?limit=1")["tasks"], [{"limits": {"mem": "Infinity"}}])
+    expect(w.get("/monitor/statistics", servers(w)[1][1]), [{"statistics": {"cpus_limit": 0.1, "mem_limit_bytes": ABSENT}}])
+
+
 @case("D1.GET_ROLES")
 def roles_have_their_frameworks_and_resources(w):
     s, found = scene(w), w.operator("GET_ROLES")["roles"]
