@@ -107,7 +107,7 @@ static void bench_event(struct bench *b) {
     struct http_exchange stream = {.room = SIZE_MAX};
     uint64_t us = 0;
     size_t count = b->book.count < 512 ? b->book.count : 512;
-    sessions_subscribed(b->sessions, 1, &stream, ENCODING_JSON);
+    sessions_subscribed(b->sessions, 1, &stream, ENCODING_JSON, NULL);
     while (!sessions_take_offers(b->sessions, 1))
         (void)uv_run(uv_default_loop(), UV_RUN_ONCE);
     for (unsigned i = 0; i < 10; i++) {
@@ -144,7 +144,7 @@ static void bench_reconcile(struct bench *b) {
         json_us = longest(json_us, begun);
         if (packed.len == 0) CHECK(protobuf_print(message, &packed) == 0);
         const Mesos__V1__Scheduler__Call *call = (const Mesos__V1__Scheduler__Call *)message;
-        sessions_subscribed(b->sessions, 1, &stream, ENCODING_JSON);
+        sessions_subscribed(b->sessions, 1, &stream, ENCODING_JSON, NULL);
         begun = clock_cpu_us();
         CHECK(sessions_reconcile_tasks(b->sessions, 1, call->reconcile) == 0);
         take_us = longest(take_us, begun);

@@ -60,7 +60,7 @@ static void on_event(struct http_exchange *x, const char *event, size_t len) {
 static void subscribe(struct bed *b, unsigned i) {
     b->stream[i] = (struct http_exchange){.room = SIZE_MAX, .on_event = on_event, .ctx = &b->seen[i]};
     b->seen[i] = (struct seen){0};
-    sessions_subscribed(b->sessions, b->framework[i], &b->stream[i], ENCODING_JSON);
+    sessions_subscribed(b->sessions, b->framework[i], &b->stream[i], ENCODING_JSON, NULL);
 }
 
 /* One turn of the loop; returns how many events it sent. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "scheduler/api/run_rights.h"
+#include "scheduler/leader/members.h"
 #include "scheduler/leader/validate.h"
 #include "wire/protobuf.h"
 
@@ -25,10 +26,12 @@ static void refuse(const struct subscription *s, int status, const char *why) {
 }
 
 static void applied(struct subscription *s, const struct framework *f) {
+    char masters[MEMBERS_TEXT_MAX];
     if (s->updates)
         http_reply(s->x, 200, NULL, 0, NULL, 0);
     else if (s->parts->lead->current)
-        sessions_subscribed(s->parts->sessions, f->number, s->x, s->encoding);
+        sessions_subscribed(s->parts->sessions, f->number, s->x, s->encoding,
+                            members_http_text(s->parts->lead, masters));
     else
         reply_unavailable(s->x, "Leadership was lost"); /* only the new leader can begin the stream */
     if (!sessions_find(s->parts->sessions, f->number)) return;

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "scheduler/leader/members.h"
 #include "scheduler/leader/sessions_private.h"
 
 #include <inttypes.h>
@@ -187,7 +186,8 @@ void sessions_tick(struct sessions *s, uint64_t now_ms) {
     sessions_owed(s);
 }
 
-void sessions_subscribed(struct sessions *s, uint32_t framework, struct http_exchange *x, enum encoding encoding) {
+void sessions_subscribed(struct sessions *s, uint32_t framework, struct http_exchange *x, enum encoding encoding,
+                         const char *masters) {
     const struct framework *f = state_framework(s->lead->state, framework);
     CHECK(f);
     struct session *old = sessions_find(s, framework);
@@ -202,8 +202,7 @@ void sessions_subscribed(struct sessions *s, uint32_t framework, struct http_exc
         return;
     }
     session->subscribed = f->subscribed;
-    char masters[MEMBERS_TEXT_MAX];
-    stream_begin(x, encoding, session->stream_id, members_http_text(s->lead, masters));
+    stream_begin(x, encoding, session->stream_id, masters);
     http_exchange_on_closed(x, session_on_closed, session);
     log_event(LOG_INFO, "framework_subscribed", "framework=%s number=%" PRIu32, f->id, framework);
     session_send_greeting(session, f);

@@ -47,8 +47,10 @@ void sessions_reset(struct sessions *s);
 void sessions_tick(struct sessions *s, uint64_t now_ms);
 
 /* Begins the session of a framework whose FrameworkSubscribe was applied, and takes `x` over. An older session ends
- * with "Framework failed over". The stream begins with SUBSCRIBED, a heartbeat, and every unacknowledged update. */
-void sessions_subscribed(struct sessions *s, uint32_t framework, struct http_exchange *x, enum encoding encoding);
+ * with "Framework failed over". The stream begins with SUBSCRIBED, a heartbeat, and every unacknowledged update.
+ * `masters` is the value of the header Conclave-Masters, or NULL. */
+void sessions_subscribed(struct sessions *s, uint32_t framework, struct http_exchange *x, enum encoding encoding,
+                         const char *masters);
 /* Refuses a SUBSCRIBE as Mesos does: 200, one ERROR event, and the end of the stream. */
 void sessions_refuse(struct http_exchange *x, enum encoding encoding, const char *why);
 
