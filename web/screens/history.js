@@ -28,6 +28,7 @@ const Moment = ({ label, name, value = '' }) => html`
 
 // Records that people know by name come before the masters' bookkeeping.
 const KINDS = ['service', 'agent', 'framework', 'task'];
+const KIND_NAMES = { globals: 'counters of the cluster', agent: 'machine', slot: 'copy' };
 const rank = ({ kind }) => (KINDS.includes(kind) ? KINDS.indexOf(kind) : KINDS.length);
 
 // Of a service, only the masters need these. conclave state diff prints them.
@@ -50,7 +51,9 @@ function Changes({ from, to }) {
         </p>
         ${changes.toSorted((a, b) => rank(a) - rank(b)).map(({ kind, id, number, change, fields = [] }) => html`
           <details open=${change === 'changed' && KINDS.includes(kind)}>
-            <summary><${Badge} word=${change} tone=${TONES[change]} /> ${kind} <b>${id || number || ''}</b></summary>
+            <summary>
+              <${Badge} word=${change} tone=${TONES[change]} /> ${KIND_NAMES[kind] ?? kind} <b>${id || number || ''}</b>
+            </summary>
             <${Difference} fields=${forPeople(kind, fields).map(withTimes)}
               same=${change === 'changed' ? 'Only inner counters changed.' : `The whole record was ${change}.`} />
           </details>`)}`}

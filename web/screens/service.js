@@ -112,7 +112,7 @@ function Placement({ service }) {
   return html`
     <${Loaded} from=${useRead(`${servicePath(service.name)}/why`, pageQuery())}>
       ${({ fit, machines, left_out: more }) => html`
-        <${Card} title="${count(fit, 'machine')} would take one more copy">
+        <${Card} title="${fit ? count(fit, 'machine') : 'No machine'} would take one more copy">
           <${Table} rows=${machines} id=${(one) => one.agent} columns=${columns}
             empty=${html`<${Empty} text="The cluster has no machines." />`} />
           <${Pager} shown=${machines.length} more=${more} />

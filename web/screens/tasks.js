@@ -36,7 +36,7 @@ export function Tasks({ search, live, framework }) {
   return html`
     <${Title} text="Tasks">
       ${framework && html`<button onClick=${() => adjust({ framework: '' })}>Only framework ${framework} ×</button>`}
-      <${Search} label="Name, state or machine" />
+      <${Search} label="Name, state or host" />
       <${Setting} label="Which tasks" name="live" options=${{ '': 'Live and ended', 1: 'Live' }} />
     <//>
     <${Card}><${TaskTable} query=${{ search, live, framework }} empty=${empty} /><//>`;
