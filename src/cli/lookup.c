@@ -103,7 +103,7 @@ static int nobody(const struct options *o, const struct kind *kind, const char *
     return err_set(err, ERR_NOT_FOUND, "there is no %s %.40s; there are %s", kind->noun, text, names);
 }
 
-static bool has_name(const Conclave__Admin__Agent *agent, const char *name) {
+bool lookup_has_name(const Conclave__Admin__Agent *agent, const char *name) {
     size_t len = strlen(name), key = strlen("name:");
     for (const char *at = agent->attributes; at && *at; at += strcspn(at, ";"), at += *at == ';')
         if (strcspn(at, ";") == key + len && !strncmp(at, "name:", key) && !strncmp(at + key, name, len)) return true;
@@ -115,9 +115,10 @@ static int named_ask(const struct options *o, const struct kind *kind, const cha
                      struct found *ret, struct err *err) {
     struct found all = {0};
     int rc = rows_ask(o, kind, NULL, NULL, MANY_LIVE, arena, &all, err);
-    *ret = (struct found){.rows = all.rows};
+    struct found named = {.rows = all.rows};
     for (size_t i = 0; i < all.n && !all.left_out; i++)
-        if (has_name((const Conclave__Admin__Agent *)all.rows[i], name)) ret->rows[ret->n++] = all.rows[i];
+        if (lookup_has_name((const Conclave__Admin__Agent *)all.rows[i], name)) named.rows[named.n++] = all.rows[i];
+    if (named.n) *ret = named;
     return rc;
 }
 
@@ -130,7 +131,8 @@ static int one_find(const char *which, const struct options *o, const char *noun
         CHECK(++kind < kinds + sizeof kinds / sizeof *kinds);
     if (!*text) return err_set(err, ERR_INVALID, "the %s has no name: an empty text was given", noun);
     int rc = rows_ask(o, kind, text, framework, which, arena, &found, err);
-    if (rc == 0 && found.n == 0 && !strcmp(noun, "agent")) rc = named_ask(o, kind, text, arena, &found, err);
+    /* The name a2 may also be the beginning of the cluster's id, and so of every agent's. */
+    if (rc == 0 && found.n != 1 && !strcmp(noun, "agent")) rc = named_ask(o, kind, text, arena, &found, err);
     if (rc) return rc;
     if (found.n == 0) return nobody(o, kind, text, framework, arena, err);
     *ret = found.rows[0];

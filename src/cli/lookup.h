@@ -4,6 +4,7 @@
 #ifndef CONCLAVE_CLI_LOOKUP_H
 #define CONCLAVE_CLI_LOOKUP_H
 
+#include "conclave/admin.pb-c.h"
 #include "cli/client.h"
 
 /* `noun` is "agent", "task" or "framework". Tasks and frameworks that are over are left out. `framework` is the id of a
@@ -22,5 +23,8 @@ void lookup_each(const struct options *o, const char *noun, const char *begun,
 
 /* Returns a text of such a row, by the name of its field. */
 const char *lookup_text(const ProtobufCMessage *row, const char *field);
+
+/* Whether the agent's attribute `name` has this value. */
+bool lookup_has_name(const Conclave__Admin__Agent *agent, const char *name);
 
 #endif

@@ -119,7 +119,7 @@ static int target_check(const struct operation *op, const struct given *given, c
                                                      : strcmp(op->noun, "task") ? lookup_text(row, "name")
                                                                                 : id;
     size_t len = strlen(typed);
-    if (!strncmp(id, typed, len) && id[len] && strcmp(name, typed) != 0)
+    if (!strncmp(id, typed, len) && id[len] && strcmp(name, typed) != 0 && !(agent && lookup_has_name(agent, typed)))
         return err_set(err, ERR_NOT_FOUND, "there is no %s %.60s; if you mean %.100s, give that whole id", op->noun,
                        typed, id);
     if (op->command == COMMAND_task_kill && task_state_ended(lookup_text(row, "state")))
