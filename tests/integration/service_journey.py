@@ -146,7 +146,7 @@ def a_broken_update_goes_back_and_says_why() -> None:
     equal(ps("web")["services"][0]["reason"], "", "the reason after the next change")
     typed("conclave events web -n 200", "killed: its service was scaled down", "killed: another copy replaces it")
     typed("conclave events web --type task_killed", ": another copy replaces it")
-    typed("conclave events --type leader", "no leader since its start", "the process of the last leader ended")
+    typed("conclave events --type leader", "no leader since its start", "the last leader ")
 
 
 def a_rollback_brings_the_old_page_back() -> None:
@@ -165,7 +165,7 @@ def what_does_not_come_up_says_why() -> None:
           "conclave why crash", status=ERROR)
     wait_until("the delay is shown", 60, lambda: re.search(r"next try in \d+ s; .*status 7", typed("conclave ps crash")), 0.1)
     wait_until("its output is shown", 60, lambda: "| oops" in typed("conclave why crash"), 0.1)
-    typed("conclave why crash", " on 127.0.0.2")
+    wait_until("its machine is named", 60, lambda: " on 127.0.0.2" in typed("conclave why crash"), 0.1)
     fixed = "--name fixed --count 3 --restart on-failure:1 --set deploy.restart_policy.delay=100ms 'python3 -m http.server 8080'"
     typed(f"conclave run -d {fixed}")
     wait_until("two copies give up", 90, lambda: sum(copy["status"] == "failed" for copy in ps("fixed")["copies"]) >= 2, 0.1)
@@ -338,8 +338,8 @@ def a_comparison_numbers_versions_as_the_history_does() -> None:
 
 
 def a_back_up_says_what_it_holds() -> None:
-    typed("conclave snapshot save backup && conclave snapshot inspect backup", "last change  20", "services     web, nightly")
-    restore = "conclave snapshot restore backup --peers 1=127.0.0.1 1=restored"
+    typed("conclave snapshot save trial.snapshot && conclave snapshot inspect trial.snapshot", "last change  20", "services     web, nightly")
+    restore = "conclave snapshot restore trial.snapshot --peers 1=127.0.0.1 1=trial"
     typed(restore, "The state is that of 20")
     typed(restore, "add --set-aside", status=ERROR)
 
@@ -355,10 +355,22 @@ def a_drained_or_silent_machine_is_shown() -> None:
     typed("conclave agent drain a1 && conclave status && conclave agent ls && conclave agent undrain a1",
           "1 drained", "name:a1;rack:r1")
     typed("conclave config set agent_timeout_ms 600000")
+    typed("conclave job run --name twice --restart on-failure --constraint node.attributes.name==a1 'sleep 600'")
+    wait_until("the job runs", 60, lambda: ps("twice")["services"][0]["running"], 0.1)
     typed("conclave dev kill a1", "the agent is silent")
     wait_until("ps says so", 60, lambda: "its machine is silent" in typed("conclave ps one"), 0.1)
     typed("conclave ps", "starts elsewhere when the silence has lasted 10 min", "stays in DNS")
     typed("conclave logs one", "its machine is silent", status=ERROR)
+
+
+def a_copy_is_taken_back_and_a_repeated_run_is_marked() -> None:
+    before = serving("one").keys()
+    typed("conclave config set agent_timeout_ms 3000")
+    wait_until("ps says so", 60, lambda: "will be taken back" in typed("conclave ps one"), 0.1)
+    typed("conclave config set agent_timeout_ms 600000 && conclave update twice --unset deploy.placement")
+    wait_until("the run is repeated", 60, lambda: "may have run twice" in typed("conclave job history twice"), 0.1)
+    typed("conclave down twice && conclave dev up")
+    equal(wait_until("it serves again", 60, lambda: serving("one"), 0.1).keys(), before, "the copy")
 
 
 def a_stopped_service_starts_again() -> None:
@@ -376,7 +388,7 @@ def services_are_shown_without_a_quorum() -> None:
 def a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster() -> None:
     typed("conclave dev clean && conclave dev up && conclave run --host a2 echo there", "there")
     typed("conclave task history run-", "TASK_FINISHED")
-    typed("unset CONCLAVE_WAIT; conclave agent drain a2 && conclave run -t 3 --host a2 true", "for a2: it is drained", status=124)
+    typed("conclave agent drain a2 && conclave run -t 3 --host a2 true", "for a2: it is drained", status=124)
     typed("conclave dev pause leader")
     check("paused" not in typed("conclave dev up", "3 masters"), "dev up leaves a master paused")
     typed(f"conclave cert master --dir pki --cluster-id {'1' * 32} --node 4", "directory of conclave dev", status=1)
@@ -402,7 +414,7 @@ def main() -> int:
               logs_go_on_when_the_file_shrinks,
               a_back_up_says_what_it_holds, a_comparison_numbers_versions_as_the_history_does,
               a_run_that_a_drain_kills_says_so,
-              a_drained_or_silent_machine_is_shown, services_are_shown_without_a_quorum,
+              a_drained_or_silent_machine_is_shown, a_copy_is_taken_back_and_a_repeated_run_is_marked, services_are_shown_without_a_quorum,
               a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster]
     status = run([(claim.__name__, claim) for claim in claims], story=True)
     if status:

@@ -80,7 +80,7 @@ class Services:
     def each_trouble_has_its_reason(self):
         sleeps = {"command": "exec sleep 600"}
         cases = {
-            "x-crash": ({"command": "exit 3", "deploy": {"restart_policy": {"delay": "100s"}}}, r"1 copy has ended \(.*status 3\); next try in \d+ s\."),
+            "x-crash": ({"command": "exit 3", "deploy": {"restart_policy": {"delay": "100s"}}}, r"1 copy has ended on a\d \(.*status 3\); next try in \d+ s\."),
             "x-huge": ({**sleeps, "deploy": {"replicas": 300, "resources": {"reservations": {"cpus": "100"}}}},
                        "300 copies cannot be placed: no machine has 100 CPUs; the largest has 8."),
             "x-picky": ({**sleeps, "deploy": {"replicas": 2, "placement": {"constraints": ["node.hostname == a1"], "max_replicas_per_node": 1}}},
@@ -122,7 +122,7 @@ class Services:
         self._change("PUT", "job", {"command": "exit 4", "x-schedule": {"cron": "0 3 29 2 *", "zone": "Europe/Berlin"}})
         for _ in range(2):
             label = self._change("POST", "job/run")["run"]
-            got = self._when("job", status="failing", reason=r"The run run-\d has failed \(.*status 4\)\.")
+            got = self._when("job", status="failing", reason=r"The run run-\d has failed on a\d \(.*status 4\)\.")
             equal(got["copies"][0]["run"]["label"], label)
         equal([row["name"] for row in get(self.master, "services?kind=job")["services"]], ["job"])
 
