@@ -164,6 +164,11 @@ bool tls_bytes_are_tls(const uint8_t *data, size_t len) {
 
 /* ---- bytes ---- */
 
+/* SSL_get_error needs an empty queue of errors. Looking at it is much cheaper than clearing it. */
+static void errors_clear(void) {
+    if (ERR_peek_error()) ERR_clear_error();
+}
+
 /* Why OpenSSL gave up, as an error of ours. */
 static int failure(struct tls_conn *c, struct err *err) {
     unsigned long code = ERR_peek_error();
@@ -202,7 +207,7 @@ static int decrypt(struct tls_conn *c, bool (*plain)(void *ctx, const uint8_t *d
     uint8_t bytes[PLAIN_BYTES];
     for (;;) {
         size_t n = 0;
-        ERR_clear_error();
+        errors_clear();
         int rc = SSL_read_ex(c->ssl, bytes, sizeof bytes, &n);
         if (rc != 1) {
             int why = SSL_get_error(c->ssl, rc);
@@ -210,7 +215,7 @@ static int decrypt(struct tls_conn *c, bool (*plain)(void *ctx, const uint8_t *d
             if (why == SSL_ERROR_ZERO_RETURN) return err_set(err, ERR_CLOSED, "TLS: the other side ended it");
             return failure(c, err);
         }
-        if (!plain(ctx, bytes, n)) return 0;
+        if (!plain(ctx, bytes, n) || (c->in_len == 0 && !SSL_has_pending(c->ssl))) return 0;
     }
 }
 
@@ -248,7 +253,7 @@ int tls_conn_out(struct tls_conn *c, const uint8_t *data, size_t len, struct buf
     if (!buf_reserve(out, len + records * RECORD_OVERHEAD)) rc = err_set(err, ERR_NOMEM, "out of memory");
     while (len > 0 && rc == 0) {
         size_t n = 0;
-        ERR_clear_error();
+        errors_clear();
         if (SSL_write_ex(c->ssl, data, len, &n) != 1)
             rc = out->failed ? err_set(err, ERR_NOMEM, "out of memory") : failure(c, err);
         data += n;
