@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/hex.h"
+#include "cli/ca_fetch.h"
 #include "cli/client.h"
 #include "cli/command.h"
 #include "cli/connection.h"
@@ -39,6 +41,14 @@ static void masters_list(struct options *o, struct arena *arena, char *ret, size
         len += (size_t)snprintf(ret + len, size - len, "%s%s", i ? "," : "", o->masters[i]);
 }
 
+static int ca_by_hash(const struct options *o, const char *digits, struct err *err) {
+    char bundle[TLS_PEM_MAX];
+    uint8_t hash[16];
+    if (!hex16_parse(digits, hash))
+        return err_set(err, ERR_INVALID, "--ca-hash must be the 32 digits that conclave user add printed");
+    return ca_fetch(o->masters[0], hash, bundle, err);
+}
+
 static int log_in(struct options *o, struct arena *arena, struct err *err) {
     const struct request request = {.method = "GET", .path = "/conclave/v1/whoami", .timeout_ms = 5000};
     ProtobufCMessage *message = NULL;
@@ -60,8 +70,10 @@ static int log_in(struct options *o, struct arena *arena, struct err *err) {
 
 int login_main(int argc, char **argv) {
     struct options o = {0};
+    const char *ca_hash = NULL;
     const struct flag table[] = {
         OPTION_FLAGS(o),
+        {"ca-hash", FLAG_STRING, &ca_hash, 0, 64, false, "HEX", "fetch the CA that has this hash, instead of --ca"},
         {"token", FLAG_ABSENT, .help = "other users could read it there: type the secret when asked, or pipe it in"},
         {0}};
     struct err err = {0};
@@ -71,6 +83,7 @@ int login_main(int argc, char **argv) {
     if (rest < argc) o.masters_text = argv[rest];
     arena_init(&arena, CLIENT_ANSWER_MAX);
     int rc = options_masters_read(&o, &err);
+    if (rc == 0 && ca_hash) rc = ca_by_hash(&o, ca_hash, &err);
     if (rc == 0) rc = log_in(&o, &arena, &err);
     arena_done(&arena);
     return rc ? fail(&err) : 0;

@@ -3,8 +3,10 @@
 
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "cli/client.h"
 #include "cli/command.h"
+#include "net/join_token.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/principals.h"
 #include "wire/json.h"
@@ -82,6 +84,22 @@ void user_secret_print(const struct options *o, const char *name, const char *se
     (void)fflush(stdout);
 }
 
+/* Prints the command with which the holder of a secret logs in from any host, if the masters give out their CA. */
+static void login_tell(const struct options *o) {
+    const struct request request = {.method = "GET", .path = "/conclave/v1/ca", .timeout_ms = 3000};
+    struct answer answer;
+    struct err err;
+    uint8_t hash[16];
+    char digits[33];
+    if (o->output != OUTPUT_TABLE || client_ask(o, &request, &answer, &err)) return;
+    if (buf_append_byte(&answer.body, '\0') == 0) {
+        join_hash((const char *)answer.body.data, hash);
+        hex16_text(hash, digits);
+        fprintf(stderr, "To log in: conclave login %s --ca-hash %s\n", o->masters[0], digits);
+    }
+    answer_done(&answer);
+}
+
 int user_add_main(int argc, char **argv) {
     struct options o = {0};
     const char *kind = "person";
@@ -102,6 +120,7 @@ int user_add_main(int argc, char **argv) {
         return fail(&err);
     if (!*rights) fprintf(stderr, "conclave: note: %s has no right yet; conclave user grant gives some\n", name);
     user_secret_print(&o, name, secret);
+    login_tell(&o);
     return 0;
 }
 
@@ -125,6 +144,7 @@ int user_token_main(int argc, char **argv) {
              .keep_old_ms = keep_ms))
         return fail(&err);
     user_secret_print(&o, argv[rest], secret);
+    login_tell(&o);
     return 0;
 }
 

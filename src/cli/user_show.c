@@ -67,7 +67,7 @@ int user_ls_main(int argc, char **argv) {
     return rc ? fail(&err) : 0;
 }
 
-/* Everybody may ask who he is; only administrators may read the list. */
+/* All principals may ask who they are; only administrators may read the list. */
 static int principal_find(const struct options *o, const char *name, struct arena *arena,
                           Conclave__Admin__Principal **ret, struct err *err) {
     ProtobufCMessage *message = NULL;

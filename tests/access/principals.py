@@ -60,6 +60,15 @@ class Principals:
         self.c.must("logout")
         self._refused("conclave login", "", "ps")
 
+    def the_printed_login_needs_no_file_and_trusts_no_other_ca(self):
+        added = self.c.conclave("user", "add", "eve", "view")
+        words = added.stderr.split("To log in: conclave ")[1].split()
+        self._refused("another CA", "", *words[:-1], "0" * 32, stdin=added.stdout, CONCLAVE_CA="")
+        wait_until("the login", 30, lambda: self.c.cli("", *words, stdin=added.stdout, CONCLAVE_CA="").returncode == 0)
+        shown = self.c.cli("", "user", "show", CONCLAVE_CA="", CONCLAVE_MASTERS="")
+        self.c.must("logout")
+        check("eve" in shown.stdout, shown)
+
     def the_admin_socket_of_a_follower_serves_every_command(self):
         follower = self._follower()
         equal(json.loads(self._on_host_of(follower, "user", "show", "--json"))["name"], f"local:{ME}")
@@ -182,6 +191,7 @@ class Principals:
 
 if __name__ == "__main__":
     cluster = SecuredCluster(WHERE, agents=1)
+    cluster.hold_ca_key()
     for node in cluster.masters:
         node.arguments += ["--run-dir", f"{node.dir}.run"]
     sys.exit(run_on(cluster, Principals))

@@ -39,6 +39,12 @@ class SecuredCluster(Cluster):
         self.ca, self.admin = str(self.certificates.directory / "ca.pem"), ""
         self.context = self.tls_context()
 
+    def hold_ca_key(self) -> None:
+        """Lets the masters sign, so that they make join tokens. Call it before the start."""
+        for master in self.masters:
+            own = str(self.certificates.directory / f"{master.name}.pem")
+            master.arguments += ["--tls-ca-key", str(self.certificates.directory / "ca.key"), "--tls-cert", own, "--tls-key", own]
+
     def agent(self, number: int):
         """Each agent has a certificate with its own name."""
         node = super().agent(number)
