@@ -24,9 +24,10 @@ own-file     401        404    403     403       sees   sees
 framework    401        400    403     403       ok     400
 """
 
-# RULE STATUS METHOD TARGET[,TARGET...] [BODY]. A target without a slash in front is below /conclave/v1.
+# RULE STATUS METHOD TARGET[,TARGET...] [BODY]. A target without a slash in front is below /conclave/v1. A second status is a follower's.
 MASTER = """
-public       200 GET    /,/page/main.js,/health,/ready,/version
+public       200 GET    /,/page/main.js,/health,/ready,/version,ca
+public   403|307 POST   join {"token": "guessed", "host_secret": "h.0"}
 public       307 GET    /redirect
 principal    200 GET    /slaves,/maintenance/schedule,status,agents,machines,masters,series,whoami
 principal    501 GET    /maintenance/status,/machine,/weights,/quota,/system/stats,/logging/toggle,/help
@@ -51,8 +52,10 @@ operate      404 POST   commands/framework_teardown {"framework_id": "none"}
 operate      400 POST   /teardown
 admin        200 PUT    config {"plain_http": ""}
 admin        200 PUT    config {"http_names": [""]}
+admin        200 POST   join-tokens {}
+admin        404 DELETE join-tokens?id=99
 admin        404 POST   members {"verb": "promote", "id": 99}
-admin        200 GET    users,log,archive,/files/read?path=/master/log,/files/browse?path=/master,/files/debug
+admin        200 GET    users,log,join-tokens,archive,/files/read?path=/master/log,/files/browse?path=/master,/files/debug
 admin        404 GET    /files/download?path=/none
 admin        404 GET    snapshot
 admin        400 GET    diff

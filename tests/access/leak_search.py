@@ -8,6 +8,7 @@ import base64
 import getpass
 import json
 import pathlib
+import re
 import shutil
 import sys
 import tarfile
@@ -22,7 +23,7 @@ from secured import SecuredCluster, basic, run_directory  # noqa: E402
 BUILD = TOP / "build"
 WHERE = run_directory()
 IMPORTED = "planted-secret-of-a-framework"
-SHOWN = ("events --json", "audit", "user ls --json", "status --json", "state show tasks --json", "state show principals --json", "log grep position -o jsonl")
+SHOWN = ("events --json", "audit", "join-token ls", "user ls --json", "status --json", "state show tasks --json", "state show principals --json", "log grep position -o jsonl")
 
 
 def use_secrets(c: SecuredCluster) -> list:
@@ -41,18 +42,20 @@ def use_secrets(c: SecuredCluster) -> list:
         for header in basic(ada, "ada"), f"Bearer {ada}x", f"Token {ada}", f"Bearer {ada}":
             request(Endpoint(c.at(node), c.context, header), "GET", f"/metrics?token={ada}")
         request(c.at(node, ada), "PUT", "/conclave/v1/config", '{"history_tasks": 500}')
-    return [c.admin, ada, c.must("user", "token", "ada").strip()]
+    token = json.loads(request(c.masters[0].host, "POST", "/conclave/v1/join-tokens", '{"agent": true}', timeout=60)[2])["token"]
+    request(c.leading().host, "POST", "/conclave/v1/join", json.dumps({"token": token, "host_secret": f"h.{'0' * 32}"}))
+    return [c.admin, ada, token, c.must("user", "token", "ada").strip()]
 
 
 def search_cluster(c: SecuredCluster) -> leaks.Search:
     used = use_secrets(c)
-    keys = [path.read_bytes() for path in c.certificates.directory.glob("*.key")]
+    keys = [key for path in c.certificates.directory.iterdir() for key in re.findall(rb"BEGIN PRIVATE KEY-+([^-]+)", path.read_bytes())]
     for secret in *keys, IMPORTED.encode(), *(one.encode() for one in used):
         control = leaks.Search()
         control.text("the control", secret)
         check(control.found, "the search does not know one kind of secret")
     digits = [[part for part in one.split("_") if len(part) == 32][-1] for one in used]
-    scalars = [base64.b64decode(b"".join(key.splitlines()[1:-1]))[len(leaks.KEY_DER):][:32] for key in keys]
+    scalars = [base64.b64decode(key)[len(leaks.KEY_DER):][:32] for key in keys]
     search = leaks.Search(*(one.encode() for one in digits), *map(bytes.fromhex, digits), *scalars)
     for words in SHOWN:
         search.text(words, c.conclave(*words.split()).stdout.encode() or sys.exit(f"conclave {words} printed nothing"))
@@ -76,6 +79,7 @@ def main() -> int:
         for directory in BUILD.glob(pattern):
             left.tree(directory)
     cluster = SecuredCluster(WHERE, agents=1)
+    cluster.hold_ca_key()
     for node in cluster.masters + cluster.agents:
         node.arguments += ["--log-level", "debug"]
     try:

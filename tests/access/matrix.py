@@ -113,7 +113,7 @@ class Matrix:
             for target in targets.split(","):
                 target = target if target[0] == "/" else f"/conclave/v1/{target}"
                 if target.startswith(only):
-                    self._row(port, node, rule, status, method, target, body)
+                    self._row(port, node, rule, status.split("|")[-(port == "follower")], method, target, body)
                     asked.append((method, target.split("?")[0]))
         return asked
 
@@ -205,6 +205,7 @@ class Matrix:
 
 if __name__ == "__main__":
     cluster = SecuredCluster(run_directory(), agents=2, master_flags=("--zk-port", str(ZOOKEEPER)))
+    cluster.hold_ca_key()
     for node in cluster.agents:
         node.arguments += ["--dns-listen", f"{node.host}:{DNS}"]
     sys.exit(run_on(cluster, Matrix))

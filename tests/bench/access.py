@@ -4,6 +4,7 @@
 Three clusters take turns. Reports come over agents' links, as in the commit bench. Calls are ACKNOWLEDGEs on 1,000 HTTP connections, each
 with its credentials. The client encrypts before and decrypts after the measurement, so it is equally fast for all clusters."""
 import base64
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -28,6 +29,12 @@ STREAMS, STREAMS_AT_A_FOLLOWER = 5000, 200
 AGAINST = {"plain": "plain", "tls": "plain", "access": "tls"}
 FLAGS = ("--election-ms", "3000", "--agent-timeout-ms", "86400000", "--snapshot-mb", "16384")
 FACTS = {"peer": "conclave", "timers": "50/3000"}
+
+
+def open_many(count: int, opener, host: Endpoint) -> list:
+    """Opens several at a time, or the first connections would be idle for too long on a loaded machine."""
+    with concurrent.futures.ThreadPoolExecutor(32) as pool:
+        return list(pool.map(opener, [host] * count))
 
 
 class Connection:
@@ -90,7 +97,7 @@ class Subject:
                 "agent_id": {"value": "a"}, "task_id": {"value": "t"}, "uuid": base64.b64encode(b"J" * 16).decode()}})
             fields = {"Host": host, "Content-Type": "application/json", "Content-Length": len(body), "Mesos-Stream-Id": framework.stream_id, **host.headers}
             text = "\r\n".join([f"POST {SCHEDULER} HTTP/1.1", *(f"{key}: {value}" for key, value in fields.items()), "", body]).encode()
-            connections = [Connection(host) for _ in range(IN_FLIGHT)]
+            connections = open_many(IN_FLIGHT, Connection, host)
             waves = [[one.encrypt(text) for one in connections] for _ in range(WAVES)]
             before = cpu_seconds(self.pids)
             for number, wave in enumerate(waves):
@@ -113,7 +120,7 @@ class Subject:
         leader, before = self.cluster.leading(), self.resident_kb()
         streams = [stream_open(self.at(master), "/conclave/v1/events?type=job")
                    for master in self.cluster.masters if master is not leader for _ in range(STREAMS_AT_A_FOLLOWER)]
-        streams += [Framework(self.at(leader)) for _ in range(STREAMS - len(streams))]
+        streams += open_many(STREAMS - len(streams), Framework, self.at(leader))
         if self.cluster.status()["frameworks"] != STREAMS - 2 * STREAMS_AT_A_FOLLOWER:
             raise CannotMeasure("some streams have ended")
         return (self.resident_kb() - before) / STREAMS

@@ -18,7 +18,9 @@ BLOCK, OVERLAP = 1 << 20, 256
 
 def is_keeper(path: pathlib.Path) -> bool:
     """Whether it is the purpose of this file to keep a secret, and others cannot read it."""
-    return (path.suffix in (".key", ".token") or path.name == "login") and not path.stat().st_mode & 0o007
+    if path.match("operating-run/screen"):      # the terminal of an operator, to whom new secrets are shown
+        return True
+    return (path.suffix in (".key", ".pem", ".token") or path.name == "login") and not path.stat().st_mode & 0o007
 
 
 class Search:
