@@ -191,7 +191,7 @@ class Screens:
         self.tab.sees("connection refused", ".log")
         self.page.go_back()
         self.tab.click("Show what each machine lacks", "link")
-        self.tab.sees("0 machines would take")
+        self.tab.sees("No machine would take")
 
     def the_keyboard_finds_a_service_which_is_stopped_and_removed(self) -> None:
         self.page.keyboard.press("/")
