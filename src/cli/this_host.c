@@ -3,7 +3,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fts.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -54,6 +56,23 @@ static int directory_make(const char *path, mode_t mode, const char *user, struc
         chmod(path, mode) == 0)
         return 0;
     return err_sys(err, errno, "making %.200s", path);
+}
+
+/* A directory that root has restored, or filled by a master of its own, passes to the user. Its top is changed last, so
+ * the user cannot swap anything meanwhile. */
+static int data_directory_give(const char *path, struct err *err) {
+    const struct passwd *user = getpwnam(MASTER_USER);
+    char *paths[] = {(char *)path, NULL}, identity[PATH_MAX];
+    struct stat top;
+    int rc = 0;
+    (void)snprintf(identity, sizeof identity, "%s/" IDENTITY_FILE, path);
+    bool roots = user && stat(path, &top) == 0 && top.st_uid == 0 && access(identity, F_OK) == 0;
+    FTS *walk = roots ? fts_open(paths, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_XDEV, NULL) : NULL;
+    for (const FTSENT *file; walk && rc == 0 && (file = fts_read(walk));)
+        if (file->fts_info != FTS_D && lchown(file->fts_accpath, user->pw_uid, user->pw_gid) != 0)
+            rc = err_sys(err, errno, "giving %.200s to the user " MASTER_USER, file->fts_path);
+    if (walk) (void)fts_close(walk);
+    return rc ? rc : directory_make(path, 0700, MASTER_USER, err);
 }
 
 static int secret_read(struct this_host *h, struct err *err) {
@@ -217,7 +236,7 @@ int this_host_master(struct this_host *h, bool begins, struct err *err) {
     /* Without this key the first master would begin a second cluster, if it ever found its directory empty. */
     static const struct wanted begun[] = {{"join", "true", ALWAYS}, {0}};
     bool changed = false;
-    int rc = directory_make(settings_get(&h->settings, "master", "data-dir", DATA_DIR), 0700, MASTER_USER, err);
+    int rc = data_directory_give(settings_get(&h->settings, "master", "data-dir", DATA_DIR), err);
     if (rc == 0) rc = section_write(h, "master", master, &changed, err);
     if (rc == 0) rc = ca_publish(h, HOST_MASTER_CA, err);
     if (rc == 0) rc = unit_start("conclave-master", changed, err);
