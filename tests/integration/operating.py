@@ -306,7 +306,7 @@ class Day:
         equal(self._keys() & keys, set(), "keys of before")
         self._well(agents=3)
         wait_until("no agent trusts the old CA", 30,
-                   lambda: all(old not in self._hosts[host].path("/etc/conclave/ca.pem").read_text() for host in self._operator.masters))
+                   lambda: all(old not in self._hosts[host].do("cat", "/etc/conclave/ca.pem") for host in self._operator.masters))
 
     def back_up(self) -> None:
         self._follow("Back up a cluster")

@@ -73,7 +73,7 @@ def connect(host: str, timeout: float) -> socket.socket:
     source, context = getattr(host, "source", ""), getattr(host, "context", None)
     sock = socket.create_connection((name, int(port or HTTP)), timeout, (source, 0) if source else None)
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    return context.wrap_socket(sock) if context else sock
+    return context.wrap_socket(sock, server_hostname=name) if context else sock
 
 
 def request(host: str, method: str, path: str, body=None, headers=None, timeout: float = 5) -> tuple:
