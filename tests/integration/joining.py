@@ -83,6 +83,7 @@ class Joining:
             return openssl("x509", "-noout", "-ext", "subjectAltName", stdin=answer["certificate"])
         check(names("1") == names("1") != names("2"), "the name does not follow from the host's secret")
         equal(names("1").strip().split(", ")[1:], [f"IP Address:{EXPOSED}"])
+        wait_until("the audit trail has it", 30, lambda: f"from {EXPOSED}" in self._c.must("audit"), 0.2)
 
     def a_token_ends_when_it_is_revoked_or_expires(self) -> None:
         short, revoked = self._token("--agent", "--expires", "1s"), self._token("--agent")

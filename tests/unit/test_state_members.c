@@ -114,6 +114,10 @@ static void a_token_admits_one_master_who_may_ask_again_until_it_votes(void **st
     assert_int_equal(join(&w, 1, 1, "b:1"), 0);
     assert_int_equal(world_apply(&w, make_packed(COMMAND(member_promoted, .id = 2)->message)), OUTCOME_OK);
     assert_int_equal(join(&w, 1, 1, "a:1"), 0);
+    assert_int_equal(token_add(&w, 4, false, UINT64_MAX), OUTCOME_OK);
+    assert_int_equal(join(&w, 4, 2, "b:1"), 3);
+    assert_int_equal(world_apply(&w, make_member_remove(3)), OUTCOME_OK);
+    assert_int_equal(join(&w, 4, 2, "b:1"), 0);
     world_close(&w);
 }
 

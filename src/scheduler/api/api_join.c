@@ -45,6 +45,16 @@ static void answer_send(const struct leader *lead, struct http_exchange *x, Conc
     reply_message(x, &answer.base);
 }
 
+/* Puts the request into the audit trail, under the token's number. */
+static int audit(const struct call *call, const struct joiner *j, struct err *err) {
+    char principal[40], verb[200];
+    (void)snprintf(principal, sizeof principal, "join-token:%" PRIu64, j->token->number);
+    (void)snprintf(verb, sizeof verb, "join %s %s from %.60s", j->token->agent ? "agent" : "master", j->identity.name,
+                   call->request->peer);
+    int rc = leader_propose(call->lead, principal, COMMAND(member_request, .verb = verb), NULL, NULL);
+    return rc ? err_set(err, ERR_BUSY, "%s", err_text(rc)) : 0;
+}
+
 /* ---- an agent ---- */
 
 /* The certificate names the address that the request came from, and nothing that the host claims. It never names a
@@ -71,6 +81,7 @@ static int agent_join(struct call *call, const struct joiner *j, struct err *err
     char certificate[TLS_PEM_MAX];
     int rc =
         ca ? tls_authority_sign(ca, &subject, j->asked->public_key ? j->asked->public_key : "", certificate, err) : 0;
+    if (rc == 0) rc = audit(call, j, err);
     if (rc) return rc;
     answer.certificate = ca ? certificate : NULL;
     answer_send(call->lead, call->x, answer);
@@ -129,6 +140,7 @@ static int joining_begin(struct call *call, struct joiner *j, struct err *err) {
     const struct replica_change add = {.type = REPLICA_ADD, .id = member.highest + 1, .address = member.peer};
     int rc = replica_change_check(call->lead->replica, &add, err);
     if (rc) return rc == ERR_LIMIT || rc == ERR_FORBIDDEN ? ERR_EXISTS : ERR_BUSY;
+    if (audit(call, j, err)) return ERR_BUSY;
     struct joining *c = malloc(sizeof *c);
     if (!c) return err_set(err, ERR_NOMEM, "Out of memory");
     *c = (struct joining){.parts = call->parts, .x = call->x};

@@ -76,6 +76,9 @@ enum outcome_code apply_member_join(struct apply *a, const Conclave__Log__Member
     const char *refusal = join_token_refusal(token, c->host.data, a->wall_ms);
     if (refusal || token->agent) return apply_refuse(a, "%s", refusal ? refusal : "The token is for agents");
     const struct member_record *before = state_member(state, token->member);
+    if (token->member && !before)
+        return apply_refuse(
+            a, "The token is used, and its master was removed. Make a new one: conclave join-token create");
     if (before && strcmp(before->peer, c->member->peer) != 0)
         return apply_refuse(a, "This host has joined at %.60s: first run conclave members remove %" PRIu64,
                             before->peer, before->id);
