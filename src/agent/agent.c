@@ -392,6 +392,7 @@ static int agent_run(struct agent_process *a, struct err *err) {
     if (rc == 0) {
         rc = store_cluster_check(&a->store, a->config.cluster_id_set ? a->config.cluster_id : NULL, err);
         if (rc == 0) rc = machine_check(a, err);
+        if (rc == 0 && a->tls) rc = store_tls_note(&a->store, err);
         if (rc) agent_store_close(&a->store);
     }
     if (rc) {

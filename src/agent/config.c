@@ -142,6 +142,17 @@ static void container_flags_add(struct container_options *o, struct flag *table)
     memcpy(table, rows, sizeof rows);
 }
 
+/* Without TLS an agent checks nobody, so losing the flags must not open the files of a secure cluster's tasks. */
+static int exposure_check(const struct agent_config *c, struct err *err) {
+    char mark[4096];
+    (void)snprintf(mark, sizeof mark, "%.3000s/meta/tls", c->work_dir);
+    if ((c->tls.cert && *c->tls.cert) || address_is_loopback(&c->listen) || access(mark, F_OK) != 0) return 0;
+    return err_set(err, ERR_INVALID,
+                   "this agent has run with TLS, and without it everybody could read its tasks' files: give --tls-ca, "
+                   "--tls-cert and --tls-key. If its cluster is open now, delete %.80s",
+                   mark);
+}
+
 int agent_config_read(int argc, char **argv, struct agent_config *ret, struct err *err) {
     struct agent_config c = {.cgroups = true, .tasks_max = 10000, .kept_max = 1000, .kept_age_s = 7 * 86400};
     struct texts t = {.masters = "",
@@ -194,6 +205,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
     if (rc == 0 && c.tls_renew && tls_cert_renewable(&c.tls, err)) rc = err_wrap(err, "--tls-renew");
     if (rc == 0) rc = addresses_read(&t, &c, err);
     if (rc == 0) rc = container_options_check(&c.containers, err);
+    if (rc == 0) rc = exposure_check(&c, err);
     if (rc == 0) rc = dns_read(t.dns_listen, &c, err);
     if (rc == 0 && *t.cluster_id) rc = cluster_id_read(t.cluster_id, &c, err);
     if (rc == 0 && *t.hostname) (void)snprintf(c.hostname, sizeof c.hostname, "%.255s", t.hostname);

@@ -259,6 +259,10 @@ int store_masters_set(struct store *s, const char *masters, struct err *err) {
     return rc;
 }
 
+int store_tls_note(struct store *s, struct err *err) {
+    return faccessat(s->meta_fd, "tls", F_OK, 0) == 0 ? 0 : line_save(s, "tls", "1", err);
+}
+
 int store_groups_set(struct store *s, const char *text, struct err *err) {
     return file_replace(s->meta_fd, "groups", text, strlen(text), false, err);
 }

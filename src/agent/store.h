@@ -9,6 +9,7 @@
  *   meta/boot         boot id of the host when the agent last ran
  *   meta/machine      machine id of the host whose agent this is; none where the host has none
  *   meta/masters      HOST:PORT,... of the masters by the leader's last list
+ *   meta/tls          is there once the agent has run with TLS
  *   meta/groups       the control groups that its tasks stand in, one a line: for who removes the directory
  *   meta/resolv.conf  that of tasks, written at each start with --dns
  *   meta/launches     the journal (journal.h)
@@ -63,6 +64,8 @@ int store_cluster_check(const struct store *s, const uint8_t *pinned, struct err
 int store_boot_save(struct store *s, struct err *err);
 /* The list is useful but not needed: the caller logs an error and goes on. */
 int store_masters_set(struct store *s, const char *masters, struct err *err);
+/* Makes meta/tls, unless it is there. */
+int store_tls_note(struct store *s, struct err *err);
 /* Replaces the text of meta/groups. On failure the caller logs the error and goes on. */
 int store_groups_set(struct store *s, const char *text, struct err *err);
 int store_agent_id_set(struct store *s, const char *agent_id, struct err *err);

@@ -22,6 +22,11 @@ static void put_addresses(const Conclave__Admin__Member *master, struct buf *lin
         (void)buf_printf(line, " --link-port %u", link.port);
 }
 
+static bool is_exposed(const Conclave__Admin__Member *master) {
+    struct address peer;
+    return address_parse(master->peer, MASTER_PEER_PORT, 0, &peer, NULL) == 0 && !address_is_loopback(&peer);
+}
+
 static char *text_take(struct buf *text, struct arena *arena) {
     char *out = text->failed ? NULL : arena_strndup(arena, (const char *)text->data, text->len);
     buf_done(text);
@@ -37,6 +42,7 @@ void member_start_make(const Conclave__Admin__Members *members, const Conclave__
     (void)buf_printf(&line, "conclave master --join --node %" PRIu64 " --cluster-id %s --peers %" PRIu64 "=%s", id,
                      members->cluster_id, id, master->peer);
     put_addresses(master, &line);
+    if (!members->tls && is_exposed(master)) (void)buf_printf(&line, " --open");
     (void)buf_printf(&line, " --data-dir DIR");
     if (members->tls) {
         (void)buf_printf(&line, " --tls-ca ca.pem --tls-cert master-%" PRIu64 ".pem --tls-key master-%" PRIu64 ".key",

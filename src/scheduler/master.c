@@ -29,6 +29,7 @@
 #include "scheduler/leader/frameworks.h"
 #include "scheduler/leader/members.h"
 #include "scheduler/state/level.h"
+#include "scheduler/state/principals.h"
 
 #define MASTER_LINGER_MS 60 /* a leader that has handed over stays so long, to redirect its clients */
 
@@ -344,9 +345,11 @@ static void master_keep_certificate(struct master *m, uint64_t now_ms, bool now)
 }
 
 static void master_check_exposure(struct master *m) {
-    if (!m->parts.freshness.ever || !exposure_needs_open(m->lead.config) || state_config(m->lead.state)->open) return;
+    bool open = state_config(m->lead.state)->open && !state_access_on(m->lead.state);
+    if (open || !m->parts.freshness.ever || !exposure_needs_open(m->lead.config)) return;
     log_event(LOG_ERROR, "not_open",
-              EXPOSURE_REFUSAL ". To open this cluster, start it as before, and run conclave config set open 1");
+              EXPOSURE_REFUSAL
+              ". To open a cluster without users, start it as before, and run conclave config set open 1");
     master_fatal(m, EXIT_USAGE, EXPOSURE_REFUSAL);
 }
 

@@ -128,12 +128,6 @@ static bool agents_directory(const char *dir) {
     return !has_file(dir, "identity") && has_file(dir, "meta/agent.uuid");
 }
 
-/* For a cluster that exists, master.c checks the same once it knows the configuration. */
-static int exposure_check(const struct master_config *c, struct err *err) {
-    bool begins = !c->replica.join && !has_file(c->replica.data_dir, "identity");
-    return begins && !c->open && exposure_needs_open(c) ? err_set(err, ERR_INVALID, EXPOSURE_REFUSAL) : 0;
-}
-
 int master_config_read(int argc, char **argv, struct master_config *ret, enum log_level *ret_level, struct err *err) {
     struct master_flags f = {.http_port = MASTER_HTTP_PORT,
                              .link_port = MASTER_LINK_PORT,
@@ -183,7 +177,7 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
         {"join", FLAG_BOOL, &f.join, 0, 0, false, "",
          "wait to be added to a cluster (conclave members add prints id and flags); --peers may name this master only"},
         {"open", FLAG_BOOL, &f.open, 0, 0, false, "",
-         "begin a cluster that serves a network without TLS and users; seeds the configuration"},
+         "serve a network without TLS and users; only in a cluster that was begun so"},
         {"reinstall", FLAG_BOOL, &f.reinstall, 0, 0, false, "",
          "set damaged or diverged data aside, and fetch it again from the leader"},
         CONFIG_FLAG("master"),
@@ -205,7 +199,7 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
     if (rc == 0) flag_values_keep(table);
     if (rc == 0 && rest < argc) rc = err_set(err, ERR_INVALID, "%.60s: no operands are taken", argv[rest]);
     if (rc == 0) rc = config_make(&f, ret, listen_peers, sizeof listen_peers, err);
-    if (rc == 0) rc = exposure_check(ret, err);
+    if (rc == 0 && !ret->open && exposure_needs_open(ret)) rc = err_set(err, ERR_INVALID, EXPOSURE_REFUSAL);
     return rc ? rc : log_level_read(&f.log, ret_level, err);
 }
 

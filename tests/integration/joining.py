@@ -147,7 +147,10 @@ class Joining:
         equal(self._lone("closed", "--open").reap(30), 64, "the flag on a cluster that exists")
         self._stranger_gets(401, self._lone("closed", "--open", *self._c.certificates.master(1)), Endpoint(EXPOSED, self._c.context))
         self._stranger_gets(200, self._lone("open", "--open"))
-        self._stranger_gets(200, self._lone("open"))
+        equal(self._lone("open").reap(30), 64, "a master that has lost its flags")
+        done = self._c.conclave("agent", "--masters", self._master.host, "--work-dir", str(WHERE / "a1"), "--listen", EXPOSED)
+        check(done.returncode == 64 and "has run with TLS" in done.stderr, f"an agent that has lost its flags: {done}")
+        equal(request(self._c.at(self._master, self._c.user("op", "operate")), "PUT", "/conclave/v1/config", '{"open":1}')[0], 403)
 
     def flags_win_over_the_file_which_commands_read_too(self) -> None:
         file = WHERE / "conclave.conf"

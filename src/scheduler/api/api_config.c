@@ -211,7 +211,8 @@ static bool change_allowed(struct call *call, const Conclave__Log__Config *confi
         call_reply_text(call, 400, err.text);
         return false;
     }
-    if ((config->plain_http || config->n_http_names) && !call_require(call, RIGHT_ADMIN)) return false;
+    if ((config->plain_http || config->n_http_names || config->has_open) && !call_require(call, RIGHT_ADMIN))
+        return false;
     if (config->has_open && !config->open && exposure_needs_open(call->lead->config)) {
         call_reply_text(call, 409, "The masters have no TLS, so all of them would end: give them certificates first");
         return false;

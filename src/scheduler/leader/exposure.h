@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * No cluster is open by accident. Whoever reaches a master without TLS and principals is root on every agent. So such a
- * master serves a network only if the cluster's configuration has the key `open`. */
+ * master serves a network only if the cluster's configuration has the key `open`. It needs the flag
+ * --open as well, because its links listen before it knows the configuration. */
 #ifndef CONCLAVE_SCHEDULER_LEADER_EXPOSURE_H
 #define CONCLAVE_SCHEDULER_LEADER_EXPOSURE_H
 
