@@ -9,6 +9,8 @@
 #include "cli/client_settings.h"
 #include "cli/command.h"
 #include "cli/options.h"
+#include "consensus/log/disk_file.h"
+#include "consensus/log/identity.h"
 #include "net/tls_cert.h"
 #include "scheduler/master_run.h"
 
@@ -19,12 +21,25 @@ static int certificate_check(const struct tls_files *files, const struct tls_ide
     return rc;
 }
 
+static int directory_check(const struct replica_config *c, struct err *err) {
+    struct identity wanted = {.node_id = c->node_id};
+    struct disk *disk = NULL;
+    memcpy(wanted.cluster_id, c->cluster_id, sizeof wanted.cluster_id);
+    int rc = disk_file_open_readonly(c->data_dir, &disk, err);
+    if (rc == ERR_NOT_FOUND && !c->join) return 0; /* a new cluster begins */
+    if (rc) return err_wrap(err, "data-dir");
+    rc = identity_check(disk, &wanted, err);
+    disk_close(disk);
+    return rc && rc != ERR_NOT_FOUND ? err_wrap(err, "data-dir") : 0;
+}
+
 static int master_check(char *path, struct err *err) {
     static struct master_config c;
     char *argv[] = {(char[]){"master"}, (char[]){"--config"}, path};
     struct tls_authority *ca = NULL;
     enum log_level level;
     int rc = master_config_read(3, argv, &c, &level, err);
+    if (rc == 0) rc = directory_check(&c.replica, err);
     if (rc) return rc;
     struct tls_identity self = {.role = TLS_MASTER, .node = c.replica.node_id};
     memcpy(self.cluster_id, c.replica.cluster_id, sizeof self.cluster_id);

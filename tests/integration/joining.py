@@ -160,7 +160,9 @@ class Joining:
 
     def config_check_names_each_mistake(self) -> None:
         file, agent = WHERE / "wrong.conf", "[agent]\nmasters = a\nwork-dir = /w\n"
-        for text, words in (("node = 1", "line 1: put [master]"), ("[mister]", "sections are"), ("[master]\nnode", "line 2: write KEY"),
+        master = f"[master]\ncluster-id = {'0' * 32}\nnode = 1\npeers = 1=127.0.0.9\njoin = true\ndata-dir = {self._master.dir}"
+        for text, words in ((master, "belongs to cluster"), (master + "x", "data-dir"), (master + "\nlisten = 0.0.0.0", "without TLS"),
+                            ("node = 1", "line 1: put [master]"), ("[mister]", "sections are"), ("[master]\nnode", "line 2: write KEY"),
                             ("[master]\ndata_dir = /d", "did you mean --data-dir"), ("[master]\nnode = x", "not a number"),
                             ("[master]\nnode = 1\nnode = 2", "in line 2 already"), ('[master]\nlisten = "a"', "without quotes"),
                             ("[master]\nconfig = /f", "command line"), (agent + "resources = cpus", "--resources"),
