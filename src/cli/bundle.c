@@ -7,18 +7,17 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "cli/client.h"
 #include "cli/command.h"
 #include "cli/doctor.h"
 #include "cli/print.h"
+#include "cli/program.h"
 #include "conclave/tools.pb-c.h"
 #include "wire/json.h"
 
@@ -31,18 +30,6 @@ struct bundle {
     unsigned files;
     int write_errno; /* of the first write that failed */
 };
-
-/* Runs a program with its standard output in a file. Returns whether it succeeded. */
-static bool program_run(const char *const *words, int output) {
-    posix_spawn_file_actions_t actions;
-    pid_t pid;
-    int status = 0;
-    if (posix_spawn_file_actions_init(&actions)) return false;
-    int rc = posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-    if (rc == 0) rc = posix_spawnp(&pid, words[0], &actions, NULL, (char *const *)words, environ);
-    (void)posix_spawn_file_actions_destroy(&actions);
-    return rc == 0 && waitpid(pid, &status, 0) == pid && status == 0;
-}
 
 static int file_open(struct bundle *b, const char *name) {
     int fd = openat(b->dir, name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);

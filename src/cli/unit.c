@@ -1,38 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/unit.h"
 
-#include <spawn.h>
 #include <stdio.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "cli/client.h"
+#include "cli/program.h"
 
 #define WAIT_MS     120000
 #define SAY_MS      5000
 #define PAUSE_US    100000
 #define CHECK_EVERY 10 /* pauses */
 
-/* What the program prints goes to stderr. */
-static bool succeeds(const char *const *argv) {
-    posix_spawn_file_actions_t actions;
-    pid_t pid;
-    int status = 1;
-    if (posix_spawn_file_actions_init(&actions) != 0) return false;
-    if (posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO) == 0 &&
-        posix_spawnp(&pid, argv[0], &actions, NULL, (char *const *)(uintptr_t)argv, environ) == 0)
-        (void)waitpid(pid, &status, 0);
-    (void)posix_spawn_file_actions_destroy(&actions);
-    return status == 0;
-}
-
 static bool systemctl(const char *verb, const char *unit) {
-    return succeeds((const char *[]){"systemctl", "--quiet", verb, unit, NULL});
+    return program_run((const char *[]){"systemctl", "--quiet", verb, unit, NULL}, STDERR_FILENO);
 }
 
 static int unit_failed(const char *unit, const char *what, struct err *err) {
-    (void)succeeds((const char *[]){"journalctl", "--no-pager", "--output=cat", "--lines=8", "--unit", unit, NULL});
+    (void)program_run((const char *[]){"journalctl", "--no-pager", "--output=cat", "--lines=8", "--unit", unit, NULL},
+                      STDERR_FILENO);
     return err_set(err, ERR_IO, "%s %s; the end of its journal is above. Remove the cause, and give this command again",
                    unit, what);
 }
