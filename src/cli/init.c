@@ -69,7 +69,7 @@ static void user_print(const struct this_host *h, const char *secret) {
     if (*secret)
         printf("The secret of the user " FIRST_USER " is shown only now:\n  %s\n", secret);
     else
-        printf("If that is lost, `conclave user token " FIRST_USER "` makes a new one.\n");
+        printf("`conclave user ls` lists the users, and `conclave user token NAME` makes a new secret.\n");
 }
 
 static int joins_print(const struct options *o, struct arena *arena, struct err *err) {

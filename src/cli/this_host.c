@@ -235,15 +235,15 @@ int this_host_master(struct this_host *h, bool begins, struct err *err) {
                                     {0}};
     /* Without this key the first master would begin a second cluster, if it ever found its directory empty. */
     static const struct wanted begun[] = {{"join", "true", ALWAYS}, {0}};
+    char hint[sizeof peer + 80];
+    (void)snprintf(hint, sizeof hint, "it needs a leader, and the other masters must reach it at %s", peer);
     bool changed = false;
     int rc = data_directory_give(settings_get(&h->settings, "master", "data-dir", DATA_DIR), err);
     if (rc == 0) rc = section_write(h, "master", master, &changed, err);
     if (rc == 0) rc = ca_publish(h, HOST_MASTER_CA, err);
     if (rc == 0) rc = unit_start("conclave-master", changed, err);
     if (rc == 0) rc = section_write(h, "master", begun, NULL, err);
-    return rc ? rc
-              : ready_await(h, "master", master_port(h, "http-port", MASTER_HTTP_PORT),
-                            "it needs a leader, and the masters must reach each other at port 5060", err);
+    return rc ? rc : ready_await(h, "master", master_port(h, "http-port", MASTER_HTTP_PORT), hint, err);
 }
 
 static int agent_sign(const struct this_host *h, struct err *err) {

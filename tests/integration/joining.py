@@ -116,7 +116,7 @@ class Joining:
         impostor.kill()
         owner = self._agent(2, "stolen")
         self._ready(f"{owner.host}:5051")
-        self._c.must("agent", "revoke", "a2")
+        check("join-token ls" in self._c.conclave("agent", "revoke", "a2").stderr, "it does not warn of valid tokens")
         thief = self._agent(3, "stolen")
         equal((owner.reap(30), thief.reap(30)), (4, 4), "exit statuses")
         check("revoked" in thief.log.read_text(), "it does not say why")
