@@ -30,7 +30,8 @@ static int manual_main(int argc, char **argv);
 
 /* To add a command, add a row. Help, errors, completion and manual follow from it and from its table of flags. */
 static const struct verb commands[] = {
-    {"run", NULL, run_main, "COMMAND [ARG...]", .help = "run a command once, or with --name as a service that stays up",
+    {"run", NULL, run_main, "[COMMAND [ARG...]]",
+     .help = "run a command once, or with --name as a service that stays up",
      .about =
          "A single word is a line for the shell; several are a program and its arguments. Flags stand before them.\n"
          "It starts in an empty directory of an agent, without your files and without standard input. Its output is\n"
@@ -68,7 +69,8 @@ static const struct verb commands[] = {
      .like = "apply deploy compose stack"},
     {"down", NULL, down_main, "[FILE|SERVICE...]", .help = "end and remove services or jobs",
      .about = "A word with a dot or a slash is a Compose file. The default is compose.yaml.", .like = "rm delete"},
-    {"job", "run", job_run_main, "COMMAND|JOB [ARG...]", .help = "make a job that runs by the clock, or run a job now",
+    {"job", "run", job_run_main, "[COMMAND|JOB [ARG...]]",
+     .help = "make a job that runs by the clock, or run a job now",
      .about = "conclave job run --name nightly --cron '0 3 * * *' COMMAND makes a job; conclave job run nightly runs "
               "it now.\n"
               "conclave logs, update, stop and down work for jobs too.",

@@ -217,7 +217,10 @@ static void output_copy(struct run *r) {
 static void on_update(struct run *r, const Mesos__V1__TaskStatus *s) {
     if (strcmp(s->task_id->value, r->task.name)) return;
     r->state = (uint32_t)s->state;
-    if (s->message) (void)snprintf(r->message, sizeof r->message, "%.255s", s->message);
+    if (s->message && s->state == MESOS__V1__TASK_STATE__TASK_STARTING)
+        fprintf(stderr, "conclave: %s\n", s->message);
+    else if (s->message)
+        (void)snprintf(r->message, sizeof r->message, "%.255s", s->message);
     if (state_ended(s->state)) {
         exit_status_take(r, s);
         r->ended = true;
@@ -375,12 +378,17 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
     r->task.variables = service_flags_take(&p.flags, "env,e");
     r->task.user = last_take(&p.flags, "user,u");
     r->task.role = last_take(&p.flags, "role");
+    int checked = service_flags_check(&p.flags, &err);
+    r->task.image = last_take(&p.flags, "image");
+    if (r->task.image) r->task.volumes = service_flags_take(&p.flags, "volume,v");
     const char *flag = service_flags_first(&p.flags);
     int rc = stays  ? err_set(&err, ERR_INVALID, "--%s is only for a command without --name and -d",
                              seconds ? "timeout" : "host")
              : flag ? err_set(&err, ERR_INVALID, "--%.*s is for a service: give it a --name%s", (int)strcspn(flag, ","),
                               flag, strcmp(flag, "constraint") ? "" : ", or choose a machine with --host")
-                    : service_flags_check(&p.flags, &err);
+                    : checked;
+    if (rc == 0 && !r->task.word_count && !r->task.image)
+        rc = err_set(&err, ERR_INVALID, "COMMAND is missing: give one, or an --image");
     if (rc == 0) rc = resources_need_read(&p.flags.resources, &r->need, &err);
     if (rc) *ret_exit = usage_error(&err);
     return rc == 0;

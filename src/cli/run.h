@@ -13,8 +13,10 @@ struct run_task {
     int word_count;
     const char *user, *role;    /* NULL: the caller, and the default role */
     struct flag_list variables; /* KEY=VALUE, or KEY for the caller's value */
-    char name[64];              /* of the framework and of its task */
-    char framework_id[256];     /* "" until subscribed */
+    const char *image;          /* or NULL */
+    struct flag_list volumes;
+    char name[64];          /* of the framework and of its task */
+    char framework_id[256]; /* "" until subscribed */
     char stream_id[64];
     char leader[HOST_PORT_MAX]; /* the master that sends the stream */
 };

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/client.h"
+#include "services/spec_container.h"
 #include "wire/json.h"
 #include "wire/json_write.h"
 #include "wire/resources_mesos.h"
@@ -163,14 +164,40 @@ static void environment_put(struct json_writer *w, const struct flag_list *varia
     json_end_object(w);
 }
 
-/* One word is a line for the shell. Several are a program and its arguments, the first of which is its name. */
+static bool user_of_image(const struct run_task *t) {
+    return spec_user_of_image(&(Conclave__Services__Spec){.image = (char *)t->image, .user = (char *)t->user});
+}
+
+static void parameter_put(struct json_writer *w, const char *key, const char *value) {
+    json_begin_object(w);
+    json_key(w, "key"), json_string(w, key);
+    json_key(w, "value"), json_string(w, value);
+    json_end_object(w);
+}
+
+static void container_put(struct json_writer *w, const struct run_task *t) {
+    json_key(w, "container"), json_begin_object(w);
+    json_key(w, "type"), json_string(w, "DOCKER");
+    json_key(w, "docker"), json_begin_object(w);
+    json_key(w, "image"), json_string(w, t->image);
+    json_key(w, "parameters"), json_begin_array(w);
+    if (user_of_image(t)) parameter_put(w, "user", t->user);
+    for (size_t i = 0; i < t->volumes.count; i++)
+        parameter_put(w, "volume", t->volumes.items[i]);
+    json_end_array(w);
+    json_end_object(w);
+    json_end_object(w);
+}
+
+/* One word is a line for the shell. Several are a program and its arguments, the first of which is its name. An image's
+ * entrypoint gets the words instead, and also a single one without a space. */
 static void command_object(struct json_writer *w, const struct run_task *t) {
-    bool shell = t->word_count == 1;
+    bool shell = t->word_count == 1 && (!t->image || strpbrk(t->words[0], " \t\n;|"));
     json_begin_object(w);
     json_key(w, "shell");
     json_bool(w, shell);
-    json_key(w, "value");
-    json_string(w, t->words[0]);
+    if (shell || !t->image) json_key(w, "value"), json_string(w, t->words[0]);
+    if (t->image && t->user && !user_of_image(t)) json_key(w, "user"), json_string(w, t->user);
     if (t->variables.count) environment_put(w, &t->variables);
     if (!shell) {
         json_key(w, "arguments");
@@ -185,8 +212,9 @@ static void command_object(struct json_writer *w, const struct run_task *t) {
 static void task_name(struct json_writer *w, const struct run_task *t) {
     struct buf name;
     buf_init(&name, BODY_MAX);
+    if (t->image) (void)buf_append_str(&name, t->image);
     for (int i = 0; i < t->word_count; i++)
-        (void)buf_printf(&name, "%s%s", i ? " " : "", t->words[i]);
+        (void)buf_printf(&name, "%s%s", name.len ? " " : "", t->words[i]);
     json_key(w, "name");
     json_string_len(w, (const char *)name.data, name.len);
     buf_done(&name);
@@ -217,6 +245,7 @@ int run_accept(const struct run_task *t, const Mesos__V1__Offer *offer, const st
     resources_json_messages(&w, taken);
     json_key(&w, "command");
     command_object(&w, t);
+    if (t->image) container_put(&w, t);
     json_end_object(&w);
     json_end_array(&w);
     json_end_object(&w);

@@ -106,6 +106,8 @@ static const struct row {
     const char *key, *help;
 } rows[] = {
     {"unset", "NAME", FOR_UPDATE, any_unset, "", "remove a key of the file format: healthcheck, environment.LANG"},
+    {"image", "NAME", FOR_BOTH, last_set, "image", "run in this image, as in debian:12; the command may be left out"},
+    {"volume,v", "FROM:TO[:ro]", FOR_BOTH, list_set, "volumes", "mount a named volume or a path of the machine"},
     {"count", "N", FOR_SERVICE, last_set, "deploy.replicas", "copies (1)"},
     {"cron", "ENTRY", FOR_JOB, last_set, "x-schedule.cron", "when the job runs, as in '0 3 * * *' (once, now)"},
     {"zone", "ZONE", FOR_JOB, last_set, "x-schedule.zone", "its time zone, as in Europe/Berlin (UTC)"},
@@ -135,10 +137,8 @@ static const struct row {
 _Static_assert(ROW_COUNT <= SERVICE_FLAGS_MAX, "each row needs a list of values");
 
 void service_flags_add(struct service_flags *flags, unsigned uses, struct flag table[FLAGS_MAX]) {
-    const struct flag common[] = {RESOURCES_FLAGS(flags->resources),
-                                  {"replicas", FLAG_ABSENT, .help = "the flag is called --count"},
-                                  {"image", FLAG_ABSENT, .help = "images are not supported yet; give a command"},
-                                  {0}};
+    const struct flag common[] = {
+        RESOURCES_FLAGS(flags->resources), {"replicas", FLAG_ABSENT, .help = "the flag is called --count"}, {0}};
     size_t n = 0;
     while (table[n].name)
         n++;
@@ -176,6 +176,12 @@ static bool looks_like_image(const char *word) {
     return name && (strchr(word, ':') || (word[first] == '/' && memchr(word, '.', first)));
 }
 
+static bool image_given(const struct service_flags *flags) {
+    for (size_t i = 0; i < ROW_COUNT; i++)
+        if (flags->values[i].count && !strcmp(rows[i].flag, "image")) return true;
+    return false;
+}
+
 int service_flags_check(const struct service_flags *flags, struct err *err) {
     if (!flags->word_count) return 0;
     const char *first = flags->words[0];
@@ -183,8 +189,8 @@ int service_flags_check(const struct service_flags *flags, struct err *err) {
         if (!utf8_text_valid((const uint8_t *)flags->words[i], strlen(flags->words[i])))
             return err_set(err, ERR_INVALID, "the command is no UTF-8 text");
     if (!*first) return err_set(err, ERR_INVALID, "the command is empty");
-    if (looks_like_image(first))
-        return err_set(err, ERR_INVALID, "%.80s names an image; images are not supported yet, give a command", first);
+    if (looks_like_image(first) && !image_given(flags))
+        return err_set(err, ERR_INVALID, "%.80s names an image: put --image before it", first);
     if (flags->word_count > 1 && flags->words[1][0] == '-' && *first != '/' && strpbrk(first, " \t\n"))
         return err_set(err, ERR_INVALID,
                        "'%.60s' is a line for the shell, and '%.40s' follows it: put flags before the command", first,

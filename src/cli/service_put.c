@@ -8,11 +8,12 @@
 bool service_compare(const struct service_client *c, struct compose_service *service, const ServiceView *before,
                      struct buf *ret) {
     if (!before) {
-        if (!service->spec->user) service->spec->user = (char *)options_user();
+        if (!service->spec->user && !service->spec->image) service->spec->user = (char *)options_user();
         return compose_diff(NULL, service, c->show_values, ret) > 0;
     }
     const struct compose_service old = service_wanted(before);
-    if (!service->spec->user) service->spec->user = old.spec->user;
+    if (!service->spec->user && !service->spec->image)
+        service->spec->user = old.spec->image ? (char *)options_user() : old.spec->user;
     if (!service->role) service->role = old.role;
     if (!service->has_count && !service->spec->schedule) service->has_count = old.has_count, service->count = old.count;
     return compose_diff(&old, service, c->show_values, ret) > 0;

@@ -8,10 +8,10 @@
 #include "base/nearest.h"
 #include "base/number.h"
 #include "services/compose_keys.h"
-#include "services/compose_tree.h"
 #include "services/compose_time.h"
-#include "wire/resources_compose.h"
+#include "services/compose_tree.h"
 #include "services/compose_variables.h"
+#include "wire/resources_compose.h"
 #include "wire/utf8.h"
 
 #define TEXTS_MAX (4 * SPEC_PACKED_MAX) /* bytes that are read for one service, however often aliases repeat them */
@@ -172,12 +172,8 @@ static int single_read(struct reader *r, const struct compose_key *key, const st
 /* ---- lists ---- */
 
 static int port_read(struct reader *r, const struct tree *node, char **ret) {
-    static const char host_side[] = "a fixed port of the host is not supported yet; name one port, as in \"8080\", and "
-                                    "let the command listen on $PORT";
-    if (tree_find(node, "published")) return refuse(r, host_side);
     if (node->kind == TREE_MAP) return refuse(r, "only the short form is supported, as in \"8080\" or \"53/udp\"");
-    int rc = text_read(r, node, ret);
-    return rc == 0 && strchr(*ret, ':') ? refuse(r, host_side) : rc;
+    return text_read(r, node, ret);
 }
 
 static int list_read(struct reader *r, enum key_kind kind, const struct tree *node, struct key_place place) {
@@ -191,6 +187,17 @@ static int list_read(struct reader *r, enum key_kind kind, const struct tree *no
         r->line = item->line;
         rc = kind == KEY_PORTS ? port_read(r, item->value, texts++) : text_read(r, item->value, texts++);
     }
+    return rc;
+}
+
+/* An empty value becomes one empty word, which clears the image's entrypoint. */
+static int words_read(struct reader *r, const struct tree *node, struct key_place place) {
+    static char *nothing[] = {(char *)""};
+    char *line = NULL;
+    int rc = node->kind == TREE_LIST ? list_read(r, KEY_LIST, node, place) : text_read(r, node, &line);
+    if (rc == 0 && line && !words_split(line, r->arena, place.value, place.quantifier))
+        return refuse(r, "no shell reads this line; write a list, as in [sh, -c, LINE]");
+    if (rc == 0 && *(size_t *)place.quantifier == 0) *(char ***)place.value = nothing, *(size_t *)place.quantifier = 1;
     return rc;
 }
 
@@ -325,6 +332,8 @@ static int key_read(struct reader *r, const struct compose_key *key, const struc
     case KEY_LIST:
     case KEY_PORTS:
         return list_read(r, key->kind, node, key_place(to, key->field));
+    case KEY_WORDS:
+        return words_read(r, node, key_place(to, key->field));
     case KEY_VARIABLES:
     case KEY_LABELS:
         return pairs_read(r, key->kind, node, key_place(to, key->field));
@@ -399,6 +408,14 @@ int compose_body_read(const void *text, size_t len, struct arena *arena, struct 
     return rc;
 }
 
+/* A named volume is made when it is first used, so a declaration without settings changes nothing. */
+static bool declares_volumes(const struct tree_item *item) {
+    if (strcmp(item->key, "volumes") != 0 || item->value->kind != TREE_MAP) return false;
+    for (const struct tree_item *volume = item->value->first; volume; volume = volume->next)
+        if (volume->value->kind == TREE_TEXT || volume->value->count) return false;
+    return true;
+}
+
 /* Compose itself ignores `version`, and keys with x- are where files keep their anchors. */
 static int services_find(struct reader *r, const struct tree *top, const struct tree **ret) {
     struct err *err = r->err;
@@ -407,9 +424,10 @@ static int services_find(struct reader *r, const struct tree *top, const struct 
         return err_set(err, ERR_PARSE, "line %u: the file needs the key services, with the name of a service below it",
                        services ? services->line : 1);
     for (const struct tree_item *item = top->first; item; item = item->next)
-        if (item != services && strcmp(item->key, "version") && strcmp(item->key, "name") &&
+        if (item != services && !declares_volumes(item) && strcmp(item->key, "version") && strcmp(item->key, "name") &&
             strncmp(item->key, "x-", 2) &&
-            pass_over(r, err_set(err, ERR_PARSE, "line %u: %.60s: this key is not supported; a file has only services",
+            pass_over(r, err_set(err, ERR_PARSE,
+                                 "line %u: %.60s: this key is not supported; a file has only services and bare volumes",
                                  item->line, item->key)))
             return ERR_PARSE;
     *ret = services->value;

@@ -69,7 +69,7 @@ static int ports_add(Conclave__Services__Spec *spec, struct arena *arena, struct
 
 /* The variable would win, and the copy would listen on another port than clients are sent to. */
 static int port_variables_check(const Conclave__Services__Spec *spec, struct err *err) {
-    for (size_t i = 0; i < spec->n_environment && spec->n_port_names; i++) {
+    for (size_t i = 0; i < spec->n_environment && spec->n_port_names && !spec_network(spec); i++) {
         const char *key = spec->environment[i]->key;
         if (!strncmp(key, "PORT", 4) && !key[4 + strspn(key + 4, "0123456789")])
             return err_set(err, ERR_INVALID,
@@ -91,6 +91,9 @@ int compose_finish(struct compose_service *service, struct arena *arena, struct 
     if (spec->schedule && service->has_count && service->count > 1)
         return err_set(err, ERR_INVALID, "deploy.replicas: each run of a job is one task");
     if (spec->schedule) service->has_count = false;
+    /* As in Compose, the words of a simple line go to the image's entrypoint. */
+    if (spec->image && spec->command && words_split(spec->command, arena, &spec->arguments, &spec->n_arguments))
+        spec->command = NULL;
     int rc = arguments_join(&spec->command, spec->arguments, &spec->n_arguments, arena, err);
     if (rc == 0 && health) rc = arguments_join(&health->command, health->arguments, &health->n_arguments, arena, err);
     if (rc == 0) rc = ports_add(spec, arena, err);

@@ -6,7 +6,8 @@
 
 #define AMOUNT(key, resource)                                                                                          \
     { key, KEY_AMOUNT, .field = resource }
-#define NO_IMAGES "images are not supported yet; give a command that the machines have"
+#define LIMIT(key, name)                                                                                               \
+    { key, KEY_TEXT, .field = name }
 
 static const struct compose_key health[] = {
     {"test", KEY_TEST, .field = NULL},
@@ -27,9 +28,11 @@ static const struct compose_key reservations[] = {
     {0},
 };
 
+static const struct compose_key limits[] = {RESOURCES_COMPOSE_LIMITS(LIMIT), {0}};
+
 static const struct compose_key resources[] = {
     {"reservations", KEY_GROUP, .keys = reservations},
-    {"limits", KEY_REFUSED, .field = "limits are not supported yet; say what a copy needs under reservations"},
+    {"limits", KEY_GROUP, .keys = limits},
     {0},
 };
 
@@ -77,6 +80,8 @@ static const struct compose_key schedule[] = {
 };
 
 const struct compose_key compose_keys[] = {
+    {"image", KEY_TEXT, .field = "image"},
+    {"entrypoint", KEY_WORDS, .field = "entrypoint"},
     {"command", KEY_COMMAND, .field = NULL},
     {"env_file", KEY_ENV_FILE, .field = "environment"},
     {"environment", KEY_VARIABLES, .field = "environment"},
@@ -92,10 +97,12 @@ const struct compose_key compose_keys[] = {
     {"x-drain", KEY_TIME, .field = "drain_ms"},
     {"x-role", KEY_ROLE, .field = NULL},
     {"x-schedule", KEY_MESSAGE, "schedule", schedule},
-    {"image", KEY_REFUSED, .field = NO_IMAGES},
-    {"build", KEY_REFUSED, .field = NO_IMAGES},
-    {"entrypoint", KEY_REFUSED, .field = NO_IMAGES},
-    {"volumes", KEY_REFUSED, .field = "volumes are not supported yet; a command sees the files of its machine"},
+    {"volumes", KEY_LIST, .field = "volumes"},
+    {"tmpfs", KEY_WORDS, .field = "tmpfs"},
+    {"read_only", KEY_SWITCH, .field = "read_only"},
+    {"network_mode", KEY_TEXT, .field = "network_mode"},
+    {"x-host", KEY_SWITCH, .field = "host"},
+    {"build", KEY_REFUSED, .field = "images are not built here; push one to a registry and name it under image"},
     {"container_name", KEY_REFUSED, .field = "this key is not supported; copies are named after their service"},
     {"replicas", KEY_REFUSED, .field = "this key belongs under deploy"},
     {"depends_on", KEY_REFUSED, .field = "this key is not supported; a copy that starts too early is started again"},

@@ -13,6 +13,7 @@ enum key_kind {
     KEY_SWITCH,
     KEY_LIST,
     KEY_PORTS,
+    KEY_WORDS, /* a list, or a line that is split at its spaces */
     KEY_VARIABLES,
     KEY_LABELS,
     KEY_COMMAND,   /* the field `command` or `arguments` */

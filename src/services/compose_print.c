@@ -78,6 +78,7 @@ static void keys_print(struct printer *p, const struct compose_key *key, Protobu
             break;
         case KEY_LIST:
         case KEY_PORTS:
+        case KEY_WORDS:
             list_print(p, key, key_place(message, key->field));
             break;
         case KEY_VARIABLES:

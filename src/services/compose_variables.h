@@ -25,4 +25,7 @@ struct env_line {
 /* Reads the next KEY=VALUE. Returns 1, 0 at the end, or ERR_PARSE. Quotes around a value are removed. */
 int variables_line_next(struct env_line *line, struct err *err);
 
+/* Splits a line at its spaces. Returns false, and changes nothing, if it needs a shell or the arena is full. */
+bool words_split(const char *line, struct arena *arena, char ***ret_words, size_t *ret_count);
+
 #endif

@@ -105,10 +105,11 @@ static void pairs_read(struct reading *r, const char *key, Conclave__Services__P
 static void ports_read(struct reading *r, const Conclave__Services__Spec *spec) {
     require(r, spec->n_port_names <= SPEC_PORTS_MAX, RESOURCES_PORTS_KEY, "a copy has at most 16 ports");
     for (size_t i = 0; i < spec->n_port_names && r->rc == 0; i++) {
-        size_t len = strspn(spec->port_names[i], LOWER_DIGITS "-");
-        const char *rest = spec->port_names[i] + len;
+        const char *name = spec_port(spec, i).name;
+        size_t len = strspn(name, LOWER_DIGITS "-");
+        const char *rest = name + len;
         require(r, len > 0 && len < SERVICE_NAME_MAX && (!*rest || !strcmp(rest, "/tcp") || !strcmp(rest, "/udp")),
-                RESOURCES_PORTS_KEY, "name a port by a number or in lower case, such as 8080, http or 53/udp");
+                RESOURCES_PORTS_KEY, "name a port by a number or in lower case, such as 8080, http, 53/udp or 8080:80");
         for (size_t before = 0; before < i; before++)
             require(r, strcmp(spec->port_names[before], spec->port_names[i]) != 0, RESOURCES_PORTS_KEY,
                     "a port is named twice");
@@ -118,18 +119,23 @@ static void ports_read(struct reading *r, const Conclave__Services__Spec *spec) 
 static void process_read(struct reading *r, const Conclave__Services__Spec *spec, struct policy *ret) {
     bool line = spec->command && spec->command[strspn(spec->command, " \t\n")],
          program = spec->n_arguments > 0 && *spec->arguments[0];
-    require(r, line || program, "command", "is missing: say what the copies run");
+    require(r, line || program || (spec->image && !spec->command && !spec->n_arguments), "command",
+            "is missing: say what the copies run");
     require(r, !spec->command || spec->n_arguments == 0, "command", "is a line or a list, not both");
     require(r, spec->n_arguments <= SPEC_LIST_MAX, "command", "has more than 256 arguments");
+    require(r, spec->n_entrypoint <= SPEC_LIST_MAX, "entrypoint", "has more than 256 arguments");
     pairs_read(r, "environment", spec->environment, spec->n_environment);
     pairs_read(r, "labels", spec->labels, spec->n_labels);
-    require(r, !spec->user || (*spec->user && strlen(spec->user) < 256 && !strchr(spec->user, ':')), "user",
-            "must be the name of a user on the agents, without a group");
+    require(r,
+            !spec->user || spec_user_of_image(spec) ||
+                (*spec->user && strlen(spec->user) < 256 && !strchr(spec->user, ':')),
+            "user", "must be the name of a user on the agents, without a group");
     require(r, !spec->working_dir || label_working_dir_valid(spec->working_dir), "working_dir",
             "must be an absolute path");
     require(r, !spec->stop_signal || label_signal(spec->stop_signal) > 0, "stop_signal",
             "must be one of " LABEL_SIGNALS);
     ports_read(r, spec);
+    if (r->rc == 0) r->rc = spec_container_check(spec, r->err);
     ret->stop_grace_ms = time_read(r, "stop_grace_period", OR_DEFAULT(spec, stop_grace_ms, 10000), 0);
     ret->drain_ms = time_read(r, "x-drain", OR_DEFAULT(spec, drain_ms, spec->n_port_names ? 10000 : 0), 0);
 }
@@ -190,7 +196,8 @@ static void deploy_read(struct reading *r, const Conclave__Services__Spec *spec,
     struct constraint constraint;
     const struct rollout usual = {.parallelism = 1,
                                   .monitor_ms = 5000,
-                                  .deadline_ms = 60000 + ret->health.start_period_ms + ret->health.interval_ms};
+                                  .deadline_ms = (spec->image ? 600000 : 60000) + ret->health.start_period_ms +
+                                                 ret->health.interval_ms};
     r->section = "deploy.update_config.";
     ret->update = rollout_read(r, spec->update, usual, "pause, rollback");
     r->section = "deploy.rollback_config.";
@@ -218,6 +225,11 @@ static void need_read(struct reading *r, const Conclave__Services__Spec *spec, s
     if (resources_need_of(spec->resources, spec->n_port_names, &ret->need, &cause))
         require(r, false, "resources", cause.text);
     require(r, !resources_empty(&ret->need.amounts), "resources", "a copy must take something");
+    for (size_t i = 0; r->rc == 0 && i < spec->n_port_names && spec_port(spec, i).host; i++)
+        if (resources_need_fix_port(&ret->need, spec_port(spec, i).host, &cause))
+            require(r, false, "resources", cause.text);
+    if (resources_compose_limits(spec->cpu_limit, spec->memory_limit, &ret->need.amounts, ret->limits, &cause))
+        require(r, false, "resources.limits", cause.text);
 }
 
 int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct err *err) {

@@ -11,6 +11,8 @@
 
 #include "base/err.h"
 #include "conclave/services.pb-c.h"
+#include "services/spec_container.h"
+#include "wire/resources_compose.h"
 #include "wire/resources_need.h"
 
 #define SERVICE_NAME_MAX      63 /* bytes of a DNS label */
@@ -36,6 +38,7 @@ struct rollout {
 
 /* A specification as numbers, with every default filled in. */
 struct policy {
+    struct resource_limit limits[RESOURCE_LIMITS];
     struct resources_need need; /* of one copy */
     uint64_t stop_grace_ms;
     uint64_t drain_ms; /* 0 by default for a service without ports, because it has no clients to wait for */

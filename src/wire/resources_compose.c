@@ -70,6 +70,32 @@ int resources_compose_set(char **resources, const char *name, const char *value,
     return rc;
 }
 
+static int limit_read(const char *name, const char *value, const struct resources *reserved, struct resource_limit *ret,
+                      struct err *err) {
+    struct resources parsed;
+    struct buf text;
+    *ret = (struct resource_limit){0};
+    if (!value) return 0;
+    buf_init(&text, TEXT_MAX);
+    (void)buf_printf(&text, "%s:", name);
+    int rc = value_append(name, value, &text, err);
+    if (rc == 0 && buf_append_byte(&text, '\0')) rc = err_set(err, ERR_LIMIT, "a limit is too long");
+    if (rc == 0) rc = resources_parse_text((const char *)text.data, &parsed, err);
+    buf_done(&text);
+    if (rc) return rc;
+    *ret = (struct resource_limit){name, resources_amount(&parsed, name)};
+    resources_done(&parsed);
+    if (ret->milli > 0 && ret->milli >= resources_amount(reserved, name)) return 0;
+    return err_set(err, ERR_INVALID, "'%.40s' is below what a copy reserves: raise it, or lower the reservation",
+                   value);
+}
+
+int resources_compose_limits(const char *cpu, const char *memory, const struct resources *reserved,
+                             struct resource_limit ret[RESOURCE_LIMITS], struct err *err) {
+    int rc = limit_read("cpus", cpu, reserved, &ret[0], err);
+    return rc ? rc : limit_read("mem", memory, reserved, &ret[1], err);
+}
+
 bool resources_compose_suffices(const char *resources) {
     struct resources parsed;
     struct buf text;

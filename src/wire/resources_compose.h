@@ -9,7 +9,19 @@
 /* X(key below deploy.resources.reservations, name of the resource) */
 #define RESOURCES_COMPOSE_AMOUNTS(X) X("cpus", "cpus"), X("memory", "mem"), X("x-disk", "disk")
 
-/* Sets one of these amounts. A size without a unit is in bytes. A value of NULL restores the default. */
+/* X(key below deploy.resources.limits, field of the specification) */
+#define RESOURCES_COMPOSE_LIMITS(X) X("cpus", "cpu_limit"), X("memory", "memory_limit")
+
+struct resource_limit {
+    const char *name; /* NULL: not set */
+    int64_t milli;
+};
+#define RESOURCE_LIMITS 2
+/* Reads those two values, which may be NULL. A limit must not be below what is reserved. */
+int resources_compose_limits(const char *cpu, const char *memory, const struct resources *reserved,
+                             struct resource_limit ret[RESOURCE_LIMITS], struct err *err);
+
+/* Sets one of the amounts. A size without a unit is in bytes. A value of NULL restores the default. */
 int resources_compose_set(char **resources, const char *name, const char *value, struct arena *arena, struct err *err);
 /* Tells whether resources_compose_set alone can make exactly this text. */
 bool resources_compose_suffices(const char *resources);

@@ -47,6 +47,16 @@ int resources_need_of(const char *all, uint64_t ports, struct resources_need *re
     return resources_need_read(&(struct resources_asked){.all = all, .ports = ports}, ret, err);
 }
 
+int resources_need_fix_port(struct resources_need *need, uint16_t port, struct err *err) {
+    struct resources one = {0};
+    int rc = resources_put_ranges(&one, "ports", strlen("ports"), &(struct range){port, port}, 1, err);
+    if (rc == 0 && resources_short(&need->amounts, &one) && resources_add(&need->amounts, &one))
+        rc = err_set(err, ERR_LIMIT, "there are too many resources");
+    resources_done(&one);
+    need->ports--;
+    return rc;
+}
+
 void resources_need_done(struct resources_need *need) {
     resources_done(&need->amounts);
 }

@@ -33,6 +33,8 @@ struct resources_asked { /* by flags; NULL and 0: not given */
 int resources_need_read(const struct resources_asked *asked, struct resources_need *ret, struct err *err);
 /* The same from the text of --resources, which may be NULL, and a number of ports. */
 int resources_need_of(const char *all, uint64_t ports, struct resources_need *ret, struct err *err);
+/* Asks for this very port, in place of one of those that the offer decides. */
+int resources_need_fix_port(struct resources_need *need, uint16_t port, struct err *err);
 void resources_need_done(struct resources_need *need);
 
 /* Makes what the task takes of an offer. False: that has not enough, and *ret is empty. */

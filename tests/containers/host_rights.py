@@ -1,8 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """What a container needs the rights `host` and `run as root` for."""
-from rig import WHERE, Tasks, docker, main, plain, volume
-from claims import equal
+import re
+
+from rig import PATIENCE, WHERE, Tasks, docker, main, plain, volume
+from claims import check, equal
+from cluster import wait_until
 from framework import Framework
 from images import Registry, link, tar
 from secured import SecuredCluster
@@ -47,6 +50,21 @@ class HostRights:
 
     def roles_do_not_share_named_volumes(self):
         equal([self._as(name).output(f"touch /v/{name}; ls /v", docker(self.image, "volume=db:/v")) for name in ("bob", "eve")], ["bob", "eve"])
+
+    def a_service_asks_for_host_paths_by_a_key(self):
+        self.tasks.framework.must("TEARDOWN")
+
+        def run(who: str, name: str, *flags: str) -> str:
+            done = self.cluster.cli(self.secrets[who], "run", "--name", name, "--role", who, "--image", self.image, "-d", *flags, "sleep", "600")
+            return done.stderr
+
+        mount, key = ("-v", f"{WHERE}/open-not:/v"), ("--set", "x-host=true")
+        check("as root" in run("ada", "a") and "as root" in run("ada", "a", "--user", "nobody:0"), "an image's users")
+        check("right 'host'" in run("bob", "b", *mount, *key), "the key needs the right")
+        run("bob", "bobs", *mount)
+        run("eve", "eves", *mount, *key)
+        for said in "task=bobs.* state=TASK_FAILED .*--host-paths", "task=eves.* state=TASK_RUNNING":
+            wait_until(said, PATIENCE, lambda: re.search(said, self.cluster.agents[0].log.read_text()))
 
 
 if __name__ == "__main__":

@@ -104,7 +104,7 @@ def a_timeout_is_told(_: Cluster) -> None:
 
 
 def what_is_not_there_yet_is_said(_: Cluster) -> None:
-    refused("conclave run docker.io/library/nginx", "images are not supported yet")
+    refused("conclave run docker.io/library/nginx", "put --image before it")
     refused("conclave status --master https://10.0.0.1:5050", "HTTPS yet", "http://")
 
 
@@ -132,7 +132,7 @@ def wrong_words_name_the_right_ones(_: Cluster) -> None:
 
 def help_is_where_people_look(_: Cluster) -> None:
     help_run = typed("conclave run --help").stdout
-    check("usage: conclave run [FLAGS] COMMAND [ARG...]" in help_run and "--timeout S" in help_run, help_run)
+    check("usage: conclave run [FLAGS] [COMMAND [ARG...]]" in help_run and "--timeout S" in help_run, help_run)
     for line in ("conclave help run", "conclave run -h", "conclave run --nosuch -h"):
         equal(typed(line).stdout, help_run, line)
     check("members promote" in typed("conclave help members").stdout, "help members")

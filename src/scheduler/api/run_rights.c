@@ -59,7 +59,8 @@ int run_rights_task(const struct caller *caller, const char *role, const char *f
 
 int run_rights_spec(const struct caller *caller, const char *role, const Conclave__Services__Spec *spec,
                     struct err *err) {
-    return run_check(caller, role, user_or_root(spec->user), err);
+    int rc = run_check(caller, role, user_or_root(spec_user_of_image(spec) ? NULL : spec->user), err);
+    return rc ? rc : host_check(caller, spec->host ? "x-host" : NULL, err);
 }
 
 int run_rights_service(const struct caller *caller, const struct state *state, const struct service *service,

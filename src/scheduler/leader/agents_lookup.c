@@ -41,16 +41,16 @@ static Conclave__Link__Endpoint *endpoint_of(const struct agents *a, const struc
     const Conclave__Services__Spec *spec = state_version(a->lead->state, version)->parsed;
     uint16_t numbers[SPEC_PORTS_MAX];
     struct resources taken = task_resources(task);
-    size_t count = resources_mesos_ports_of(&taken, numbers, spec->n_port_names);
+    size_t count = spec_ports_order(spec, numbers, resources_mesos_ports_of(&taken, numbers, spec->n_port_names));
     resources_done(&taken);
     struct copy_message *copy = arena_alloc(arena, sizeof *copy + count * sizeof *copy->items);
     if (!copy) return NULL;
     for (size_t i = 0; i < count; i++) {
         Conclave__Link__Endpoint__Port *port = copy->list[i] = &copy->items[i];
-        size_t len = strcspn(spec->port_names[i], "/");
+        const struct spec_port named = spec_port(spec, i);
         conclave__link__endpoint__port__init(port);
-        port->name = arena_strndup(arena, spec->port_names[i], len);
-        port->udp = !strcmp(spec->port_names[i] + len, "/udp");
+        port->name = arena_strndup(arena, named.name, strcspn(named.name, "/"));
+        port->udp = named.udp;
         port->number = numbers[i];
         if (!port->name) return NULL;
     }

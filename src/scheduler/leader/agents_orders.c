@@ -8,6 +8,7 @@
 #include "scheduler/leader/agents_private.h"
 #include "scheduler/leader/authenticate.h"
 #include "scheduler/state/obligations.h"
+#include "scheduler/state/services.h"
 #include "wire/protobuf.h"
 
 #define FRAMEWORK_INFO_SENT_MAX 4096 /* bytes; every launch carries it */
@@ -76,10 +77,16 @@ void agents_send_leader(struct agents *a, struct agent_link *l) {
 }
 
 /* Tells whether the task's owner may mount every path of a host. */
-static bool has_host_right(const struct leader *lead, const struct framework *f) {
+static bool has_host_right(const struct leader *lead, const struct framework *f, const struct task *task) {
+    const struct slot *slot = state_slot_of_task(lead->state, task->number);
     const struct principal *owner = state_principal(lead->state, f->principal);
     struct caller caller;
     if (!access_checked(lead) || strchr(f->principal, ':')) return true; /* local:USER, of the admin socket */
+    if (slot) { /* The right was checked when that version was put. */
+        const struct version *v =
+            state_version(lead->state, task->number == slot->task ? slot->version : slot->old_version);
+        return v && (task->number == slot->task || task->number == slot->old_task) && v->parsed->host;
+    }
     caller_init(&caller, f->principal, owner ? owner->rights : "");
     return caller_may(&caller, RIGHT_HOST);
 }
@@ -111,7 +118,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.framework_name = f->name;
     launch.has_framework_info = f->info.len > 0 && f->info.len <= FRAMEWORK_INFO_SENT_MAX;
     launch.framework_info = (ProtobufCBinaryData){.len = f->info.len, .data = f->info.data};
-    launch.has_host_right = launch.host_right = has_host_right(a->lead, f);
+    launch.has_host_right = launch.host_right = has_host_right(a->lead, f, task);
     (void)agents_send(a, l->link, LINK_BULK, FRAME(LAUNCH), &launch.base);
     conclave__log__resources__free_unpacked(resources, NULL);
 }

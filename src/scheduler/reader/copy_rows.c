@@ -19,6 +19,7 @@ bool whereabouts_find(const struct state *state, const struct slot *slot, const 
     struct resources taken = task_resources(task);
     (void)address_split(ret->agent->http, ret->address);
     ret->port_count = resources_mesos_ports_of(&taken, ret->numbers, ret->version->parsed->n_port_names);
+    ret->port_count = spec_ports_order(ret->version->parsed, ret->numbers, ret->port_count);
     resources_done(&taken);
     return true;
 }
@@ -33,7 +34,7 @@ void whereabouts_write(struct json_writer *w, const struct whereabouts *at) {
     member_array(w, RESOURCES_PORTS_KEY);
     for (size_t i = 0; i < at->port_count; i++) {
         json_begin_object(w);
-        member_string(w, "name", at->version->parsed->port_names[i]);
+        member_string(w, "name", spec_port(at->version->parsed, i).name);
         member_u64(w, "port", at->numbers[i]);
         member_string(w, "protocol", whereabouts_protocol(at, i));
         json_end_object(w);

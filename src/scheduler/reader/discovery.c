@@ -9,8 +9,8 @@
 
 #include "scheduler/reader/copy_rows.h"
 #include "scheduler/reader/diagnosis.h"
-#include "wire/resources_use.h"
 #include "wire/resources_need.h"
+#include "wire/resources_use.h"
 
 #define META "__meta_conclave_"
 
@@ -68,7 +68,7 @@ static void target_write(struct json_writer *w, const struct service *s, const s
     member_string(w, META "service", s->name);
     member_string(w, META "task", at->task->id);
     member_string(w, META "host", at->agent->hostname);
-    member_string(w, META "port_name", spec->port_names[port]);
+    member_string(w, META "port_name", spec_port(spec, port).name);
     label_number(w, META "port_index", port);
     label_number(w, META "slot", slot->index);
     label_number(w, META "version", at->version->ordinal);
@@ -142,7 +142,7 @@ static void app_spec_write(struct json_writer *w, const struct version *version)
     for (size_t i = 0; i < spec->n_port_names; i++) {
         json_begin_object(w);
         member_u64(w, "port", 0); /* each task has its own */
-        member_string(w, "name", spec->port_names[i]);
+        member_string(w, "name", spec_port(spec, i).name);
         member_string(w, "protocol", whereabouts_protocol(&(struct whereabouts){.version = version}, i));
         json_end_object(w);
     }
