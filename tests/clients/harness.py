@@ -33,6 +33,7 @@ import time
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "lib"))
 from cluster import TOP, Cluster, Timeout, wait_until  # noqa: E402
+from images import Registry, own_network  # noqa: E402
 from operator_tools import INSTALLED, PYTHON, TOOLS, ZK_PORT, ToolRound  # noqa: E402
 
 TASKS, KILLS, VOID_MAX = 200, 2, 6
@@ -54,6 +55,7 @@ CLIENTS = {
     "mesos-go": ("0.0.11", [str(INSTALLED / "bin" / "scheduler")]),
     "pymesos": ("0.3.15", [PYTHON, str(HERE / "pymesos" / "scheduler.py")]),
     "pymesos-zk": ("0.3.15", [PYTHON, str(HERE / "pymesos" / "scheduler.py"), "--zookeeper"]),
+    "avmesos": ("0.4.2", [PYTHON, str(HERE / "avmesos" / "scheduler.py")]),
 }
 
 
@@ -152,6 +154,8 @@ def read_ledgers(where: pathlib.Path) -> tuple:
 
 
 class Round:
+    seconds = ROUND_S
+
     def __init__(self, name: str, where: pathlib.Path):
         self.name, self.where = name, where
         self.cluster = Cluster(where, resources=RESOURCES, tls=True, master_flags=(f"--zk-port={ZK_PORT}",))
@@ -181,8 +185,8 @@ class Round:
         self.cluster.ready()
         lines = self.start_driver()
         while lines.open or lines.ready:
-            if time.monotonic() - begun > ROUND_S:
-                raise Failure(f"the driver was not done after {ROUND_S} s: {len(self.told.finished())} finished")
+            if time.monotonic() - begun > self.seconds:
+                raise Failure(f"the driver was not done after {self.seconds} s: {len(self.told.finished())} finished")
             line = lines.next(LOOK_S)
             call = self.told.feed(line) if line else None
             if call and self.wants_kill(call):
@@ -303,6 +307,35 @@ class Round:
         self.cluster.stop()
 
 
+class ImageRound(Round):
+    """Its tasks have an image, ports and a volume, and an agent with tasks is killed and started again too."""
+
+    seconds = 600       # avmesos sleeps for 10 s after each kill
+
+    def __init__(self, name: str, where: pathlib.Path):
+        own_network()
+        super().__init__(name, where)
+        self.registry, self.restarts = Registry(where / "registry"), 0
+        os.environ.update(IMAGE=self.registry.push("box"), VOLUME=str(self.ledgers))
+
+    def kill(self, call: Call, lines: Lines) -> None:
+        """The agent dies with the first leader. The driver then holds no offer, which would be refused as rescinded."""
+        super().kill(call, lines)
+        if self.pending and not self.restarts:
+            agent = self.cluster.agents[0]
+            agent.kill()
+            agent.reap()
+            agent.start()
+            self.restarts += 1
+
+    def judge(self) -> dict:
+        return {**super().judge(), "agent_restarts": self.restarts, "pulls": self.registry.pulls("box")}
+
+    def stop(self) -> None:
+        super().stop()
+        self.registry.stop()
+
+
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests/clients/run", description="Clients of others through two kills of the leader.")
     parser.add_argument("--rounds", type=int, default=1, metavar="N", help="rounds of each client (1)")
@@ -320,7 +353,7 @@ def main() -> int:
     for name in options.client or CLIENTS | TOOLS:
         version, sums = (CLIENTS | TOOLS)[name][0], collections.Counter()
         for number in range(1, options.rounds + 1):
-            one = (ToolRound if name in TOOLS else Round)(name, base / f"{name}-{number}")
+            one = (ToolRound if name in TOOLS else ImageRound if name == "avmesos" else Round)(name, base / f"{name}-{number}")
             head = f"{name} {version} round {number}"
             try:
                 for attempt in range(1, ATTEMPTS + 1):
@@ -333,7 +366,7 @@ def main() -> int:
                         print(f"again {head}: {error}", file=talk, flush=True)
                         one.stop()
                         shutil.rmtree(one.where)
-                        one = Round(name, one.where)
+                        one = type(one)(name, one.where)
                 passed += 1
                 print(f"ok {head}: {json.dumps(got)}", file=talk, flush=True)
             except (Failure, Timeout, AssertionError) as error:

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Container images for tests. They are made offline from busybox-static and served by docker-registry on loopback."""
+import ctypes
 import io
 import json
 import pathlib
@@ -9,6 +10,7 @@ import tarfile
 from cluster import Node, request, wait_until
 
 BUSYBOX = "/bin/busybox"
+CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 
 
 def tool(*words) -> str:
@@ -38,6 +40,15 @@ def tar(*entries: tuple, compression: str = "") -> bytes:
 def private_run_directory() -> None:
     """Keeps the leases of the bridge off the machine. The caller has a mount namespace of its own."""
     tool("mount", "-t", "tmpfs", "-o", "mode=755", "run", "/run")
+
+
+def own_network() -> None:
+    """Moves this process into a new network and mount namespace, where agents may make their bridge."""
+    if ctypes.CDLL(None).unshare(CLONE_NEWNET | CLONE_NEWNS) != 0:
+        raise PermissionError("containers need root")
+    tool("mount", "--make-rslave", "/")
+    tool("ip", "link", "set", "lo", "up")
+    private_run_directory()
 
 
 class Registry:
