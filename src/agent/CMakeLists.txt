@@ -12,7 +12,7 @@ conclave_library(conclave_agent_files SOURCES crash_point.c disk_usage.c embedde
 add_subdirectory(prepare)
 
 conclave_library(conclave_agent_core SOURCES fence.c health.c launch.c plan.c room.c spec.c status.c supervisor.c launch_key.c updates.c
-  workload.c LIBS conclave_agent_files conclave_core conclave_wire)
+  task_check.c workload.c LIBS conclave_agent_files conclave_core conclave_wire)
 
 set_target_properties(conclave_shim PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}")
 set_source_files_properties(shim_image.c PROPERTIES

@@ -105,6 +105,13 @@ static bool v2_oom(struct cgroup *c) {
     return file_read(c->part[0].dir, "memory.events", text, sizeof text) > 0 && keyed_number(text, "oom_kill") > 0;
 }
 
+uint64_t cgroup_memory_peak(const struct cgroup *c) {
+    char text[32] = "";
+    const char *dir = part_dir(c, c->version == 2 ? "" : "memory");
+    if (dir) (void)file_read(dir, c->version == 2 ? "memory.peak" : "memory.max_usage_in_bytes", text, sizeof text);
+    return strtoull(text, NULL, 10);
+}
+
 static int below_remove(const char *path, const struct stat *st, int kind, struct FTW *at) {
     (void)st, (void)at;
     if (kind == FTW_DP) (void)rmdir(path);

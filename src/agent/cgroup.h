@@ -63,6 +63,9 @@ struct cgroup_ops {
     void (*remove)(struct cgroup *c); /* with the groups that the task made below */
 };
 
+/* Returns the most bytes that the task has used at a time, or 0 if the host does not say. */
+uint64_t cgroup_memory_peak(const struct cgroup *c);
+
 /* Removes the parent group if it is unused (cgroup_base.h). The shim calls it after removing the task's group. */
 void cgroup_leave(const struct cgroup *c);
 

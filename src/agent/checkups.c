@@ -9,6 +9,7 @@
 #include "agent/command_check.h"
 #include "agent/health.h"
 #include "agent/runner.h"
+#include "agent/task_check.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -32,6 +33,8 @@ struct checkup { /* of one task */
     uint32_t magic;
     struct checkups *owner;
     struct instance *task;
+    const struct health_check *check;
+    bool info; /* it is the task's `check`, and not its health check */
     struct queue in_all;
     uv_timer_t timer;      /* fires for the next check, or at the deadline of a running command */
     struct queue in_queue; /* line or young; empty otherwise */
@@ -102,12 +105,20 @@ static void check_end(struct checkup *u, const char *why) {
 /* Reschedules a check that could not be made. That does not count as a failure of the task. */
 static void check_void(struct checkup *u) {
     young_leave(u);
-    (void)uv_timer_start(&u->timer, on_due, u->task->health->check.interval_ms, 0);
+    (void)uv_timer_start(&u->timer, on_due, u->check->interval_ms, 0);
+}
+
+static void info_end(struct checkup *u, int result) {
+    struct checkups *c = u->owner;
+    check_void(u);
+    task_check_take(u->task->check, result);
+    c->options.on_changed(c->options.ctx, u->task);
+    line_move(c);
 }
 
 static void not_asked(struct checkup *u, const char *why) {
     log_event(LOG_WARN, "not_checked", "task=%s %s; it is checked again in %g s", u->task->key.task_id, why,
-              (double)u->task->health->check.interval_ms / 1000);
+              (double)u->check->interval_ms / 1000);
     check_void(u);
 }
 
@@ -118,6 +129,10 @@ static void on_probed(void *ctx, const struct probe_answer *answer) {
     bool passed = answer->code == 0 && (answer->status == 0 || (answer->status >= 200 && answer->status < 400));
     if (answer->code == ERR_BUSY)
         not_asked(u, answer->text);
+    else if (u->info && u->check->kind == HEALTH_CHECK_HTTP)
+        info_end(u, answer->code ? CHECK_NO_RESULT : answer->status);
+    else if (u->info)
+        info_end(u, answer->code == ERR_TIMEOUT ? CHECK_NO_RESULT : passed);
     else
         check_end(u, passed ? NULL : answer->text);
 }
@@ -126,7 +141,7 @@ static void on_probed(void *ctx, const struct probe_answer *answer) {
 static void command_text(const struct checkup *u, const struct exit_record *record, char *ret, size_t size) {
     char how[80];
     if (record->kind == EXIT_LATE)
-        (void)snprintf(how, sizeof how, "took longer than %g s", (double)u->task->health->check.timeout_ms / 1000);
+        (void)snprintf(how, sizeof how, "took longer than %g s", (double)u->check->timeout_ms / 1000);
     else if (record->kind == EXIT_NOT_RUN)
         (void)snprintf(how, sizeof how, "could not be run");
     else if (record->kind == EXIT_SIGNAL)
@@ -145,6 +160,10 @@ static void on_command_done(void *ctx, const struct exit_record *record) {
         check_void(u);
         return;
     }
+    if (u->info) {
+        info_end(u, record->kind == EXIT_STATUS ? record->code : CHECK_NO_RESULT);
+        return;
+    }
     command_text(u, record, why, sizeof why);
     check_end(u, record->kind == EXIT_STATUS && record->code == 0 ? NULL : why);
 }
@@ -161,23 +180,24 @@ static void on_command_late(uv_timer_t *timer) {
 
 static void check_begin(struct checkup *u) {
     const struct checkups *c = u->owner;
-    const struct health_check *check = &u->task->health->check;
+    const struct health_check *check = u->check;
     struct err err = {.text = "out of memory"};
     if (check->kind == HEALTH_CHECK_COMMAND) {
-        (void)command_check_start(net_loop(c->options.net), c->options.work_fd, u->task, on_command_done, u,
+        (void)command_check_start(net_loop(c->options.net), c->options.work_fd, u->task, u->info, on_command_done, u,
                                   &u->command, &err);
         if (u->command && check->timeout_ms)
             (void)uv_timer_start(&u->timer, on_command_late, check->timeout_ms + CHECKUPS_LATE_MS, 0);
     } else {
-        const struct probe_target target = {
-            .port = check->port,
-            .ipv6 = check->ipv6,
-            .process_fd = u->task->own_network ? runner_shim_fd(u->task) : 0,
-            .ip =
-                u->task->health->advertised && !u->task->own_network && *c->advertised.host ? c->advertised.host : NULL,
-            .path = check->kind == HEALTH_CHECK_HTTP ? check->path : NULL,
-            .https = check->https,
-            .timeout_ms = check->timeout_ms};
+        const struct probe_target target = {.port = check->port,
+                                            .ipv6 = check->ipv6,
+                                            .process_fd = u->task->own_network ? runner_shim_fd(u->task) : 0,
+                                            .ip = !u->info && u->task->health->advertised && !u->task->own_network &&
+                                                          *c->advertised.host
+                                                      ? c->advertised.host
+                                                      : NULL,
+                                            .path = check->kind == HEALTH_CHECK_HTTP ? check->path : NULL,
+                                            .https = check->https,
+                                            .timeout_ms = check->timeout_ms};
         u->probe = probe_start(c->options.net, &target, on_probed, u);
     }
     if (!u->command && !u->probe) not_asked(u, err.text);
@@ -185,9 +205,7 @@ static void check_begin(struct checkup *u) {
 
 /* ---- tasks ---- */
 
-void checkups_add(struct checkups *c, struct instance *task) {
-    const struct health *h = task->health;
-    if (!h || task->checkup || task->workload.state != WORKLOAD_RUNNING || task->workload.kill != KILL_NONE) return;
+static void checkup_add(struct checkups *c, struct instance *task, bool info) {
     struct checkup *u = calloc(1, sizeof *u);
     if (!u) {
         log_event(LOG_ERROR, "not_checked", "task=%s out of memory: its health is not checked", task->key.task_id);
@@ -199,12 +217,22 @@ void checkups_add(struct checkups *c, struct instance *task) {
     u->magic = CHECKUP_MAGIC;
     u->owner = c;
     u->task = task;
+    u->info = info;
+    u->check = info ? &task->check->check : &task->health->check;
     queue_init(&u->in_queue);
     (void)uv_timer_init(net_loop(c->options.net), &u->timer);
     u->timer.data = u;
     queue_push(&c->all, &u->in_all);
-    (void)uv_timer_start(&u->timer, on_due, health_first_ms(h, task->workload.up_ms, now, random) - now, 0);
-    task->checkup = u;
+    (void)uv_timer_start(&u->timer, on_due,
+                         health_first_ms(&(struct health){.check = *u->check}, task->workload.up_ms, now, random) - now,
+                         0);
+    *(info ? &task->info_checkup : &task->checkup) = u;
+}
+
+void checkups_add(struct checkups *c, struct instance *task) {
+    if (task->workload.state != WORKLOAD_RUNNING || task->workload.kill != KILL_NONE) return;
+    if (task->health && !task->checkup) checkup_add(c, task, false);
+    if (task->check && !task->info_checkup) checkup_add(c, task, true);
 }
 
 static void on_closed(uv_handle_t *handle) {
@@ -213,8 +241,7 @@ static void on_closed(uv_handle_t *handle) {
     free(u);
 }
 
-void checkups_remove(struct checkups *c, struct instance *task) {
-    struct checkup *u = task->checkup;
+static void checkup_remove(const struct checkups *c, struct checkup *u) {
     if (!u) return;
     CHECK_MAGIC(u, CHECKUP_MAGIC);
     CHECK(u->owner == c);
@@ -222,8 +249,13 @@ void checkups_remove(struct checkups *c, struct instance *task) {
     if (u->command) command_check_stop(u->command);
     young_leave(u);
     queue_remove(&u->in_all);
-    task->checkup = NULL;
     uv_close((uv_handle_t *)&u->timer, on_closed);
+}
+
+void checkups_remove(struct checkups *c, struct instance *task) {
+    checkup_remove(c, task->checkup);
+    checkup_remove(c, task->info_checkup);
+    task->checkup = task->info_checkup = NULL;
 }
 
 struct checkups *checkups_new(const struct checkups_options *options) {

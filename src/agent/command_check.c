@@ -43,21 +43,21 @@ static void on_answer(uv_poll_t *poll, int status, int events) {
 }
 
 /* Open for reading before the order goes out: a shim that finds no reader runs nothing. */
-static int fifo_open(int work_fd, const struct instance *task, struct err *err) {
-    char path[CONTAINER_PATH_MAX + sizeof "/" SHIM_CHECK_FIFO];
-    (void)snprintf(path, sizeof path, "%s/" SHIM_CHECK_FIFO, task->path);
+static int fifo_open(int work_fd, const struct instance *task, bool info, struct err *err) {
+    char path[CONTAINER_PATH_MAX + sizeof "/" SHIM_INFO_CHECK_FIFO];
+    (void)snprintf(path, sizeof path, "%s/%s", task->path, info ? SHIM_INFO_CHECK_FIFO : SHIM_CHECK_FIFO);
     if (mkfifoat(work_fd, path, 0600) != 0 && errno != EEXIST) return err_sys(err, errno, "making %.100s", path);
     int fd = openat(work_fd, path, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
     return fd >= 0 ? fd : err_sys(err, errno, "opening %.100s", path);
 }
 
-int command_check_start(uv_loop_t *loop, int work_fd, struct instance *task,
+int command_check_start(uv_loop_t *loop, int work_fd, struct instance *task, bool info,
                         void (*done)(void *ctx, const struct exit_record *record), void *ctx,
                         struct command_check **ret, struct err *err) {
     CHECK(task->path && task->watch);
     struct command_check *c = calloc(1, sizeof *c);
     if (!c) return err_set(err, ERR_NOMEM, "no memory");
-    int fd = fifo_open(work_fd, task, err);
+    int fd = fifo_open(work_fd, task, info, err);
     if (fd < 0 || uv_poll_init(loop, &c->poll, fd) != 0) {
         if (fd >= 0) (void)close(fd);
         free(c);
@@ -68,7 +68,7 @@ int command_check_start(uv_loop_t *loop, int work_fd, struct instance *task,
     c->done = done;
     c->ctx = ctx;
     (void)uv_poll_start(&c->poll, UV_READABLE, on_answer);
-    runner_signal(task, SHIM_CHECK);
+    runner_signal(task, info ? SHIM_INFO_CHECK : SHIM_CHECK);
     *ret = c;
     return 0;
 }

@@ -12,8 +12,8 @@
 struct command_check; /* opaque */
 
 /* `done` is called once, from the loop: `record` says how the command ended; it is NULL if the check itself was killed
- * and has no result. */
-int command_check_start(uv_loop_t *loop, int work_fd, struct instance *task,
+ * and has no result. With `info` it is TaskInfo.check that runs. */
+int command_check_start(uv_loop_t *loop, int work_fd, struct instance *task, bool info,
                         void (*done)(void *ctx, const struct exit_record *record), void *ctx,
                         struct command_check **ret, struct err *err);
 /* Cancels the call of `done`, and must not be used after it. The command runs on until it exits or times out. */

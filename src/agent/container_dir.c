@@ -153,7 +153,7 @@ int container_dir_text(int work_fd, const char *path, const char *file, char *re
 }
 
 bool container_dir_started(int work_fd, const char *path, uint32_t *ret_pid, uint64_t *ret_at_ms) {
-    char text[64];
+    char text[96];
     if (container_dir_text(work_fd, path, "started", text, sizeof text) != 0) return false;
     unsigned pid = 0;
     unsigned long long at = 0;

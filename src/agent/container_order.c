@@ -12,6 +12,7 @@
 #include "wire/protobuf.h"
 
 #define CHECK_PROCESS "check.json"
+#define INFO_PROCESS  "info-check.json"
 #define COUNT(array)  (sizeof(array) / sizeof *(array))
 
 /* Tools get these variables of the agent. */
@@ -73,7 +74,8 @@ static void order_print(const struct container_order *o, const struct spec *spec
                         struct buf *ret) {
     Conclave__Prepare__Order m = CONCLAVE__PREPARE__ORDER__INIT;
     Conclave__Prepare__User user = CONCLAVE__PREPARE__USER__INIT;
-    Conclave__Prepare__Process check = process_of(&spec->check, CHECK_PROCESS), *checks[] = {&check};
+    Conclave__Prepare__Process check = process_of(&spec->check, CHECK_PROCESS);
+    Conclave__Prepare__Process info = process_of(&spec->info_check, INFO_PROCESS), *checks[2];
     char *tool_env[COUNT(inherited) + 1];
     host_describe(o, arena, &m);
     user.uid = spec->uid, user.gid = spec->gid;
@@ -85,7 +87,9 @@ static void order_print(const struct container_order *o, const struct spec *spec
     m.working_dir = lend(spec->working_dir);
     m.env = lend(spec->command.env), m.n_env = spec->command.env_n;
     m.cgroups = lend(spec->cgroups), m.n_cgroups = spec->cgroup_n;
-    m.checks = checks, m.n_checks = spec->check.file != NULL;
+    m.checks = checks;
+    if (spec->check.file) checks[m.n_checks++] = &check;
+    if (spec->info_check.file) checks[m.n_checks++] = &info;
     m.tool_env = tool_env, m.n_tool_env = tool_env_make(arena, tool_env);
     if (!arena->error) (void)protobuf_print(&m.base, ret);
 }
@@ -102,6 +106,12 @@ static void runtime_command(const struct container_order *o, const struct spec *
     ret->args[ret->arg_n++] = o->container_id;
 }
 
+static void exec_plan(const struct container_order *o, const struct spec *spec, const char *process,
+                      struct arena *arena, struct spec_command *command) {
+    const char *const exec[] = {"exec", join(arena, "--process=", o->directory, process), NULL};
+    if (command->file) runtime_command(o, spec, exec, arena, command);
+}
+
 static void runtime_plan(const struct container_order *o, struct spec *spec, struct arena *arena) {
     const char *const run[] = {join(arena, "--log=", o->directory, "/" RUNTIME_LOG),
                                "run",
@@ -109,11 +119,10 @@ static void runtime_plan(const struct container_order *o, struct spec *spec, str
                                join(arena, "--bundle=", o->directory, "/" RUNTIME_BUNDLE),
                                join(arena, "--pid-file=", o->directory, "/" RUNTIME_PID),
                                NULL};
-    const char *const exec[] = {"exec", join(arena, "--process=", o->directory, "/" RUNTIME_BUNDLE "/" CHECK_PROCESS),
-                                NULL};
     spec->runtime = strcmp(basename(o->runtime), "crun") ? RUNTIME_RUNC : RUNTIME_CRUN;
     runtime_command(o, spec, run, arena, &spec->command);
-    if (spec->check.file) runtime_command(o, spec, exec, arena, &spec->check);
+    exec_plan(o, spec, "/" RUNTIME_BUNDLE "/" CHECK_PROCESS, arena, &spec->check);
+    exec_plan(o, spec, "/" RUNTIME_BUNDLE "/" INFO_PROCESS, arena, &spec->info_check);
 }
 
 int container_order_make(const struct container_order *order, struct spec *spec, struct arena *arena, struct buf *ret,

@@ -2,6 +2,7 @@
 #include "agent/disk_limits.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "agent/disk_scan.h"
@@ -53,9 +54,17 @@ static struct disk_walk *walk_take(struct disk_limits *d, struct instance *task)
         d->half_n--;
         return walk;
     }
-    char sandbox[TASK_PATH_MAX];
-    task_dir_sandbox(task->path, task->key.task_id, sandbox);
-    return disk_walk_new(d->options.work_fd, sandbox, plan_output_bytes(disk_asked(task)));
+    char top[TASK_PATH_MAX], marker[96] = "";
+    uint64_t out, err;
+    /* The writable layer of an image lies beside the sandbox. */
+    (task->has_image ? task_dir_path : task_dir_sandbox)(task->path, task->key.task_id, top);
+    walk = disk_walk_new(d->options.work_fd, top, plan_output_bytes(disk_asked(task)));
+    (void)container_dir_text(d->options.work_fd, task->path, "started", marker, sizeof marker);
+    if (walk && sscanf(marker, "%*u %*u %" SCNu64 " %" SCNu64, &out, &err) == 2)
+        disk_walk_outputs(walk, out, err);
+    else if (walk && task->workload.state != WORKLOAD_RUNNING)
+        disk_walk_free(walk), walk = NULL; /* It has not started. */
+    return walk;
 }
 
 static void measure_next(struct disk_limits *d) {

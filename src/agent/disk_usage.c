@@ -27,7 +27,7 @@ struct disk_walk {
     size_t depth, known; /* how many of the levels above are still in `levels` */
     struct level levels[LEVELS];
     size_t at, len; /* in `entries` */
-    uint64_t output_keep, bytes;
+    uint64_t outputs[2], output_keep, bytes;
     _Alignas(struct dirent64) char entries[ENTRY_BYTES];
 };
 
@@ -132,8 +132,9 @@ static void directory_leave(struct disk_walk *w) {
         top_return(w);
 }
 
-static bool is_output(const char *name) {
-    return strcmp(name, "stdout") == 0 || strcmp(name, "stderr") == 0;
+void disk_walk_outputs(struct disk_walk *w, uint64_t out, uint64_t err) {
+    w->outputs[0] = out;
+    w->outputs[1] = err;
 }
 
 static void entry_count(struct disk_walk *w, const struct dirent64 *e) {
@@ -142,7 +143,7 @@ static void entry_count(struct disk_walk *w, const struct dirent64 *e) {
     if (fstatat(w->fd, e->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) return;
     uint64_t bytes = (uint64_t)st.st_blocks * BLOCK_BYTES;
     if (!S_ISDIR(st.st_mode) && st.st_nlink > 1) bytes /= st.st_nlink;
-    if (w->depth == 0 && is_output(e->d_name) && bytes > w->output_keep) bytes = w->output_keep;
+    if ((st.st_ino == w->outputs[0] || st.st_ino == w->outputs[1]) && bytes > w->output_keep) bytes = w->output_keep;
     w->bytes += bytes;
     if (S_ISDIR(st.st_mode)) directory_enter(w, e);
 }

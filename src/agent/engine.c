@@ -12,6 +12,7 @@
 #include "agent/plan.h"
 #include "agent/recovery.h"
 #include "agent/retention.h"
+#include "agent/task_check.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -145,6 +146,7 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     task->name = strdup(info->name);
     task->role = strdup(plan_role(info));
     task->warning = warning[0] ? strdup(warning) : NULL;
+    task->check = task_check_new(info);
     task->health = health_new(info, updates_health(&task->updates));
     return task->name && task->role && (task->warning || !warning[0]);
 }

@@ -35,7 +35,8 @@ struct network_release {
 static void slot_run(struct slot *s);
 
 static bool is_owed(const struct network_release *r, const struct instance *task) {
-    return container_dir_has(r->store->work_fd, task->path, PREPARER_NETWORK);
+    return container_dir_has(r->store->work_fd, task->path, PREPARER_NETWORK) ||
+           container_dir_has(r->store->work_fd, task->path, PREPARER_PROGRESS);
 }
 
 static void slots_fill(struct network_release *r) {

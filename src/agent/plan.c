@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "wire/check_info.h"
 #include "wire/health_check.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_use.h"
@@ -186,6 +187,18 @@ static int check_plan(const Mesos__V1__TaskInfo *task, struct arena *arena, stru
     return rc ? rc : variables_plan(check.command, arena, &ret->check, refusal);
 }
 
+static int info_check_plan(const Mesos__V1__TaskInfo *task, struct arena *arena, struct spec *ret,
+                           struct workload_outcome *refusal) {
+    struct health_check check = {0};
+    struct err err = {0};
+    if (task->check && check_info_read(task->check, &check, &err) != 0)
+        return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "%s", err.text);
+    if (!check.command) return 0;
+    ret->info_check_timeout_ms = check.timeout_ms;
+    int rc = command_plan(check.command, &ret->info_check, refusal);
+    return rc ? rc : variables_plan(check.command, arena, &ret->info_check, refusal);
+}
+
 static int labels_plan(const Mesos__V1__TaskInfo *task, struct spec *ret, struct workload_outcome *refusal) {
     struct task_labels labels;
     struct err err = {0};
@@ -265,6 +278,7 @@ int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, con
     if (rc == 0 && !request.image) rc = command_plan(task->command, &ret->command, refusal);
     if (rc == 0) rc = env_plan(task, key, host, arena, &ret->command, refusal);
     if (rc == 0) rc = check_plan(task, arena, ret, refusal);
+    if (rc == 0) rc = info_check_plan(task, arena, ret, refusal);
     if (rc == 0) rc = labels_plan(task, ret, refusal);
     if (rc) return rc;
     limits_plan(resources, host, ret);

@@ -20,7 +20,7 @@
 
 /* Files in the container's directory: */
 #define PREPARER_ORDER       "order"       /* conclave.prepare.Order, sealed; by the agent */
-#define PREPARER_PROGRESS    "progress"    /* one line for people */
+#define PREPARER_PROGRESS    "progress"    /* one line for people; left behind by a preparation that was cut off */
 #define PREPARER_NETWORK     "network"     /* exists from before the first CNI ADD until the last DEL has succeeded */
 #define PREPARER_ADDRESS     "address"     /* the container's IP address */
 #define PREPARER_STOP_SIGNAL "stop-signal" /* the number of the image's stop signal */

@@ -83,7 +83,8 @@ static const char *address_of(const struct reporter *r, const struct instance *t
 void reporter_add(struct reporter *r, struct instance *task, const struct workload_update *update,
                   const uint8_t uuid[16]) {
     const struct store *store = r->options.store;
-    bool health_alone = update->state == TASK_RUNNING && update->health != HEALTH_UNKNOWN;
+    bool health_alone =
+        update->state == TASK_RUNNING && (update->health != HEALTH_UNKNOWN || update->reason == REASON_CHECK);
     struct buf status;
     char address[64];
     struct err err = {0};
@@ -91,6 +92,7 @@ void reporter_add(struct reporter *r, struct instance *task, const struct worklo
     const struct status_facts facts = {.agent_id = store->agent_id,
                                        .ip = address_of(r, task, address, sizeof address),
                                        .wall_ms = clock_wall_ms(),
+                                       .check = task->check,
                                        .pid = task->workload.pid,
                                        .by_agent = task->by_agent};
     struct workload_update told = *update;
@@ -113,13 +115,25 @@ void reporter_add(struct reporter *r, struct instance *task, const struct worklo
     reporter_due(r, task);
 }
 
-void reporter_health(struct reporter *r, struct instance *task) {
+static void health_report(struct reporter *r, struct instance *task) {
     const struct health *h = task->health;
     uint8_t uuid[16];
     if (!h || h->now == HEALTH_UNKNOWN || h->now == updates_health(&task->updates)) return;
     if (updates_head(&task->updates) || task->updates.latest != TASK_RUNNING) return;
     struct workload_update update = {.state = TASK_RUNNING, .reason = REASON_HEALTH_CHECK, .health = h->now};
     (void)snprintf(update.text, sizeof update.text, "%s", h->now == HEALTH_GOOD ? "Its health check passed" : h->why);
+    random_bytes(uuid, sizeof uuid);
+    reporter_add(r, task, &update, uuid);
+}
+
+void reporter_health(struct reporter *r, struct instance *task) {
+    uint8_t uuid[16];
+    health_report(r, task);
+    if (!task->check || !task->check->untold || updates_head(&task->updates) || task->updates.latest != TASK_RUNNING)
+        return;
+    const struct workload_update update = {
+        .state = TASK_RUNNING, .reason = REASON_CHECK, .health = updates_health(&task->updates)};
+    task->check->untold = false;
     random_bytes(uuid, sizeof uuid);
     reporter_add(r, task, &update, uuid);
 }

@@ -40,7 +40,7 @@ struct shim {
     int signal_fd;
     int status_fd; /* read end: the child's reason for not exec'ing, or end of file when it did; -1 once read */
     pid_t child;
-    struct shim_check check;
+    struct shim_check check, info_check;
     bool ended;    /* the child was reaped */
     bool stopping; /* the task has had its stop signal, and no SIGKILL yet */
     bool others;   /* some process of the task was left after the last reaping */
@@ -100,6 +100,7 @@ static int signals_open(void) {
     (void)sigaddset(&set, SHIM_TERMINATE);
     (void)sigaddset(&set, SHIM_FORCE);
     (void)sigaddset(&set, SHIM_CHECK);
+    (void)sigaddset(&set, SHIM_INFO_CHECK);
     (void)sigaddset(&set, SIGINT);
     (void)sigaddset(&set, SIGHUP);
     (void)sigprocmask(SIG_BLOCK, &set, NULL);
@@ -115,12 +116,18 @@ static int record_reserve(void) {
     return -sys;
 }
 
+static unsigned long long inode_of(int fd) {
+    struct stat st;
+    return fstat(fd, &st) == 0 ? st.st_ino : 0;
+}
+
 /* The marker: from here on this launch counts as started, whatever happens. */
-static int marker_make(const char *name, pid_t child) {
+static int marker_make(const char *name, const struct shim *s) {
     int fd = open(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) return -errno;
-    char text[64];
-    int n = snprintf(text, sizeof text, "%d %llu\n", (int)child, (unsigned long long)clock_mono_ms());
+    char text[96];
+    int n = snprintf(text, sizeof text, "%d %llu %llu %llu\n", (int)s->child, (unsigned long long)clock_mono_ms(),
+                     inode_of(s->output.files[0].fd), inode_of(s->output.files[1].fd));
     ssize_t written = CRASH_POINT(name, write(fd, text, (size_t)n));
     (void)close(fd);
     return written == n ? 0 : -EIO;
@@ -200,7 +207,7 @@ static int child_start(struct shim *s) {
     (void)close(go[0]);
     (void)close(status[1]);
     int rc = record_reserve();
-    if (rc == 0) rc = marker_make("started", s->child);
+    if (rc == 0) rc = marker_make("started", s);
     if (rc != 0) {
         (void)kill(s->child, SIGKILL);
         (void)waitpid(s->child, NULL, 0);
@@ -216,7 +223,7 @@ static int child_start(struct shim *s) {
 
 /* After a preparation the marker is renewed, because health checks and time limits count from the command's start. */
 static void up_tell(const struct shim *s) {
-    if (spec.prepare && marker_make("started.tmp", s->child) == 0)
+    if (spec.prepare && marker_make("started.tmp", s) == 0)
         (void)CRASH_POINT("started", rename("started.tmp", "started"));
     int fd = CRASH_POINT("up", open("up", O_WRONLY | O_CREAT | O_CLOEXEC, 0600)); /* for an agent that comes later */
     if (fd >= 0) (void)close(fd);
@@ -262,6 +269,7 @@ static void children_reap(struct shim *s) {
     if (s->runtime) return;
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
         if (pid == s->preparer) s->preparer = 0, s->preparer_status = status;
+        shim_check_reaped(&s->info_check, pid, &spec, &s->group);
         shim_check_reaped(&s->check, pid, &spec, &s->group);
         if (pid != s->child || s->ended) continue;
         s->ended = true;
@@ -302,6 +310,8 @@ static void signals_take(struct shim *s) {
         } else if (info.ssi_signo == SHIM_FORCE && is_order(s, &info)) {
             s->stopping = false;
             task_signal(s, SIGKILL);
+        } else if (info.ssi_signo == SHIM_INFO_CHECK && is_order(s, &info)) {
+            shim_check_start(&s->info_check, &spec, &s->group);
         } else if (info.ssi_signo == SHIM_CHECK && is_order(s, &info)) {
             shim_check_start(&s->check, &spec, &s->group);
         }
@@ -339,6 +349,10 @@ static void rest_end(const struct shim *s) {
 static void end_note(struct shim *s) {
     s->record.oom = s->group.ops->oom(&s->group);
     if (s->record.kind == EXIT_NOT_RUN) return;
+    uint64_t peak = s->record.oom ? cgroup_memory_peak(&s->group) : 0;
+    if (peak)
+        (void)snprintf(s->record.text, sizeof s->record.text, "after using %llu MB, its memory limit was exceeded",
+                       (unsigned long long)(peak >> 20));
     if (WIFSIGNALED(s->wait_status)) {
         s->record.kind = EXIT_SIGNAL;
         s->record.code = WTERMSIG(s->wait_status);
@@ -357,6 +371,7 @@ int shim_main(int argc, char **argv) {
     (void)prctl(PR_SET_NAME, "conclave-shim");
     (void)setsid(); /* fails if the spawn made the session already */
     struct shim s = {.init = getpid() == 1, .lock_fd = -1, .status_fd = -1, .check.title = argv[0]};
+    s.info_check = (struct shim_check){.title = argv[0], .info = true};
     s.files.tmp_fd = directory_fd_take(SHIM_FD_TMP);
     s.files.var_tmp_fd = directory_fd_take(SHIM_FD_VAR_TMP);
     s.preparer_files = directory_fd_take(PREPARER_FD_CACHE) >= 0;

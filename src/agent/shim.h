@@ -10,7 +10,8 @@
  * The agent makes D (container_dir.h), which holds:
  *   lock     held (fcntl) as long as the shim lives; who holds it is the shim, so its process id needs no file
  *   spec     what to run (spec.h); a directory without it was taken back, and nothing is started
- *   started  made by the shim with O_EXCL before the command may exec: "PID MONOTONIC_MS"; never made twice
+ *   started  made by the shim with O_EXCL before the command may exec: "PID MONOTONIC_MS" and the inodes of stdout
+ *            and stderr; never made twice
  *   up       made when the command was exec'd; empty
  *   exit     the exit record (spec.h), renamed into place when nothing of the task runs any more; for a shim that was
  *            killed, its agent writes it
@@ -24,6 +25,7 @@
  *   SIGTERM  pass the task's stop signal, usually SIGTERM, to every process of the task
  *   SIGUSR1  pass SIGKILL to every process of the task
  *   SIGUSR2  run the task's health check once (shim_check.h)
+ *   SIGURG   the same for TaskInfo.check
  * An init obeys only senders outside of its namespace, because the task itself can send these signals too. File
  * descriptor 3, if open, gets "up\n" when the command was exec'd, and is closed then. */
 #ifndef CONCLAVE_AGENT_SHIM_H
@@ -35,6 +37,7 @@
 #define SHIM_TERMINATE  SIGTERM
 #define SHIM_FORCE      SIGUSR1
 #define SHIM_CHECK      SIGUSR2
+#define SHIM_INFO_CHECK SIGURG
 
 enum shim_status {
     SHIM_DONE = 0,    /* an exit record was written */

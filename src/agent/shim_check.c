@@ -21,6 +21,7 @@
 
 struct keeper {
     const struct spec *spec;
+    bool info;
     pid_t child;
     int child_fd, output_fd;
     char tail[TAIL_BYTES];
@@ -29,8 +30,8 @@ struct keeper {
 };
 
 /* Opens the FIFO for the result. Returns -1 if no agent is reading it. */
-static int answer_open(void) {
-    return open(SHIM_CHECK_FIFO, O_WRONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
+static int answer_open(bool info) {
+    return open(info ? SHIM_INFO_CHECK_FIFO : SHIM_CHECK_FIFO, O_WRONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
 }
 
 /* Sends the record in a single write, which is atomic on a FIFO. */
@@ -93,7 +94,7 @@ static bool command_start(struct keeper *k) {
         return false;
     }
     k->child = fork();
-    if (k->child == 0) shim_child_check(k->spec, output[1]);
+    if (k->child == 0) shim_child_check(k->spec, k->info ? &k->spec->info_check : &k->spec->check, output[1]);
     int sys = errno;
     (void)close(output[1]);
     k->output_fd = output[0];
@@ -105,7 +106,8 @@ static bool command_start(struct keeper *k) {
 }
 
 static void command_wait(struct keeper *k) {
-    uint64_t limit = k->spec->check_timeout_ms, begin = clock_mono_ms(), passed;
+    uint64_t limit = k->info ? k->spec->info_check_timeout_ms : k->spec->check_timeout_ms, begin = clock_mono_ms(),
+             passed;
     struct pollfd fds[2] = {{.fd = k->child_fd, .events = POLLIN}, {.events = POLLIN}};
     while (!fds[0].revents) {
         passed = clock_mono_ms() - begin;
@@ -136,10 +138,10 @@ static void rest_end(const struct keeper *k) {
     }
 }
 
-static _Noreturn void keeper_run(const struct spec *spec, int go_fd, char *title) {
+static _Noreturn void keeper_run(const struct spec *spec, bool info, int go_fd, char *title) {
     char go;
-    struct keeper k = {.spec = spec, .output_fd = -1};
-    int answer_fd = read(go_fd, &go, 1) == 1 ? answer_open() : -1;
+    struct keeper k = {.spec = spec, .info = info, .output_fd = -1};
+    int answer_fd = read(go_fd, &go, 1) == 1 ? answer_open(info) : -1;
     if (answer_fd < 0) _exit(0);
     (void)prctl(PR_SET_NAME, "conclave-check");
     (void)snprintf(title, strlen(title) + 1, "ping"); /* so that its command line does not look like a shim's */
@@ -156,7 +158,7 @@ static _Noreturn void keeper_run(const struct spec *spec, int go_fd, char *title
 
 void shim_check_start(struct shim_check *c, const struct spec *spec, const struct cgroup *group) {
     int go[2];
-    if (!spec->check.file) return;
+    if (!(c->info ? spec->info_check.file : spec->check.file)) return;
     c->again = c->keeper != 0;
     if (c->again) return;
     bool piped = pipe2(go, O_CLOEXEC) == 0;
@@ -164,7 +166,7 @@ void shim_check_start(struct shim_check *c, const struct spec *spec, const struc
     int sys = errno;
     if (pid == 0) {
         (void)close(go[1]);
-        keeper_run(spec, go[0], c->title);
+        keeper_run(spec, c->info, go[0], c->title);
     }
     if (pid > 0) {
         c->keeper = pid;
@@ -172,7 +174,7 @@ void shim_check_start(struct shim_check *c, const struct spec *spec, const struc
         (void)told; /* one that is gone is reaped */
     } else {
         struct exit_record record = {0};
-        int fd = answer_open();
+        int fd = answer_open(c->info);
         not_run(&record, "starting it", sys);
         if (fd >= 0) answer_send(fd, &record);
     }

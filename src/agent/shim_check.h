@@ -18,10 +18,12 @@
 #include "agent/cgroup.h"
 #include "agent/spec.h"
 
-#define SHIM_CHECK_FIFO "checked"
+#define SHIM_CHECK_FIFO      "checked"
+#define SHIM_INFO_CHECK_FIFO "checked-info"
 
 struct shim_check {
     char *title;  /* the shim's word in its command line, "shim" */
+    bool info;    /* it runs TaskInfo.check, and not the health check */
     pid_t keeper; /* 0: no check is under way */
     bool again;   /* another one was ordered meanwhile */
 };

@@ -153,13 +153,13 @@ _Noreturn void shim_child_run(const struct spec *spec, const struct shim_files *
     command_run(&spec->command, status_fd);
 }
 
-_Noreturn void shim_child_check(const struct spec *spec, int output_fd) {
+_Noreturn void shim_child_check(const struct spec *spec, const struct spec_command *check, int output_fd) {
     sandbox_enter(spec, output_fd);
     if (dup2(output_fd, STDOUT_FILENO) < 0 || dup2(output_fd, STDERR_FILENO) < 0)
         fail(output_fd, "cannot redirect", "the output", errno);
     confine(spec, output_fd);
     environ = (char **)(void *)spec->command.env;
-    for (size_t i = 0; i < spec->check.env_n; i++)
-        (void)putenv((char *)(uintptr_t)spec->check.env[i]);
-    command_run(&spec->check, output_fd);
+    for (size_t i = 0; i < check->env_n; i++)
+        (void)putenv((char *)(uintptr_t)check->env[i]);
+    command_run(check, output_fd);
 }

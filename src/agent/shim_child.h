@@ -18,6 +18,6 @@ struct shim_files {
 _Noreturn void shim_child_run(const struct spec *spec, const struct shim_files *files);
 /* Runs the health check of a task whose command runs. Whatever it prints, also why it could not be run, goes to
  * `output_fd`. */
-_Noreturn void shim_child_check(const struct spec *spec, int output_fd);
+_Noreturn void shim_child_check(const struct spec *spec, const struct spec_command *check, int output_fd);
 
 #endif

@@ -66,6 +66,8 @@ int spec_encode(const struct spec *s, struct buf *ret, struct err *err) {
     put_command(ret, &s->command, "file", "arg", "env");
     put_command(ret, &s->check, "check-file", "check-arg", "check-env");
     if (s->check_timeout_ms) put_u64(ret, "check-timeout", s->check_timeout_ms);
+    put_command(ret, &s->info_check, "info-file", "info-arg", "info-env");
+    if (s->info_check_timeout_ms) put_u64(ret, "info-timeout", s->info_check_timeout_ms);
     put_container(ret, s);
     if (s->switch_user) {
         put_u64(ret, "uid", s->uid);
@@ -121,6 +123,7 @@ static int number_take(struct spec *s, const char *key, const char *value) {
     if (strcmp(key, "pids") == 0) return s->pids = v, 0;
     if (strcmp(key, "output") == 0) return s->output_bytes = v, 0;
     if (strcmp(key, "check-timeout") == 0) return s->check_timeout_ms = v, 0;
+    if (strcmp(key, "info-timeout") == 0) return s->info_check_timeout_ms = v, 0;
     if (strcmp(key, "stop-signal") == 0) return s->stop_signal = (int)v, v < NSIG ? 0 : ERR_CORRUPT;
     if (strcmp(key, "prepare") == 0) return s->prepare = v != 0, 0;
     if (strcmp(key, "own-network") == 0) return s->own_network = v != 0, 0;
@@ -138,8 +141,10 @@ static int number_take(struct spec *s, const char *key, const char *value) {
 static int pair_take(struct spec *s, const char *key, const char *value) {
     if (strcmp(key, "sandbox") == 0) return s->sandbox = value, 0;
     if (strcmp(key, "working-dir") == 0) return s->working_dir = value, 0;
-    struct spec_command *c = strncmp(key, "check-", 6) == 0 ? &s->check : &s->command;
-    const char *part = c == &s->check ? key + 6 : key;
+    struct spec_command *c = strncmp(key, "check-", 6) == 0  ? &s->check
+                             : strncmp(key, "info-", 5) == 0 ? &s->info_check
+                                                             : &s->command;
+    const char *part = c == &s->command ? key : strchr(key, '-') + 1;
     if (strcmp(part, "file") == 0) return c->file = value, 0;
     if (strcmp(part, "arg") == 0) return list_add(c->args, &c->arg_n, SPEC_STRINGS_MAX, value);
     if (strcmp(part, "env") == 0) return list_add(c->env, &c->env_n, SPEC_STRINGS_MAX, value);

@@ -43,8 +43,10 @@ struct spec_command {
 
 struct spec { /* strings are borrowed from the decoded buffer, or from the caller for encoding */
     struct spec_command command;
-    struct spec_command check; /* of the task's health; its `env` comes on top of the task's; no `file`: none */
-    uint64_t check_timeout_ms; /* 0: it may take any time */
+    struct spec_command check;      /* of the task's health; its `env` comes on top of the task's; no `file`: none */
+    uint64_t check_timeout_ms;      /* 0: it may take any time */
+    struct spec_command info_check; /* the same two for TaskInfo.check */
+    uint64_t info_check_timeout_ms;
     const char *sandbox;       /* absolute path of the directory that gets stdout, stderr and the URIs */
     const char *working_dir;   /* of the command and its check; NULL: the sandbox */
     int stop_signal;           /* asks the task to end; 0: SIGTERM */

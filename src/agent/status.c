@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "mesos/v1/mesos.pb-c.h"
-#include "wire/utf8.h"
 #include "wire/protobuf.h"
+#include "wire/utf8.h"
 
 #define REASON(name) MESOS__V1__TASK_STATUS__REASON__REASON_##name
 static_assert((int)REASON_COMMAND_FAILED == (int)REASON(COMMAND_EXECUTOR_FAILED), "wire number");
@@ -17,6 +17,7 @@ static_assert((int)REASON_AGENT_RESTARTED == (int)REASON(AGENT_RESTARTED), "wire
 static_assert((int)REASON_TASK_INVALID == (int)REASON(TASK_INVALID), "wire number");
 static_assert((int)REASON_DISK_LIMIT == (int)REASON(CONTAINER_LIMITATION_DISK), "wire number");
 static_assert((int)REASON_LAUNCH_FAILED == (int)REASON(CONTAINER_LAUNCH_FAILED), "wire number");
+static_assert((int)REASON_CHECK == (int)REASON(TASK_CHECK_STATUS_UPDATED), "wire number");
 static_assert((int)REASON_HEALTH_CHECK == (int)REASON(TASK_HEALTH_CHECK_STATUS_UPDATED), "wire number");
 static_assert((int)REASON_KILLED_DURING_LAUNCH == (int)REASON(TASK_KILLED_DURING_LAUNCH), "wire number");
 static_assert((int)REASON_COMPLETION_TIME == (int)REASON(MAX_COMPLETION_TIME_REACHED), "wire number");
@@ -73,6 +74,8 @@ int status_make(const struct launch_key *key, const struct workload_update *upda
     s.has_uuid = 1;
     s.uuid.data = (uint8_t *)unconst(uuid);
     s.uuid.len = 16;
+    struct check_status check;
+    if (facts->check) s.check_status = task_check_status(facts->check, &check);
     s.has_healthy = update->health != HEALTH_UNKNOWN;
     s.healthy = update->health == HEALTH_GOOD;
     char message[sizeof update->text];

@@ -4,6 +4,7 @@
 #define CONCLAVE_AGENT_STATUS_H
 
 #include "agent/launch_key.h"
+#include "agent/task_check.h"
 #include "agent/workload.h"
 #include "base/buf.h"
 #include "wire/container_id.h"
@@ -17,8 +18,9 @@ struct status_facts {
     const char *agent_id; /* may be "" before the first registration: then it is left out */
     const char *ip;       /* of the agent; NULL: no network_infos */
     uint64_t wall_ms;
-    uint32_t pid;  /* of the command; 0: not known */
-    bool by_agent; /* source is the agent, not the (built-in) executor: launch refused, task lost */
+    const struct task_check *check; /* or NULL */
+    uint32_t pid;                   /* of the command; 0: not known */
+    bool by_agent;                  /* source is the agent, not the (built-in) executor: launch refused, task lost */
 };
 
 /* Appends the packed message. ERR_LIMIT or ERR_NOMEM as buf_append. */

@@ -74,6 +74,7 @@ void task_table_remove(struct task_table *t, struct instance *task) {
     free(task->role);
     free(task->warning);
     free(task->health);
+    free(task->check);
     free(task);
     t->count--;
 }

@@ -51,6 +51,9 @@ struct instance {
     struct watch *watch;     /* owned by the runner while there is a shim */
     struct health *health;   /* owned; NULL: nothing checks it */
     struct checkup *checkup; /* owned by checkups.c while it is checked */
+
+    struct task_check *check;     /* owned; NULL: it has no TaskInfo.check */
+    struct checkup *info_checkup; /* as `checkup`, for that */
 };
 
 struct kept { /* the directory of an ended, forgotten task */

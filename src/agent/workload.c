@@ -111,10 +111,10 @@ static void exit_update(struct workload *w, const struct exit_record *end, struc
         u = update_add(ret, TASK_FINISHED, REASON_NONE);
     else
         u = update_add(ret, TASK_FAILED, end->oom ? REASON_MEMORY_LIMIT : REASON_COMMAND_FAILED);
-    if (u->reason == REASON_MEMORY_LIMIT) why = "memory limit exceeded";
+    if (u->reason == REASON_MEMORY_LIMIT) why = *end->text ? end->text : "memory limit exceeded";
     char how[128];
     exit_text(end, how, sizeof how);
-    (void)snprintf(u->text, sizeof u->text, "%s%s%s", how, *why ? ": " : "", why);
+    (void)snprintf(u->text, sizeof u->text, "%s%s%.300s", how, *why ? ": " : "", why);
     u->exit_status = end->kind == EXIT_SIGNAL ? 128 + end->code : end->code;
 }
 

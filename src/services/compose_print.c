@@ -4,8 +4,8 @@
 
 #include "services/compose.h"
 #include "services/compose_keys.h"
-#include "services/compose_tree.h"
 #include "services/compose_time.h"
+#include "services/compose_tree.h"
 #include "wire/json_lex.h"
 #include "wire/resources_compose.h"
 

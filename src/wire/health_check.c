@@ -4,6 +4,8 @@
 #include <math.h>
 #include <string.h>
 
+#include "wire/check_info.h"
+
 #define SECONDS_MAX 1e9 /* some 30 years: longer is cut */
 
 #define TYPE(name) MESOS__V1__HEALTH_CHECK__TYPE__##name
@@ -78,16 +80,40 @@ static int seconds_read(double seconds, const char *name, uint64_t *ret_ms, stru
     return 0;
 }
 
-int health_check_read(const Mesos__V1__HealthCheck *from, struct health_check *ret, struct err *err) {
+static int fields_read(const Mesos__V1__HealthCheck *from, struct health_check *ret, struct err *err) {
     struct health_check c = {.failures_max = from->consecutive_failures ? from->consecutive_failures : 1};
     int rc = kind_read(from, &c, err);
     if (rc == 0) rc = seconds_read(from->delay_seconds, "delay_seconds", &c.delay_ms, err);
     if (rc == 0) rc = seconds_read(from->interval_seconds, "interval_seconds", &c.interval_ms, err);
     if (rc == 0) rc = seconds_read(from->timeout_seconds, "timeout_seconds", &c.timeout_ms, err);
     if (rc == 0) rc = seconds_read(from->grace_period_seconds, "grace_period_seconds", &c.grace_ms, err);
-    if (rc) return err_wrap(err, "The task's health check is not valid");
+    if (rc) return rc;
     if (c.interval_ms < HEALTH_CHECK_PAUSE_LEAST) c.interval_ms = HEALTH_CHECK_PAUSE_LEAST;
     if (c.timeout_ms == 0 && from->timeout_seconds > 0) c.timeout_ms = 1;
     *ret = c;
     return 0;
+}
+
+int health_check_read(const Mesos__V1__HealthCheck *from, struct health_check *ret, struct err *err) {
+    int rc = fields_read(from, ret, err);
+    if (rc && err) (void)err_wrap(err, "The task's health check is not valid");
+    return rc;
+}
+
+/* The types of both messages have the same numbers. */
+int check_info_read(const Mesos__V1__CheckInfo *from, struct health_check *ret, struct err *err) {
+    Mesos__V1__HealthCheck same = MESOS__V1__HEALTH_CHECK__INIT;
+    Mesos__V1__HealthCheck__HTTPCheckInfo http = MESOS__V1__HEALTH_CHECK__HTTPCHECK_INFO__INIT;
+    Mesos__V1__HealthCheck__TCPCheckInfo tcp = MESOS__V1__HEALTH_CHECK__TCPCHECK_INFO__INIT;
+    same.has_type = true;
+    same.type = (Mesos__V1__HealthCheck__Type)from->type;
+    same.delay_seconds = from->delay_seconds;
+    same.interval_seconds = from->interval_seconds;
+    same.timeout_seconds = from->timeout_seconds;
+    if (from->command) same.command = from->command->command;
+    if (from->http) same.http = &http, http.port = from->http->port, http.path = from->http->path;
+    if (from->tcp) same.tcp = &tcp, tcp.port = from->tcp->port;
+    int rc = fields_read(&same, ret, err);
+    if (rc && err) (void)err_wrap(err, "The task's 'check' is not valid");
+    return rc;
 }

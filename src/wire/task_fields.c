@@ -30,7 +30,7 @@ static const struct task_field task_info[] = {
     HONOURED(command),
     HONOURED(container),
     HONOURED(health_check), /* its values are checked by health_check.h */
-    REFUSED(check, LEAVE_OUT),
+    HONOURED(check),
     HONOURED(kill_policy),
     WARNED(data), /* only an executor could read it */
     HONOURED(labels),
@@ -124,6 +124,11 @@ static const struct task_field health_check[] = {
     HONOURED(tcp),
 };
 
+static const struct task_field check_info[] = {
+    HONOURED(type),          HONOURED(command),          HONOURED(http),           HONOURED(tcp),
+    HONOURED(delay_seconds), HONOURED(interval_seconds), HONOURED(timeout_seconds)};
+static const struct task_field check_info_command[] = {INSIDE(command, &check_command_type)};
+
 static const struct task_field http_check[] = {
     HONOURED(protocol), HONOURED(scheme), HONOURED(port), HONOURED(path), WARNED(statuses),
 };
@@ -149,6 +154,8 @@ static const struct task_field_type types[] = {
     ROWS(network_info__ipaddress, ip_address),
     ROWS(linux_info, linux_info),
     ROWS(kill_policy, kill_policy),
+    ROWS(check_info, check_info),
+    ROWS(check_info__command, check_info_command),
     ROWS(health_check, health_check),
     ROWS(health_check__httpcheck_info, http_check),
     ROWS(health_check__tcpcheck_info, tcp_check),

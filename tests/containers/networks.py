@@ -9,7 +9,7 @@ import signal
 from rig import PATIENCE, WHERE, Tasks, docker, main, network_inventory, plain
 from claims import check, equal
 from cluster import request, wait_until
-from images import Registry
+from images import Registry, tool
 
 
 def address_of(status: dict) -> str:
@@ -79,6 +79,11 @@ class Networks(Tasks):
         self.fails("no valid CNI configuration", "true", plain(network_infos=[{"name": "red"}]))
         self.fails("lacks the CNI plugin 'absent'", "true", plain(network_infos=[{"name": "half"}]))
         nothing_is_left()
+
+    def the_bridge_reaches_a_name_server_that_is_not_on_loopback(self):
+        tool("ip", "address", "add", "10.1.1.1/32", "dev", "lo")
+        self.restart_agent("--dns", "--dns-listen", "10.1.1.1")
+        check("NXDOMAIN" in self.output("nslookup -type=a absent.conclave. || true", docker(self.image, network="BRIDGE")), "the agent answers")
 
 
 if __name__ == "__main__":

@@ -70,8 +70,8 @@ static void v2_hands_out_controllers_and_sets_limits(void **state) {
     char dir[600];
     (void)snprintf(dir, sizeof dir, ":%s/task", host.base[0].dir);
     assert_int_equal(mkdir(path("own/conclave/task"), 0700), 0);
-    static const char *const files[] = {"memory.max", "memory.swap.max", "memory.oom.group",
-                                        "cpu.weight", "pids.max",        "cgroup.procs"};
+    static const char *const files[] = {"memory.max",  "memory.swap.max", "memory.oom.group", "cpu.max",
+                                        "memory.peak", "cpu.weight",      "pids.max",         "cgroup.procs"};
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
         char name[128];
         (void)snprintf(name, sizeof name, "own/conclave/task/%s", files[i]);
@@ -82,10 +82,14 @@ static void v2_hands_out_controllers_and_sets_limits(void **state) {
     spec.mem_bytes = 64u << 20;
     spec.cpu_shares = 1024;
     spec.pids = 99;
+    spec.cpu_milli = 1500;
     cgroup_open(&group, &spec);
     assert_string_equal(group.ops->name, "v2");
     assert_string_equal(file_text("own/conclave/task/memory.max"), "67108864");
     assert_string_equal(file_text("own/conclave/task/cpu.weight"), "39");
+    assert_string_equal(file_text("own/conclave/task/cpu.max"), "150000");
+    file_make("own/conclave/task/memory.peak", "4096\n");
+    assert_int_equal(cgroup_memory_peak(&group), 4096);
     assert_string_equal(file_text("own/conclave/task/pids.max"), "99");
     char pid[16];
     pid_t child = group.ops->fork(&group); /* the kernel does not take this directory for a group, so it is moved */

@@ -51,6 +51,8 @@ static uint64_t usage_of(const char *path) {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     struct disk_walk *w = disk_walk_new(fd, ".", 65536);
     assert_non_null(w);
+    struct stat out;
+    if (fstatat(fd, "stdout", &out, 0) == 0) disk_walk_outputs(w, out.st_ino, 0);
     (void)close(fd);
     assert_true(disk_walk_run(w, go_on, NULL));
     uint64_t bytes = disk_walk_bytes(w);

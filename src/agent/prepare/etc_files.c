@@ -13,6 +13,7 @@
 struct names {
     const struct container_request *request;
     const char *address;
+    bool covered; /* /etc/resolv.conf names the agent's name server */
     char host[HOST_NAME_MAX + 1];
 };
 
@@ -49,8 +50,10 @@ static void resolv_conf_print(const struct names *names, FILE *to) {
     const struct container_request *r = names->request;
     for (size_t i = 0; i < r->dns.n; i++)
         (void)fprintf(to, "nameserver %s\n", r->dns.items[i]);
-    if (!r->dns.n && !lines_copy("/etc/resolv.conf", r->network ? is_remote_server : is_server, to))
-        (void)lines_copy("/run/systemd/resolve/resolv.conf", is_remote_server, to);
+    bool found = r->dns.n || lines_copy("/etc/resolv.conf", r->network ? is_remote_server : is_server, to);
+    if (!found && names->covered && umount2("/etc/resolv.conf", MNT_DETACH) == 0)
+        found = lines_copy("/etc/resolv.conf", is_remote_server, to);
+    if (!found) (void)lines_copy("/run/systemd/resolve/resolv.conf", is_remote_server, to);
     (void)lines_copy("/etc/resolv.conf", is_option, to);
     for (size_t i = 0; i < r->dns_search.n; i++)
         (void)fprintf(to, "%s %s%s", i ? "" : "search", r->dns_search.items[i], i + 1 == r->dns_search.n ? "\n" : "");
@@ -77,7 +80,7 @@ int etc_files_add(const struct job *job, const char *address, struct mounts *mou
         void (*print)(const struct names *names, FILE *to);
     } files[] = {
         {"/etc/hosts", hosts_print}, {"/etc/hostname", hostname_print}, {"/etc/resolv.conf", resolv_conf_print}};
-    struct names names = {.request = &job->request, .address = address};
+    struct names names = {.request = &job->request, .address = address, .covered = job->order->own_resolv_conf};
     bool writable = job->request.image && !job->request.read_only;
     int rc = 0;
     (void)gethostname(names.host, sizeof names.host);

@@ -20,6 +20,7 @@
 #include "agent/crash_point.h"
 #include "agent/embedded.h"
 #include "agent/prepare/bundle.h"
+#include "agent/prepare/cache.h"
 #include "agent/prepare/cni.h"
 #include "agent/prepare/etc_files.h"
 #include "agent/prepare/image_store.h"
@@ -68,7 +69,6 @@ static int host_view_enter(struct preparer *p, struct err *err) {
         return err_sys(err, errno, "uncovering the work directory");
     if (is_covered(SHIM_FD_TMP)) (void)umount2("/tmp", MNT_DETACH);
     if (is_covered(SHIM_FD_VAR_TMP)) (void)umount2("/var/tmp", MNT_DETACH);
-    if (o->own_resolv_conf && p->job.request.network) (void)umount2("/etc/resolv.conf", MNT_DETACH);
     return 0;
 }
 
@@ -163,10 +163,32 @@ static int prepare(struct preparer *p, struct err *err) {
     return p->image ? bundle_make(&p->job, p->image, p->process, &p->mounts, err) : task_view_finish(p, err);
 }
 
+/* The order may be torn after a power cut. The next pull or download then tidies up instead. */
+static void caches_tidy(struct job *job) {
+    struct cache cache;
+    struct err err;
+    if (access(PREPARER_PROGRESS, F_OK) != 0 || job_open(job, &err) != 0) return;
+    int fd = path_open(AT_FDCWD, text_of("%s/" CACHE_DIRECTORY, job->order->work), O_PATH, 0);
+    if (fd < 0 || dup2(fd, PREPARER_FD_CACHE) < 0) return;
+    if (cache_open("images", -1, job->order->image_store_bytes, &cache, &err) == 0) cache_trim(&cache);
+    if (cache_open("files", -1, job->order->fetch_cache_bytes, &cache, &err) == 0) cache_trim(&cache);
+}
+
+static int release(struct job *job, struct err *err) {
+    int rc = cni_release(err);
+    caches_tidy(job);
+    (void)unlink(PREPARER_PROGRESS);
+    job->step = "release the container's network";
+    return rc;
+}
+
 int main(int argc, char **argv) {
-    static struct preparer p = {.task_view = -1, .job.step = "release the container's network"};
+    static struct preparer p = {.task_view = -1};
     struct err err = {0};
     (void)prctl(PR_SET_NAME, "conclave-prep");
     (void)umask(022);
-    job_exit(&p.job, argc > 1 && !strcmp(argv[1], "release") ? cni_release(&err) : prepare(&p, &err), &err);
+    if (argc > 1 && !strcmp(argv[1], "release")) job_exit(&p.job, release(&p.job, &err), &err);
+    int rc = prepare(&p, &err);
+    if (rc == 0) (void)unlinkat(p.job.dir_fd, PREPARER_PROGRESS, 0);
+    job_exit(&p.job, rc, &err);
 }

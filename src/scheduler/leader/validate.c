@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "scheduler/state/state.h"
+#include "wire/check_info.h"
 #include "wire/container_request.h"
 #include "wire/health_check.h"
 #include "wire/names.h"
@@ -201,6 +202,7 @@ int validate_task(const Mesos__V1__TaskInfo *t, const char *agent_id, struct res
         return err_set(err, ERR_INVALID, "Task's 'max_completion_time' must be non-negative");
     struct health_check check;
     rc = t->health_check ? health_check_read(t->health_check, &check, err) : 0;
+    if (rc == 0 && t->check) rc = check_info_read(t->check, &check, err);
     if (rc) return rc;
     struct task_labels labels;
     rc = task_labels_read(t, &labels, err);
