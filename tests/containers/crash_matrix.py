@@ -1,0 +1,266 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""The crash matrix: processes are killed before and after every durable write and every exec (src/agent/crash_point.h).
+
+Each scenario first runs undisturbed, which lists its points. Then it runs once for each point and each of these victims:
+
+  agent    which is started again at once
+  shim     if there is one at that point
+  itself   the process at the point: preparer, fetcher, a tool, the runtime or the command
+  exec     the same process, just after its exec
+  reboot   all of them; the start marker is lost, and the agent finds another boot id
+
+A case passes if its task has started at most once, was told one end, in order, and has left nothing behind."""
+import argparse
+import collections
+import contextlib
+import functools
+import hashlib
+import http.server
+import os
+import pathlib
+import re
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import sys
+import threading
+import time
+import uuid
+
+from rig import ENDS, PATIENCE, WHERE, Tasks, docker, enter, network_inventory, plain, volume
+from claims import check, equal, run
+from cluster import BINARY, TOP, Cluster, Timeout, wait_until
+from enclosed import groups, remove_group
+from images import Registry, entry, tar, tool
+
+LEDGER = WHERE / "ledger"
+SCRIPT = f"echo $MESOS_TASK_ID >>{LEDGER}/starts; until test -e {LEDGER}/gate; do sleep 0.05; done"
+# Every task passes these in the same way, so only the scenarios without a preparer crash there.
+COMMON = {"launch", "spec", "journal", "journal sync", "shim", "room for exit", "updates", "removal"}
+ORDER = ("TASK_STARTING", "TASK_RUNNING", *ENDS)
+
+
+def processes() -> dict:
+    """The living processes with their parents."""
+    found = {}
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError, IndexError):
+            state, parent = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[:2]
+            if state != "Z":
+                found[int(pid)] = int(parent)
+    return found
+
+
+def shims() -> list:
+    found = []
+    for pid in processes():
+        with contextlib.suppress(OSError):
+            found += [pid] * bool(re.search(r"NSpid:\t\d+\t1\n", pathlib.Path(f"/proc/{pid}/status").read_text()))
+    return found
+
+
+def task_groups() -> list:
+    return [pathlib.Path(path) for top in groups() for path, _, _ in os.walk(top) if re.search(r"/\w{8}(-\w{4}){3}-\w{12}$", path)]
+
+
+def kill(pids) -> None:
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
+
+
+class Points(threading.Thread):
+    """Lets processes pass their points, and strikes at one."""
+
+    def __init__(self, agent):
+        super().__init__(daemon=True)
+        self.agent, self.ours, self.lock = agent, set(), threading.Lock()
+        self.server = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        self.server.bind(os.environ["CONCLAVE_CRASH_POINTS"])
+        self.server.listen()
+        self.aim(None, "")
+
+    def aim(self, point, victim: str) -> None:
+        with self.lock:
+            self.point, self.victim, self.struck, self.counts, self.seen = point, victim, False, collections.Counter(), {}
+
+    def run(self):
+        while True:
+            with self.server.accept()[0] as peer, self.lock:
+                pid = struct.unpack("3i", peer.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+                mark = (peer.recv(99).decode(), peer.recv(99).decode())
+                self.counts[mark] += 1
+                point = (*mark, self.counts[mark])
+                if not self.point:
+                    self.seen[point] = ["agent", "reboot"] + ["shim"] * bool(shims()) + ["itself"] * (pid not in (self.agent.pid, *shims()))
+                elif point == self.point:
+                    self.struck = self.strike(pid, peer)
+
+    def strike(self, pid: int, peer: socket.socket) -> bool:
+        if self.victim in ("agent", "reboot"):
+            self.restart(self.victim == "reboot", peer)
+            return True
+        if self.victim == "exec":
+            with contextlib.suppress(OSError):
+                before = os.readlink(f"/proc/{pid}/exe")
+                peer.close()
+                while os.readlink(f"/proc/{pid}/exe") == before:
+                    time.sleep(0.0002)
+        victims = shims() if self.victim == "shim" else [pid]
+        kill(victims)
+        return bool(victims)
+
+    def restart(self, reboot: bool, peer: socket.socket = None) -> None:
+        self.agent.kill()
+        self.agent.reap()
+        while reboot and (left := [pid for pid, parent in processes().items() if pid not in self.ours and parent != os.getpid()]):
+            kill(left)
+            time.sleep(0.01)
+        if reboot:
+            (self.agent.dir / "meta/boot").write_text(f"{uuid.uuid4()}\n")
+            for marker in self.agent.dir.glob("containers/*/*/started"):
+                marker.unlink()
+            for group in task_groups():
+                remove_group(group)
+        if peer:
+            peer.close()
+        self.agent.start()
+
+
+class Matrix:
+    def __init__(self, cluster: Cluster, points: Points):
+        self.cluster, self.agent, self.points = cluster, cluster.agents[0], points
+        LEDGER.mkdir()
+        (LEDGER / "a.tgz").write_bytes(tar(entry("a", b"whole"), compression="gz"))
+        handler = type("Quiet", (http.server.SimpleHTTPRequestHandler,), {"log_message": lambda *_: None})
+        threading.Thread(target=http.server.ThreadingHTTPServer(("127.0.0.1", 80), functools.partial(handler, directory=LEDGER)).serve_forever, daemon=True).start()
+        image = Registry(WHERE / "registry").push("box", config=("stopsignal=SIGINT",))
+        ports = [{"host_port": 31000, "container_port": 80}]
+        self.scenarios = {
+            "plain": (SCRIPT,), "kill": (SCRIPT,), "recovery": (SCRIPT,),
+            "fetch": ({"value": f"grep whole a && {SCRIPT}", "uris": [{"value": "http://127.0.0.1/a.tgz", "cache": True}]},),
+            "image": (SCRIPT, docker(image, volumes=[volume(LEDGER, str(LEDGER))])),
+            "network": (SCRIPT, plain(network_infos=[{"name": "bridge", "port_mappings": ports}]), 31000)}
+        points.ours = set(processes()) - {self.agent.pid}
+        self.mounts = set(pathlib.Path("/proc/mounts").read_text().splitlines())
+
+    def leftovers(self) -> list:
+        """What is there now and was not before the first task. A network namespace lives only by a process or a mount."""
+        work = self.agent.dir
+        files = [path for pattern in ("containers/*/*", "removing/*", "cache/*/*.tmp", "cache/files/*", "meta/*.tmp") for path in work.glob(pattern)]
+        return files or [*(processes().keys() - self.points.ours - {self.agent.pid}), *task_groups(),
+                         *(set(pathlib.Path("/proc/mounts").read_text().splitlines()) ^ self.mounts)] or network_inventory()
+
+    def interfere(self, scenario: str, tasks: Tasks, task: str) -> None:
+        """Ends the task, once the agent has noted the acknowledgement of TASK_RUNNING."""
+        wait_until("the acknowledgement", PATIENCE, lambda: self.points.struck or (
+            self.points.counts["after", "updates"] >= 2 and (LEDGER / "starts").read_text()))
+        if scenario == "kill":
+            tasks.framework.must("KILL", {"task_id": {"value": task}})
+        elif scenario == "recovery":
+            with self.points.lock:
+                for path in self.agent.dir.glob("containers/*/*/tasks/*/updates"):
+                    path.write_bytes(path.read_bytes() + b"torn")
+                self.points.restart(True)
+        else:
+            (LEDGER / "gate").touch()
+
+    def follow(self, scenario: str, tasks: Tasks) -> list:
+        """Runs the task, and returns the states that it was told. An update that is repeated with its uuid counts once."""
+        task, told = tasks.launch(*self.scenarios[scenario]), {}
+        while not set(told.values()) & set(ENDS):
+            status = tasks.framework.update(task, timeout=PATIENCE)
+            if status["state"] == "TASK_RUNNING" and "TASK_RUNNING" not in told.values():
+                self.interfere(scenario, tasks, task)
+            told[status["uuid"]] = status["state"]
+        try:
+            wait_until("nothing is left", PATIENCE, lambda: not self.leftovers(), 0.05)
+        except Timeout:
+            equal(self.leftovers(), [], "left behind")
+        with self.points.lock:
+            self.points.point = "over"
+        tasks.framework.must("RECONCILE", {"tasks": [{"task_id": {"value": "last"}}]})
+        while (status := tasks.framework.next("UPDATE", PATIENCE)["status"])["task_id"]["value"] == task:
+            told[status.get("uuid")] = status["state"]
+        return list(told.values())
+
+    def case(self, scenario: str, point=None, victim: str = "") -> None:
+        (LEDGER / "starts").write_text("")
+        (LEDGER / "gate").unlink(missing_ok=True)
+        shutil.rmtree(self.agent.dir / "cache/images", ignore_errors=True)
+        tasks = Tasks(self.cluster)
+        with tasks.framework:
+            tasks.framework.offers = [tasks.framework.offer(PATIENCE)]      # The agent is back.
+            self.points.aim(point, victim)
+            told = self.follow(scenario, tasks)
+        starts = len((LEDGER / "starts").read_text().split())
+        check(starts <= 1 and (starts == 1 or told[-1] != "TASK_FINISHED"), f"{starts} starts, told {told}")
+        check(told == sorted(told, key=ORDER.index) and sum(state in ENDS for state in told) == 1 and told.count("TASK_RUNNING") <= 1, told)
+        if victim in ("", "agent"):     # The death of an agent costs no task.
+            equal(told[-1], {"kill": "TASK_KILLED", "recovery": "TASK_LOST"}.get(scenario, "TASK_FINISHED"))
+        for image in self.agent.dir.glob("cache/images/[0-9a-f]*"):
+            equal((image / "rootfs/name").read_text(), "box", "an image in the store is whole")
+
+    def cases(self, scenario: str) -> list:
+        for _ in range(1 + (scenario == "network")):    # The first task makes the bridge's rule.
+            self.case(scenario)
+        seen = dict(self.points.seen)
+        points = list(seen)
+        if scenario in ("kill", "recovery"):
+            points = points[points.index(("after", "updates", 2)) + 1:]
+        elif scenario != "plain":
+            points = [point for point in points if point[1] not in COMMON]
+        return [(point, victim) for point in points for victim in seen[point] + ["exec"] * (("after", *point[1:]) not in seen)]
+
+    def struck_case(self, scenario: str, point: tuple, victim: str) -> None:
+        for _ in range(5):
+            self.case(scenario, point, victim)
+            if self.points.struck:
+                return
+        raise AssertionError("the point was never reached with this victim")
+
+
+def claims_of(matrix: Matrix, options: argparse.Namespace):
+    commit = subprocess.run(["git", "-C", TOP, "rev-parse", "HEAD"], capture_output=True, check=False).stdout
+    record = TOP / "build" / f"crash-matrix-{hashlib.sha256(pathlib.Path(BINARY).read_bytes()).hexdigest()[:12]}"
+    done = [] if options.tenth or not record.exists() else record.read_text().splitlines()
+    print(f"{len(done)} cases have passed with this binary before")
+
+    def claim(name: str, *case) -> None:
+        matrix.struck_case(*case)
+        if not options.tenth:
+            with record.open("a") as file:
+                print(name, file=file)
+
+    for scenario in options.scenario or matrix.scenarios:
+        cases = {f"{scenario}: {victim} {point[0]} {point[1]} #{point[2]}": (scenario, point, victim) for point, victim in matrix.cases(scenario)}
+        print(f"{scenario} has {len(cases)} cases", flush=True)
+        for name in sorted(cases, key=lambda name: hashlib.sha256(commit + name.encode()).digest())[::10] if options.tenth else cases:
+            if name not in done:
+                yield name, functools.partial(claim, name, *cases[name])
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="./dev containers crash_matrix", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser.add_argument("--tenth", action="store_true", help="run the tenth of the cases that this commit chooses")
+    parser.add_argument("scenario", nargs="*", help="plain, kill, recovery, fetch, image or network (all)")
+    options = parser.parse_args()
+    enter("-".join(["crash_matrix", *options.scenario]))
+    os.environ.update(CONCLAVE_CRASH_POINTS="/run/points", no_proxy="*")
+    cluster = Cluster(WHERE / "c", masters=1, agents=1)
+    agent = cluster.agents[0]
+    agent.arguments += ["--keep", "0", "--fetch-cache-mb", "0"]
+    agent.dir.mkdir()
+    tool("mount", "-t", "tmpfs", "-o", "mode=755", "work", agent.dir)      # Syncs mean nothing to the death of a process.
+    points = Points(agent)
+    cluster.start()
+    points.start()
+    cluster.ready()
+    return run(claims_of(Matrix(cluster, points), options), story=True)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
