@@ -80,8 +80,10 @@ static void easy_finish(CURL *easy, CURLcode code, const char *host_port, struct
         (void)err_set(&a->err, ERR_CLOSED, "%s: %s", host_port, unreachable->value);
     } else if (code == CURLE_OK)
         a->status = (int)status;
-    else if (code == CURLE_PEER_FAILED_VERIFICATION)
-        (void)err_set(&a->err, ERR_CLOSED, "%s: its certificate is not trusted; --ca names the cluster's CA",
+    else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)
+        (void)err_set(&a->err, ERR_FORBIDDEN,
+                      "%s: its certificate is not trusted: give --ca FILE (/etc/conclave/ca.pem of a master), or log "
+                      "in with the --ca-hash that conclave user add prints",
                       host_port);
     else
         (void)err_set(&a->err, code == CURLE_OPERATION_TIMEDOUT ? ERR_TIMEOUT : ERR_CLOSED, "%s: %s", host_port,
@@ -142,6 +144,7 @@ void client_request_all(const struct options *o, const struct request *r, struct
 
 bool answer_refused(const struct answer *a, struct err *err) {
     const char *text = a->body.len ? (const char *)a->body.data : "";
+    if (a->err.code == ERR_FORBIDDEN) return err_set(err, ERR_FORBIDDEN, "%s", a->err.text) != 0;
     if (a->status != 401 && a->status != 403) return false;
     if (connection_is_plain() && (a->status == 401 || memmem(text, a->body.len, "use https", 9)))
         (void)err_set(err, ERR_FORBIDDEN,
@@ -228,6 +231,7 @@ int client_lines(const char *host_port, const struct request *r,
 }
 
 int client_ask(const struct options *o, const struct request *r, struct answer *ret, struct err *err) {
+    struct err distrust = {0};
     bool changes = strcmp(r->method, "GET") != 0, answered = false;
     (void)masters_silent(o, "", err);
     for (size_t i = 0; i < o->master_count && err->code == ERR_NO_QUORUM; i++) {
@@ -238,9 +242,11 @@ int client_ask(const struct options *o, const struct request *r, struct answer *
                           ret->err.text);
         else if (rc && !answered) /* an answer says more than the silence of another master */
             (void)masters_silent(o, ret->err.text, err);
+        if (rc == ERR_FORBIDDEN) distrust = ret->err;
         answered |= rc == 0;
         answer_done(ret);
     }
+    if (distrust.code && !answered && err->code == ERR_NO_QUORUM) *err = distrust;
     return err->code;
 }
 
@@ -274,7 +280,7 @@ int client_leader(const struct options *o, unsigned timeout_ms, char ret[HOST_PO
              : answered ? err_set(err, ERR_NO_QUORUM, "no master leads; conclave status shows which masters run")
                         : masters_silent(o, silence, err);
     for (size_t i = 0; i < o->master_count; i++) {
-        if (rc && answer_refused(&answers[i], err)) rc = ERR_FORBIDDEN;
+        if (rc && (answers[i].status || !answered) && answer_refused(&answers[i], err)) rc = ERR_FORBIDDEN;
         answer_done(&answers[i]);
     }
     return rc;

@@ -23,7 +23,7 @@ struct answer {
 };
 
 void answer_done(struct answer *a);
-/* Whether the answer says that credentials or a right are missing. *err then says what to do. */
+/* Whether credentials or a right are missing, or the server is not trusted. *err then says what to do. */
 bool answer_refused(const struct answer *a, struct err *err);
 
 struct request {

@@ -136,7 +136,8 @@ int masters_silent(const struct options *o, const char *why, struct err *err) {
             "no master answers, because Conclave does not run on this host: systemctl status 'conclave-*' says why");
     if (o->masters_by == MASTERS_BY_DEV)
         return err_set(err, ERR_NO_QUORUM,
-                       "no master answers, for no cluster is known here: --master HOST names one, and conclave dev up "
+                       "no master answers, for no cluster is known here: --master HOST or conclave login HOST names "
+                       "one, and conclave dev up "
                        "starts one on this machine");
     return err_set(err, ERR_NO_QUORUM, "no master answers%s%.100s%s; %s", *why ? " (" : "", why, *why ? ")" : "",
                    next[o->masters_by]);

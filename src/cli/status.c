@@ -57,7 +57,8 @@ Conclave__Admin__Status *status_gather(const struct options *o, unsigned timeout
     client_request_all(o, &request, answers);
     (void)masters_silent(o, "", err);
     for (size_t i = 0; i < o->master_count; i++) {
-        if (answers[i].status) (void)view_take(&v, o->masters[i], &answers[i], arena, err);
+        if (answers[i].status || answers[i].err.code == ERR_FORBIDDEN)
+            (void)view_take(&v, o->masters[i], &answers[i], arena, err);
         answer_done(&answers[i]);
     }
     Conclave__Admin__Status *best = views_best(&v);

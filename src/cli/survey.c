@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "cli/client.h"
+#include "cli/connection.h"
 #include "cli/status.h"
 #include "net/address.h"
 
@@ -100,11 +101,21 @@ static void agents_ask(struct survey *s, size_t most) {
     }
 }
 
+/* Without the right to view the whole cluster, every host would look unreachable. */
+static bool right_missing(const struct options *o, struct err *err) {
+    const struct request request = {.method = "GET", .path = "/conclave/v1/members", .timeout_ms = ANSWER_MS};
+    struct answer answer;
+    int rc = client_ask(o, &request, &answer, err);
+    if (rc == 0) answer_done(&answer);
+    return rc == ERR_FORBIDDEN;
+}
+
 int survey_take(const struct options *o, size_t agents_max, struct survey *ret, struct err *err) {
     memset(ret, 0, sizeof *ret);
     arena_init(&ret->arena, CLIENT_ANSWER_MAX);
     ret->status = status_gather(o, ANSWER_MS, &ret->arena, err);
     if (!ret->status) return err->code ? err->code : ERR_NO_QUORUM;
+    if (*connection_get()->token && right_missing(o, err)) return ERR_FORBIDDEN;
     masters_ask(ret);
     agents_ask(ret, agents_max < SURVEY_AGENTS_MAX ? agents_max : SURVEY_AGENTS_MAX);
     return 0;

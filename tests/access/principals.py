@@ -60,6 +60,12 @@ class Principals:
         self.c.must("logout")
         self._refused("conclave login", "", "ps")
 
+    def a_refusal_says_what_is_missing(self):
+        for words in "status", "ps", "task ls", "run true":
+            self._refused("give --ca FILE", self.ada, *words.split(), CONCLAVE_CA="/dev/null")
+        self._refused(f"(--role, --user) from its rights: run shop as {ME}", self.ada, "run", "true")
+        self._refused("needs the right 'view'", self.ada, "doctor")
+
     def the_printed_login_needs_no_file_and_trusts_no_other_ca(self):
         added = self.c.conclave("user", "add", "eve", "view")
         words = added.stderr.split("To log in: conclave ")[1].split()

@@ -8,9 +8,9 @@
 static int run_check(const struct caller *caller, const char *role, const char *user, struct err *err) {
     if (caller_runs(caller, role, user)) return 0;
     return err_set(err, ERR_FORBIDDEN,
-                   "The principal '%s' needs the right 'run %.50s as %.32s': conclave user show lists the roles and "
-                   "users that it has",
-                   caller->name, role, user ? user : "USER");
+                   "The principal '%s' needs the right 'run %.50s as %.32s'. Choose a role and a user (--role, --user) "
+                   "from its rights: %s",
+                   caller->name, role, user ? user : "USER", caller->rights);
 }
 
 static int host_check(const struct caller *caller, const char *field, struct err *err) {
