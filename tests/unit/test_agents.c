@@ -101,6 +101,22 @@ uint64_t replica_memory(const struct replica *replica) {
     return UINT64_MAX;
 }
 
+const char *replica_election_cause(const struct replica *replica) {
+    (void)replica;
+    return NULL;
+}
+
+int replica_change_check(const struct replica *replica, const struct replica_change *change, struct err *err) {
+    (void)replica, (void)change, (void)err;
+    return ERR_NOT_LEADER;
+}
+
+int replica_change(struct replica *replica, const struct replica_change *change,
+                   void (*done)(void *ctx, int status, const char *why), void *ctx, struct err *err) {
+    (void)done, (void)ctx;
+    return replica_change_check(replica, change, err);
+}
+
 int replica_propose(struct replica *replica, const uint8_t *command, size_t len, void *ticket) {
     (void)replica, (void)command, (void)len;
     assert_in_range(fake.proposed, 0, 4 * AGENTS - 1);
