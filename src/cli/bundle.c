@@ -123,11 +123,11 @@ static void cluster_add(struct bundle *b, const struct survey *s) {
     if (source) lists_add(b, source);
 }
 
-/* The agent's log is left out, because it quotes the commands that could not be started. */
 static void journal_add(struct bundle *b) {
     static const char *const words[] = {"journalctl", "--unit=conclave-master",     "--lines=20000",
                                         "--quiet",    "--output=short-iso-precise", "--no-pager",
                                         NULL};
+    (void)buf_append_str(&b->missing, "the agent's log, which may quote commands: see journalctl -u conclave-agent\n");
     int fd = file_open(b, "master.log");
     if (fd < 0) return;
     if (!program_run(words, fd) || lseek(fd, 0, SEEK_END) <= 0)
