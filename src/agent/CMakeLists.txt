@@ -26,9 +26,10 @@ set_source_files_properties(crash_point.c spawn.c spawn_mounts.c PROPERTIES COMP
 conclave_library(conclave_agent_store SOURCES container_dir.c container_launch.c journal.c removal.c store.c strays.c task_dir.c task_table.c LIBS conclave_agent_core)
 conclave_library(conclave_agent_engine
   SOURCES checkups.c command_check.c container_prepare.c disk_limits.c disk_scan.c engine.c host_watch.c lifecycle.c lost_shim.c recovery.c
+  executor_calls.c executor_events.c executor_limits.c executor_tasks.c executors.c
   container_host.c container_order.c network_release.c reporter.c retention.c runner.c systemd_scope.c tasks_scope.c
   LIBS conclave_shim_lib conclave_agent_store conclave_net PkgConfig::UV)
 conclave_library(conclave_agent
   SOURCES agent.c api.c config.c files.c hello.c master_link.c metrics.c names.c orders.c renewal.c search.c
-  api_legacy.c api_operator.c inventory.c listings.c permit_cache.c permits.c task_usage.c
+  api_executor.c api_legacy.c api_operator.c inventory.c listings.c permit_cache.c permits.c task_usage.c
   LIBS conclave_agent_engine conclave_operator conclave_dns conclave_net)

@@ -316,6 +316,7 @@ static int engine_start(struct agent_process *a, struct err *err) {
         .few_files = a->few_files,
         .kept_max = (size_t)a->config.kept_max,
         .kept_age_ms = a->config.kept_age_s * 1000,
+        .executor_timeout_ms = a->config.executor_timeout_s * 1000,
         .send = send_update,
         .on_room_changed = on_room_changed,
         .on_fatal = on_engine_fatal,

@@ -88,6 +88,7 @@ struct file_source files_source(struct agent_process *a);
 void api_handle(void *ctx, const struct http_request *request);
 /* Handlers of its routes. */
 void operator_handle(struct agent_process *a, const struct http_request *request);
+void executor_handle(struct agent_process *a, const struct http_request *request);
 void state_handle(struct agent_process *a, const struct http_request *request);
 void containers_handle(struct agent_process *a, const struct http_request *request);
 void statistics_handle(struct agent_process *a, const struct http_request *request);

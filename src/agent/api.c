@@ -86,7 +86,7 @@ static const struct agent_route {
     {"/files/download", READS, RIGHT_RUN, download_handle},
     {"/files/debug", READS, RIGHT_ADMIN, real_paths_handle},
     {"/api/v1", ANY_METHOD, RIGHT_VIEW_OWN, operator_handle},
-    {"/api/v1/executor", ANY_METHOD, RIGHT_VIEW_OWN, unbuilt_handle},
+    {"/api/v1/executor", ANY_METHOD, RIGHT_ANYBODY, executor_handle}, /* It checks the executor's token. */
     {"/api/v1/resource_provider", ANY_METHOD, RIGHT_VIEW_OWN, unbuilt_handle},
     {"/containerizer/debug", ANY_METHOD, RIGHT_VIEW_OWN, unbuilt_handle},
     {"/system/stats", ANY_METHOD, RIGHT_VIEW_OWN, unbuilt_handle},

@@ -129,21 +129,34 @@ static void state_begin(struct listing *l, const struct agent_process *a) {
     additions_write(w, a);
 }
 
+static void shown_task_write(void *writer, const struct shown *s) {
+    legacy_task(writer, s->task, &s->launch->tasks[0].resources, s->role);
+}
+
+static void tasks_of_executor_write(struct json_writer *w, const struct shown *s) {
+    struct inventory *all = s->inventory;
+    if (!s->launch->tasks[0].executor) shown_task_write(w, s);
+    for (size_t i = 0; s->launch->tasks[0].executor && i < all->count; i++)
+        if (!memcmp(&all->rows[i].parent, &s->row->key.launch, sizeof(struct launch_id)))
+            inventory_each(all, (struct span){i, i + 1}, s->row->stage, shown_task_write, w);
+}
+
 static void executor_write(void *writer, const struct shown *s) {
     static const struct resources none;
     struct json_writer *w = writer;
     bool live = s->row->stage == STAGE_LIVE;
+    if (s->task->executor_id) return; /* Its executor has a row of its own. */
     json_begin_object(w);
-    member_string(w, "id", s->row->key.task_id);
+    member_string(w, "id", launch_key_name(&s->row->key));
     member_string(w, "name", s->executor_name);
-    member_string(w, "source", s->row->key.task_id);
+    member_string(w, "source", launch_key_name(&s->row->key));
     member_string(w, "container", s->container);
     member_string(w, "directory", s->directory);
     legacy_resources(w, "resources", live ? &s->launch->resources : &none);
     member_string(w, "role", s->role);
     legacy_labels(w, s->task->labels);
     member_array(w, live ? "tasks" : "completed_tasks");
-    legacy_task(w, s->task, &s->launch->tasks[0].resources, s->role);
+    tasks_of_executor_write(w, s);
     json_end_array(w);
     legacy_empty_array(w, live ? "completed_tasks" : "tasks");
     legacy_empty_array(w, "queued_tasks");
@@ -188,9 +201,9 @@ void state_handle(struct agent_process *a, const struct http_request *request) {
 
 static void names_write(struct json_writer *w, const struct shown *s) {
     member_string(w, "framework_id", s->row->key.framework_id);
-    member_string(w, "executor_id", s->row->key.task_id);
+    member_string(w, "executor_id", launch_key_name(&s->row->key));
     member_string(w, "executor_name", s->executor_name);
-    member_string(w, "source", s->row->key.task_id);
+    member_string(w, "source", launch_key_name(&s->row->key));
 }
 
 static void statistic_write(void *writer, const struct shown *s) {
@@ -220,7 +233,7 @@ static void container_write(void *listing, const struct shown *s) {
     struct listing *l = listing;
     Mesos__V1__ResourceStatistics statistics;
     if (!passes(l->container_id, s->container) || !passes(l->framework_id, s->row->key.framework_id) ||
-        !passes(l->executor_id, s->row->key.task_id))
+        !passes(l->executor_id, launch_key_name(&s->row->key)))
         return;
     json_begin_object(&l->json);
     names_write(&l->json, s);

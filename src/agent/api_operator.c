@@ -26,7 +26,7 @@ static struct message_writer *element_open(const struct list *list) {
 
 static void task_write(void *ctx, const struct shown *s) {
     const struct list *list = ctx;
-    field_message(list->w, list->name, s->task);
+    if (!s->launch->tasks[0].executor) field_message(list->w, list->name, s->task);
 }
 
 static void tasks_write(struct listing *l) {
@@ -37,12 +37,13 @@ static void tasks_write(struct listing *l) {
 
 /* The command is left out, because its environment may have secrets. */
 static void executor_write(void *list, const struct shown *s) {
+    if (s->task->executor_id) return; /* Its executor has a row of its own. */
     struct message_writer *w = element_open(list);
     field_open(w, "executor_info");
-    field_id(w, "executor_id", s->row->key.task_id);
+    field_id(w, "executor_id", launch_key_name(&s->row->key));
     field_id(w, "framework_id", s->row->key.framework_id);
     field_string(w, "name", s->executor_name);
-    field_string(w, "source", s->row->key.task_id);
+    field_string(w, "source", launch_key_name(&s->row->key));
     field_close(w);
     field_close(w);
 }
@@ -82,7 +83,7 @@ static void container_write(void *list, const struct shown *s) {
     struct message_writer *w = element_open(list);
     Mesos__V1__ResourceStatistics statistics;
     field_id(w, "framework_id", s->row->key.framework_id);
-    field_id(w, "executor_id", s->row->key.task_id);
+    field_id(w, "executor_id", launch_key_name(&s->row->key));
     field_string(w, "executor_name", s->executor_name);
     field_id(w, "container_id", s->container);
     if (s->status) field_message(w, "container_status", s->status);

@@ -215,6 +215,15 @@ static bool dir_there(const char *path) {
     return access(path, F_OK) == 0;
 }
 
+/* Version 1 refuses a memory limit above the one that includes swap, so the first pass only raises that one. */
+void cgroup_resize(const struct spec *spec) {
+    struct cgroup c;
+    cgroup_find(&c, spec);
+    for (int pass = 0; c.version == 1 && pass < 2; pass++)
+        v1_limit(&c, spec);
+    if (c.version == 2) v2_limit(&c, spec);
+}
+
 void cgroup_find(struct cgroup *c, const struct spec *spec) {
     parts_take(c, spec, dir_there);
 }

@@ -77,6 +77,8 @@ void cgroup_dir_remove(const char *dir);
 void cgroup_open(struct cgroup *c, const struct spec *spec);
 /* The same directories as far as they are there, and nothing is made or set. */
 void cgroup_find(struct cgroup *c, const struct spec *spec);
+/* Sets the limits of `spec` in those of its directories that exist. */
+void cgroup_resize(const struct spec *spec);
 /* Kills what is left in the groups of a task whose shim was no init and has died. */
 void cgroup_kill(const struct cgroup *c);
 

@@ -154,7 +154,8 @@ static int exposure_check(const struct agent_config *c, struct err *err) {
 }
 
 int agent_config_read(int argc, char **argv, struct agent_config *ret, struct err *err) {
-    struct agent_config c = {.cgroups = true, .tasks_max = 10000, .kept_max = 1000, .kept_age_s = 7 * 86400};
+    struct agent_config c = {
+        .cgroups = true, .tasks_max = 10000, .kept_max = 1000, .kept_age_s = 7 * 86400, .executor_timeout_s = 60};
     struct texts t = {.masters = "",
                       .listen = "0.0.0.0",
                       .dns_listen = "127.64.0.53",
@@ -189,6 +190,8 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
         {"tasks-max", FLAG_U64, &c.tasks_max, 1, 15000, false, "N", "tasks at a time; 10000"},
         {"keep", FLAG_U64, &c.kept_max, 0, 8000, false, "N", "sandboxes of ended tasks that are kept; 1000"},
         {"keep-seconds", FLAG_U64, &c.kept_age_s, 0, 0, false, "N", "for how long; a week"},
+        {"executor-seconds", FLAG_U64, &c.executor_timeout_s, 1, 86400, false, "N",
+         "an executor that is not subscribed for so long is killed; 60"},
         LOG_FLAGS(t.log),
         {0},
     };

@@ -41,7 +41,7 @@ struct agent_config {
     struct address dns_listen; /* of the name server; port 0: there is none */
     bool dns;                  /* tasks get a resolv.conf that names it */
     struct container_options containers;
-    uint64_t tasks_max, kept_max, kept_age_s;
+    uint64_t tasks_max, kept_max, kept_age_s, executor_timeout_s;
     enum log_level log_level;
     bool adopt; /* the work directory may be another machine's */
     bool help;  /* only help was asked for, and printed */

@@ -99,6 +99,10 @@ int container_dir_write(int work_fd, const char *path, const char *file, const s
     return rc;
 }
 
+int container_dir_text_write(int work_fd, const char *path, const char *file, const char *text, struct err *err) {
+    return container_dir_write(work_fd, path, file, &(struct buf){.data = (uint8_t *)text, .len = strlen(text)}, err);
+}
+
 int container_dir_discard(int work_fd, const char *path, struct err *err) {
     int fd = dir_open(work_fd, path, err);
     if (fd < 0) return fd;

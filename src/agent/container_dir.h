@@ -24,6 +24,8 @@
 #include "base/err.h"
 
 #define CONTAINER_PATH_MAX 512
+#define CONTAINER_TOKEN    "token"  /* file with a custom executor's secret */
+#define CONTAINER_OUTPUT   "output" /* file with the path of the executor's sandbox, for it and its custom tasks */
 
 /* The directory of the key's container, relative to the work directory. It always fits: encoded names are bounded. */
 void container_dir_path(const struct launch_key *key, char ret[CONTAINER_PATH_MAX]);
@@ -32,6 +34,7 @@ void container_dir_path(const struct launch_key *key, char ret[CONTAINER_PATH_MA
  * the journal never started anything, and is removed first. */
 int container_dir_create(int work_fd, const char *path, const void *launch, size_t launch_len, struct err *err);
 int container_dir_write(int work_fd, const char *path, const char *file, const struct buf *bytes, struct err *err);
+int container_dir_text_write(int work_fd, const char *path, const char *file, const char *text, struct err *err);
 int container_dir_spec_write(int work_fd, const char *path, const struct buf *spec, struct err *err);
 
 /* Takes a directory back under its lock, so that a shim which is just coming up cannot start from it. ERR_LOCKED: a

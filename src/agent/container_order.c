@@ -48,6 +48,7 @@ static void host_describe(const struct container_order *o, struct arena *arena, 
     m->container_id = lend(o->container_id);
     m->work = lend(o->work);
     m->directory = lend(o->directory);
+    if (o->parent_sandbox) m->parent_sandbox = join(arena, o->work, "/", o->parent_sandbox);
     m->volumes = join(arena, o->work, "/volumes/", role);
     m->any_host_path = o->any_host_path;
     m->own_resolv_conf = *o->containment->resolv_conf != '\0';

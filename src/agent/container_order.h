@@ -14,8 +14,9 @@ struct container_order { /* all borrowed; paths are absolute */
     const Mesos__V1__CommandInfo *command;
     const Mesos__V1__ContainerInfo *container;
     const char *container_id, *work, *directory;
-    const char *role;    /* Named volumes belong to a role. */
-    const char *runtime; /* the program of crun or runc; NULL: there is no image */
+    const char *role;           /* Named volumes belong to a role. */
+    const char *runtime;        /* the program of crun or runc; NULL: there is no image */
+    const char *parent_sandbox; /* relative to `work`; NULL: the task is in no group */
     bool any_host_path;
     uint64_t disk_bytes; /* 0: the task asked for none */
 };

@@ -14,6 +14,8 @@
 #include "agent/status.h"
 #include "agent/task_dir.h"
 #include "base/check.h"
+#include "base/hex.h"
+#include "base/rng.h"
 #include "wire/resources_use.h"
 
 #define ARENA_BYTES_MAX (8u << 20)
@@ -32,6 +34,7 @@ struct preparation {
     char container_id[CONTAINER_ID_TEXT];
     char sandbox[TASK_PATH_MAX + 4096];
     char runtime[PATH_MAX];
+    char token[33];
 };
 
 static int refuse(struct preparation *p, int code, uint32_t state, int reason, const char *text) {
@@ -91,6 +94,11 @@ static void host_describe(struct preparation *p) {
     p->host.sandbox = p->sandbox;
     p->host.container_id = p->container_id;
     cgroups_name(p);
+    if (!executor_is_custom(p->task->executor)) return;
+    uint8_t secret[16];
+    random_bytes(secret, sizeof secret);
+    hex16_text(secret, p->token);
+    p->host.token = p->token;
 }
 
 /* Leaves `ret` empty for a container that needs no preparer. */
@@ -110,10 +118,32 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .work = p->on->store->work,
                                           .directory = directory,
                                           .role = launch->role,
+                                          .parent_sandbox = p->on->executor_sandbox,
                                           .runtime = request.image ? p->runtime : NULL,
                                           .any_host_path = launch->host_right,
                                           .disk_bytes = resources_limits(&launch->resources).disk_bytes};
     return container_order_make(&order, &p->spec, &p->arena, ret, err);
+}
+
+static int executor_files_write(const struct preparation *p, struct err *err) {
+    char sandbox[TASK_PATH_MAX];
+    int fd = p->on->store->work_fd;
+    task_dir_sandbox(p->path, p->task->key.task_id, sandbox);
+    int rc = container_dir_text_write(fd, p->path, CONTAINER_OUTPUT, sandbox, err);
+    return rc ? rc : container_dir_text_write(fd, p->path, CONTAINER_TOKEN, p->token, err);
+}
+
+/* A custom executor's task has a directory for its launch and its updates, but nothing that a shim could run. */
+static int custom_task_prepare(struct preparation *p, const struct launch *launch) {
+    struct err err = {0};
+    int fd = p->on->store->work_fd;
+    int rc = container_dir_create(fd, p->path, launch->message, launch->message_len, &err);
+    if (rc == 0) rc = task_dir_create(fd, p->path, p->task->key.task_id, NULL, &err);
+    if (rc == 0 && p->on->executor_sandbox)
+        rc = container_dir_text_write(fd, p->path, CONTAINER_OUTPUT, p->on->executor_sandbox, &err);
+    if (rc == 0) return 0;
+    (void)container_dir_discard(fd, p->path, NULL);
+    return refuse(p, ERR_IO, TASK_FAILED, REASON_LAUNCH_FAILED, err.text);
 }
 
 static int directory_make(struct preparation *p, const struct launch *launch) {
@@ -129,6 +159,7 @@ static int directory_make(struct preparation *p, const struct launch *launch) {
     if (rc == 0) rc = container_dir_create(fd, p->path, launch->message, launch->message_len, &err);
     if (rc == 0) rc = task_dir_create(fd, p->path, p->task->key.task_id, p->host.switch_user ? &owner : NULL, &err);
     if (rc == 0 && order.len) rc = container_dir_write(fd, p->path, PREPARER_ORDER, &order, &err);
+    if (rc == 0 && p->task->executor) rc = executor_files_write(p, &err);
     if (rc == 0) rc = container_dir_spec_write(fd, p->path, &spec, &err);
     buf_done(&spec);
     buf_done(&order);
@@ -163,7 +194,7 @@ int container_prepare(const struct prepare_host *host, const char *path, const s
     p->path = path;
     p->refusal = refusal;
     arena_init(&p->arena, ARENA_BYTES_MAX);
-    int rc = prepare(p, launch);
+    int rc = executor_is_custom(p->task->info->executor) ? custom_task_prepare(p, launch) : prepare(p, launch);
     CHECK(rc == 0 || task_state_terminal(refusal->state));
     arena_done(&p->arena);
     free(p);

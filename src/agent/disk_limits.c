@@ -27,7 +27,7 @@ struct disk_limits {
 
 /* In bytes; 0: it asked for none, and is not measured. */
 static uint64_t disk_asked(const struct instance *task) {
-    return resources_limits(&task->resources).disk_bytes;
+    return resources_limits(&task->resources).disk_bytes + task->tasks_disk;
 }
 
 static void measure_later(struct disk_limits *d, struct instance *task) {

@@ -29,6 +29,7 @@ struct engine {
     struct host_watch *host;
     struct retention *retention;
     struct lifecycle *lifecycle;
+    struct executors *executors;
     struct engine_stats stats;
     uv_check_t turn_check;
     uv_timer_t second_timer;
@@ -68,6 +69,7 @@ static void on_removed(void *ctx) {
 
 static void on_second(uv_timer_t *timer) {
     struct engine *e = timer->data;
+    if (executors_exist(e->executors)) e->flush_wanted = true;
     reporter_tick(e->reporter);
     lifecycle_tick(e->lifecycle, host_watch_tick(e->host));
     retention_sweep(e->retention, host_watch_room(e->host));
@@ -79,7 +81,7 @@ static void on_turn(uv_check_t *check) {
     if (!e->flush_wanted) return;
     e->flush_wanted = false;
     if (e->failed) return;
-    if (lifecycle_flush(e->lifecycle, &err) != 0) {
+    if (executors_settle(e->executors, &err) != 0 || lifecycle_flush(e->lifecycle, &err) != 0) {
         fail(e, &err);
         return;
     }
@@ -91,15 +93,16 @@ static void on_turn(uv_check_t *check) {
 
 /* Adds an ended task that has no directory, and reports it. Its launch must not start. If `uuid` is NULL, the update
  * gets a random one. */
-static void ended_add(struct engine *e, const struct launch_key *key, const struct workload_update *update,
-                      const uint8_t *uuid) {
+static struct instance *ended_add(struct engine *e, const struct launch_key *key, const struct workload_update *update,
+                                  const uint8_t *uuid) {
     struct instance *task = task_table_add(e->tasks, key, NULL);
     uint8_t fresh[16];
-    if (!task) return; /* without memory; the leader asks again */
+    if (!task) return NULL; /* without memory; the leader asks again */
     if (!uuid) random_bytes(fresh, sizeof fresh);
     task->workload.state = WORKLOAD_ENDED;
     task->by_agent = true;
     reporter_add(e->reporter, task, update, uuid ? uuid : fresh);
+    return task;
 }
 
 /* The leader has not heard that this launch is over: it is reported again. */
@@ -114,6 +117,7 @@ static void settled_report(struct engine *e, const struct journal_entry *entry, 
 static void forget(struct engine *e, struct instance *task) {
     const struct update *last = &task->updates.acked;
     CHECK(updates_settled(&task->updates) && task->workload.state == WORKLOAD_ENDED && !task->watch);
+    executors_forget(e->executors, task);
     if (journal_settle(e->store->journal, &task->key, last->state, last->uuid) != 0)
         log_event(LOG_WARN, "journal_full", "task=%s", task->key.task_id);
     e->flush_wanted = true;
@@ -140,11 +144,12 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     char warning[WORKLOAD_TEXT_MAX];
     task_fields_warn(info, warning, sizeof warning);
     resources_copy(&task->resources, &launched->resources);
+    task->name = strdup(info->name);
+    task->role = strdup(plan_role(info));
+    if (executor_is_custom(info->executor)) return task->name && task->role;
     container_describe(task, info);
     task->grace_ms = plan_grace_ms(info);
     task->completion_ms = plan_completion_ms(info);
-    task->name = strdup(info->name);
-    task->role = strdup(plan_role(info));
     task->warning = warning[0] ? strdup(warning) : NULL;
     task->check = task_check_new(info);
     task->health = health_new(info, updates_health(&task->updates));
@@ -164,22 +169,25 @@ static int container_add(struct engine *e, const char *path, const struct launch
     const struct launch_key *key = &launch->tasks[0].key;
     struct instance *task = task_table_add(e->tasks, key, path);
     int rc = 0;
-    if (!task || !describe(task, &launch->tasks[0]))
+    if (!task || !describe(task, &launch->tasks[0]) || !executors_add(e->executors, task, &launch->tasks[0]))
         rc = refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "The agent is out of memory");
     else if (journal_start(e->store->journal, key) != 0)
         rc = refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "The agent's journal is full");
     if (rc == 0) {
-        lifecycle_start(e->lifecycle, task);
+        if (!task->member) lifecycle_start(e->lifecycle, task);
         e->flush_wanted = true;
         return 0;
     }
+    if (task) executors_forget(e->executors, task);
     if (task) task_table_remove(e->tasks, task);
     (void)container_dir_discard(e->store->work_fd, path, NULL);
     return rc;
 }
 
 static int container_launch(struct engine *e, const struct launch *launch, struct workload_outcome *refusal) {
+    char sandbox[TASK_PATH_MAX];
     const struct prepare_host host = {.store = e->store,
+                                      .executor_sandbox = executors_sandbox(e->executors, &launch->tasks[0], sandbox),
                                       .options = e->options.containers,
                                       .containment = e->options.containment,
                                       .groups = &e->options.scope->groups,
@@ -204,7 +212,8 @@ static void refused_report(struct engine *e, const struct launch *launch, const 
         const struct launch_key *key = &launch->tasks[i].key;
         log_event(LOG_WARN, "launch_refused", "framework=%s task=%s %s", key->framework_id, key->task_id,
                   refusal->text);
-        if (!task_table_find(e->tasks, key)) ended_add(e, key, &update, NULL);
+        struct instance *task = task_table_find(e->tasks, key) ? NULL : ended_add(e, key, &update, NULL);
+        if (task && launch->tasks[i].info) (void)executors_add(e->executors, task, &launch->tasks[i]);
     }
 }
 
@@ -255,7 +264,7 @@ void engine_kill(struct engine *e, const struct launch_key *key, uint64_t grace_
         unknown_kill(e, key);
     else if (task->workload.state == WORKLOAD_ENDED)
         reporter_due(e->reporter, task);
-    else
+    else if (!executors_kill(e->executors, task, grace_ms))
         lifecycle_kill(e->lifecycle, task, grace_ms);
 }
 
@@ -311,6 +320,10 @@ struct hash128 engine_digest(const struct engine *e) {
     return sum;
 }
 
+struct executors *engine_executors(const struct engine *e) {
+    return e->executors;
+}
+
 const struct room *engine_room(const struct engine *e) {
     return host_watch_room(e->host);
 }
@@ -340,7 +353,7 @@ static int on_resumed(void *ctx, const char *path, const struct launch_task *lau
     task->updates = *updates;
     updates_init(updates);
     (void)describe(task, launched); /* if memory runs out, the task runs on with fewer details */
-    lifecycle_resume(e->lifecycle, task);
+    if (!executors_resume(e->executors, task, launched)) lifecycle_resume(e->lifecycle, task);
     return 0;
 }
 
@@ -361,6 +374,7 @@ static int recover(struct engine *e, struct err *err) {
     static const struct recovery_callbacks callbacks = {on_resumed, on_kept, on_noted};
     struct recovery_counts counts;
     int rc = recovery_run(e->store, &callbacks, e, &counts, err);
+    if (rc == 0) rc = executors_settle(e->executors, err);
     if (rc == 0 && e->failed) rc = err_set(err, ERR_IO, "the disk failed while tasks were taken back");
     if (rc) return rc;
     const struct lifecycle_stats *stats = lifecycle_stats(e->lifecycle);
@@ -372,6 +386,7 @@ static int recover(struct engine *e, struct err *err) {
 }
 
 static void parts_free(struct engine *e) {
+    executors_free(e->executors);
     if (e->lifecycle) lifecycle_free(e->lifecycle);
     if (e->retention) retention_free(e->retention);
     host_watch_free(e->host);
@@ -413,7 +428,15 @@ static int parts_open(struct engine *e, struct err *err) {
                                                 .endpoint = o->endpoint,
                                                 .reporter = e->reporter,
                                                 .host = e->host};
-    return lifecycle_open(&lifecycle, &e->lifecycle, err);
+    int rc = lifecycle_open(&lifecycle, &e->lifecycle, err);
+    const struct executors_options executors = {.store = o->store,
+                                                .lifecycle = e->lifecycle,
+                                                .reporter = e->reporter,
+                                                .timeout_ms = o->executor_timeout_ms,
+                                                .on_due = on_report_due,
+                                                .ctx = e};
+    if (rc == 0) e->executors = executors_new(&executors);
+    return rc;
 }
 
 int engine_open(const struct engine_options *options, struct engine **ret, struct err *err) {

@@ -5,6 +5,7 @@
  *   recovery           what an earlier process has left
  *   container_prepare  from an order to a directory that a shim can run
  *   lifecycle          starts, watches and ends tasks
+ *   executors          gives tasks to their executors, and ends them together
  *   reporter           status updates until they are acknowledged
  *   retention          directories of ended tasks until they are removed
  *   host_watch         whether the host has room for more */
@@ -15,6 +16,7 @@
 
 #include "agent/container_host.h"
 #include "agent/containment.h"
+#include "agent/executors.h"
 #include "agent/launch.h"
 #include "agent/lifecycle.h"
 #include "agent/reporter.h"
@@ -41,6 +43,7 @@ struct engine_options {
     bool few_files;                             /* the limit of open files set tasks_max, not the operator */
     size_t kept_max;                            /* directories of ended tasks */
     uint64_t kept_age_ms;
+    uint64_t executor_timeout_ms;
     /* Sends an update to the leader. 0: queued; ERR_BUSY: call engine_pump when it can go on; ERR_CLOSED: there is no
      * leader, call engine_report_all when there is one. */
     int (*send)(void *ctx, const struct instance *task, const struct update *update);
@@ -83,6 +86,7 @@ bool engine_task_busy(const struct instance *task);
 /* State to name for a task in lists: its latest. */
 uint32_t engine_task_state(const struct instance *task);
 
+struct executors *engine_executors(const struct engine *e);
 const struct room *engine_room(const struct engine *e);
 const struct task_table *engine_tasks(const struct engine *e);
 const struct engine_stats *engine_stats(const struct engine *e);

@@ -48,7 +48,8 @@ static const char *virtual_path(const struct agent_process *a, const char *path,
     const char *container = strcmp(names[2], "latest") ? names[2] : NULL;
     const char *found = task_table_path(engine_tasks(a->engine), names[0], names[1], container);
     if (!found) return NULL;
-    task_dir_sandbox(found, names[1], sandbox);
+    if (container_dir_text(a->store.work_fd, found, CONTAINER_OUTPUT, sandbox, TASK_PATH_MAX) != 0 || !*sandbox)
+        task_dir_sandbox(found, names[1], sandbox);
     return path;
 }
 

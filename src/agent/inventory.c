@@ -48,6 +48,7 @@ bool inventory_take(struct inventory *ret, const struct store *store, const stru
         struct inventory_row *row =
             row_add(ret, &t->key, t->path, task_state_terminal(t->updates.latest) ? STAGE_TERMINATED : STAGE_LIVE);
         row->state = t->updates.latest;
+        if (t->parent) row->parent = t->parent->launch;
         row->disk_measured = t->measured_ms != 0;
         row->disk_used = t->disk_used;
     }
@@ -139,9 +140,12 @@ static bool row_write(struct inventory *all, const struct inventory_row *row, sh
     task_load(&l, all, row);
     framework_load(&l);
     container_id_make(&row->key, s->container);
-    (void)snprintf(s->executor_name, sizeof s->executor_name, "Command Executor (Task: %s)", row->key.task_id);
+    if (l.launch->tasks[0].executor)
+        (void)snprintf(s->executor_name, sizeof s->executor_name, "%s", launch_key_name(&row->key));
+    else
+        (void)snprintf(s->executor_name, sizeof s->executor_name, "Command Executor (Task: %s)", row->key.task_id);
     (void)snprintf(s->directory, sizeof s->directory, "%s/slaves/%s/frameworks/%s/executors/%s/runs/%s", all->work,
-                   all->agent_id, row->key.framework_id, row->key.task_id, s->container);
+                   all->agent_id, row->key.framework_id, launch_key_name(&row->key), s->container);
     write(writer, s);
     launch_free(l.launch);
     return true;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The containers of this agent as Mesos shows them: each task has a command executor of its own.
+ * The containers of this agent as Mesos shows them: a command task has an executor of its own.
  *
  * The agent keeps little of a task in memory, and the rest is in the container's directory. So the loop only copies the
  * list of containers. Another thread then loads one container at a time, and writes the answer. */
@@ -30,6 +30,7 @@ struct inventory_row {
     uint32_t state; /* unless it is completed */
     bool disk_measured;
     uint64_t disk_used;
+    struct launch_id parent; /* of its executor; 0: it has none, or the task is completed */
 };
 
 struct inventory {

@@ -16,7 +16,8 @@ static int keys_read(struct launch *l, const Conclave__Link__Launch *m, struct e
     l->tasks = arena_alloc(&l->arena, m->n_tasks * sizeof *l->tasks);
     if (!l->tasks) return err_set(err, l->arena.error, "a launch of %zu tasks", m->n_tasks);
     for (size_t i = 0; i < m->n_tasks; i++) {
-        if (!id_valid(m->tasks[i]->task_id)) return err_set(err, ERR_INVALID, "a launch with a malformed task id");
+        if (!record_id_valid(m->tasks[i]->task_id))
+            return err_set(err, ERR_INVALID, "a launch with a malformed task id");
         l->tasks[l->task_n++] = (struct launch_task){.key = {m->framework_id, m->tasks[i]->task_id, id}};
     }
     return 0;
@@ -24,14 +25,19 @@ static int keys_read(struct launch *l, const Conclave__Link__Launch *m, struct e
 
 static int task_read(struct launch *l, const Conclave__Link__LaunchTask *m, struct launch_task *ret) {
     ProtobufCMessage *info;
-    int rc =
-        protobuf_parse(&mesos__v1__task_info__descriptor, m->info.data, m->info.len, 0, &l->arena, &info, &l->fault);
+    bool executor = executor_id_of(m->task_id) != NULL;
+    int rc = protobuf_parse(executor ? &mesos__v1__executor_info__descriptor : &mesos__v1__task_info__descriptor,
+                            m->info.data, m->info.len, 0, &l->arena, &info, &l->fault);
     if (rc) return rc;
-    ret->info = (Mesos__V1__TaskInfo *)info;
+    if (executor)
+        ret->executor = (Mesos__V1__ExecutorInfo *)info;
+    else
+        ret->group = task_group_take((Mesos__V1__TaskInfo *)info);
+    ret->info = executor ? executor_as_task(ret->executor, &l->arena) : (Mesos__V1__TaskInfo *)info;
+    if (!ret->info) return err_set(&l->fault, ERR_NOMEM, "The agent is out of memory");
     return resources_from_log(m->resources, &ret->resources, &l->fault);
 }
 
-/* Executors and task groups will bring containers of several tasks. */
 static int content_read(struct launch *l, const Conclave__Link__Launch *m) {
     if (l->task_n > 1)
         return err_set(&l->fault, ERR_INVALID, "Containers of several tasks are not supported by this agent yet");

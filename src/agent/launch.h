@@ -9,11 +9,14 @@
 #include "conclave/link.pb-c.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "wire/arena.h"
+#include "wire/executor_info.h"
 #include "wire/resources.h"
 
 struct launch_task {
-    struct launch_key key;           /* its strings are the launch's */
-    const Mesos__V1__TaskInfo *info; /* NULL only in a launch with a fault */
+    struct launch_key key;                   /* its strings are the launch's */
+    const Mesos__V1__TaskInfo *info;         /* NULL only in a launch with a fault */
+    const Mesos__V1__ExecutorInfo *executor; /* set if this is an executor; `info` is then made from it */
+    struct task_group group;
     struct resources resources;
 };
 

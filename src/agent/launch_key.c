@@ -13,8 +13,14 @@ bool launch_key_equal(const struct launch_key *a, const struct launch_key *b) {
            strcmp(a->task_id, b->task_id) == 0 && strcmp(a->framework_id, b->framework_id) == 0;
 }
 
+const char *launch_key_name(const struct launch_key *key) {
+    const char *executor_id = executor_id_of(key->task_id);
+    return executor_id ? executor_id : key->task_id;
+}
+
 uint64_t launch_key_hash(const struct launch_key *key) {
-    return hash64_of(key->framework_id, strlen(key->framework_id)) * 31 + hash64_of(key->task_id, strlen(key->task_id));
+    const char *name = launch_key_name(key);
+    return hash64_of(key->framework_id, strlen(key->framework_id)) * 31 + hash64_of(name, strlen(name));
 }
 
 int launch_key_copy(struct launch_key *ret, const struct launch_key *key) {
@@ -80,7 +86,7 @@ static int id_take(const uint8_t *data, size_t len, size_t *at, char ret[ID_BYTE
     memcpy(ret, data + *at, n);
     ret[n] = '\0';
     *at += n;
-    return strlen(ret) == n && id_valid(ret) ? 0 : ERR_CORRUPT;
+    return strlen(ret) == n && record_id_valid(ret) ? 0 : ERR_CORRUPT;
 }
 
 int launch_key_decode(const uint8_t *data, size_t len, size_t *at, struct launch_key *ret) {

@@ -39,4 +39,7 @@ void launch_key_encode(const struct launch_key *key, struct buf *ret);
  * ERR_NOMEM. */
 int launch_key_decode(const uint8_t *data, size_t len, size_t *at, struct launch_key *ret);
 
+/* Returns the id that the framework gave to the task or the executor. */
+const char *launch_key_name(const struct launch_key *key);
+
 #endif

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "wire/resources_use.h"
 
 #define MB               1048576.0
 #define JOURNAL_LAZY_MAX 65536 /* bytes of settled records that may wait for the next launch's sync */
@@ -136,7 +137,7 @@ static void supervise(struct lifecycle *l, struct instance *task) {
         case SUPERVISOR_TERMINATE:
             log_event(LOG_INFO, "task_terminate", "task=%s grace_ms=%" PRIu64, task->key.task_id,
                       task->workload.kill_grace_ms);
-            runner_signal(task, SHIM_TERMINATE);
+            if (!task->custom_executor || task->workload.state != WORKLOAD_RUNNING) runner_signal(task, SHIM_TERMINATE);
             task->workload.term_sent_ms = now;
             continue;
         case SUPERVISOR_FORCE:
@@ -180,6 +181,12 @@ static void on_due(uv_timer_t *timer) {
     }
 }
 
+void lifecycle_grow_disk(struct lifecycle *l, struct instance *executor, uint64_t bytes) {
+    bool measured = executor->tasks_disk || resources_limits(&executor->resources).disk_bytes;
+    if (bytes > executor->tasks_disk) executor->tasks_disk = bytes;
+    if (!measured && executor->watch) disk_limits_add(l->limits, executor);
+}
+
 void lifecycle_tick(struct lifecycle *l, bool hurry) {
     disk_limits_tick(l->limits, hurry);
 }
@@ -198,6 +205,7 @@ static void spawn(struct lifecycle *l, struct instance *task) {
     CHECK(task->workload.state == WORKLOAD_ACCEPTED && task->path &&
           journal_find(l->options.store->journal, &task->key));
     int rc = runner_spawn(l->runner, task, &err);
+    task->network_of = NULL;
     if (rc == 0) {
         on_event(l, task, task->prepared ? WORKLOAD_PREPARE : WORKLOAD_SPAWNED, NULL);
         disk_limits_add(l->limits, task);

@@ -693,6 +693,10 @@ int master_link_send(struct master_link *m, enum link_lane lane, uint16_t type, 
     return master_link_is_welcome(m) ? conn_send(m->main, lane, type, message) : ERR_CLOSED;
 }
 
+size_t master_link_backlog(const struct master_link *m) {
+    return master_link_is_welcome(m) ? link_backlog(m->main->link) : 0;
+}
+
 void master_link_condition(struct master_link *m) {
     struct conn *c = m->main;
     /* Also where a Hello still waits for its answer: that master has the condition of before. */

@@ -78,4 +78,7 @@ bool master_link_obeys(struct master_link *m, const Conclave__Link__Fence *fence
 void master_link_drop(struct master_link *m, const char *why);
 const struct master_link_stats *master_link_stats(const struct master_link *m);
 
+/* Returns how many bytes wait to be sent to the leader. */
+size_t master_link_backlog(const struct master_link *m);
+
 #endif

@@ -29,7 +29,7 @@ static int launch_take(struct agent_process *a, const uint8_t *payload, size_t l
 
 static void kill_take(struct agent_process *a, const Conclave__Link__Kill *k) {
     if (!master_link_obeys(a->masters, k->fence)) return;
-    if (!id_valid(k->framework_id) || !id_valid(k->task_id)) return;
+    if (!id_valid(k->framework_id) || !record_id_valid(k->task_id)) return;
     struct launch_key key = key_of(k->framework_id, k->task_id, k->launch);
     const struct instance *task = task_table_find(engine_tasks(a->engine), &key);
     uint64_t grace_ms = k->has_grace_ms ? k->grace_ms : UINT64_MAX;
@@ -58,6 +58,16 @@ static int small_take(struct agent_process *a, uint16_t type, const uint8_t *pay
     return rc;
 }
 
+static int message_take(struct agent_process *a, const uint8_t *payload, size_t len, struct err *err) {
+    struct arena arena;
+    ProtobufCMessage *message;
+    arena_init(&arena, ARENA_BYTES_MAX + EXECUTOR_MESSAGE_MAX);
+    int rc = protobuf_parse(&conclave__link__executor_message__descriptor, payload, len, 0, &arena, &message, err);
+    if (rc == 0) executors_message(engine_executors(a->engine), (const Conclave__Link__ExecutorMessage *)message);
+    arena_done(&arena);
+    return rc;
+}
+
 void order_take(struct agent_process *a, uint16_t type, const uint8_t *payload, size_t len) {
     struct err err = {0};
     int rc = 0;
@@ -65,6 +75,8 @@ void order_take(struct agent_process *a, uint16_t type, const uint8_t *payload, 
         rc = launch_take(a, payload, len, &err);
     else if (type == FRAME(KILL) || type == FRAME(ACK))
         rc = small_take(a, type, payload, len, &err);
+    else if (type == FRAME(EXECUTOR_MESSAGE))
+        rc = message_take(a, payload, len, &err);
     else if (type == FRAME(ENDPOINTS))
         rc = dns_endpoints_take(a->dns, payload, len, &err);
     else if (type == FRAME(CERTIFICATE_NEW))

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "wire/check_info.h"
+#include "wire/executor_info.h"
 #include "wire/health_check.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_use.h"
@@ -61,8 +62,8 @@ const char *plan_role(const Mesos__V1__TaskInfo *task) {
 }
 
 static int kind_check(const Mesos__V1__TaskInfo *task, struct workload_outcome *refusal) {
-    if (task->executor)
-        return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "Custom executors are not supported by this agent yet");
+    if (executor_is_custom(task->executor))
+        return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "Custom executors run their tasks themselves");
     struct err err = {0};
     if (task_container_check(task, &err) != 0) return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "%s", err.text);
     if (!task->command) return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "The task has no command");
@@ -145,6 +146,26 @@ static bool ports_set(const Mesos__V1__TaskInfo *task, struct arena *arena, stru
     return ok && (n == 0 || env_set(ret, arena, "PORTS", all));
 }
 
+/* Sets what the libraries of executors read: those of the HTTP API, and the older drivers. */
+static bool executor_set(const Mesos__V1__TaskInfo *task, const struct plan_host *host, struct arena *arena,
+                         struct spec_command *ret) {
+    char pid[320], grace[32];
+    (void)snprintf(pid, sizeof pid, "slave(1)@%s", host->endpoint);
+    (void)snprintf(grace, sizeof grace, "%llums", (unsigned long long)plan_grace_ms(task));
+    const char *const own[][2] = {
+        {"MESOS_SLAVE_PID", pid},
+        {"MESOS_RECOVERY_TIMEOUT", "15mins"},
+        {"MESOS_SUBSCRIPTION_BACKOFF_MAX", "2secs"},
+        {"MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD", grace},
+        {"MESOS_EXECUTOR_AUTHENTICATION_TOKEN", host->token},
+        {"LIBPROCESS_PORT", "0"},
+    };
+    bool ok = true;
+    for (size_t i = 0; ok && i < sizeof own / sizeof own[0]; i++)
+        ok = env_set(ret, arena, own[i][0], own[i][1]);
+    return ok;
+}
+
 static int env_plan(const Mesos__V1__TaskInfo *task, const struct launch_key *key, const struct plan_host *host,
                     struct arena *arena, struct spec_command *ret, struct workload_outcome *refusal) {
     bool plain = !container_image(task->container); /* An image has its own PATH, HOME and users. */
@@ -152,8 +173,8 @@ static int env_plan(const Mesos__V1__TaskInfo *task, const struct launch_key *ke
         {"PATH", plain ? DEFAULT_PATH : NULL},
         {"HOME", plain ? host->sandbox : NULL},
         {"MESOS_FRAMEWORK_ID", key->framework_id},
-        {"MESOS_EXECUTOR_ID", key->task_id},
-        {"MESOS_TASK_ID", key->task_id},
+        {"MESOS_EXECUTOR_ID", task->executor ? task->executor->executor_id->value : launch_key_name(key)},
+        {"MESOS_TASK_ID", host->token ? NULL : key->task_id},
         {"MESOS_SLAVE_ID", host->agent_id},
         {"MESOS_AGENT_ENDPOINT", host->endpoint},
         {"MESOS_DIRECTORY", host->sandbox},
@@ -169,7 +190,7 @@ static int env_plan(const Mesos__V1__TaskInfo *task, const struct launch_key *ke
         ok = !own[i][1] || env_set(ret, arena, own[i][0], own[i][1]);
     if (host->user && plain)
         ok = ok && env_set(ret, arena, "USER", host->user) && env_set(ret, arena, "LOGNAME", host->user);
-    ok = ok && ports_set(task, arena, ret);
+    ok = ok && ports_set(task, arena, ret) && (!host->token || executor_set(task, host, arena, ret));
     return ok ? variables_plan(task->command, arena, ret, refusal) : env_full(refusal);
 }
 
@@ -214,13 +235,17 @@ uint64_t plan_output_bytes(uint64_t disk_bytes) {
     return quarter < OUTPUT_KEEP_MIN ? OUTPUT_KEEP_MIN : quarter < OUTPUT_KEEP_MAX ? quarter : OUTPUT_KEEP_MAX;
 }
 
+uint64_t plan_cpu_shares(uint64_t cpu_milli) {
+    return (cpu_milli + CPU_OVERHEAD_MILLI) * 1024u / 1000u;
+}
+
 static void limits_plan(const struct resources *r, const struct plan_host *host, struct spec *ret) {
     const struct resources_limits limits = resources_limits(r);
     ret->cgroup_version = host->cgroup_version;
     for (size_t i = 0; i < host->cgroup_n && i < SPEC_CGROUPS_MAX; i++)
         ret->cgroups[ret->cgroup_n++] = host->cgroups[i];
     ret->mem_bytes = limits.mem_bytes < MEM_MIN_BYTES ? MEM_MIN_BYTES : limits.mem_bytes;
-    ret->cpu_shares = (limits.cpu_milli + CPU_OVERHEAD_MILLI) * 1024u / 1000u;
+    ret->cpu_shares = plan_cpu_shares(limits.cpu_milli);
     ret->pids = host->pids;
     ret->output_bytes = plan_output_bytes(limits.disk_bytes);
 }

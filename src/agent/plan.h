@@ -25,7 +25,8 @@ struct plan_host { /* facts of the agent; borrowed */
     unsigned cgroup_version;
     const char *const *cgroups; /* as in struct spec */
     size_t cgroup_n;
-    uint64_t pids; /* as many processes and threads may it have */
+    uint64_t pids;     /* as many processes and threads may it have */
+    const char *token; /* of a custom executor; NULL for anything else */
 };
 
 /* The user who shall run it: CommandInfo.user, else the framework's. Never NULL; "" when neither names one. */
@@ -47,6 +48,7 @@ uint64_t plan_completion_ms(const Mesos__V1__TaskInfo *task);
 /* What each of stdout and stderr keeps: 50 MB, or a quarter of the disk that the task asked for if that is less.
  * `disk_bytes` 0: it asked for none. */
 uint64_t plan_output_bytes(uint64_t disk_bytes);
+uint64_t plan_cpu_shares(uint64_t cpu_milli);
 /* "role" of the task's resources: their allocation role, else "*". */
 const char *plan_role(const Mesos__V1__TaskInfo *task);
 

@@ -19,7 +19,7 @@
 #define RESEND_FIRST_MS   5000
 #define RESEND_MAX_MS     60000
 #define PROGRESS_PAUSE_MS 5000
-#define STATUS_BYTES_MAX  16384
+#define STATUS_BYTES_MAX  STATE_TASK_BYTES_MAX
 
 struct reporter {
     struct reporter_options options;
@@ -45,6 +45,7 @@ void reporter_free(struct reporter *r) {
 static void update_count(struct reporter_stats *stats, uint32_t state) {
     switch (state) {
     case TASK_STARTING:
+    case TASK_KILLING:
         break;
     case TASK_RUNNING:
         stats->started++;
@@ -75,9 +76,58 @@ static int update_keep(const struct store *store, const struct instance *task, c
 
 /* Returns the agent's address, or the task's own, or NULL while it has none. */
 static const char *address_of(const struct reporter *r, const struct instance *task, char *own, size_t size) {
+    if (task->parent && *task->parent->address) return task->parent->address;
     if (!task->own_network) return r->options.ip;
     return container_dir_text(r->options.store->work_fd, task->path, PREPARER_ADDRESS, own, size) == 0 && *own ? own
                                                                                                                : NULL;
+}
+
+static bool wait_status_read(const struct store *store, const struct instance *executor, int *ret) {
+    struct exit_record end;
+    if (!executor->path || container_dir_exit(store->work_fd, executor->path, &end, NULL) != 0) return false;
+    *ret = end.kind == EXIT_STATUS ? (end.code & 0xff) << 8 : end.code;
+    return end.kind == EXIT_STATUS || end.kind == EXIT_SIGNAL;
+}
+
+static int status_of(const struct reporter *r, const struct instance *task, const struct workload_update *update,
+                     const uint8_t uuid[16], const Mesos__V1__TaskStatus *given, struct buf *ret) {
+    const struct task_parent *parent = task->parent;
+    char address[64];
+    int wait_status = 0;
+    bool exited = executor_id_of(task->key.task_id) && wait_status_read(r->options.store, task, &wait_status);
+    const struct status_facts facts = {.agent_id = r->options.store->agent_id,
+                                       .ip = address_of(r, task, address, sizeof address),
+                                       .wall_ms = clock_wall_ms(),
+                                       .check = task->check,
+                                       .pid = task->workload.pid,
+                                       .by_agent = task->by_agent,
+                                       .executor_id = parent ? parent->executor_id : NULL,
+                                       .container = parent && parent->custom ? &parent->launch : NULL,
+                                       .given = given,
+                                       .wait_status = exited ? &wait_status : NULL};
+    return status_make(&task->key, update, uuid, &facts, ret);
+}
+
+int reporter_relay(struct reporter *r, struct instance *task, const Mesos__V1__TaskStatus *given, bool anew) {
+    const struct workload_update update = {.state = given->state,
+                                           .reason = REASON_NONE,
+                                           .health = !given->has_healthy ? HEALTH_UNKNOWN
+                                                     : given->healthy    ? HEALTH_GOOD
+                                                                         : HEALTH_BAD};
+    bool changed = update.state != task->updates.latest;
+    struct err err = {0};
+    struct buf status;
+    buf_init(&status, STATUS_BYTES_MAX);
+    int rc = status_of(r, task, &update, given->uuid.data, given, &status);
+    struct update made = {.state = update.state, .health = update.health, .status = status.data, .len = status.len};
+    memcpy(made.uuid, given->uuid.data, sizeof made.uuid);
+    if (rc == 0) rc = updates_add(&task->updates, &made);
+    if (rc == 0 && update_keep(r->options.store, task, &made, anew, &err) != 0)
+        log_event(LOG_ERROR, "update_not_kept", "task=%s %s", task->key.task_id, err.text);
+    if (rc == 0 && changed) update_count(&r->stats, update.state);
+    buf_done(&status);
+    if (rc == 0 && (changed || task->updates.count == 1)) reporter_due(r, task);
+    return rc;
 }
 
 void reporter_add(struct reporter *r, struct instance *task, const struct workload_update *update,
@@ -86,21 +136,14 @@ void reporter_add(struct reporter *r, struct instance *task, const struct worklo
     bool health_alone =
         update->state == TASK_RUNNING && (update->health != HEALTH_UNKNOWN || update->reason == REASON_CHECK);
     struct buf status;
-    char address[64];
     struct err err = {0};
     buf_init(&status, STATUS_BYTES_MAX);
-    const struct status_facts facts = {.agent_id = store->agent_id,
-                                       .ip = address_of(r, task, address, sizeof address),
-                                       .wall_ms = clock_wall_ms(),
-                                       .check = task->check,
-                                       .pid = task->workload.pid,
-                                       .by_agent = task->by_agent};
     struct workload_update told = *update;
     int64_t asked_mb = task->mem_limit ? (int64_t)(task->mem_limit >> 20) : RESOURCES_MEMORY_MB(&task->resources);
     if (told.reason == REASON_MEMORY_LIMIT)
         (void)snprintf(told.text, sizeof told.text, "%.120s (%" PRId64 " MB); ask for more, as with --mem",
                        update->text, asked_mb < MEM_MIN_MB ? MEM_MIN_MB : asked_mb);
-    int rc = status_make(&task->key, &told, uuid, &facts, &status);
+    int rc = status_of(r, task, &told, uuid, NULL, &status);
     struct update made = {.state = update->state, .health = update->health, .status = status.data, .len = status.len};
     memcpy(made.uuid, uuid, sizeof made.uuid);
     if (rc == 0) rc = updates_add(&task->updates, &made);
@@ -111,7 +154,7 @@ void reporter_add(struct reporter *r, struct instance *task, const struct worklo
     log_event(LOG_INFO, "task_update", "framework=%s task=%s launch=%" PRIu64 ".%u.%u state=%s %s",
               task->key.framework_id, task->key.task_id, task->key.launch.index, task->key.launch.n, task->key.launch.k,
               task_state_name(update->state), update->text);
-    if (!health_alone) update_count(&r->stats, update->state);
+    if (!health_alone && !executor_id_of(task->key.task_id)) update_count(&r->stats, update->state);
     reporter_due(r, task);
 }
 

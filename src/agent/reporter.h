@@ -7,6 +7,7 @@
 
 #include "agent/store.h"
 #include "agent/task_table.h"
+#include "mesos/v1/mesos.pb-c.h"
 
 struct reporter; /* opaque */
 
@@ -34,6 +35,8 @@ void reporter_free(struct reporter *r);
 /* Adds an update to the task's own and keeps it on disk, if the task has a directory. */
 void reporter_add(struct reporter *r, struct instance *task, const struct workload_update *update,
                   const uint8_t uuid[16]);
+/* Adds an update of a custom executor. `anew` compacts the file. The errors are those of updates_add. */
+int reporter_relay(struct reporter *r, struct instance *task, const Mesos__V1__TaskStatus *given, bool anew);
 /* Reports the task's current health if it has changed. The report waits until all earlier updates are acknowledged, so
  * a flapping check cannot fill the queue. */
 void reporter_health(struct reporter *r, struct instance *task);

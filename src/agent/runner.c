@@ -223,6 +223,7 @@ static int shim_start(struct runner *r, const struct instance *task, int notice_
                                 .program_fd = r->program_fd,
                                 .preparer_fd = task->prepared ? r->preparer_fd : 0,
                                 .notice_fd = fd,
+                                .network_fd = task->network_of ? runner_shim_fd(task->network_of) : 0,
                                 .groups = &r->scope->shims,
                                 .containment = r->containment};
     rc = spawn_shim(&spawn, ret_pid, ret_pid_fd, err);

@@ -375,7 +375,8 @@ int shim_main(int argc, char **argv) {
     s.files.tmp_fd = directory_fd_take(SHIM_FD_TMP);
     s.files.var_tmp_fd = directory_fd_take(SHIM_FD_VAR_TMP);
     s.preparer_files = directory_fd_take(PREPARER_FD_CACHE) >= 0;
-    (void)close_range(s.preparer_files ? PREPARER_FD_LOCKS : PREPARER_FD_PROGRAM, ~0U, 0);
+    (void)close_range(s.preparer_files ? PREPARER_FD_LOCKS : PREPARER_FD_PROGRAM, SHIM_FD_NETWORK - 1, 0);
+    (void)close_range(shim_joined_network() ? SHIM_FD_NETWORK + 1 : SHIM_FD_NETWORK, ~0U, 0);
     if (fcntl(SHIM_FD_NOTICE, F_SETFD, FD_CLOEXEC) < 0) (void)open("/dev/null", O_WRONLY | O_CLOEXEC);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     (void)umask(022);

@@ -34,6 +34,7 @@
 #define SHIM_FD_NOTICE  3
 #define SHIM_FD_TMP     4 /* the host's /tmp and /var/tmp, where the task has its own: URIs are fetched from there */
 #define SHIM_FD_VAR_TMP 5
+#define SHIM_FD_NETWORK 9 /* the host's network, if the shim was started in that of a task group */
 #define SHIM_TERMINATE  SIGTERM
 #define SHIM_FORCE      SIGUSR1
 #define SHIM_CHECK      SIGUSR2

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/nsfs.h>
 #include <net/if.h>
 #include <sched.h>
 #include <signal.h>
@@ -25,8 +26,12 @@ static int loopback_up(void) {
     return fd < 0 || ioctl(fd, SIOCSIFFLAGS, &request) != 0 ? -1 : close(fd);
 }
 
+bool shim_joined_network(void) {
+    return ioctl(SHIM_FD_NETWORK, NS_GET_NSTYPE) == CLONE_NEWNET && fcntl(SHIM_FD_NETWORK, F_SETFD, FD_CLOEXEC) == 0;
+}
+
 int shim_namespaces_make(const struct spec *spec, int *ret_host_network) {
-    *ret_host_network = -1;
+    *ret_host_network = shim_joined_network() ? SHIM_FD_NETWORK : -1;
     if ((spec->hostname || spec->runtime) && unshare(CLONE_NEWUTS) != 0) return -1;
     if (spec->hostname && sethostname(spec->hostname, strlen(spec->hostname)) != 0) return -1;
     if (!spec->own_network) return 0;

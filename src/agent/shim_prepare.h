@@ -17,4 +17,7 @@ int shim_number_read(const char *path);
 /* Records that `who` has failed with this wait status and has printed why into `fd`. */
 void shim_failure_note(const char *who, int status, int fd, struct exit_record *ret);
 
+/* Tells whether the agent has passed SHIM_FD_NETWORK, and has an exec close it. */
+bool shim_joined_network(void);
+
 #endif

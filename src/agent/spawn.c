@@ -98,6 +98,13 @@ static int groups_enter(const struct spawn_groups *groups, bool in_v2) {
     return fd < 0 || write(fd, "0", 1) < 0 ? -1 : close(fd);
 }
 
+/* The preparer returns to the host's network. Otherwise a task of the group could pose as a registry. */
+static int network_join(int pid_fd) {
+    int host = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
+    if (host < 0 || setns(pid_fd, CLONE_NEWNET) != 0 || dup2(host, SHIM_FD_NETWORK) < 0) return -1;
+    return fcntl(SHIM_FD_NETWORK, F_SETFD, 0);
+}
+
 static const char *steps_take(const struct child *child) {
     const struct spawn *s = child->spawn;
     char *const envp[] = {s->mark, crash_point_variable(), NULL};
@@ -105,6 +112,7 @@ static const char *steps_take(const struct child *child) {
     if (groups_enter(child->groups, child->in_v2) != 0) return "entering the control group of shims";
     if (s->containment->user_namespace && user_map(child) != 0) return "mapping the user";
     if (s->containment->user_namespace && capability_keep() != 0) return "keeping a capability";
+    if (s->network_fd && network_join(s->network_fd) != 0) return "joining the network of its executor";
     if (s->notice_fd >= 0 && files_set(s) != 0) return "setting up files";
     if (s->preparer_fd && preparer_files_set(s) != 0) return "opening the cache";
     if (chdir(s->directory) != 0) return "entering the directory of the launch";

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "mesos/v1/mesos.pb-c.h"
+#include "wire/executor_info.h"
 #include "wire/protobuf.h"
 #include "wire/utf8.h"
 
@@ -18,6 +19,8 @@ static_assert((int)REASON_TASK_INVALID == (int)REASON(TASK_INVALID), "wire numbe
 static_assert((int)REASON_DISK_LIMIT == (int)REASON(CONTAINER_LIMITATION_DISK), "wire number");
 static_assert((int)REASON_LAUNCH_FAILED == (int)REASON(CONTAINER_LAUNCH_FAILED), "wire number");
 static_assert((int)REASON_CHECK == (int)REASON(TASK_CHECK_STATUS_UPDATED), "wire number");
+static_assert((int)REASON_NOT_SUBSCRIBED == (int)REASON(EXECUTOR_REGISTRATION_TIMEOUT), "wire number");
+static_assert((int)REASON_NOT_RESUBSCRIBED == (int)REASON(EXECUTOR_REREGISTRATION_TIMEOUT), "wire number");
 static_assert((int)REASON_HEALTH_CHECK == (int)REASON(TASK_HEALTH_CHECK_STATUS_UPDATED), "wire number");
 static_assert((int)REASON_KILLED_DURING_LAUNCH == (int)REASON(TASK_KILLED_DURING_LAUNCH), "wire number");
 static_assert((int)REASON_COMPLETION_TIME == (int)REASON(MAX_COMPLETION_TIME_REACHED), "wire number");
@@ -30,10 +33,24 @@ static uintptr_t unconst(const void *p) {
     return (uintptr_t)p; /* packing reads only, but the generated structs are not const */
 }
 
+/* Ids, source and container remain the agent's, so that an executor cannot speak for others. */
+static void given_copy(Mesos__V1__TaskStatus *s, const Mesos__V1__TaskStatus *given) {
+    s->message = given->message;
+    s->has_reason = given->has_reason;
+    s->reason = given->reason;
+    s->has_data = given->has_data;
+    s->data = given->data;
+    s->labels = given->labels;
+    s->check_status = given->check_status;
+    if (given->has_timestamp && given->timestamp > 0 && given->timestamp < UINT32_MAX) s->timestamp = given->timestamp;
+}
+
 int status_make(const struct launch_key *key, const struct workload_update *update, const uint8_t uuid[16],
                 const struct status_facts *facts, struct buf *ret) {
     char container[CONTAINER_ID_TEXT];
-    container_id_make(key, container);
+    container_id_make(
+        &(struct launch_key){key->framework_id, key->task_id, facts->container ? *facts->container : key->launch},
+        container);
     Mesos__V1__TaskID task_id = MESOS__V1__TASK_ID__INIT;
     Mesos__V1__AgentID agent_id = MESOS__V1__AGENT_ID__INIT;
     Mesos__V1__ExecutorID executor_id = MESOS__V1__EXECUTOR_ID__INIT;
@@ -49,6 +66,7 @@ int status_make(const struct launch_key *key, const struct workload_update *upda
     Mesos__V1__TaskStatus s = MESOS__V1__TASK_STATUS__INIT;
 
     task_id.value = executor_id.value = (char *)unconst(key->task_id);
+    if (facts->executor_id) executor_id.value = (char *)unconst(facts->executor_id);
     agent_id.value = (char *)unconst(facts->agent_id);
     container_id.value = container;
     container_status.container_id = &container_id;
@@ -80,9 +98,10 @@ int status_make(const struct launch_key *key, const struct workload_update *upda
     s.healthy = update->health == HEALTH_GOOD;
     char message[sizeof update->text];
     if (update->text[0]) s.message = utf8_repair(memcpy(message, update->text, sizeof message));
-    if (update->exit_status) {
-        (void)snprintf(exit_status, sizeof exit_status, "%d", update->exit_status);
-        label.key = (char *)TASK_EXIT_LABEL;
+    if (update->exit_status || facts->wait_status) {
+        (void)snprintf(exit_status, sizeof exit_status, "%d",
+                       facts->wait_status ? *facts->wait_status : update->exit_status);
+        label.key = (char *)(facts->wait_status ? EXECUTOR_EXIT_LABEL : TASK_EXIT_LABEL);
         label.value = exit_status;
         labels.n_labels = 1;
         labels.labels = label_list;
@@ -92,5 +111,6 @@ int status_make(const struct launch_key *key, const struct workload_update *upda
         s.has_reason = 1;
         s.reason = (Mesos__V1__TaskStatus__Reason)update->reason;
     }
+    if (facts->given) given_copy(&s, facts->given);
     return protobuf_print(&s.base, ret);
 }

@@ -7,6 +7,7 @@
 #include "agent/task_check.h"
 #include "agent/workload.h"
 #include "base/buf.h"
+#include "mesos/v1/mesos.pb-c.h"
 #include "wire/container_id.h"
 
 #define TASK_EXIT_LABEL "exit_status" /* of a TaskStatus: the command's exit status, unless it is 0 */
@@ -18,9 +19,13 @@ struct status_facts {
     const char *agent_id; /* may be "" before the first registration: then it is left out */
     const char *ip;       /* of the agent; NULL: no network_infos */
     uint64_t wall_ms;
-    const struct task_check *check; /* or NULL */
-    uint32_t pid;                   /* of the command; 0: not known */
-    bool by_agent;                  /* source is the agent, not the (built-in) executor: launch refused, task lost */
+    const struct task_check *check;    /* or NULL */
+    uint32_t pid;                      /* of the command; 0: not known */
+    bool by_agent;                     /* source is the agent, not the (built-in) executor: launch refused, task lost */
+    const char *executor_id;           /* NULL: it is a command task */
+    const struct launch_id *container; /* NULL: its own */
+    const Mesos__V1__TaskStatus *given; /* by a custom executor; NULL: none */
+    const int *wait_status;             /* of an executor that has ended; NULL: none */
 };
 
 /* Appends the packed message. ERR_LIMIT or ERR_NOMEM as buf_append. */

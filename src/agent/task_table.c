@@ -75,6 +75,7 @@ void task_table_remove(struct task_table *t, struct instance *task) {
     free(task->warning);
     free(task->health);
     free(task->check);
+    free(task->parent);
     free(task);
     t->count--;
 }
@@ -162,7 +163,7 @@ static bool newer(const struct launch_id *a, const struct launch_id *b) {
 static bool is_named(const struct launch_key *key, const char *framework_id, const char *task_id,
                      const char *container) {
     char id[CONTAINER_ID_TEXT];
-    if (strcmp(key->task_id, task_id) != 0 || strcmp(key->framework_id, framework_id) != 0) return false;
+    if (strcmp(launch_key_name(key), task_id) != 0 || strcmp(key->framework_id, framework_id) != 0) return false;
     container_id_make(key, id);
     return !container || strcmp(id, container) == 0;
 }

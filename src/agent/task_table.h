@@ -20,6 +20,14 @@ struct disk_walk; /* disk_usage.h */
 struct health;    /* health.h */
 struct watch;     /* runner.c */
 
+/* What a task knows of its executor, also after that has ended. */
+struct task_parent {
+    char executor_id[ID_BYTES_MAX + 1];
+    struct launch_id launch; /* 0: the executor was not found */
+    bool custom;             /* The task has no container of its own. */
+    char address[64];        /* of the executor's own network; "": it has none */
+};
+
 struct instance {
     struct queue in_bucket, in_all;
     struct queue in_due;     /* has something to do at a time: kill, completion time; empty otherwise */
@@ -54,6 +62,12 @@ struct instance {
 
     struct task_check *check;     /* owned; NULL: it has no TaskInfo.check */
     struct checkup *info_checkup; /* as `checkup`, for that */
+
+    struct task_parent *parent;  /* owned; NULL: it belongs to no executor */
+    struct member *member;       /* owned by executors.c, while it is a live task of an executor */
+    struct instance *network_of; /* until it is spawned: the executor whose network it joins; NULL: none */
+    bool custom_executor;        /* It gets SHUTDOWN instead of SIGTERM. */
+    uint64_t tasks_disk;         /* bytes that a custom executor's tasks add to its own disk */
 };
 
 struct kept { /* the directory of an ended, forgotten task */

@@ -10,7 +10,7 @@
 
 #include "agent/workload.h"
 
-#define UPDATES_MAX 8 /* queued updates of one task; it has at most two state changes and one health change */
+#define UPDATES_MAX 32 /* queued updates of one task; only a custom executor sends more than a few */
 
 struct update {
     uint8_t uuid[16];

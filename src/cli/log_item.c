@@ -129,7 +129,7 @@ const ProtobufCMessageDescriptor *log_message_held(const ProtobufCFieldDescripto
         {&conclave__log__task_report__descriptor, "status", &mesos__v1__task_status__descriptor},
         {&conclave__log__task_launch__descriptor, "info", &mesos__v1__task_info__descriptor},
         {&conclave__log__task_launch__descriptor, "view", &mesos__v1__task__descriptor},
-        {&conclave__log__container__descriptor, "executor", &mesos__v1__executor_info__descriptor},
+        {&conclave__log__executor_launch__descriptor, "info", &mesos__v1__executor_info__descriptor},
         {&conclave__log__framework_subscribe__descriptor, "info", &mesos__v1__framework_info__descriptor},
         {&conclave__log__framework_subscribe__descriptor, "constraints",
          &mesos__v1__scheduler__offer_constraints__descriptor},

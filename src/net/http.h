@@ -151,6 +151,9 @@ void url_component(const char *text, struct buf *ret);
  * found with an empty value. */
 int http_query_get(const char *query, const char *name, char *out, size_t size);
 
+/* Has the answer say "Connection: close". */
+void http_close_after(const struct http_request *request);
+
 /* Lets the page that sent the request read the answer (CORS). The caller has judged its Origin. */
 void http_allow_origin(const struct http_request *request);
 

@@ -90,6 +90,10 @@ void *http_request_note(const struct http_request *request, size_t size) {
     return request->exchange->request.note = malloc(size);
 }
 
+void http_close_after(const struct http_request *request) {
+    request->exchange->keep_alive = false;
+}
+
 void http_allow_origin(const struct http_request *request) {
     request->exchange->origin = http_request_header(request, "Origin");
 }

@@ -75,6 +75,12 @@ static bool refuse(const struct http_request *r, int status, const char *text) {
 
 bool operator_call_read(const struct http_request *r, const struct operator_schema *schema, struct arena *arena,
                         struct operator_call *ret) {
+    if (r->body_len > OPERATOR_CALL_BYTES_MAX) return refuse(r, 413, "A call of the operator API has at most 64 KiB");
+    return operator_call_parse(r, schema, arena, ret);
+}
+
+bool operator_call_parse(const struct http_request *r, const struct operator_schema *schema, struct arena *arena,
+                         struct operator_call *ret) {
     ProtobufCMessage *message = NULL;
     struct err err = {0};
     if (strcmp(r->method, "POST") != 0) {
@@ -82,7 +88,6 @@ bool operator_call_read(const struct http_request *r, const struct operator_sche
         return false;
     }
     if (!http_request_header(r, "Content-Type")) return refuse(r, 400, "Expecting 'Content-Type' to be present");
-    if (r->body_len > OPERATOR_CALL_BYTES_MAX) return refuse(r, 413, "A call of the operator API has at most 64 KiB");
     if (body_parse(r, schema->call, arena, &message, &err) || !message) return refuse(r, 400, err.text);
     const char *lacking = field_lacking(message);
     if (lacking) {

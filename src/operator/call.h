@@ -27,6 +27,10 @@ struct operator_call {
 bool operator_call_read(const struct http_request *request, const struct operator_schema *schema, struct arena *arena,
                         struct operator_call *ret);
 
+/* The same for a body of any size. The executor API has calls of the same shape. */
+bool operator_call_parse(const struct http_request *request, const struct operator_schema *schema, struct arena *arena,
+                         struct operator_call *ret);
+
 struct operator_response {
     struct buf body;
     struct message_writer writer;

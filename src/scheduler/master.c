@@ -108,7 +108,10 @@ static void effect_follow(struct master *m, const struct effect *e) {
         if (task) agents_send_kill(m->parts.agents, task);
         break;
     case EFFECT_UPDATE:
-        if (task) sessions_update(m->parts.sessions, task);
+        if (task && task->is_executor)
+            sessions_executor_update(m->parts.sessions, task);
+        else if (task)
+            sessions_update(m->parts.sessions, task);
         break;
     case EFFECT_ACK:
         if (e->framework_id) {
@@ -134,7 +137,7 @@ static void effect_follow(struct master *m, const struct effect *e) {
         sessions_agent_lost(m->parts.sessions, e->agent);
         break;
     case EFFECT_KILLING:
-        if (task) sessions_killing(m->parts.sessions, task);
+        if (task && !task->is_executor) sessions_killing(m->parts.sessions, task);
         break;
     case EFFECT_FRAMEWORK_CHANGED:
     case EFFECT_RESOURCES_FREED:
@@ -407,6 +410,7 @@ static int open_parts(struct master *m, struct err *err) {
                                          .listen = &m->lead.config->link_listen,
                                          .links_max = p->shares.links};
     rc = agents_new(&m->lead, &links, &p->agents, err);
+    if (rc == 0) agents_on_message(p->agents, sessions_message, p->sessions);
     if (rc) return rc;
     rc = offers_new(&m->lead, p->loop, p->sessions, p->agents, &p->offers);
     p->zones = zones_new();

@@ -112,8 +112,7 @@ static const char *volume_read(const Mesos__V1__Volume *from, struct container_r
         v.source = s->host_path->path;
         v.kind = VOLUME_HOST;
     } else if (s->sandbox_path) {
-        if (s->sandbox_path->type == MESOS__V1__VOLUME__SOURCE__SANDBOX_PATH__TYPE__PARENT)
-            return "has the type PARENT, and this container has no parent";
+        v.of_parent = s->sandbox_path->type == MESOS__V1__VOLUME__SOURCE__SANDBOX_PATH__TYPE__PARENT;
         v.source = s->sandbox_path->path;
         v.kind = VOLUME_SANDBOX;
     } else {

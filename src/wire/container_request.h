@@ -28,6 +28,7 @@ struct container_volume {
     bool read_only;
     bool no_exec;   /* of a tmpfs */
     uint64_t bytes; /* of a tmpfs; 0: only the task's memory limits it */
+    bool of_parent; /* a VOLUME_SANDBOX that lies in the default executor's sandbox */
 };
 
 struct container_port {

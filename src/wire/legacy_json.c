@@ -155,7 +155,7 @@ void legacy_task(struct json_writer *w, const Mesos__V1__Task *task, const struc
     member_string(w, "id", task->task_id->value);
     member_string(w, "name", task->name);
     member_string(w, "framework_id", task->framework_id->value);
-    member_string(w, "executor_id", "");
+    member_string(w, "executor_id", task->executor_id ? task->executor_id->value : "");
     member_string(w, "slave_id", task->agent_id->value);
     state_write(w, task->state);
     legacy_resources(w, "resources", resources);

@@ -3,6 +3,7 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 
 static bool is_dots(const char *text, size_t len) {
@@ -56,4 +57,24 @@ bool role_valid(const char *role) {
         if (role[len] == '\0') return true;
         role += len + 1;
     }
+}
+
+#define EXECUTOR_PREFIX "executor/"
+
+bool executor_record_id(unsigned agent, const char *executor_id, char ret[ID_BYTES_MAX + 1]) {
+    if (!id_valid(executor_id) || strlen(executor_id) > EXECUTOR_ID_BYTES_MAX) return false;
+    return snprintf(ret, ID_BYTES_MAX + 1, EXECUTOR_PREFIX "%u/%s", agent, executor_id) <= ID_BYTES_MAX;
+}
+
+const char *executor_id_of(const char *record_id) {
+    if (!record_id || *record_id != *EXECUTOR_PREFIX ||
+        strncmp(record_id, EXECUTOR_PREFIX, strlen(EXECUTOR_PREFIX)) != 0)
+        return NULL;
+    const char *number = record_id + strlen(EXECUTOR_PREFIX);
+    size_t digits = strspn(number, "0123456789");
+    return digits && number[digits] == '/' ? number + digits + 1 : NULL;
+}
+
+bool record_id_valid(const char *id) {
+    return id_valid(id) || (id_valid(executor_id_of(id)) && strlen(id) <= ID_BYTES_MAX);
 }

@@ -17,4 +17,13 @@
 bool id_valid(const char *id);
 bool role_valid(const char *role);
 
+/* An executor is recorded like a task, under the id "executor/AGENT/ID". No task's id has a slash. */
+#define EXECUTOR_ID_BYTES_MAX 235
+/* Returns false if `executor_id` is not valid. `agent` is the agent's number. */
+bool executor_record_id(unsigned agent, const char *executor_id, char ret[ID_BYTES_MAX + 1]);
+/* Returns the executor's own id, or NULL if the record is not an executor's. */
+const char *executor_id_of(const char *record_id);
+/* Accepts the id of a task, or that of an executor's record. */
+bool record_id_valid(const char *id);
+
 #endif

@@ -2,11 +2,19 @@
 #include "wire/task_container.h"
 
 #include "wire/container_request.h"
+#include "wire/executor_info.h"
 #include "wire/uri.h"
 
 static int container_check(const Mesos__V1__TaskInfo *task, struct err *err) {
     struct container_request request;
     int rc = container_request_read(task->container, &request, err);
+    bool in_group = executor_is_default(task->executor);
+    if (rc == 0 && in_group && request.network)
+        return err_set(err, ERR_INVALID, "Task of a group names a network: name it in the executor's 'container'");
+    for (size_t i = 0; rc == 0 && i < request.volume_n; i++)
+        if (request.volumes[i].of_parent && !in_group)
+            rc = err_set(err, ERR_INVALID,
+                         "Task's 'container.volumes' has the type PARENT, and this container has no parent");
     for (size_t i = 0; rc == 0 && i < request.port_n; i++)
         if (!task_has_port(task, request.mappings[i].host))
             rc = err_set(err, ERR_INVALID, "Task's 'port_mappings' use host port %u: add it to the task's resources",

@@ -22,20 +22,12 @@
 #define LEAVE_OUT "leave it out"
 
 static const struct task_field task_info[] = {
-    HONOURED(name),
-    HONOURED(task_id),
-    HONOURED(agent_id),
+    HONOURED(name),      HONOURED(task_id),     HONOURED(agent_id),
     HONOURED(resources), /* reserved, revocable and other kinds are refused by resources_mesos.h */
-    REFUSED(executor, "give the task a 'command' (custom executors cannot be run)"),
-    HONOURED(command),
-    HONOURED(container),
-    HONOURED(health_check), /* its values are checked by health_check.h */
-    HONOURED(check),
-    HONOURED(kill_policy),
-    WARNED(data), /* only an executor could read it */
-    HONOURED(labels),
-    HONOURED(discovery),
-    HONOURED(max_completion_time),
+    HONOURED(executor),  /* it is checked like a task: executor_info.h */
+    HONOURED(command),   HONOURED(container),   HONOURED(health_check), /* its values are checked by health_check.h */
+    HONOURED(check),     HONOURED(kill_policy), WARNED(data),           /* only an executor could read it */
+    HONOURED(labels),    HONOURED(discovery),   HONOURED(max_completion_time),
     HONOURED(limits),
 };
 

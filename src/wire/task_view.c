@@ -25,6 +25,7 @@ bool task_view_of(const Mesos__V1__TaskInfo *info, struct task_view_message *ret
         ret->entries[i].value = info->limits[i]->value;
         view->limits[view->n_limits++] = &ret->entries[i];
     }
-    return view->n_limits || view->labels || view->discovery || view->container || view->health_check ||
-           view->kill_policy || view->user;
+    view->executor_id = info->executor ? info->executor->executor_id : NULL;
+    return view->n_limits || view->executor_id || view->labels || view->discovery || view->container ||
+           view->health_check || view->kill_policy || view->user;
 }

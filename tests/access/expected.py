@@ -69,7 +69,8 @@ admin        200 POST   users/principals_confirm {"incarnation": 0}
 AGENT = """
 public       200 GET    /health,/ready,/version
 principal    501 GET    /containerizer/debug,/system/stats,/logging/toggle,/help
-principal    501 POST   /api/v1/executor,/api/v1/resource_provider
+admin        400 POST   /api/v1/executor
+principal    501 POST   /api/v1/resource_provider
 view         200 GET    /flags,/metrics,/metrics/snapshot
 view-work    200 GET    /state,/slave(1)/state,/containers,/monitor/statistics
 owner        200 GET    /files/read?offset=0&path=$sandbox/stdout,/files/browse?path=$sandbox,/files/download?path=$sandbox/stdout
@@ -116,7 +117,7 @@ principal    501 REMOVE_RESOURCE_PROVIDER_CONFIG,MARK_RESOURCE_PROVIDER_GONE {"t
 SCHEDULER_CALLS = """
 framework    202 ACCEPT,DECLINE,ACCEPT_INVERSE_OFFERS,DECLINE_INVERSE_OFFERS,REVIVE,SUPPRESS,REQUEST,RECONCILE {"offer_ids": [$id]}
 framework    202 KILL,ACKNOWLEDGE {"task_id": $id, "agent_id": $id, "uuid": "$bytes"}
-framework    501 SHUTDOWN,MESSAGE {"executor_id": $id, "agent_id": $id, "data": ""}
+framework    202 SHUTDOWN,MESSAGE {"executor_id": $id, "agent_id": $id, "data": ""}
 framework    202 RECONCILE_OPERATIONS,ACKNOWLEDGE_OPERATION_STATUS {"operation_id": $id, "agent_id": $id, "uuid": "$bytes"}
 framework    200 UPDATE_FRAMEWORK,SUBSCRIBE {"framework_info": $info}
 framework    202 TEARDOWN

@@ -274,8 +274,7 @@ def a_master_names_what_it_does_not_have(w):
         expect(w.operator(kind, body, 501), says(f"^{kind} "))
 
 
-@case("D3.SESSION", "D3.OUTPUT", "D3.INPUT", "D3.WAIT", "D3.NESTED", "A3.recordio", "A1.executor", "A1.provider", "A1.socket",
-      "A2.executor", "A7.others")
+@case("D3.SESSION", "D3.OUTPUT", "D3.INPUT", "D3.WAIT", "D3.NESTED", "A3.recordio", "A1.provider")
 def an_agent_names_what_it_does_not_have(w):
     agent, container = servers(w)[1][1], {"container_id": value("c")}
     for kind in (f"{verb}{nested}_CONTAINER" for verb in ("LAUNCH", "WAIT", "KILL", "REMOVE") for nested in ("", "_NESTED")):
@@ -288,6 +287,4 @@ def an_agent_names_what_it_does_not_have(w):
         call = schemas.encode("agent.Call", {"type": kind, "attach_container_input": container}, w.encoding)
         headers = {"Content-Type": "application/recordio", "Message-Content-Type": w.encoding}
         expect(w.http("POST", OPERATOR, want, b"%d\n%s" % (len(call), call), headers, agent).text, says("ATTACH_CONTAINER_INPUT"))
-    for path in (f"{OPERATOR}/executor", f"{OPERATOR}/resource_provider"):
-        call = {"type": "SUBSCRIBE", "executor_id": value("e"), "framework_id": value("f"), "subscribe": {}}
-        expect(w.post(path, "executor", call, 501, host=agent).text, says(path))
+    expect(w.post(f"{OPERATOR}/resource_provider", "agent", {}, 501, host=agent).text, says("resource_provider"))

@@ -129,21 +129,13 @@ def an_invalid_task_fails_alone(w):
         ("share_cgroups", {"container": mesos | {"linux_info": {"share_cgroups": False}}})])
 
 
-@case("0.17", "A1.socket", "A8.executor", "B1.SHUTDOWN", "B1.MESSAGE", "B2.task", "B5.MESSAGE", "C.api")
-def executors_are_refused_by_name(w):
-    f, executor = w.framework(), {"executor_id": value("e")}
-    all_are_invalid(f, [("'executor'.*not support", {"command": None, "executor": executor | {"command": value("true")}})])
-    for kind, more in (("SHUTDOWN", {}), ("MESSAGE", {"data": UUID})):
-        expect(f.must(kind, {**executor, "agent_id": value("a"), **more}, 501).decode(), says(f"{kind}.*executors"))
-
-
 @case("B2.group", "B2.id")
-def task_groups_and_launches_with_an_id_fail_their_tasks(w):
+def an_invalid_group_and_a_launch_with_an_id_fail_all_their_tasks(w):
     f = w.framework()
     offer = f.offer()
-    group = {"executor": {"type": "DEFAULT", "executor_id": value("e")}, "task_group": {"tasks": [task_info(offer, name) for name in "ab"]}}
+    group = {"executor": {"type": "DEFAULT", "executor_id": value("e")}, "task_group": {"tasks": [task_info(offer, "a"), task_info(offer, "b", cpus=9)]}}
     accept(f, [offer], {"type": "LAUNCH_GROUP", "launch_group": group}, launch(task_info(offer, "c")) | {"id": value("o")})
-    expect([f.update("a"), f.update("b")], [{**INVALID, "reason": "REASON_TASK_GROUP_INVALID", "message": says("LAUNCH_GROUP")}] * 2)
+    expect([f.update("a"), f.update("b")], [{**INVALID, "reason": "REASON_TASK_GROUP_INVALID", "message": says("'b'.*more cpus")}] * 2)
     expect(f.update("c"), {**INVALID, "message": says("an id")})
 
 

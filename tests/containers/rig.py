@@ -58,12 +58,16 @@ class Tasks:
             info["resources"].append({"name": "ports", "type": "RANGES", "ranges": {"range": [{"begin": port, "end": port}]}})
         return info
 
-    def launch_all(self, infos: list) -> list:
+    def all_offers(self) -> list:
         """Collects offers until one has the last port, which no task uses: that offer has all that is left of the agent."""
         offers = []
         while not any(span["end"] == 31999 for offer in offers for one in offer["resources"] for span in one.get("ranges", {}).get("range", [])):
             offers.append(self.framework.offer(PATIENCE))
         offers, self.framework.offers = offers + self.framework.offers, []
+        return offers
+
+    def launch_all(self, infos: list) -> list:
+        offers = self.all_offers()
         equal(self.framework.accept(offers, *({**info, "agent_id": offers[0]["agent_id"]} for info in infos)), 202)
         return [info["name"] for info in infos]
 

@@ -140,7 +140,7 @@ def check_order(c: World) -> None:
         f.must("TEARDOWN", want=400, Mesos_Stream_Id="another")
         status, _, text = post(c.leader, {"type": "TEARDOWN", "framework_id": {"value": f.id}})
         check(status == 400 and b"Mesos-Stream-Id" in text, f"no stream id: {status} {text}")
-        f.must("MESSAGE", {"agent_id": {"value": "a"}, "executor_id": {"value": "e"}, "data": "aGk="}, want=501)
+        f.must("MESSAGE", {"agent_id": {"value": "a"}, "executor_id": {"value": "e"}, "data": "aGk="})
         equal(f.must("REQUEST", {"requests": []}), b"", "202 is empty")
         f.stream.close()
         end = time.monotonic() + 5
@@ -452,7 +452,7 @@ def pool(c: World) -> None:
               ("made", "OPERATION_ERROR", "CREATE is not supported by this version", offer["agent_id"], False), status)
         f.update("behind", "TASK_RUNNING")
         group = {"type": "LAUNCH_GROUP", "launch_group": {"executor": {"executor_id": {"value": "e"}, "type": "DEFAULT"},
-                                                          "task_group": {"tasks": [task(offer, "g1", cpus=4)]}}}
+                                                          "task_group": {"tasks": [task(offer, "g1", cpus=400)]}}}
         offer = f.offer()
         f.must("ACCEPT", {"offer_ids": [offer["id"]], "operations": [group]})
         equal(f.update("g1")["state"], "TASK_ERROR", "a group")

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "resources_of.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/level.h"
 
@@ -315,6 +316,21 @@ struct launch_room {
 
 static const char *accept_role = "*";
 
+static const struct make_executor *accept_executor;
+
+void make_executor(const struct make_executor *executor) {
+    accept_executor = executor;
+}
+
+static void executor_put(Conclave__Log__Operation *operation, Conclave__Log__ExecutorLaunch *room) {
+    room->executor_id = (char *)accept_executor->id;
+    room->info = (ProtobufCBinaryData){strlen(accept_executor->info), (uint8_t *)accept_executor->info};
+    if (accept_executor->resources) room->resources = resources_message_of(accept_executor->resources);
+    operation->containers[0]->executor = room;
+    operation->containers[0]->n_tasks = operation->n_containers;
+    operation->n_containers = 1;
+}
+
 void make_role(const char *role) {
     accept_role = role;
 }
@@ -335,6 +351,8 @@ struct made make_launches(uint32_t framework, uint32_t agent, bool offers_valid,
     operation.type = 1; /* LAUNCH */
     operation.n_containers = count;
     operation.containers = rows;
+    Conclave__Log__ExecutorLaunch executor = CONCLAVE__LOG__EXECUTOR_LAUNCH__INIT;
+    if (accept_executor && count) executor_put(&operation, &executor);
     c.framework = framework;
     c.has_agent = agent != 0;
     c.agent = agent;
@@ -344,6 +362,7 @@ struct made make_launches(uint32_t framework, uint32_t agent, bool offers_valid,
     c.operations = operations;
     command.accept = &c;
     struct made made = make_packed(&command);
+    if (executor.resources) conclave__log__resources__free_unpacked(executor.resources, NULL);
     free(rows);
     free(containers);
     return made;

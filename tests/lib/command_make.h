@@ -68,6 +68,12 @@ struct made make_member_add(const char *peer, uint64_t highest);
 struct made make_member_remove(uint64_t id);
 /* The role of the offers of all ACCEPTs that follow; "*" at first. NULL: none is named. */
 void make_role(const char *role);
+struct make_executor {
+    const char *id, *info;
+    const char *resources; /* as "cpus:1"; NULL: the leader saw it running */
+};
+/* The tasks of each ACCEPT that follows form one container with this executor. NULL ends that. */
+void make_executor(const struct make_executor *executor);
 /* Any tasks, each in a container of its own. */
 struct made make_launches(uint32_t framework, uint32_t agent, bool offers_valid, Conclave__Log__TaskLaunch **launches,
                           size_t count);

@@ -237,7 +237,14 @@ static struct made random_accept(struct draw *draw, const struct state *state) {
     uint32_t number = draw_framework(draw, state);
     const struct framework *framework = state_framework(state, number);
     make_role(framework && below(draw, 16) ? framework->roles[below(draw, framework->role_count)] : "a");
+    static const struct make_executor executors[] = {{"e", "info", "cpus:0.25"},
+                                                     {"e", "info", NULL},
+                                                     {"e", "else", "cpus:0.25"},
+                                                     {"f", "info", "ports:[31003-31003]"}};
+    uint32_t executor = below(draw, 16);
+    make_executor(executor >= 12 ? &executors[executor - 12] : NULL);
     struct made made = make_accept_many(number, agent, below(draw, 8) != 0, tasks, count);
+    make_executor(NULL);
     make_role("*");
     return made;
 }

@@ -7,6 +7,7 @@
 
 #include "base/rng.h"
 #include "scheduler/state/command.h"
+#include "scheduler/state/executors.h"
 #include "state_world.h"
 #include "../lib/resources_of.h"
 
@@ -654,7 +655,7 @@ static void a_report_says_whether_the_task_is_healthy(void **unused) {
     world_close(&s.w);
 }
 
-static void tasks_that_share_a_container_are_refused_one_by_one(void **unused) {
+static void tasks_cannot_share_a_container_without_an_executor(void **unused) {
     (void)unused;
     struct stage s;
     stage_open(&s, 0);
@@ -667,23 +668,51 @@ static void tasks_that_share_a_container_are_refused_one_by_one(void **unused) {
     container.tasks = rows;
     operation.n_containers = 1;
     operation.containers = &box;
-    static const struct {
-        uint32_t type;
-        const char *reason;
-    } cases[] = {{6, "LAUNCH_GROUP is not supported by this version"},
-                 {1, "A container of several tasks, or of an executor, is not supported by this version"}};
     for (int i = 0; i < 2; i++) {
-        operation.type = cases[i].type;
+        operation.type = i ? 1 : 6; /* LAUNCH, LAUNCH_GROUP */
         accept_operations(&s, true, &list, 1);
         assert_int_equal(s.w.outcome->task_count, 2);
         for (int k = 0; k < 2; k++) {
             assert_int_equal(s.w.outcome->tasks[k].state, TASK_ERROR);
-            assert_string_equal(s.w.outcome->tasks[k].reason, cases[i].reason);
+            assert_string_equal(s.w.outcome->tasks[k].reason, "The task's container has no valid executor");
         }
         assert_null(s.w.outcome->operations[0]); /* its tasks say it */
     }
     assert_int_equal(state_framework(s.w.state, s.framework)->task_count, 0);
     conclave__log__resources__free_unpacked(resources, NULL);
+    world_close(&s.w);
+}
+
+/* Applies a group of two tasks with one cpu each. Returns the state that both get. */
+static uint32_t group_state(struct stage *s, const char *first, const char *second, struct make_executor executor) {
+    const struct make_task tasks[] = {{.id = first, .amount.cpus = 1}, {.id = second, .amount.cpus = 1}};
+    make_executor(&executor);
+    assert_int_equal(world_apply(&s->w, make_accept_many(s->framework, s->agent, true, tasks, 2)), OUTCOME_OK);
+    make_executor(NULL);
+    assert_int_equal(s->w.outcome->tasks[0].state, s->w.outcome->tasks[1].state);
+    return s->w.outcome->tasks[0].state;
+}
+
+static void a_group_and_its_executor_are_launched_whole_or_not_at_all(void **unused) {
+    (void)unused;
+    const struct make_executor paid = {"e", "info", "cpus:4"}, unpaid = {"e", "info", NULL};
+    struct stage s;
+    stage_open(&s, 0);
+    assert_int_equal(group_state(&s, "a", "b", (struct make_executor){"e", "info", "cpus:7"}), TASK_LOST);
+    assert_int_equal(group_state(&s, "a", "b", unpaid), TASK_LOST);
+    assert_int_equal(group_state(&s, "a", "a", paid), TASK_ERROR);
+    assert_int_equal(group_state(&s, "a", "executor/1/x", paid), TASK_ERROR);
+    assert_int_equal(state_agent(s.w.state, s.agent)->task_count, 0);
+    assert_int_equal(group_state(&s, "a", "b", paid), TASK_STAGING);
+    const struct task *executor = state_executor(s.w.state, s.framework, s.agent, "e");
+    assert_int_equal(world_effect(&s.w, EFFECT_LAUNCH)->task, executor->number);
+    assert_int_equal(group_state(&s, "c", "b", paid), TASK_ERROR);
+    assert_int_equal(group_state(&s, "c", "d", (struct make_executor){"e", "else", NULL}), TASK_ERROR);
+    assert_int_equal(group_state(&s, "c", "d", paid), TASK_STAGING); /* A second executor would not fit. */
+    assert_int_equal(world_report(&s.w, executor, TASK_RUNNING, TASK_FAILED, 1), OUTCOME_OK);
+    assert_int_equal(group_state(&s, "f", "g", unpaid), TASK_LOST);
+    assert_int_equal(world_report(&s.w, executor, TASK_FAILED, TASK_FAILED, 2), OUTCOME_OK);
+    assert_null(state_executor(s.w.state, s.framework, s.agent, "e"));
     world_close(&s.w);
 }
 
@@ -695,7 +724,8 @@ int main(void) {
         cmocka_unit_test(tasks_of_one_accept_are_decided_in_order),
         cmocka_unit_test(operations_are_decided_in_order_and_refused_by_name),
         cmocka_unit_test(a_report_says_whether_the_task_is_healthy),
-        cmocka_unit_test(tasks_that_share_a_container_are_refused_one_by_one),
+        cmocka_unit_test(tasks_cannot_share_a_container_without_an_executor),
+        cmocka_unit_test(a_group_and_its_executor_are_launched_whole_or_not_at_all),
         cmocka_unit_test(a_stateless_refusal_is_recorded_as_an_error),
         cmocka_unit_test(a_duplicate_id_is_an_error_that_leaves_the_live_task_alone),
         cmocka_unit_test(a_resent_accept_never_declares_a_known_task_dropped),

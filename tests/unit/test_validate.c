@@ -217,7 +217,8 @@ static void a_task_has_an_id_its_agent_and_one_workload(void **state) {
     assert_said(task_said("", CPU, TASK_COMMAND), "id");
     assert_said(task_said("t", CPU, ""), "neither");
     assert_said(task_said("t", CPU, TASK_COMMAND ",\"executor\":{\"executor_id\":{\"value\":\"e\"}}"), "both");
-    assert_said(task_said("t", CPU, ",\"executor\":{\"executor_id\":{\"value\":\"e\"}}"), "'executor'");
+    assert_said(task_said("t", CPU, ",\"executor\":{\"executor_id\":{\"value\":\"e\"},\"type\":\"DEFAULT\"}"),
+                "no 'command'");
     assert_said(task_said("t", CPU, TASK_COMMAND ",\"container\":{\"type\":\"DOCKER\",\"docker\":{\"image\":\"-\"}}"),
                 "'container.docker.image'");
     assert_said(task_said("t", CPU, TASK_COMMAND ",\"container\":{\"type\":\"DOCKER\"}"), "'container.type'");

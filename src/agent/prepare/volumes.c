@@ -41,7 +41,9 @@ static int source_open(const struct job *job, const struct container_volume *v, 
         (void)mkdir(text_of("%s/volumes", job->order->work), 0700);
         (void)mkdir(job->order->volumes, 0700);
     }
-    int parent = path_open(AT_FDCWD, v->kind == VOLUME_NAMED ? job->order->volumes : job->order->sandbox, O_PATH, 0);
+    const char *sandbox = v->of_parent ? job->order->parent_sandbox : job->order->sandbox;
+    if (!sandbox) return err_set(err, ERR_INVALID, "the container has no parent");
+    int parent = path_open(AT_FDCWD, v->kind == VOLUME_NAMED ? job->order->volumes : sandbox, O_PATH, 0);
     int fd = parent < 0 ? -1 : path_make(parent, v->source, false, &job->user);
     if (fd < 0 && errno == ELOOP) return err_set(err, ERR_INVALID, "%.150s leads through a symbolic link", v->source);
     return fd >= 0 ? fd : err_sys(err, errno, "making %.150s", v->source);

@@ -156,7 +156,7 @@ static const struct master_call {
     {"GET_VERSION", RIGHT_VIEW_OWN, .plain = operator_describe},
     {"GET_FLAGS", RIGHT_VIEW, .plain = operator_describe},
     {"GET_LOGGING_LEVEL", RIGHT_VIEW, .plain = operator_describe},
-    {"GET_EXECUTORS", RIGHT_VIEW_OWN, .plain = operator_list_nothing},
+    {"GET_EXECUTORS", RIGHT_VIEW_OWN, .question = QUESTION_EXECUTORS},
     {"GET_OPERATIONS", RIGHT_VIEW_OWN, .plain = operator_list_nothing},
     {"GET_MASTER", RIGHT_VIEW_OWN, .handle = get_master},
     {"GET_METRICS", RIGHT_VIEW, .handle = get_metrics},

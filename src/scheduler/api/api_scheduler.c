@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * POST /api/v1/scheduler: the calls of frameworks. Each durable call becomes a command and is answered when that is
  * applied; soft ones are answered at once. Status codes and their order: docs/API.md. */
+#include "scheduler/api/accept_containers.h"
 #include "scheduler/api/call_parse.h"
 #include "scheduler/api/handlers.h"
 
@@ -11,21 +12,19 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "scheduler/api/run_rights.h"
 #include "scheduler/api/subscription.h"
 #include "scheduler/leader/events.h"
 #include "scheduler/leader/launching.h"
 #include "scheduler/leader/validate.h"
+#include "scheduler/state/executors.h"
 #include "scheduler/state/obligations.h"
-#include "wire/utf8.h"
+#include "wire/executor_info.h"
 #include "wire/json.h"
 #include "wire/protobuf.h"
-#include "wire/task_view.h"
 
 #define CALL(name)          MESOS__V1__SCHEDULER__CALL__TYPE__##name
 #define ACCEPT_TASKS_MAX    OUTCOME_TASKS_MAX
 #define ACCEPT_OFFERS_MAX   1000
-#define OPERATION(name)     MESOS__V1__OFFER__OPERATION__TYPE__##name
 #define RECONCILE_TASKS_MAX 20000 /* named in one call */
 
 /* What a durable call remembers while its command is in the log. */
@@ -95,18 +94,6 @@ static void propose_accepted(struct call *call, const struct command *command, u
 
 /* ---- ACCEPT and DECLINE ---- */
 
-/* The offers that an ACCEPT names. `valid`: all exist, each is named once, and they are of one agent and one role. */
-struct accept {
-    struct offer **offers;
-    size_t offer_count;
-    bool valid;
-    uint32_t agent;
-    const char *agent_id; /* of `agent`; NULL: none */
-    const struct caller *caller;
-    const char *role, *user; /* of the offers, NULL unless they are valid; and of the framework */
-    struct resources pool;   /* what is left of them while tasks are taken out */
-};
-
 static bool accept_gather(struct call *call, const Mesos__V1__Scheduler__Call__Accept *a, uint32_t framework,
                           struct arena *arena, struct accept *ret) {
     struct accept r = {.valid = true};
@@ -132,136 +119,10 @@ static bool accept_gather(struct call *call, const Mesos__V1__Scheduler__Call__A
     return true;
 }
 
-/* Packs the fields of a Mesos Task that the state does not have. The result may be empty. */
-static int view_pack(const Mesos__V1__TaskInfo *t, struct buf *ret) {
-    struct task_view_message view;
-    return task_view_of(t, &view) ? protobuf_print(&view.task.base, ret) : 0;
-}
-
-static int arena_bytes(const struct buf *b, struct arena *arena, ProtobufCBinaryData *ret) {
-    ret->data = arena_alloc(arena, b->len);
-    if (!ret->data) return ERR_LIMIT;
-    if (b->len) memcpy(ret->data, b->data, b->len);
-    ret->len = b->len;
-    return 0;
-}
-
-/* Takes the task's resources out of what is left of the offers. NULL, or the text of its refusal. */
-static const char *pool_take(struct accept *accept, const struct resources *wanted, struct arena *arena) {
-    char text[160];
-    const char *missing = resources_short(&accept->pool, wanted), *copy = NULL;
-    if (!missing)
-        return resources_sub(&accept->pool, wanted) ? "Task would cut the ranges of the offers into too many pieces"
-                                                    : NULL;
-    (void)snprintf(text, sizeof text, "Task uses more %s than the offers have left after the tasks before it", missing);
-    copy = arena_strndup(arena, text, strlen(text));
-    return copy ? copy : "Task uses more than the offers have left";
-}
-
-static const char *allocation_refusal(const Mesos__V1__TaskInfo *t, const char *role) {
-    for (size_t i = 0; i < t->n_resources; i++) {
-        const Mesos__V1__Resource__AllocationInfo *allocation = t->resources[i]->allocation_info;
-        if (allocation && allocation->role && strcmp(allocation->role, role) != 0)
-            return "Task's resources name another role than the offers: copy their 'allocation_info', or leave it out";
-    }
-    return NULL;
-}
-
-/* One TaskLaunch of the command: refused with a text (`refusal` if that is given), or with its resources taken out of
- * the pool. */
-static int launch_make(struct accept *accept, Mesos__V1__TaskInfo *t, const char *refusal, struct arena *arena,
-                       struct buf *scratch, Conclave__Log__TaskLaunch **ret) {
-    Conclave__Log__TaskLaunch *l = ARENA_MESSAGE(arena, Conclave__Log__TaskLaunch, CONCLAVE__LOG__TASK_LAUNCH__INIT);
-    if (!l) return ERR_LIMIT;
-    struct resources r = {0};
-    struct err err;
-    buf_clear(scratch);
-    int rc = protobuf_print(&t->base, scratch);
-    if (rc) return rc;
-    if (scratch->len > STATE_TASK_BYTES_MAX) {
-        refusal = "Task is larger than 64 KiB";
-        buf_clear(scratch);
-    }
-    l->has_unauthorized = l->unauthorized =
-        !refusal && accept->role && run_rights_task(accept->caller, accept->role, accept->user, t, &err);
-    if (l->unauthorized && !(refusal = arena_strndup(arena, err.text, strlen(err.text)))) return ERR_LIMIT;
-    if (!refusal && validate_task(t, accept->valid ? accept->agent_id : NULL, &r, &err))
-        refusal = arena_strndup(arena, err.text, strlen(err.text));
-    if (!refusal && accept->role) refusal = allocation_refusal(t, accept->role);
-    if (!refusal && accept->valid) refusal = pool_take(accept, &r, arena);
-    l->task_id = t->task_id->value;
-    l->name = t->name;
-    if (refusal) l->refusal = utf8_repair(arena_strndup(arena, refusal, strlen(refusal)));
-    l->resources = resources_to_log(&r, &arena->allocator);
-    resources_done(&r);
-    rc = l->resources && (l->refusal || !refusal) ? arena_bytes(scratch, arena, &l->info) : ERR_LIMIT;
-    buf_clear(scratch);
-    if (rc == 0 && !l->refusal) rc = view_pack(t, scratch);
-    if (rc == 0 && scratch->len) {
-        l->has_view = 1;
-        rc = arena_bytes(scratch, arena, &l->view);
-    }
-    *ret = l;
-    return rc;
-}
-
-/* The tasks of one operation; its type says what it is, whatever other members are set. */
-static size_t operation_tasks(const Mesos__V1__Offer__Operation *op, Mesos__V1__TaskInfo ***ret) {
-    *ret = NULL;
-    if (op->type == OPERATION(LAUNCH) && op->launch) {
-        *ret = op->launch->task_infos;
-        return op->launch->n_task_infos;
-    }
-    if (op->type != OPERATION(LAUNCH_GROUP) || !op->launch_group || !op->launch_group->task_group) return 0;
-    *ret = op->launch_group->task_group->tasks;
-    return op->launch_group->task_group->n_tasks;
-}
-
-/* What there is to do: tasks, and operations that are no launches. */
-static size_t accept_size(const Mesos__V1__Scheduler__Call__Accept *a) {
-    size_t n = 0;
-    for (size_t i = 0; i < a->n_operations; i++) {
-        Mesos__V1__TaskInfo **tasks;
-        const Mesos__V1__Offer__Operation *op = a->operations[i];
-        bool launches = op->type == OPERATION(LAUNCH) || op->type == OPERATION(LAUNCH_GROUP);
-        n += launches ? operation_tasks(op, &tasks) : 1;
-    }
-    return n;
-}
-
-/* A container for each task of a LAUNCH, one for all of a LAUNCH_GROUP. */
-static int containers_make(struct accept *accept, const Mesos__V1__Offer__Operation *op, struct arena *arena,
-                           struct buf *scratch, Conclave__Log__Operation *ret) {
-    Mesos__V1__TaskInfo **tasks;
-    size_t n = operation_tasks(op, &tasks);
-    bool group = op->type == OPERATION(LAUNCH_GROUP);
-    Conclave__Log__TaskLaunch **launches = arena_alloc(arena, (n + 1) * sizeof *launches);
-    ret->containers = arena_alloc(arena, (n + 1) * sizeof *ret->containers);
-    if (!launches || !ret->containers) return ERR_LIMIT;
-    /* What is refused takes nothing of the offers. */
-    const char *refusal = op->id  ? "An operation that launches tasks must not have an id"
-                          : group ? "A task of a LAUNCH_GROUP"
-                                  : NULL;
-    for (size_t i = 0; i < n; i++) {
-        int rc = launch_make(accept, tasks[i], refusal, arena, scratch, &launches[i]);
-        if (rc) return rc;
-        if (i == 0 || !group) {
-            Conclave__Log__Container *c =
-                ARENA_MESSAGE(arena, Conclave__Log__Container, CONCLAVE__LOG__CONTAINER__INIT);
-            if (!c) return ERR_LIMIT;
-            c->tasks = launches + i;
-            ret->containers[ret->n_containers++] = c;
-        }
-        ret->containers[ret->n_containers - 1]->n_tasks++;
-    }
-    return 0;
-}
-
 static int accept_make(const struct call *call, const Mesos__V1__Scheduler__Call__Accept *a, struct accept *accept,
                        const struct framework *f, struct arena *arena, Conclave__Log__Accept *ret) {
     const struct agent *agent = accept->agent ? state_agent(call->lead->state, accept->agent) : NULL;
     uint32_t role = accept->valid ? accept->offers[0]->role : f->role_count;
-    struct buf scratch;
     int rc = 0;
     accept->agent_id = agent ? agent->id : NULL;
     ret->framework = f->number;
@@ -271,20 +132,19 @@ static int accept_make(const struct call *call, const Mesos__V1__Scheduler__Call
     ret->role = role < f->role_count ? f->roles[role] : NULL;
     accept->caller = call->caller;
     accept->role = ret->role;
-    accept->user = f->user;
+    accept->state = call->lead->state;
+    accept->framework = f;
     ret->operations = arena_alloc(arena, (a->n_operations + 1) * sizeof *ret->operations);
     if (!ret->operations) return ERR_LIMIT;
-    buf_init(&scratch, REPLICA_COMMAND_MAX);
     for (size_t i = 0; rc == 0 && i < a->n_operations; i++) {
         const Mesos__V1__Offer__Operation *op = a->operations[i];
         Conclave__Log__Operation *o = ARENA_MESSAGE(arena, Conclave__Log__Operation, CONCLAVE__LOG__OPERATION__INIT);
-        rc = o ? containers_make(accept, op, arena, &scratch, o) : ERR_LIMIT;
+        rc = o ? accept_containers(accept, op, arena, o) : ERR_LIMIT;
         if (rc) break;
         o->type = op->has_type ? (uint32_t)op->type : 0;
         o->id = op->id ? op->id->value : NULL;
         ret->operations[ret->n_operations++] = o;
     }
-    buf_done(&scratch);
     return rc;
 }
 
@@ -511,6 +371,31 @@ static void call_suppress(struct call *call, const struct framework *f, size_t n
         f->number);
 }
 
+/* SHUTDOWN is a kill of the executor's record, so it survives a change of leader. */
+static void call_shutdown(struct call *call, const Mesos__V1__Scheduler__Call__Shutdown *s, const struct framework *f) {
+    const struct agent *agent = state_agent_by_id(call->lead->state, s->agent_id->value);
+    char id[ID_BYTES_MAX + 1];
+    if (agent && executor_record_id(agent->number, s->executor_id->value, id))
+        propose_accepted(call, COMMAND(task_kill, .framework_id = f->id, .task_id = id), f->number);
+    else
+        reply_accepted(call->x);
+}
+
+static void call_message(struct call *call, const Mesos__V1__Scheduler__Call__Message *m, const struct framework *f) {
+    const struct agent *agent = state_agent_by_id(call->lead->state, m->agent_id->value);
+    Conclave__Link__ExecutorMessage message = CONCLAVE__LINK__EXECUTOR_MESSAGE__INIT;
+    if (m->data.len > EXECUTOR_MESSAGE_MAX) {
+        call_reply_text(call, 413, "A MESSAGE has at most 1 MiB of data");
+        return;
+    }
+    message.framework_id = f->id;
+    message.executor_id = m->executor_id->value;
+    message.data = m->data;
+    if (agent && state_executor(call->lead->state, f->number, agent->number, message.executor_id))
+        agents_send_message(call->parts->agents, agent->number, &message);
+    reply_accepted(call->x);
+}
+
 static void call_teardown(struct call *call, const struct framework *f) {
     propose_accepted(call, COMMAND(framework_teardown, .framework_id = f->id), f->number);
 }
@@ -556,9 +441,10 @@ static void call_dispatch(struct call *call, Mesos__V1__Scheduler__Call *c, cons
         reply_accepted(call->x);
         return;
     case CALL(SHUTDOWN):
+        call_shutdown(call, c->shutdown, f);
+        return;
     case CALL(MESSAGE):
-        call_reply_format(call, 501, "%s is for custom executors, which this version does not support",
-                          c->type == CALL(MESSAGE) ? "MESSAGE" : "SHUTDOWN");
+        call_message(call, c->message, f);
         return;
     default:
         call_reply_text(call, 501, "The call's type is UNKNOWN: set 'type' to a call of the scheduler API");

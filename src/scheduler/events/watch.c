@@ -314,7 +314,8 @@ void event_watch_after(struct event_watch *w, const struct state *state, uint64_
     const struct touched_record *changed = state_changed(state, &count);
     for (size_t i = 0; i < count; i++) {
         const struct touched_record *one = &changed[i];
-        if (one->kind == RECORD_TASK) task_events(w, state, one->record, one->before.task, command);
+        if (one->kind == RECORD_TASK && !((const struct task *)one->record)->is_executor)
+            task_events(w, state, one->record, one->before.task, command);
         if (one->kind == RECORD_SLOT) slot_events(w, state, one->record, one->before.slot);
         if (one->kind == RECORD_SERVICE) service_events(w, state, one->record, command);
     }

@@ -130,6 +130,18 @@ static void frame_report(struct agents *a, struct agent_link *l, const uint8_t *
         l->uses++;
 }
 
+static void frame_message(struct agents *a, const struct agent_link *l, const uint8_t *payload, size_t len,
+                          struct arena *arena) {
+    const Conclave__Link__ExecutorMessage *m =
+        protobuf_load(&conclave__link__executor_message__descriptor, payload, len, arena);
+    if (m && a->message_take) a->message_take(a->message_ctx, l->agent, m);
+}
+
+void agents_on_message(struct agents *a, agents_message_take take, void *ctx) {
+    a->message_take = take;
+    a->message_ctx = ctx;
+}
+
 static void frame_pong(struct agent_link *l, const uint8_t *payload, size_t len, struct arena *arena) {
     ProtobufCMessage *message = NULL;
     if (protobuf_parse(&conclave__link__pong__descriptor, payload, len, 0, arena, &message, NULL)) return;
@@ -189,6 +201,8 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         frame_report(a, l, payload, len, &arena);
     else if (type == FRAME(TASK_LIST) && ours)
         frame_task_list(a, l, payload, len, &arena);
+    else if (type == FRAME(EXECUTOR_MESSAGE) && ours)
+        frame_message(a, l, payload, len, &arena);
     else if (type == FRAME(LOOKUP) && ours)
         agents_lookup_take(a, l, payload, len, &arena);
     else if (type == FRAME(CERTIFICATE_HELD) && ours)

@@ -12,6 +12,7 @@
 
 #include "base/alarms.h"
 #include "base/host_use.h"
+#include "conclave/link.pb-c.h"
 #include "net/link.h"
 #include "net/net.h"
 #include "scheduler/leader/issuer.h"
@@ -74,5 +75,11 @@ uint32_t agents_links_count(const struct agents *a);
 /* Adds the alarms about agents; only a current leader has any. Their codes are valid until the next frame of an
  * agent. */
 void agents_alarms(struct agents *a, struct alarms *ret);
+
+/* Drops the message if the agent is away or its link is behind, so that messages never crowd out orders. */
+void agents_send_message(struct agents *a, uint32_t agent, const Conclave__Link__ExecutorMessage *message);
+typedef void (*agents_message_take)(void *ctx, uint32_t agent, const Conclave__Link__ExecutorMessage *message);
+/* Sets who gets the messages of executors. */
+void agents_on_message(struct agents *a, agents_message_take take, void *ctx);
 
 #endif

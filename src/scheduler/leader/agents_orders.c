@@ -9,6 +9,7 @@
 #include "scheduler/leader/authenticate.h"
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/services.h"
+#include "wire/executor_info.h"
 #include "wire/protobuf.h"
 
 #define FRAMEWORK_INFO_SENT_MAX 4096 /* bytes; every launch carries it */
@@ -99,7 +100,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     Conclave__Log__LaunchId id = agents_launch_id(task->launch);
     struct resources taken = task_resources(task);
     Conclave__Log__Resources *resources = resources_to_log(&taken, NULL);
-    struct bytes info = task_info(task);
+    struct bytes info = task->is_executor ? task_view(task) : task_info(task);
     resources_done(&taken);
     CHECK(resources);
     Conclave__Link__Launch launch = CONCLAVE__LINK__LAUNCH__INIT;
@@ -116,7 +117,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.user = f->user;
     launch.role = state_role(a->lead->state, task_role(task))->name;
     launch.framework_name = f->name;
-    launch.has_framework_info = f->info.len > 0 && f->info.len <= FRAMEWORK_INFO_SENT_MAX;
+    launch.has_framework_info = f->info.len > 0 && (f->info.len <= FRAMEWORK_INFO_SENT_MAX || task->is_executor);
     launch.framework_info = (ProtobufCBinaryData){.len = f->info.len, .data = f->info.data};
     launch.has_host_right = launch.host_right = has_host_right(a->lead, f, task);
     (void)agents_send(a, l->link, LINK_BULK, FRAME(LAUNCH), &launch.base);
@@ -165,4 +166,10 @@ void agents_send_ack(struct agents *a, uint32_t agent, const char *framework_id,
                      struct launch_id launch, const uint8_t uuid[16]) {
     struct agent_link *l = agents_link_of(a, agent);
     if (l) agents_ack_on(a, l, framework_id, task_id, launch, uuid);
+}
+
+void agents_send_message(struct agents *a, uint32_t agent, const Conclave__Link__ExecutorMessage *message) {
+    struct agent_link *l = agents_link_of(a, agent);
+    if (l && link_backlog(l->link) <= EXECUTOR_MESSAGE_MAX)
+        (void)agents_send(a, l->link, LINK_BULK, FRAME(EXECUTOR_MESSAGE), &message->base);
 }

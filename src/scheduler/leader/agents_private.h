@@ -115,6 +115,8 @@ struct impostor {
 struct agents {
     struct leader *lead;
     struct link_server *server;
+    agents_message_take message_take;
+    void *message_ctx;
     unsigned links_max;
     struct queue links, due; /* struct agent_link: all, and those that are due something */
     uv_timer_t turn;

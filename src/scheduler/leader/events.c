@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "wire/container_id.h"
+#include "wire/executor_info.h"
 #include "wire/mesos_version.h"
 #include "wire/protobuf.h"
 #include "wire/resources_mesos.h"
@@ -144,6 +145,10 @@ static Mesos__V1__TaskStatus *status_of_record(const struct state *state, const 
     Mesos__V1__TaskStatus *s =
         event_status_generated(task->id, task_agent_id(state, task), task->state, reason, task->message, arena);
     if (s) s->timestamp = (double)task->changed_wall_ms / 1000.0;
+    struct bytes kept = task_view(task);
+    const Mesos__V1__Task *view =
+        kept.len ? protobuf_load(&mesos__v1__task__descriptor, kept.data, kept.len, arena) : NULL;
+    if (s && view && view->executor_id) s->executor_id = view->executor_id;
     if (s && task->state == TASK_RUNNING) s->container_status = event_container(state, task, arena);
     return s;
 }
@@ -173,6 +178,17 @@ Mesos__V1__TaskStatus *event_status(const struct state *state, const struct task
     const char *agent_id = task_agent_id(state, task);
     if (agent_id) s->agent_id = event_agent_id(agent_id, arena);
     return s->task_id && s->executor_id && (s->agent_id || !agent_id) ? s : NULL;
+}
+
+int event_wait_status(const struct state *state, const struct task *executor) {
+    struct arena arena;
+    int status = -1;
+    arena_init(&arena, STATE_TASK_BYTES_MAX);
+    const Mesos__V1__TaskStatus *s = event_status(state, executor, false, &arena);
+    const Mesos__V1__Label *label = s && s->labels && s->labels->n_labels ? s->labels->labels[0] : NULL;
+    if (label && label->value && !strcmp(label->key, EXECUTOR_EXIT_LABEL)) status = (int)strtol(label->value, NULL, 10);
+    arena_done(&arena);
+    return status;
 }
 
 int event_kill_reason(const struct state *state, const struct task *task) {
@@ -229,9 +245,19 @@ static void event_attributes(const struct agent *agent, Mesos__V1__Offer *ret, s
     ret->attributes = info->attributes;
 }
 
-/* executor_ids stays empty: it names executors that a framework brought and can put further tasks under. A command
- * task's executor belongs to its agent, as in Mesos. Listing those would make an offer's cost grow with the agent's
- * tasks. */
+/* As in Mesos, the executors of command tasks are not listed. False: the arena is full. */
+static bool event_executor_ids(const struct agent *agent, uint32_t framework, Mesos__V1__Offer *ret,
+                               struct arena *arena) {
+    uint32_t left = agent->executor_count;
+    if (left && !(ret->executor_ids = arena_alloc(arena, left * sizeof *ret->executor_ids))) return false;
+    for (const struct task *t = agent_task_first(agent); t && left; t = agent_task_after(agent, t)) {
+        left -= t->is_executor;
+        if (!t->is_executor || t->framework != framework || !t->holds) continue;
+        if (!(ret->executor_ids[ret->n_executor_ids++] = event_executor_id(t->name, arena))) return false;
+    }
+    return true;
+}
+
 Mesos__V1__Offer *event_offer_of(const struct state *state, const char *master, const struct offer *offer,
                                  struct arena *arena) {
     const struct agent *agent = state_agent(state, offer->agent);
@@ -257,6 +283,7 @@ Mesos__V1__Offer *event_offer_of(const struct state *state, const char *master, 
         o->resources[i]->role = NULL; /* the newer format has no such field */
     if (multi_role && !(o->allocation_info = event_allocation(role, arena))) return NULL;
     event_attributes(agent, o, arena);
+    if (!event_executor_ids(agent, framework->number, o, arena)) return NULL;
     return o->framework_id && o->agent_id && o->url ? o : NULL;
 }
 

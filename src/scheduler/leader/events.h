@@ -45,4 +45,7 @@ uint16_t address_split(const char *text, char ret_host[256]);
 /* IPv4 of a host as MasterInfo.ip wants it; 0 when it is none. */
 uint32_t address_ip(const char *host);
 
+/* Returns how the executor ended, encoded as by waitpid; or -1 if that is not known. */
+int event_wait_status(const struct state *state, const struct task *executor);
+
 #endif

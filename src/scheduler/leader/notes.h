@@ -18,6 +18,7 @@ enum note_kind {
     NOTE_ALL,      /* the status of every live task: implicit reconciliation */
     NOTE_STATUS,   /* a status that the state does not have: a launch that was refused */
     NOTE_RESCIND,  /* the offer `number` is void */
+    NOTE_EXIT,     /* the executor `task_id` of the agent `number` has ended with the wait status `reason` */
     NOTE_FAILURE,  /* the agent `number` was lost */
     NOTE_OPERATION /* the operation with the id `task_id` is in the OperationState `state`: `message` */
 };

@@ -18,7 +18,7 @@ Mesos__V1__TaskStatus *reconcile_status(const struct leader *lead, uint32_t fram
     const struct task *task = state_task_by_id(lead->state, framework, task_id);
     if (!f) return NULL;
     bool launching = (!task || task->completed) && launching_has(&lead->launches, framework, task_id);
-    if (task && !launching) return event_update(lead->state, task, true, arena);
+    if (task && !launching && !task->is_executor) return event_update(lead->state, task, true, arena);
     uint32_t state = reconcile_unknown_state(lead->state, f, agent_id);
     const char *text = "Reconciliation: Task is unknown";
     if (launching) {

@@ -19,6 +19,7 @@
 
 #include <uv.h>
 
+#include "conclave/link.pb-c.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "net/http.h"
 #include "scheduler/allocator/offer_book.h"
@@ -78,6 +79,10 @@ int sessions_reconcile(struct sessions *s, uint32_t framework);
 int sessions_reconcile_tasks(struct sessions *s, uint32_t framework, const Mesos__V1__Scheduler__Call__Reconcile *r);
 int sessions_reconcile_operations(struct sessions *s, uint32_t framework,
                                   const Mesos__V1__Scheduler__Call__ReconcileOperations *r);
+/* Sends an executor's MESSAGE, or drops it if the stream has no room. */
+void sessions_message(void *sessions, uint32_t agent, const Conclave__Link__ExecutorMessage *message);
+/* Sends FAILURE if the executor has ended. */
+void sessions_executor_update(struct sessions *s, const struct task *executor);
 /* Sends FAILURE to every framework. */
 void sessions_agent_lost(struct sessions *s, uint32_t agent);
 /* Sends TASK_KILLING, if the task's framework knows that state. */

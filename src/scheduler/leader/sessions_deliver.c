@@ -10,6 +10,7 @@
 #include "scheduler/leader/events.h"
 #include "scheduler/leader/reconcile.h"
 #include "scheduler/leader/sessions_private.h"
+#include "scheduler/state/executors.h"
 
 #define WORK_TURN  10000 /* a unit is a task that is looked at, or 64 bytes of an event */
 #define WORK_PIECE 1000
@@ -73,7 +74,7 @@ static int note_send(struct session *session, const struct note *note) {
     if (session->full) return ERR_BUSY;
     s->work -= WORK_EVENT;
     if (note->kind == NOTE_RESCIND) return session_send_rescind(session, note->number);
-    if (note->kind == NOTE_FAILURE) return session_send_failure(session, (uint32_t)note->number);
+    if (note->kind == NOTE_FAILURE || note->kind == NOTE_EXIT) return session_send_failure(session, note);
     if (note->kind == NOTE_OPERATION) return session_send_operation(session, note);
     const struct task *task = note->kind == NOTE_TASK ? state_task(lead->state, note->number) : NULL;
     if (note->kind == NOTE_TASK && !task) return 0; /* acknowledged and forgotten */
@@ -128,7 +129,7 @@ static enum step walk_step(struct session *session, uint64_t *shown, bool all) {
     const struct task *task = task_after(s, f, *shown);
     if (!task) return STEP_DONE;
     const struct note note = {.kind = all ? NOTE_NAME : NOTE_TASK, .number = task->number, .task_id = task->id};
-    if ((all || task->unacked) && note_send(session, &note) == ERR_BUSY) return STEP_BUSY;
+    if ((all || task->unacked) && !task->is_executor && note_send(session, &note) == ERR_BUSY) return STEP_BUSY;
     *shown = task->number;
     return STEP_MORE;
 }
@@ -218,6 +219,24 @@ static void session_cut(struct session *session) {
     log_event(LOG_WARN, "stream_cut", "framework=%" PRIu32 " why=\"it does not read, and too much waits for it\"",
               session->framework);
     http_stream_cut(session->x);
+}
+
+void sessions_message(void *sessions, uint32_t agent, const Conclave__Link__ExecutorMessage *message) {
+    struct sessions *s = sessions;
+    const struct framework *f = state_framework_by_id(s->lead->state, message->framework_id);
+    const struct task *executor = f ? state_executor(s->lead->state, f->number, agent, message->executor_id) : NULL;
+    struct session *session = executor ? sessions_find(s, executor->framework) : NULL;
+    if (session) (void)session_send_message(session, executor, message->data);
+}
+
+void sessions_executor_update(struct sessions *s, const struct task *executor) {
+    struct session *session = sessions_find(s, executor->framework);
+    if (!session || !task_state_terminal(executor->state)) return;
+    const struct note note = {.kind = NOTE_EXIT,
+                              .number = executor->agent,
+                              .task_id = executor->name,
+                              .reason = event_wait_status(s->lead->state, executor)};
+    if (!session_deliver(session, &note)) session_cut(session);
 }
 
 void sessions_update(struct sessions *s, const struct task *task) {

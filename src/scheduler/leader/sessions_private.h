@@ -64,7 +64,8 @@ struct sessions {
 int session_send(struct session *session, const Mesos__V1__Scheduler__Event *event);
 int session_send_status(struct session *session, Mesos__V1__TaskStatus *status); /* NULL: ERR_LIMIT */
 int session_send_rescind(struct session *session, uint64_t offer);
-int session_send_failure(struct session *session, uint32_t agent);
+int session_send_failure(struct session *session, const struct note *note); /* NOTE_FAILURE or NOTE_EXIT */
+int session_send_message(struct session *session, const struct task *executor, ProtobufCBinaryData data);
 int session_send_operation(struct session *session, const struct note *note); /* NOTE_OPERATION */
 /* As sessions_offers. */
 int session_send_offers(struct session *session, struct offer *const *offers, size_t count);

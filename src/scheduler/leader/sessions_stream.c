@@ -115,14 +115,35 @@ int session_send_rescind(struct session *session, uint64_t number) {
     return session_send(session, &event);
 }
 
-int session_send_failure(struct session *session, uint32_t agent) {
-    const struct agent *record = state_agent(session->owner->lead->state, agent);
+int session_send_message(struct session *session, const struct task *executor, ProtobufCBinaryData data) {
+    Mesos__V1__AgentID agent = MESOS__V1__AGENT_ID__INIT;
+    Mesos__V1__ExecutorID id = MESOS__V1__EXECUTOR_ID__INIT;
+    Mesos__V1__Scheduler__Event__Message message = MESOS__V1__SCHEDULER__EVENT__MESSAGE__INIT;
+    Mesos__V1__Scheduler__Event event = MESOS__V1__SCHEDULER__EVENT__INIT;
+    agent.value = state_agent(session->owner->lead->state, executor->agent)->id;
+    id.value = executor->name;
+    message.agent_id = &agent;
+    message.executor_id = &id;
+    message.data = data;
+    event.has_type = 1;
+    event.type = EVENT(MESSAGE);
+    event.message = &message;
+    return session_send(session, &event);
+}
+
+int session_send_failure(struct session *session, const struct note *note) {
+    const struct agent *record = state_agent(session->owner->lead->state, (uint32_t)note->number);
+    Mesos__V1__ExecutorID executor = MESOS__V1__EXECUTOR_ID__INIT;
     Mesos__V1__AgentID id = MESOS__V1__AGENT_ID__INIT;
     Mesos__V1__Scheduler__Event__Failure failure = MESOS__V1__SCHEDULER__EVENT__FAILURE__INIT;
     Mesos__V1__Scheduler__Event event = MESOS__V1__SCHEDULER__EVENT__INIT;
     if (!record) return 0; /* it was forgotten while the note waited */
     id.value = record->id;
     failure.agent_id = &id;
+    executor.value = (char *)note->task_id;
+    failure.executor_id = note->task_id ? &executor : NULL;
+    failure.has_status = note->task_id != NULL;
+    failure.status = note->reason;
     event.has_type = 1;
     event.type = EVENT(FAILURE);
     event.failure = &failure;

@@ -7,6 +7,7 @@
 #include "scheduler/state/state.h"
 #include "wire/check_info.h"
 #include "wire/container_request.h"
+#include "wire/executor_info.h"
 #include "wire/health_check.h"
 #include "wire/names.h"
 #include "wire/resources_mesos.h"
@@ -170,7 +171,11 @@ uint64_t validate_failover_ms(const Mesos__V1__FrameworkInfo *info) {
 
 /* What this version cannot run is refused here, by name, rather than started wrongly. */
 static int validate_workload(const Mesos__V1__TaskInfo *t, struct err *err) {
-    if (t->command && t->executor) return err_set(err, ERR_INVALID, "Task sets both 'command' and 'executor'");
+    if (executor_is_custom(t->executor)) { /* It gets the TaskInfo as it is, and decides what the fields mean. */
+        if (t->command) return err_set(err, ERR_INVALID, "Task sets both 'command' and 'executor'");
+        return t->n_limits ? err_set(err, ERR_INVALID, "Task of a custom executor sets 'limits': leave them out") : 0;
+    }
+    if (t->executor && !t->command) return err_set(err, ERR_INVALID, "Task of the default executor has no 'command'");
     int rc = task_fields_check(t, err);
     if (rc) return rc;
     if (!t->command) return err_set(err, ERR_INVALID, "Task sets neither 'command' nor 'executor'");
@@ -217,6 +222,24 @@ int validate_task(const Mesos__V1__TaskInfo *t, const char *agent_id, struct res
     }
     *ret = r;
     return 0;
+}
+
+int validate_executor(const Mesos__V1__ExecutorInfo *e, const Mesos__V1__TaskInfo *as_task, struct resources *ret,
+                      struct err *err) {
+    char id[ID_BYTES_MAX + 1];
+    struct task_labels labels;
+    if (!executor_record_id(0, e->executor_id->value, id))
+        return err_set(err, ERR_INVALID, "Executor id is invalid, or longer than %d bytes", EXECUTOR_ID_BYTES_MAX);
+    if (executor_is_custom(e) && !e->command) return err_set(err, ERR_INVALID, "A custom executor needs a 'command'");
+    if (executor_is_default(e) && (e->command || container_image(e->container)))
+        return err_set(err, ERR_INVALID,
+                       "The default executor takes no 'command' and no image: give those to its tasks");
+    if (as_task->kill_policy->grace_period->nanoseconds < 0)
+        return err_set(err, ERR_INVALID, "Executor's 'shutdown_grace_period' must be non-negative");
+    int rc = validate_workload(as_task, err);
+    if (rc == 0) rc = task_labels_read(as_task, &labels, err);
+    if (rc == 0) rc = resources_from_mesos(e->n_resources, e->resources, ret, err);
+    return rc ? err_wrap(err, "In 'executor'") : 0;
 }
 
 uint64_t validate_refuse_ms(const Mesos__V1__Filters *filters) {

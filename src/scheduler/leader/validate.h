@@ -34,4 +34,8 @@ int validate_task(const Mesos__V1__TaskInfo *task, const char *agent_id, struct 
 /* Filters.refuse_seconds as milliseconds: default 5 s; negative or NaN 5 s; at most 365 days. */
 uint64_t validate_refuse_ms(const Mesos__V1__Filters *filters);
 
+/* Checks an executor, and returns its resources, which may be empty. `as_task` is from executor_as_task. */
+int validate_executor(const Mesos__V1__ExecutorInfo *e, const Mesos__V1__TaskInfo *as_task, struct resources *ret,
+                      struct err *err);
+
 #endif

@@ -116,6 +116,7 @@ static const struct {
     [QUESTION_SLAVES] = {write_slaves, SOFT_AGENTS, NULL},
     [QUESTION_FRAMEWORKS] = {write_frameworks, SOFT_FRAMEWORKS, NULL},
     [QUESTION_ROLES] = {roles_write, SOFT_FRAMEWORKS, NULL},
+    [QUESTION_EXECUTORS] = {NULL, 0, NULL},
     [QUESTION_TASKS] = {write_tasks, 0, NULL},
     [QUESTION_AGENT_ROWS] = {rows_agents, SOFT_AGENTS, NULL},
     [QUESTION_TASK_ROWS] = {rows_tasks, 0, NULL},

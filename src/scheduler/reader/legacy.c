@@ -78,7 +78,7 @@ static void live_tasks_write(struct json_writer *w, const struct view *view, con
                              bool unreachable) {
     member_array(w, unreachable ? "unreachable_tasks" : "tasks");
     for (const struct task *t = framework_task_first(f); t && view_goes_on(view, w); t = framework_task_after(f, t))
-        if ((t->state == TASK_UNREACHABLE) == unreachable) legacy_task_record(w, view, t);
+        if ((t->state == TASK_UNREACHABLE) == unreachable && !t->is_executor) legacy_task_record(w, view, t);
     json_end_array(w);
 }
 
@@ -99,6 +99,20 @@ static void offer_write(struct json_writer *w, const struct view *view, const st
     json_end_object(w);
 }
 
+static void executor_write(struct json_writer *w, const struct view *view, const struct framework *f,
+                           const struct task *executor) {
+    struct resources held = task_resources(executor);
+    json_begin_object(w);
+    member_string(w, "executor_id", executor->name);
+    member_string(w, "name", executor->name);
+    member_string(w, "framework_id", f->id);
+    member_string(w, "slave_id", state_agent(view->state, executor->agent)->id);
+    member_string(w, "role", state_role(view->state, task_role(executor))->name);
+    legacy_resources(w, "resources", &held);
+    json_end_object(w);
+    resources_done(&held);
+}
+
 static void details_write(struct json_writer *w, const struct view *view, const struct framework *f) {
     const struct soft_framework *soft = soft_framework(view->soft, f->number);
     struct resources held = {0};
@@ -113,13 +127,16 @@ static void details_write(struct json_writer *w, const struct view *view, const 
     member_array(w, "completed_tasks");
     for (const struct task *t = framework_completed_first(f); t && view_goes_on(view, w);
          t = framework_completed_after(f, t))
-        legacy_task_record(w, view, t);
+        if (!t->is_executor) legacy_task_record(w, view, t);
     json_end_array(w);
     member_array(w, "offers");
     for (size_t i = 0; i < soft->offer_count; i++)
         offer_write(w, view, f, &soft->offers[i]);
     json_end_array(w);
-    legacy_empty_array(w, "executors");
+    member_array(w, "executors");
+    for (const struct task *t = framework_task_first(f); t && view_goes_on(view, w); t = framework_task_after(f, t))
+        if (t->is_executor) executor_write(w, view, f, t);
+    json_end_array(w);
 }
 
 static void framework_write(struct json_writer *w, const struct view *view, const struct framework *f, bool full) {

@@ -8,6 +8,7 @@
 #include "scheduler/reader/mesos_view.h"
 #include "scheduler/reader/role_rows.h"
 #include "wire/mesos_version.h"
+#include "wire/protobuf.h"
 #include "wire/resources_mesos.h"
 
 uint32_t task_newest_state(const struct task *task) {
@@ -95,6 +96,33 @@ static void tasks_write(struct message_writer *w, const struct view *view) {
                 field_task(w, lists[list], view, t);
 }
 
+/* Command and data may hold secrets, so only the owner sees them. */
+static void executor_write(struct message_writer *w, const struct view *view, const struct task *executor) {
+    struct bytes kept = task_view(executor);
+    struct arena arena;
+    arena_init(&arena, VIEW_ARENA_MAX);
+    Mesos__V1__ExecutorInfo *info = protobuf_load(&mesos__v1__executor_info__descriptor, kept.data, kept.len, &arena);
+    if (info && !caller_owns_framework(view->caller, state_framework(view->state, executor->framework))) {
+        info->command = NULL;
+        info->container = NULL;
+        info->has_data = 0;
+    }
+    field_open(w, "executors");
+    field_message(w, "executor_info", info);
+    field_id(w, "agent_id", state_agent(view->state, executor->agent)->id);
+    field_close(w);
+    arena_done(&arena);
+}
+
+/* The executor of a command task is known only to its agent, as in Mesos. */
+static void executors_write(struct message_writer *w, const struct view *view) {
+    for (const struct task *t = NULL;
+         view_has_room(view, w->out) && (t = state_task_next(view->state, t ? t->number : 0));)
+        if (t->is_executor && !t->completed &&
+            caller_sees_framework(view->caller, state_framework(view->state, t->framework)))
+            executor_write(w, view, t);
+}
+
 static void frameworks_write(struct message_writer *w, const struct view *view) {
     for (int removed = 0; removed < 2; removed++)
         for (const struct framework *f = NULL;
@@ -114,7 +142,8 @@ static void state_write(struct message_writer *w, const struct view *view) {
     field_open(w, "get_tasks");
     tasks_write(w, view);
     field_close(w);
-    field_open(w, "get_executors"); /* the executor of a command is known only to its agent, as in Mesos */
+    field_open(w, "get_executors");
+    executors_write(w, view);
     field_close(w);
     field_open(w, "get_frameworks");
     frameworks_write(w, view);
@@ -134,6 +163,7 @@ void operator_answer_write(const struct question *q, const struct view *view, st
         [QUESTION_FRAMEWORKS] = {"GET_FRAMEWORKS", frameworks_write},
         [QUESTION_ROLES] = {"GET_ROLES", roles_message_write},
         [QUESTION_TASKS] = {"GET_TASKS", tasks_write},
+        [QUESTION_EXECUTORS] = {"GET_EXECUTORS", executors_write},
     };
     struct message_writer w;
     if (q->form == FORM_RESPONSE) {

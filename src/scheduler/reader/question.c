@@ -103,6 +103,7 @@ static size_t tasks_named(const struct question *q, const struct state *state, c
                           uint64_t *ret) {
     const struct task *newest = state_task_by_id(state, f->number, q->task);
     size_t n = 0;
+    if (executor_id_of(q->task)) return 0;
     if (newest && !(q->live && newest->completed)) ret[n++] = newest->number;
     for (const struct task *t = framework_completed_first(f); t && !q->live; t = framework_completed_after(f, t))
         if (t != newest && !strcmp(t->id, q->task)) ret[n++] = t->number;
@@ -212,6 +213,7 @@ bool question_is_short(const struct question *q, const struct state *state) {
         written = frameworks_count(state);
         passed = 2 * (counts.frameworks_connected + counts.frameworks_disconnected);
         break;
+    case QUESTION_EXECUTORS:
     case QUESTION_TASKS:
     case QUESTION_TASK_ROWS:
         written = q->by_task && !q->find ? 1 : tasks;

@@ -17,6 +17,7 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_SLAVES,          /* GET /slaves */
                      QUESTION_FRAMEWORKS,      /* GET /frameworks */
                      QUESTION_ROLES,           /* GET /roles */
+                     QUESTION_EXECUTORS,       /* of the operator API only */
                      QUESTION_TASKS,           /* GET /tasks */
                      QUESTION_AGENT_ROWS,      /* GET /conclave/v1/agents */
                      QUESTION_TASK_ROWS,       /* GET /conclave/v1/tasks */

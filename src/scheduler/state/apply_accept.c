@@ -7,6 +7,7 @@
 #include "scheduler/state/apply_services.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/executors.h"
 
 /* mesos.v1.Offer.Operation.Type. What is not built is refused by its name. */
 enum operation_type { OPERATION_LAUNCH = 1, OPERATION_LAUNCH_GROUP = 6 };
@@ -16,6 +17,7 @@ enum operation_type { OPERATION_LAUNCH = 1, OPERATION_LAUNCH_GROUP = 6 };
 static const char *operation_refusal(uint32_t type) {
     switch (type) {
     case OPERATION_LAUNCH:
+    case OPERATION_LAUNCH_GROUP:
         return NULL;
     case 2:
         return UNSUPPORTED("RESERVE");
@@ -25,8 +27,6 @@ static const char *operation_refusal(uint32_t type) {
         return UNSUPPORTED("CREATE");
     case 5:
         return UNSUPPORTED("DESTROY");
-    case OPERATION_LAUNCH_GROUP:
-        return UNSUPPORTED("LAUNCH_GROUP");
     case 11:
         return UNSUPPORTED("GROW_VOLUME");
     case 12:
@@ -45,10 +45,11 @@ struct accept {
     struct apply *a;
     const Conclave__Log__Accept *c;
     const struct framework *framework;
-    uint32_t role;       /* 0: the offers are not valid */
-    const char *refusal; /* of the operation that is being decided; NULL: none */
-    bool group;          /* that operation is a LAUNCH_GROUP */
-    uint32_t k;          /* ordinal of the next task */
+    uint32_t role;                /* 0: the offers are not valid */
+    const char *refusal;          /* of the operation that is being decided; NULL: none */
+    bool group;                   /* that operation is a LAUNCH_GROUP */
+    uint32_t k;                   /* ordinal of the next task */
+    const struct verdict *shared; /* of the container, for its tasks that are in order themselves; NULL: none */
 };
 
 struct verdict {
@@ -125,6 +126,7 @@ static struct verdict verdict_of(const struct accept *accept, const Conclave__Lo
         return verdict_lost(framework, MESOS_REASON_INVALID_OFFERS, "Agent is being drained: it gets no new tasks");
     if (resources_from_log(launch->resources, ret_resources, NULL))
         return verdict_error("Task's resources are not valid", true);
+    if (accept->shared) return *accept->shared;
     const char *full = growth_refusal(state, framework, growth_of_launch(launch));
     if (!full) full = room_refusal(accept, agent, ret_resources);
     if (full) return verdict_lost(framework, MESOS_REASON_INVALID_OFFERS, full);
@@ -156,8 +158,8 @@ static struct task *task_make(const struct accept *accept, const Conclave__Log__
         task->grace_or_seq = state->sequence_next++;
         state->completed_last++;
     }
-    state->tasks_ever[task->state]++;
     task_index(state, task, resources);
+    if (!task->is_executor) state->tasks_ever[task->state]++;
     return task;
 }
 
@@ -167,6 +169,8 @@ static void task_decide(struct accept *accept, const Conclave__Log__TaskLaunch *
     struct verdict verdict = verdict_of(accept, launch, &resources);
     if (accept->group && verdict.mesos_reason == MESOS_REASON_TASK_INVALID)
         verdict.mesos_reason = MESOS_REASON_TASK_GROUP_INVALID;
+    if (accept->group && verdict.mesos_reason == MESOS_REASON_TASK_UNAUTHORIZED)
+        verdict.mesos_reason = MESOS_REASON_TASK_GROUP_UNAUTHORIZED;
     const struct task *task = verdict.known;
     if (verdict.launch || verdict.record) task = task_make(accept, launch, &verdict, &resources);
     resources_done(&resources);
@@ -180,13 +184,102 @@ static void task_decide(struct accept *accept, const Conclave__Log__TaskLaunch *
     effect_task(a, EFFECT_LAUNCH, task);
 }
 
+/* ---- containers with an executor: all of it is launched, or nothing ---- */
+
+struct demand { /* of the tasks and a new executor together */
+    struct resources resources;
+    uint64_t bytes, records, ranges;
+    bool invalid;
+};
+
+static void demand_add(struct demand *demand, const Conclave__Log__TaskLaunch *launch) {
+    struct resources own = {0};
+    demand->invalid |= resources_from_log(launch->resources, &own, NULL) || resources_add(&demand->resources, &own);
+    demand->bytes += growth_of_launch(launch);
+    demand->ranges += resources_range_count(&own);
+    demand->records++;
+    resources_done(&own);
+}
+
+static struct verdict demand_verdict(const struct accept *accept, const Conclave__Log__Container *container,
+                                     const Conclave__Log__TaskLaunch *executor) {
+    const struct state *state = accept->a->state;
+    const struct agent *agent = agent_get(state, accept->c->agent);
+    struct demand demand = {.records = state->tasks_live,
+                            .ranges = agent->port_ranges + resources_range_count(&agent->total)};
+    if (executor) demand_add(&demand, executor);
+    for (size_t i = 0; i < container->n_tasks; i++)
+        demand_add(&demand, container->tasks[i]);
+    const char *full = growth_refusal(state, accept->framework, demand.bytes);
+    if (!full) full = room_refusal(accept, agent, &demand.resources);
+    if (!full && (demand.records > STATE_TASKS_MAX || demand.ranges > RESOURCES_RANGES_MAX))
+        full = "There is no room for so many tasks or port ranges: launch again when some tasks have ended";
+    resources_done(&demand.resources);
+    if (demand.invalid)
+        return verdict_error("The resources of the executor and its tasks overlap, or are not valid", true);
+    return full ? verdict_lost(accept->framework, MESOS_REASON_INVALID_OFFERS, full) : (struct verdict){.launch = true};
+}
+
+static struct verdict tasks_verdict(const struct accept *accept, const Conclave__Log__Container *container) {
+    for (size_t i = 0; i < container->n_tasks; i++) {
+        struct resources resources = {0};
+        struct verdict verdict = verdict_of(accept, container->tasks[i], &resources);
+        resources_done(&resources);
+        if (verdict.state == TASK_ERROR) return verdict_error("Another task of its group is not valid", true);
+        if (!verdict.launch) return verdict;
+        for (size_t k = 0; k < i; k++)
+            if (!strcmp(container->tasks[k]->task_id, container->tasks[i]->task_id))
+                return verdict_error("Two tasks of the group have the same id", true);
+    }
+    return (struct verdict){.launch = true};
+}
+
+static void executor_add(const struct accept *accept, const Conclave__Log__TaskLaunch *launch) {
+    const struct verdict staging = {.launch = true, .state = TASK_STAGING, .mesos_reason = MESOS_REASON_NONE};
+    struct resources resources = {0};
+    CHECK(resources_from_log(launch->resources, &resources, NULL) == 0);
+    struct task *executor = task_make(accept, launch, &staging, &resources);
+    executor->launch.k += OUTCOME_TASKS_MAX; /* No task has this ordinal. */
+    resources_done(&resources);
+    effect_task(accept->a, EFFECT_LAUNCH, executor);
+}
+
+static bool executor_is_same(const struct accept *accept, const struct task *known, ProtobufCBinaryData info) {
+    struct bytes kept = task_view(known);
+    return task_role(known) == accept->role && kept.len == info.len && memcmp(kept.data, info.data, info.len) == 0;
+}
+
+/* Decides the container as a whole, and adds its executor if that is new. */
+static struct verdict executor_decide(const struct accept *accept, const Conclave__Log__Container *container) {
+    const Conclave__Log__ExecutorLaunch *e = container->executor;
+    char id[STATE_ID_MAX + 1];
+    if (!e || !executor_record_id(accept->c->agent, e->executor_id, id) || e->info.len == 0 ||
+        e->info.len > STATE_TASK_BYTES_MAX || accept->framework->status == FRAMEWORK_INNER)
+        return verdict_error("The task's container has no valid executor", true);
+    struct verdict verdict = tasks_verdict(accept, container);
+    if (!verdict.launch) return verdict;
+    const struct task *known = state_executor(accept->a->state, accept->c->framework, accept->c->agent, e->executor_id);
+    if (known ? known->kill_wanted || !known->holds : !e->resources)
+        return verdict_lost(accept->framework, MESOS_REASON_EXECUTOR_TERMINATED,
+                            "The task's executor is ending: launch the task again");
+    if (known && !executor_is_same(accept, known, e->info))
+        return verdict_error("An executor with this id runs with another ExecutorInfo or role: choose another id",
+                             true);
+    const Conclave__Log__TaskLaunch record = {
+        .task_id = id, .name = e->executor_id, .resources = e->resources, .view = e->info};
+    verdict = demand_verdict(accept, container, known ? NULL : &record);
+    if (verdict.launch && !known) executor_add(accept, &record);
+    return verdict;
+}
+
 static void container_decide(struct accept *accept, const Conclave__Log__Container *container) {
-    const char *refusal = accept->refusal;
-    if (!refusal && (container->n_tasks > 1 || container->has_executor))
-        accept->refusal = "A container of several tasks, or of an executor, is not supported by this version";
+    struct verdict shared = {.launch = true};
+    if (container->n_tasks == 0) return;
+    if (container->executor || container->n_tasks > 1 || accept->group) shared = executor_decide(accept, container);
+    if (!shared.launch) accept->shared = &shared;
     for (size_t i = 0; i < container->n_tasks; i++)
         task_decide(accept, container->tasks[i]);
-    accept->refusal = refusal;
+    accept->shared = NULL;
 }
 
 /* NULL, or why the operation is refused as a whole. */

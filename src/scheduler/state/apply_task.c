@@ -129,6 +129,7 @@ static enum outcome_code report_apply(struct apply *a, struct task *task, const 
     report_take(a, task, c); /* touches it */
     task->unacked = true;
     effect_task(a, EFFECT_UPDATE, task);
+    if (task->is_executor) apply_acknowledge(a, task);
     return OUTCOME_OK;
 }
 

@@ -252,6 +252,7 @@ static void task_leave_history(struct state *state, struct task *task) {
 void task_join(struct state *state, struct task *task, const struct resources *taken) {
     uint32_t role = task_role(task);
     role_get(state, role)->uses++;
+    task->is_executor = executor_id_of(task->id) != NULL;
     struct framework *framework = framework_get(state, task->framework);
     if (task->completed) {
         task_enter_history(state, task, framework);
@@ -260,12 +261,13 @@ void task_join(struct state *state, struct task *task, const struct resources *t
     struct agent *agent = agent_get(state, task->agent);
     queue_push(&agent->tasks, &task->on_agent);
     agent->task_count++;
+    agent->executor_count += task->is_executor;
     if (task_state_terminal(task->latest_state)) ended_add(agent, task->framework);
     queue_push(&framework->tasks, &task->in_framework);
     framework->task_count++;
     framework->bytes += task_bytes(task);
     state->tasks_live++;
-    state->tasks_now[task->state]++;
+    if (!task->is_executor) state->tasks_now[task->state]++;
     if (task->holds) task_hold(state, task, role, taken);
 }
 
@@ -287,12 +289,12 @@ void task_set_state(struct state *state, struct task *task, uint32_t new_state, 
     CHECK(!task->completed && new_state < TASK_STATES);
     CHECK(!task_state_terminal(task->state) || task->state == new_state); /* invariant terminal_is_final */
     task_touch(state, task);
-    if (task->state != new_state) {
+    if (task->state != new_state && !task->is_executor) {
         state->tasks_now[task->state]--;
         state->tasks_now[new_state]++;
         state->tasks_ever[new_state]++;
-        task->state = (uint8_t)new_state;
     }
+    task->state = (uint8_t)new_state;
     task->mesos_reason = MESOS_REASON_NONE;
     pool_put(&state->pool, task->message);
     task->message = NULL;
@@ -328,11 +330,12 @@ void task_complete(struct state *state, struct task *task) {
     struct framework *framework = framework_get(state, task->framework);
     queue_remove(&task->on_agent);
     agent->task_count--;
+    agent->executor_count -= task->is_executor;
     if (task_state_terminal(task->latest_state)) ended_drop(agent, task->framework);
     queue_remove(&task->in_framework);
     framework->task_count--;
     framework->bytes -= task_bytes(task);
-    state->tasks_now[task->state]--;
+    if (!task->is_executor) state->tasks_now[task->state]--;
     state->tasks_live--;
     if (!task_state_terminal(task->latest_state)) task->latest_state = task->state;
     if (task->confirmed)

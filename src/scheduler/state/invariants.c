@@ -149,7 +149,7 @@ static const char *live_fault(const struct task *task) {
 const char *task_own_fault(const struct state *state, const struct task *task) {
     static const uint8_t zero[16];
     if (task->number == 0 || task->number >= state->task_next) return "number";
-    if (!task->id || !id_valid(task->id)) return "id";
+    if (!task->id || !record_id_valid(task->id)) return "id";
     if (task->launch.index == 0 || task->launch.index > state->applied_index) return "launch";
     if (task->state >= TASK_STATES || task->latest_state >= TASK_STATES) return "state";
     if (!task->confirmed && memcmp(task->uuid, zero, sizeof zero) != 0) return "uuid";
@@ -201,13 +201,14 @@ static uint32_t hash_add(const struct state *state, struct totals *totals, enum 
 
 /* Adds up the tasks of a queue that hold resources; false if the queue is not as it should be. */
 static bool agent_sum(const struct agent *agent, struct resources *used, uint32_t *ret_ranges) {
-    uint32_t count = 0;
+    uint32_t count = 0, executors = 0;
     uint64_t last = 0;
     *ret_ranges = 0;
     for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
         if (task->agent != agent->number || task->completed || task->number <= last) return false;
         last = task->number;
         count++;
+        executors += task->is_executor;
         if (!task->holds) continue;
         struct resources taken = task_resources(task);
         int rc = resources_add(used, &taken);
@@ -215,7 +216,7 @@ static bool agent_sum(const struct agent *agent, struct resources *used, uint32_
         resources_done(&taken);
         if (rc) return false;
     }
-    return count == agent->task_count;
+    return count == agent->task_count && executors == agent->executor_count;
 }
 
 static int agent_check(const struct state *state, const struct agent *agent, struct totals *totals, struct err *err) {
@@ -284,7 +285,9 @@ static int task_check(const struct state *state, const struct task *task, struct
     if (newest != task && !task->completed) return broken(err, "task", task->number, "hidden by a newer one");
     if (newest == task) totals->newest++;
     if (task->completed) totals->completed++;
-    if (!task->completed) totals->live++, totals->tasks_now[task->state]++;
+    if (!task->completed) totals->live++, totals->tasks_now[task->state] += !task->is_executor;
+    if (task->is_executor && task->unacked)
+        return broken(err, "task", task->number, "an executor awaits an acknowledgement");
     if (hash_add(state, totals, RECORD_TASK, task) != task_bytes(task))
         return broken(err, "task", task->number, "its size is not what it counts for");
     if (task->completed && !task->in_slot) totals->history_bytes += task_bytes(task);

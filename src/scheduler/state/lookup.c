@@ -165,7 +165,9 @@ void state_counts(const struct state *state, struct state_counts *ret) {
     ret->agents_gone = state->agents_by_status[AGENT_GONE_STATUS] + state->agents_by_status[AGENT_FORGOTTEN_STATUS];
     ret->frameworks_connected = state->frameworks_by_status[FRAMEWORK_CONNECTED];
     ret->frameworks_disconnected = state->frameworks_by_status[FRAMEWORK_DISCONNECTED];
-    ret->tasks_live = state->tasks_live;
+    ret->tasks_live = 0; /* state->tasks_live includes executors. */
+    for (uint32_t i = 0; i < TASK_STATES; i++)
+        ret->tasks_live += state->tasks_now[i];
     ret->tasks_completed = state->tasks_completed;
     memcpy(ret->tasks_ever, state->tasks_ever, sizeof ret->tasks_ever);
     memcpy(ret->tasks_now, state->tasks_now, sizeof ret->tasks_now);

@@ -19,5 +19,6 @@ bool caller_sees_framework(const struct caller *caller, const struct framework *
 }
 
 bool caller_sees_task(const struct caller *caller, const struct state *state, const struct task *task) {
+    if (task->is_executor) return false; /* It is in no list of tasks. */
     return caller_may(caller, RIGHT_VIEW) || caller_sees_framework(caller, state_framework(state, task->framework));
 }

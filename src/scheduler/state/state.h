@@ -64,6 +64,7 @@ enum {
 /* mesos.v1 TaskStatus.Reason, those that apply gives by itself; the numbers of the wire. */
 enum mesos_reason {
     MESOS_REASON_NONE = -1,
+    MESOS_REASON_EXECUTOR_TERMINATED = 1,
     MESOS_REASON_FRAMEWORK_REMOVED = 3,
     MESOS_REASON_INVALID_OFFERS = 6,
     MESOS_REASON_RECONCILIATION = 9,
@@ -72,6 +73,7 @@ enum mesos_reason {
     MESOS_REASON_TASK_INVALID = 14,
     MESOS_REASON_TASK_UNAUTHORIZED = 15,
     MESOS_REASON_TASK_GROUP_INVALID = 25,
+    MESOS_REASON_TASK_GROUP_UNAUTHORIZED = 26,
     MESOS_REASON_TASK_KILLED_DURING_LAUNCH = 30,
     MESOS_REASON_AGENT_REMOVED_BY_OPERATOR = 31,
     MESOS_REASON_AGENT_REREGISTERED = 32
@@ -132,8 +134,9 @@ struct agent {
     struct resources used; /* sum over those that hold resources; see agent_overcommitted */
     struct queue tasks;    /* struct task.on_agent: not completed, by number */
     uint32_t task_count;
-    uint32_t record_bytes; /* that its record counts for (bounds.h) */
-    uint32_t port_ranges;  /* sum over those that hold resources; bounds what `used` can be split into */
+    uint32_t executor_count; /* among those tasks */
+    uint32_t record_bytes;   /* that its record counts for (bounds.h) */
+    uint32_t port_ranges;    /* sum over those that hold resources; bounds what `used` can be split into */
     /* private */
     struct ended *ended; /* ended_tasks.c: agent_ended_tasks */
     uint32_t ended_count, ended_cap;
@@ -167,8 +170,9 @@ struct framework {
 
 struct task {
     TASK_RECORD(RECORD_FIELD_MEMBER)
-    bool completed : 1; /* in the bounded history: nothing is owed for it any more */
-    bool in_slot : 1;   /* a copy of a service, or one of its last ends. The slot keeps those, not the common history */
+    bool completed : 1;   /* in the bounded history: nothing is owed for it any more */
+    bool is_executor : 1; /* follows from its id: executors.h */
+    bool in_slot : 1; /* a copy of a service, or one of its last ends. The slot keeps those, not the common history */
     /* private */
     bool touched : 1;
     uint16_t units;        /* that its record counts for: task_bytes */

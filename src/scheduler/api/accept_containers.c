@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/accept_containers.h"
+
+#include <string.h>
+
+#include "scheduler/api/run_rights.h"
+#include "scheduler/leader/events.h"
+#include "scheduler/leader/validate.h"
+#include "scheduler/state/executors.h"
+#include "wire/executor_info.h"
+#include "wire/task_view.h"
+#include "wire/utf8.h"
+
+#define OPERATION(name) MESOS__V1__OFFER__OPERATION__TYPE__##name
+
+struct new_executor {
+    const char *id;
+    const struct new_executor *next;
+};
+
+struct draft { /* of one container; functions on it leave a lack of memory in arena->error */
+    struct accept *accept;
+    struct arena *arena;
+    Mesos__V1__ExecutorInfo *executor; /* NULL: it has one command task */
+    Mesos__V1__TaskInfo **tasks;
+    struct task_group group;
+    Conclave__Log__Container *container;
+    struct err refusal; /* of all its tasks; code 0: none */
+};
+
+static ProtobufCBinaryData packed(const ProtobufCMessage *message, struct arena *arena) {
+    uint8_t *data = arena_alloc(arena, protobuf_c_message_get_packed_size(message));
+    return (ProtobufCBinaryData){.len = data ? protobuf_c_message_pack(message, data) : 0, .data = data};
+}
+
+static int refuse(struct draft *d, const char *why) {
+    return err_set(&d->refusal, ERR_INVALID, "%s", why);
+}
+
+static int rights_check(struct draft *d, const Mesos__V1__TaskInfo *t) {
+    const struct accept *a = d->accept;
+    return a->role ? run_rights_task(a->caller, a->role, a->framework->user, t, &d->refusal) : 0;
+}
+
+/* Takes resources out of what is left of the offers. `who` is the subject of a refusal. */
+static int pool_take(struct draft *d, const char *who, const Mesos__V1__TaskInfo *t, const struct resources *wanted) {
+    struct accept *a = d->accept;
+    for (size_t i = 0; a->role && i < t->n_resources; i++) {
+        const Mesos__V1__Resource__AllocationInfo *allocation = t->resources[i]->allocation_info;
+        if (allocation && allocation->role && strcmp(allocation->role, a->role) != 0)
+            return err_set(
+                &d->refusal, ERR_INVALID,
+                "%s's resources name another role than the offers: copy their 'allocation_info', or leave it out", who);
+    }
+    if (!a->valid) return 0;
+    const char *missing = resources_short(&a->pool, wanted);
+    if (missing)
+        return err_set(&d->refusal, ERR_INVALID, "%s uses more %s than the offers have left after the tasks before it",
+                       who, missing);
+    if (resources_sub(&a->pool, wanted) == 0) return 0;
+    return err_set(&d->refusal, ERR_INVALID, "%s would cut the ranges of the offers into too many pieces", who);
+}
+
+static int executor_check(struct draft *d, const Mesos__V1__TaskInfo *as_task, struct resources *ret) {
+    const Mesos__V1__FrameworkID *owner = d->executor->framework_id;
+    if (!d->group.size && d->tasks[0]->command) return refuse(d, "Task sets both 'command' and 'executor'");
+    if (!d->group.size && executor_is_default(d->executor))
+        return refuse(d, "The default executor runs only task groups: use LAUNCH_GROUP");
+    if (owner && strcmp(owner->value, d->accept->framework->id) != 0)
+        return refuse(d, "Executor's 'framework_id' is not that of the framework: leave it out");
+    int rc = rights_check(d, as_task);
+    return rc ? rc : validate_executor(d->executor, as_task, ret, &d->refusal);
+}
+
+/* Only the first task of a new executor pays for it. */
+static void executor_charge(struct draft *d, const Mesos__V1__TaskInfo *as_task, const struct resources *wanted) {
+    struct accept *a = d->accept;
+    Conclave__Log__ExecutorLaunch *e = d->container->executor;
+    if (state_executor(a->state, a->framework->number, a->agent, e->executor_id)) return;
+    e->resources = resources_to_log(wanted, &d->arena->allocator);
+    for (const struct new_executor *paid = a->executors; paid; paid = paid->next)
+        if (!strcmp(paid->id, e->executor_id)) return;
+    const struct new_executor first = {e->executor_id, a->executors};
+    if (pool_take(d, "Executor", as_task, wanted) == 0) a->executors = arena_message(d->arena, sizeof first, &first);
+}
+
+static void executor_make(struct draft *d) {
+    const Mesos__V1__TaskInfo *as_task = executor_as_task(d->executor, d->arena);
+    Conclave__Log__ExecutorLaunch *e =
+        ARENA_MESSAGE(d->arena, Conclave__Log__ExecutorLaunch, CONCLAVE__LOG__EXECUTOR_LAUNCH__INIT);
+    struct resources wanted = {0};
+    if (!as_task || !e || executor_check(d, as_task, &wanted)) return;
+    d->executor->framework_id = event_framework_id(d->accept->framework->id, d->arena);
+    e->executor_id = d->executor->executor_id->value;
+    e->info = packed(&d->executor->base, d->arena);
+    d->container->executor = e;
+    executor_charge(d, as_task, &wanted);
+    resources_done(&wanted);
+}
+
+static int group_join(struct draft *d, Mesos__V1__TaskInfo *t) {
+    if (t->executor && d->container->executor) {
+        if (!t->executor->framework_id) t->executor->framework_id = d->executor->framework_id;
+        ProtobufCBinaryData own = packed(&t->executor->base, d->arena), common = d->container->executor->info;
+        if (!own.data || own.len != common.len || memcmp(own.data, common.data, own.len) != 0)
+            return refuse(d, "Task's 'executor' differs from that of its group: leave it out");
+    }
+    t->executor = d->executor;
+    return 0;
+}
+
+static int task_check(struct draft *d, Mesos__V1__TaskInfo *t, struct resources *ret) {
+    bool custom = executor_is_custom(d->executor); /* Then only the executor runs anything, with its own rights. */
+    if (d->group.size && group_join(d, t)) return ERR_INVALID;
+    if (protobuf_c_message_get_packed_size(&t->base) > STATE_TASK_BYTES_MAX)
+        return refuse(d, "Task is larger than 64 KiB");
+    Mesos__V1__TaskInfo checked = *t;
+    if (custom) checked.command = NULL;
+    int rc = custom ? 0 : rights_check(d, t);
+    if (rc == 0) rc = validate_task(&checked, d->accept->valid ? d->accept->agent_id : NULL, ret, &d->refusal);
+    return rc ? rc : pool_take(d, "Task", t, ret);
+}
+
+static Conclave__Log__TaskLaunch *launch_make(struct draft *d, Mesos__V1__TaskInfo *t) {
+    Conclave__Log__TaskLaunch *l = ARENA_MESSAGE(d->arena, Conclave__Log__TaskLaunch, CONCLAVE__LOG__TASK_LAUNCH__INIT);
+    struct task_view_message view;
+    struct resources wanted = {0};
+    if (!l) return NULL;
+    if (!d->refusal.code && task_check(d, t, &wanted) && d->group.size)
+        (void)err_wrap(&d->refusal, "In the group's task '%.40s'", t->task_id->value);
+    l->task_id = t->task_id->value;
+    l->name = t->name;
+    l->resources = resources_to_log(&wanted, &d->arena->allocator);
+    resources_done(&wanted);
+    l->has_view = !d->refusal.code && task_view_of(t, &view);
+    if (l->has_view) l->view = packed(&view.task.base, d->arena);
+    if (d->group.size && !task_group_mark(t, d->group, d->arena)) return NULL;
+    l->info.data = (uint8_t *)"";
+    if (!d->refusal.code || protobuf_c_message_get_packed_size(&t->base) <= STATE_TASK_BYTES_MAX)
+        l->info = packed(&t->base, d->arena);
+    return l;
+}
+
+static void container_refuse(struct draft *d) {
+    char *text = arena_strndup(d->arena, d->refusal.text, strlen(d->refusal.text));
+    d->container->executor = NULL;
+    for (size_t i = 0; !d->arena->error && i < d->container->n_tasks; i++) {
+        Conclave__Log__TaskLaunch *l = d->container->tasks[i];
+        l->refusal = utf8_repair(text);
+        l->has_unauthorized = l->unauthorized = d->refusal.code == ERR_FORBIDDEN;
+    }
+}
+
+/* What is refused takes nothing of the offers. */
+static void container_make(struct draft *d, size_t task_n) {
+    Conclave__Log__Container *c = ARENA_MESSAGE(d->arena, Conclave__Log__Container, CONCLAVE__LOG__CONTAINER__INIT);
+    const struct new_executor *executors = d->accept->executors;
+    struct resources pool = {0};
+    if (!c || !(c->tasks = arena_alloc(d->arena, task_n * sizeof *c->tasks))) return;
+    d->container = c;
+    if (d->executor) resources_copy(&pool, &d->accept->pool);
+    if (d->executor && !d->refusal.code) executor_make(d);
+    for (; c->n_tasks < task_n; c->n_tasks++)
+        c->tasks[c->n_tasks] = launch_make(d, d->tasks[c->n_tasks]);
+    if (d->refusal.code) container_refuse(d);
+    if (d->refusal.code && d->executor) {
+        resources_copy(&d->accept->pool, &pool);
+        d->accept->executors = executors;
+    }
+    resources_done(&pool);
+}
+
+/* The tasks of one operation; its type says what it is, whatever other members are set. */
+static size_t operation_tasks(const Mesos__V1__Offer__Operation *op, Mesos__V1__TaskInfo ***ret) {
+    *ret = NULL;
+    if (op->type == OPERATION(LAUNCH) && op->launch) {
+        *ret = op->launch->task_infos;
+        return op->launch->n_task_infos;
+    }
+    if (op->type != OPERATION(LAUNCH_GROUP) || !op->launch_group || !op->launch_group->task_group) return 0;
+    *ret = op->launch_group->task_group->tasks;
+    return op->launch_group->task_group->n_tasks;
+}
+
+size_t accept_size(const Mesos__V1__Scheduler__Call__Accept *a) {
+    size_t n = 0;
+    for (size_t i = 0; i < a->n_operations; i++) {
+        Mesos__V1__TaskInfo **tasks;
+        const Mesos__V1__Offer__Operation *op = a->operations[i];
+        bool launches = op->type == OPERATION(LAUNCH) || op->type == OPERATION(LAUNCH_GROUP);
+        n += launches ? operation_tasks(op, &tasks) : 1;
+    }
+    return n;
+}
+
+int accept_containers(struct accept *accept, const Mesos__V1__Offer__Operation *op, struct arena *arena,
+                      Conclave__Log__Operation *ret) {
+    Mesos__V1__TaskInfo **tasks;
+    bool group = op->type == OPERATION(LAUNCH_GROUP);
+    size_t n = operation_tasks(op, &tasks), each = group ? n : 1;
+    ret->containers = arena_alloc(arena, (n + 1) * sizeof *ret->containers);
+    for (size_t i = 0; i < n && !arena->error; i += each) {
+        struct draft d = {.accept = accept,
+                          .arena = arena,
+                          .tasks = tasks + i,
+                          .executor = group ? op->launch_group->executor : tasks[i]->executor};
+        if (group) d.group = (struct task_group){accept->groups++, (unsigned)n};
+        if (each > TASK_GROUP_MAX)
+            (void)err_set(&d.refusal, ERR_INVALID, "A task group has at most %d tasks", TASK_GROUP_MAX);
+        if (op->id) (void)refuse(&d, "An operation that launches tasks must not have an id");
+        container_make(&d, each);
+        ret->containers[ret->n_containers++] = d.container;
+    }
+    return arena->error ? ERR_LIMIT : 0;
+}

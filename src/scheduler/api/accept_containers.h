@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Turns the launches of an ACCEPT into containers of the log. It checks rights and fields, and draws on the offers. */
+#ifndef CONCLAVE_SCHEDULER_API_ACCEPT_CONTAINERS_H
+#define CONCLAVE_SCHEDULER_API_ACCEPT_CONTAINERS_H
+
+#include "mesos/v1/scheduler.pb-c.h"
+#include "scheduler/state/state.h"
+#include "wire/arena.h"
+#include "wire/rights.h"
+
+/* The offers that an ACCEPT names. `valid`: all exist, each is named once, and they are of one agent and one role. */
+struct accept {
+    struct offer **offers;
+    size_t offer_count;
+    bool valid;
+    uint32_t agent;
+    const char *agent_id; /* of `agent`; NULL: none */
+    const struct caller *caller;
+    const struct state *state;
+    const struct framework *framework;
+    const char *role;                     /* of the offers; NULL unless they are valid */
+    const struct new_executor *executors; /* whose resources were taken from the pool */
+    unsigned groups;                      /* so far */
+    struct resources pool;                /* what is left of them while tasks are taken out */
+};
+
+/* Counts the tasks, and the operations that are no launches. */
+size_t accept_size(const Mesos__V1__Scheduler__Call__Accept *a);
+/* Makes a container for each task of a LAUNCH, or one for a LAUNCH_GROUP. ERR_LIMIT: the arena is full. */
+int accept_containers(struct accept *accept, const Mesos__V1__Offer__Operation *op, struct arena *arena,
+                      Conclave__Log__Operation *ret);
+
+#endif
