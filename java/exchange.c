@@ -25,11 +25,15 @@ static void authorization_put(struct buf *headers, struct span credential) {
     buf_done(&quoted);
 }
 
-int endpoint_init(struct endpoint *e, const char *path, bool https, struct span credential, struct err *err) {
+void endpoint_init_plain(struct endpoint *e, const char *path) {
     *e = (struct endpoint){.path = path};
     buf_init(&e->headers, HEADER_BYTES_MAX);
     (void)buf_append_str(&e->headers, "User-Agent: conclave-libmesos/" CONCLAVE_VERSION "\r\n"
                                       "Content-Type: application/x-protobuf\r\nAccept: application/x-protobuf\r\n");
+}
+
+int endpoint_init(struct endpoint *e, const char *path, bool https, struct span credential, struct err *err) {
+    endpoint_init_plain(e, path);
     if (credential.len) authorization_put(&e->headers, credential);
     if (e->headers.failed) return err_set(err, ERR_LIMIT, "The credential is too long for an HTTP header");
     const char *ca_file = getenv("CONCLAVE_CA");

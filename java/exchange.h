@@ -18,6 +18,8 @@ struct endpoint {
 /* `credential` is a Credential message, or absent. A CA in the environment turns HTTPS on, too.
  * The caller calls endpoint_done after a failure as well. */
 int endpoint_init(struct endpoint *e, const char *path, bool https, struct span credential, struct err *err);
+/* The same without TLS and without a credential. */
+void endpoint_init_plain(struct endpoint *e, const char *path);
 void endpoint_done(struct endpoint *e);
 
 struct exchange {

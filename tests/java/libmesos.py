@@ -23,6 +23,7 @@ import jvm
 import own_api
 from claims import check, equal
 from cluster import TOP, Cluster, wait_until
+from executor_claims import executor_claims
 from secured import SecuredCluster
 
 JARS = TOP / "build" / "java"
@@ -144,7 +145,8 @@ def all_claims(cluster, secured, class_path: str, newer: list) -> list:
         check(status == 1 and "planted" in output and "so the process ends" in output, f"status {status}: {output}")
 
     own = (the_jvm_exits_beside_a_running_driver_and_checked_jni_has_no_complaint,
-           an_exception_in_a_v1_callback_ends_the_process, the_library_needs_only_libc_and_exports_only_jni)
+           an_exception_in_a_v1_callback_ends_the_process, the_library_needs_only_libc_and_exports_only_jni,
+           *executor_claims(secured, class_path))
     return [*runner.claims("DriverClaims", "FailoverClaims", "MasterClaims", "V1Claims", *newer, "ClusterClaims"),
             *with_ca.claims("AccessClaims"), *((claim.__name__, claim) for claim in own)]
 
@@ -163,7 +165,8 @@ def main(jar: str, pattern: str = "") -> int:
                   "-d", f"{scratch}/classes", *sources)
         clusters = []
         for kind, flags in (Cluster, ("--zk-port", "2181")), (SecuredCluster, ()):
-            cluster = kind(pathlib.Path(scratch) / kind.__name__, agents=1, resources="cpus:16;mem:8192", master_flags=flags)
+            cluster = kind(pathlib.Path(scratch) / kind.__name__, agents=1, resources="cpus:16;mem:8192;ports:[31000-31999]", master_flags=flags)
+            cluster.agents[0].arguments.append("--shared-tmp")      # An executor needs the classes there.
             cleanup.callback(cluster.stop)
             cluster.start()
             cluster.ready()
