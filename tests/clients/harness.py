@@ -13,7 +13,7 @@ cluster does not know of; the round is judged on the ledgers and on what the dri
   lost       tasks whose ACCEPT was answered 202 and that were then told another end than TASK_FINISHED, or none
   refused    tasks whose ACCEPT was never answered 202 and that were told LOST; none has a start
 
-Operators' tools have a round of another kind: operator_tools.py.
+Operators' tools and executors have rounds of other kinds: operator_tools.py and executor_rounds.py.
 """
 import argparse
 import collections
@@ -33,6 +33,7 @@ import time
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "lib"))
 from cluster import TOP, Cluster, Timeout, wait_until  # noqa: E402
+from executor_rounds import EXECUTORS, ExecutorRound  # noqa: E402
 from images import Registry, own_network  # noqa: E402
 from operator_tools import INSTALLED, PYTHON, TOOLS, ZK_PORT, ToolRound  # noqa: E402
 
@@ -339,7 +340,7 @@ class ImageRound(Round):
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests/clients/run", description="Clients of others through two kills of the leader.")
     parser.add_argument("--rounds", type=int, default=1, metavar="N", help="rounds of each client (1)")
-    parser.add_argument("--client", action="append", choices=sorted(CLIENTS | TOOLS), help="this client only; may be repeated")
+    parser.add_argument("--client", action="append", choices=sorted(CLIENTS | TOOLS | EXECUTORS), help="this client only; may be repeated")
     parser.add_argument("--json", action="store_true", help="JSON lines alone on stdout")
     parser.add_argument("--keep", action="store_true", help="keep the directories of rounds that passed")
     return parser.parse_args()
@@ -350,10 +351,11 @@ def main() -> int:
     talk = sys.stderr if options.json else sys.stdout
     base = TOP / "build" / "clients-run" / str(os.getpid())
     passed = failed = 0
-    for name in options.client or CLIENTS | TOOLS:
-        version, sums = (CLIENTS | TOOLS)[name][0], collections.Counter()
+    for name in options.client or CLIENTS | TOOLS | EXECUTORS:
+        version, sums = (CLIENTS | TOOLS | EXECUTORS)[name][0], collections.Counter()
         for number in range(1, options.rounds + 1):
-            one = (ToolRound if name in TOOLS else ImageRound if name == "avmesos" else Round)(name, base / f"{name}-{number}")
+            kind = ToolRound if name in TOOLS else ExecutorRound if name in EXECUTORS else ImageRound if name == "avmesos" else Round
+            one = kind(name, base / f"{name}-{number}")
             head = f"{name} {version} round {number}"
             try:
                 for attempt in range(1, ATTEMPTS + 1):

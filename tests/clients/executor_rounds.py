@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Executors on the libraries of others, through two kills of the leader and one of the agent; and mesos-go's msh."""
+import functools
+import getpass
+import pathlib
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "containers"))
+from claims import equal  # noqa: E402
+from cluster import HTTP, Cluster, wait_until  # noqa: E402
+from executor_api import executor_info  # noqa: E402
+from executor_rig import Executors, Ledger  # noqa: E402
+from operator_tools import HERE, INSTALLED, PYTHON, WAIT_S, ToolRound  # noqa: E402
+
+BATCH = 20
+
+
+def kill_leader(rig: Executors) -> None:
+    old = rig.cluster.leading()
+    old.kill()
+    old.reap()
+    old.start()
+    rig.cluster.ready(WAIT_S)
+    rig.framework.offers = []
+    rig.framework.subscribe(rig.cluster.leading().host)
+
+
+def kill_agent(rig: Executors) -> None:
+    """These executors do not repeat an update that fails. So the agent dies when it has all updates, and none is acknowledged."""
+    rig.uses(0.5)
+    rig.restart_agent()
+
+
+def executor_check(command: str, cluster: Cluster) -> dict:
+    rig, tasks = Executors(cluster, Ledger(cluster.leading().host, user=getpass.getuser())), []
+    info = executor_info("theirs", f"echo started; exec {command}")
+    for fault in kill_leader, kill_agent, kill_leader:
+        tasks += rig.launch_all([rig.task_of(info) for _ in range(BATCH)])
+        fault(rig)
+        equal([rig.states(task) for task in tasks], [["RUNNING", "FINISHED"]] * len(tasks), rig.file("executor*", "stderr"))
+    rig.tell("SHUTDOWN", "theirs")
+    equal(rig.exit_of("theirs"), 0, "the executor's exit")
+    lines = [line for path in rig.agent.dir.glob("containers/*/*/tasks/*/sandbox/stdout") for line in path.read_text().splitlines()]
+    equal((lines.count("started"), len(lines)), (1, len(set(lines))), "starts of the executor, and lines of its ledger")
+    rig.uses(0)
+    return {"kills": 2, "tasks": len(tasks), "finished": len(tasks)}
+
+
+def msh_check(cluster: Cluster) -> dict:
+    """msh exits when its stream ends, so only the agent is killed."""
+    agent = cluster.agents[0]
+    for name, flags in ("plain", []), ("pod", ["-pod"]):
+        msh = subprocess.Popen([INSTALLED / "bin" / "msh", "-silent", "-master", f"{cluster.leading().host}:{HTTP}", "-user", getpass.getuser(),
+                                *flags, "sh", "-c", f"echo started >> {name}; until [ -e go ]; do sleep .1; done"])
+        ledgers = functools.partial(agent.dir.glob, f"containers/*/*/tasks/*/sandbox/{name}")
+        try:
+            ledger = wait_until(f"msh's {name} task runs", WAIT_S, lambda ledgers=ledgers: next(ledgers(), None))
+            agent.kill()
+            agent.reap()
+            agent.start()
+            ledger.with_name("go").touch()
+            equal((msh.wait(WAIT_S), [path.read_text() for path in ledgers()]), (0, ["started\n"]), name)
+        finally:
+            msh.kill()
+    return {"tasks": 2, "finished": 2}
+
+
+EXECUTORS = {
+    "mesos-go-executor": ("0.0.11", functools.partial(executor_check, INSTALLED / "bin" / "example-executor")),
+    "pymesos-executor": ("0.3.15", functools.partial(executor_check, f"{PYTHON} {HERE / 'pymesos' / 'executor.py'}")),
+    "msh": ("0.0.11", msh_check),
+}
+
+
+class ExecutorRound(ToolRound):
+    def run(self) -> dict:
+        self.cluster.agents[0].arguments.append("--shared-tmp")      # The programs may lie there.
+        self.cluster.start()
+        self.cluster.ready()
+        return EXECUTORS[self.name][1](self.cluster)
