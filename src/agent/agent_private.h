@@ -92,6 +92,7 @@ void executor_handle(struct agent_process *a, const struct http_request *request
 void state_handle(struct agent_process *a, const struct http_request *request);
 void containers_handle(struct agent_process *a, const struct http_request *request);
 void statistics_handle(struct agent_process *a, const struct http_request *request);
+void usage_handle(struct agent_process *a, const struct http_request *request);
 void real_paths_handle(struct agent_process *a, const struct http_request *request);
 
 /* permits_allow for a file. A sandbox is for the owner of its framework, and any other path for administrators. */

@@ -81,6 +81,7 @@ static const struct agent_route {
     {"/state", READS, RIGHT_VIEW, state_handle},
     {"/containers", READS, RIGHT_VIEW, containers_handle},
     {"/monitor/statistics", READS, RIGHT_VIEW, statistics_handle},
+    {"/monitor/container", READS, RIGHT_VIEW, usage_handle},
     {"/files/read", READS, RIGHT_RUN, read_handle},
     {"/files/browse", READS, RIGHT_RUN, browse_handle},
     {"/files/download", READS, RIGHT_RUN, download_handle},

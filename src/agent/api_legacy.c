@@ -265,6 +265,28 @@ void containers_handle(struct agent_process *a, const struct http_request *reque
         listing_ask(a, &l);
 }
 
+/* ---- /monitor/container: the statistics of one container ---- */
+
+static void usage_measure(void *ret, const struct shown *s) {
+    (void)shown_measure(s, ret);
+}
+
+static void usage_write(struct listing *l) {
+    Mesos__V1__ResourceStatistics statistics = MESOS__V1__RESOURCE_STATISTICS__INIT;
+    char id[CONTAINER_ID_TEXT];
+    for (size_t i = 0; i < l->inventory.count; i++) {
+        container_id_make(&l->inventory.rows[i].key, id);
+        if (!strcmp(id, l->container_id))
+            inventory_each(&l->inventory, (struct span){i, i + 1}, STAGE_LIVE, usage_measure, &statistics);
+    }
+    json_message(&l->json, &statistics.base, 0);
+}
+
+void usage_handle(struct agent_process *a, const struct http_request *request) {
+    struct listing l = {.call.x = request->exchange, .write = usage_write};
+    if (query_id(request, "container_id", l.container_id, sizeof l.container_id)) listing_ask(a, &l);
+}
+
 /* ---- /files/debug ---- */
 
 static void real_path_write(void *writer, const struct shown *s) {

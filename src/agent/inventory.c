@@ -48,6 +48,7 @@ bool inventory_take(struct inventory *ret, const struct store *store, const stru
         struct inventory_row *row =
             row_add(ret, &t->key, t->path, task_state_terminal(t->updates.latest) ? STAGE_TERMINATED : STAGE_LIVE);
         row->state = t->updates.latest;
+        row->limits = resources_limits(&t->resources);
         if (t->parent) row->parent = t->parent->launch;
         row->disk_measured = t->measured_ms != 0;
         row->disk_used = t->disk_used;
@@ -164,11 +165,24 @@ bool inventory_first(struct inventory *all, struct span span, shown_write write,
 
 #define SET(message, field, known, value) ((message)->has_##field = (known), (message)->field = (value))
 
+/* A custom executor's container also has the resources of its tasks. */
+static struct resources_limits limits_of(const struct shown *s) {
+    struct resources_limits sum = resources_limits(&s->launch->resources);
+    for (size_t i = 0; executor_is_custom(s->launch->tasks[0].executor) && i < s->inventory->count; i++) {
+        const struct inventory_row *row = &s->inventory->rows[i];
+        if (row->stage != STAGE_LIVE || memcmp(&row->parent, &s->row->key.launch, sizeof row->parent) != 0) continue;
+        sum.cpu_milli += row->limits.cpu_milli;
+        sum.mem_bytes += row->limits.mem_bytes;
+        sum.disk_bytes += row->limits.disk_bytes;
+    }
+    return sum;
+}
+
 /* A task's resources are its limits, unless it names others. An infinite one is left out. */
-static void limits_set(const struct launch *launch, Mesos__V1__ResourceStatistics *ret) {
-    const struct resources_limits asked = resources_limits(&launch->resources);
+static void limits_set(const struct shown *s, Mesos__V1__ResourceStatistics *ret) {
+    const struct resources_limits asked = limits_of(s);
     struct task_limits own = {0};
-    (void)task_limits_read(launch->tasks[0].info, &own, NULL);
+    (void)task_limits_read(s->launch->tasks[0].info, &own, NULL);
     uint64_t cpu_milli = own.cpu_milli ? own.cpu_milli : asked.cpu_milli;
     uint64_t mem_bytes = own.mem_bytes ? own.mem_bytes : asked.mem_bytes;
     SET(ret, cpus_limit, cpu_milli != UINT64_MAX, (double)cpu_milli / 1000);
@@ -191,7 +205,7 @@ bool shown_measure(const struct shown *s, Mesos__V1__ResourceStatistics *ret) {
     SET(ret, cpus_system_time_secs, true, usage.system_s);
     SET(ret, mem_rss_bytes, true, usage.rss_bytes);
     SET(ret, mem_total_bytes, usage.total_bytes != 0, usage.total_bytes);
-    limits_set(s->launch, ret);
+    limits_set(s, ret);
     SET(ret, disk_used_bytes, s->row->disk_measured, s->row->disk_used);
     return true;
 }

@@ -11,6 +11,7 @@
 #include "agent/store.h"
 #include "agent/task_table.h"
 #include "agent/task_usage.h"
+#include "wire/resources_use.h"
 #include "wire/task_view.h"
 
 #define SHOWN_PATH_BYTES 6144
@@ -30,6 +31,7 @@ struct inventory_row {
     uint32_t state; /* unless it is completed */
     bool disk_measured;
     uint64_t disk_used;
+    struct resources_limits limits;
     struct launch_id parent; /* of its executor; 0: it has none, or the task is completed */
 };
 

@@ -92,6 +92,7 @@ static const struct verb commands[] = {
      .help = "show the state of a task, with its progress or the reason of its end"},
     {"task", "logs", task_logs_main, "TASK", .help = "show what a task wrote to stdout or stderr",
      .about = "The first part of the task's id is enough, if no other id begins with it.", .like = "cat"},
+    {"task", "stats", task_stats_main, "TASK", .help = "show the processes, CPU time, memory and disk of a task"},
     {"task", "history", task_history_main, "TASK", .help = "show every command that changed a task"},
     {"agent", "ls", agent_ls_main, .help = "list the agents and their resources",
      .like = "agents node nodes host hosts machines sinfo slaves"},

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * conclave task ls and task show print what the leader knows of tasks. */
+ * conclave task ls, task show and task stats print what the cluster knows of tasks. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,6 +12,7 @@
 #include "cli/print.h"
 #include "cli/status.h"
 #include "conclave/admin.pb-c.h"
+#include "mesos/v1/mesos.pb-c.h"
 
 int task_ls_main(int argc, char **argv) {
     struct options o = {0};
@@ -95,7 +96,53 @@ static void task_print(const Conclave__Admin__Task *t) {
     }
 }
 
-int task_show_main(int argc, char **argv) {
+static int show(const struct options *o, const Conclave__Admin__Task *task, struct arena *arena, struct err *err) {
+    (void)arena, (void)err;
+    if (o->output == OUTPUT_TABLE)
+        task_print(task);
+    else
+        print_row(&task->base);
+    return 0;
+}
+
+static void bytes_print(const char *name, uint64_t used, uint64_t asked) {
+    printf("%-10s %.1f MB", name, (double)used / (1 << 20));
+    if (asked) printf(", asked for %" PRIu64 " MB", asked >> 20);
+    (void)putchar('\n');
+}
+
+static int stats(const struct options *o, const Conclave__Admin__Task *task, struct arena *arena, struct err *err) {
+    ProtobufCMessage *message = NULL;
+    struct buf path;
+    buf_init(&path, 4096);
+    (void)buf_append_str(&path, "/conclave/v1/stats?task=");
+    url_component(task->id, &path);
+    (void)buf_append_str(&path, "&framework=");
+    url_component(task->framework, &path);
+    int rc = buf_append_byte(&path, '\0')
+                 ? err_set(err, ERR_INVALID, "the id of the task is too long")
+                 : client_ask_leader(o, (char *)path.data, &mesos__v1__resource_statistics__descriptor, arena, &message,
+                                     err);
+    buf_done(&path);
+    if (rc) return rc;
+    const Mesos__V1__ResourceStatistics *s = (const Mesos__V1__ResourceStatistics *)message;
+    if (!s || !s->has_processes)
+        return err_set(err, ERR_NOT_FOUND, "the task has no running container; conclave task show tells its state");
+    if (o->output != OUTPUT_TABLE) {
+        print_row(message);
+        return 0;
+    }
+    printf("processes  %u\nthreads    %u\ncpu        %.2f s user, %.2f s system\n", s->processes, s->threads,
+           s->cpus_user_time_secs, s->cpus_system_time_secs);
+    bytes_print("memory", s->mem_rss_bytes, s->mem_limit_bytes);
+    if (s->has_disk_used_bytes) bytes_print("sandbox", s->disk_used_bytes, s->disk_limit_bytes);
+    return 0;
+}
+
+/* Finds the task of the command line, and has `print` show it. */
+static int one_task_main(int argc, char **argv,
+                         int (*print)(const struct options *, const Conclave__Admin__Task *, struct arena *,
+                                      struct err *)) {
     struct options o = {0};
     const char *framework = NULL;
     const struct flag table[] = {OPTION_FLAGS(o),
@@ -109,10 +156,15 @@ int task_show_main(int argc, char **argv) {
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
     int rc = lookup_among_all(&o, "task", argv[rest], framework, &arena, &task, &err);
-    if (rc == 0 && o.output == OUTPUT_TABLE)
-        task_print((const Conclave__Admin__Task *)task);
-    else if (rc == 0)
-        print_row(task);
+    if (rc == 0) rc = print(&o, (const Conclave__Admin__Task *)task, &arena, &err);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
+}
+
+int task_show_main(int argc, char **argv) {
+    return one_task_main(argc, argv, show);
+}
+
+int task_stats_main(int argc, char **argv) {
+    return one_task_main(argc, argv, stats);
 }

@@ -15,6 +15,7 @@ public       ok         ok     ok      ok        ok     ok
 principal    401        ok     ok      ok        ok     ok
 own-list     401        ok     sees    sees      sees   sees
 own-by-name  401        404    sees    sees      sees   sees
+own-figures  401        404    ok      ok        ok     ok
 view         401        403    ok      ok        403    ok
 view-work    401        403    sees    sees      403    sees
 operate      401        403    403     ok        403    ok
@@ -38,6 +39,7 @@ own-list     200 GET    frameworks,frameworks?find=$framework,tasks,tasks?find=v
 own-by-name  200 GET    services/victim-web,services/victim-web/why,services/victim-web/endpoints,/v2/apps/victim-web
 view         200 GET    /metrics,/metrics/snapshot,/flags,/roles,config,members,hash,read,snapshots
 view         405 GET    commands/agent_gone
+own-figures  200 GET    stats?task=victim-task
 own-file     200 GET    files/read?task=victim-task&path=stdout&offset=0,files/browse?task=victim-task&framework=$framework
 own-file     200 GET    files/download?task=victim-task&path=stdout,files/download?task=victim-web.1.1&path=stdout
 owner        200 PUT    services/victim-web?dry_run=1 {"command": "true", "user": "$user"}
@@ -73,6 +75,7 @@ admin        400 POST   /api/v1/executor
 principal    501 POST   /api/v1/resource_provider
 view         200 GET    /flags,/metrics,/metrics/snapshot
 view-work    200 GET    /state,/slave(1)/state,/containers,/monitor/statistics
+view         200 GET    /monitor/container
 owner        200 GET    /files/read?offset=0&path=$sandbox/stdout,/files/browse?path=$sandbox,/files/download?path=$sandbox/stdout
 owner        200 GET    /files/download?path=$directory/stdout
 admin        200 GET    /files/read?path=/slave/log

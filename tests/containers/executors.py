@@ -34,6 +34,17 @@ class Custom(Executors):
         equal(self.exit_of("shared"), 3 << 8)
         self.uses(0)
 
+    def task_stats_measures_the_container_of_a_command_or_of_its_executor(self):
+        (executor, task), command = self.start("measured"), self.launch("sleep 600 & sleep 600 & echo up; wait")
+        self.until(command, "TASK_RUNNING")
+        wait_until("its children run", PATIENCE, lambda: self.file(command))
+        found = [json.loads(self.cluster.must("task", "stats", one, "-o", "json")) for one in (task, command)]
+        equal([(one["processes"], one["mem_limit_bytes"] >> 20) for one in found], [(1, 64), (3, 32)])
+        check("MB, asked for 32 MB" in self.cluster.must("task", "stats", command), "the table")
+        self.kill(command)
+        check("no running container" in self.cluster.conclave("task", "stats", command).stderr, "an ended task")
+        executor.run("exit")
+
     def shutdown_kills_an_executor_that_ignores_it(self):
         executor, task = self.start("deaf", **BRIEF)
         self.tell("SHUTDOWN", "deaf")

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * GET /conclave/v1/files/read, browse and download: the files of a task, fetched from its agent.
+ * GET /conclave/v1/stats: what its container uses, likewise.
  *
  * The client names a task and never an address, so a master asks only its own agents. The agent keeps the path inside
  * the task's sandbox. */
@@ -9,10 +10,12 @@
 
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/relay.h"
+#include "scheduler/leader/events.h"
 
-#define PATH_BYTES   3000
-#define TARGET_BYTES 16384
-#define SEARCHED_MAX 5000 /* frameworks in which a task is looked for */
+#define PATH_BYTES       3000
+#define STATUS_ARENA_MAX (4u << 20)
+#define TARGET_BYTES     16384
+#define SEARCHED_MAX     5000 /* frameworks in which a task is looked for */
 
 /* Returns the newest task of this id that the caller sees, or NULL. `framework` may be empty. */
 static const struct task *task_find(const struct call *call, const char *framework, const char *id) {
@@ -44,20 +47,25 @@ static const char *file_name(const struct task *task, const char *path, char ret
     return ret;
 }
 
-static void sandbox_ask(const struct call *call, const char *verb) {
-    const struct state *state = call->lead->state;
-    char id[STATE_ID_MAX + 1] = "", framework[STATE_ID_MAX + 1] = "", path[PATH_BYTES] = "", name[128];
+/* Returns the task that the query names, whose agent is known. Otherwise the call is answered. */
+static const struct task *task_asked(const struct call *call) {
+    char id[STATE_ID_MAX + 1] = "", framework[STATE_ID_MAX + 1] = "";
     if (!call_query_text(call, "task", id, sizeof id) ||
-        !call_query_text(call, "framework", framework, sizeof framework) ||
-        !call_query_text(call, "path", path, sizeof path))
-        return;
+        !call_query_text(call, "framework", framework, sizeof framework))
+        return NULL;
     const struct task *task = task_find(call, framework, id);
-    const struct framework *f = task ? state_framework(state, task->framework) : NULL;
-    const struct agent *agent = f ? state_agent(state, task->agent) : NULL;
-    if (!agent) {
-        call_reply_format(call, 404, "No machine is known to have a task '%s': check task= and framework=", id);
-        return;
-    }
+    if (task && !task->is_executor && state_agent(call->lead->state, task->agent)) return task;
+    call_reply_format(call, 404, "No machine is known to have a task '%s': check task= and framework=", id);
+    return NULL;
+}
+
+static void sandbox_ask(const struct call *call, const char *verb) {
+    char path[PATH_BYTES] = "", name[128];
+    const struct task *task = call_query_text(call, "path", path, sizeof path) ? task_asked(call) : NULL;
+    if (!task) return;
+    const struct framework *f = state_framework(call->lead->state, task->framework);
+    const struct agent *agent = state_agent(call->lead->state, task->agent);
+    const char *id = task->id;
     if (!caller_owns_framework(call->caller, f)) {
         call_reply_format(call, 403,
                           "The task '%s' is another principal's: only its owner and administrators read its files", id);
@@ -89,4 +97,24 @@ void sandbox_browse(struct call *call) {
 
 void sandbox_download(struct call *call) {
     sandbox_ask(call, "download");
+}
+
+/* The task's status names the container, which is that of its executor if it has a custom one. */
+void sandbox_stats(struct call *call) {
+    const struct task *task = task_asked(call);
+    struct arena arena;
+    struct buf target;
+    if (!task) return;
+    arena_init(&arena, STATUS_ARENA_MAX);
+    buf_init(&target, TARGET_BYTES);
+    const Mesos__V1__TaskStatus *status = event_status(call->lead->state, task, false, &arena);
+    const Mesos__V1__ContainerStatus *container = status && task->holds ? status->container_status : NULL;
+    (void)buf_append_str(&target, "/monitor/container?container_id=");
+    if (container && container->container_id) url_component(container->container_id->value, &target);
+    if (buf_append_byte(&target, '\0'))
+        reply_unavailable(call->x, "Out of memory");
+    else
+        relay_agent(call, state_agent(call->lead->state, task->agent), (const char *)target.data, NULL);
+    buf_done(&target);
+    arena_done(&arena);
 }
