@@ -133,6 +133,14 @@ static void on_masters_fatal(void *ctx, int code, const char *why) {
     agent_stop(ctx, code == ERR_FORBIDDEN ? EXIT_BAD_DATA : 1);
 }
 
+static void on_gone(void *ctx, const char *why) {
+    struct agent_process *a = ctx;
+    log_event(LOG_ERROR, "agent_ends", "%s; its tasks are killed. To use this host again, empty the work directory",
+              why);
+    engine_force_all(a->engine);
+    agent_stop(a, EXIT_BAD_DATA);
+}
+
 static void on_signal(uv_signal_t *handle, int signum) {
     struct agent_process *a = handle->data;
     log_event(LOG_INFO, "agent_stops", "signal=%d tasks=%zu go on", signum, task_table_count(engine_tasks(a->engine)));
@@ -293,6 +301,7 @@ static int masters_open(struct agent_process *a, struct err *err) {
         .on_http_masters = on_http_masters,
         .on_order = on_order,
         .on_writable = on_writable,
+        .on_gone = on_gone,
         .on_fatal = on_masters_fatal,
         .ctx = a,
     };

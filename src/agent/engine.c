@@ -13,6 +13,8 @@
 #include "agent/recovery.h"
 #include "agent/retention.h"
 #include "agent/task_check.h"
+#include "agent/runner.h"
+#include "agent/shim.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -294,6 +296,11 @@ void engine_pump(struct engine *e) {
 
 void engine_report_all(struct engine *e) {
     reporter_all(e->reporter);
+}
+
+void engine_force_all(struct engine *e) {
+    for (struct instance *task = NULL; (task = task_table_next(e->tasks, task));)
+        runner_signal(task, SHIM_FORCE);
 }
 
 void engine_report_again(struct engine *e) {

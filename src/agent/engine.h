@@ -61,6 +61,8 @@ struct engine_stats {
 /* Opens the engine and recovers the store. It adopts live tasks and reports ended ones, but starts nothing. On failure
  * *ret may be an engine that is closed already: end what else is on the loop, drain it, then engine_free. */
 int engine_open(const struct engine_options *options, struct engine **ret, struct err *err);
+/* Orders every shim to kill its task at once. Nothing is reported, so call it only before engine_close. */
+void engine_force_all(struct engine *e);
 /* Stops watching; tasks go on. Then run the loop until idle and call engine_free. */
 void engine_close(struct engine *e);
 void engine_free(struct engine *e);

@@ -516,7 +516,10 @@ static void refused_take(struct conn *c, const Conclave__Link__Refused *refused)
     if (ends) {
         char why[ADDRESS_TEXT_MAX + 1024];
         (void)snprintf(why, sizeof why, "master %s: %s", address_format(&c->address, text), refused->reason);
-        m->options.on_fatal(m->options.ctx, ERR_FORBIDDEN, why);
+        if (refused->gone && fence_take(m, refused->gone, "gone"))
+            m->options.on_gone(m->options.ctx, why);
+        else
+            m->options.on_fatal(m->options.ctx, ERR_FORBIDDEN, why);
         return;
     }
     log_event(LOG_ERROR, "refused", "master=%s again_in_ms=%" PRIu64 " %s", address_format(&c->address, text), wait,

@@ -47,6 +47,8 @@ struct master_link_options {
     /* A frame from the leader that is none of this module's. The link may be closed from inside. */
     void (*on_order)(void *ctx, uint16_t type, const uint8_t *payload, size_t len);
     void (*on_writable)(void *ctx);
+    /* A leader whom the agent obeys has marked it gone: the agent must kill its tasks and end. */
+    void (*on_gone)(void *ctx, const char *why);
     /* Refused for good (`permanent`): the agent must end; its tasks are left alone. Or the disk failed. */
     void (*on_fatal)(void *ctx, int code, const char *why);
     void *ctx;

@@ -127,7 +127,7 @@ static int target_check(const struct operation *op, const struct given *given, c
                        "task %.80s has ended already; it is listed until its framework acknowledges that", id);
     if (agent && op->command == COMMAND_agent_gone && !given->force && agent->running && agent_answers(agent))
         return err_set(err, ERR_EXISTS,
-                       "%.40s answers and runs tasks, which would be told as lost and run on; end them first with "
+                       "%.40s answers and runs tasks, which would be killed without grace; end them first with "
                        "conclave agent drain %.40s --within 0 --wait, or give --force",
                        typed, typed);
     return 0;

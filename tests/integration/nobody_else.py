@@ -147,6 +147,20 @@ class Claims:
             again.update("late", "TASK_KILLED")
         self._do("agent", "undrain", "a1")
 
+    def an_agent_that_was_marked_gone_kills_its_tasks_when_it_returns(self) -> None:
+        agent = self._c.agent(3)
+        self._c.agents.append(agent)
+        agent.start()
+        with Framework(self._master.host) as f:
+            self._launch_on(f, "a3", "orphan")
+            agent.kill()
+            agent.reap()
+            self._do("agent", "gone", "a3")
+            check("orphan" in task_processes(self._c.where), "the task has not survived its agent")
+            agent.start()
+            equal(agent.reap(30), 4, "the agent's exit status")
+            wait_until("the task is killed", 30, lambda: "orphan" not in task_processes(self._c.where))
+
 
 if __name__ == "__main__":
     sys.exit(run_on(Cluster(WHERE, masters=1, agents=2, master_flags=("--agent-timeout-ms", "1500")), Claims))

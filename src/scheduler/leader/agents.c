@@ -375,7 +375,7 @@ void agents_tick(struct agents *a, uint64_t now_ms) {
 
 void agents_gone(struct agents *a, uint32_t agent) {
     struct agent_link *l = agents_link_of(a, agent);
-    if (l && l->link) agents_refuse(a, l, "the agent was marked gone by the operator", true);
+    if (l && l->link) agents_refuse_gone(a, l);
 }
 
 /* ---- life ---- */

@@ -55,6 +55,15 @@ void agents_refuse(struct agents *a, struct agent_link *l, const char *why, bool
     refuse(a, l, &refused);
 }
 
+void agents_refuse_gone(struct agents *a, struct agent_link *l) {
+    Conclave__Link__Refused refused = CONCLAVE__LINK__REFUSED__INIT;
+    Conclave__Link__Fence fence = agents_fence(a->lead);
+    refused.reason = (char *)"the agent was marked gone by the operator";
+    refused.permanent = true;
+    refused.gone = &fence;
+    refuse(a, l, &refused);
+}
+
 void agents_refuse_for(struct agents *a, struct agent_link *l, const char *why, uint32_t wait_ms) {
     Conclave__Link__Refused refused = CONCLAVE__LINK__REFUSED__INIT;
     refused.reason = (char *)why;

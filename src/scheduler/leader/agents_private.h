@@ -227,6 +227,8 @@ int agents_send(struct agents *a, struct link *link, enum link_lane lane, uint16
                 const ProtobufCMessage *message);
 /* Sends the reason and closes the link. `permanent`: the agent must not try again. */
 void agents_refuse(struct agents *a, struct agent_link *l, const char *why, bool permanent);
+/* The same for an agent that was marked gone. It kills its tasks, because frameworks were told of their end. */
+void agents_refuse_gone(struct agents *a, struct agent_link *l);
 /* The same for a passing reason: the agent tries again after `wait_ms`. */
 void agents_refuse_for(struct agents *a, struct agent_link *l, const char *why, uint32_t wait_ms);
 /* Pings one agent now. */

@@ -250,7 +250,7 @@ void agents_hello_serve(struct agents *a, struct agent_link *l, bool registered)
     if (!agents_identity_fits(a, l, agent) || !agents_fence_fits(a, l, h))
         l->state = LINK_STANDBY; /* it was refused */
     else if (agent && agent->status == AGENT_GONE_STATUS)
-        agents_refuse(a, l, "the agent was marked gone by the operator", true);
+        agents_refuse_gone(a, l);
     else if (agent && !agents_place_free(a, l, agent, h))
         l->state = LINK_STANDBY; /* it was refused */
     else if (!agent || agent->status != AGENT_ACTIVE ||
