@@ -289,6 +289,12 @@ static int logs_show(const struct logs *how, const struct service_names *names) 
         rc = logs_begin(&all[i], &read);
         open += all[i].more;
     }
+    bool names_task = rc == 0 && !read && !open && strchr(all->wanted, '.') != strrchr(all->wanted, '.');
+    if (names_task && !how->previous)
+        rc = err_set(&how->c->err, ERR_NOT_FOUND,
+                     "%.60s is not among the last tasks of its copy, whose output is kept; conclave task history %.60s "
+                     "shows how it ended",
+                     all->wanted, all->wanted);
     if (rc == 0 && !read && !open)
         rc = err_set(&how->c->err, ERR_NOT_FOUND, "%.80s has no %s; see conclave ps %s", all->wanted,
                      how->previous ? "earlier task" : "task yet", all->name);

@@ -136,6 +136,7 @@ def a_broken_update_goes_back_and_says_why() -> None:
           "exited with status 1", status=ERROR)
     equal(serving().keys(), before, "the copies that serve")
     typed("conclave logs web --previous", "No module named http.sever")
+    typed("conclave logs web.1.99", "conclave task history web.1.99", status=ERROR)
     typed("conclave why web", "No module named http.sever")
     typed("conclave history web", "failed: ", "+ environment.PAGE: (hidden)")
     typed("conclave history web --show-values", "+ environment.PAGE: two")
