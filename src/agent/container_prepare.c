@@ -172,6 +172,7 @@ static int prepare(struct preparation *p, const struct launch *launch) {
     struct err err = {0};
     const Mesos__V1__TaskInfo *info = p->task->info;
     host_describe(p);
+    p->host.role = launch->role;
     int rc =
         user_find(plan_user(info, launch->user), &p->host, p->groups, sizeof p->groups / sizeof p->groups[0], &err);
     if (rc == ERR_INVALID) return refuse(p, ERR_INVALID, TASK_ERROR, REASON_TASK_INVALID, err.text);

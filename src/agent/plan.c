@@ -183,7 +183,7 @@ static int env_plan(const Mesos__V1__TaskInfo *task, const struct launch_key *ke
         {"MESOS_CHECKPOINT", "1"},
         {"MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD", "5secs"},
         {"MESOS_HTTP_COMMAND_EXECUTOR", "0"},
-        {"MESOS_ALLOCATION_ROLE", plan_role(task)},
+        {"MESOS_ALLOCATION_ROLE", host->role ? host->role : plan_role(task)},
     };
     bool ok = true;
     for (size_t i = 0; ok && i < sizeof own / sizeof own[0]; i++)

@@ -12,7 +12,8 @@
 #include "wire/container_request.h"
 #include "wire/resources.h"
 
-struct plan_host { /* facts of the agent; borrowed */
+struct plan_host {    /* facts of the agent; borrowed */
+    const char *role; /* of the launch; NULL: plan_role */
     const char *agent_id;
     const char *endpoint; /* HOST:PORT of its HTTP server */
     const char *sandbox;  /* absolute path of the task's sandbox */
