@@ -146,9 +146,14 @@ bool answer_refused(const struct answer *a, struct err *err) {
     const char *text = a->body.len ? (const char *)a->body.data : "";
     if (a->err.code == ERR_FORBIDDEN) return err_set(err, ERR_FORBIDDEN, "%s", a->err.text) != 0;
     if (a->status != 401 && a->status != 403) return false;
-    if (connection_is_plain() && (a->status == 401 || memmem(text, a->body.len, "use https", 9)))
+    if (!*connection_get()->token && (a->status == 401 || memmem(text, a->body.len, "use https", 9)))
+        (void)err_set(
+            err, ERR_FORBIDDEN,
+            "this cluster needs credentials: run conclave login, or run this as root on a host whose master runs");
+    else if (a->status == 401 && connection_get()->by_login)
         (void)err_set(err, ERR_FORBIDDEN,
-                      "this cluster needs credentials: run conclave login, or run this as root on a master's host");
+                      "the cluster of your conclave login refuses its secret: log in again, or run conclave logout; "
+                      "root on a master's host needs no login");
     else
         (void)err_set(err, ERR_FORBIDDEN, "%.*s", (int)a->body.len, text);
     return true;

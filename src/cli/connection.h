@@ -13,6 +13,7 @@ struct connection {     /* NULL and "" mean none */
     const char *ca;     /* path of a PEM file */
     const char *token;  /* a principal's secret */
     const char *socket; /* a master's admin socket, through which all masters are asked; it overrides the others */
+    bool by_login;      /* the token is that of conclave login */
     bool https;         /* also without a CA and a token */
 };
 

@@ -100,6 +100,7 @@ static void connection_choose(const struct options *o, bool https, const struct 
                            .socket = getenv("CONCLAVE_SOCKET"),
                            .https = https};
     if (masters_overlap(o, k->login_masters, k->login_n)) {
+        c.by_login = !c.token;
         c.token = or_else(c.token, k->login.token);
         if (k->login.has_ca) c.ca = or_else(c.ca, k->login.path);
     }

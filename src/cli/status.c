@@ -160,7 +160,10 @@ static void status_print_ca(const Conclave__Admin__Status *s) {
 static void status_print(const Conclave__Admin__Status *s, struct arena *arena) {
     char since[32];
     if (status_exit(s) == EXIT_NO_QUORUM)
-        printf("health      %s: nothing is decided, and tasks run on\n", s->health);
+        printf(
+            "health      %s: nothing is decided, and tasks run on\n"
+            "            a master that restarted applies its log only under a leader, so counts may be far too low\n",
+            s->health);
     else
         printf("health      %s: %u more master%s may die\n", s->health, s->tolerance, s->tolerance == 1 ? "" : "s");
     if (s->leader && s->leader->id)

@@ -84,6 +84,17 @@ void user_secret_print(const struct options *o, const char *name, const char *se
     (void)fflush(stdout);
 }
 
+/* Such a task can open the admin socket, if its agent shares the host with a master. */
+static void power_warn(const char *list) {
+    char rights[RIGHTS_BYTES + 1] = "";
+    if (rights_grant(rights, list, NULL)) return;
+    rights[strlen(rights)] = ';';
+    if (strstr(rights, " as root;") || strstr(rights, " as conclave;"))
+        fprintf(
+            stderr,
+            "conclave: note: a task that runs as root or conclave on a master's host can act as an administrator\n");
+}
+
 /* Prints the command with which the holder of a secret logs in from any host, if the masters give out their CA. */
 static void login_tell(const struct options *o) {
     const struct request request = {.method = "GET", .path = "/conclave/v1/ca", .timeout_ms = 3000};
@@ -119,6 +130,7 @@ int user_add_main(int argc, char **argv) {
         user_add(&o, name, kind, rights, secret, lifetime_ms, &err))
         return fail(&err);
     if (!*rights) fprintf(stderr, "conclave: note: %s has no right yet; conclave user grant gives some\n", name);
+    power_warn(rights);
     user_secret_print(&o, name, secret);
     login_tell(&o);
     return 0;
@@ -167,6 +179,7 @@ static int rights_main(bool grant, int argc, char **argv) {
     if (user_rights_join(argc - rest, argv + rest, rights, &err) ||
         SEND(&o, &err, principal_rights, .name = name, .grant = grant ? rights : NULL, .revoke = grant ? NULL : rights))
         return fail(&err);
+    if (grant) power_warn(rights);
     return done_tell(&o, name, grant ? "now has: " : "no longer has: ", rights);
 }
 

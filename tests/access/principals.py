@@ -56,7 +56,7 @@ class Principals:
         self._refused("is wrong", "", "login", stdin=self.ada.replace("_ada", "_admin"))
         self.c.must("login", self._follower().host, "--ca", self.c.ca, secret="", stdin=self.ada, **bare)
         equal((WHERE / "config/conclave/login").stat().st_mode & 0o777, 0o600)
-        equal(self.c.must("run", "--role", "shop/eu", "--user", ME, "echo hello", secret="", **bare), "hello\n")
+        equal(self.c.must("run", "--role", "shop/eu", "--user", ME, "echo $MESOS_ALLOCATION_ROLE", secret="", **bare), "shop/eu\n")
         self.c.must("logout")
         self._refused("conclave login", "", "ps")
 
@@ -65,6 +65,7 @@ class Principals:
             self._refused("give --ca FILE", self.ada, *words.split(), CONCLAVE_CA="/dev/null")
         self._refused(f"(--role, --user) from its rights: run shop as {ME}", self.ada, "run", "true")
         self._refused("needs the right 'view'", self.ada, "doctor")
+        check("act as an administrator" in self.c.conclave("user", "add", "mighty", "run x as a,conclave").stderr, "the warning")
 
     def the_printed_login_needs_no_file_and_trusts_no_other_ca(self):
         added = self.c.conclave("user", "add", "eve", "view")
@@ -72,8 +73,10 @@ class Principals:
         self._refused("another CA", "", *words[:-1], "0" * 32, stdin=added.stdout, CONCLAVE_CA="")
         wait_until("the login", 30, lambda: self.c.cli("", *words, stdin=added.stdout, CONCLAVE_CA="").returncode == 0)
         shown = self.c.cli("", "user", "show", CONCLAVE_CA="", CONCLAVE_MASTERS="")
+        self.c.must("user", "rm", "eve")
+        stale = self.c.cli("", "ps")
         self.c.must("logout")
-        check("eve" in shown.stdout, shown)
+        check("eve" in shown.stdout and "conclave logout" in stale.stderr, f"{shown} {stale}")
 
     def the_admin_socket_of_a_follower_serves_every_command(self):
         follower = self._follower()
@@ -174,7 +177,7 @@ class Principals:
         master.start()
         wait_until("/health", 30, lambda: request(str(master.host), "GET", "/health")[0] == 200)
         equal([request(self.c.at(master, who), "GET", "/conclave/v1/tasks")[0] for who in ("", self.ada)], [503, 503])
-        wait_until("status by the socket", 30, lambda: "no-quorum" in self.c.cli("", "status", CONCLAVE_RUN_DIR=f"{master.dir}.run").stdout)
+        wait_until("status by the socket", 30, lambda: "may be far too low" in self.c.cli("", "status", CONCLAVE_RUN_DIR=f"{master.dir}.run").stdout)
 
     def a_restore_raises_an_alarm_until_the_principals_are_confirmed(self):
         master = self.c.masters[0]

@@ -65,6 +65,7 @@ class Services:
                 ("PUT", "x", {"command": "true", "x-schedule": {"cron": "* * * * *", "zone": "../../../etc/passwd"}}, 400),
                 ("PUT", "Web", WEB, 400), ("PUT", "w" * 64, WEB, 400), ("PUT", "..", WEB, 400), ("PUT", "/web", WEB, 400), ("PUT", "", WEB, 405),
                 ("PUT", "x?role=..", WEB, 409), ("PUT", "web?if_revision=0", WEB, 412), ("PUT", "x?dry_run=1", WEB, 200),
+                ("PUT", "x?role=a", {**WEB, "x-role": "b"}, 400),
                 ("PUT", "x?dryrun=1", WEB, 400), ("DELETE", "web?role=a&ifrevision=9", None, 400), ("PUT", "x", {"command": " "}, 400),
                 ("DELETE", "web?dry_run=1", None, 200), ("DELETE", "web?if_revision=", None, 400), ("DELETE", "web/why", None, 405),
                 ("DELETE", f"web?if_revision={2 ** 64 - 1}", None, 412), ("DELETE", "x", None, 404), ("POST", "web", None, 405),

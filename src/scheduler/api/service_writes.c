@@ -99,6 +99,8 @@ static void put(const struct call *call, struct change *c) {
         return;
     arena_init(&arena, COMPOSE_BODY_ARENA);
     int rc = compose_body_read(call->request->body, call->request->body_len, &arena, &s, &err);
+    if (rc == 0 && *role && s.role && strcmp(role, s.role) != 0)
+        rc = err_set(&err, ERR_INVALID, "role= in the query and x-role in the body differ: give one of them");
     if (rc == 0 && s.spec->schedule && zones_check(call->parts->zones, s.spec->schedule, &err)) rc = ERR_INVALID;
     if (rc) {
         call_reply_text(call, err_http_status(rc), err.text);
