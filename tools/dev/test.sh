@@ -12,9 +12,11 @@ total_limit_s=3900
 # An area's share of that time: those of a lane add up to no more. asan and fuzz build their programs first.
 limit_of() {
     case $1 in
-    unit | fuzz | sim) echo 600 ;;
-    lint) echo 900 ;;
-    secrets) echo 300 ;;
+    unit | secrets) echo 300 ;;
+    sim) echo 450 ;;
+    fuzz | clients) echo 700 ;;
+    jepsen) echo 800 ;;
+    integration) echo 2100 ;;
     *) echo 1200 ;;
     esac
 }
