@@ -69,6 +69,11 @@ int link_send(struct link *link, enum link_lane lane, uint16_t type, const void 
     return 0;
 }
 
+size_t link_backlog(const struct link *link) {
+    (void)link;
+    return 0;
+}
+
 void link_established(struct link *link) {
     (void)link;
 }
