@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "operator/files.h"
 
+#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -15,13 +16,12 @@
 #include "base/flag_values.h"
 #include "wire/legacy_json.h"
 
-#define READ_BYTES_MAX    65536
-#define BROWSE_MAX        10000
-#define DOWNLOAD_AHEAD    (1u << 20) /* bytes handed to the connection at a time */
-#define DOWNLOAD_PAUSE_MS 2
-#define READ_TRIES        4 /* a part that is freed while it is read is read again behind the hole */
-#define OWNER_BYTES       64
-#define LOG_SELF          "/proc/self/fd/2"
+#define READ_BYTES_MAX 65536
+#define BROWSE_MAX     10000
+#define DOWNLOAD_AHEAD (128u << 10) /* the most that a stalled download holds */
+#define READ_TRIES     4            /* a part that is freed while it is read is read again behind the hole */
+#define OWNER_BYTES    64
+#define LOG_SELF       "/proc/self/fd/2"
 
 static bool log_stat(struct stat *ret) {
     return fstat(STDERR_FILENO, ret) == 0 && S_ISREG(ret->st_mode);
@@ -323,10 +323,18 @@ static void on_download_gone(void *ctx) {
     download_end(ctx);
 }
 
+static void on_download_timer(uv_timer_t *timer);
+
+/* The next part waits for the next turn of the loop, so a fast reader holds nobody up. */
+static void download_go_on(void *ctx) {
+    struct download *d = ctx;
+    (void)uv_timer_start(&d->timer, on_download_timer, 0, 0);
+}
+
 static void on_download_timer(uv_timer_t *timer) {
     struct download *d = timer->data;
     char block[32768];
-    while (http_stream_backlog(d->exchange) < DOWNLOAD_AHEAD) {
+    for (size_t sent = 0; sent < DOWNLOAD_AHEAD; sent += sizeof block) {
         int64_t left = d->file.st.st_size - d->at;
         size_t want = left < (int64_t)sizeof block ? (size_t)(left > 0 ? left : 0) : sizeof block;
         ssize_t n = want ? pread(d->file.fd, block, want, (off_t)d->at) : 0;
@@ -339,6 +347,16 @@ static void on_download_timer(uv_timer_t *timer) {
         d->at += n;
         if (http_stream_chunk(d->exchange, block, (size_t)n) != 0) return; /* `closed` follows */
     }
+    http_stream_on_drained(d->exchange, download_go_on, d);
+}
+
+void files_disposition(const char *path, char ret[FILES_DISPOSITION_BYTES]) {
+    const char *slash = strrchr(path, '/');
+    char name[121];
+    (void)snprintf(name, sizeof name, "%.120s", slash ? slash + 1 : path);
+    for (char *at = name; *at; at++)
+        if (!isalnum((unsigned char)*at) && !strchr(".-", *at)) *at = '_';
+    (void)snprintf(ret, FILES_DISPOSITION_BYTES, "attachment; filename=\"%s\"", name);
 }
 
 void files_download(const struct file_source *source, const struct http_request *request) {
@@ -357,12 +375,15 @@ void files_download(const struct file_source *source, const struct http_request 
         status_reply(request->exchange, status ? status : 403);
         return;
     }
-    char gone[24], size[24];
+    char gone[24], size[24], disposition[FILES_DISPOSITION_BYTES];
+    files_disposition(path, disposition);
     int64_t first = file_gone(&file);
     (void)snprintf(gone, sizeof gone, "%" PRId64, first);
     (void)snprintf(size, sizeof size, "%" PRId64, (int64_t)file.st.st_size);
-    const struct http_field fields[] = {
-        {"Content-Type", "application/octet-stream"}, {"Conclave-Size", size}, {"Conclave-Gone", gone}};
+    const struct http_field fields[] = {{"Content-Type", "application/octet-stream"},
+                                        {"Content-Disposition", disposition},
+                                        {"Conclave-Size", size},
+                                        {"Conclave-Gone", gone}};
     d->exchange = request->exchange;
     d->file = file;
     d->at = offset < first ? first : offset;
@@ -370,6 +391,6 @@ void files_download(const struct file_source *source, const struct http_request 
     (void)uv_timer_init(source->loop, &d->timer);
     d->timer.data = d;
     http_exchange_on_closed(d->exchange, on_download_gone, d);
-    http_stream_begin(d->exchange, 200, fields, first > 0 ? 3 : 2);
-    (void)uv_timer_start(&d->timer, on_download_timer, 0, DOWNLOAD_PAUSE_MS);
+    http_stream_begin(d->exchange, 200, fields, first > 0 ? 4 : 3);
+    download_go_on(d);
 }

@@ -37,4 +37,8 @@ void operator_list_files(const struct operator_call *call, const struct file_sou
 void operator_read_file(const struct operator_call *call, const struct file_source *source, const char *path,
                         uint64_t offset, uint64_t length);
 
+#define FILES_DISPOSITION_BYTES 160
+/* Makes the Content-Disposition under which a browser saves the file. Odd characters of its name become '_'. */
+void files_disposition(const char *path, char ret[FILES_DISPOSITION_BYTES]);
+
 #endif

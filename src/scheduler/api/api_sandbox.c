@@ -4,7 +4,6 @@
  *
  * The client names a task and never an address, so a master asks only its own agents. The agent keeps the path inside
  * the task's sandbox. */
-#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -42,8 +41,6 @@ static bool value_pass(const struct call *call, const char *name, struct buf *ta
 static const char *file_name(const struct task *task, const char *path, char ret[128]) {
     const char *slash = strrchr(path, '/');
     (void)snprintf(ret, 128, "%.60s-%.58s", task->id, slash ? slash + 1 : path);
-    for (char *at = ret; *at; at++)
-        if (!isalnum((unsigned char)*at) && *at != '.' && *at != '-') *at = '_';
     return ret;
 }
 

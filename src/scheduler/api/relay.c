@@ -24,7 +24,8 @@ struct relay {
     unsigned *count; /* of its kind */
     void (*failed)(struct relay *r, const struct http_client_answer *answer);
     void (*here)(struct call *call);
-    char host[128], disposition[160]; /* of an agent's file; the second is empty unless it is a download */
+    char host[128];                            /* of an agent's file */
+    char disposition[FILES_DISPOSITION_BYTES]; /* empty unless it is a download */
     bool streaming, verbatim;
 };
 
@@ -223,8 +224,7 @@ void relay_agent(const struct call *call, const struct agent *agent, const char 
     if (tls_identity_parse(agent->certificate, strlen(agent->certificate), &known) == 0)
         memcpy(request.expect.name, known.name, sizeof known.name);
     (void)snprintf(relay.host, sizeof relay.host, "%s", agent->hostname);
-    if (file_name)
-        (void)snprintf(relay.disposition, sizeof relay.disposition, "attachment; filename=\"%.120s\"", file_name);
+    if (file_name) files_disposition(file_name, relay.disposition);
     if (!relay_start(&relay, &request))
         reply_unavailable(call->x, "Too many files are read through this master: try again");
 }
