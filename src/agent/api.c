@@ -151,7 +151,9 @@ void api_handle(void *ctx, const struct http_request *request) {
     struct agent_process *a = ctx;
     if (!guard_admits(a, request)) return;
     const struct agent_route *route = route_of(request->path);
-    if (!route)
+    if (route_matches("/api/v1/scheduler", request->path, true))
+        http_reply_text(request->exchange, 404, "This is an agent: a framework subscribes at a master, port 5050");
+    else if (!route)
         http_reply_text(request->exchange, 404, "Not found");
     else if (route->methods == READS && strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0)
         operator_reply_method(request, "GET");

@@ -95,6 +95,7 @@ bool operator_call_parse(const struct http_request *r, const struct operator_sch
         return false;
     }
     *ret = (struct operator_call){.x = r->exchange, .schema = schema, .type = type_of(message), .message = message};
+    ret->sent_as_json = http_type_is(http_request_header(r, "Content-Type"), "application/json");
     if (is_streamed(r) && strcmp(ret->type, "ATTACH_CONTAINER_INPUT") != 0)
         return refuse(r, 415, "Only ATTACH_CONTAINER_INPUT may be sent as application/recordio");
     if (answers_with_stream(ret->type)) return true;

@@ -18,8 +18,9 @@ struct operator_schema {
 struct operator_call {
     struct http_exchange *x;
     const struct operator_schema *schema;
-    const char *type;       /* "GET_STATE"; static */
-    const void *message;    /* the Call, with the body that its type needs; it lives as long as the arena */
+    const char *type;    /* "GET_STATE"; static */
+    const void *message; /* the Call, with the body that its type needs; it lives as long as the arena */
+    bool sent_as_json;
     enum encoding encoding; /* of the answer */
 };
 

@@ -243,8 +243,10 @@ def files_of_a_sandbox(w):
         expect(w.get(f"/files/read?path={long}&{query}", s.agent), {"data": data, "offset": offset})
     w.http("HEAD", f"/files/download?path={s.sandbox}/sparse", host=s.agent)    # reading it would hold up the next request
     expect(w.http("GET", f"/files/download?path={long}", host=s.agent).text, "y\n" * 35000)
+    expect(w.http("HEAD", f"/files/download?path={long}", host=s.agent).headers, {"content-disposition": 'attachment; filename="long"'})
     real = [path for virtual, path in w.get("/files/debug", s.agent).items() if virtual.endswith(s.containers["live"])]
     expect([os.path.getsize(f"{path}/long") for path in real], [70000])
+    w.http("POST", "/api/v1/scheduler", 404, b'{"type":"GET_HEALTH"}', {"Content-Type": "application/json"}, s.agent)
     for verb in ("browse", "read", "download"):
         for query, want in (("", 400), (f"path={s.sandbox}/none", 404), (f"path={s.sandbox}/link", 403), (f"path={s.sandbox}/..", 403)):
             w.http("GET", f"/files/{verb}?{query}", want, host=s.agent)

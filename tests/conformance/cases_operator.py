@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The operator API of masters and agents: POST /api/v1."""
 import base64
+import json
 import stat
 
 import schemas
@@ -174,6 +175,8 @@ def a_drain_kills_within_its_grace_and_may_end_with_gone(w):
     start(f, agent.name, "t", STUBBORN, kill_policy={"grace_period": {"nanoseconds": 300 * 10**9}})
     until("the trap", lambda: w.get(f"/files/read?path=/frameworks/{f.id}/executors/t/runs/latest/stdout", agent.http)["offset"])
     expect(w.operator("DRAIN_AGENT", {**own, "max_grace_period": {"seconds": -1}}, 400), says("max_grace_period"))
+    misspelt = json.dumps({"type": "DRAIN_AGENT", "drain_agent": {**own, "max_grace_period": {"nanoseconds": 10**10}}})
+    expect(w.http("POST", "/api/v1", 400, misspelt.encode(), {"Content-Type": "application/json"}).text, says("seconds"))
     w.operator("DRAIN_AGENT", {**own, "max_grace_period": {"seconds": 0, "nanos": 200 * 10**6}})
     killed = f.update("t", "TASK_KILLED", ack=False)
     expect(listed(w, agent.id), [{"deactivated": True, "estimated_drain_start_time": RECENT, "drain_info": {

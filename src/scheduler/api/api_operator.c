@@ -136,6 +136,11 @@ static void drain_agent(struct call *call, const struct operator_call *op) {
                         "drain_agent.max_grace_period: must be from 0 to 290 years, with nanos below a second");
         return;
     }
+    /* Other durations of Mesos have "nanoseconds". Here that key would be ignored, and tasks would get no grace. */
+    if (grace && op->sent_as_json && !grace->has_seconds && !grace->has_nanos) {
+        call_reply_text(call, 400, "drain_agent.max_grace_period: write it as {\"seconds\": N}");
+        return;
+    }
     const struct agent *agent = agent_named(call, c->agent_id, 400);
     uint64_t grace_ms = grace ? (uint64_t)grace->seconds * 1000 + (uint64_t)grace->nanos / 1000000 : 0;
     if (agent)
