@@ -18,7 +18,7 @@ FORBIDDEN = re.compile(r"""^_*(
     rand|rand_r|srand|random|srandom|[dlm]rand48|getrandom|getentropy|arc4random.*|rng_from_.*|rng_seed_os|
     open|open64|openat.*|creat.*|read|pread.*|readv|write|pwrite.*|writev|close|lseek.*|fsync|fdatasync|rename.*|unlink.*|mmap.*|munmap|ioctl|
     fopen.*|fdopen|freopen.*|fclose|fread.*|fwrite.*|fputs|fputc|putc|putchar|puts|printf|fprintf|vprintf|vfprintf|dprintf|perror|scanf|fscanf|
-    fgets|getline|popen|system|fork|vfork|exec.*|posix_spawn.*|kill|signal|sigaction|
+    fgets|getline|popen|system|fork|vfork|f?exec[lv].*|posix_spawn.*|kill|signal|sigaction|
     socket|connect|bind|listen|accept4?|send|sendto|sendmsg|recv|recvfrom|recvmsg|poll|select|epoll_.*|getaddrinfo|
     getenv|secure_getenv|setenv|putenv|setlocale|newlocale|uselocale|strcoll|strxfrm|strtod|strtof|strtold|atof|
     getpid|gettid|gethostname|uname|pthread_.*|thrd_.*|mtx_.*|

@@ -188,7 +188,7 @@ static void address_tell(const struct options *o) {
 /* The commands of conclave dev kill masters, so they cannot depend on one's socket. They use the secret of --access. */
 static void dev_connect(const struct dev_cluster *c) {
     char path[600], secret[CREDENTIAL_SECRET_BYTES];
-    struct dev_tls_paths tls;
+    struct dev_tls_paths tls = {0};
     dev_tls_paths(c, &c->nodes[0], &tls);
     (void)snprintf(path, sizeof path, SECRET_FILE, c->dir);
     bool secured = text_file_read(AT_FDCWD, path, secret, sizeof secret) > 0;

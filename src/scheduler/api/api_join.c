@@ -73,7 +73,7 @@ static const char *agent_host(const struct call *call, struct address *from) {
 
 static int agent_join(struct call *call, const struct joiner *j, struct err *err) {
     const struct tls_authority *ca = call->parts->issuer.ca;
-    struct address from;
+    struct address from = {0};
     const struct tls_subject subject = {.identity = j->identity,
                                         .hosts = agent_host(call, &from),
                                         .validity.seconds = call->lead->config->certificate_s};

@@ -53,7 +53,8 @@ static void statuses_add(const struct view *view, const struct task *task, Mesos
 Mesos__V1__Task *view_task(const struct view *view, const struct task *task, struct arena *arena) {
     const struct framework *f = state_framework(view->state, task->framework);
     const struct agent *agent = state_agent(view->state, task->agent);
-    struct bytes kept = task->is_executor ? (struct bytes){0} : task_view(task);
+    struct bytes kept = {0};
+    if (!task->is_executor) kept = task_view(task);
     Mesos__V1__Task *m = protobuf_load(&mesos__v1__task__descriptor, kept.data, kept.len, arena);
     if (!m) m = ARENA_MESSAGE(arena, Mesos__V1__Task, MESOS__V1__TASK__INIT);
     if (!m) return NULL;
