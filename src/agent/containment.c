@@ -2,6 +2,7 @@
 #include "agent/containment.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -68,31 +69,33 @@ static void proc_read(pid_t pid, const char *name, char *ret, size_t size) {
     (void)text_file_read(AT_FDCWD, path, ret, size);
 }
 
-/* The pid in the innermost of the process's namespaces. *ret_depth: how many of them this /proc shows. */
-static pid_t inner_pid(pid_t pid, unsigned *ret_depth) {
+/* The pid in the innermost of the process's first `depth_max` namespaces. *ret_depth: how many this /proc shows. */
+static pid_t inner_pid(pid_t pid, unsigned depth_max, unsigned *ret_depth) {
     char text[4096], *at;
     long inner = 0;
     *ret_depth = 0;
     proc_read(pid, "status", text, sizeof text);
     at = strstr(text, "\nNSpid:");
     if (!at) return 0;
-    for (at += strlen("\nNSpid:"); *at == '\t'; ++*ret_depth)
+    for (at += strlen("\nNSpid:"); *at == '\t' && *ret_depth < depth_max; ++*ret_depth)
         inner = strtol(at, &at, 10);
     return (pid_t)inner;
 }
 
 bool containment_is_init(pid_t shim) {
     unsigned depth;
-    return inner_pid(shim, &depth) == 1 && depth > 1;
+    return inner_pid(shim, UINT_MAX, &depth) == 1 && depth > 1;
 }
 
 pid_t containment_command_pid(pid_t shim, pid_t inner) {
-    char name[64], text[64], *end;
-    unsigned depth;
+    char name[64], text[64], *at = text;
+    unsigned shim_depth, depth;
     if (!containment_is_init(shim)) return inner;
-    /* The command is the shim's first child, and so the first of the list. */
+    (void)inner_pid(shim, UINT_MAX, &shim_depth);
+    /* The command is the shim's first child, or the next after an image's init. */
     (void)snprintf(name, sizeof name, "task/%d/children", (int)shim);
     proc_read(shim, name, text, sizeof text);
-    long pid = strtol(text, &end, 10);
-    return pid > 0 && *end == ' ' && inner_pid((pid_t)pid, &depth) == inner ? (pid_t)pid : 0;
+    for (long pid; (pid = strtol(at, &at, 10)) > 0 && *at == ' ';)
+        if (inner_pid((pid_t)pid, shim_depth, &depth) == inner) return (pid_t)pid;
+    return 0;
 }

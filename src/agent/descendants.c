@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -18,6 +19,9 @@
 #define STEPS_MAX    4096 /* generations, and parents that died while they were looked at */
 #define PAUSE_MS     10   /* first wait for those that are dying, then ever longer */
 #define PAUSE_MAX_MS 1000
+#define MARK_BASE    1900000000u
+
+static rlim_t mark; /* 0: none */
 
 static int process_open(pid_t pid) {
     return (int)syscall(SYS_pidfd_open, pid, 0);
@@ -58,6 +62,21 @@ static bool descends(pid_t pid, int process_fd) {
     return found;
 }
 
+void descendants_mark(void) {
+    mark = MARK_BASE + (rlim_t)getpid();
+    (void)setrlimit(RLIMIT_LOCKS, &(struct rlimit){mark, RLIM_INFINITY});
+}
+
+static bool is_marked(pid_t pid) {
+    static const char name[] = "Max file locks";
+    char path[32], text[2048];
+    if (!mark) return false;
+    (void)snprintf(path, sizeof path, "/proc/%d/limits", (int)pid);
+    (void)text_file_read(AT_FDCWD, path, text, sizeof text);
+    const char *line = strstr(text, name);
+    return line && strtoull(line + strlen(name), NULL, 10) == mark;
+}
+
 void descendants_signal(int sig) {
     DIR *dir = opendir("/proc");
     if (!dir) return;
@@ -65,7 +84,7 @@ void descendants_signal(int sig) {
         pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
         int process_fd = pid > 1 && pid != getpid() ? process_open(pid) : -1;
         if (process_fd < 0) continue;
-        if (descends(pid, dup(process_fd))) (void)signal_send(process_fd, sig);
+        if (is_marked(pid) || descends(pid, dup(process_fd))) (void)signal_send(process_fd, sig);
         (void)close(process_fd);
     }
     (void)closedir(dir);

@@ -9,6 +9,10 @@
 /* False where /proc shows another namespace's numbers: then none of the functions below can be used. */
 bool descendants_known(void);
 
+/* In an image, orphans go to its init (shim_init.h). After this call, the functions below find those too. The mark is a
+ * value of RLIMIT_LOCKS, which children inherit and Linux ignores. The caller must be in a shim's PID namespace. */
+void descendants_mark(void);
+
 /* Signals every descendant of this process, which must be a subreaper. Each is proved to be one before it is signalled,
  * so a reused pid harms no other process. What is forked meanwhile may be missed: repeat. */
 void descendants_signal(int sig);

@@ -28,4 +28,6 @@
 #define RUNTIME_PID          RUNTIME_BUNDLE "/pid"
 #define RUNTIME_LOG          RUNTIME_BUNDLE "/log"
 
+#define RUNTIME_PID_NAMESPACE RUNTIME_BUNDLE "/pid-namespace" /* a link, by the shim (shim_init.h) */
+
 #endif

@@ -23,6 +23,7 @@
 #include "agent/preparer.h"
 #include "agent/shim_check.h"
 #include "agent/shim_child.h"
+#include "agent/shim_init.h"
 #include "agent/shim_prepare.h"
 #include "agent/spec.h"
 #include "base/clock.h"
@@ -35,6 +36,7 @@ struct shim {
     pid_t preparer;          /* 0: none runs */
     int preparer_status;
     bool runtime; /* the child is the OCI runtime, and the command's pid is not known yet */
+    struct shim_init image_init;
     struct output_trim output;
     int lock_fd;
     int signal_fd;
@@ -164,6 +166,8 @@ static bool prepare(struct shim *s, int host_network) {
     if (s->ended) shim_failure_note("The task's process", s->wait_status, -1, &s->record);
     (void)close(errors);
     if (!spec.stop_signal) spec.stop_signal = shim_number_read(PREPARER_STOP_SIGNAL);
+    if (spec.runtime && !s->record.kind && shim_init_start(&s->image_init, s->check.title) != 0)
+        record_fail(s, "making the container's PID namespace", errno);
     s->runtime = spec.runtime && !s->record.kind;
     return !s->record.kind;
 }
@@ -274,6 +278,7 @@ static void children_reap(struct shim *s) {
         if (pid != s->child || s->ended) continue;
         s->ended = true;
         s->wait_status = status;
+        shim_init_release(&s->image_init);
     }
     s->others = pid == 0;
 }

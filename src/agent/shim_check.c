@@ -147,6 +147,7 @@ static _Noreturn void keeper_run(const struct spec *spec, bool info, int go_fd, 
     (void)snprintf(title, strlen(title) + 1, "ping"); /* so that its command line does not look like a shim's */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+    if (spec->runtime) descendants_mark();
     if (command_start(&k)) command_wait(&k);
     if (k.record.kind != EXIT_NOT_RUN) last_line(&k, k.record.text, sizeof k.record.text);
     answer_send(answer_fd, &k.record);

@@ -6,6 +6,7 @@ import crypt
 import json
 import os
 import pathlib
+import subprocess
 import tarfile
 
 from rig import PATIENCE, WHERE, Tasks, docker, main, plain, volume
@@ -106,6 +107,33 @@ class ImageTasks(Tasks):
         equal(self.output("grep -q evil /out/file || exit; " + denied("head -c1 /zero", "grep host /out/file"), docker(image)), "")
         equal({path.name: path.read_text() for path in self.data.iterdir()}, {"file": "host\n"})
 
+    def a_working_directory_in_proc_does_not_lead_to_the_host(self):
+        """The runtime enters it with all capabilities. For a check, the task itself has had time to put a link there."""
+        escape = f"touch {'../' * 12}{self.data}/escaped"
+        self.ends(self.launch_all([self.info(escape, docker(self.image, f"workdir=/proc/{link}")) for link in ("1/root", "1/cwd", "2/root")]))
+        probe = {"type": "COMMAND", "command": {"command": {"value": escape}}, "delay_seconds": 0, "interval_seconds": 0.05}
+        self.output("rmdir /w; ln -s /proc/1/root /w; sleep 0.5", docker(self.image, "workdir=/w"), more={"check": probe})
+        equal(self.output(denied(f"touch /proc/1/root/{self.data}/escaped"), docker(self.image, "cap-add=SYS_PTRACE")), "")
+        check(not (self.data / "escaped").exists(), "a container has written to the host")
+
+    def users_of_the_host_cannot_reach_a_set_user_id_program_in_the_sandbox(self):
+        task = self.launch("cd $MESOS_SANDBOX; cp /bin/busybox .; chmod 4755 . busybox", docker(self.image))
+        self.until(task, "TASK_FINISHED")
+        equal([subprocess.run(["test", "-u", self.sandbox(task) / "busybox"], user=user, check=False).returncode for user in ("root", "nobody")], [0, 1])
+
+    def an_orphan_gets_its_grace_period_and_no_more_than_it_needs(self):
+        task = self.launch("(trap 'sleep 0.3; echo saved; exit' TERM; echo ready; while :; do sleep 0.1; done); true", docker(self.image),
+                           more={"kill_policy": {"grace_period": {"nanoseconds": 2 * PATIENCE * 10 ** 9}}})
+        self.until(task, "TASK_RUNNING")
+        wait_until("its trap", PATIENCE, lambda: self.file(task))
+        self.kill(task)
+        equal(self.file(task), "ready\nsaved\n")
+
+    def what_a_check_leaves_running_is_killed(self):
+        leaves = "setsid sleep 600 >/dev/null 2>&1 & echo $! >>/left"
+        probe = {"type": "COMMAND", "command": {"command": {"value": leaves}}, "delay_seconds": 0, "interval_seconds": 0.2}
+        self.output("until test -s /left && ! kill -0 $(head -1 /left); do sleep 0.1; done", docker(self.image), more={"check": probe})
+
     def volumes_of_every_kind_are_mounted(self):
         named = {"mode": "RW", "container_path": "/named", "source": {"type": "DOCKER_VOLUME", "docker_volume": {"driver": "local", "name": "db"}}}
         volumes = (volume(self.data, "/ro", "RO"), volume(self.data / "file", "/one"), volume("in/box", "/box"), named)
@@ -139,6 +167,8 @@ class ImageTasks(Tasks):
         self.fails("runc run failed", {"shell": False, "value": "missing"}, docker(self.image))
         self._runs_checked_in_its_groups()
         self.a_container_is_confined_unless_it_asks()
+        self.a_working_directory_in_proc_does_not_lead_to_the_host()
+        self.what_a_check_leaves_running_is_killed()
         self.volumes_of_every_kind_are_mounted()
 
     def an_agent_without_the_tools_says_what_to_install(self):

@@ -141,8 +141,7 @@ def enter(name: str) -> None:
 def main(claims: type, *flags: str, kind: type = Cluster) -> None:
     """Runs the claims, or those whose names hold the first argument, with an agent that has these flags."""
     enter(pathlib.Path(sys.argv[0]).stem)
-    for name in [name for name in vars(claims) if name[0] != "_" and "".join(sys.argv[1:2]) not in name]:
-        delattr(claims, name)
+    chosen = {name: claim for name, claim in vars(claims).items() if name[0] != "_" and "".join(sys.argv[1:2]) in name}
     cluster = kind(WHERE / "c", masters=1, agents=1, resources="cpus:64;mem:32768;disk:8192;ports:[31000-31999]")
     cluster.agents[0].arguments += flags
-    sys.exit(run_on(cluster, claims))
+    sys.exit(run_on(cluster, type("Chosen", (claims,), chosen)))

@@ -91,8 +91,10 @@ static int volumes_add(const struct job *job, const struct mounts *mounts, json_
     return 0;
 }
 
-static json_t *linux_make(const struct container_request *r) {
-    json_t *object = json_pack("{s[{ss}]}", "namespaces", "type", "mount");
+static json_t *linux_make(const struct job *job) {
+    const struct container_request *r = &job->request;
+    json_t *object = json_pack("{s[{ss}{ss ss+}]}", "namespaces", "type", "mount", "type", "pid", "path",
+                               job->order->directory, "/" RUNTIME_PID_NAMESPACE);
     if (r->privileged) return object;
     int rc = json_object_set_new(object, "maskedPaths",
                                  words("/proc/acpi /proc/kcore /proc/keys /proc/latency_stats /proc/timer_list "
@@ -107,6 +109,12 @@ static int json_save(const json_t *value, const char *name, struct err *err) {
     return value && json_dump_file(value, name, JSON_COMPACT) == 0 ? 0 : err_sys(err, errno, "writing %s", name);
 }
 
+/* The container's root can leave a set-user-ID program in a sandbox. No user of the host may reach it there. */
+static int sandbox_close(const char *sandbox, struct err *err) {
+    if (!sandbox || chmod(text_of("%s/..", sandbox), 0700) == 0) return 0;
+    return err_sys(err, errno, "closing its sandbox to the users of the host");
+}
+
 int bundle_make(const struct job *job, const char *image, json_t *process, const struct mounts *mounts,
                 struct err *err) {
     const char *bundle = text_of("%s/" RUNTIME_BUNDLE, job->order->directory);
@@ -115,14 +123,15 @@ int bundle_make(const struct job *job, const char *image, json_t *process, const
         chdir(bundle) != 0)
         return err_sys(err, errno, "making its bundle");
     groups_add(job, list);
-    int rc = root_mount(job, image, err);
+    int rc = sandbox_close(job->order->sandbox, err);
+    if (rc == 0) rc = sandbox_close(job->order->parent_sandbox, err);
+    if (rc == 0) rc = root_mount(job, image, err);
     if (rc == 0) rc = volumes_add(job, mounts, list, err);
     for (size_t i = 0; rc == 0 && i < job->order->n_checks; i++)
         rc = json_save(oci_process_derive(process, job->order->checks[i]), job->order->checks[i]->file, err);
     if (rc) return rc;
     (void)umount2("/sys/fs/cgroup/unified", MNT_DETACH); /* crun refuses to run beside a hybrid hierarchy */
     return json_save(json_pack("{ss so s{ss sb} so so}", "ociVersion", "1.0.2", "process", process, "root", "path",
-                               "rootfs", "readonly", job->request.read_only, "mounts", list, "linux",
-                               linux_make(&job->request)),
+                               "rootfs", "readonly", job->request.read_only, "mounts", list, "linux", linux_make(job)),
                      "config.json", err);
 }
