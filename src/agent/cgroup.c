@@ -112,6 +112,12 @@ uint64_t cgroup_memory_peak(const struct cgroup *c) {
     return strtoull(text, NULL, 10);
 }
 
+bool cgroup_forks_refused(const struct cgroup *c) {
+    char text[64];
+    const char *dir = part_dir(c, c->version == 2 ? "" : "pids");
+    return dir && file_read(dir, "pids.events", text, sizeof text) > 0 && keyed_number(text, "max") > 0;
+}
+
 static int below_remove(const char *path, const struct stat *st, int kind, struct FTW *at) {
     (void)st, (void)at;
     if (kind == FTW_DP) (void)rmdir(path);

@@ -66,6 +66,9 @@ struct cgroup_ops {
 /* Returns the most bytes that the task has used at a time, or 0 if the host does not say. */
 uint64_t cgroup_memory_peak(const struct cgroup *c);
 
+/* Returns whether a limit of processes has refused the task a fork. */
+bool cgroup_forks_refused(const struct cgroup *c);
+
 /* Removes the parent group if it is unused (cgroup_base.h). The shim calls it after removing the task's group. */
 void cgroup_leave(const struct cgroup *c);
 

@@ -358,6 +358,10 @@ static void end_note(struct shim *s) {
     if (peak)
         (void)snprintf(s->record.text, sizeof s->record.text, "after using %llu MB, its memory limit was exceeded",
                        (unsigned long long)(peak >> 20));
+    if (!s->record.oom && cgroup_forks_refused(&s->group))
+        (void)snprintf(s->record.text, sizeof s->record.text,
+                       "a fork was refused; it may have at most %llu processes and threads",
+                       (unsigned long long)spec.pids);
     if (WIFSIGNALED(s->wait_status)) {
         s->record.kind = EXIT_SIGNAL;
         s->record.code = WTERMSIG(s->wait_status);

@@ -112,6 +112,7 @@ static void exit_update(struct workload *w, const struct exit_record *end, struc
     else
         u = update_add(ret, TASK_FAILED, end->oom ? REASON_MEMORY_LIMIT : REASON_COMMAND_FAILED);
     if (u->reason == REASON_MEMORY_LIMIT) why = *end->text ? end->text : "memory limit exceeded";
+    if (!*why) why = end->text; /* a limit that it has met, and that need not have ended it */
     char how[128];
     exit_text(end, how, sizeof how);
     (void)snprintf(u->text, sizeof u->text, "%s%s%.300s", how, *why ? ": " : "", why);

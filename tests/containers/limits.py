@@ -9,8 +9,19 @@ import stat
 from rig import PATIENCE, WHERE, Tasks, docker, main, plain
 from claims import check, equal
 from cluster import request, wait_until
+from enclosed import groups
 from framework import Framework
 from images import Registry
+
+CGROUP2_MAGIC = "63677270"
+# $0 is the name of the agent's group of tasks.
+ONLY_V2 = """
+umount -l /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup
+own=/sys/fs/cgroup$(sed -n s/^0:://p /proc/self/cgroup)
+mkdir -p $own/$0; touch /run/fake
+for group in $own $own/$0; do mount --bind /run/fake $group/cgroup.subtree_control; done
+exec "$@"
+"""
 
 
 def hog(megabytes: int) -> str:
@@ -37,6 +48,8 @@ class Limits(Tasks):
             self.fails("(32 MB)", hog(40), container)
             end = self.fails("memory limit was exceeded (64 MB)", hog(80), container, more=limits(mem=64))
             check(re.search(r"after using 6\d MB", end["message"]) and end["reason"] == "REASON_CONTAINER_LIMITATION_MEMORY", end)
+        end = self.until(self.launch(f"{hog(40)}; true"))
+        check("memory limit was exceeded" in end["message"], f"a hog that is not the command: {end}")
         self.fails("at least the 32", "true", more=limits(mem=16), state="TASK_ERROR")
 
     def a_cpu_limit_throttles(self):
@@ -44,8 +57,12 @@ class Limits(Tasks):
                     more=limits(cpus=0.02), cpus=0.02)
 
     def a_fork_bomb_meets_its_limit(self):
-        task = self.launch("while :; do sleep 6007 & echo; done", docker(self.image, "pids-limit=20"))
-        self.until(task, "TASK_FAILED")
+        """It waits until the runtime has gone, which counts too."""
+        task = self.launch("until test -e $MESOS_SANDBOX/go; do sleep 0.05; done; while :; do sleep 6007 & echo; done", docker(self.image, "pids-limit=20"))
+        self.until(task, "TASK_RUNNING")
+        (self.sandbox(task) / "go").touch()
+        end = self.until(task, "TASK_FAILED")
+        check("at most 20 processes" in end["message"], end)
         equal((len(self.file(task)), "can't fork" in self.file(task, "stderr"), sleepers()), (19, True, 0))
 
     def a_disk_filler_is_killed_wherever_it_writes(self):
@@ -58,6 +75,7 @@ class Limits(Tasks):
         task = self.launch("for i in 1 2 3; do head -c 9000000 /dev/zero; sleep 1; done", docker(self.image), disk=4)
         self.until(task, "TASK_FINISHED")
         check((self.sandbox(task) / "stdout").stat().st_blocks * 512 < 2 << 20, "it keeps a quarter of its disk")
+        check("bytes of older stdout" in self.cluster.conclave("task", "logs", task).stderr, "its reader is told")
 
     def daemons_that_ignore_sigterm_end_with_their_task(self):
         task = self.launch("trap '' TERM; kill -9 1; kill -USR1 1; (setsid sleep 6007 &); exec sleep 6007", docker(self.image),
@@ -98,6 +116,14 @@ class Limits(Tasks):
                 equal((status["check_status"][kind], status["reason"]), (result, "REASON_TASK_CHECK_STATUS_UPDATED"))
                 (self.sandbox(task) / "gate").touch()
             self.kill(task)
+
+    def an_image_runs_where_only_control_groups_v2_are_mounted(self):
+        """The groups are real. The files that hand out controllers are fakes, so no limit binds."""
+        name = next(path.name for top in groups() for path in top.rglob("conclave-*"))
+        self.restart_agent(before=("unshare", "--mount", "sh", "-euc", ONLY_V2, name))
+        task = self.launch("stat -fc %t /sys/fs/cgroup; grep -cx $$ /sys/fs/cgroup/cgroup.procs; ! mkdir /sys/fs/cgroup/x", docker(self.image))
+        container = self.until(task, "TASK_FINISHED")["container_status"]["container_id"]["value"]
+        equal((self.file(task).split(), [path for top in groups() for path in top.rglob(container)]), ([CGROUP2_MAGIC, "1"], []))
 
     def a_limit_that_cannot_bind_is_refused(self):
         self.restart_agent("--cgroups=false")

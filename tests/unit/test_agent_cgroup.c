@@ -91,6 +91,10 @@ static void v2_hands_out_controllers_and_sets_limits(void **state) {
     file_make("own/conclave/task/memory.peak", "4096\n");
     assert_int_equal(cgroup_memory_peak(&group), 4096);
     assert_string_equal(file_text("own/conclave/task/pids.max"), "99");
+    file_make("own/conclave/task/pids.events", "max 0\n");
+    assert_false(cgroup_forks_refused(&group));
+    file_make("own/conclave/task/pids.events", "max 2\n");
+    assert_true(cgroup_forks_refused(&group));
     char pid[16];
     pid_t child = group.ops->fork(&group); /* the kernel does not take this directory for a group, so it is moved */
     if (child == 0) _exit(0);
