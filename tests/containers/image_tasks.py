@@ -87,6 +87,9 @@ class ImageTasks(Tasks):
         self.fails("no default command", {}, docker(self.image))
         self.fails("`missing` not found", {"shell": False, "value": "missing"}, docker(self.image))
         self.fails("no user 'bob'", "true", docker(self.image, "user=bob"))
+        odd = self.registry.push("odd", entry("etc/passwd", b"app:x:4294967295:1::/:\n"), config=tuple(f"env=V{n}=" for n in range(4097)))
+        self.fails("invalid number", "true", docker(odd, "user=app"))
+        self.fails("more than 4096 environment", "true", docker(odd))
         self.fails("/absent on this agent: No such file", "true", docker(self.image, "volume=/absent:/a"))
         self.fails("'gpus' is not supported", "true", docker(self.image, "gpus=all"), state="TASK_ERROR")
 

@@ -66,6 +66,8 @@ int image_user_find(int root_fd, const char *text, struct job_user *ret, struct 
     bool numeric = !*name || !strcmp(name, "root") || id_parse(name, &ret->uid);
     const struct passwd *entry = passwd_find(root_fd, numeric ? NULL : name, ret->uid);
     if (!entry && !numeric) return err_set(err, ERR_NOT_FOUND, "the image has no user '%.100s'", name);
+    if (entry && entry->pw_uid == (uid_t)-1) /* setresuid(2) takes this number for "stay root" */
+        return err_set(err, ERR_INVALID, "the image gives the user '%.100s' an invalid number", name);
     if (entry) *ret = (struct job_user){.uid = entry->pw_uid, .gid = entry->pw_gid};
     if (entry && !group) (void)groups_find(root_fd, NULL, entry->pw_name, ret);
     if (!group || id_parse(group, &ret->gid) || groups_find(root_fd, group, NULL, ret)) return 0;

@@ -6,6 +6,8 @@
 
 #include "wire/container_values.h"
 
+#define IMAGE_ENV_MAX 4096 /* Merging them takes quadratic time, outside the task's control groups. */
+
 static void texts_append(json_t *list, char *const *texts, size_t n) {
     for (size_t i = 0; i < n; i++)
         (void)json_array_append_new(list, json_string(texts[i]));
@@ -104,6 +106,8 @@ int oci_process_make(const struct job *job, const json_t *image, const char *hom
     json_t *args = args_make(job, image);
     if (json_array_size(args) == 0)
         return err_set(err, ERR_INVALID, "the image has no default command, so the task must give one");
+    if (json_array_size(json_object_get(image, "Env")) > IMAGE_ENV_MAX)
+        return err_set(err, ERR_LIMIT, "it sets more than %d environment variables", IMAGE_ENV_MAX);
     *ret = json_pack("{so so ss so so so sb}", "args", args, "env", env_make(job, image, home), "cwd",
                      directory_of(job, image), "user", user_make(&job->user), "capabilities", capabilities_make(job),
                      "rlimits", rlimits_make(&job->request), "noNewPrivileges", !job->request.privileged);

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the preparer reads of an image. The first line is its configuration, and the rest is both its /etc/passwd and
+ * its /etc/group. No image gains a capability, lifts no_new_privs, or gets the user number that means "stay root". */
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/prepare/image_user.h"
+#include "agent/prepare/oci_process.h"
+#include "wire/arena.h"
+#include "base/check.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static struct arena arena; /* The preparer leaves its memory to its exit, so here it comes from an arena. */
+static char root[] = "/tmp/fuzz_image.XXXXXX";
+static int root_fd = -1, table_fd;
+
+static void *memory_take(size_t size) {
+    void *memory = arena_alloc(&arena, size);
+    CHECK(memory);
+    return memory;
+}
+
+static void memory_leave(void *memory) {
+    (void)memory;
+}
+
+char *text_of(const char *fmt, ...) {
+    va_list ap;
+    char *text;
+    va_start(ap, fmt);
+    int n = vasprintf(&text, fmt, ap);
+    va_end(ap);
+    CHECK(n >= 0);
+    char *copy = memcpy(memory_take((size_t)n + 1), text, (size_t)n + 1);
+    free(text);
+    return copy;
+}
+
+static void root_remove(void) {
+    (void)unlinkat(root_fd, "etc", 0);
+    (void)unlinkat(root_fd, "group", 0);
+    (void)unlinkat(root_fd, "passwd", 0);
+    (void)rmdir(root);
+}
+
+static void root_make(void) {
+    root_fd = mkdtemp(root) ? open(root, O_PATH | O_CLOEXEC) : -1;
+    CHECK(root_fd >= 0);
+    table_fd = openat(root_fd, "passwd", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    bool made = table_fd >= 0 && symlinkat("/", root_fd, "etc") == 0 && symlinkat("passwd", root_fd, "group") == 0;
+    CHECK(made);
+    (void)atexit(root_remove);
+}
+
+static void image_check(const json_t *config) {
+    Mesos__V1__CommandInfo command = MESOS__V1__COMMAND_INFO__INIT;
+    const Conclave__Prepare__Order order = {.command = &command};
+    struct job job = {.order = &order};
+    const char *user = json_string_value(json_object_get(config, "User"));
+    json_t *process;
+    if (image_user_find(root_fd, user ? user : "app", &job.user, NULL) != 0) return;
+    CHECK(job.user.uid != (uid_t)-1 && job.user.group_n <= JOB_GROUPS_MAX);
+    if (oci_process_make(&job, config, image_user_home(root_fd, job.user.uid), &process, NULL) != 0) return;
+    CHECK(*json_string_value(json_object_get(process, "cwd")) == '/');
+    CHECK(json_is_true(json_object_get(process, "noNewPrivileges")));
+    CHECK(json_array_size(json_object_get(json_object_get(process, "capabilities"), "bounding")) == 0);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    const uint8_t *table = size ? memchr(data, '\n', size) : NULL;
+    if (!table) return 0;
+    if (root_fd < 0) root_make();
+    size_t len = size - (size_t)(table - data);
+    bool written = pwrite(table_fd, table, len, 0) == (ssize_t)len && ftruncate(table_fd, (off_t)len) == 0;
+    CHECK(written);
+    arena_init(&arena, 256u << 20);
+    json_set_alloc_funcs(memory_take, memory_leave);
+    image_check(json_loadb((const char *)data, size - len, 0, NULL));
+    arena_done(&arena);
+    return 0;
+}
