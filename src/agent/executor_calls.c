@@ -78,12 +78,22 @@ static void subscribed_send(struct executor *x, struct launch *launch, const Mes
     executor_event_send(x, &event);
 }
 
+/* A bad update inside a SUBSCRIBE has no HTTP status of its own, so an ERROR event tells of it. */
+static void listed_update_take(struct executor *x, const Mesos__V1__TaskStatus *status) {
+    struct executor_event event;
+    struct err err = {0};
+    int rc = update_take(x, status, &err);
+    if (rc == 0 || rc == ERR_BUSY) return;
+    field_string(executor_event_begin(x, "ERROR", &event), "message", err.text);
+    executor_event_send(x, &event);
+}
+
 /* Libraries list their updates in any order, and nothing may follow a terminal one. */
 static void updates_take(struct executor *x, const Mesos__V1__Executor__Call__Subscribe *call) {
     for (int terminal = 0; terminal < 2; terminal++)
         for (size_t i = 0; i < call->n_unacknowledged_updates; i++) {
             const Mesos__V1__TaskStatus *status = call->unacknowledged_updates[i]->status;
-            if (task_state_terminal(status->state) == terminal) (void)update_take(x, status, NULL);
+            if (task_state_terminal(status->state) == terminal) listed_update_take(x, status);
         }
 }
 
