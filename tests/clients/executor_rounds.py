@@ -47,6 +47,31 @@ def executor_check(command: str, cluster: Cluster) -> dict:
     return {"kills": 2, "tasks": len(tasks), "finished": len(tasks)}
 
 
+def msh_failover_check(flags: tuple, cluster: Cluster) -> dict:
+    """msh never subscribes again, so it exits with the first leader. A successor with its framework's id hears of its task."""
+    leader, user = cluster.leading(), getpass.getuser()
+    ledgers = functools.partial(cluster.agents[0].dir.glob, "containers/*/*/tasks/*/sandbox/ledger")
+    msh = subprocess.Popen([INSTALLED / "bin" / "msh", "-silent", "-master", f"{leader.host}:{HTTP}", "-user", user, *flags,
+                            "sh", "-c", "echo started >> ledger; until [ -e go ]; do sleep .1; done; echo ended >> ledger"])
+    try:
+        ledger = wait_until("msh's task runs", WAIT_S, lambda: next(ledgers(), None))
+        leader.kill()
+        leader.reap()
+        leader.start()
+        equal(msh.wait(WAIT_S), 1, "msh's exit")
+    finally:
+        msh.kill()
+    cluster.ready(WAIT_S)
+    rig = Executors(cluster, Ledger(cluster.leading().host, "msh", ledger.parents[4].name, user=user))
+    task = rig.state()["frameworks"][0]["tasks"][0]["id"]
+    rig.restart_agent()
+    kill_leader(rig)
+    ledger.with_name("go").touch()
+    equal(([state for state in rig.states(task) if state != "RUNNING"], [path.read_text() for path in ledgers()]), (["FINISHED"], ["started\nended\n"]))
+    rig.uses(0)
+    return {"kills": 2, "tasks": 1, "finished": 1}
+
+
 def msh_check(cluster: Cluster) -> dict:
     """msh exits when its stream ends, so only the agent is killed."""
     agent = cluster.agents[0]
@@ -69,6 +94,8 @@ def msh_check(cluster: Cluster) -> dict:
 EXECUTORS = {
     "mesos-go-executor": ("0.0.11", functools.partial(executor_check, INSTALLED / "bin" / "example-executor")),
     "pymesos-executor": ("0.3.15", functools.partial(executor_check, f"{PYTHON} {HERE / 'pymesos' / 'executor.py'}")),
+    "msh-failover": ("0.0.11", functools.partial(msh_failover_check, ())),
+    "msh-pod-failover": ("0.0.11", functools.partial(msh_failover_check, ("-pod",))),
     "msh": ("0.0.11", msh_check),
 }
 
