@@ -269,7 +269,7 @@ static void exchange_end(struct http_exchange *x, enum http_phase next) {
         CHECK(c->exchange == x);
         c->exchange = NULL;
         if (x->streaming) c->shared->stats.streams--;
-        if (c->phase != PHASE_CUT) http_conn_set_phase(c, next);
+        if (c->phase != PHASE_CUT) http_conn_set_phase(c, x->uploading && next == PHASE_CLOSE ? PHASE_LINGER : next);
         c->hooks->wake(c->ctx);
     }
     http_exchange_free(x);

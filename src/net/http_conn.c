@@ -83,6 +83,7 @@ static int on_trailer_value(llhttp_t *p, const char *at, size_t len) {
 static int on_message_complete(llhttp_t *p) {
     struct http_conn *c = p->data;
     c->message_done = true;
+    c->exchange->uploading = false;
     return HPE_PAUSED;
 }
 
@@ -157,6 +158,7 @@ bool http_conn_takes_input(const struct http_conn *c) {
     case PHASE_CUT:
         return true;
     case PHASE_ANSWER:
+        return c->exchange && c->exchange->piece;
     case PHASE_STREAM:
         break;
     }
@@ -251,17 +253,21 @@ static bool head_split_target(struct http_conn *c, struct http_exchange *x) {
 static void head_judge(struct http_conn *c, struct http_exchange *x) {
     size_t lengths = 0, codings = 0, hosts = 0;
     const char *expect = NULL;
-    bool chunked = false;
+    bool chunked = false, upload = false;
     for (size_t i = 0; i < x->field_n; i++) {
         const struct http_field *f = &x->fields[i];
         if (strcasecmp(f->name, "Content-Length") == 0) lengths++;
         if (strcasecmp(f->name, "Host") == 0) hosts++;
         if (strcasecmp(f->name, "Expect") == 0) expect = f->value;
+        if (c->shared->upload_type && strcasecmp(f->name, "Content-Type") == 0)
+            upload = http_type_is(f->value, c->shared->upload_type);
         if (strcasecmp(f->name, "Transfer-Encoding") == 0) {
             codings++;
             chunked = strcasecmp(f->value, "chunked") == 0;
         }
     }
+    x->uploading = upload && chunked;
+    if (x->uploading) x->keep_alive = false;
     if (lengths > 1) (void)fault(c, 400, "Content-Length twice");
     if (lengths && codings) (void)fault(c, 400, "Content-Length beside Transfer-Encoding");
     if (codings > 1 || (codings && (!chunked || x->minor == 0)))
@@ -355,6 +361,18 @@ static size_t head_in(struct http_conn *c, const uint8_t *data, size_t len) {
     return taken;
 }
 
+static void piece_deliver(struct http_conn *c) {
+    struct http_exchange *x = c->exchange;
+    http_upload_piece piece = x->piece;
+    if (c->fault_status) {
+        http_conn_set_phase(c, PHASE_CUT);
+        c->hooks->wake(c->ctx);
+    } else if (x->body.len || !x->uploading) {
+        x->piece = NULL;
+        piece(x->piece_ctx, x->body.data, x->body.len);
+    }
+}
+
 static size_t body_in(struct http_conn *c, const uint8_t *data, size_t len) {
     c->framing_bytes += len;
     size_t taken = parser_run(c, data, len);
@@ -362,21 +380,29 @@ static size_t body_in(struct http_conn *c, const uint8_t *data, size_t len) {
     if (taken > 0) c->feed_before = data[taken - 1];
     size_t framing_max = c->shared->limits.head_bytes_max + FRAMING_PER_BODY_BYTE * c->exchange->body.len;
     if (c->framing_bytes > framing_max) (void)fault(c, 431, "trailers or chunk lines over the limit");
-    if (c->fault_status) http_conn_refuse(c, c->fault_status, c->fault_reason);
+    if (c->phase == PHASE_ANSWER)
+        piece_deliver(c);
+    else if (c->fault_status)
+        http_conn_refuse(c, c->fault_status, c->fault_reason);
     return taken;
+}
+
+static bool upload_is_ready(const struct http_conn *c) {
+    const struct http_exchange *x = c->exchange;
+    return x && x->uploading && x->body.len && c->shared->upload_ready(x->body.data, x->body.len);
 }
 
 size_t http_conn_in(struct http_conn *c, const uint8_t *data, size_t len) {
     size_t taken = 0;
     while (taken < len && http_conn_takes_input(c)) {
-        if (c->phase > PHASE_BODY) return len; /* nobody wants it any more */
+        if (c->phase > PHASE_ANSWER) return len; /* nobody wants it any more */
         if (c->phase == PHASE_IDLE) {
             http_scan_init(&c->scan);
             c->message_done = false;
             http_conn_set_phase(c, PHASE_HEAD);
         }
         taken += (c->phase == PHASE_HEAD ? head_in : body_in)(c, data + taken, len - taken);
-        if (c->message_done && c->phase <= PHASE_BODY) dispatch(c);
+        if (c->phase <= PHASE_BODY && (c->message_done || upload_is_ready(c))) dispatch(c);
     }
     return taken;
 }
@@ -385,7 +411,7 @@ void http_conn_eof(struct http_conn *c) {
     c->peer_half_closed = true;
     if (c->phase <= PHASE_BODY)
         http_conn_set_phase(c, PHASE_CLOSE);
-    else if (c->phase == PHASE_STREAM)
+    else if (c->phase == PHASE_STREAM || (c->exchange && c->exchange->watches_peer))
         http_conn_set_phase(c, PHASE_CUT);
     c->hooks->wake(c->ctx);
 }

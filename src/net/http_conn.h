@@ -24,6 +24,7 @@
 #include "base/buf.h"
 #include "net/http.h"
 #include "net/http_scan.h"
+#include "net/http_upload.h"
 #include "net/net_task.h"
 
 #define HTTP_PEER_TEXT_MAX   64
@@ -51,6 +52,8 @@ struct http_shared {
     /* Runs the task at the end of the turn; must work after the server has gone. */
     void (*defer)(void *defer_ctx, struct net_task *task);
     void *defer_ctx;
+    const char *upload_type; /* NULL: the server takes no uploads */
+    http_upload_ready upload_ready;
 };
 
 struct http_conn_hooks {
@@ -133,6 +136,10 @@ struct http_exchange {
     void *closed_ctx;
     void (*drained)(void *ctx);
     void *drained_ctx;
+    bool uploading; /* it is an upload (http_upload.h) whose body has not ended */
+    bool watches_peer;
+    http_upload_piece piece; /* not NULL: the connection takes input although it is in ANSWER */
+    void *piece_ctx;
     void (*defer)(void *defer_ctx, struct net_task *task);
     void *defer_ctx;
     struct net_task task; /* the deferred call of `closed` */

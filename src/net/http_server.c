@@ -593,6 +593,11 @@ int http_server_open(struct net *net, const struct address *address, const struc
     return 0;
 }
 
+void http_server_take_uploads(struct http_server *server, const char *type, http_upload_ready ready) {
+    server->shared.upload_type = type;
+    server->shared.upload_ready = ready;
+}
+
 void http_server_use_tls(struct http_server *server, struct tls *tls) {
     server->tls = tls;
 }
