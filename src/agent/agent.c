@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "agent/agent_private.h"
+#include "agent/nested_frames.h"
 #include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/exit_status.h"
@@ -17,6 +18,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "base/text_file.h"
+#include "net/http_upload.h"
 
 #define LISTEN_TRIES    50 /* of 100 ms: the address of an agent that is just being replaced */
 #define LISTEN_PAUSE_MS 100
@@ -233,6 +235,8 @@ static int files_share_out(struct agent_process *a, struct err *err) {
     uint64_t http = a->descriptors / 4 - a->dns_sockets;
     if (http < a->http_limits.connections_max) a->http_limits.connections_max = (unsigned)http;
     uint64_t places = (a->descriptors - a->http_limits.connections_max - a->dns_sockets - FILES_OWN) / FILES_A_TASK;
+    a->lines_free = a->http_limits.connections_max / 8; /* Such a call needs a second descriptor. */
+    a->http_limits.connections_max -= a->lines_free;
     a->few_files = places < a->config.tasks_max;
     if (!a->few_files) return 0;
     log_event(LOG_INFO, "few_files",
@@ -249,6 +253,7 @@ static int http_open(struct agent_process *a, struct err *err) {
     for (int i = 0; i < LISTEN_TRIES; i++) {
         rc = http_server_open(a->net, &a->config.listen, &a->http_limits, api_handle, a, &a->http, err);
         if (rc == 0) http_server_use_tls(a->http, a->tls);
+        if (rc == 0) http_server_take_uploads(a->http, "application/recordio", nested_input_begun);
         if (rc != ERR_IO) break;
         if (i == 0)
             log_event(LOG_WARN, "listen", "%s; trying again for %d s", err->text,

@@ -54,7 +54,8 @@ struct agent_process {
     uv_timer_t strays_timer;  /* looks whether they have ended */
     uint64_t descriptors;     /* how many files the process may open */
     struct http_limits http_limits;
-    bool few_files; /* they permit fewer tasks than --tasks-max */
+    unsigned lines_free; /* how many more calls may be connected to switchboards */
+    bool few_files;      /* they permit fewer tasks than --tasks-max */
     uint64_t started_wall_ms;
     uint64_t number; /* random: distinguishes this process from one on a copy of the work directory */
     int status;      /* exit status */
@@ -94,6 +95,8 @@ void containers_handle(struct agent_process *a, const struct http_request *reque
 void statistics_handle(struct agent_process *a, const struct http_request *request);
 void usage_handle(struct agent_process *a, const struct http_request *request);
 void real_paths_handle(struct agent_process *a, const struct http_request *request);
+/* Serves the calls of wire/nested_call.h. */
+void nested_handle(struct agent_process *a, const struct http_request *request, const struct operator_call *call);
 
 /* permits_allow for a file. A sandbox is for the owner of its framework, and any other path for administrators. */
 bool files_allow(struct agent_process *a, const struct http_request *request, const char *path);

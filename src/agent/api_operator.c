@@ -134,13 +134,14 @@ static void read_file(struct agent_process *a, const struct operator_call *call)
     operator_read_file(call, &source, c->path, c->offset, c->has_length ? c->length : UINT64_MAX);
 }
 
-/* A row has one of the three functions. Calls without a row are answered 501. */
+/* A row has one of the four functions. Calls without a row are answered 501. */
 static const struct agent_call {
     const char *type;
     enum right right; /* for a file, files_allow decides */
     void (*plain)(const struct operator_call *call);
     void (*handle)(struct agent_process *a, const struct operator_call *call);
     void (*list)(struct listing *listing);
+    void (*inside)(struct agent_process *a, const struct http_request *request, const struct operator_call *call);
 } calls[] = {
     {"GET_HEALTH", RIGHT_VIEW_OWN, .plain = operator_describe},
     {"GET_VERSION", RIGHT_VIEW_OWN, .plain = operator_describe},
@@ -158,6 +159,16 @@ static const struct agent_call {
     {"GET_EXECUTORS", RIGHT_VIEW, .list = executors_write},
     {"GET_FRAMEWORKS", RIGHT_VIEW, .list = frameworks_write},
     {"GET_CONTAINERS", RIGHT_VIEW, .list = containers_write},
+    {"LAUNCH_NESTED_CONTAINER", RIGHT_RUN, .inside = nested_handle},
+    {"LAUNCH_NESTED_CONTAINER_SESSION", RIGHT_RUN, .inside = nested_handle},
+    {"ATTACH_CONTAINER_INPUT", RIGHT_RUN, .inside = nested_handle},
+    {"ATTACH_CONTAINER_OUTPUT", RIGHT_RUN, .inside = nested_handle},
+    {"WAIT_NESTED_CONTAINER", RIGHT_RUN, .inside = nested_handle},
+    {"WAIT_CONTAINER", RIGHT_RUN, .inside = nested_handle},
+    {"KILL_NESTED_CONTAINER", RIGHT_RUN, .inside = nested_handle},
+    {"KILL_CONTAINER", RIGHT_RUN, .inside = nested_handle},
+    {"REMOVE_NESTED_CONTAINER", RIGHT_RUN, .inside = nested_handle},
+    {"REMOVE_CONTAINER", RIGHT_RUN, .inside = nested_handle},
 };
 
 static bool call_allowed(struct agent_process *a, const struct http_request *request, const struct agent_call *row,
@@ -176,6 +187,8 @@ static void dispatch(struct agent_process *a, const struct http_request *request
         operator_reply_unbuilt(call->x, call->type);
     else if (row->plain)
         row->plain(call);
+    else if (row->inside)
+        row->inside(a, request, call);
     else if (row->handle)
         row->handle(a, call);
     else

@@ -119,6 +119,7 @@ static void runtime_plan(const struct container_order *o, struct spec *spec, str
                                "--detach",
                                join(arena, "--bundle=", o->directory, "/" RUNTIME_BUNDLE),
                                join(arena, "--pid-file=", o->directory, "/" RUNTIME_PID),
+                               spec->terminal ? "--console-socket=" SHIM_DIRECTORY RUNTIME_CONSOLE : NULL,
                                NULL};
     spec->runtime = strcmp(basename(o->runtime), "crun") ? RUNTIME_RUNC : RUNTIME_CRUN;
     runtime_command(o, spec, run, arena, &spec->command);

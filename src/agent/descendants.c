@@ -67,27 +67,35 @@ void descendants_mark(void) {
     (void)setrlimit(RLIMIT_LOCKS, &(struct rlimit){mark, RLIM_INFINITY});
 }
 
-static bool is_marked(pid_t pid) {
+static bool is_marked(pid_t pid, rlim_t with) {
     static const char name[] = "Max file locks";
     char path[32], text[2048];
-    if (!mark) return false;
+    if (!with) return false;
     (void)snprintf(path, sizeof path, "/proc/%d/limits", (int)pid);
     (void)text_file_read(AT_FDCWD, path, text, sizeof text);
     const char *line = strstr(text, name);
-    return line && strtoull(line + strlen(name), NULL, 10) == mark;
+    return line && strtoull(line + strlen(name), NULL, 10) == with;
 }
 
-void descendants_signal(int sig) {
+static void processes_signal(int sig, rlim_t marked, bool below) {
     DIR *dir = opendir("/proc");
     if (!dir) return;
     for (struct dirent *entry; (entry = readdir(dir)) != NULL;) {
         pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
         int process_fd = pid > 1 && pid != getpid() ? process_open(pid) : -1;
         if (process_fd < 0) continue;
-        if (is_marked(pid) || descends(pid, dup(process_fd))) (void)signal_send(process_fd, sig);
+        if (is_marked(pid, marked) || (below && descends(pid, dup(process_fd)))) (void)signal_send(process_fd, sig);
         (void)close(process_fd);
     }
     (void)closedir(dir);
+}
+
+void descendants_signal(int sig) {
+    processes_signal(sig, mark, true);
+}
+
+void descendants_kill_marked(pid_t marker) {
+    processes_signal(SIGKILL, MARK_BASE + (rlim_t)marker, false);
 }
 
 bool descendants_known(void) {

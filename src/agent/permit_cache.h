@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "wire/rights.h"
+
 #define PERMITS_MAX          256
 #define PERMIT_MS            10000
 #define PERMIT_LEADERLESS_MS 300000
@@ -13,8 +15,8 @@
 struct permit {
     uint8_t key[16]; /* the hash of the question */
     uint64_t asked_ms;
-    int status; /* of HTTP; 0: this place is free */
-    char why[256];
+    int status;             /* of HTTP; 0: this place is free */
+    char why[RIGHTS_BYTES]; /* the reason of a refusal, or the rights of an owner */
 };
 
 struct permit_cache { /* begins as all zero */

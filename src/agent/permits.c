@@ -10,6 +10,7 @@
 #include "base/hex.h"
 #include "base/queue.h"
 #include "net/credential.h"
+#include "wire/nested_call.h"
 #include "wire/protobuf.h"
 
 #define WAITING_MAX 512
@@ -78,19 +79,20 @@ static bool leader_ask(struct permits *p, const struct http_request *request, co
     return true;
 }
 
-static bool decide(struct permits *p, const struct http_request *request, const Conclave__Link__PermitWanted *q) {
+static const struct permit *decide(struct permits *p, const struct http_request *request,
+                                   const Conclave__Link__PermitWanted *q) {
     bool has_leader = master_link_is_welcome(p->masters) && !p->overdue;
     const struct permit *permit = permit_cache_find(&p->cache, q->key.data, clock_mono_ms(), has_leader);
-    if (permit && permit->status == 200) return true;
+    if (permit && permit->status == 200) return permit;
     if (permit)
         credential_refuse(request, permit->status, permit->why);
     else if (!has_leader || !leader_ask(p, request, q))
         credential_refuse(request, 503, "This agent cannot ask a leader whether it may answer: try again later");
-    return false;
+    return NULL;
 }
 
-bool permits_allow(struct permits *p, const struct http_request *request, struct permit_need need) {
-    if (!p || need.right == RIGHT_ANYBODY || request->identity.role == TLS_MASTER) return true;
+/* Returns NULL if the request was refused or waits. */
+static const struct permit *permit_get(struct permits *p, const struct http_request *request, struct permit_need need) {
     Conclave__Link__PermitWanted q = CONCLAVE__LINK__PERMIT_WANTED__INIT;
     struct credential credential = credential_of(request);
     char host[64];
@@ -111,6 +113,28 @@ bool permits_allow(struct permits *p, const struct http_request *request, struct
     q.foreign_host = need.foreign_host;
     key_make(&q, key);
     return decide(p, request, &q);
+}
+
+bool permits_allow(struct permits *p, const struct http_request *request, struct permit_need need) {
+    return !p || need.right == RIGHT_ANYBODY || request->identity.role == TLS_MASTER || permit_get(p, request, need);
+}
+
+bool permits_identify(struct permits *p, const struct http_request *request, const char *framework_id,
+                      struct caller *ret) {
+    if (!p) {
+        *ret = caller_unchecked;
+    } else if (request->identity.role == TLS_MASTER) {
+        const char *name = http_request_header(request, CREDENTIAL_ACTING_FOR);
+        const char *rights = http_request_header(request, NESTED_RIGHTS_HEADER);
+        caller_init(ret, name ? name : "", rights ? rights : "");
+    } else {
+        const struct credential credential = credential_of(request);
+        const struct permit *permit =
+            permit_get(p, request, (struct permit_need){.right = RIGHT_RUN, .framework_id = framework_id});
+        if (!permit) return false;
+        caller_init(ret, principal_name_valid(credential.name) ? credential.name : "", permit->why);
+    }
+    return true;
 }
 
 /* Each waiter has asked for itself, so an answer serves the oldest one with its key. */

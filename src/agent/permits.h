@@ -25,6 +25,9 @@ struct permits *permits_new(uv_loop_t *loop, struct master_link *masters,
 void permits_close(struct permits *p);
 /* Whether the request may be answered now. If not, it was refused or it waits. */
 bool permits_allow(struct permits *p, const struct http_request *request, struct permit_need need);
+/* The same for the owner of a framework. It also tells who that is, so that the agent can check further rights. */
+bool permits_identify(struct permits *p, const struct http_request *request, const char *framework_id,
+                      struct caller *ret);
 /* Takes a PERMIT frame. */
 int permits_take(struct permits *p, const uint8_t *payload, size_t len, struct err *err);
 

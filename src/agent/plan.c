@@ -12,6 +12,7 @@
 #include "wire/resources_use.h"
 #include "wire/task_container.h"
 #include "wire/task_labels.h"
+#include "wire/tty_info.h"
 
 #define MEM_MIN_BYTES      ((uint64_t)MEM_MIN_MB << 20)
 #define CPU_OVERHEAD_MILLI 100
@@ -295,6 +296,21 @@ static void container_plan(const Mesos__V1__CommandInfo *command, const struct c
         ret->rlimits[i] = (struct spec_rlimit){r->rlimits[i].name, r->rlimits[i].soft, r->rlimits[i].hard};
 }
 
+static void terminal_plan(const Mesos__V1__ContainerInfo *container, struct spec *ret) {
+    if (!container || !container->tty_info) return;
+    ret->terminal = true;
+    ret->rows = tty_rows(container->tty_info);
+    ret->columns = tty_columns(container->tty_info);
+}
+
+int plan_nested(const Mesos__V1__CommandInfo *command, const Mesos__V1__ContainerInfo *container, struct arena *arena,
+                struct spec *ret, struct workload_outcome *refusal) {
+    ret->sandbox = "";
+    terminal_plan(container, ret);
+    int rc = command_plan(command, &ret->command, refusal);
+    return rc ? rc : variables_plan(command, arena, &ret->command, refusal);
+}
+
 int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, const struct resources *resources,
               const struct plan_host *host, struct arena *arena, struct spec *ret, struct workload_outcome *refusal) {
     struct container_request request;
@@ -314,5 +330,6 @@ int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, con
     for (size_t i = 0; i < host->group_n && i < sizeof ret->groups / sizeof ret->groups[0]; i++)
         ret->groups[ret->group_n++] = host->groups[i];
     container_plan(task->command, &request, host, arena, ret);
+    terminal_plan(task->container, ret);
     return own_limits_plan(task, request.pids, host, ret, refusal);
 }

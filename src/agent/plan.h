@@ -53,4 +53,8 @@ uint64_t plan_cpu_shares(uint64_t cpu_milli);
 /* "role" of the task's resources: their allocation role, else "*". */
 const char *plan_role(const Mesos__V1__TaskInfo *task);
 
+/* Plans command, variables and terminal of a nested container. All else is its task's. `container` may be NULL. */
+int plan_nested(const Mesos__V1__CommandInfo *command, const Mesos__V1__ContainerInfo *container, struct arena *arena,
+                struct spec *ret, struct workload_outcome *refusal);
+
 #endif

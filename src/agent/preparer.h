@@ -27,6 +27,13 @@
 #define RUNTIME_BUNDLE       "bundle" /* a tmpfs in the shim's namespace, with the OCI bundle and the runtime's state */
 #define RUNTIME_PID          RUNTIME_BUNDLE "/pid"
 #define RUNTIME_LOG          RUNTIME_BUNDLE "/log"
+#define RUNTIME_CONSOLE      RUNTIME_BUNDLE "/console"   /* the socket that gets the task's terminal */
+#define RUNTIME_TEMPLATE     RUNTIME_BUNDLE "/exec.json" /* the task's OCI process without `args`, with `env` last */
+
+/* Leads a runtime to the container's directory, whose real path may be too long for the address of a socket. */
+#define SHIM_DIRECTORY "/proc/1/cwd/"
+/* Every command of a runtime begins with the same words, and ends with the container's id. */
+#define RUNTIME_COMMON_ARGS 3
 
 #define RUNTIME_PID_NAMESPACE RUNTIME_BUNDLE "/pid-namespace" /* a link, by the shim (shim_init.h) */
 

@@ -24,8 +24,10 @@
 #include "agent/shim_check.h"
 #include "agent/shim_child.h"
 #include "agent/shim_init.h"
+#include "agent/shim_nested.h"
 #include "agent/shim_prepare.h"
 #include "agent/spec.h"
+#include "agent/terminal.h"
 #include "base/clock.h"
 
 struct shim {
@@ -43,9 +45,12 @@ struct shim {
     int status_fd; /* read end: the child's reason for not exec'ing, or end of file when it did; -1 once read */
     pid_t child;
     struct shim_check check, info_check;
-    bool ended;    /* the child was reaped */
-    bool stopping; /* the task has had its stop signal, and no SIGKILL yet */
-    bool others;   /* some process of the task was left after the last reaping */
+    struct switchboard board;
+    struct shim_nested nested;
+    int console_fd; /* the socket to which the runtime sends the terminal */
+    bool ended;     /* the child was reaped */
+    bool stopping;  /* the task has had its stop signal, and no SIGKILL yet */
+    bool others;    /* some process of the task was left after the last reaping */
     int wait_status;
     struct exit_record record;
 };
@@ -169,6 +174,7 @@ static bool prepare(struct shim *s, int host_network) {
     if (spec.runtime && !s->record.kind && shim_init_start(&s->image_init, s->check.title) != 0)
         record_fail(s, "making the container's PID namespace", errno);
     s->runtime = spec.runtime && !s->record.kind;
+    if (s->runtime && spec.terminal) s->console_fd = switchboard_listen(RUNTIME_CONSOLE, SOCK_STREAM);
     return !s->record.kind;
 }
 
@@ -182,6 +188,14 @@ static void child_release(struct shim *s, int go_fd, int host_network) {
     files_release(s);
 }
 
+/* The shim keeps the slave side open too, so a command may close its terminal and open it again. */
+static bool terminal_make(struct shim *s) {
+    if (!spec.terminal || spec.runtime) return true;
+    switchboard_terminal(&s->board, terminal_open(spec.rows, spec.columns, &s->files.terminal_fd));
+    if (!s->board.terminal) record_fail(s, "making the task's terminal", errno);
+    return s->board.terminal;
+}
+
 /* Forks the child into its group, makes the marker and lets it go. Returns -1 to go on. */
 static int child_start(struct shim *s) {
     int go[2], status[2], host_network;
@@ -193,8 +207,11 @@ static int child_start(struct shim *s) {
         record_fail(s, "pipe", errno);
         return record_write(s);
     }
+    if (!terminal_make(s)) return record_write(s);
     cgroup_open(&s->group, &spec);
     output_trim_open(&s->output, spec.sandbox, spec.output_bytes, clock_mono_ms());
+    for (int i = 0; i < OUTPUT_FILES; i++)
+        s->board.logs[i] = s->output.files[i].fd;
     s->child = s->group.ops->fork(&s->group);
     if (s->child == 0) {
         s->files.go_fd = go[0];
@@ -225,8 +242,17 @@ static int child_start(struct shim *s) {
     return -1;
 }
 
+/* A task runs on without the socket, but then nobody can look inside. */
+static void board_open(struct shim *s) {
+    if (spec.terminal && spec.runtime) switchboard_terminal(&s->board, terminal_receive(s->console_fd));
+    s->board.launch = shim_nested_launch;
+    s->board.ctx = &s->nested;
+    s->board.listener = switchboard_listen(SWITCHBOARD_SOCKET, SOCK_SEQPACKET);
+}
+
 /* After a preparation the marker is renewed, because health checks and time limits count from the command's start. */
-static void up_tell(const struct shim *s) {
+static void up_tell(struct shim *s) {
+    board_open(s);
     if (spec.prepare && marker_make("started.tmp", s) == 0)
         (void)CRASH_POINT("started", rename("started.tmp", "started"));
     int fd = CRASH_POINT("up", open("up", O_WRONLY | O_CREAT | O_CLOEXEC, 0600)); /* for an agent that comes later */
@@ -275,6 +301,7 @@ static void children_reap(struct shim *s) {
         if (pid == s->preparer) s->preparer = 0, s->preparer_status = status;
         shim_check_reaped(&s->info_check, pid, &spec, &s->group);
         shim_check_reaped(&s->check, pid, &spec, &s->group);
+        shim_nested_reaped(&s->nested, pid);
         if (pid != s->child || s->ended) continue;
         s->ended = true;
         s->wait_status = status;
@@ -330,11 +357,13 @@ static bool in_grace(const struct shim *s) {
 
 static void child_wait(struct shim *s) {
     while (!s->ended || s->status_fd >= 0 || in_grace(s)) {
-        struct pollfd fds[2] = {{.fd = s->signal_fd, .events = POLLIN}, {.fd = s->status_fd, .events = POLLIN}};
-        (void)poll(fds, s->status_fd >= 0 ? 2 : 1, output_trim_wait_ms(&s->output, clock_mono_ms()));
+        struct pollfd fds[2 + SWITCHBOARD_POLLS] = {{.fd = s->signal_fd, .events = POLLIN},
+                                                    {.fd = s->status_fd, .events = POLLIN}};
+        (void)poll(fds, 2 + switchboard_polls(&s->board, fds + 2), output_trim_wait_ms(&s->output, clock_mono_ms()));
         output_trim_look(&s->output, clock_mono_ms());
         if (s->status_fd >= 0 && fds[1].revents) status_take(s);
         if (fds[0].revents) signals_take(s);
+        switchboard_serve(&s->board, fds + 2);
     }
 }
 
@@ -381,6 +410,8 @@ int shim_main(int argc, char **argv) {
     (void)setsid(); /* fails if the spawn made the session already */
     struct shim s = {.init = getpid() == 1, .lock_fd = -1, .status_fd = -1, .check.title = argv[0]};
     s.info_check = (struct shim_check){.title = argv[0], .info = true};
+    s.nested = (struct shim_nested){.task = &spec, .group = &s.group, .board = &s.board, .title = argv[0]};
+    switchboard_init(&s.board);
     s.files.tmp_fd = directory_fd_take(SHIM_FD_TMP);
     s.files.var_tmp_fd = directory_fd_take(SHIM_FD_VAR_TMP);
     s.preparer_files = directory_fd_take(PREPARER_FD_CACHE) >= 0;
@@ -396,6 +427,7 @@ int shim_main(int argc, char **argv) {
     if (rc >= 0) return rc;
     child_wait(&s);
     rest_end(&s);
+    switchboard_drain(&s.board, 0);
     output_trim_look(&s.output, UINT64_MAX); /* what it wrote last */
     end_note(&s);
     s.group.ops->remove(&s.group);

@@ -15,6 +15,7 @@
  *   up       made when the command was exec'd; empty
  *   exit     the exit record (spec.h), renamed into place when nothing of the task runs any more; for a shim that was
  *            killed, its agent writes it
+ *   switchboard, nested/   made by the shim, for looking inside (switchboard.h, shim_nested.h)
  *   tasks/   with the sandbox that the spec names: the command's working directory, with its stdout and stderr
  *
  * Two guards make a second start impossible: the lock (a second shim at the same time exits), and the marker (a later

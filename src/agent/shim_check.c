@@ -141,7 +141,9 @@ static void rest_end(const struct keeper *k) {
 static _Noreturn void keeper_run(const struct spec *spec, bool info, int go_fd, char *title) {
     char go;
     struct keeper k = {.spec = spec, .info = info, .output_fd = -1};
-    int answer_fd = read(go_fd, &go, 1) == 1 ? answer_open(info) : -1;
+    if (read(go_fd, &go, 1) != 1) _exit(0);
+    (void)close_range(STDERR_FILENO + 1, ~0U, 0); /* A copy would keep the switchboard's connections open. */
+    int answer_fd = answer_open(info);
     if (answer_fd < 0) _exit(0);
     (void)prctl(PR_SET_NAME, "conclave-check");
     (void)snprintf(title, strlen(title) + 1, "ping"); /* so that its command line does not look like a shim's */

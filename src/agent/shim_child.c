@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -35,6 +36,19 @@ static void output_open(const struct spec *spec, const char *name, int as, int s
     if (spec->switch_user && fchown(fd, spec->uid, spec->gid) != 0) fail(status_fd, "cannot chown", name, errno);
     if (dup2(fd, as) < 0) fail(status_fd, "cannot redirect", name, errno);
     (void)close(fd);
+}
+
+/* The user must own its pipes or its terminal, or it could not open /dev/stdout. */
+static void stdio_give(const struct spec *spec, const int stdio[3], int status_fd) {
+    for (int i = 0; i < 3 && spec->switch_user; i++)
+        if (fchown(stdio[i], spec->uid, (gid_t)-1) != 0) fail(status_fd, "cannot chown", "input and output", errno);
+}
+
+static void stdio_take(const int stdio[3], int status_fd) {
+    for (int i = 0; i < 3; i++)
+        if (dup2(stdio[i], i) < 0) fail(status_fd, "cannot redirect", "input and output", errno);
+    if (isatty(STDIN_FILENO) && ioctl(STDIN_FILENO, TIOCSCTTY, 0) != 0)
+        fail(status_fd, "cannot take", "the terminal", errno);
 }
 
 static void user_switch(const struct spec *spec, int status_fd) {
@@ -148,9 +162,22 @@ _Noreturn void shim_child_run(const struct spec *spec, const struct shim_files *
     output_open(spec, "stderr", STDERR_FILENO, status_fd);
     /* The output is open before the preparer puts any file of the task into the sandbox. */
     if (spec->prepare && (send(files->go_fd, &go, 1, 0) != 1 || read(files->go_fd, &go, 1) != 1)) _exit(127);
+    if (spec->terminal && !spec->runtime) {
+        const int stdio[] = {files->terminal_fd, files->terminal_fd, files->terminal_fd};
+        stdio_give(spec, stdio, status_fd);
+        stdio_take(stdio, status_fd);
+    }
     confine(spec, status_fd);
     environ = (char **)(void *)spec->command.env;
     command_run(&spec->command, status_fd);
+}
+
+/* The command's variables come on top of the task's. */
+static _Noreturn void beside_run(const struct spec *spec, const struct spec_command *command, int status_fd) {
+    environ = (char **)(void *)spec->command.env;
+    for (size_t i = 0; i < command->env_n; i++)
+        (void)putenv((char *)(uintptr_t)command->env[i]);
+    command_run(command, status_fd);
 }
 
 _Noreturn void shim_child_check(const struct spec *spec, const struct spec_command *check, int output_fd) {
@@ -158,8 +185,16 @@ _Noreturn void shim_child_check(const struct spec *spec, const struct spec_comma
     if (dup2(output_fd, STDOUT_FILENO) < 0 || dup2(output_fd, STDERR_FILENO) < 0)
         fail(output_fd, "cannot redirect", "the output", errno);
     confine(spec, output_fd);
-    environ = (char **)(void *)spec->command.env;
-    for (size_t i = 0; i < check->env_n; i++)
-        (void)putenv((char *)(uintptr_t)check->env[i]);
-    command_run(check, output_fd);
+    beside_run(spec, check, output_fd);
+}
+
+_Noreturn void shim_child_nested(const struct spec *spec, const struct spec_command *command, const int stdio[3],
+                                 int socket_fd) {
+    char go;
+    if (read(socket_fd, &go, 1) != 1) _exit(127);
+    sandbox_enter(spec, socket_fd);
+    stdio_give(spec, stdio, socket_fd);
+    confine(spec, socket_fd);
+    stdio_take(stdio, socket_fd);
+    beside_run(spec, command, socket_fd);
 }

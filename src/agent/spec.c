@@ -44,6 +44,8 @@ static void put_command(struct buf *b, const struct spec_command *c, const char 
 static void put_container(struct buf *b, const struct spec *s) {
     if (s->prepare) put_u64(b, "prepare", 1);
     if (s->runtime) put_u64(b, "runtime", s->runtime);
+    if (s->terminal) put_u64(b, "rows", s->rows);
+    if (s->terminal) put_u64(b, "columns", s->columns);
     if (s->own_network) put_u64(b, "own-network", 1);
     if (s->hostname) put(b, "hostname", s->hostname);
     if (s->no_new_privs) put_u64(b, "no-new-privs", 1);
@@ -126,6 +128,8 @@ static int number_take(struct spec *s, const char *key, const char *value) {
     if (strcmp(key, "info-timeout") == 0) return s->info_check_timeout_ms = v, 0;
     if (strcmp(key, "stop-signal") == 0) return s->stop_signal = (int)v, v < NSIG ? 0 : ERR_CORRUPT;
     if (strcmp(key, "prepare") == 0) return s->prepare = v != 0, 0;
+    if (strcmp(key, "rows") == 0) return s->terminal = true, s->rows = (uint16_t)v, 0;
+    if (strcmp(key, "columns") == 0) return s->columns = (uint16_t)v, 0;
     if (strcmp(key, "own-network") == 0) return s->own_network = v != 0, 0;
     if (strcmp(key, "no-new-privs") == 0) return s->no_new_privs = v != 0, 0;
     if (strcmp(key, "caps-dropped") == 0) return s->caps_dropped = v, 0;

@@ -52,6 +52,8 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     int stop_signal;           /* asks the task to end; 0: SIGTERM */
     bool prepare;              /* the preparer runs before the command (preparer.h) */
     enum spec_runtime runtime; /* the commands are this runtime's, which applies user and working directory */
+    bool terminal;             /* stdin, stdout and stderr are a terminal */
+    uint16_t rows, columns;
     bool own_network;
     const char *hostname; /* NULL: the host's */
     bool no_new_privs;

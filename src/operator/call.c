@@ -75,7 +75,8 @@ static bool refuse(const struct http_request *r, int status, const char *text) {
 
 bool operator_call_read(const struct http_request *r, const struct operator_schema *schema, struct arena *arena,
                         struct operator_call *ret) {
-    if (r->body_len > OPERATOR_CALL_BYTES_MAX) return refuse(r, 413, "A call of the operator API has at most 64 KiB");
+    if (r->body_len > OPERATOR_CALL_BYTES_MAX && !is_streamed(r))
+        return refuse(r, 413, "A call of the operator API has at most 64 KiB");
     return operator_call_parse(r, schema, arena, ret);
 }
 

@@ -51,10 +51,9 @@ static const struct task_field variable[] = {
 #define AUTH_FILE "give the agents a file with --registry-auth"
 
 /* container_request.h checks the values in a container. */
-static const struct task_field container_info[] = {
-    HONOURED(type),       HONOURED(volumes),     HONOURED(hostname),
-    HONOURED(docker),     HONOURED(mesos),       HONOURED(network_infos),
-    HONOURED(linux_info), HONOURED(rlimit_info), REFUSED(tty_info, LEAVE_OUT)};
+static const struct task_field container_info[] = {HONOURED(type),       HONOURED(volumes),     HONOURED(hostname),
+                                                   HONOURED(docker),     HONOURED(mesos),       HONOURED(network_infos),
+                                                   HONOURED(linux_info), HONOURED(rlimit_info), HONOURED(tty_info)};
 
 static const struct task_field mesos_info[] = {HONOURED(image)};
 

@@ -5,11 +5,12 @@ import json
 import stat
 
 import schemas
+from inside import RECORDIO, Input, call_of, printed, process_io, stdin
 from scene import DISCOVERY, INFO, LABELS, RECENT, ROLE, having, recent, scalars, scene, start
-from scheduler_api import JSON, PROTOBUF
+from scheduler_api import JSON, PROTOBUF, Stream
 from shapes import can, is_not_offered, until, update_framework, value
 from table import ABSENT, case, expect, says
-from world import AGENT_HTTP, OPERATOR
+from world import AGENT_HTTP, OPERATOR, WAIT_S
 
 NOBODY = {"agent_id": value("nobody")}
 STUBBORN = "trap '' TERM; echo ready; sleep 300"
@@ -277,17 +278,51 @@ def a_master_names_what_it_does_not_have(w):
         expect(w.operator(kind, body, 501), says(f"^{kind} "))
 
 
-@case("D3.SESSION", "D3.OUTPUT", "D3.INPUT", "D3.WAIT", "D3.NESTED", "A3.recordio", "A1.provider")
-def an_agent_names_what_it_does_not_have(w):
-    agent, container = servers(w)[1][1], {"container_id": value("c")}
-    for kind in (f"{verb}{nested}_CONTAINER" for verb in ("LAUNCH", "WAIT", "KILL", "REMOVE") for nested in ("", "_NESTED")):
-        expect(w.operator(kind, container, 501, agent), says(f"^{kind} "))
-    streamed = {"Accept": "application/recordio", "Message-Accept": w.encoding}
-    for kind in ("LAUNCH_NESTED_CONTAINER_SESSION", "ATTACH_CONTAINER_OUTPUT"):
-        expect(w.post(OPERATOR, "agent", {"type": kind, kind.lower(): container}, 501, streamed, agent).text, says(f"^{kind} "))
+def nested_in_a_task(w) -> tuple:
+    """The agent's address, and the id for a nested container."""
+    running = start(w.framework(), "a1", "outer")
+    return f"{w.cluster.agents[0].host}:{AGENT_HTTP}", {"value": "inner", "parent": running["container_status"]["container_id"]}
+
+
+@case("D3.SESSION", "D3.OUTPUT", "D3.INPUT", "A3.recordio")
+def a_session_streams_its_input_and_output(w):
+    agent, inner = nested_in_a_task(w)
+
+    def encode(call: dict) -> bytes:
+        return schemas.encode("agent.Call", call, w.encoding)
+
+    calls = call_of("LAUNCH_NESTED_CONTAINER_SESSION", inner, command=value("tr a-z A-Z")), call_of("ATTACH_CONTAINER_OUTPUT", inner)
+    w.post(OPERATOR, "agent", calls[0], 406, {"Message-Accept": w.encoding}, agent)
+    streams = [Stream(agent, encode(call), w.encoding, RECORDIO, WAIT_S, OPERATOR, {"Message-Accept": w.encoding}) for call in calls]
+    attached = Input(agent, inner, w.encoding, encode)
+    for call in stdin(b"hello"), process_io(type="CONTROL", control={"type": "HEARTBEAT"}), stdin(b""):
+        attached.send(call)
+    expect(attached.status(), 200)
+    for stream in streams:
+        expect(stream.headers, {"content-type": RECORDIO, "message-content-type": w.encoding})
+        expect(printed(schemas.decode("agent.ProcessIO", record, w.encoding) for record in iter(stream.record, b"")).decode(), "HELLO")
+        stream.close()
     w.post(OPERATOR, "agent", {"type": "GET_HEALTH"}, 406, {"Message-Accept": w.encoding}, agent)
-    for kind, want in (("ATTACH_CONTAINER_INPUT", 501), ("GET_HEALTH", 415)):
-        call = schemas.encode("agent.Call", {"type": kind, "attach_container_input": container}, w.encoding)
-        headers = {"Content-Type": "application/recordio", "Message-Content-Type": w.encoding}
-        expect(w.http("POST", OPERATOR, want, b"%d\n%s" % (len(call), call), headers, agent).text, says("ATTACH_CONTAINER_INPUT"))
+    call = encode({"type": "GET_HEALTH"})
+    w.http("POST", OPERATOR, 415, b"%d\n%s" % (len(call), call), {"Content-Type": RECORDIO, "Message-Content-Type": w.encoding}, agent)
+
+
+@case("D3.WAIT", "D3.NESTED")
+def a_nested_container_is_launched_once_and_then_killed_and_removed(w):
+    agent, inner = nested_in_a_task(w)
+    named = {"container_id": inner}
+    for noun, how, status in ("NESTED_CONTAINER", {}, 9), ("CONTAINER", {"signal": 15}, 15):
+        for want in 200, 202:
+            w.operator("LAUNCH_NESTED_CONTAINER", {**named, "command": value("sleep 300")}, want, agent)
+        w.operator(f"KILL_{noun}", {**named, **how}, 200, agent)
+        expect(w.operator(f"WAIT_{noun}", named, 200, agent), {"exit_status": status})
+        w.operator(f"REMOVE_{noun}", named, 200, agent)
+        for verb in "WAIT", "KILL":
+            w.operator(f"{verb}_{noun}", named, 404, agent)
+
+
+@case("A1.provider")
+def an_agent_names_what_it_does_not_have(w):
+    agent = servers(w)[1][1]
+    expect(w.operator("LAUNCH_CONTAINER", {"container_id": value("c")}, 501, agent), says("^LAUNCH_CONTAINER "))
     expect(w.post(f"{OPERATOR}/resource_provider", "agent", {}, 501, host=agent).text, says("resource_provider"))

@@ -1,2 +1,3 @@
 conclave_fuzzer(fuzz_agent_files SOURCES fuzz_agent_files.c LIBS conclave_agent_store)
 conclave_fuzzer(fuzz_task_container SOURCES fuzz_task_container.c LIBS conclave_wire)
+conclave_fuzzer(fuzz_nested SOURCES fuzz_nested.c LIBS conclave_agent_core conclave_operator)

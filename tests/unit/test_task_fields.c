@@ -11,9 +11,10 @@
 #include "wire/task_fields.h"
 
 /* Messages that are taken, or judged, as a whole. One that comes new into the schema must be decided field by field. */
-static const char *const wholes[] = {"TaskID",         "AgentID",     "Resource",   "Labels",      "DiscoveryInfo",
-                                     "DurationInfo",   "RLimitInfo",  "DockerInfo", "SandboxPath", "PortMapping",
-                                     "CapabilityInfo", "LimitsEntry", "Http",       "Tcp",         "ExecutorInfo"};
+static const char *const wholes[] = {"TaskID",        "AgentID",      "Resource",       "Labels",
+                                     "DiscoveryInfo", "DurationInfo", "RLimitInfo",     "DockerInfo",
+                                     "SandboxPath",   "PortMapping",  "CapabilityInfo", "LimitsEntry",
+                                     "Http",          "Tcp",          "ExecutorInfo",   "TTYInfo"};
 
 static bool is_whole(const ProtobufCMessageDescriptor *type) {
     for (size_t i = 0; i < sizeof wholes / sizeof wholes[0]; i++)

@@ -301,7 +301,6 @@ static void what_cannot_be_done_is_refused_by_its_name(void **state) {
         {CONTAINER("\"rlimit_info\":{\"rlimits\":[{\"type\":\"RLMT_CORE\"}]}"), ""},
         {CONTAINER("\"volumes\":[{\"mode\":\"RW\",\"container_path\":\"/x\"}]"), "'container.volumes'"},
         {CONTAINER("\"hostname\":\"h h\""), "'container.hostname'"},
-        {CONTAINER("\"tty_info\":{}"), "'container.tty_info'"},
         {",\"command\":{\"value\":\"x\",\"environment\":{\"variables\":[{\"name\":\"V\",\"type\":\"SECRET\",\"secret\":"
          "{}}]}}",
          "'command.environment.variables.secret'"},

@@ -129,7 +129,9 @@ int bundle_make(const struct job *job, const char *image, json_t *process, const
     if (rc == 0) rc = volumes_add(job, mounts, list, err);
     for (size_t i = 0; rc == 0 && i < job->order->n_checks; i++)
         rc = json_save(oci_process_derive(process, job->order->checks[i]), job->order->checks[i]->file, err);
+    if (rc == 0) rc = json_save(oci_process_template(process), basename(RUNTIME_TEMPLATE), err);
     if (rc) return rc;
+    oci_process_terminal(process, job->order->container->tty_info);
     (void)umount2("/sys/fs/cgroup/unified", MNT_DETACH); /* crun refuses to run beside a hybrid hierarchy */
     return json_save(json_pack("{ss so s{ss sb} so so}", "ociVersion", "1.0.2", "process", process, "root", "path",
                                "rootfs", "readonly", job->request.read_only, "mounts", list, "linux", linux_make(job)),

@@ -5,6 +5,7 @@
 #include <sys/prctl.h>
 
 #include "wire/container_values.h"
+#include "wire/tty_info.h"
 
 #define IMAGE_ENV_MAX 4096 /* Merging them takes quadratic time, outside the task's control groups. */
 
@@ -122,4 +123,19 @@ json_t *oci_process_derive(const json_t *process, const Conclave__Prepare__Proce
     for (size_t i = 0; i < other->n_env; i++)
         env_set(json_object_get(copy, "env"), other->env[i]);
     return copy;
+}
+
+/* Jansson prints members in the order of their insertion. */
+json_t *oci_process_template(const json_t *process) {
+    json_t *copy = json_deep_copy(process);
+    (void)json_object_del(copy, "args");
+    (void)json_object_del(copy, "env");
+    return json_object_set(copy, "env", json_object_get(process, "env")) == 0 ? copy : NULL;
+}
+
+void oci_process_terminal(json_t *process, const Mesos__V1__TTYInfo *tty) {
+    if (!tty) return;
+    (void)json_object_set_new(process, "terminal", json_true());
+    (void)json_object_set_new(process, "consoleSize",
+                              json_pack("{si si}", "height", tty_rows(tty), "width", tty_columns(tty)));
 }
