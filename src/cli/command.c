@@ -41,7 +41,7 @@ static const struct verb commands[] = {
          "With --name it returns when the copies are up, or with 1 and the reason why they are not. Each copy finds "
          "its\n"
          "port in $PORT, so put the command in single quotes. -d without a name runs it once, in the background.",
-     .like = "exec srun sbatch start submit"},
+     .like = "srun sbatch start submit"},
     {"ps", NULL, ps_main, "[SERVICE]", .help = "list the services and jobs, or the copies of one",
      .like = "service services apps"},
     {"logs", NULL, logs_main, "[SERVICE...]", .help = "show what the copies of a service wrote, or a job's last run",
@@ -93,6 +93,11 @@ static const struct verb commands[] = {
     {"task", "logs", task_logs_main, "TASK", .help = "show what a task wrote to stdout or stderr",
      .about = "The first part of the task's id is enough, if no other id begins with it.", .like = "cat"},
     {"task", "stats", task_stats_main, "TASK", .help = "show the processes, CPU time, memory and disk of a task"},
+    {"task", "exec", task_exec_main, "TASK [COMMAND...]", .help = "run a command or a shell inside a running task",
+     .about = "The command has the task's files, network, user and limits. Its exit status becomes that of conclave.",
+     .like = "ssh shell"},
+    {"task", "attach", task_attach_main, "TASK", .help = "join the terminal of a task that was launched with one",
+     .about = "Ctrl-P Ctrl-Q detaches, and the task runs on."},
     {"task", "history", task_history_main, "TASK", .help = "show every command that changed a task"},
     {"agent", "ls", agent_ls_main, .help = "list the agents and their resources",
      .like = "agents node nodes host hosts machines sinfo slaves"},

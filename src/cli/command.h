@@ -59,6 +59,8 @@ int members_transfer_main(int argc, char **argv);
 int task_ls_main(int argc, char **argv);
 int task_show_main(int argc, char **argv);
 int task_stats_main(int argc, char **argv);
+int task_exec_main(int argc, char **argv);
+int task_attach_main(int argc, char **argv);
 int task_logs_main(int argc, char **argv);
 int agent_ls_main(int argc, char **argv);
 int framework_ls_main(int argc, char **argv);

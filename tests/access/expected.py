@@ -22,6 +22,8 @@ operate      401        403    403     ok        403    ok
 admin        401        403    403     403       403    ok
 owner        401        403    403     403       sees   sees
 own-file     401        404    403     403       sees   sees
+inside       401        403    403     403       ok     ok
+own-inside   401        404    403     403       ok     ok
 framework    401        400    403     403       ok     400
 """
 
@@ -39,6 +41,7 @@ own-list     200 GET    frameworks,frameworks?find=$framework,tasks,tasks?find=v
 own-by-name  200 GET    services/victim-web,services/victim-web/why,services/victim-web/endpoints,/v2/apps/victim-web
 view         200 GET    /metrics,/metrics/snapshot,/flags,/roles,config,members,hash,read,snapshots
 view         405 GET    commands/agent_gone
+own-inside   409 POST   exec?task=victim-task,exec?task=victim-web.1.1 {"type": "ATTACH_CONTAINER_OUTPUT", "attach_container_output": {"container_id": {"value": ""}}}
 own-figures  200 GET    stats?task=victim-task
 own-file     200 GET    files/read?task=victim-task&path=stdout&offset=0,files/browse?task=victim-task&framework=$framework
 own-file     200 GET    files/download?task=victim-task&path=stdout,files/download?task=victim-web.1.1&path=stdout
@@ -109,9 +112,11 @@ principal    200 GET_AGENT,GET_RESOURCE_PROVIDERS
 view-work    200 GET_STATE,GET_TASKS,GET_EXECUTORS,GET_FRAMEWORKS,GET_CONTAINERS
 owner        200 LIST_FILES {"path": "$sandbox"}
 owner        200 READ_FILE {"path": "$sandbox/stdout", "offset": 0}
-principal    501 LAUNCH_NESTED_CONTAINER,WAIT_NESTED_CONTAINER,KILL_NESTED_CONTAINER,REMOVE_NESTED_CONTAINER {"container_id": $id}
-principal    501 LAUNCH_NESTED_CONTAINER_SESSION,ATTACH_CONTAINER_INPUT,ATTACH_CONTAINER_OUTPUT {"container_id": $id}
-principal    501 LAUNCH_CONTAINER,WAIT_CONTAINER,KILL_CONTAINER,REMOVE_CONTAINER,PRUNE_IMAGES {"container_id": $id}
+inside       400 LAUNCH_NESTED_CONTAINER,LAUNCH_NESTED_CONTAINER_SESSION {"container_id": {"value": "n", "parent": $container}, "command": {"shell": false, "value": "/none"}}
+inside       404 WAIT_NESTED_CONTAINER,KILL_NESTED_CONTAINER,REMOVE_NESTED_CONTAINER {"container_id": {"value": "n", "parent": $container}}
+inside       404 WAIT_CONTAINER,KILL_CONTAINER,REMOVE_CONTAINER {"container_id": {"value": "n", "parent": $container}}
+inside       409 ATTACH_CONTAINER_INPUT,ATTACH_CONTAINER_OUTPUT {"container_id": $container}
+principal    501 LAUNCH_CONTAINER,PRUNE_IMAGES {"container_id": $id}
 principal    501 ADD_RESOURCE_PROVIDER_CONFIG,UPDATE_RESOURCE_PROVIDER_CONFIG {"info": {"type": "t", "name": "n"}}
 principal    501 REMOVE_RESOURCE_PROVIDER_CONFIG,MARK_RESOURCE_PROVIDER_GONE {"type": "t", "name": "n", "resource_provider_id": $id}
 """

@@ -69,11 +69,13 @@ class Matrix:
         c.must("run", "--name", "victim-web", "--role", "private", "--user", ME, "-e", f"KEY={ENVIRONMENT.decode()}", "--health-cmd", "true",
                "echo victim $PORT; sleep 900", secret=self.callers["owner"][0])
         self.owner = self._subscribe()
-        self.agent_id = self.owner.run("victim-task", "echo victim; sleep 900")["agent_id"]["value"]
+        running = self.owner.run("victim-task", "echo victim; sleep 900")
+        self.agent_id = running["agent_id"]["value"]
         directory = next(c.agents[0].dir.glob("containers/*/*/tasks/victim-task/sandbox"))
         wait_until("the task's output", 30, (directory / "stdout").read_text)
         self.values = {"framework": self.owner.id, "user": ME, "id": '{"value": "none"}', "bytes": base64.b64encode(b"J" * 16).decode(),
                        "sandbox": f"/frameworks/{self.owner.id}/executors/victim-task/runs/latest", "directory": directory,
+                       "container": json.dumps(running["container_status"]["container_id"]),
                        "disk": '{"name": "disk", "type": "SCALAR", "scalar": {"value": 1}}',
                        "info": json.dumps({"id": {"value": self.owner.id}, "name": "victim", **self.owner.info})}
 

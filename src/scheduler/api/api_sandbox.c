@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * GET /conclave/v1/files/read, browse and download: the files of a task, fetched from its agent.
  * GET /conclave/v1/stats: what its container uses, likewise.
+ * POST /conclave/v1/exec: a call that looks inside its container, likewise.
  *
  * The client names a task and never an address, so a master asks only its own agents. The agent keeps the path inside
  * the task's sandbox. */
@@ -10,6 +11,8 @@
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/relay.h"
 #include "scheduler/leader/events.h"
+#include "wire/nested_call.h"
+#include "wire/protobuf.h"
 
 #define PATH_BYTES       3000
 #define STATUS_ARENA_MAX (4u << 20)
@@ -97,6 +100,12 @@ void sandbox_download(struct call *call) {
 }
 
 /* The task's status names the container, which is that of its executor if it has a custom one. */
+static Mesos__V1__ContainerID *container_of_task(const struct call *call, const struct task *task,
+                                                 struct arena *arena) {
+    const Mesos__V1__TaskStatus *status = event_status(call->lead->state, task, false, arena);
+    return status && status->container_status ? status->container_status->container_id : NULL;
+}
+
 void sandbox_stats(struct call *call) {
     const struct task *task = task_asked(call);
     struct arena arena;
@@ -104,14 +113,52 @@ void sandbox_stats(struct call *call) {
     if (!task) return;
     arena_init(&arena, STATUS_ARENA_MAX);
     buf_init(&target, TARGET_BYTES);
-    const Mesos__V1__TaskStatus *status = event_status(call->lead->state, task, false, &arena);
-    const Mesos__V1__ContainerStatus *container = status && task->holds ? status->container_status : NULL;
+    const Mesos__V1__ContainerID *container = task->holds ? container_of_task(call, task, &arena) : NULL;
     (void)buf_append_str(&target, "/monitor/container?container_id=");
-    if (container && container->container_id) url_component(container->container_id->value, &target);
+    if (container) url_component(container->value, &target);
     if (buf_append_byte(&target, '\0'))
         reply_unavailable(call->x, "Out of memory");
     else
         relay_agent(call, state_agent(call->lead->state, task->agent), (const char *)target.data, NULL);
     buf_done(&target);
     arena_done(&arena);
+}
+
+/* Agents believe a master. So only these calls pass, and the master itself writes whose container they mean. */
+static void exec_pass(const struct call *call, const struct task *task, Mesos__V1__ContainerID *container) {
+    static const struct operator_schema schema = {&mesos__v1__agent__call__descriptor,
+                                                  &mesos__v1__agent__response__descriptor};
+    struct operator_call asked;
+    struct buf body;
+    if (!operator_call_read(call->request, &schema, call->arena, &asked)) return;
+    const struct nested_call nested = nested_call_of(asked.message);
+    if (!nested.id || nested.id->parent || protobuf_has_unknown(asked.message)) {
+        call_reply_text(call, 400, "Expecting a call for nested containers, whose 'container_id' has no 'parent'");
+        return;
+    }
+    if (*nested.id->value)
+        nested.id->parent = container;
+    else
+        nested.id->value = container->value;
+    buf_init(&body, 2 * OPERATOR_CALL_BYTES_MAX);
+    if (protobuf_print(asked.message, &body))
+        reply_unavailable(call->x, "Out of memory");
+    else
+        relay_exec(call, state_agent(call->lead->state, task->agent), &body, nested_streams(nested.verb));
+    buf_done(&body);
+}
+
+void sandbox_exec(struct call *call) {
+    const struct task *task = task_asked(call);
+    if (!task) return;
+    Mesos__V1__ContainerID *container = container_of_task(call, task, call->arena);
+    if (!caller_owns_framework(call->caller, state_framework(call->lead->state, task->framework)))
+        call_reply_format(call, 403, "The task '%s' is another principal's: only its owner and administrators enter it",
+                          task->id);
+    else if (call->stale && *call->principal && !call->request->local)
+        reply_unavailable(call->x, "This master hears no leader, so it cannot be sure of your rights: try again");
+    else if (!container)
+        call_reply_format(call, 409, "The task '%s' does not run: conclave task show says why", task->id);
+    else
+        exec_pass(call, task, container);
 }

@@ -74,9 +74,9 @@ struct master_parts {
     struct series *series;     /* NULL once the master closes */
 
     /* What waits for other processes. */
-    unsigned relayed_reads, relayed_changes, relayed_local; /* relay.c */
-    struct canvass *canvass;                                /* api_masters.c; NULL: none is under way */
-    bool comparing;                                         /* api_diff.c */
+    unsigned relayed_reads, relayed_changes, relayed_local, relayed_execs; /* relay.c */
+    struct canvass *canvass;                                               /* api_masters.c; NULL: none is under way */
+    bool comparing;                                                        /* api_diff.c */
 
     /* Work on libuv's pool, which may end after the API. */
     unsigned file_reads;            /* api_files.c, api_archive.c */

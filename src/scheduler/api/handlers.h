@@ -53,6 +53,7 @@ void admin_diff(struct call *call);    /* api_diff.c */
 void sandbox_read(struct call *call);  /* api_sandbox.c */
 void sandbox_browse(struct call *call);
 void sandbox_download(struct call *call);
+void sandbox_exec(struct call *call);
 void sandbox_stats(struct call *call);
 void admin_config(struct call *call);      /* api_config.c */
 void admin_ca(struct call *call);          /* api_join.c */

@@ -7,12 +7,15 @@
 
 #include "net/credential.h"
 #include "net/http_client.h"
+#include "net/http_upload.h"
+#include "wire/nested_call.h"
 
 #define FORWARDED        "Conclave-Forwarded"
 #define PATIENCE_MS      10000
-#define READ_MS          1500   /* is short, because this master can answer instead */
-#define LONG_MS          120000 /* for a change of the members, and for whatever the admin socket asks */
-#define RELAYS_MAX       64u    /* of each kind */
+#define READ_MS          1500     /* is short, because this master can answer instead */
+#define LONG_MS          120000   /* for a change of the members, and for whatever the admin socket asks */
+#define EXEC_MS          86400000 /* for a command in a task to end, or to take its input */
+#define RELAYS_MAX       64u      /* of each kind */
 #define FILE_BYTES_PER_S (4u << 20)
 #define FIELDS_MAX       12
 #define CHANGE_MAX       (256u << 10) /* bytes of a request, and of a whole answer */
@@ -26,7 +29,7 @@ struct relay {
     void (*here)(struct call *call);
     char host[128];                            /* of an agent's file */
     char disposition[FILES_DISPOSITION_BYTES]; /* empty unless it is a download */
-    bool streaming, verbatim;
+    bool streaming, verbatim, records;
 };
 
 static void relay_free(struct relay *r) {
@@ -51,6 +54,7 @@ static size_t answer_fields(const struct relay *r, int status, struct http_field
     bool download = status == 200 && *r->disposition;
     const char *type = download ? "application/octet-stream" : status == 200 ? "application/json" : "text/plain";
     size_t n = 0;
+    if (status == 200 && r->records) type = "application/recordio";
     if (!r->verbatim) ret[n++] = (struct http_field){"Content-Type", type};
     if (download) ret[n++] = (struct http_field){"Content-Disposition", r->disposition};
     for (size_t i = 0; i < sizeof passed / sizeof *passed; i++) {
@@ -93,13 +97,17 @@ static void on_answer(void *ctx, const struct http_client_answer *answer) {
     relay_free(r);
 }
 
+static unsigned relays_max(const struct master_parts *parts) {
+    unsigned share = shares_relays(&parts->shares);
+    return share < RELAYS_MAX ? share : RELAYS_MAX;
+}
+
 /* False: there is no room for it, and the call is not answered. */
 static bool relay_start(const struct relay *wanted, const struct http_client_request *plain) {
     struct http_field fields[FIELDS_MAX] = {{CREDENTIAL_ACTING_FOR, wanted->call.principal}};
     struct http_client_request request = *plain;
     const struct master_parts *parts = wanted->call.parts;
-    struct relay *r =
-        *wanted->count < RELAYS_MAX && *wanted->count < shares_relays(&parts->shares) ? malloc(sizeof *r) : NULL;
+    struct relay *r = *wanted->count < relays_max(parts) ? malloc(sizeof *r) : NULL;
     if (!r) return false;
     *r = *wanted;
     r->call.arena = NULL;
@@ -212,19 +220,55 @@ static void agent_failed(struct relay *r, const struct http_client_answer *answe
                       r->host, answer->err.text);
 }
 
+static struct tls_expect agent_expected(const struct agent *agent) {
+    struct tls_expect expect = {.role = TLS_AGENT};
+    struct tls_identity known;
+    if (tls_identity_parse(agent->certificate, strlen(agent->certificate), &known) == 0)
+        memcpy(expect.name, known.name, sizeof known.name);
+    return expect;
+}
+
 void relay_agent(const struct call *call, const struct agent *agent, const char *target, const char *file_name) {
     struct relay relay = {.call = *call, .count = &call->parts->relayed_reads, .failed = agent_failed};
-    struct tls_identity known;
     struct http_client_request request = {.address = agent->http,
                                           .target = target,
                                           .timeout_ms = PATIENCE_MS,
                                           .piece = on_piece,
-                                          .expect = {.role = TLS_AGENT},
+                                          .expect = agent_expected(agent),
                                           .bytes_per_s = FILE_BYTES_PER_S};
-    if (tls_identity_parse(agent->certificate, strlen(agent->certificate), &known) == 0)
-        memcpy(request.expect.name, known.name, sizeof known.name);
     (void)snprintf(relay.host, sizeof relay.host, "%s", agent->hostname);
     if (file_name) files_disposition(file_name, relay.disposition);
     if (!relay_start(&relay, &request))
         reply_unavailable(call->x, "Too many files are read through this master: try again");
+}
+
+static void exec_failed(struct relay *r, const struct http_client_answer *answer) {
+    call_reply_format(&r->call, 502, "The machine %s does not answer (%s). %s", r->host, answer->err.text,
+                      answer->sent ? "It may have carried out the call." : "Try again when it is back.");
+}
+
+/* Streams get only half of the places, so that their input always finds one. */
+void relay_exec(const struct call *call, const struct agent *agent, const struct buf *body, bool streams) {
+    struct relay relay = {
+        .call = *call, .count = &call->parts->relayed_execs, .failed = exec_failed, .records = streams};
+    const struct http_field fields[] = {
+        {"Content-Type", "application/x-protobuf"},
+        {NESTED_RIGHTS_HEADER, caller_may(call->caller, RIGHT_ADMIN) ? "admin" : call->caller->rights}};
+    const struct http_client_request request = {.address = agent->http,
+                                                .method = "POST",
+                                                .target = "/api/v1",
+                                                .fields = fields,
+                                                .field_n = 2,
+                                                .body = body->data,
+                                                .body_len = body->len,
+                                                .timeout_ms = streams ? LONG_MS : EXEC_MS,
+                                                .connect_ms = PATIENCE_MS,
+                                                .piece = on_piece,
+                                                .expect = agent_expected(agent),
+                                                .bytes_per_s = FILE_BYTES_PER_S};
+    (void)snprintf(relay.host, sizeof relay.host, "%s", agent->hostname);
+    if ((streams && *relay.count >= relays_max(call->parts) / 2) || !relay_start(&relay, &request))
+        reply_unavailable(call->x, "Too many sessions in tasks go through this master: end one, or ask another master");
+    else
+        http_exchange_watch_peer(call->x);
 }

@@ -21,5 +21,7 @@ void relay_read(struct call *call, void (*here)(struct call *call));
 void relay_local(const struct call *call, const char *member);
 /* Gets `target` from an agent, or answers 502. With a file name the answer is a download of any length. */
 void relay_agent(const struct call *call, const struct agent *agent, const char *target, const char *file_name);
+/* Hands a packed call of wire/nested_call.h to an agent, with the caller's rights. The answer is in JSON. */
+void relay_exec(const struct call *call, const struct agent *agent, const struct buf *body, bool streams);
 
 #endif
