@@ -12,7 +12,7 @@
 #define ANSWER_MS          30000
 #define REPEATED_BYTES_MAX (1u << 20) /* The agent refuses a larger update, perhaps by closing the connection. */
 #define RETRY_MS           250
-#define RECOVERY_MS        900000 /* without an agent, as MESOS_RECOVERY_TIMEOUT says */
+#define RECOVERY_MS        900000 /* The executor shuts down after this long without an agent. */
 
 /* Types and field numbers of mesos.v1.executor.Call. */
 enum { TYPE_SUBSCRIBE = 1, TYPE_UPDATE = 2, TYPE_MESSAGE = 3 };

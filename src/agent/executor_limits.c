@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * A custom executor runs its tasks in its own container, so that gets their resources too.
+ * A custom executor runs its tasks in its own container, so the container gets their resources too.
  * Memory and disk never shrink, because the executor would be killed for what an ended task has left. */
 #include <stdio.h>
 #include <stdlib.h>

@@ -23,7 +23,8 @@ static bool is_later(const struct launch_id *a, const struct launch_id *b) {
     return a->index != b->index ? a->index > b->index : a->n > b->n;
 }
 
-/* Returns the last executor of this name that was launched by `until`. The masters allow one at a time. */
+/* The result is the newest executor of this name that was launched no later than `until`.
+ * The masters allow one at a time. */
 static struct executor *executor_named(const struct executors *all, const char *framework_id, const char *id,
                                        const struct launch_id *until) {
     struct executor *found = NULL;
@@ -104,7 +105,7 @@ bool executors_resume(struct executors *all, struct instance *task, const struct
     bool added = executors_add(all, task, launched);
     CHECK(added); /* The process has just started. If it ends, the tasks run on. */
     if (!task->member) return false;
-    task->member->delivered = true; /* Recovery has taken the others back. */
+    task->member->delivered = true; /* Recovery has discarded the launches that certainly never started. */
     if (!task->parent->custom) return false;
     task->workload.state = task_state_terminal(task->updates.latest) ? WORKLOAD_ENDED : WORKLOAD_RUNNING;
     task_dir_updates_each(all->options.store->work_fd, task->path, task->key.task_id, update_remember, task->member);

@@ -63,9 +63,9 @@ static inline bool instance_ended(const struct instance *task) {
 void member_free(struct member *m);
 void members_release(struct queue *members);
 void member_remember(struct member *m, const uint8_t uuid[16]);
-/* Ends the task with this update. A task with a container of its own is killed instead. */
+/* The task ends with this update. A delivered task of the default executor is killed instead, without this update. */
 void member_end(const struct executors *all, struct member *m, uint32_t state, int reason, const char *text);
-/* Frees the members that have ended, and ends the groups that depend on them. */
+/* The sweep frees ended members. Any end but TASK_FINISHED kills the group, unless a custom executor has it already. */
 void members_sweep(struct executor *x);
 /* Passes on the launches and kills that wait. It fails only if the journal does. */
 int members_deliver(struct executor *x, struct err *err);

@@ -30,7 +30,7 @@ struct launch {
     const char *user;           /* FrameworkInfo.user */
     struct resources resources; /* what the container may use */
     struct launch_task *tasks;
-    size_t task_n;    /* at least 1 */
+    size_t task_n;    /* It is 1 unless `fault` is set. Each task of a group has its own launch. */
     struct err fault; /* why this agent cannot run the container, for its tasks' status; code 0: nothing */
     struct arena arena;
 };

@@ -2,8 +2,8 @@
  * Records all outstanding offers, and the filters that keep agents from frameworks for a while. Pure: the caller gives
  * the time.
  *
- * Everything here belongs to one term of a leader. Only book_revive looks at every agent; the others look at one, at a
- * bounded number, or at the list of offers.
+ * Everything here belongs to one term of a leader. Only book_revive, book_drop_framework, book_clear and book_done
+ * visit every agent. The others look at one, at a bounded number, or at the list of offers.
  *
  * Two kinds of filter keep an agent from a framework's role, as long as no more is free there than the filter says:
  *  - refused: the framework declined it. REVIVE ends that.

@@ -2,8 +2,8 @@
  * Chooses machines for some copies of one version. Pure.
  *
  * It looks at MACHINES_MAX agents at a time, so its cost does not grow with the cluster. The best one has the fewest
- * copies of the service. Three rules break ties, in this order. A machine wins if it needs no offer rescinded, if the
- * copy did not last fail there, or if it has fewer tasks.
+ * copies of the service. A tie goes to a machine that needs no offer rescinded. The next tie goes to one where the copy
+ * did not last fail, and the last to the one with fewer tasks.
  * From the second failure in a row on, the machines of the last failures come last. */
 #ifndef CONCLAVE_SCHEDULER_PLANNER_MACHINES_H
 #define CONCLAVE_SCHEDULER_PLANNER_MACHINES_H

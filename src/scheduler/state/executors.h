@@ -4,7 +4,7 @@
  *
  *   - Its view is its ExecutorInfo, which later tasks must repeat exactly.
  *   - Apply acknowledges its updates. Its framework gets only a FAILURE at its end.
- *   - Lists, counts and events of tasks leave it out. */
+ *   - Lists and events of tasks leave it out. Task counts of agents, frameworks and the history include it. */
 #ifndef CONCLAVE_SCHEDULER_STATE_EXECUTORS_H
 #define CONCLAVE_SCHEDULER_STATE_EXECUTORS_H
 
