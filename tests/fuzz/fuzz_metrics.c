@@ -10,9 +10,10 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    char *text = strndup(size ? (const char *)data : "", size);
+    char *text = calloc(1, size + 1);
     double value;
     CHECK(text);
+    if (size) memcpy(text, data, size);
     if (prometheus_get(text, "up", &value)) CHECK(isfinite(value) && strstr(text, "up "));
     free(text);
     return 0;

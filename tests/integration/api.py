@@ -331,10 +331,10 @@ def runs_without(c: World) -> None:
     with Framework(c) as f:
         offer = f.offer()
         container = {"type": "MESOS", "network_infos": [{"labels": {}}]}
-        ill = {**task(offer, "checked"), "check": {"type": "TCP", "tcp": {"port": 1}}}
+        ill = {**task(offer, "checked"), "container": {"type": "MESOS", "linux_info": {"share_pid_namespace": True}}}
         f.accept(offer, {**task(offer, "mild", "true"), "container": container}, ill)
         refused = f.update("checked", "TASK_ERROR")
-        check("'check'" in refused["message"], refused)
+        check("share_pid_namespace" in refused["message"], refused)
         running = f.update("mild", "TASK_RUNNING")
         equal(running["message"], "The task runs without container.network_infos.labels", running)
         f.acknowledge(running)

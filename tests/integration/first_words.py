@@ -103,9 +103,8 @@ def a_timeout_is_told(_: Cluster) -> None:
     check(got.returncode == TIMEOUT and "no machine has 100 CPUs" in got.stderr, f"{got}")
 
 
-def what_is_not_there_yet_is_said(_: Cluster) -> None:
+def an_image_is_not_taken_for_a_command(_: Cluster) -> None:
     refused("conclave run docker.io/library/nginx", "put --image before it")
-    refused("conclave status --master https://10.0.0.1:5050", "HTTPS yet", "http://")
 
 
 def who_waits_is_told_why(c: Cluster) -> None:
@@ -123,7 +122,7 @@ def wrong_words_name_the_right_ones(_: Cluster) -> None:
     refused("conclave membres ls", "did you mean conclave members ls?")
     refused("conclave agent lss", "did you mean conclave agent ls?")
     refused("conclave status --jsn", "--jsn: no such flag; did you mean --json?")
-    refused("conclave status --colour", "no such flag; there are --output, --json, --master, --help")
+    refused("conclave status --colour", "no such flag; there are --output, --ca, --json, --master, --help")
     refused("conclave task logs T --previous", "conclave logs SERVICE --previous")
     refused("conclave run --tiemout 5 true", "did you mean --timeout?")
     refused("conclave task logs", "TASK is missing")
@@ -200,7 +199,7 @@ def main() -> int:
         cluster.start()
         cluster.ready()
         claims = [the_diff_of_the_readme_works_after_one_task,
-                  a_command_runs_as_under_ssh_srun_and_docker, a_timeout_is_told, what_is_not_there_yet_is_said, who_waits_is_told_why,
+                  a_command_runs_as_under_ssh_srun_and_docker, a_timeout_is_told, an_image_is_not_taken_for_a_command, who_waits_is_told_why,
                   wrong_words_name_the_right_ones, help_is_where_people_look, output_is_followed_until_the_end, tables_fit_a_terminal,
                   the_commands_of_a_host_find_its_cluster, who_is_gone_is_not_asked]
         status = run([(claim.__name__, lambda claim=claim: claim(cluster)) for claim in claims])

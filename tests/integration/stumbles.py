@@ -121,7 +121,7 @@ class Stumbles:
         equal((WHERE / "exported").stat().st_mode & 0o777, 0o600, "its mode")
         self._says("snapshot save -", USAGE, "name a file")
         self._says("snapshot save other --master 127.0.0.1:1", NO_QUORUM, "--data-dir")
-        self._says("snapshot restore backup --peers 1=127.0.0.1 --node 1 --data-dir a1 --set-aside", ERROR, "only if these are a master's")
+        self._says("snapshot restore backup --peers 1=127.0.0.1 --node 1 --data-dir a1 --set-aside", ERROR, "give an empty directory")
 
     def a_mistyped_master_is_refused_or_can_be_removed(self) -> None:
         self._says("members add --peer 0.0.0.0", USAGE, "reach the new one")

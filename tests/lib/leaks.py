@@ -11,7 +11,7 @@ import re
 LEDGER = os.environ.get("CONCLAVE_LEAK_LEDGER")
 KEY_DER = bytes.fromhex("308187020100301306072a8648ce3d020106082a8648ce3d030107046d306b0201010420")     # a P-256 key in PKCS #8 begins so
 FORMS = {"a principal's secret": rb"cvt_[0-9a-f]{32}", "a join token": rb"cvj_[a-z]+_[0-9a-f]{32}_[0-9a-f]{32}",
-         "an imported secret": rb"planted-secret", "Basic credentials": rb"Basic [A-Za-z0-9+/]{28}",
+         "an imported secret": rb"planted-secret", "Basic credentials": rb"Basic (?:[I-Za-f][A-Za-z0-9+/]{3}){7}",    # base64 of text
          "a private key": re.escape(base64.b64encode(KEY_DER)), "a private key in DER": re.escape(KEY_DER)}
 BLOCK, OVERLAP = 1 << 20, 256
 

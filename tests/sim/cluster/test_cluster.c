@@ -25,7 +25,7 @@ static void the_same_seed_gives_the_same_trace(void **state) {
         struct verdict b = seed(number, voters, modes[number % 5], 0, 0);
         assert_int_equal(a.trace, b.trace);
         assert_int_equal(a.step, b.step);
-        assert_false(a.red);
+        if (a.red) fail_msg("seed %u is red with %u voters", (unsigned)number, voters);
     }
     assert_int_not_equal(seed(1000, 3, MODE_MIX, 0, 0).trace, seed(1001, 3, MODE_MIX, 0, 0).trace);
 }
