@@ -131,7 +131,9 @@ int link_send(struct link *link, enum link_lane lane, uint16_t type, const void 
               size_t b_len) {
     if (!link->open || link->closing) return ERR_CLOSED;
     size_t backlog = pipe_backlog(link->pipe), max = world_link_bytes(shim_host->c, link->bulk_max);
-    if (lane == LINK_BULK && backlog > 0 && backlog + a_len + b_len > max) {
+    /* A real lane holds four of the largest frames, so a new link always takes a Hello with its Condition. */
+    bool greets = link->stats.frames_out == 1 && type == CONCLAVE__LINK__FRAME_TYPE__CONDITION;
+    if (lane == LINK_BULK && !greets && backlog > 0 && backlog + a_len + b_len > max) {
         link->stats.busy++;
         if (!link->busy) pipe_want_drained(link->pipe);
         link->busy = true;
