@@ -3,8 +3,8 @@
 set(shared base/buf.c base/check.c base/clock.c base/err.c base/number.c base/text_file.c net/address.c
   net/http_response.c wire/canonical.c wire/json_base64.c wire/json_lex.c wire/recordio.c)
 list(TRANSFORM shared PREPEND "${PROJECT_SOURCE_DIR}/src/")
-set(client call_queue.c channel.c detector.c driver.c exchange.c id_set.c libssl.c master_string.c messages.c note.c
-  executor_session.c pb.c registration.c sender.c session.c zk_lookup.c)
+set(client call_queue.c channel.c detector.c driver.c exchange.c id_set.c libssl.c live_tasks.c master_string.c
+  messages.c note.c executor_session.c pb.c registration.c sender.c session.c zk_lookup.c)
 set(natives binding.c callbacks.c executor_driver.c jvm.c native_library.c scheduler_driver.c v1_scheduler.c)
 set_source_files_properties(${shared} ${client} ${natives} PROPERTIES COMPILE_OPTIONS -fPIC)
 

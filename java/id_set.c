@@ -44,6 +44,12 @@ void id_set_remove(struct id_set *set, struct span id) {
     free(item);
 }
 
+struct span id_set_value(const struct id_set *set, struct span id) {
+    struct item key = {.id = id}, **node = tfind(&key, &set->root, item_compare);
+    if (node) return (*node)->value;
+    return (struct span){0};
+}
+
 struct walk {
     id_set_visitor visit;
     void *ctx;

@@ -4,7 +4,7 @@
 enum { EVENT_TYPE = 1 };
 enum { LAUNCH_GROUP_TASKS = 2 };
 enum { ACKNOWLEDGE_AGENT = 1, ACKNOWLEDGE_TASK = 2, ACKNOWLEDGE_UUID = 3 };
-enum { STATUS_STATE = 2, STATUS_MESSAGE = 4, STATUS_TIMESTAMP = 6, STATUS_SOURCE = 9, STATUS_REASON = 10 };
+enum { STATUS_MESSAGE = 4, STATUS_TIMESTAMP = 6, STATUS_SOURCE = 9, STATUS_REASON = 10 };
 enum { STATE_LOST = 5, STATE_DROPPED = 9, SOURCE_MASTER = 0, REASON_MASTER_DISCONNECTED = 7 };
 
 /* The field that holds the body, by type. */
@@ -93,7 +93,8 @@ size_t call_make_repeatable(struct buf *call) {
     size_t removed = 0;
     pb_copy(&kept, body, PB_BIT(ACCEPT_OPERATIONS));
     for (struct span operation; pb_next(&body, ACCEPT_OPERATIONS, &operation);) {
-        if (is_launch(operation) || pb_get(operation, OPERATION_ID).data)
+        if (is_launch(operation) || pb_get(operation, OPERATION_LAUNCH_GROUP).data ||
+            pb_get(operation, OPERATION_ID).data)
             pb_put(&kept, ACCEPT_OPERATIONS, operation);
         else
             removed++;

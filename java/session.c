@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "detector.h"
+#include "live_tasks.h"
 #include "messages.h"
 #include "note.h"
 #include "registration.h"
@@ -52,6 +53,8 @@ struct session {
     struct registration registration;
     struct id_set offers;   /* those that the framework holds */
     struct id_set launches; /* tasks of which it has had no update yet, with their agents */
+    struct live_tasks live;
+    bool failover_hidden; /* the live tasks are not reconciled yet */
 };
 
 static uint64_t earlier(uint64_t a, uint64_t b) {
@@ -144,12 +147,16 @@ static void launch_put(void *ctx, struct span task_id, struct span agent_id) {
 }
 
 /* The refusal of a task is not replicated, so it can get lost with a leader. The framework would wait for ever. */
-static void launches_reconcile(struct session *s) {
+static void tasks_reconcile(struct session *s) {
     s->reconcile_due_ms = NEVER;
-    if (!s->launches.root) return;
     struct buf body = message_new();
     id_set_visit(&s->launches, launch_put, &body);
-    call_queue_own(s, CALL_RECONCILE, body);
+    if (s->failover_hidden) live_tasks_ask(&s->live, &body);
+    s->failover_hidden = false;
+    if (body.len > 0)
+        call_queue_own(s, CALL_RECONCILE, body);
+    else
+        buf_done(&body);
 }
 
 /* ---- losing the leader ---- */
@@ -251,7 +258,8 @@ static void on_subscribed(struct session *s, struct span event) {
     s->phase = SUBSCRIBED;
     s->subscribed_ms = clock_mono_ms();
     s->heartbeat_ms = heartbeat_s >= 0.1 && heartbeat_s <= 3600 ? (uint64_t)(heartbeat_s * 1000) : HEARTBEAT_DEFAULT_MS;
-    s->reconcile_due_ms = s->launches.root ? s->subscribed_ms + RECONCILE_DELAY_MS : NEVER;
+    s->failover_hidden = s->registered && s->live.all.root;
+    s->reconcile_due_ms = s->launches.root || s->failover_hidden ? s->subscribed_ms + RECONCILE_DELAY_MS : NEVER;
     s->complaint_due_ms = 0;
     registration_set_id(&s->registration, id);
     detector_succeeded(&s->detector, &s->stream);
@@ -266,7 +274,7 @@ static void on_update(struct session *s, struct span event) {
     struct span status = pb_get(event_body(event), ONLY_FIELD);
     struct buf body = message_new();
     id_set_remove(&s->launches, pb_get(status, STATUS_TASK));
-    deliver(s, event);
+    if (live_tasks_update(&s->live, status)) deliver(s, event);
     if (s->acknowledges && driver_status(s->driver) == DRIVER_RUNNING && acknowledge_put(&body, status))
         call_queue_own(s, CALL_ACKNOWLEDGE, body);
 }
@@ -369,6 +377,7 @@ static void subscribe_take(struct session *s, struct span call) {
     if (s->style != SESSION_V1) return;
     registration_set(&s->registration, call_body(call));
     id_set_clear(&s->launches); /* this may be another framework */
+    live_tasks_clear(&s->live);
 }
 
 static bool names_own_id(const struct session *s, struct span update) {
@@ -378,6 +387,7 @@ static bool names_own_id(const struct session *s, struct span update) {
 
 static void call_take(struct session *s, struct buf call) {
     struct span bytes = span_of_buf(&call);
+    if (call_type_of(bytes) == CALL_RECONCILE) live_tasks_pass_answers(&s->live);
     if (call_type_of(bytes) == CALL_SUBSCRIBE) {
         subscribe_take(s, bytes);
         buf_done(&call);
@@ -449,7 +459,7 @@ static uint64_t step(struct session *s) {
     } else if (s->phase == SUBSCRIBING) {
         if (!stream_step(s)) return leader_check(s, now);
     } else if (!s->sender.queue.first && now >= s->reconcile_due_ms) {
-        launches_reconcile(s);
+        tasks_reconcile(s);
     } else if (!calls_step(s) && !stream_step(s)) {
         return earlier(leader_check(s, now), s->sender.queue.first ? s->sender.due_ms : s->reconcile_due_ms);
     }
@@ -507,5 +517,6 @@ void session_free(struct session *s) {
     registration_done(&s->registration);
     id_set_clear(&s->offers);
     id_set_clear(&s->launches);
+    live_tasks_clear(&s->live);
     free(s);
 }

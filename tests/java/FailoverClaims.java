@@ -37,6 +37,29 @@ public class FailoverClaims extends Claims {
         equal(reconciled(), List.of("task"));
     }
 
+    public void a_hidden_failover_finds_lost_tasks_and_repeats_no_known_state() throws Exception {
+        for (String task : List.of("runs", "went")) {
+            master.update(Framework.status(task).toBuilder().clearUuid().build());
+            framework.next("statusUpdate");
+        }
+        master.cut();
+        master.subscribed();
+        equal(reconciled(), List.of("runs", "went"));
+        master.update(Framework.status("runs").toBuilder().clearUuid().build());
+        master.update(Framework.status("went").toBuilder().clearUuid().setState(TaskState.TASK_LOST).build());
+        equal(framework.next("statusUpdate").<TaskStatus>get(1).getTaskId(), Framework.taskId("went"));
+        checkNothingElseWasHeard(master);
+    }
+
+    public void a_task_group_is_sent_again_after_503() throws Exception {
+        var group = Offer.Operation.newBuilder().setType(Offer.Operation.Type.LAUNCH_GROUP);
+        group.getLaunchGroupBuilder().getExecutorBuilder().getExecutorIdBuilder().setValue("default");
+        group.getLaunchGroupBuilder().getTaskGroupBuilder().addTasks(Framework.task("task"));
+        framework.driver.acceptOffers(List.of(Framework.offerId("offer")), List.of(group.build()), Framework.FILTERS);
+        master.next("ACCEPT").answer("503 Service Unavailable", "busy");
+        equal(master.accept("ACCEPT").getAccept().getOperationsList(), List.of(group.build()));
+    }
+
     public void a_long_failover_disconnects_and_loses_only_tasks_that_were_never_sent() throws Exception {
         framework.launch("first", "sent");
         framework.launch("second", "queued");
