@@ -22,6 +22,7 @@ static void notes_come_back_whole_and_in_order(void **state) {
         {.kind = NOTE_STATUS, .state = 7, .reason = -1, .task_id = "t", .message = "refused"},
         {.kind = NOTE_OPERATION, .task_id = "o", .agent_id = "a", .message = "CREATE is not supported"},
         {.kind = NOTE_RESCIND, .number = 3},
+        {.kind = NOTE_EXIT, .number = 7, .task_id = "e", .reason = 9},
         {.kind = NOTE_ALL},
     };
     const size_t n = sizeof notes / sizeof *notes;

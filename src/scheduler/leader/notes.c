@@ -8,11 +8,15 @@
 #include "base/err.h"
 
 static bool has_number(enum note_kind kind) {
-    return kind == NOTE_TASK || kind == NOTE_RESCIND || kind == NOTE_FAILURE;
+    return kind == NOTE_TASK || kind == NOTE_RESCIND || kind == NOTE_FAILURE || kind == NOTE_EXIT;
 }
 
 static bool has_message(enum note_kind kind) {
-    return kind == NOTE_STATUS || kind == NOTE_OPERATION;
+    return kind == NOTE_STATUS || kind == NOTE_OPERATION || kind == NOTE_EXIT;
+}
+
+static bool has_names(enum note_kind kind) {
+    return kind == NOTE_NAME || has_message(kind);
 }
 
 void notes_init(struct notes *q) {
@@ -34,10 +38,8 @@ static size_t text_size(const char *text) {
 }
 
 size_t note_size(const struct note *note) {
-    if (has_number(note->kind)) return 1 + 8;
-    if (note->kind == NOTE_ALL) return 1;
-    size_t names = text_size(note->task_id) + text_size(note->agent_id);
-    return 1 + names + (has_message(note->kind) ? 8 + text_size(note->message) : 0);
+    size_t names = has_names(note->kind) ? text_size(note->task_id) + text_size(note->agent_id) : 0;
+    return 1 + (has_number(note->kind) ? 8 : 0) + names + (has_message(note->kind) ? 8 + text_size(note->message) : 0);
 }
 
 size_t notes_size(const struct notes *q) {
@@ -62,11 +64,8 @@ int notes_push(struct notes *q, const struct note *note) {
         return ERR_NOMEM;
     }
     (void)buf_append_byte(&q->bytes, (uint8_t)note->kind);
-    if (has_number(note->kind)) {
-        (void)buf_append_u64(&q->bytes, note->number);
-        return 0;
-    }
-    if (note->kind == NOTE_ALL) return 0;
+    if (has_number(note->kind)) (void)buf_append_u64(&q->bytes, note->number);
+    if (!has_names(note->kind)) return 0;
     if (has_message(note->kind)) {
         (void)buf_append_u32(&q->bytes, note->state);
         (void)buf_append_u32(&q->bytes, (uint32_t)note->reason);
@@ -91,7 +90,8 @@ bool notes_first(struct notes *q, struct note *ret) {
     if (has_number(note.kind)) {
         note.number = load_u64(at);
         at += 8;
-    } else if (note.kind != NOTE_ALL) {
+    }
+    if (has_names(note.kind)) {
         if (has_message(note.kind)) {
             note.state = load_u32(at);
             note.reason = (int32_t)load_u32(at + 4);
