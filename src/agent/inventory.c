@@ -105,6 +105,7 @@ static void task_load(struct loaded *l, const struct inventory *all, const struc
     const struct launch_task *launched = &l->launch->tasks[0];
     Mesos__V1__Task *task = l->shown.task = &l->view.task;
     (void)task_view_of(launched->info, &l->view);
+    task_view_conceal(task);
     l->view.id.value = (char *)row->key.task_id;
     l->view.framework.value = (char *)row->key.framework_id;
     l->view.agent.value = all->agent_id;

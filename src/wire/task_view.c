@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "wire/task_view.h"
 
+#include <string.h>
+
 bool task_view_of(const Mesos__V1__TaskInfo *info, struct task_view_message *ret) {
     Mesos__V1__Task *view = &ret->task;
     *ret = (struct task_view_message){.task = MESOS__V1__TASK__INIT,
@@ -28,4 +30,25 @@ bool task_view_of(const Mesos__V1__TaskInfo *info, struct task_view_message *ret
     view->executor_id = info->executor ? info->executor->executor_id : NULL;
     return view->n_limits || view->executor_id || view->labels || view->discovery || view->container ||
            view->health_check || view->kill_policy || view->user;
+}
+
+static void image_conceal(Mesos__V1__Image *image) {
+    if (!image || !image->docker) return;
+    image->docker->credential = NULL;
+    image->docker->config = NULL;
+}
+
+void task_view_conceal(Mesos__V1__Task *view) {
+    Mesos__V1__ContainerInfo *container = view->container;
+    if (view->health_check && view->health_check->command) view->health_check->command->environment = NULL;
+    if (!container) return;
+    if (container->mesos) image_conceal(container->mesos->image);
+    for (size_t i = 0; i < container->n_volumes; i++) {
+        image_conceal(container->volumes[i]->image);
+        if (container->volumes[i]->source) container->volumes[i]->source->secret = NULL;
+    }
+    for (size_t i = 0; container->docker && i < container->docker->n_parameters; i++) {
+        Mesos__V1__Parameter *parameter = container->docker->parameters[i];
+        if (!strcmp(parameter->key, "env")) parameter->value = (char *)"(hidden)";
+    }
 }

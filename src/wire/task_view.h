@@ -19,5 +19,7 @@ struct task_view_message { /* points into itself, so it must not be moved */
 
 /* The view borrows from `info`. False: the task has nothing that a view would hold. */
 bool task_view_of(const Mesos__V1__TaskInfo *info, struct task_view_message *ret);
+/* Removes variables and credentials before a view is shown. It changes the messages that the view points to. */
+void task_view_conceal(Mesos__V1__Task *view);
 
 #endif

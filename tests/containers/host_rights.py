@@ -5,9 +5,10 @@ import re
 
 from rig import PATIENCE, WHERE, Tasks, docker, main, plain, volume
 from claims import check, equal
-from cluster import wait_until
+from cluster import request, wait_until
 from framework import Framework
 from images import Registry, link, tar
+from scheduler_api import Stream
 from secured import SecuredCluster
 
 NOBODY = {"value": "id -u; cat /v/file", "user": "nobody"}
@@ -47,6 +48,22 @@ class HostRights:
         (WHERE / "open/link.tar").write_bytes(tar(link("l", "/")))
         bob.fails("symbolic link", {"value": "true", "uris": [{"value": f"{WHERE}/open/link.tar"}]}, docker(self.image, volumes=[volume("l/etc", "/v")]))
         equal(self._as("eve").output(NOBODY, docker(self.image, f"volume={WHERE}/open-not:/v", "cap-add=SYS_PTRACE")), "65534 open-not")
+
+    def viewers_see_no_variables_of_containers_and_executors(self):
+        bob, viewer = self._as("bob"), self.cluster.user("vic", "view")
+        worker = bob.info("true")
+        del worker["command"]
+        worker["executor"] = {"executor_id": {"value": "worker"}, "command": {
+            "value": "sleep 600", "environment": {"variables": [{"name": "PASSWORD", "value": "hunter2"}]}}}
+        bob.until(bob.launch_all([worker, bob.info("sleep 600", docker(self.image, "env=PASSWORD=hunter2"))])[1], "TASK_RUNNING")
+        for node in self.cluster.leading(), self.cluster.agents[0]:
+            host = self.cluster.at(node, viewer)
+            for shown in request(host, "GET", "/state")[2], request(host, "POST", "/api/v1", '{"type": "GET_STATE"}')[2]:
+                check(self.image.encode() in shown and b"hunter2" not in shown, shown)
+        stream = Stream(self.cluster.at(self.cluster.leading(), viewer), b'{"type": "SUBSCRIBE"}', path="/api/v1")
+        shown = stream.record()
+        stream.close()
+        check(b'"executor_info"' in shown and b"hunter2" not in shown, shown)
 
     def roles_do_not_share_named_volumes(self):
         equal([self._as(name).output(f"touch /v/{name}; ls /v", docker(self.image, "volume=db:/v")) for name in ("bob", "eve")], ["bob", "eve"])

@@ -202,7 +202,8 @@ static void on_subscribed(void *ctx, int rc, const char *why, struct reader_answ
 }
 
 void subscribers_add(struct subscribers *all, const struct call *call, enum encoding encoding) {
-    const struct question q = {.kind = QUESTION_STATE, .form = FORM_SUBSCRIBED, .encoding = encoding};
+    struct question q = {.kind = QUESTION_STATE, .form = FORM_SUBSCRIBED, .encoding = encoding};
+    question_restrict(&q, call->caller);
     if (all->count > 0 && (all->count >= SUBSCRIBERS_MAX || all->count >= all->parts->shares.http / 4))
         subscriber_end(QUEUE_ENTRY(all->by_age.next, struct subscriber, by_age));
     struct subscriber *s = malloc(sizeof *s);

@@ -6,6 +6,7 @@
 #include "scheduler/leader/events.h"
 #include "scheduler/state/drain.h"
 #include "wire/protobuf.h"
+#include "wire/task_view.h"
 
 #define NS_PER_MS 1000000
 
@@ -58,6 +59,7 @@ Mesos__V1__Task *view_task(const struct view *view, const struct task *task, str
     Mesos__V1__Task *m = protobuf_load(&mesos__v1__task__descriptor, kept.data, kept.len, arena);
     if (!m) m = ARENA_MESSAGE(arena, Mesos__V1__Task, MESOS__V1__TASK__INIT);
     if (!m) return NULL;
+    task_view_conceal(m);
     m->name = task->name;
     m->task_id = event_task_id(task->id, arena);
     m->framework_id = event_framework_id(f ? f->id : "", arena);
