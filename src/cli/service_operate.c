@@ -66,7 +66,7 @@ static int operate(enum change_kind kind, int argc, char **argv) {
             service_say(&c, "%s: its current run is killed, and queued ones are cancelled", names.items[i]);
         if (rc == 0 && kind == CHANGE_SCALE && !strcmp(before[i]->services[0]->phase, "paused"))
             waiting.detach = true; /* the failed update is not this command's result */
-        if (kind == CHANGE_STOP) awaited[i].version = 0;
+        if (kind == CHANGE_STOP || (kind == CHANGE_ROLLBACK && before[i]->services[0]->stopped)) awaited[i].version = 0;
     }
     return service_client_end(&c, rc ? rc : service_wait(&c, &waiting, awaited, names.count));
 }
