@@ -141,6 +141,13 @@ class Claims:
         for one in (f, *others):
             one.must("TEARDOWN")
 
+    def the_framework_of_services_goes_with_its_last_service(self):
+        events = Subscriber(self._c.leading()).events()
+        for line in "run -d --name old -- sleep 300", "update old -- sleep 301", "stop old", "rollback old", "down old":
+            self._must(*line.split())
+        removed = next(event["framework_removed"] for event in events if "framework_removed" in event)
+        equal(removed["framework_info"]["name"], "services", "the framework that was removed")
+
     def copies_of_a_service_stay_on_a_deactivated_agent(self):
         leader = self._c.leading()
         events = Subscriber(leader).events()

@@ -118,7 +118,8 @@ static int admitted_apply(struct copy *c, const struct fed *fed, struct err *err
     const struct command *command = command_batch_next(c->batch);
     if (c->subscribed) operator_events_before(&c->written, command->message);
     int rc = state_apply(c->state, fed->index, fed->n, command, c->outcome, &c->effects, err);
-    if (rc == 0 && c->subscribed) operator_events_after(&c->written, fed->index, fed->n, command->message, c->outcome);
+    if (rc == 0 && c->subscribed)
+        operator_events_after(&c->written, fed->index, fed->n, command->message, c->outcome, &c->effects);
     events_hand_over(c, EVENTS_BYTES);
     return rc;
 }

@@ -84,9 +84,8 @@ static void on_event(void *ctx, const struct cluster_event *event) {
     const struct framework *f = framework ? state_framework_by_id(e->state, framework) : NULL;
     if (f && event->texts[EVENT_TASK])
         task_event(e, event, f);
-    else if (event->type == EVENT_framework_removed)
-        tell(e, "FRAMEWORK_REMOVED", framework_removed, f);
-    else if (f && !event->texts[EVENT_SERVICE] && f->number != e->framework_told)
+    else if (f && event->type != EVENT_framework_removed && !event->texts[EVENT_SERVICE] &&
+             f->number != e->framework_told)
         tell(e, "FRAMEWORK_UPDATED", framework_changed, f);
     else if (event->type == EVENT_agent_registered || event->type == EVENT_agent_returned)
         tell(e, "AGENT_ADDED", agent_added, state_agent_by_id(e->state, agent));
@@ -103,17 +102,21 @@ void operator_events_begin(struct operator_events *e, const struct state *state)
 
 void operator_events_before(struct operator_events *e, const Conclave__Log__Command *command) {
     const struct agent *gone = command->agent_gone ? state_agent_by_id(e->state, command->agent_gone->agent_id) : NULL;
+    if (command->agent_revoke) gone = state_agent_by_id(e->state, command->agent_revoke->agent_id);
     e->agent_was_listed = gone && gone->status == AGENT_ACTIVE;
     e->task_told = e->framework_told = 0;
     event_watch_before(&e->watch, e->state, command);
 }
 
-/* New frameworks are found by their numbers, because those of services never subscribe. */
+/* The frameworks of services have no cluster events. So numbers tell what is new, and effects what is removed. */
 void operator_events_after(struct operator_events *e, uint64_t index, uint32_t n, const Conclave__Log__Command *command,
-                           const struct outcome *outcome) {
+                           const struct outcome *outcome, const struct effects *effects) {
     for (const struct framework *f; (f = state_framework_next(e->state, e->framework_last));) {
         e->framework_last = e->framework_told = f->number;
         tell(e, "FRAMEWORK_ADDED", framework_changed, f);
     }
     event_watch_after(&e->watch, e->state, index, n, command, outcome);
+    for (size_t i = 0; i < effects->count; i++)
+        if (effects->items[i].type == EFFECT_FRAMEWORK_REMOVED)
+            tell(e, "FRAMEWORK_REMOVED", framework_removed, state_framework(e->state, effects->items[i].framework));
 }

@@ -26,7 +26,8 @@ void operator_events_begin(struct operator_events *events, const struct state *s
 /* Call these two around each state_apply. */
 void operator_events_before(struct operator_events *events, const Conclave__Log__Command *command);
 void operator_events_after(struct operator_events *events, uint64_t index, uint32_t n,
-                           const Conclave__Log__Command *command, const struct outcome *outcome);
+                           const Conclave__Log__Command *command, const struct outcome *outcome,
+                           const struct effects *effects);
 
 /* Returns the RecordIO record of the event at *at in one encoding, and moves *at to the next event. */
 struct bytes operator_event_next(const struct buf *events, size_t *at, enum encoding encoding);
