@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The tasks that a framework believes to be alive. A leader may die between deciding TASK_LOST and sending it, and no
- * master repeats such an update. A framework reconciles after `reregistered`, but a hidden failover has no such
- * callback. So the session asks in its place, and passes on only the answers that are news. A zeroed struct is empty. */
+ * master repeats such an update. A framework reconciles after `reregistered`, but a hidden failover has none.
+ * So the session asks in its place, and passes on only the answers that are news. A zeroed struct is empty. */
 #ifndef CONCLAVE_JAVA_LIVE_TASKS_H
 #define CONCLAVE_JAVA_LIVE_TASKS_H
 

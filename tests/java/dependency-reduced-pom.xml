@@ -29,7 +29,7 @@
             <artifactId>maven-shade-plugin</artifactId>
             <version>3.5.1</version>
             <configuration>
-              <outputFile>/tmp/wt/jvm/build/java/mesos-1.4.3-shaded/mesos-1.4.3-shaded-protobuf.jar</outputFile>
+              <outputFile>/tmp/wt/lead/build/java/mesos-1.4.3-shaded/mesos-1.4.3-shaded-protobuf.jar</outputFile>
               <relocations>
                 <relocation>
                   <pattern>com.google.protobuf</pattern>
