@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -18,6 +19,7 @@
 #include "base/text_file.h"
 
 #define REMOVE_ROUNDS    500
+#define OOM_ROUNDS       250
 #define ROUND_PAUSE_MS   2
 #define DIRECTORIES_OPEN 8 /* while groups of the task's own are removed */
 
@@ -103,6 +105,29 @@ static bool v1_oom(struct cgroup *c) {
 static bool v2_oom(struct cgroup *c) {
     char text[512];
     return file_read(c->part[0].dir, "memory.events", text, sizeof text) > 0 && keyed_number(text, "oom_kill") > 0;
+}
+
+int cgroup_oom_watch(const struct cgroup *c) {
+    char path[CGROUP_PATH_MAX + 64], order[32];
+    const char *dir = part_dir(c, "memory");
+    if (!dir) return -1;
+    (void)file_path(path, dir, "memory.oom_control");
+    int control = open(path, O_RDONLY | O_CLOEXEC);
+    if (control < 0) return -1;
+    int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    (void)snprintf(order, sizeof order, "%d %d", fd, control);
+    if (fd >= 0) file_write(dir, "cgroup.event_control", order);
+    (void)close(control);
+    return fd;
+}
+
+/* The event also comes when a group above this one runs out of memory. */
+bool cgroup_oom_take(struct cgroup *c, int watch_fd) {
+    eventfd_t count;
+    if (eventfd_read(watch_fd, &count) != 0) return false;
+    for (int round = 0; round < OOM_ROUNDS && !v1_oom(c); round++)
+        pause_ms(ROUND_PAUSE_MS);
+    return v1_oom(c);
 }
 
 uint64_t cgroup_memory_peak(const struct cgroup *c) {

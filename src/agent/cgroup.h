@@ -63,6 +63,12 @@ struct cgroup_ops {
     void (*remove)(struct cgroup *c); /* with the groups that the task made below */
 };
 
+/* Version 1 kills only one process for memory. Returns a descriptor that becomes readable just before that, so that the
+ * caller can end the rest. Returns -1 elsewhere: version 2 kills the whole group by itself. */
+int cgroup_oom_watch(const struct cgroup *c);
+/* Reads that descriptor, and waits a moment for the kill. Returns false if it has hit no process of this group. */
+bool cgroup_oom_take(struct cgroup *c, int watch_fd);
+
 /* Returns the most bytes that the task has used at a time, or 0 if the host does not say. */
 uint64_t cgroup_memory_peak(const struct cgroup *c);
 

@@ -42,6 +42,7 @@ struct shim {
     struct output_trim output;
     int lock_fd;
     int signal_fd;
+    int oom_fd;    /* cgroup_oom_watch */
     int status_fd; /* read end: the child's reason for not exec'ing, or end of file when it did; -1 once read */
     pid_t child;
     struct shim_check check, info_check;
@@ -209,6 +210,7 @@ static int child_start(struct shim *s) {
     }
     if (!terminal_make(s)) return record_write(s);
     cgroup_open(&s->group, &spec);
+    s->oom_fd = cgroup_oom_watch(&s->group);
     output_trim_open(&s->output, spec.sandbox, spec.output_bytes, clock_mono_ms());
     for (int i = 0; i < OUTPUT_FILES; i++)
         s->board.logs[i] = s->output.files[i].fd;
@@ -357,13 +359,15 @@ static bool in_grace(const struct shim *s) {
 
 static void child_wait(struct shim *s) {
     while (!s->ended || s->status_fd >= 0 || in_grace(s)) {
-        struct pollfd fds[2 + SWITCHBOARD_POLLS] = {{.fd = s->signal_fd, .events = POLLIN},
-                                                    {.fd = s->status_fd, .events = POLLIN}};
-        (void)poll(fds, 2 + switchboard_polls(&s->board, fds + 2), output_trim_wait_ms(&s->output, clock_mono_ms()));
+        struct pollfd fds[3 + SWITCHBOARD_POLLS] = {{.fd = s->signal_fd, .events = POLLIN},
+                                                    {.fd = s->status_fd, .events = POLLIN},
+                                                    {.fd = s->oom_fd, .events = POLLIN}};
+        (void)poll(fds, 3 + switchboard_polls(&s->board, fds + 3), output_trim_wait_ms(&s->output, clock_mono_ms()));
         output_trim_look(&s->output, clock_mono_ms());
         if (s->status_fd >= 0 && fds[1].revents) status_take(s);
+        if (fds[2].revents && cgroup_oom_take(&s->group, s->oom_fd)) task_signal(s, SIGKILL);
         if (fds[0].revents) signals_take(s);
-        switchboard_serve(&s->board, fds + 2);
+        switchboard_serve(&s->board, fds + 3);
     }
 }
 

@@ -48,8 +48,7 @@ class Limits(Tasks):
             self.fails("(32 MB)", hog(40), container)
             end = self.fails("memory limit was exceeded (64 MB)", hog(80), container, more=limits(mem=64))
             check(re.search(r"after using 6\d MB", end["message"]) and end["reason"] == "REASON_CONTAINER_LIMITATION_MEMORY", end)
-        end = self.until(self.launch(f"{hog(40)}; true"))
-        check("memory limit was exceeded" in end["message"], f"a hog that is not the command: {end}")
+            self.fails("memory limit was exceeded", f"{hog(40)}; sleep 600", container)     # The hog is not the command.
         self.fails("at least the 32", "true", more=limits(mem=16), state="TASK_ERROR")
 
     def a_cpu_limit_throttles(self):

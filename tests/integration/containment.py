@@ -156,7 +156,9 @@ class Containment:
     def a_kill_for_memory_is_told_though_the_shim_was_killed(self) -> None:
         """The count is in the control group, which therefore outlives the shim."""
         limited = {"memory", "unified"} & set(self._state()["isolation"]["controllers"])
-        self.framework.run("greedy", "(head -c 300M /dev/zero | tail -c 290M > /dev/null); touch over; exec sleep 1000")
+        self.framework.run("greedy", "until [ -e go ]; do sleep .05; done; (head -c 300M /dev/zero | tail -c 290M > /dev/null); touch over; exec sleep 1000")
+        os.kill(self._shim("greedy"), signal.SIGSTOP)       # or it would end the task by itself
+        (next(self.agent.dir.glob("containers/*/*/tasks/greedy/sandbox")) / "go").touch()
         wait_until("its child is gone", 20, lambda: list(self.agent.dir.glob("containers/*/*/tasks/greedy/sandbox/over")))
         spec = self._spec("greedy")
         groups = [pathlib.Path(os.fsdecode(one)) for one in re.findall(rb"\0cgroup=\w*:([^\0]+)", spec)]
