@@ -37,8 +37,8 @@ bundle() {
     sources=$(find "$web" -name node_modules -prune -o -type f -exec sha256sum {} + | sort)
     [ "$sources" != "$(cat bundled 2>/dev/null)" ] || return 0
     rm -f bundled
-    esbuild "$web/main.js" --bundle --minify --format=esm \
-        --target=es2022 --log-level=warning --outfile=main.js
+    esbuild "$web/main.js" "$web/emulator.js" --bundle --minify --format=esm --external:/page/emulator.js \
+        --target=es2022 --log-level=warning --outdir=.
     # The licences of the libraries travel with their code.
     printf '/*\n%s\n*/\n' "$(tail -n +1 node_modules/{preact,@preact/signals,htm}/LICENSE)" >>main.js
     printf '%s\n' "$sources" >bundled
@@ -51,10 +51,12 @@ if cmp -s "$web/package-lock.json" fetched || fetch_packages >fetch.log 2>&1; th
     bundle
     put "$web/index.html" index.html
     put main.js main.js
+    put emulator.js emulator.js
 else
     echo "warning: the web page is left out, because its packages could not be fetched; see $work/fetch.log" >&2
     put "$web/missing.html" index.html
     put /dev/null main.js
+    put /dev/null emulator.js
 fi
 put "$web/style.css" style.css
 put "$web/icon.svg" icon.svg

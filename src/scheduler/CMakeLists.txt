@@ -21,7 +21,7 @@ endif()
 
 # The web page. The script runs at every build, and touches only the files that have changed.
 set(page_dir "${PROJECT_BINARY_DIR}/page-files")
-set(page_files index.html main.js style.css icon.svg)
+set(page_files index.html main.js emulator.js style.css icon.svg)
 list(TRANSFORM page_files PREPEND "${page_dir}/")
 set(CONCLAVE_PAGE_WORK "${PROJECT_SOURCE_DIR}/build/page" CACHE PATH "Where the web page is bundled, once for all presets")
 add_custom_target(page COMMAND bash "${PROJECT_SOURCE_DIR}/web/build.sh" "${CONCLAVE_PAGE_WORK}" "${page_dir}"

@@ -158,6 +158,33 @@ class Screens:
         check("GET /cart" in download.value.path().read_text(), "the download lacks the output")
         self._accessible()
 
+    def a_shell_runs_inside_the_task_and_ends_when_it_is_closed(self) -> None:
+        def enter(line: str, wanted) -> None:
+            keys.focus()
+            self.page.keyboard.insert_text(line)
+            keys.press("Enter")
+            self.tab.sees(wanted, ".card:has(.shell)")
+
+        keys, mark = self.page.get_by_label("Keys for the shell"), f"sleep 9{os.getpid()}"
+        self.tab.look("light", 1280)
+        self.tab.click("Shell")
+        keys.press_sequentially("echo /é$MESOS_TASK_ID")
+        enter("; stty size", re.compile(r"/éshop\.[\d.]+\s+24 1\d\d"))
+        enter(rf"printf '\033[2J\033[H\033[31m{MARKUP}\033[m'; sh -c 'echo $((6*7))x; exec sleep 900'", f"{MARKUP}42x")
+        self.tab.sees(MARKUP, ".shell .ansi1")
+        keys.press("Control+c")
+        self.tab.sees(re.compile(r"\^C.*[$#] "), ".shell")
+        self.tab.look("light", 390)
+        enter("until stty size | grep '24 ..$'; do sleep .1; done; exit 3", "exited with status 3")
+        self._accessible()
+        self.tab.click("Close")
+        self.tab.click("Shell")
+        enter(mark, "")
+        search = ["pgrep", "-fx", mark]
+        wait_until("the command runs", 60, lambda: subprocess.run(search, capture_output=True, check=False).stdout)
+        self.tab.click("Close")
+        wait_until("the command has ended", 60, lambda: not subprocess.run(search, capture_output=True, check=False).stdout)
+
     def a_task_is_killed_and_its_history_shows_what_changed(self) -> None:
         self._act("Kill")
         self.tab.sees("killed", ".title")

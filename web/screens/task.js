@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // One task: its output, its history from the log, and its files.
+import { useState } from 'preact/hooks';
 import { useRead } from '../lib/api.js';
 import { bytes, moment, resources, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
@@ -9,6 +10,7 @@ import { Card, Empty, Facts, Loaded, Notice, PAGE_ROWS, Pager, Table, Title, ton
 import { EventCard, whoLed } from '../parts/events.js';
 import { Download } from '../parts/download.js';
 import { Logs } from '../parts/logs.js';
+import { Shell } from '../parts/shell.js';
 import { stateOf } from './tasks.js';
 
 function Files({ source, dir = '', offset }) {
@@ -53,11 +55,14 @@ const About = ({ task }) => html`
 export function Task({ id, framework, dir, offset }) {
   const result = useRead('tasks', { task: id, framework, order: 'newest', limit: 1 });
   const task = result.data?.tasks?.[0], source = { task: id, framework: task?.framework };
+  const [shell, setShell] = useState(false);
   const compare = (event) => link('history', { task: id, from: parseInt(event.id, 10) - 1, to: event.id });
   return html`
     <${Title} kind="Task" text=${id} badge=${task && stateOf(task)}>
+      ${task?.state === 'TASK_RUNNING' && !shell && html`<button onClick=${() => setShell(true)}>Shell</button>`}
       ${task && !task.completed && html`<button onClick=${() => kill(task)}>Kill</button>`}
     <//>
+    ${shell && html`<${Shell} source=${source} close=${() => setShell(false)} />`}
     <${Loaded} from=${result}>
       ${() => (task ? html`<${About} task=${task} /><${Logs} sources=${[source]} />`
         : html`<${Notice}>The masters have no record of this task. They keep only the latest ended ones.<//>`)}

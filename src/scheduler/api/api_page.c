@@ -11,6 +11,7 @@
 
 EMBED(page_html, "index.html");
 EMBED(page_script, "main.js");
+EMBED(page_emulator, "emulator.js");
 EMBED(page_style, "style.css");
 EMBED(page_icon, "icon.svg");
 
@@ -22,6 +23,7 @@ static const struct page_file {
     {"/", "text/html; charset=utf-8", page_html},
     {"/page/", "text/html; charset=utf-8", page_html}, /* also when --webui-dir has taken "/" */
     {"/page/main.js", "text/javascript; charset=utf-8", page_script},
+    {"/page/emulator.js", "text/javascript; charset=utf-8", page_emulator},
     {"/page/style.css", "text/css; charset=utf-8", page_style},
     {"/page/icon.svg", "image/svg+xml", page_icon},
 };
