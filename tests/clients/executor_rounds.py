@@ -2,25 +2,30 @@
 """Executors on the libraries of others, through two kills of the leader and one of the agent; and mesos-go's msh."""
 import functools
 import getpass
+import json
 import pathlib
 import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "containers"))
 from claims import equal  # noqa: E402
-from cluster import HTTP, Cluster, wait_until  # noqa: E402
+from cluster import BINARY, HTTP, Cluster, request, wait_until  # noqa: E402
 from executor_api import executor_info  # noqa: E402
 from executor_rig import Executors, Ledger  # noqa: E402
+from inside import Terminal  # noqa: E402
 from operator_tools import HERE, INSTALLED, PYTHON, WAIT_S, ToolRound  # noqa: E402
 
 BATCH = 20
 
 
+def restart(node) -> None:
+    node.kill()
+    node.reap()
+    node.start()
+
+
 def kill_leader(rig: Executors) -> None:
-    old = rig.cluster.leading()
-    old.kill()
-    old.reap()
-    old.start()
+    restart(rig.cluster.leading())
     rig.cluster.ready(WAIT_S)
     rig.framework.offers = []
     rig.framework.subscribe(rig.cluster.leading().host)
@@ -81,14 +86,51 @@ def msh_check(cluster: Cluster) -> dict:
         ledgers = functools.partial(agent.dir.glob, f"containers/*/*/tasks/*/sandbox/{name}")
         try:
             ledger = wait_until(f"msh's {name} task runs", WAIT_S, lambda ledgers=ledgers: next(ledgers(), None))
-            agent.kill()
-            agent.reap()
-            agent.start()
+            restart(agent)
             ledger.with_name("go").touch()
             equal((msh.wait(WAIT_S), [path.read_text() for path in ledgers()]), (0, ["started\n"]), name)
         finally:
             msh.kill()
     return {"tasks": 2, "finished": 2}
+
+
+def msh_interactive_check(cluster: Cluster) -> dict:
+    """Each fault meets a live session. msh neither subscribes nor attaches a second time.
+
+    So it exits with its leader, and loses its terminal with the agent. Its shell must survive both, and `task attach` goes on with it."""
+    agent, faults = cluster.agents[0], ("leader", "agent", "leader", "none")
+
+    def tasks() -> list:
+        return json.loads(request(cluster.leading().host, "GET", "/tasks?order=asc", timeout=WAIT_S)[2])["tasks"]
+
+    for number, fault in enumerate(faults):
+        msh = terminal = Terminal([INSTALLED / "bin" / "msh", "-silent", "-master", f"{cluster.leading().host}:{HTTP}", "-user", getpass.getuser(),
+                                   "-interactive", "-tty", "sh", "-c", "echo started >> ledger; PS1=ready: exec sh"])
+        try:
+            msh.type("", "ready:")
+            msh.type("echo typed >> ledger; kept=7; until stty size | grep 100; do sleep .1; done\r", "30 100")
+            if fault != "none":
+                task, leader = tasks()[number], cluster.leading()
+                named = ["--framework", task["framework_id"], task["id"]]
+                follower = next(node for node in cluster.masters if node is not leader)
+                beside = Terminal([BINARY, "task", "exec", "--master", follower.host, *named])
+                beside.type("cat ledger\r", "typed")
+                restart(agent if fault == "agent" else leader)
+                cluster.ready(WAIT_S)
+                if fault == "leader":
+                    equal(msh.process.wait(WAIT_S), 1, "msh without its leader")
+                wait_until("the agent is back", WAIT_S, lambda: request(f"{agent.host}:5051", "GET", "/ready")[0] == 200)
+                beside.type("exit 5\r")
+                equal(beside.end(), 5 if fault == "leader" else 1, "a session through a follower ends only with the agent")
+                terminal = Terminal([BINARY, "task", "attach", "--master", cluster.http, *named])
+            terminal.type("echo is$kept\r", "is7")
+            terminal.type("exit\r")
+            equal((msh.process.wait(WAIT_S), terminal.process.wait(WAIT_S)), (int(fault == "leader"), 0), f"exits after the fault {fault}")
+        finally:
+            msh.process.kill()
+    wait_until("all tasks have finished", WAIT_S, lambda: [task["state"] for task in tasks()] == ["TASK_FINISHED"] * len(faults), 0.2)
+    equal([path.read_text() for path in agent.dir.glob("containers/*/*/tasks/*/sandbox/ledger")], ["started\ntyped\n"] * len(faults), "ledgers")
+    return {"kills": 2, "tasks": len(faults), "finished": len(faults)}
 
 
 EXECUTORS = {
@@ -97,12 +139,14 @@ EXECUTORS = {
     "msh-failover": ("0.0.11", functools.partial(msh_failover_check, ())),
     "msh-pod-failover": ("0.0.11", functools.partial(msh_failover_check, ("-pod",))),
     "msh": ("0.0.11", msh_check),
+    "msh-interactive": ("0.0.11", msh_interactive_check),
 }
 
 
 class ExecutorRound(ToolRound):
     def run(self) -> dict:
         self.cluster.agents[0].arguments.append("--shared-tmp")      # The programs may lie there.
+        self.cluster.agents[0].arguments += ["--hostname", self.cluster.agents[0].host]     # msh connects to it.
         self.cluster.start()
         self.cluster.ready()
         return EXECUTORS[self.name][1](self.cluster)
