@@ -45,8 +45,11 @@ static void on_signal(int sig) {
 int console_signals_catch(void) {
     static const int caught[] = {SIGWINCH, SIGINT, SIGTERM, SIGQUIT, SIGHUP};
     CHECK(pipe2(signal_pipe, O_CLOEXEC | O_NONBLOCK) == 0);
-    for (size_t i = 0; i < sizeof caught / sizeof *caught; i++)
-        if (signal(caught[i], on_signal) == SIG_IGN && caught[i] == SIGHUP) (void)signal(SIGHUP, SIG_IGN); /* nohup */
+    for (size_t i = 0; i < sizeof caught / sizeof *caught; i++) {
+        struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART}, before;
+        CHECK(sigaction(caught[i], &action, &before) == 0);
+        if (caught[i] == SIGHUP && before.sa_handler == SIG_IGN) (void)signal(SIGHUP, SIG_IGN); /* nohup */
+    }
     (void)signal(SIGPIPE, SIG_IGN);
     return signal_pipe[0];
 }
