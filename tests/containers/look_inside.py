@@ -213,6 +213,18 @@ class LookInside(Tasks):
         self._call(409, "REMOVE_CONTAINER", ids[0])
         self.kill(task)
 
+    def a_master_bounds_its_sessions_and_still_passes_their_input(self):
+        path, names = f"/conclave/v1/exec?task={self.task}", ("left", "right")
+        for name in names:
+            self._call(200, LAUNCH, self._id(name), command={"value": "cat"})
+        readers = [Stream(self.master, json.dumps(call_of("ATTACH_CONTAINER_OUTPUT", {"value": name})).encode(), path=path, timeout=PATIENCE)
+                   for name in names * 17]
+        equal([reader.status for reader in (readers[0], *readers[32:])], [200, 503, 503])
+        for name in names:
+            end = call_of("ATTACH_CONTAINER_INPUT", {"value": name}, **stdin(b"")["attach_container_input"])
+            equal((request(self.master, "POST", path, json.dumps(end), timeout=PATIENCE)[0], self._wait(self._id(name))), (200, 0))
+            self._call(200, "REMOVE_CONTAINER", self._id(name))
+
     def a_killed_keeper_takes_its_command_along_and_spares_the_task(self):
         for task in self.task, self.boxed:
             self._nothing_left()
