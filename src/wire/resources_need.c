@@ -113,6 +113,18 @@ bool resources_need_take(const struct resources_need *need, const struct resourc
 
 /* ---- the largest machines ---- */
 
+static bool ports_include(const struct resource *has, struct range wanted) {
+    for (uint32_t i = 0; has && i < has->amount.count; i++)
+        if (has->amount.ranges[i].begin <= wanted.begin && wanted.end <= has->amount.ranges[i].end) return true;
+    return false;
+}
+
+static bool has_fixed_ports(const struct resources *machine, const struct resource *fixed) {
+    for (uint32_t i = 0; fixed && i < fixed->amount.count; i++)
+        if (!ports_include(ports_of(machine), fixed->amount.ranges[i])) return false;
+    return true;
+}
+
 void resources_most_see(const struct resources_need *need, const struct resources *machine,
                         struct resources_most *most) {
     uint64_t n = ports_count(machine);
@@ -125,6 +137,7 @@ void resources_most_see(const struct resources_need *need, const struct resource
             most->listed[i] |= machine->parts[k].kind != RESOURCE_SCALAR && !strcmp(machine->parts[k].name, name);
     }
     if (n > most->ports) most->ports = n;
+    most->fixed_ports |= has_fixed_ports(machine, ports_of(&need->amounts));
 }
 
 /* Appends "1.5 CPUs", "64 MB of memory" or "3 of licences". */
@@ -145,6 +158,15 @@ bool resources_most_lacks(const struct resources_need *need, const struct resour
                                   : most->listed[i] ? "; it is no number, so name what you want as {a} or [1-2]"
                                                     : "; none has any");
         if (most->milli[i]) resources_print_milli(ret, most->milli[i]);
+        return true;
+    }
+    const struct resource *fixed = ports_of(&need->amounts);
+    if (fixed && fixed->amount.count > 0 && !most->fixed_ports) {
+        (void)buf_printf(ret,
+                         "no machine offers port %" PRIu64 "%s; agents offer 31000 to 32000, unless their "
+                         "--resources names other ports",
+                         fixed->amount.ranges[0].begin,
+                         ports_count(&need->amounts) > 1 ? " together with the other fixed ports" : "");
         return true;
     }
     if (most->ports >= need->ports) return false;

@@ -50,6 +50,7 @@ struct resources_most {
     int64_t milli[RESOURCES_PARTS_MAX + 4];
     bool listed[RESOURCES_PARTS_MAX + 4]; /* a machine has it as a set or as ranges */
     uint64_t ports;
+    bool fixed_ports; /* a machine has all ports that the need names */
 };
 void resources_most_see(const struct resources_need *need, const struct resources *machine,
                         struct resources_most *most);

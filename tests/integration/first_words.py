@@ -108,6 +108,8 @@ def an_image_is_not_taken_for_a_command(_: Cluster) -> None:
 
 
 def who_waits_is_told_why(c: Cluster) -> None:
+    said = first_line("conclave run --resources 'cpus:0.1;mem:32;ports:[8080-8080]' true")
+    check("no machine offers port 8080;" in said, said)
     said = first_line("conclave run --resources 'cpus:100;mem:32' 'echo big'")
     check("no machine has 100 CPUs; the largest has 4" in said, said)
     nobody = f"{c.masters[0].host.rsplit('.', 1)[0]}.99"

@@ -89,7 +89,7 @@ def the_service_of_the_readme_has_three_copies_that_answer() -> None:
 def mistakes_are_explained_and_change_nothing() -> None:
     before = ps()["services"]
     for line, part in (("run --count 3 true", "--name"), ("run --name Web true", "lower-case"), ("run --name a -p 0:80 true", "port"),
-                       ("run --name a --restart often true", "--restart: 'often'"), ("run --name a nginx:1.25", "images are not supported"),
+                       ("run --name a --restart often true", "--restart: 'often'"), ("run --name a nginx:1.25", "put --image before it"),
                        ("scale web many", "not a number"), ("update web", "give a new command"), ("update web --set deploi.a=1", "deploy?"),
                        ("update web 'sleep 1' --count 2", "put flags before"), ("job run --cron @daily 'ls /'", "needs --name"),
                        ("job rm a", "conclave down?"), ("job logs a", "conclave logs?"), ("status web", "conclave ps SERVICE"), ("ps -a", "task ls"),
