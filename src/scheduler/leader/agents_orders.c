@@ -12,7 +12,8 @@
 #include "wire/executor_info.h"
 #include "wire/protobuf.h"
 
-#define FRAMEWORK_INFO_SENT_MAX 4096 /* bytes; every launch carries it */
+#define FRAMEWORK_INFO_SENT_MAX 4096       /* bytes; every launch carries it */
+#define LAUNCH_BACKLOG_MAX      (4u << 20) /* bytes: half of the lane */
 
 int agents_send(struct agents *a, struct link *link, enum link_lane lane, uint16_t type,
                 const ProtobufCMessage *message) {
@@ -101,6 +102,12 @@ static bool has_host_right(const struct leader *lead, const struct framework *f,
     return caller_may(&caller, RIGHT_HOST);
 }
 
+void agents_list_ask(struct agents *a, struct agent_link *l) {
+    Conclave__Link__TaskListWanted wanted = CONCLAVE__LINK__TASK_LIST_WANTED__INIT;
+    l->merging = true;
+    (void)agents_send(a, l->link, LINK_BULK, FRAME(TASK_LIST_WANTED), &wanted.base);
+}
+
 void agents_send_launch(struct agents *a, const struct task *task) {
     struct agent_link *l = agents_link_of(a, task->agent);
     const struct framework *f = state_framework(a->lead->state, task->framework);
@@ -131,6 +138,8 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.has_host_right = launch.host_right = has_host_right(a->lead, f, task);
     (void)agents_send(a, l->link, LINK_BULK, FRAME(LAUNCH), &launch.base);
     conclave__log__resources__free_unpacked(resources, NULL);
+    /* The agent answers when it has read all this. The merge then sends the launches that were held back. */
+    if (link_backlog(l->link) > LAUNCH_BACKLOG_MAX) agents_list_ask(a, l);
 }
 
 void agents_kill_on(struct agents *a, struct agent_link *l, const char *framework_id, const char *task_id,

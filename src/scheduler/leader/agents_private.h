@@ -238,6 +238,8 @@ void agents_send_leader(struct agents *a, struct agent_link *l);
 /* The fence's cluster id is borrowed from the configuration. */
 Conclave__Link__Fence agents_fence(const struct leader *lead);
 Conclave__Log__LaunchId agents_launch_id(struct launch_id id);
+/* Asks for the agent's task list. Launches and kills wait until it is merged. */
+void agents_list_ask(struct agents *a, struct agent_link *l);
 /* The same orders on a given link, also for tasks that the state does not have. */
 void agents_kill_on(struct agents *a, struct agent_link *l, const char *framework_id, const char *task_id,
                     struct launch_id launch, uint64_t grace_ms);

@@ -171,10 +171,7 @@ static void link_welcome(struct agents *a, struct agent_link *l, const Conclave_
               leader_current_for_ms(a->lead));
     welcome_send(a, l, agent);
     l->merging = hello_needs_list(a, agent, hello);
-    if (l->merging) {
-        Conclave__Link__TaskListWanted wanted = CONCLAVE__LINK__TASK_LIST_WANTED__INIT;
-        (void)agents_send(a, l->link, LINK_BULK, FRAME(TASK_LIST_WANTED), &wanted.base);
-    }
+    if (l->merging) agents_list_ask(a, l);
     for (const struct queue *q = agent->tasks.next; !l->merging && q != &agent->tasks; q = q->next)
         agents_send_kill(a, QUEUE_ENTRY(q, struct task, on_agent));
     a->lead->listener.on_agent_ready(a->lead->listener.ctx, l->agent);
