@@ -8,7 +8,8 @@
 #include "wire/arena.h"
 #include "wire/protobuf.h"
 
-#define ARENA_BYTES_MAX (1u << 20)
+#define ARENA_BYTES_MAX    (1u << 20)
+#define REPORT_BACKLOG_MAX (2u << 20)
 
 #define FRAME(name) CONCLAVE__LINK__FRAME_TYPE__##name
 
@@ -94,6 +95,8 @@ int report_send(struct agent_process *a, const struct instance *task, const stru
     Conclave__Link__Report report = CONCLAVE__LINK__REPORT__INIT;
     Conclave__Log__LaunchId launch = CONCLAVE__LOG__LAUNCH_ID__INIT;
     if (!a->masters || !master_link_is_welcome(a->masters)) return ERR_CLOSED;
+    /* The task list must still fit into the lane. The next acknowledgement or tick sends more reports. */
+    if (update == updates_head(&task->updates) && master_link_backlog(a->masters) > REPORT_BACKLOG_MAX) return ERR_BUSY;
     launch.index = task->key.launch.index;
     launch.n = task->key.launch.n;
     launch.k = task->key.launch.k;
