@@ -130,6 +130,8 @@ class Fetcher(Tasks):
                            ("Permission denied", "/etc/shadow"), ("not a regular file", "/dev/zero"), ("unpacking", served("bad.zip", b"x" * 999))):
             equal(self.fails(words, command("true", uri))["reason"], "REASON_CONTAINER_LAUNCH_FAILED")
         self.fails("No such file", command("true", f"{self.agent.dir}/meta/agent.id", user="root"))
+        self.fails("leaves the temporary directory", command("true", f"/tmp/..{self.agent.dir}/meta/agent.id", user="root"),
+                   docker(Registry(WHERE / "registry").push("box")))
 
     def hostile_downloads_fail_and_touch_nothing(self):
         victim = WHERE / "victim"

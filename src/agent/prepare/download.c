@@ -4,6 +4,7 @@
 #include <curl/curl.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/openat2.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -23,18 +24,22 @@ struct transfer {
     struct err *err;
 };
 
-/* A URI names a file of the host, also where the task has a /tmp of its own. */
+/* A URI names a file of the host, also where the task has a /tmp of its own. The path must stay below the host's
+ * /tmp, because the work directory is not hidden in the mounts around that. */
 static int source_open(const char *path) {
     bool tmp = path_within(path, "/tmp");
     int host = tmp ? SHIM_FD_TMP : path_within(path, "/var/tmp") ? SHIM_FD_VAR_TMP : -1;
     int flags = host < 0 ? -1 : fcntl(host, F_GETFL);
     if (flags >= 0 && (flags & O_PATH)) path = text_of(".%s", path + strlen(tmp ? "/tmp" : "/var/tmp"));
-    return path_open(*path == '/' ? AT_FDCWD : host, path, O_RDONLY | O_NONBLOCK | O_NOCTTY, 0);
+    bool below = *path != '/';
+    return path_open(below ? host : AT_FDCWD, path, O_RDONLY | O_NONBLOCK | O_NOCTTY, below ? RESOLVE_BENEATH : 0);
 }
 
 static int file_get(const char *path, const struct transfer *t) {
     struct stat st;
     int from = source_open(path);
+    if (from < 0 && errno == EXDEV)
+        return err_set(t->err, ERR_INVALID, "a link or '..' leaves the temporary directory: give the file's real path");
     if (from < 0 || fstat(from, &st) != 0) return err_sys(t->err, errno, "opening it on the agent");
     return S_ISREG(st.st_mode) ? budget_copy(t->budget, from, t->to, t->err)
                                : err_set(t->err, ERR_INVALID, "it is not a regular file");
