@@ -47,7 +47,10 @@ static int update_take(struct executor *x, const Mesos__V1__TaskStatus *status, 
     if (protobuf_c_message_get_packed_size(&status->base) > STATUS_BYTES_MAX)
         return err_set(err, ERR_LIMIT, "A status has at most 60 KiB: send more data as a MESSAGE");
     struct member *m = delivered_find(x, status->task_id->value);
-    if (m && !is_repeated(m, status->uuid.data) && update_add(x, m, status) != 0)
+    int rc = m && !is_repeated(m, status->uuid.data) ? update_add(x, m, status) : 0;
+    if (rc == ERR_IO)
+        return err_set(err, ERR_BUSY, "The agent cannot write this update to its disk: send it again later");
+    if (rc)
         return err_set(err, ERR_BUSY, "Earlier updates of this task wait for the framework: send this one again later");
     struct message_writer *w = executor_event_begin(x, "ACKNOWLEDGED", &event);
     field_id(w, "task_id", status->task_id->value);

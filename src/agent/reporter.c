@@ -114,7 +114,8 @@ int reporter_relay(struct reporter *r, struct instance *task, const Mesos__V1__T
                                            .health = !given->has_healthy ? HEALTH_UNKNOWN
                                                      : given->healthy    ? HEALTH_GOOD
                                                                          : HEALTH_BAD};
-    bool changed = update.state != task->updates.latest;
+    uint32_t before = task->updates.latest;
+    bool changed = update.state != before;
     struct err err = {0};
     struct buf status;
     buf_init(&status, STATUS_BYTES_MAX);
@@ -122,8 +123,11 @@ int reporter_relay(struct reporter *r, struct instance *task, const Mesos__V1__T
     struct update made = {.state = update.state, .health = update.health, .status = status.data, .len = status.len};
     memcpy(made.uuid, given->uuid.data, sizeof made.uuid);
     if (rc == 0) rc = updates_add(&task->updates, &made);
-    if (rc == 0 && update_keep(r->options.store, task, &made, anew, &err) != 0)
+    if (rc == 0 && update_keep(r->options.store, task, &made, anew, &err) != 0) {
         log_event(LOG_ERROR, "update_not_kept", "task=%s %s", task->key.task_id, err.text);
+        updates_undo(&task->updates, before);
+        rc = ERR_IO;
+    }
     if (rc == 0 && changed) update_count(&r->stats, update.state);
     buf_done(&status);
     if (rc == 0 && (changed || task->updates.count == 1)) reporter_due(r, task);

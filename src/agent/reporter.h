@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Status updates on their way to the leader. The first unacknowledged update of a task is sent, and repeated ever less
- * often until it is acknowledged. Then the next one is due. An update is written, without a sync, before it is sent. It
- * is sent even if that write fails. */
+ * often until it is acknowledged. Then the next one is due. An update is written, without a sync, before it is sent. The
+ * agent's own update is sent even if that write fails. */
 #ifndef CONCLAVE_AGENT_REPORTER_H
 #define CONCLAVE_AGENT_REPORTER_H
 
@@ -35,7 +35,8 @@ void reporter_free(struct reporter *r);
 /* Adds an update to the task's own and keeps it on disk, if the task has a directory. */
 void reporter_add(struct reporter *r, struct instance *task, const struct workload_update *update,
                   const uint8_t uuid[16]);
-/* Adds an update of a custom executor. `anew` compacts the file. The errors are those of updates_add. */
+/* Adds an update of a custom executor. `anew` compacts the file. The errors are those of updates_add, and ERR_IO
+ * if it cannot be written. Nothing is added then. */
 int reporter_relay(struct reporter *r, struct instance *task, const Mesos__V1__TaskStatus *given, bool anew);
 /* Reports the task's current health if it has changed. The report waits until all earlier updates are acknowledged, so
  * a flapping check cannot fill the queue. */

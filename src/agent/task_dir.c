@@ -123,9 +123,10 @@ static int record_append(int work_fd, const char *container, const char *task_id
     task_dir_path(container, task_id, path);
     (void)snprintf(name, sizeof name, "%s/updates", path);
     int fd = openat(work_fd, name, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
-    int rc = 0;
-    if (fd < 0 || CRASH_POINT("updates", write(fd, b.data, b.len)) != (ssize_t)b.len)
-        rc = err_sys(err, errno, "writing updates");
+    ssize_t n = fd < 0 ? -1 : CRASH_POINT("updates", write(fd, b.data, b.len));
+    int rc = n == (ssize_t)b.len ? 0 : err_sys(err, n < 0 ? errno : ENOSPC, "writing updates");
+    /* A torn record would hide all later ones. */
+    if (rc && n > 0) (void)CRASH_POINT("updates", ftruncate(fd, lseek(fd, 0, SEEK_END) - n));
     if (fd >= 0) (void)close(fd);
     buf_done(&b);
     return rc;

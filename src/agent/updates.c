@@ -38,6 +38,12 @@ int updates_add(struct updates *u, const struct update *update) {
     return 0;
 }
 
+void updates_undo(struct updates *u, uint32_t latest) {
+    CHECK(u->count > 0);
+    free(u->items[--u->count].status);
+    u->latest = latest;
+}
+
 const struct update *updates_head(const struct updates *u) {
     return u->count ? &u->items[0] : NULL;
 }

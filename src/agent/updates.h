@@ -33,6 +33,8 @@ void updates_done(struct updates *u);
 /* Appends a copy. ERR_LIMIT when UPDATES_MAX wait, ERR_EXISTS for a uuid that is there, ERR_INVALID behind a
  * terminal state (nothing follows it), ERR_NOMEM. */
 int updates_add(struct updates *u, const struct update *update);
+/* Takes back the update that was just added. `latest` is the state before it. */
+void updates_undo(struct updates *u, uint32_t latest);
 /* The one to send; NULL when all are acknowledged. Valid until the next call that changes `u`. */
 const struct update *updates_head(const struct updates *u);
 /* What the newest update says of the task's health, acknowledged or not. */
