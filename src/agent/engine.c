@@ -148,9 +148,9 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     resources_copy(&task->resources, &launched->resources);
     task->name = strdup(info->name);
     task->role = strdup(plan_role(info));
+    task->grace_ms = plan_grace_ms(info);
     if (executor_is_custom(info->executor)) return task->name && task->role;
     container_describe(task, info);
-    task->grace_ms = plan_grace_ms(info);
     task->completion_ms = plan_completion_ms(info);
     task->warning = warning[0] ? strdup(warning) : NULL;
     task->check = task_check_new(info);

@@ -31,7 +31,8 @@ void member_end(const struct executors *all, struct member *m, uint32_t state, i
     uint8_t uuid[16];
     if (instance_ended(task)) return;
     if (m->delivered && !task->parent->custom) {
-        lifecycle_kill(all->options.lifecycle, task, UINT64_MAX);
+        /* A kill that has begun keeps its grace period. */
+        if (task->workload.kill == KILL_NONE) lifecycle_kill(all->options.lifecycle, task, UINT64_MAX);
         return;
     }
     (void)snprintf(update.text, sizeof update.text, "%s", text);
@@ -136,7 +137,7 @@ int members_deliver(struct executor *x, struct err *err) {
     for (struct member *m = NULL; (m = member_next(x, m)) && (!custom || executor_stream_ready(x));) {
         if (instance_ended(m->task)) continue;
         if (m->kill_wanted && !m->kill_sent) kill_send(x, m);
-        if (m->delivered) continue;
+        if (m->delivered || x->end_at_ms) continue;
         if (!group_complete(x, m)) {
             if (clock_mono_ms() - m->arrived_ms > x->all->options.timeout_ms)
                 member_end(x->all, m, TASK_KILLED, REASON_KILLED_DURING_LAUNCH,

@@ -7,6 +7,7 @@
 
 #include "agent/executors_private.h"
 #include "agent/preparer.h"
+#include "agent/supervisor.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -194,7 +195,48 @@ void executors_forget(struct executors *all, struct instance *task) {
 
 /* ---- orders ---- */
 
+/* Returns the executor of this container with all its tasks bound, or NULL if it is none or is being killed. */
+static struct executor *executor_to_end(struct executors *all, const struct instance *container) {
+    if (!executor_id_of(container->key.task_id) || instance_ended(container) || container->workload.kill != KILL_NONE)
+        return NULL;
+    members_bind(all);
+    for (struct executor *x = NULL; (x = executor_next(all, x));)
+        if (x->instance == container) return x;
+    return NULL;
+}
+
+/* The plan is not saved, because the leader repeats its order to a restarted agent. */
+static void end_plan(struct executor *x, uint64_t at_ms, uint64_t grace_ms) {
+    if (!x->end_at_ms || at_ms < x->end_at_ms) x->end_at_ms = at_ms;
+    x->end_grace_ms = grace_ms;
+    x->all->options.on_due(x->all->options.ctx);
+}
+
+bool executors_drain(struct executors *all, const struct instance *executor, uint64_t grace_ms, uint64_t max_ms) {
+    struct executor *x = executor->custom_executor ? executor_to_end(all, executor) : NULL;
+    uint64_t longest = 0;
+    if (!x) return false;
+    for (const struct member *m = NULL; (m = member_next(x, m));) {
+        uint64_t own = supervisor_grace(m->kill_wanted ? m->grace_ms : UINT64_MAX, m->task->grace_ms);
+        if (own > longest) longest = own;
+    }
+    end_plan(x, clock_mono_ms() + (longest < max_ms ? longest : max_ms), grace_ms);
+    return true;
+}
+
+/* It holds the network of its tasks. It needs no deadline, because the agent enforces their kills. */
+static void default_executor_kill(struct executor *x, uint64_t grace_ms) {
+    for (struct member *m = NULL; (m = member_next(x, m));)
+        if (m->delivered) member_end(x->all, m, TASK_KILLED, REASON_NONE, "");
+    end_plan(x, UINT64_MAX, grace_ms);
+}
+
 bool executors_kill(struct executors *all, struct instance *task, uint64_t grace_ms) {
+    struct executor *x = executor_to_end(all, task);
+    if (x && !task->custom_executor) {
+        default_executor_kill(x, grace_ms);
+        return true;
+    }
     struct member *m = task->member;
     all->options.on_due(all->options.ctx);
     if (!m || !m->delivered || !task->parent->custom) return false;
@@ -221,11 +263,20 @@ static void executor_up(struct executor *x) {
         parent_describe(x, m->task);
 }
 
+static bool runs_tasks(const struct executor *x) {
+    for (const struct member *m = NULL; (m = member_next(x, m));)
+        if (m->delivered && !instance_ended(m->task)) return true;
+    return false;
+}
+
 /* Kills an executor that does not subscribe, or is not needed. A custom one that has had a task stays. */
 static void executor_judge(struct executor *x) {
     const struct executors_options *o = &x->all->options;
     bool custom = x->instance->custom_executor, late = x->up && clock_mono_ms() - x->waiting_since_ms > o->timeout_ms;
-    if (custom && late && !x->stream) {
+    if (x->end_at_ms) {
+        if (!runs_tasks(x) || clock_mono_ms() >= x->end_at_ms)
+            lifecycle_kill(o->lifecycle, x->instance, x->end_grace_ms);
+    } else if (custom && late && !x->stream) {
         log_event(LOG_WARN, "executor_not_subscribed", "framework=%s executor=%s it is killed",
                   x->instance->key.framework_id, launch_key_name(&x->instance->key));
         x->kill_reason = x->subscribed_before ? REASON_NOT_RESUBSCRIBED : REASON_NOT_SUBSCRIBED;

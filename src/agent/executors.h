@@ -33,8 +33,11 @@ bool executors_add(struct executors *all, struct instance *task, const struct la
 bool executors_resume(struct executors *all, struct instance *task, const struct launch_task *launched);
 /* Call it before a task leaves the table. */
 void executors_forget(struct executors *all, struct instance *task);
-/* Returns true if a custom executor will get the KILL. Otherwise the caller kills the container. */
+/* Returns true if a custom executor will get the KILL, or if a default executor will end after its tasks. Otherwise the
+ * caller kills the container. */
 bool executors_kill(struct executors *all, struct instance *task, uint64_t grace_ms);
+/* Ends a live custom executor after its tasks' grace periods, of at most `max_ms`. Returns false for anything else. */
+bool executors_drain(struct executors *all, const struct instance *executor, uint64_t grace_ms, uint64_t max_ms);
 /* Passes a framework's message on, or drops it. */
 void executors_message(struct executors *all, const Conclave__Link__ExecutorMessage *message);
 

@@ -34,6 +34,8 @@ struct executor {
     bool up;    /* It was seen running. */
     bool named; /* A task for it has arrived. */
     bool resize_due;
+    /* Its end is ordered, and waits for its tasks until this time. 0: there is no such order. */
+    uint64_t end_at_ms, end_grace_ms;
 };
 
 struct member { /* a task of an executor */

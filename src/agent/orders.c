@@ -34,8 +34,9 @@ static void kill_take(struct agent_process *a, const Conclave__Link__Kill *k) {
     struct launch_key key = key_of(k->framework_id, k->task_id, k->launch);
     const struct instance *task = task_table_find(engine_tasks(a->engine), &key);
     uint64_t grace_ms = k->has_grace_ms ? k->grace_ms : UINT64_MAX;
-    if (task && k->has_max_grace_ms && k->max_grace_ms < supervisor_grace(grace_ms, task->grace_ms))
-        grace_ms = k->max_grace_ms;
+    bool drains = task && k->has_max_grace_ms;
+    if (drains && k->max_grace_ms < supervisor_grace(grace_ms, task->grace_ms)) grace_ms = k->max_grace_ms;
+    if (drains && executors_drain(engine_executors(a->engine), task, grace_ms, k->max_grace_ms)) return;
     engine_kill(a->engine, &key, grace_ms);
 }
 

@@ -154,8 +154,8 @@ void agents_kill_on(struct agents *a, struct agent_link *l, const char *framewor
     kill.has_grace_ms = grace_ms != STATE_GRACE_DEFAULT;
     kill.grace_ms = grace_ms;
     const struct agent *agent = state_agent(a->lead->state, l->agent);
-    kill.has_max_grace_ms = agent && agent->has_max_grace;
-    kill.max_grace_ms = agent ? agent->max_grace_ms : 0;
+    kill.has_max_grace_ms = agent && (agent->has_max_grace || agent->evicted); /* It tells the agent of a drain. */
+    kill.max_grace_ms = agent && agent->has_max_grace ? agent->max_grace_ms : UINT64_MAX;
     (void)agents_send(a, l->link, LINK_BULK, FRAME(KILL), &kill.base);
 }
 
