@@ -161,6 +161,8 @@ static void on_upkeep_timer(uv_timer_t *timer) {
     notify_alive(&a->notify, clock_mono_ms());
     tls_poll(a->tls, clock_mono_ms(), false);
     renewal_tick(&a->renewal, clock_mono_ms(), false);
+    /* An executor that sends no token cannot subscribe until a leader permits it. */
+    if (a->permits && !master_link_is_welcome(a->masters)) executors_wait_anew(engine_executors(a->engine));
 }
 
 /* Finds what runs here beside our own tasks, and offers that much less. *ret_changed: it is another amount now. */

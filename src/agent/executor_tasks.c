@@ -71,15 +71,19 @@ void members_sweep(struct executor *x) {
     }
 }
 
-/* After a restart, a part of the default executor's group may run already. */
+/* After a restart, a part of the default executor's group may run already. Then the group was complete before. */
 static bool group_complete(const struct executor *x, struct member *one) {
     unsigned count = 0;
-    for (struct member *m = NULL; (m = group_next(x, one, m));)
-        count += !instance_ended(m->task) && (!m->delivered || !x->instance->custom_executor);
+    for (struct member *m = NULL; (m = group_next(x, one, m));) {
+        if (instance_ended(m->task)) continue;
+        if (m->delivered && !x->instance->custom_executor) return m->task->workload.kill == KILL_NONE;
+        count += !m->delivered;
+    }
     return count >= one->group.size;
 }
 
 static void group_start(struct executor *x, struct member *one) {
+    x->had_task = true;
     for (struct member *m = NULL; (m = group_next(x, one, m));) {
         if (m->delivered || instance_ended(m->task)) continue;
         m->delivered = true;
@@ -105,7 +109,9 @@ static int launch_put(const struct executor *x, struct member *m, struct message
 static void group_send(struct executor *x, struct member *one) {
     struct executor_event event;
     struct err err = {0};
-    int rc = 0;
+    int work_fd = x->all->options.store->work_fd;
+    int rc = x->had_task ? 0 : container_dir_text_write(work_fd, x->instance->path, HAD_TASK_FILE, "1\n", &err);
+    x->had_task = rc == 0;
     struct message_writer *w = executor_event_begin(x, one->group.size ? "LAUNCH_GROUP" : "LAUNCH", &event);
     if (one->group.size) field_open(w, "task_group");
     for (struct member *m = NULL; rc == 0 && (m = group_next(x, one, m));)
@@ -147,7 +153,6 @@ int members_deliver(struct executor *x, struct err *err) {
         /* Invariant starts_once: the launch is on disk before the executor can run it. */
         int rc = journal_pending(journal) ? journal_sync(journal, err) : 0;
         if (rc) return rc;
-        x->had_task = true;
         if (custom)
             group_send(x, m);
         else

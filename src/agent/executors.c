@@ -75,11 +75,14 @@ static bool executor_add(struct executors *all, struct instance *instance, const
     struct executor *x = malloc(sizeof *x);
     if (!x) return false;
     *x = (struct executor){.all = all, .instance = instance, .kill_reason = REASON_NONE};
-    x->subscribed_before = x->had_task = instance->updates.latest == TASK_RUNNING; /* under an earlier agent process */
     instance->custom_executor = executor_is_custom(info);
-    if (instance->path)
-        (void)container_dir_text(all->options.store->work_fd, instance->path, CONTAINER_TOKEN, x->token,
-                                 sizeof x->token);
+    if (instance->path) {
+        int work_fd = all->options.store->work_fd;
+        char empty[1];
+        (void)container_dir_text(work_fd, instance->path, CONTAINER_TOKEN, x->token, sizeof x->token);
+        x->had_task = container_dir_text(work_fd, instance->path, HAD_TASK_FILE, empty, sizeof empty) == 0;
+        x->subscribed_before = x->had_task; /* under an earlier agent process */
+    }
     queue_init(&x->members);
     queue_push(&all->list, &x->in_list);
     return true;
@@ -140,6 +143,8 @@ static void members_bind(struct executors *all) {
         queue_push(&x->members, at);
         parent_describe(x, task);
         x->resize_due = x->named = true;
+        x->had_task |= m->delivered;
+        m->too_late = x->instance->workload.kill != KILL_NONE;
     }
 }
 
@@ -171,7 +176,7 @@ static void executor_end(struct executor *x) {
     if (queue_empty(&x->members)) return;
     const struct workload_update end = end_of_tasks(x);
     for (struct member *m = NULL; (m = member_next(x, m));) {
-        bool missed = !m->delivered && x->had_task; /* It came while the executor was ending. */
+        bool missed = !m->delivered && (x->had_task || m->too_late); /* It came while the executor was ending. */
         member_end(x->all, m, missed ? TASK_LOST : end.state, end.reason, end.text);
     }
     members_release(&x->members);
@@ -308,6 +313,11 @@ int executors_settle(struct executors *all, struct err *err) {
     for (struct executor *x = NULL; rc == 0 && (x = executor_next(all, x));)
         rc = executor_settle(x, err);
     return rc;
+}
+
+void executors_wait_anew(struct executors *all) {
+    for (struct executor *x = NULL; (x = executor_next(all, x));)
+        x->waiting_since_ms = clock_mono_ms();
 }
 
 bool executors_exist(const struct executors *all) {

@@ -43,6 +43,8 @@ void executors_message(struct executors *all, const Conclave__Link__ExecutorMess
 
 /* Delivers, starts and ends what is due. lifecycle_flush must follow. It fails only if the journal does. */
 int executors_settle(struct executors *all, struct err *err);
+/* Restarts the time within which executors must subscribe. */
+void executors_wait_anew(struct executors *all);
 /* While this is true, executors_settle must also run each second. */
 bool executors_exist(const struct executors *all);
 

@@ -14,6 +14,7 @@
 #include "wire/message_write.h"
 
 #define RECENT_UPDATES 32
+#define HAD_TASK_FILE  "had_task" /* in the directory of a custom executor */
 
 struct executors {
     struct executors_options options;
@@ -44,6 +45,7 @@ struct member { /* a task of an executor */
     struct task_group group;
     uint64_t arrived_ms;
     bool delivered; /* to the custom executor, or to lifecycle.h */
+    bool too_late;  /* It came while the executor was being killed. */
     bool kill_wanted, kill_sent;
     uint64_t grace_ms;
     uint8_t recent[RECENT_UPDATES][16]; /* uuids, to recognise updates that the executor repeats */
