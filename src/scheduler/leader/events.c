@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "scheduler/state/executors.h"
 #include "wire/container_id.h"
 #include "wire/executor_info.h"
 #include "wire/mesos_version.h"
@@ -114,6 +115,20 @@ struct container_message {
     char text[CONTAINER_ID_TEXT], host[256];
 };
 
+/* A custom executor's task runs in the container of that executor. */
+static struct launch_id container_launch_of(const struct state *state, const struct task *task, struct arena *arena) {
+    struct bytes kept = task_view(task);
+    if (task->is_executor || task->completed || !kept.len) return task->launch;
+    const Mesos__V1__Task *view = protobuf_load(&mesos__v1__task__descriptor, kept.data, kept.len, arena);
+    if (!view || !view->executor_id) return task->launch;
+    const struct task *executor = state_executor(state, task->framework, task->agent, view->executor_id->value);
+    if (!executor) return task->launch;
+    kept = task_view(executor);
+    const Mesos__V1__ExecutorInfo *info =
+        protobuf_load(&mesos__v1__executor_info__descriptor, kept.data, kept.len, arena);
+    return executor_is_custom(info) ? executor->launch : task->launch;
+}
+
 /* Clients take the container's id and address from a TASK_RUNNING without checking that they are there. */
 Mesos__V1__ContainerStatus *event_container(const struct state *state, const struct task *task, struct arena *arena) {
     const struct framework *f = state_framework(state, task->framework);
@@ -126,7 +141,8 @@ Mesos__V1__ContainerStatus *event_container(const struct state *state, const str
                                     .networks = {&m->network},
                                     .address = MESOS__V1__NETWORK_INFO__IPADDRESS__INIT,
                                     .addresses = {&m->address}};
-    container_id_of(f->id, task->launch.index, task->launch.n, task->launch.k, m->text);
+    const struct launch_id launch = container_launch_of(state, task, arena);
+    container_id_of(f->id, launch.index, launch.n, launch.k, m->text);
     if (agent) (void)address_split(agent->http, m->host);
     m->id.value = m->text;
     m->address.ip_address = address_ip(m->host) ? m->host : NULL;
