@@ -107,7 +107,7 @@ static void host_look(const char *work_dir, struct resources_host *ret) {
         }
         *slash = '\0';
     }
-    uint64_t mb = (uint64_t)disk.f_bavail * disk.f_frsize >> 20;
+    uint64_t mb = (uint64_t)disk.f_blocks * disk.f_frsize >> 20; /* The free space would shrink as tasks write. */
     ret->disk_mb = mb > 2 * DISK_RESERVE_MB ? mb - DISK_RESERVE_MB : mb / 2;
 }
 
