@@ -133,12 +133,14 @@ static void shown_task_write(void *writer, const struct shown *s) {
     legacy_task(writer, s->task, &s->launch->tasks[0].resources, s->role);
 }
 
-static void tasks_of_executor_write(struct json_writer *w, const struct shown *s) {
+static void tasks_of_executor_write(struct json_writer *w, const char *name, const struct shown *s, unsigned stages) {
     struct inventory *all = s->inventory;
-    if (!s->launch->tasks[0].executor) shown_task_write(w, s);
+    member_array(w, name);
+    if (!s->launch->tasks[0].executor && (s->row->stage & stages)) shown_task_write(w, s);
     for (size_t i = 0; s->launch->tasks[0].executor && i < all->count; i++)
         if (!memcmp(&all->rows[i].parent, &s->row->key.launch, sizeof(struct launch_id)))
-            inventory_each(all, (struct span){i, i + 1}, s->row->stage, shown_task_write, w);
+            inventory_each(all, (struct span){i, i + 1}, stages, shown_task_write, w);
+    json_end_array(w);
 }
 
 static void executor_write(void *writer, const struct shown *s) {
@@ -155,10 +157,8 @@ static void executor_write(void *writer, const struct shown *s) {
     legacy_resources(w, "resources", live ? &s->launch->resources : &none);
     member_string(w, "role", s->role);
     legacy_labels(w, s->task->labels);
-    member_array(w, live ? "tasks" : "completed_tasks");
-    tasks_of_executor_write(w, s);
-    json_end_array(w);
-    legacy_empty_array(w, live ? "completed_tasks" : "tasks");
+    tasks_of_executor_write(w, "tasks", s, STAGE_LIVE);
+    tasks_of_executor_write(w, "completed_tasks", s, STAGE_TERMINATED | STAGE_COMPLETED);
     legacy_empty_array(w, "queued_tasks");
     json_end_object(w);
 }
@@ -176,6 +176,7 @@ static void frameworks_write(struct json_writer *w, struct inventory *all, bool 
     member_array(w, completed ? "completed_frameworks" : "frameworks");
     for (struct span span = {0}; inventory_next_framework(all, completed, &span);) {
         if (!inventory_first(all, span, framework_begin, w)) continue;
+        inventory_parents_find(all, span);
         member_array(w, "executors");
         inventory_each(all, span, STAGE_OPEN, executor_write, w);
         json_end_array(w);

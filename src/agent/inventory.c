@@ -94,6 +94,7 @@ static void status_take(void *ctx, const struct update *update) {
     Mesos__V1__TaskStatus *status =
         protobuf_load(&mesos__v1__task_status__descriptor, update->status, update->len, &l->launch->arena);
     if (!status) return;
+    status->has_data = false; /* It is for the framework only. */
     size_t n = task->n_statuses;
     if (n == STATUSES_MAX || (n > 0 && l->statuses[n - 1]->state == status->state)) task->n_statuses--;
     l->statuses[task->n_statuses++] = status;
@@ -162,6 +163,26 @@ bool inventory_first(struct inventory *all, struct span span, shown_write write,
     for (size_t i = span.begin; i < span.end; i++)
         if (row_write(all, &all->rows[i], write, writer)) return true;
     return false;
+}
+
+/* The task belongs to the newest executor of that name which is not newer than itself. */
+static void parent_find(void *framework, const struct shown *s) {
+    const struct span *span = framework;
+    struct inventory_row *rows = s->inventory->rows;
+    for (size_t i = span->begin; s->task->executor_id && i < span->end; i++) {
+        const char *id = executor_id_of(rows[i].key.task_id);
+        if (!id || strcmp(id, s->task->executor_id->value) != 0 || rows[i].key.launch.index > s->row->key.launch.index)
+            continue;
+        rows[s->row - rows].parent = rows[i].key.launch;
+        return;
+    }
+}
+
+void inventory_parents_find(struct inventory *all, struct span framework) {
+    bool has_executor = false;
+    for (size_t i = framework.begin; i < framework.end; i++)
+        has_executor |= executor_id_of(all->rows[i].key.task_id) != NULL;
+    if (has_executor) inventory_each(all, framework, STAGE_COMPLETED, parent_find, &framework);
 }
 
 #define SET(message, field, known, value) ((message)->has_##field = (known), (message)->field = (value))

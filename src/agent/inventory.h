@@ -32,7 +32,7 @@ struct inventory_row {
     bool disk_measured;
     uint64_t disk_used;
     struct resources_limits limits;
-    struct launch_id parent; /* of its executor; 0: it has none, or the task is completed */
+    struct launch_id parent; /* of its executor; 0: it has none, or see inventory_parents_find */
 };
 
 struct inventory {
@@ -77,6 +77,8 @@ typedef void (*shown_write)(void *writer, const struct shown *shown);
 void inventory_each(struct inventory *inventory, struct span span, unsigned stages, shown_write write, void *writer);
 /* Writes only the first. False: none is left. */
 bool inventory_first(struct inventory *inventory, struct span span, shown_write write, void *writer);
+/* Sets `parent` in the completed rows of one framework, from their directories. */
+void inventory_parents_find(struct inventory *inventory, struct span framework);
 static inline struct span inventory_all(const struct inventory *inventory) {
     return (struct span){0, inventory->count};
 }

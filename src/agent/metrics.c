@@ -37,7 +37,7 @@ static void metrics_tasks(struct buf *out, const struct engine *engine) {
     const struct task_table *tasks = engine_tasks(engine);
     size_t running = 0, unacknowledged = 0;
     for (const struct instance *t = task_table_next(tasks, NULL); t; t = task_table_next(tasks, t)) {
-        running += t->workload.state == WORKLOAD_RUNNING;
+        running += t->workload.state == WORKLOAD_RUNNING && !executor_id_of(t->key.task_id);
         unacknowledged += t->updates.count;
     }
     put(out, "tasks", "gauge", "tasks known, ended and unacknowledged ones too", task_table_count(tasks));
@@ -118,12 +118,13 @@ static void figures_frameworks(struct figures *f, const struct task_table *tasks
     free(ids);
 }
 
-/* A task's shim counts as its executor. */
+/* A command task's shim counts as its executor. */
 static void figures_tasks(struct figures *f, const struct engine *engine) {
     const struct reporter_stats *r = engine_report_stats(engine);
     unsigned states[TASK_UNKNOWN + 1] = {0}, shims[WORKLOAD_STATES] = {0}, terminating = 0;
     for (const struct instance *t = NULL; (t = task_table_next(engine_tasks(engine), t));) {
-        if (t->updates.latest <= TASK_UNKNOWN) states[t->updates.latest]++;
+        if (t->updates.latest <= TASK_UNKNOWN && !executor_id_of(t->key.task_id)) states[t->updates.latest]++;
+        if (t->parent) continue;
         if (t->workload.kill != KILL_NONE && t->workload.state != WORKLOAD_ENDED)
             terminating++;
         else

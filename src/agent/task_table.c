@@ -154,9 +154,13 @@ struct kept *kept_next(const struct task_table *t, const struct kept *after) {
     return next == &t->kept ? NULL : QUEUE_ENTRY(next, struct kept, in_age);
 }
 
-static bool newer(const struct launch_id *a, const struct launch_id *b) {
+/* A task counts as newer than an executor of the same name that was launched with it. */
+static bool newer(const struct launch_key *key, const struct launch_key *than) {
+    if (!than) return true;
+    const struct launch_id *a = &key->launch, *b = &than->launch;
     if (a->index != b->index) return a->index > b->index;
     if (a->n != b->n) return a->n > b->n;
+    if (strcmp(key->task_id, than->task_id) != 0) return !executor_id_of(key->task_id);
     return a->k > b->k;
 }
 
@@ -171,19 +175,19 @@ static bool is_named(const struct launch_key *key, const char *framework_id, con
 const char *task_table_path(const struct task_table *t, const char *framework_id, const char *task_id,
                             const char *container) {
     const char *path = NULL;
-    struct launch_id best = {0};
+    const struct launch_key *best = NULL;
     uint64_t slot = launch_key_hash(&(struct launch_key){framework_id, task_id, {0}}) % BUCKETS;
     for (struct queue *at = t->buckets[slot].next; at != &t->buckets[slot]; at = at->next) {
         struct instance *task = QUEUE_ENTRY(at, struct instance, in_bucket);
-        if (!task->path || !is_named(&task->key, framework_id, task_id, container) || !newer(&task->key.launch, &best))
+        if (!task->path || !is_named(&task->key, framework_id, task_id, container) || !newer(&task->key, best))
             continue;
-        best = task->key.launch;
+        best = &task->key;
         path = task->path;
     }
     for (struct queue *at = t->kept_buckets[slot].next; at != &t->kept_buckets[slot]; at = at->next) {
         struct kept *k = QUEUE_ENTRY(at, struct kept, in_bucket);
-        if (!is_named(&k->key, framework_id, task_id, container) || !newer(&k->key.launch, &best)) continue;
-        best = k->key.launch;
+        if (!is_named(&k->key, framework_id, task_id, container) || !newer(&k->key, best)) continue;
+        best = &k->key;
         path = k->path;
     }
     return path;
