@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Status updates on their way to the leader. The first unacknowledged update of a task is sent, and repeated ever less
- * often until it is acknowledged. Then the next one is due. An update is written, without a sync, before it is sent. The
- * agent's own update is sent even if that write fails. */
+ * often until it is acknowledged. Then the next one is due. An update is written, without a sync, before it is sent.
+ * The agent's own update is sent even if that write fails. */
 #ifndef CONCLAVE_AGENT_REPORTER_H
 #define CONCLAVE_AGENT_REPORTER_H
 

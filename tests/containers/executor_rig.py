@@ -8,6 +8,8 @@ from cluster import request, wait_until
 from executor_api import Executor, executor_info
 from framework import Framework
 
+LONG_GRACE = {"kill_policy": {"grace_period": {"nanoseconds": 600 * 10 ** 9}}}
+
 
 class Ledger(Framework):
     """Keeps all events, so that a test can ask for them in any order."""
@@ -63,15 +65,15 @@ class Executors(Tasks):
         wait_until(f"the executor {name} runs", PATIENCE, lambda: self.file(f"executor%2F*%2F{name}", "env"))
         return Executor(self.sandbox(f"executor%2F*%2F{name}"))
 
-    def start(self, name: str, count: int = 1, **more) -> tuple:
+    def start(self, name: str, count: int = 1, task: dict = None, **more) -> tuple:
         """Returns a subscribed executor, and its running tasks."""
-        tasks = self.launch_all([self.task_of(executor_info(name, **more)) for _ in range(count)])
+        tasks = self.launch_all([self.task_of(executor_info(name, **more)) | (task or {}) for _ in range(count)])
         executor = self.executor(name)
         executor.subscribe()
         equal([executor.next("LAUNCH")["task"]["name"] for _ in tasks], tasks)
-        for task in tasks:
-            executor.report(task, "TASK_RUNNING")
-            self.until(task, "TASK_RUNNING")
+        for one in tasks:
+            executor.report(one, "TASK_RUNNING")
+            self.until(one, "TASK_RUNNING")
         return executor, *tasks
 
     def state(self) -> dict:
@@ -86,6 +88,6 @@ class Executors(Tasks):
     def uses(self, cpus: float) -> None:
         wait_until(f"{cpus} cpus are used", PATIENCE, lambda: self.state()["slaves"][0]["used_resources"]["cpus"] == cpus, 0.1)
 
-    def restart_agent(self, *flags: str) -> None:
-        super().restart_agent(*flags)
+    def restart_agent(self, *flags: str, before: tuple = ()) -> None:
+        super().restart_agent(*flags, before=before)
         self.framework.offers = self.framework.next("OFFERS", PATIENCE)["offers"]      # The agent is back.

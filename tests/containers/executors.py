@@ -2,8 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Custom executors, honest and hostile, in a cluster with principals."""
 import json
+import signal
+import time
 
-from executor_rig import Executors, Ledger
+from executor_rig import LONG_GRACE, Executors, Ledger
 from rig import PATIENCE, main, plain
 from claims import check, equal
 from cluster import request, wait_until
@@ -11,16 +13,22 @@ from executor_api import encoded, executor_info, status_of
 from secured import SecuredCluster
 
 BRIEF = {"shutdown_grace_period": {"nanoseconds": 200_000_000}}
+SHORT_GRACE = {"kill_policy": {"grace_period": {"nanoseconds": 900_000_000}}}
 
 
 class Custom(Executors):
+    def _of_agent(self, path: str, call: str = "") -> dict:
+        how = ("POST", path, json.dumps({"type": call}), {"Content-Type": "application/json"}) if call else ("GET", path)
+        return json.loads(request(self.cluster.at(self.agent, self.cluster.admin), *how, timeout=60)[2])
+
     def tasks_share_one_executor_which_is_paid_for_once_and_outlives_them(self):
         executor, first, second = self.start("shared", 2)
         self.uses(0.7)
         shown = self.state()["frameworks"][0]
         equal([one["executor_id"] for one in shown["executors"] + shown["tasks"]], ["shared"] * 3)
-        shown = json.loads(request(self.cluster.at(self.agent, self.cluster.admin), "GET", "/state")[2])["frameworks"][0]
+        shown = self._of_agent("/state")["frameworks"][0]
         equal([(one["id"], len(one["tasks"])) for one in shown["executors"]], [("shared", 2)])
+        equal([self._of_agent("/metrics/snapshot")[f"slave/{kind}_running"] for kind in ("executors", "tasks")], [1, 2])
         executor.run("echo hello")
         wait_until("the task's log is the executor's", PATIENCE, lambda: self.cluster.conclave("task", "logs", first).stdout == "hello\n")
         executor.report(first, "TASK_FINISHED", data=encoded(b"result"))
@@ -29,6 +37,9 @@ class Custom(Executors):
         equal(executor.next("KILL"), {"task_id": {"value": second}})
         executor.report(second, "TASK_KILLED")
         self.uses(0.5)
+        equal(len(self._of_agent("/state")["frameworks"][0]["executors"][0]["completed_tasks"]), 2)
+        listed = str(self._of_agent("/api/v1", "GET_TASKS"))
+        check("TASK_FINISHED" in listed and encoded(b"result") not in listed, listed)
         self.fails("another ExecutorInfo", "", state="TASK_ERROR", more={"command": None, "executor": executor_info("shared", "true")})
         executor.run("exit 3")
         equal(self.exit_of("shared"), 3 << 8)
@@ -62,6 +73,47 @@ class Custom(Executors):
         self.executor("idle")
         equal(self.kill(task)["reason"], "REASON_TASK_KILLED_DURING_LAUNCH")
         self.uses(0)
+
+    def a_restart_does_not_keep_an_executor_that_never_had_a_task(self):
+        task, = self.launch_all([self.task_of(executor_info("unused", **BRIEF))])
+        self.executor("unused")
+        self.restart_agent()
+        wait_until("the launch is at the agent", PATIENCE, lambda: self.sandbox(task).exists())
+        self.kill(task)
+        wait_until("it ends before --executor-seconds", 30, lambda: not self.state()["frameworks"][0]["executors"])
+
+    def a_task_for_an_executor_that_is_being_killed_is_lost(self):
+        info = executor_info("leaving", shutdown_grace_period=LONG_GRACE["kill_policy"]["grace_period"])
+        first, = self.launch_all([self.task_of(info)])
+        executor = self.executor("leaving")
+        self.kill(first)
+        second, = self.launch_all([self.task_of(info)])
+        wait_until("the launch is at the agent", PATIENCE, lambda: self.sandbox(second).exists())
+        executor.run("exit")
+        equal(self.states(second), ["LOST"])
+
+    def an_update_that_cannot_be_written_is_refused(self):
+        executor, task = self.start("unwritten")
+        updates, end = self.sandbox(task).parent / "updates", status_of(task, "TASK_FINISHED")
+        (executor.sandbox / "link").symlink_to("nowhere")
+        (executor.sandbox / "link").replace(updates)
+        equal(executor.call("UPDATE", status=end), 503)
+        updates.unlink()
+        equal((executor.call("UPDATE", status=end), self.states(task)), (202, ["RUNNING", "FINISHED"]))
+        executor.run("exit")
+
+    def a_drain_kills_the_tasks_and_then_their_executor(self):
+        (executor, polite), (deaf, ignored) = self.start("drained", task=LONG_GRACE, **BRIEF), self.start("stubborn", task=SHORT_GRACE, **BRIEF)
+        self.cluster.must("agent", "drain", self.agent.name, "--within", "0s")
+        for one in executor, deaf:
+            one.next("KILL")
+        deaf.next("SHUTDOWN")
+        self.until(ignored, "TASK_KILLED")
+        executor.report(polite, "TASK_FINISHED")
+        executor.next("SHUTDOWN")
+        self.uses(0)
+        self.cluster.must("agent", "undrain", self.agent.name)
+        self.restart_agent()
 
     def a_group_arrives_as_one_event(self):
         tasks = self.launch_group(executor_info("group"), self.info("a"), self.info("b"))
@@ -111,6 +163,24 @@ class Custom(Executors):
               ["REASON_EXECUTOR_REREGISTRATION_TIMEOUT", "REASON_EXECUTOR_REGISTRATION_TIMEOUT"])
         self.restart_agent()
 
+    def the_time_to_subscribe_does_not_run_without_a_leader(self):
+        (executor, task), master = self.start("patient"), self.cluster.masters[0]
+        master.kill(signal.SIGSTOP)
+        try:
+            self.agent.kill()
+            self.agent.reap()
+            self.agent.arguments += ["--executor-seconds", "2"]
+            self.agent.start()
+            del self.agent.arguments[-2:]
+            wait_until("the agent answers", PATIENCE, lambda: executor.call("HEARTBEAT"))
+            time.sleep(3.3)
+            executor.subscribe()
+        finally:
+            master.kill(signal.SIGCONT)
+        executor.report(task, "TASK_FINISHED")
+        executor.run("exit")
+        self.restart_agent()
+
     def a_hostile_executor_cannot_speak_for_others(self):
         (hostile, own), (victim, other), command = self.start("hostile"), self.start("victim"), self.launch("sleep 600")
         self.until(command, "TASK_RUNNING")
@@ -148,11 +218,42 @@ class Custom(Executors):
         equal(self.states(task), ["RUNNING"] * (1 + answers.count(202)) + ["FINISHED"])
         executor.run("exit")
 
+    def more_updates_than_the_link_holds_arrive_after_a_restart(self):
+        infos = [self.task_of(executor_info("wordy")) | {"task_id": {"value": f"{n:0250}"}} for n in range(180)]
+        self.launch_all(infos)
+        executor = self.executor("wordy")
+        executor.subscribe()
+        for task in [executor.next("LAUNCH")["task"]["task_id"]["value"] for _ in infos]:
+            executor.report(task, "TASK_FINISHED", message="x" * 50000)
+        self.restart_agent()
+        equal(self.output("echo merged"), "merged")
+        executor.run("exit")
+        self.uses(0)
+
     def teardown_ends_executors(self):
         executor, _ = self.start("orphan", **BRIEF)
         self.framework.must("TEARDOWN")
         executor.next("SHUTDOWN")
         self.uses(0)
+
+    def more_launches_than_the_link_holds_arrive(self):
+        with Ledger(self.cluster.leading().host, labels={"labels": [{"key": "k", "value": "x" * 60000}]}) as framework:
+            big, refused = Executors(self.cluster, framework), {"command": {"value": "true", "user": "unknown"}, "resources": []}
+            for task in big.launch_all([big.task_of(executor_info(f"e{n}") | refused) for n in range(150)]):
+                big.until(task)
+
+    def a_task_names_its_executors_container_after_a_partition(self):
+        with Ledger(self.cluster.leading().host, capabilities=[{"type": "PARTITION_AWARE"}]) as framework:
+            aware = Executors(self.cluster, framework)
+            _executor, task = aware.start("away", **BRIEF)
+            self.agent.kill()
+            self.agent.reap()
+            self.cluster.must("config", "set", "agent_timeout_ms", "1000")
+            aware.until(task, "TASK_UNREACHABLE")
+            self.cluster.must("config", "set", "agent_timeout_ms", "600000")
+            self.agent.start()
+            back = framework.wait(lambda: framework.statuses(task)[2:])
+            equal(back["container_status"]["container_id"], framework.statuses(task)[0]["container_status"]["container_id"])
 
     def an_executor_needs_the_rights_of_a_task(self):
         host = self.cluster.at(self.cluster.leading(), self.cluster.user("ada", "run ada as nobody"))

@@ -15,9 +15,9 @@ import tempfile
 import threading
 import zipfile
 
-from rig import WHERE, Tasks, main
+from rig import WHERE, Tasks, docker, main
 from claims import check, equal
-from images import entry, link, tar, tool
+from images import Registry, entry, link, tar, tool
 
 WEB = "http://127.0.0.1:8000"
 FILES, ASKED, GATE = {"/a": b"alpha\n"}, collections.Counter(), threading.Event()
