@@ -201,13 +201,13 @@ static int turn(struct session *s, struct err *err) {
 /* Input that finds the command ended is no error. Any other lost input is one. */
 static int converse(struct session *s, struct err *err) {
     const struct exec_call *input = &s->calls[INPUT], *output = &s->calls[OUTPUT];
+    s->calls[INPUT].status = 200; /* No input has failed yet. */
     for (;;) {
-        bool was_busy = input->busy;
         if (turn(s, err)) return err->code;
         signals_pass(s);
         if (s->left_by) return 0;
         if (!output->busy) return output->status == 200 ? 0 : exec_call_error(output, err);
-        if (was_busy && !input->busy && input->status != 200) {
+        if (!input->busy && input->status != 200) {
             if (input->status != 404) return exec_call_error(input, err);
             s->input_ended = true;
         }
