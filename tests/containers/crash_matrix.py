@@ -16,7 +16,9 @@ import collections
 import contextlib
 import functools
 import hashlib
+import http.client
 import http.server
+import json
 import os
 import pathlib
 import re
@@ -32,14 +34,19 @@ import uuid
 
 from rig import ENDS, PATIENCE, WHERE, Tasks, docker, enter, network_inventory, plain, volume
 from claims import check, equal, run
-from cluster import BINARY, TOP, Cluster, Timeout, wait_until
+from cluster import BINARY, TOP, Cluster, Timeout, request, wait_until
 from enclosed import groups, remove_group
+from executor_api import executor_info
 from images import Registry, entry, tar, tool
+from inside import call_of
 
 LEDGER = WHERE / "ledger"
 SCRIPT = f"echo $MESOS_TASK_ID >>{LEDGER}/starts; until test -e {LEDGER}/gate; do sleep 0.05; done"
 # Every task passes these in the same way, so only the scenarios without a preparer crash there.
 COMMON = {"launch", "spec", "journal", "journal sync", "shim", "room for exit", "updates", "removal"}
+# The executor's own container starts as a plain task's does. These are the writes for the task that it gets.
+OF_EXECUTORS = {"launch", "journal", "journal sync", "token", "started", "updates"}
+EXECUTOR = pathlib.Path(__file__).with_name("one_task_executor.py")
 ORDER = ("TASK_STARTING", "TASK_RUNNING", *ENDS)
 
 
@@ -77,7 +84,7 @@ class Points(threading.Thread):
 
     def __init__(self, agent):
         super().__init__(daemon=True)
-        self.agent, self.ours, self.lock = agent, set(), threading.Lock()
+        self.agent, self.ours, self.lock = agent, set(), threading.RLock()
         self.server = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self.server.bind(os.environ["CONCLAVE_CRASH_POINTS"])
         self.server.listen()
@@ -120,7 +127,8 @@ class Points(threading.Thread):
             kill(left)
             time.sleep(0.01)
         if reboot:
-            (self.agent.dir / "meta/boot").write_text(f"{uuid.uuid4()}\n")
+            for boot in self.agent.dir.glob("meta/boot"):       # A new agent may not have written it yet.
+                boot.write_text(f"{uuid.uuid4()}\n")
             for marker in self.agent.dir.glob("containers/*/*/started"):
                 marker.unlink()
             for group in task_groups():
@@ -143,7 +151,10 @@ class Matrix:
             "plain": (SCRIPT,), "kill": (SCRIPT,), "recovery": (SCRIPT,),
             "fetch": ({"value": f"grep whole a && {SCRIPT}", "uris": [{"value": "http://127.0.0.1/a.tgz", "cache": True}]},),
             "image": (SCRIPT, docker(image, volumes=[volume(LEDGER, str(LEDGER))])),
-            "network": (SCRIPT, plain(network_infos=[{"name": "bridge", "port_mappings": ports}]), 31000)}
+            "network": (SCRIPT, plain(network_infos=[{"name": "bridge", "port_mappings": ports}]), 31000),
+            "executor": ("", None, 0, {"command": None, "executor": executor_info("one", f"exec {sys.executable} -S {LEDGER}/executor {LEDGER}")}),
+            "nested": (SCRIPT,), "registration": (SCRIPT,)}
+        shutil.copy(EXECUTOR, LEDGER / "executor")
         points.ours = set(processes()) - {self.agent.pid}
         self.mounts = set(pathlib.Path("/proc/mounts").read_text().splitlines())
 
@@ -154,12 +165,21 @@ class Matrix:
         return files or [*(processes().keys() - self.points.ours - {self.agent.pid}), *task_groups(),
                          *(set(pathlib.Path("/proc/mounts").read_text().splitlines()) ^ self.mounts)] or network_inventory()
 
-    def interfere(self, scenario: str, tasks: Tasks, task: str) -> None:
+    def nest(self, running: dict) -> None:
+        """Runs a nested container in the task, and waits for its end. A strike may break either call."""
+        nested = {"value": "nested", "parent": running["container_status"]["container_id"]}
+        for call in call_of("LAUNCH_NESTED_CONTAINER", nested, command={"value": "true"}), call_of("WAIT_NESTED_CONTAINER", nested):
+            with contextlib.suppress(ConnectionError, http.client.HTTPException):
+                request(f"{self.agent.host}:5051", "POST", "/api/v1", json.dumps(call), timeout=PATIENCE)
+
+    def interfere(self, scenario: str, tasks: Tasks, running: dict) -> None:
         """Ends the task, once the agent has noted the acknowledgement of TASK_RUNNING."""
         wait_until("the acknowledgement", PATIENCE, lambda: self.points.struck or (
             self.points.counts["after", "updates"] >= 2 and (LEDGER / "starts").read_text()))
+        if scenario == "nested":
+            self.nest(running)
         if scenario == "kill":
-            tasks.framework.must("KILL", {"task_id": {"value": task}})
+            tasks.framework.must("KILL", {"task_id": running["task_id"]})
         elif scenario == "recovery":
             with self.points.lock:
                 for path in self.agent.dir.glob("containers/*/*/tasks/*/updates"):
@@ -174,8 +194,10 @@ class Matrix:
         while not set(told.values()) & set(ENDS):
             status = tasks.framework.update(task, timeout=PATIENCE)
             if status["state"] == "TASK_RUNNING" and "TASK_RUNNING" not in told.values():
-                self.interfere(scenario, tasks, task)
+                self.interfere(scenario, tasks, status)
             told[status["uuid"]] = status["state"]
+        if scenario == "executor" and status["state"] == "TASK_LOST":      # The executor would wait for its task.
+            tasks.framework.must("SHUTDOWN", {"agent_id": status["agent_id"], "executor_id": {"value": "one"}})
         try:
             wait_until("nothing is left", PATIENCE, lambda: not self.leftovers(), 0.05)
         except Timeout:
@@ -187,19 +209,34 @@ class Matrix:
             told[status.get("uuid")] = status["state"]
         return list(told.values())
 
+    def register(self, point, victim: str) -> None:
+        """Starts the agent on an empty work directory, and waits for the strike."""
+        with self.points.lock:
+            self.agent.kill()
+            self.agent.reap()
+            for path in self.agent.dir.iterdir():
+                tool("rm", "-r", path)
+            self.points.aim(point, victim)
+            self.agent.start()
+        wait_until("the strike", PATIENCE, lambda: self.points.struck or not point)
+
     def case(self, scenario: str, point=None, victim: str = "") -> None:
         (LEDGER / "starts").write_text("")
         (LEDGER / "gate").unlink(missing_ok=True)
         shutil.rmtree(self.agent.dir / "cache/images", ignore_errors=True)
+        if scenario == "registration":
+            self.register(point, victim)
         tasks = Tasks(self.cluster)
         with tasks.framework:
             tasks.framework.offers = [tasks.framework.offer(PATIENCE)]      # The agent is back.
-            self.points.aim(point, victim)
+            if scenario != "registration":
+                self.points.aim(point, victim)
             told = self.follow(scenario, tasks)
         starts = len((LEDGER / "starts").read_text().split())
         check(starts <= 1 and (starts == 1 or told[-1] != "TASK_FINISHED"), f"{starts} starts, told {told}")
         check(told == sorted(told, key=ORDER.index) and sum(state in ENDS for state in told) == 1 and told.count("TASK_RUNNING") <= 1, told)
-        if victim in ("", "agent"):     # The death of an agent costs no task.
+        missed = scenario == "executor" and victim and (told, starts) == (["TASK_LOST"], 0)     # Its LAUNCH died with the agent.
+        if victim in ("", "agent") and not missed:      # Otherwise the death of an agent costs no task.
             equal(told[-1], {"kill": "TASK_KILLED", "recovery": "TASK_LOST"}.get(scenario, "TASK_FINISHED"))
         for image in self.agent.dir.glob("cache/images/[0-9a-f]*"):
             equal((image / "rootfs/name").read_text(), "box", "an image in the store is whole")
@@ -211,6 +248,12 @@ class Matrix:
         points = list(seen)
         if scenario in ("kill", "recovery"):
             points = points[points.index(("after", "updates", 2)) + 1:]
+        elif scenario == "registration":
+            points = points[:points.index(("before", "launch", 1))]
+        elif scenario == "nested":
+            points = [("before", "command", 2), *(point for point in points if point[1] == "nested exit")]
+        elif scenario == "executor":
+            points = [point for point in points if point[1] in OF_EXECUTORS]
         elif scenario != "plain":
             points = [point for point in points if point[1] not in COMMON]
         return [(point, victim) for point in points for victim in seen[point] + ["exec"] * (("after", *point[1:]) not in seen)]
@@ -246,7 +289,7 @@ def claims_of(matrix: Matrix, options: argparse.Namespace):
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev containers crash_matrix", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("--tenth", action="store_true", help="run the tenth of the cases that this commit chooses")
-    parser.add_argument("scenario", nargs="*", help="plain, kill, recovery, fetch, image or network (all)")
+    parser.add_argument("scenario", nargs="*", help="plain, kill, recovery, fetch, image, network, executor, nested or registration (all)")
     options = parser.parse_args()
     enter("-".join(["crash_matrix", *options.scenario]))
     os.environ.update(CONCLAVE_CRASH_POINTS="/run/points", no_proxy="*")
