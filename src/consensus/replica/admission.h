@@ -9,7 +9,7 @@
  *    the one it was reinstalled in is committed and in its log. Without a leader it waits for ever, also when it is the
  *    only voter: by itself it cannot know that what it lost is not on another node's disk. It asks the operator, who
  *    can (recover, restore).
- *  - A member that knows another directory under our id ends us: ours was wiped, or is a copy from elsewhere. We also
+ *  - We exit if a member knows another directory under our id: ours was wiped, or is a copy from elsewhere. We also
  *    exit if a member remembers that our log was longer. Our directory is then an older copy, and has forgotten votes
  *    as well.
  *  - A refusal by a node that was never admitted does not make an admitted node exit. Two wiped nodes may have met, and

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Changes of the membership, one at a time, and the hand-over of leadership (replica_change).
  *
- * A change waits for the turn, because it may be asked for from inside the core. Then it is the core's: raft_add,
+ * A change begins in member_change_turn, because its caller may be inside the core. That function calls raft_add,
  * raft_assign, raft_remove or raft_transfer, each followed by guard_settle. The core calls back from inside itself, so
  * the end is noted and told in the next turn. Adding is two entries: the core adds a node as one that gets no log
  * (spare), and then it is made a learner (standby). A new leader that finds a spare writes the second entry.

@@ -28,7 +28,7 @@ static void local_identify(uint32_t uid, struct caller *ret) {
     caller_init(ret, name, "admin");
 }
 
-/* The certificate of a master that was removed is still valid, but means nothing. */
+/* A removed master's certificate is still valid, but gives no right in this API. Agents still accept it. */
 static bool is_member(const struct leader *lead, const struct tls_identity *identity) {
     struct replica_status status;
     if (identity->role != TLS_MASTER) return false;

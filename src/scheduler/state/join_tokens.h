@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The tokens with which hosts join (net/join_token.h). The state has only their hashes. All of them end with a restore
- * or a recovery, because the state may then have forgotten that one was used or revoked. */
+ * or a recovery, because the state may then have forgotten that one was used or revoked.
+ * A master's token also ends when that master is promoted, or when its record is removed. */
 #ifndef CONCLAVE_SCHEDULER_STATE_JOIN_TOKENS_H
 #define CONCLAVE_SCHEDULER_STATE_JOIN_TOKENS_H
 
