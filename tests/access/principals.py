@@ -177,6 +177,9 @@ class Principals:
         master.start()
         wait_until("/health", 30, lambda: request(str(master.host), "GET", "/health")[0] == 200)
         equal([request(self.c.at(master, who), "GET", "/conclave/v1/tasks")[0] for who in ("", self.ada)], [503, 503])
+        unchecked = request(self.c.at(master), "GET", "/conclave/v1/tasks")[2]
+        form = {"Content-Type": "application/x-www-form-urlencoded"}
+        equal(request(self.c.at(master), "POST", "/teardown", "frameworkId=x", form)[2], unchecked, "a stranger's call does not wait for a leader")
         wait_until("status by the socket", 30, lambda: "may be far too low" in self.c.cli("", "status", CONCLAVE_RUN_DIR=f"{master.dir}.run").stdout)
 
     def a_restore_raises_an_alarm_until_the_principals_are_confirmed(self):

@@ -6,11 +6,11 @@
 #include "scheduler/api/access.h"
 
 enum route_flags {
-    ROUTE_LEADER = 1, /* only the leader answers: 307 or 503 elsewhere */
-    ROUTE_FORM = 64,  /* its body may be a form */
-    ROUTE_EXACT = 2,  /* deeper paths are not found */
-    ROUTE_EARLY = 64, /* it is answered before this master can check anybody */
-    ROUTE_ANY = 4 /* any master reads from its own state once it has caught up, and forwards changes to the leader */
+    ROUTE_LEADER = 1 << 0, /* only the leader answers: 307 or 503 elsewhere */
+    ROUTE_EXACT = 1 << 1,  /* deeper paths are not found */
+    ROUTE_ANY = 1 << 2,    /* any master reads from its own state once it has caught up, and forwards changes */
+    ROUTE_FORM = 1 << 3,   /* its body may be a form */
+    ROUTE_EARLY = 1 << 4,  /* it is for anybody, and is answered before this master can check secrets */
 };
 
 struct route {
