@@ -167,6 +167,19 @@ static int check_promote(const struct member_change *c, const struct members_vie
     return check_quorum(v->voters + 1, v->alive + alive, change, err);
 }
 
+/* Counts the living voters, other than `leaving`, that withhold their votes while they catch up after a reinstall. */
+static unsigned count_non_voting(const struct member_change *c, const struct members_view *v, uint64_t leaving) {
+    const struct raft_configuration *members = core_members(&c->local->core);
+    unsigned n = 0;
+    for (unsigned i = 0; i < members->n; i++) {
+        const struct raft_server *server = &members->servers[i];
+        const struct peer_health *health = peer_healths_of(c->healths, server->id);
+        n += server->role == RAFT_VOTER && server->id != leaving && view_alive(v, server->id) && health &&
+             (health->status & PEER_STATUS_NON_VOTING);
+    }
+    return n;
+}
+
 static int check_leave(const struct member_change *c, const struct members_view *v, const struct raft_server *server,
                        const struct replica_change *change, struct err *err) {
     bool voter = server->role == RAFT_VOTER;
@@ -176,7 +189,12 @@ static int check_leave(const struct member_change *c, const struct members_view 
     if (v->voters == 1) return err_set(err, ERR_INVALID, "member %" PRIu64 " is the last voter", change->id);
     if (change->id == c->local->id)
         return err_set(err, ERR_FORBIDDEN, "member %" PRIu64 " leads: hand over first (transfer)", change->id);
-    return check_quorum(v->voters - 1, v->alive - view_alive(v, change->id), change, err);
+    unsigned alive = v->alive - view_alive(v, change->id);
+    int rc = check_quorum(v->voters - 1, alive, change, err);
+    if (rc == 0 && check_quorum(v->voters - 1, alive - count_non_voting(c, v, change->id), change, err))
+        return err_set(err, ERR_NO_QUORUM,
+                       "the others could elect no leader while a reinstalled master catches up: wait, or say force");
+    return rc;
 }
 
 /* `*target` 0: the voter that is furthest is chosen. */
