@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ./dev frameworks spark|singularity|cassandra|hadoop [ARG...]: a real framework runs a job through two killed leaders.
+# ./dev frameworks NAME [ARG...]: a real framework runs a job through two killed leaders.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 python=(python3 -B examples/run.py "$@")
