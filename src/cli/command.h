@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The commands of the binary. Each is one row of the table in command.c, which usage.h explains. To add one, write its
- * function in a file of its own, declare it here and add a row. One that only proposes a command of the log is a row of
- * OPERATOR_COMMANDS. */
+ * function in the file of its noun, declare it here and add a row. The commands for services and jobs are in
+ * service_*.c. One that only proposes a command of the log is a row of OPERATOR_COMMANDS. */
 #ifndef CONCLAVE_CLI_COMMAND_H
 #define CONCLAVE_CLI_COMMAND_H
 

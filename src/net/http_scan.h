@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The head of a request, byte by byte, before llhttp sees it. llhttp 8.1 is lenient about line ends (CVE-2023-30589)
- * and has no limits. So this scanner alone decides where a head ends, and refuses what two parsers could read
- * differently. llhttp then gets exactly the bytes of one head, and must agree.
+ * and has no limits. So this scanner alone decides where a head ends, and refuses lines that two parsers could split
+ * differently. llhttp then gets exactly the bytes of one head, and must agree. head_judge in http_conn.c checks what
+ * the fields mean, such as Content-Length beside Transfer-Encoding.
  *
  * Accepted: at most two empty lines, "METHOD TARGET HTTP/d.d", lines "name:value" whose name is an RFC 9110 token, an
  * empty line. Every line ends with CR LF. No control character but HT stands anywhere else. */

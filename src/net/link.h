@@ -8,7 +8,7 @@
  *
  *    0  u32  magic 0x4b4c4e43, the bytes "CNLK"
  *    4  u8   version of the framing, 1
- *    5  u8   flags: bit 0 = sent in the control lane (for the eye; the receiver treats both alike); others must be 0
+ *    5  u8   flags: bit 0 = sent in the control lane, which the receiver ignores; the others must be 0
  *    6  u16  type, the application's
  *    8  u32  length of the payload in bytes, 0 allowed; checked against the maximum before anything is allocated
  *   12  u32  CRC-32C over bytes 0..11 of the header, then the payload
@@ -19,7 +19,8 @@
  *
  * Two lanes. A control frame (pings, votes) overtakes every bulk frame that has not begun. It waits for at most
  * one bulk frame or LINK_BATCH bytes of them, and for what the kernel holds unsent. TCP_NOTSENT_LOWAT keeps that to 128
- * KiB. Both lanes are bounded in bytes. Raft's heartbeats use the bulk lane, so that they never overtake entries.
+ * KiB. Raft's heartbeats use the bulk lane, so that they never overtake entries. Both lanes are bounded in bytes. A
+ * full lane refuses further frames, and the application decides whether it waits or closes the link.
  *
  * TLS (tls.h), when the options have it, stands between the frames and the socket: link_bytes.c encrypts and decrypts
  * batches of bytes, not frames. A link is handed over only after its handshake has succeeded, so an accepted peer is
@@ -82,8 +83,8 @@ struct link_options {
     size_t bulk_bytes_max;         /* bulk waiting to be sent, at least one full frame; 8 MiB */
     size_t control_bytes_max;      /* control frames waiting to be sent; 1 MiB */
     unsigned connect_timeout_ms;   /* Connecting may take 2 s, after up to 12 s of resolving. 0 means no limits. */
-    unsigned handshake_timeout_ms; /* of TLS on outgoing links; 2 s. On accepted ones the next includes it, never 0 */
-    unsigned establish_timeout_ms; /* open to link_established; 5 s; 0 = none */
+    unsigned handshake_timeout_ms; /* of TLS on outgoing links; 2 s. 0 means 5 s. */
+    unsigned establish_timeout_ms; /* until link_established, with an accepted link's handshake; 5 s; 0 = none */
     const char *bind_host;      /* numeric local address of outgoing links, or NULL; borrowed until the call returns */
     struct tls *tls;            /* NULL: none; borrowed until the link is gone */
     struct tls_expect tls_peer; /* what the other side's certificate must say */

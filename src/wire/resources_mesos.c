@@ -62,7 +62,7 @@ static int part_from_mesos(const Mesos__V1__Resource *m, struct resources *ret, 
     int64_t milli = 0;
     (void)snprintf(what, sizeof what, "resource %s", shown);
     int rc = scalar_to_milli(m->scalar->value, what, &milli, err);
-    if (rc || milli == 0) return rc; /* nothing of anything may be asked for */
+    if (rc || milli == 0) return rc; /* An amount of 0 is left out, whatever its name. */
     return resources_put_scalar(ret, m->name, len, (uint64_t)milli, err);
 }
 

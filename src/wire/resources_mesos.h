@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Between Mesos Resource messages and struct resources, at the edge: doubles become thousandths here and nowhere else.
+ * Converts between Mesos Resource messages and struct resources. The doubles of resources become thousandths here.
  * Pure: no I/O, no clock. */
 #ifndef CONCLAVE_WIRE_RESOURCES_MESOS_H
 #define CONCLAVE_WIRE_RESOURCES_MESOS_H

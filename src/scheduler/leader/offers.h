@@ -61,7 +61,7 @@ void offers_rules_set(struct offers *o, uint32_t framework, struct offer_rules *
 
 /* Ends the framework's offers without an event, because its stream ended or it was removed. */
 void offers_drop_framework(struct offers *o, uint32_t framework);
-/* Forgets the filters of the framework's roles in `roles` (bits): REVIVE. */
+/* Ends the decline filters of the framework's roles in `roles` (bits), for REVIVE. The call counts as an answer. */
 void offers_revive(struct offers *o, uint32_t framework, uint32_t roles);
 /* Rescinds all offers of an agent, because its link ended or its resources changed. */
 void offers_drop_agent(struct offers *o, uint32_t agent);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Says whether a copy of a service fits a machine, and if not, why. Pure.
  *
- * The planner places copies by this function, and `conclave why` shows its answers. So the two cannot disagree, and no
- * reason has to be stored. */
+ * The planner and `conclave why` both ask this function. So the two cannot disagree, and no reason has to be stored.
+ * machines.h chooses among the machines that fit. */
 #ifndef CONCLAVE_SCHEDULER_PLANNER_PLACEMENT_H
 #define CONCLAVE_SCHEDULER_PLANNER_PLACEMENT_H
 

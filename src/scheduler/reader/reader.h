@@ -44,7 +44,7 @@ struct reader_request;
 
 /* Shared by all who asked for it. */
 struct reader_answer {
-    const uint8_t *data; /* JSON */
+    const uint8_t *data; /* in the form and encoding of the question */
     size_t len;
     uint64_t index; /* the newest entry that it has as a whole */
 };

@@ -8,7 +8,8 @@
  *
  *   BEGIN -> LAUNCH -> (healthy for `monitor`) -> WITHDRAW -> (`drain`) -> KILL -> (the old copy ends) -> FINISH
  *
- * WITHDRAW comes before LAUNCH if the order is stop-first, or if the new copy fits only in the old one's place. */
+ * WITHDRAW comes before LAUNCH if the order is stop-first, or if the new copy fits only in the old one's place.
+ * The delay before a restart is not computed here: restart_decide in apply_copy.c sets it when a copy ends. */
 #ifndef CONCLAVE_SCHEDULER_SERVICE_STEPS_H
 #define CONCLAVE_SCHEDULER_SERVICE_STEPS_H
 
