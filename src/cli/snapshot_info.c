@@ -11,7 +11,7 @@
 #include "cli/records.h"
 #include "scheduler/state/services.h"
 
-#define STATE_BYTES_MAX ((size_t)1 << 30) /* as masters take it */
+#define STATE_BYTES_MAX ((size_t)1 << 30) /* of a back-up or a new incarnation; masters take more */
 
 static bool on_record(void *ctx, enum record_kind kind, uint64_t number, const uint8_t *data, size_t len) {
     struct snapshot_info *info = ctx;

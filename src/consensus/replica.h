@@ -178,24 +178,28 @@ enum replica_change_type {
 
 struct replica_change {
     enum replica_change_type type;
-    uint64_t id;         /* ADD: never used before. TRANSFER: 0 = the voter that is furthest, of those that answer */
+    uint64_t id;         /* ADD: never used before. TRANSFER: 0 = the living voter with the longest log */
     const char *address; /* ADD: HOST:PORT of its peer port */
     bool force;          /* also if fewer than a majority of the voters would be alive afterwards; ADD: also while the
                             data directory of a voter is gone */
 };
 
 /* Changes the membership, one change at a time, on the leader. Returns 0 and done(ctx, status, why) comes once, later:
- *   0                    committed (TRANSFER: another one leads)
+ *   0                    committed (TRANSFER: this node leads no more; the target may not have won)
  *   ERR_UNKNOWN_OUTCOME  leadership was lost meanwhile: look who the members are
  *   ERR_TIMEOUT          the learner did not catch up; or the other did not take over, and we lead on
  *   ERR_CLOSED
- * or an error whose text says what to do, and done never comes: ERR_NOT_LEADER, ERR_BUSY (a change is under way, or the
- * leader has not committed anything yet, or, unless `force`, a learner to be promoted has not been accepted by more
- * than half of the voters, so that it could not take part), ERR_NOT_FOUND (no such member), ERR_EXISTS (the id or the
- * address is taken, or the role is already so), ERR_LIMIT (REPLICA_MEMBERS_MAX), ERR_INVALID (address; the last voter),
- * ERR_NO_QUORUM (too few voters would be alive; `force` overrides), ERR_FORBIDDEN (the leader itself: hand over first;
- * a target that is no voter; and, unless `force`, a learner to be promoted or a voter to lead that is too far behind,
- * or a new member while a voter's data directory is gone).
+ * Or it returns an error whose text says what to do, and done never comes. `force` overrides the reasons marked (f).
+ *   ERR_NOT_LEADER
+ *   ERR_BUSY       A change is under way, or the leader has committed nothing yet. The learner is not admitted yet, or
+ *                  is non-voting (f).
+ *   ERR_NOT_FOUND  There is no such member.
+ *   ERR_EXISTS     The id or the address is taken, or the member has that role already.
+ *   ERR_LIMIT      There are REPLICA_MEMBERS_MAX members.
+ *   ERR_INVALID    The address is malformed, or the last voter would leave.
+ *   ERR_NO_QUORUM  Too few voters would be alive (f). The voter that is to lead does not answer.
+ *   ERR_FORBIDDEN  The leader itself would leave, or a learner would lead. The learner is silent or far behind (f).
+ *                  The named voter is too far behind to lead (f). A voter's data directory is gone, for ADD (f).
  * While leadership is handed over nothing is proposed: what is under way is committed first, and replica_handing_over
  * says so. It takes an election timeout at most, plus REPLICA_DRAIN_MS. */
 #define REPLICA_DRAIN_MS         100u

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Whether our data directory is still there. A directory that is deleted while the master runs is not missed at once:
- * open files can be written on, and the state is in memory. But the log's next file cannot be made, so the process ends
- * there, and no start finds anything again. Until then there is time to save the cluster. So we look once a second and
- * report it: operators get an alarm, the other masters a status with each PING. */
+ * open files can be written on, and the state is in memory. But the process ends at the next file that it must open: a
+ * segment, a snapshot, or the vote file unless it has that open. No start finds anything again. Until then there is
+ * time to save the cluster. So we look once a second and report it: operators get an alarm, the other masters a status
+ * with each PING. */
 #ifndef CONCLAVE_CONSENSUS_DATA_DIRECTORY_H
 #define CONCLAVE_CONSENSUS_DATA_DIRECTORY_H
 

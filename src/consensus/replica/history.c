@@ -49,7 +49,7 @@ struct log_place history_end(const struct history *h) {
 }
 
 struct log_place history_held(const struct history *h) {
-    /* A leader may apply what is on the disks of a majority and not on its own yet. */
+    /* The stored index bounds the result, because peers take it as a promise about our own disk. */
     const struct raft *core = &h->local->core;
     uint64_t applied = applier_index(h->applier), stored = core_stored_index(core);
     uint64_t index = applied < stored ? applied : stored, term = core_term_at(core, index);

@@ -197,7 +197,7 @@ static int check_leave(const struct member_change *c, const struct members_view 
     return rc;
 }
 
-/* `*target` 0: the voter that is furthest is chosen. */
+/* With `*target` 0 it chooses the living voter with the longest log, however far behind that is. */
 static int check_transfer(const struct member_change *c, const struct members_view *v, bool force, uint64_t *target,
                           struct err *err) {
     uint64_t furthest = 0;

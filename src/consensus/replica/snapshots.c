@@ -68,10 +68,10 @@ static void count_restart(struct snapshots *s) {
     raft_set_snapshot_threshold(&s->local->core, NEVER);
 }
 
-/* How many entries before the snapshot stay in the log. A quarter of them always stays, so that a peer that is a little
- * behind needs no snapshot. A peer that is being sent a snapshot, or is catching up, keeps what it still needs:
- * otherwise a slow one would be sent one snapshot after the other. The bound is four times the log between two
- * snapshots. */
+/* Returns how many entries before the snapshot the core keeps. It keeps a quarter of those since the last snapshot, so
+ * that a peer that is a little behind needs no snapshot. A leader also keeps what a peer that catches up still needs,
+ * because a slow one would otherwise get one snapshot after the other. The bound is four times the log between two
+ * snapshots. The disk may keep more: see cut_index in store_snapshot.c. */
 static unsigned trailing_entries(const struct snapshots *s) {
     struct guard_status status;
     uint64_t keep = s->log_entries / 4, most = 4 * s->log_entries, applied = core_applied_index(&s->local->core);

@@ -6,9 +6,12 @@
  * then writes a little in each turn, and the store writes the file on another thread. store_snapshot_begin completes
  * when the file is durable. Until then the core keeps its log, and takes and installs no other snapshot.
  *
- * A snapshot is due after snapshot_bytes of entry data, or after 100,000 entries. The log's padding counts too,
- * once the bytes written reach 64 MiB, snapshot_bytes and the size of this process's last snapshot.
- * Each node raises the 64 MiB and snapshot_bytes by up to 7/16, according to its id.
+ * A snapshot is due when the log has grown by one of these since the last one:
+ *  - snapshot_bytes of entry data. By default a master takes a 32nd of its memory for that, from 4 to 64 MiB.
+ *  - 100,000 entries.
+ *  - Written bytes, padding included, that reach the largest of 64 MiB, snapshot_bytes and this process's last
+ *    snapshot.
+ * Each node raises the 64 MiB and snapshot_bytes by up to 7/16, by its id, so that nodes do not all write at once.
  * The core can only count entries, so its threshold is set to 1 when a snapshot is due, and to infinity afterwards.
  *
  * A restore only swaps pointers, because the store has already loaded the state, at the start or as it arrived. The

@@ -2,7 +2,7 @@
  * /conclave/v1/...: the API of back-ups. libuv's pool reads the files, one page a request, so the state thread does not
  * wait for the disk.
  *
- *   GET  read                                a linearizable position: the leader's, after it has asked a majority
+ *   GET  read                                a linearizable position: what this master has applied after replica_read
  *   GET  snapshots                           the snapshot files of this master's directory, newest first; if somebody
  *                                            has deleted it, the one that is held open (kept_snapshot.h)
  *   GET  snapshot?index=I&term=T&offset=O    up to FILE_PAGE bytes of one of them, raw; 404 when it is no longer there

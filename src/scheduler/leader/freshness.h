@@ -2,7 +2,8 @@
  * Knows whether this master's state is recent enough to answer from.
  *
  * A master that starts has an old state or none, and one that was cut off or paused has missed entries. So a follower
- * makes one linearizable read whenever it finds a leader. It is fresh from then on, while it hears that leader. */
+ * makes one linearizable read whenever it finds a leader. It is fresh from then on, while it hears that leader and its
+ * disk takes entries. */
 #ifndef CONCLAVE_SCHEDULER_LEADER_FRESHNESS_H
 #define CONCLAVE_SCHEDULER_LEADER_FRESHNESS_H
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The tokens with which hosts join (net/join_token.h). The state has only their hashes. All of them end with a restore
  * or a recovery, because the state may then have forgotten that one was used or revoked.
- * A master's token also ends when that master is promoted, or when its record is removed. */
+ * A master's token is dropped when that master is promoted. If the master is removed before that, the token stays
+ * until it expires, but apply_member_join refuses it. */
 #ifndef CONCLAVE_SCHEDULER_STATE_JOIN_TOKENS_H
 #define CONCLAVE_SCHEDULER_STATE_JOIN_TOKENS_H
 
