@@ -70,7 +70,7 @@ bool acknowledge_put(struct buf *body, struct span status);
 void reconcile_put(struct buf *body, struct span task_id, struct span agent_id);
 /* Calls `visit` with each TaskInfo that a call launches. */
 void call_visit_tasks(struct span call, void (*visit)(void *ctx, struct span task), void *ctx);
-/* Removes the operations that must not be applied twice: all but LAUNCH and those with an id. Returns their count. */
+/* Keeps LAUNCH, LAUNCH_GROUP and operations with an id, which can be sent twice. Returns how many others it removed. */
 size_t call_make_repeatable(struct buf *call);
 /* Returns the UPDATE for a TaskInfo that was launched while there was no master. */
 struct buf event_task_lost(struct span task, bool partition_aware, uint64_t wall_ms);

@@ -7,7 +7,15 @@
  *                                                                        |
  *   REPORT <-- updates (kept until ACK) <-- workload (state machine) <---+ started, exit record
  *
- * Pure: workload, updates, supervisor, fence, launch, spec. The rest does I/O; engine.h lists its parts. */
+ * These headers lead to the other files. A module without I/O says "Pure" in its header.
+ *
+ *   engine.h       the parts that start, watch and report tasks
+ *   master_link.h  the search for the leader
+ *   shim.h         the process that runs one task
+ *   preparer.h     images, URIs, networks and volumes; the code is in prepare/
+ *   cgroup.h       limits of memory, cpu and processes; disk_limits.h has that of the disk
+ *   executors.h    custom executors and task groups
+ *   shim_nested.h  further commands inside a running task */
 #ifndef CONCLAVE_AGENT_AGENT_H
 #define CONCLAVE_AGENT_AGENT_H
 

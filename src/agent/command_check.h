@@ -16,7 +16,7 @@ struct command_check; /* opaque */
 int command_check_start(uv_loop_t *loop, int work_fd, struct instance *task, bool info,
                         void (*done)(void *ctx, const struct exit_record *record), void *ctx,
                         struct command_check **ret, struct err *err);
-/* Cancels the call of `done`, and must not be used after it. The command runs on until it exits or times out. */
+/* Cancels a check whose `done` has not been called yet. The command runs on until it exits or times out. */
 void command_check_stop(struct command_check *c);
 
 #endif

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * From a launch to a container's directory that a shim can run: user, control groups, command and files. */
+ * Turns a launch into a container's directory that a shim can run: user, control groups, command and files.
+ * It runs in the agent. Pulling, fetching and mounting come later, in the preparer below the shim (preparer.h). */
 #ifndef CONCLAVE_AGENT_CONTAINER_PREPARE_H
 #define CONCLAVE_AGENT_CONTAINER_PREPARE_H
 

@@ -18,8 +18,8 @@
 
 struct disk_walk; /* opaque */
 
-/* Begins at the directory `path`. stdout and stderr at its top count for `output_keep` each at most: the shim frees the
- * excess (output_trim.h). NULL: it cannot be opened, or without memory. */
+/* Begins at the directory `path`. Each file of disk_walk_outputs counts for at most `output_keep`, because the shim
+ * frees the excess (output_trim.h). Returns NULL if the directory cannot be opened, or without memory. */
 struct disk_walk *disk_walk_new(int dir_fd, const char *path, uint64_t output_keep);
 /* Names the task's stdout and stderr by their inodes. A new file with such a name is not trimmed, and counts whole. */
 void disk_walk_outputs(struct disk_walk *w, uint64_t out, uint64_t err);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Gives back the address and ports of a container whose shim is gone. The preparer does it, in a process of its own.
- * A task's end is reported only afterwards, because the next task may get the same ports. The same process
- * removes what an unfinished pull or download has left in the caches. */
+ * A task's end is reported only afterwards, because the next task may get the same ports. After three failed attempts
+ * it is reported anyway. The same process removes what an unfinished pull or download has left in the caches. */
 #ifndef CONCLAVE_AGENT_NETWORK_RELEASE_H
 #define CONCLAVE_AGENT_NETWORK_RELEASE_H
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Bounds what a task's stdout and stderr take. The newest bytes stay, and the older part is freed in place as a hole.
  * Size and offsets stay as they are, so the task goes on writing and readers go on following. On a file system without
- * holes the newest half is copied to the beginning, behind a line that says how much is gone.
+ * holes the file is cut to its newest bytes, half as many as the bound. A first line then says how much is gone.
  *
  * Runs in the shim, which opens the files before the task can put a link in their place. The caller's loop asks how
  * long it may wait, and then lets this module look: after 100 ms while a file grows fast. Otherwise each pause is twice

@@ -10,7 +10,7 @@
 #include "net/http.h"
 #include "wire/rights.h"
 
-struct permits; /* NULL in an agent without TLS, whose cluster can have no principals; every function takes that */
+struct permits; /* Without TLS a cluster has no principals. Then this is NULL, which allows every request. */
 
 struct permit_need {
     enum right right;

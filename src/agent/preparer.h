@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The contract between agent, shim and preparer. The preparer (prepare/preparer.c) is a program that the shim runs
- * before the command, if a container needs an image, URIs, volumes or a network. It lives in the shim's namespaces.
- * So it goes on while the agent restarts, and the task's kill ends it with all its tools.
+ * before the command, if a container needs an image, URIs, volumes or a network. It is the shim's child, so it goes on
+ * while the agent restarts. The task's kill ends it with all its tools. It always uses the host's network.
  *
  * Its working directory is the container's. It exits with 0, or prints one line with the reason to stderr. */
 #ifndef CONCLAVE_AGENT_PREPARER_H

@@ -12,7 +12,7 @@
 
 struct dns_request {
     struct dns_query query; /* without a fault */
-    bool local;             /* it comes from this host */
+    bool local;             /* it comes from loopback, or from the listener's own address */
     uint64_t begun_ms;
     struct queue on_list; /* for whoever keeps it waiting; a reply takes it off */
     /* private */

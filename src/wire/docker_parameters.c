@@ -176,7 +176,7 @@ static const struct {
     {"entrypoint", read_entrypoint},
     {"env", read_env},
     {"hostname", read_hostname},
-    {"init", NULL},  /* the shim is always the init */
+    {"init", NULL},  /* every container has an init */
     {"label", NULL}, /* it stays visible in the task */
     {"net", read_network},
     {"network", read_network},

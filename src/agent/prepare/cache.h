@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A bounded directory of entries that many preparers share. It holds images, and another one holds fetched files.
  *
- *   KEY/       a complete entry, with its size in the file `size`; its time of change is that of its last use
+ *   KEY/       a complete entry, with its size in the file `size`; its mtime is the time of its last use
  *   KEY.tmp/   an entry that is being made or removed
- *   KEY        or a symbolic link: another name of an entry
+ *   ALIAS      a symbolic link to an entry, such as from an image's name to its digest
  *
  * Each name has a byte in one lock file. Users hold a read lock, makers and removers a write lock. The locks belong to
  * the open file, so the kernel releases them when its last holder dies, and nothing needs recovery. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Reads one URI into a file: from this host, by libcurl, or by the hadoop client. It runs as the task's user. */
+ * Reads one URI into a file: from this host, by libcurl, or by the hadoop client. It runs as the task's user.
+ * The table of schemes is in wire/uri.c, because masters check URIs too. */
 #ifndef CONCLAVE_AGENT_PREPARE_DOWNLOAD_H
 #define CONCLAVE_AGENT_PREPARE_DOWNLOAD_H
 

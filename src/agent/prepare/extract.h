@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Unpacks an archive into the working directory with libarchive. It refuses entries that lead out of the directory,
- * directly or through a link, and devices. Files belong to the caller and lose their set-id bits. */
+ * directly or through a link, and devices. Files belong to the caller and lose their set-id bits.
+ * wire/uri.c decides by a file's name whether it is unpacked. */
 #ifndef CONCLAVE_AGENT_PREPARE_EXTRACT_H
 #define CONCLAVE_AGENT_PREPARE_EXTRACT_H
 
