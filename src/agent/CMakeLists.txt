@@ -34,5 +34,5 @@ conclave_library(conclave_agent_engine
 conclave_library(conclave_agent
   SOURCES agent.c api.c config.c files.c hello.c master_link.c metrics.c names.c orders.c renewal.c search.c
   api_nested.c nested_line.c nested_files.c
-  api_executor.c api_legacy.c api_operator.c inventory.c listings.c permit_cache.c permits.c task_usage.c
+  api_executor.c api_legacy.c api_operator.c inventory.c listings.c pace.c permit_cache.c permits.c task_usage.c
   LIBS conclave_agent_engine conclave_operator conclave_dns conclave_net)

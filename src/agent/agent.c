@@ -49,6 +49,7 @@ static void agent_stop(struct agent_process *a, int status) {
     uv_close((uv_handle_t *)&a->upkeep_timer, NULL);
     uv_close((uv_handle_t *)&a->strays_timer, NULL);
     permits_close(a->permits);
+    pace_close(a->executor_pace);
     dns_close(a->dns);
     engine_close(a->engine);
     a->parts = 2;
@@ -370,6 +371,7 @@ static int parts_open(struct agent_process *a, struct err *err) {
     if (rc) goto close_http;
     rc = masters_open(a, err);
     if (rc) goto close_engine;
+    a->executor_pace = pace_new(&a->loop, a->http_limits.connections_max, executor_serve, a);
     if (a->config.tls_renew) renewal_init(&a->renewal, &a->config.tls, a->tls, a->masters);
     signals_open(a);
     return 0;

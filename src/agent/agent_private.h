@@ -10,6 +10,7 @@
 #include "agent/containment.h"
 #include "agent/engine.h"
 #include "agent/master_link.h"
+#include "agent/pace.h"
 #include "agent/permits.h"
 #include "agent/renewal.h"
 #include "agent/store.h"
@@ -39,6 +40,7 @@ struct agent_process {
     struct host_file *host_file; /* tells commands on this host where the masters are */
     struct http_server *http;
     struct permits *permits;
+    struct pace *executor_pace;
     struct listing *listings;            /* answers that wait; the first one is being written */
     struct http_guard_list http_masters; /* HOST:PORT of their HTTP servers, whose pages may ask here */
     uint16_t http_masters_port;
@@ -95,6 +97,8 @@ void containers_handle(struct agent_process *a, const struct http_request *reque
 void statistics_handle(struct agent_process *a, const struct http_request *request);
 void usage_handle(struct agent_process *a, const struct http_request *request);
 void real_paths_handle(struct agent_process *a, const struct http_request *request);
+/* Serves a call of the executor API when executor_pace lets it pass. */
+void executor_serve(void *agent, const struct http_request *request);
 /* Serves the calls of wire/nested_call.h. */
 void nested_handle(struct agent_process *a, const struct http_request *request, const struct operator_call *call);
 

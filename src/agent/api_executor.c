@@ -58,19 +58,32 @@ static void dispatch(struct agent_process *a, const struct executor *caller, con
         http_reply_text(call->x, 501, "The call's type is UNKNOWN: set 'type' to a call of the executor API");
 }
 
-void executor_handle(struct agent_process *a, const struct http_request *request) {
-    static const struct operator_schema schema = {&mesos__v1__executor__call__descriptor,
-                                                  &mesos__v1__executor__event__descriptor};
+/* Returns false if the request was refused, or waits for the leader's permit. */
+static bool caller_admit(struct agent_process *a, const struct http_request *request, const struct executor **ret) {
     static const char bearer[] = "Bearer ";
     const char *header = http_request_header(request, "Authorization");
-    const struct executor *caller = NULL;
+    *ret = NULL;
+    if (header && !strncasecmp(header, bearer, strlen(bearer)))
+        *ret = executors_by_token(engine_executors(a->engine), header + strlen(bearer));
+    return *ret || permits_allow(a->permits, request, (struct permit_need){.right = RIGHT_ADMIN});
+}
+
+/* The caller is looked up again, because its executor may have ended while the call waited. */
+void executor_serve(void *agent, const struct http_request *request) {
+    static const struct operator_schema schema = {&mesos__v1__executor__call__descriptor,
+                                                  &mesos__v1__executor__event__descriptor};
+    const struct executor *caller;
     struct operator_call call;
     struct arena arena;
-    if (header && !strncasecmp(header, bearer, strlen(bearer)))
-        caller = executors_by_token(engine_executors(a->engine), header + strlen(bearer));
-    if (!caller && !permits_allow(a->permits, request, (struct permit_need){.right = RIGHT_ADMIN})) return;
-    http_close_after(request); /* pymesos loses an update that it sends on a connection which was closed as idle. */
+    if (!caller_admit(agent, request, &caller)) return;
     arena_init(&arena, ARENA_BYTES_MAX);
-    if (operator_call_parse(request, &schema, &arena, &call)) dispatch(a, caller, &call, &arena);
+    if (operator_call_parse(request, &schema, &arena, &call)) dispatch(agent, caller, &call, &arena);
     arena_done(&arena);
+}
+
+void executor_handle(struct agent_process *a, const struct http_request *request) {
+    const struct executor *caller;
+    if (!caller_admit(a, request, &caller)) return;
+    http_close_after(request); /* pymesos loses an update that it sends on a connection which was closed as idle. */
+    pace_submit(a->executor_pace, caller, request);
 }

@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Custom executors, honest and hostile, in a cluster with principals."""
+import concurrent.futures
 import json
+import pathlib
 import signal
 import time
 
@@ -217,6 +219,22 @@ class Custom(Executors):
         equal(self.output("echo neighbour"), "neighbour")
         equal(self.states(task), ["RUNNING"] * (1 + answers.count(202)) + ["FINISHED"])
         executor.run("exit")
+
+    def a_flood_of_calls_gets_a_tenth_of_the_agents_time(self):
+        """Each call costs the agent far more than it costs the test, so an agent without a limit would always be busy."""
+        (hostile, _), (honest, task) = self.start("busy"), self.start("calm")
+        body, stat = hostile.body("HEARTBEAT", {"unknown": [0] * 200000}), pathlib.Path(f"/proc/{self.agent.process.pid}/schedstat")
+        before, begun = int(stat.read_text().split()[0]), time.monotonic()
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            answers = pool.map(hostile.post, [body] * 60)
+            honest.report(task, "TASK_FINISHED")
+            equal(set(answers), {202}, "calls wait, and none is refused")
+        used, took = (int(stat.read_text().split()[0]) - before) / 1e9, time.monotonic() - begun
+        print(f"the agent worked {used:.2f} of {took:.2f} s")
+        check(used < 0.05 + took / 4, "the agent gave the flood more than its share")
+        hostile.run("exit")
+        honest.run("exit")
+        self.uses(0)
 
     def more_updates_than_the_link_holds_arrive_after_a_restart(self):
         infos = [self.task_of(executor_info("wordy")) | {"task_id": {"value": f"{n:0250}"}} for n in range(180)]
