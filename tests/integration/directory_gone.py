@@ -53,6 +53,12 @@ class DirectoryGone:
         got = self.cluster.conclave("status")
         check(got.returncode == DEGRADED and "snapshot save" in got.stdout, f"{got}")
 
+    def an_election_ends_nobody(self) -> None:
+        old = self.cluster.leading()
+        check(self.cluster.conclave("members", "transfer").returncode == 0, "the leader cannot hand over")
+        wait_until("another leader", 20, lambda: self.cluster.leader() not in (None, old))
+        check(all(node.alive() for node in self.cluster.masters), "a master ended when it had to vote")
+
     def a_repair_that_would_end_the_cluster_is_refused(self) -> None:
         wait_until("the leader knows of all three", 10, lambda: "snapshot save" in self._add("127.0.0.1").stderr)
 

@@ -271,6 +271,25 @@ static void a_directory_that_is_not_at_its_path_any_more_is_missed(void **state)
     teardown(&r);
 }
 
+static void a_vote_is_taken_after_the_directory_was_deleted(void **state) {
+    (void)state;
+    static _Alignas(DISK_BLOCK) uint8_t block[DISK_BLOCK];
+    struct real r;
+    struct err err = {0};
+    setup(&r);
+    open_disk(&r);
+    assert_int_equal(disk_replace(r.disk, "vote", block, sizeof block, &err), 0);
+    close_all(&r);
+    open_disk(&r);
+    assert_int_equal(disk_replace(r.disk, "other", block, sizeof block, &err), 0);
+    assert_int_equal(disk_write_sync(r.disk, "other", 0, block, sizeof block, &err), 0);
+    dir_remove(r.dir);
+    assert_int_equal(disk_write_sync(r.disk, "vote", 0, block, sizeof block, &err), 0);
+    close_all(&r);
+    assert_int_equal(mkdir(r.dir, 0700), 0); /* for teardown */
+    teardown(&r);
+}
+
 struct written {
     bool done;
     struct err err;
@@ -349,6 +368,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_second_process_is_told_that_the_directory_is_in_use),
         cmocka_unit_test(a_directory_that_is_not_at_its_path_any_more_is_missed),
+        cmocka_unit_test(a_vote_is_taken_after_the_directory_was_deleted),
         cmocka_unit_test(a_write_that_fails_names_the_file_and_the_cause),
         cmocka_unit_test(a_killed_process_loses_nothing_it_was_told),
         cmocka_unit_test(entries_survive_on_real_files_through_segments_and_snapshots),

@@ -19,6 +19,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "consensus/log/vote.h"
 
 #define MAGIC         UINT32_C(0x4b534944)
 #define FILL_BYTES    (1u << 20)
@@ -60,6 +61,7 @@ struct disk_file {
     struct request request;
     struct target writer; /* the writer thread's */
     struct target sync;   /* the owner's, for write_sync */
+    struct target vote;   /* the same for the vote file */
 };
 
 static struct disk_file *self(struct disk *face) {
@@ -345,13 +347,24 @@ static int op_sync(struct disk *face, const char *name, struct err *err) {
     return rc;
 }
 
+/* Opens the vote file that is there now, and keeps the last one if there is none. So an election does not end a master whose
+ * directory was deleted. */
+static struct target *vote_target(struct disk_file *d) {
+    struct target now = {.fd = -1};
+    if (target_open(d, &now, VOTE_FILE) != 0 && errno == ENOENT) return &d->vote;
+    target_close(&d->vote);
+    d->vote = now;
+    return &d->vote;
+}
+
 static int op_write_sync(struct disk *face, const char *name, uint64_t offset, const void *buf, size_t len,
                          struct err *err) {
     struct disk_file *d = self(face);
     CHECK(offset % DISK_BLOCK == 0 && len % DISK_BLOCK == 0 && len > 0 && (uintptr_t)buf % DISK_BLOCK == 0);
     int rc = guard(d, "write", name, err);
     if (rc != 0) return rc;
-    return target_write(d, &d->sync, name, buf, len, offset) == 0 ? 0 : fail(err, "write", name);
+    struct target *t = strcmp(name, VOTE_FILE) == 0 ? vote_target(d) : &d->sync;
+    return target_write(d, t, name, buf, len, offset) == 0 ? 0 : fail(err, "write", name);
 }
 
 static int op_rename(struct disk *face, const char *from, const char *to, struct err *err) {
@@ -419,6 +432,7 @@ static void op_close(struct disk *face) {
         (void)pthread_join(d->thread, NULL);
         target_close(&d->writer);
         target_close(&d->sync);
+        target_close(&d->vote);
     }
     if (d->lock >= 0) (void)close(d->lock); /* which releases it */
     (void)close(d->dir);
@@ -452,7 +466,7 @@ static struct disk_file *disk_file_new(bool readonly) {
     d->face.ops = &ops;
     d->magic = MAGIC;
     d->readonly = readonly;
-    d->dir = d->lock = d->writer.fd = d->sync.fd = -1;
+    d->dir = d->lock = d->writer.fd = d->sync.fd = d->vote.fd = -1;
     return d;
 }
 
@@ -508,6 +522,7 @@ int disk_file_open(const char *path, uv_loop_t *loop, struct disk **ret, struct 
         failed_open_free(d);
         return rc;
     }
+    (void)vote_target(d);
     d->loop = loop;
     d->wake.data = d;
     (void)pthread_mutex_init(&d->mutex, NULL);

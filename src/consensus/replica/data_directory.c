@@ -43,5 +43,5 @@ void data_directory_alarms(const struct data_directory *d, struct alarms *ret) {
     alarms_add(
         ret, "DATA_DIRECTORY_GONE", d->gone_ms,
         "do not restart it: `conclave snapshot save FILE` now, then docs/OPERATING.md, 'A data directory was deleted'",
-        "%s: this master goes on from memory and ends when its log needs another file", d->why);
+        "%s: this master goes on from memory and ends at its next snapshot or log file", d->why);
 }
