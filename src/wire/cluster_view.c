@@ -208,7 +208,7 @@ static void alarm_of_rival(Conclave__Admin__Status *s, const struct views *v, st
 
 /* Tells whether a master answers, but says in an alarm that it cannot help to form a majority. */
 static bool is_passive(const struct views *v, uint64_t id) {
-    static const char *const codes[] = {"HOLD", "DISK_STALLED", "CATCHING_UP", "NOT_ADMITTED"};
+    static const char *const codes[] = {"HOLD", "DISK_STALLED", "CATCHING_UP", "NOT_ADMITTED", "HISTORY_REPLACED"};
     for (size_t i = 0; i < v->count; i++)
         for (size_t k = 0; v->items[i]->node == id && k < v->items[i]->n_alarms; k++)
             for (size_t c = 0; c < sizeof codes / sizeof *codes; c++)

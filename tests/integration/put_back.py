@@ -62,6 +62,7 @@ class PutBack:
         status = self.cluster.conclave("status")
         check(status.returncode == DEGRADED, f"status ended with {status.returncode}")
         check("HISTORY_REPLACED" in status.stdout and "--reinstall" in status.stdout, status.stdout)
+        check(self.cluster.status().get("tolerance") == 0, "status counts a master that takes no part")
         check("history_replaced" in self.keeper.log.read_text(), "the log does not say it")
         self._write(1, 10)              # the others serve on
 

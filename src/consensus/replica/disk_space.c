@@ -139,7 +139,8 @@ void disk_space_alarms(const struct disk_space *s, struct alarms *ret) {
     static const char next[] = "make room on the disk of the data directory; service resumes by itself";
     if (s->level == REPLICA_SPACE_SOFT)
         alarms_add(ret, "DISK_SOFT", s->level_ms, next,
-                   "%" PRIu64 " MiB are free, below %" PRIu64 " no new frameworks and tasks are taken",
+                   "%" PRIu64 " MiB are free; with less than %" PRIu64
+                   " at the leader or at half of the voters, new work is refused",
                    s->found.free_bytes >> 20, s->found.soft_bytes >> 20);
     if (s->level >= REPLICA_SPACE_HARD)
         alarms_add(ret, "DISK_HARD", s->level_ms, next,

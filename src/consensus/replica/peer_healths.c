@@ -160,9 +160,9 @@ void peer_healths_alarms(const struct peer_healths *p, struct alarms *ret) {
             alarms_add(ret, "PEER_DISK", 0, "make room on the disk of its data directory; service resumes by itself",
                        "master %" PRIu64 " has %" PRIu64 " MiB free", item->id, item->health.free_bytes >> 20);
         if (item->differs_index != 0)
-            alarms_add(ret, "STATE_DIFFERS", item->differs_ms,
-                       "compare `conclave hash` and the logs of the masters; --reinstall the one that is wrong",
-                       "the state of master %" PRIu64 " at entry %" PRIu64 " is not ours", item->id,
-                       item->differs_index);
+            alarms_add(
+                ret, "STATE_DIFFERS", item->differs_ms,
+                "start all masters, so that a majority decides; else compare `conclave hash` and replace the wrong one",
+                "the state of master %" PRIu64 " at entry %" PRIu64 " is not ours", item->id, item->differs_index);
     }
 }
