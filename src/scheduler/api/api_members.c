@@ -41,12 +41,16 @@ static void answer(struct http_exchange *x, int code, const char *text) {
 }
 
 static void call_end(struct member_call *c, int code, const char *text) {
+    struct replica_status r;
     members_change_end(c->members);
-    if (code == 0) {
+    replica_status(c->lead->replica, &r);
+    bool transferred = code == 0 && c->change.type == REPLICA_TRANSFER;
+    if (transferred && c->change.id == 0) c->change.id = r.leader_id; /* whoever it was */
+    if (transferred && c->change.id != r.leader_id) {
+        answer(c->x, ERR_UNKNOWN_OUTCOME,
+               "Leadership was lost, perhaps to another master: look who leads, then try again");
+    } else if (code == 0) {
         char body[160];
-        struct replica_status r;
-        replica_status(c->lead->replica, &r);
-        if (c->change.type == REPLICA_TRANSFER && c->change.id == 0) c->change.id = r.leader_id; /* whoever it was */
         const struct http_field type = {"Content-Type", "application/json"};
         int n = snprintf(body, sizeof body, "{\"verb\":\"%s\",\"id\":%" PRIu64 ",\"index\":%" PRIu64 "}",
                          replica_change_name(c->change.type), c->change.id, state_applied_index(c->lead->state));
