@@ -132,6 +132,23 @@ static void a_lost_agent_comes_first_and_then_its_tasks(void **unused) {
     watched_close(&m);
 }
 
+static void a_revocation_tells_of_every_agent_with_the_certificate(void **unused) {
+    (void)unused;
+    struct watched m;
+    Conclave__Log__Resources resources = CONCLAVE__LOG__RESOURCES__INIT;
+    watched_open(&m);
+    for (uint8_t n = 1; n <= 3; n++) {
+        uint8_t uuid[16] = {n};
+        char *certificate = n < 3 ? "conclave://c/agent/a" : "conclave://c/agent/b";
+        events_of(&m, make_packed(COMMAND(agent_register, .uuid = {16, uuid}, .hostname = "h", .http = "h:5051",
+                                          .resources = &resources, .version = "1", .certificate = certificate)
+                                      ->message));
+    }
+    events_of(&m, make_packed(COMMAND(agent_revoke, .agent_id = state_agent(m.w.state, 1)->id)->message));
+    assert_int_equal(m.counts[EVENT_agent_gone], 2);
+    watched_close(&m);
+}
+
 static uint32_t below(void *ctx, uint32_t n) {
     return (uint32_t)rng_below(ctx, n);
 }
@@ -302,6 +319,7 @@ static void a_wrong_query_names_its_parameter(void **unused) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_agent_comes_first_and_then_its_tasks),
+        cmocka_unit_test(a_revocation_tells_of_every_agent_with_the_certificate),
         cmocka_unit_test(events_tell_the_state_and_are_the_same_after_a_snapshot),
         READING(a_reader_goes_on_behind_its_id_and_waits_for_a_master_that_is_behind),
         READING(the_last_events_are_found_in_bounded_steps),

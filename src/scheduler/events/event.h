@@ -32,6 +32,7 @@
     X(agent_undrained, false, "Agent $h takes tasks again")                                                            \
     X(agent_evicted, false, "The time to drain agent $h is over, and its tasks are being killed")                      \
     X(framework_subscribed, false, "Framework $d subscribed")                                                          \
+    X(framework_updated, false, "Framework $d changed its settings")                                                   \
     X(framework_disconnected, false, "Framework $d disconnected")                                                      \
     X(framework_removed, false, "Framework $d was removed")                                                            \
     X(service_created, false, "$k $s was created$d")                                                                   \
@@ -44,7 +45,7 @@
     X(service_stopped, false, "$k $s was stopped")                                                                     \
     X(service_started, false, "$k $s was started again")                                                               \
     X(service_removed, false, "$k $s was removed")                                                                     \
-    X(job_started, false, "Job $s began its run $d")                                                                   \
+    X(job_started, false, "Job $s has a new run, $d")                                                                  \
     X(job_skipped, true, "Job $s skipped its run $d, because earlier runs have not ended")                             \
     X(job_missed, true, "Job $s missed $d")                                                                            \
     X(job_finished, false, "Run $d of job $s finished")                                                                \

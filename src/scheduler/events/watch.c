@@ -213,13 +213,21 @@ static void tell_agent(struct event_watch *w, enum cluster_event_type type, cons
     tell(w, type, NULL);
 }
 
+/* A revocation gives up all agents that have the certificate. */
+static void revoked_events(struct event_watch *w, const struct state *state) {
+    size_t count;
+    const struct touched_record *changed = state_changed(state, &count);
+    for (size_t i = 0; i < count; i++)
+        if (changed[i].kind == RECORD_AGENT) tell_agent(w, EVENT_agent_gone, changed[i].record);
+}
+
 static void agent_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c,
                          const struct outcome *outcome) {
     if (c->agent_register) tell_agent(w, EVENT_agent_registered, state_agent(state, outcome->agent));
     if (c->agent_returned) tell_agent(w, EVENT_agent_returned, state_agent(state, c->agent_returned->agent));
     if (c->agent_unreachable) tell_agent(w, EVENT_agent_unreachable, state_agent(state, c->agent_unreachable->agent));
     if (c->agent_evict) tell_agent(w, EVENT_agent_evicted, state_agent(state, c->agent_evict->agent));
-    if (c->agent_revoke) tell_agent(w, EVENT_agent_gone, state_agent_by_id(state, c->agent_revoke->agent_id));
+    if (c->agent_revoke) revoked_events(w, state);
     if (c->agent_gone) tell_agent(w, EVENT_agent_gone, state_agent_by_id(state, c->agent_gone->agent_id));
     if (c->agent_forget) tell_agent(w, EVENT_agent_forgotten, state_agent_by_id(state, c->agent_forget->agent_id));
     if (c->agent_drain) tell_agent(w, EVENT_agent_draining, state_agent_by_id(state, c->agent_drain->agent_id));
@@ -247,7 +255,8 @@ static void tell_framework(struct event_watch *w, enum cluster_event_type type, 
 static void framework_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c,
                              const struct outcome *outcome) {
     if (c->framework_subscribe)
-        tell_framework(w, EVENT_framework_subscribed, state_framework(state, outcome->framework));
+        tell_framework(w, c->framework_subscribe->has_updates ? EVENT_framework_updated : EVENT_framework_subscribed,
+                       state_framework(state, outcome->framework));
     if (c->framework_disconnected)
         tell_framework(w, EVENT_framework_disconnected, state_framework(state, c->framework_disconnected->framework));
     if (c->framework_expire)

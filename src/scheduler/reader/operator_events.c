@@ -89,8 +89,6 @@ static void on_event(void *ctx, const struct cluster_event *event) {
         tell(e, "FRAMEWORK_UPDATED", framework_changed, f);
     else if (event->type == EVENT_agent_registered || event->type == EVENT_agent_returned)
         tell(e, "AGENT_ADDED", agent_added, state_agent_by_id(e->state, agent));
-    else if (event->type == EVENT_agent_unreachable || (event->type == EVENT_agent_gone && e->agent_was_listed))
-        tell(e, "AGENT_REMOVED", agent_removed, agent);
 }
 
 void operator_events_begin(struct operator_events *e, const struct state *state) {
@@ -101,9 +99,6 @@ void operator_events_begin(struct operator_events *e, const struct state *state)
 }
 
 void operator_events_before(struct operator_events *e, const Conclave__Log__Command *command) {
-    const struct agent *gone = command->agent_gone ? state_agent_by_id(e->state, command->agent_gone->agent_id) : NULL;
-    if (command->agent_revoke) gone = state_agent_by_id(e->state, command->agent_revoke->agent_id);
-    e->agent_was_listed = gone && gone->status == AGENT_ACTIVE;
     e->task_told = e->framework_told = 0;
     event_watch_before(&e->watch, e->state, command);
 }
@@ -115,6 +110,9 @@ void operator_events_after(struct operator_events *e, uint64_t index, uint32_t n
         e->framework_last = e->framework_told = f->number;
         tell(e, "FRAMEWORK_ADDED", framework_changed, f);
     }
+    for (size_t i = 0; i < effects->count; i++)
+        if (effects->items[i].type == EFFECT_AGENT_LOST)
+            tell(e, "AGENT_REMOVED", agent_removed, state_agent(e->state, effects->items[i].agent)->id);
     event_watch_after(&e->watch, e->state, index, n, command, outcome);
     for (size_t i = 0; i < effects->count; i++)
         if (effects->items[i].type == EFFECT_FRAMEWORK_REMOVED)

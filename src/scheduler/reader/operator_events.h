@@ -18,7 +18,6 @@ struct operator_events {
     uint32_t framework_last; /* higher numbers are new */
     uint32_t framework_told; /* by this command */
     uint64_t task_told;      /* likewise */
-    bool agent_was_listed;
 };
 
 /* Begins with the state as it is now. The struct must not be moved afterwards. Free `out` at the end. */
