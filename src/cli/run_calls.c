@@ -40,6 +40,13 @@ void run_subscribe_body(const struct run_task *t, struct buf *ret) {
     if (t->role) json_key(&w, "role"), json_string(&w, t->role);
     json_key(&w, "name");
     json_string(&w, t->name);
+    json_key(&w, "capabilities"); /* Without it, no agent with a free GPU is offered. */
+    json_begin_array(&w);
+    json_begin_object(&w);
+    json_key(&w, "type");
+    json_string(&w, "GPU_RESOURCES");
+    json_end_object(&w);
+    json_end_array(&w);
     json_key(&w, "failover_timeout");
     json_u64(&w, FAILOVER_SECONDS);
     if (t->framework_id[0]) value_object(&w, "id", t->framework_id);

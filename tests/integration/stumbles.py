@@ -84,6 +84,17 @@ class Stumbles:
                 check(any(why in said for said in run.stderr), f"{line}: it does not say {why}")
                 run.terminate()
 
+    def run_gets_a_machine_with_a_gpu(self) -> None:
+        agent = self._c.agent(4)
+        agent.arguments[agent.arguments.index("--resources") + 1] = "cpus:1;mem:256;gpus:1"
+        agent.start()
+        try:
+            self._says("run -t 30 --resources 'cpus:1;mem:64;gpus:1' echo hello", OK, "hello\n")
+            self._says(f"agent gone {agent.name}", OK)
+        finally:
+            agent.kill()
+            agent.reap()
+
     def output_is_copied_before_the_sandbox_goes_or_its_loss_is_told(self) -> None:
         for number, status, said in (2, OK, "hello\n"), (3, ERROR, "agent does not answer"):
             agent = self._c.agent(number)
