@@ -253,6 +253,9 @@ static int history_show(struct service_client *c, ServiceView *view) {
 static int inspect_show(struct service_client *c, ServiceView *view) {
     const struct compose_service service = service_wanted(view);
     struct buf file;
+    if (service_version(view, view->services[0]->version)->environment_hidden)
+        (void)fprintf(stderr, "conclave: the environment of %s is left out, because you may only view the service\n",
+                      service.name);
     if (c->o.output != OUTPUT_TABLE) {
         printf("%s\n", service_json(c, &service));
         return 0;

@@ -96,6 +96,7 @@ class Principals:
         self._refused("'run shop as daemon'", self.ada, "update", "--user", "daemon", "cart")
         viewer = self.c.user("shop-viewer", "view shop")
         equal(["planted-in-environment" in self.c.must("inspect", "cart", secret=who) for who in (self.ada, viewer)], [True, False])
+        equal(["is left out" in self.c.cli(who, "inspect", "cart").stderr for who in (self.ada, viewer)], [False, True], "the note")
 
     def a_task_beyond_the_rights_is_refused_by_name(self):
         host = Endpoint(self.c.leading().host, None, basic("ada", self.ada))
