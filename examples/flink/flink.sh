@@ -8,7 +8,7 @@ export FLINK_CONF_DIR=$PWD/conf FLINK_LOG_DIR=$PWD PATH=$JAVA_HOME/bin:$PATH
 
 # Flink 1.13 is older than Java 17, which hides these packages.
 options=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC
-    --add-opens=java.base/{java.{io,lang,net,nio,time,util,util.concurrent,util.concurrent.atomic},sun.{net.util,nio.ch}}=ALL-UNNAMED)
+    --add-opens=java.base/{java.{io,lang,net,nio,time,util,util.concurrent,util.concurrent.atomic},sun.{net.util,nio.ch}}"=ALL-UNNAMED")
 export JDK_JAVA_OPTIONS=${options[*]}
 
 if [ "$1" = job ]; then
