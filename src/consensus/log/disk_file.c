@@ -347,8 +347,8 @@ static int op_sync(struct disk *face, const char *name, struct err *err) {
     return rc;
 }
 
-/* Opens the vote file that is there now, and keeps the last one if there is none. So an election does not end a master whose
- * directory was deleted. */
+/* Opens the vote file that is there now, and keeps the last one if there is none.
+ * So an election does not end a master whose directory was deleted. */
 static struct target *vote_target(struct disk_file *d) {
     struct target now = {.fd = -1};
     if (target_open(d, &now, VOTE_FILE) != 0 && errno == ENOENT) return &d->vote;
