@@ -13,7 +13,8 @@ target_compile_options(conclave_options INTERFACE
   -fno-strict-aliasing # intrusive lists (base/queue.h): GCC 12 made an endless loop of one at -O2
   $<$<BOOL:${CONCLAVE_WERROR}>:-Werror>)
 if(CONCLAVE_ASAN)
-  target_compile_options(conclave_options INTERFACE -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -g)
+  # With sanitizers, -O2 -g takes twice as long to compile. Their reports need only line numbers.
+  target_compile_options(conclave_options INTERFACE -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -O1 -g1)
   target_link_options(conclave_options INTERFACE -fsanitize=address,undefined)
 elseif(CONCLAVE_TSAN)
   target_compile_options(conclave_options INTERFACE -fsanitize=thread -g)
