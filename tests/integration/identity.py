@@ -9,6 +9,7 @@ import pathlib
 import re
 import shutil
 import signal
+import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
@@ -133,7 +134,7 @@ def a_lost_work_directory_does_not_overcommit_the_host() -> None:
 def twin(w: World, *prefix) -> Node:
     """An agent on a copy of the work directory, with an address of its own."""
     host = w.agent.host.rsplit(".", 1)[0] + ".99"
-    shutil.copytree(w.agent.dir, w.cluster.where / "copy", symlinks=True)
+    subprocess.run(["cp", "-a", w.agent.dir, w.cluster.where / "copy"], check=True)       # copytree cannot copy sockets.
     words = [word.replace(w.agent.host, host).replace(str(w.agent.dir), str(w.cluster.where / "copy")) for word in w.agent.arguments]
     node = Node("copy", host, w.cluster.where, [*prefix, *words])
     w.cluster.agents.append(node)
