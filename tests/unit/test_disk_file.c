@@ -285,6 +285,7 @@ static void a_vote_is_taken_after_the_directory_was_deleted(void **state) {
     assert_int_equal(disk_write_sync(r.disk, "other", 0, block, sizeof block, &err), 0);
     dir_remove(r.dir);
     assert_int_equal(disk_write_sync(r.disk, "vote", 0, block, sizeof block, &err), 0);
+    assert_int_equal(disk_write_sync(r.disk, "other", 0, block, sizeof block, &err), ERR_NOT_FOUND);
     close_all(&r);
     assert_int_equal(mkdir(r.dir, 0700), 0); /* for teardown */
     teardown(&r);

@@ -60,8 +60,7 @@ struct disk_file {
     bool busy;               /* a write is under way; the owner's */
     struct request request;
     struct target writer; /* the writer thread's */
-    struct target sync;   /* the owner's, for write_sync */
-    struct target vote;   /* the same for the vote file */
+    struct target vote;   /* the owner's, for write_sync */
 };
 
 static struct disk_file *self(struct disk *face) {
@@ -320,7 +319,6 @@ static int op_replace(struct disk *face, const char *name, const void *buf, size
     struct disk_file *d = self(face);
     int rc = guard(d, "replace", name, err);
     if (rc != 0) return rc;
-    target_close(&d->sync); /* it may be this file, which is another one afterwards */
     return file_make(d, name, fill_bytes, buf, len, err);
 }
 
@@ -363,8 +361,10 @@ static int op_write_sync(struct disk *face, const char *name, uint64_t offset, c
     CHECK(offset % DISK_BLOCK == 0 && len % DISK_BLOCK == 0 && len > 0 && (uintptr_t)buf % DISK_BLOCK == 0);
     int rc = guard(d, "write", name, err);
     if (rc != 0) return rc;
-    struct target *t = strcmp(name, VOTE_FILE) == 0 ? vote_target(d) : &d->sync;
-    return target_write(d, t, name, buf, len, offset) == 0 ? 0 : fail(err, "write", name);
+    struct target other = {.fd = -1}, *t = strcmp(name, VOTE_FILE) == 0 ? vote_target(d) : &other;
+    rc = target_write(d, t, name, buf, len, offset) == 0 ? 0 : fail(err, "write", name);
+    target_close(&other);
+    return rc;
 }
 
 static int op_rename(struct disk *face, const char *from, const char *to, struct err *err) {
@@ -431,7 +431,6 @@ static void op_close(struct disk *face) {
         (void)pthread_mutex_unlock(&d->mutex);
         (void)pthread_join(d->thread, NULL);
         target_close(&d->writer);
-        target_close(&d->sync);
         target_close(&d->vote);
     }
     if (d->lock >= 0) (void)close(d->lock); /* which releases it */
@@ -466,7 +465,7 @@ static struct disk_file *disk_file_new(bool readonly) {
     d->face.ops = &ops;
     d->magic = MAGIC;
     d->readonly = readonly;
-    d->dir = d->lock = d->writer.fd = d->sync.fd = d->vote.fd = -1;
+    d->dir = d->lock = d->writer.fd = d->vote.fd = -1;
     return d;
 }
 
