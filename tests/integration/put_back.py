@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A master's directory is put back from an older copy while another master is down, and nobody is left who could know. What was
 acknowledged in between is lost to the cluster; the master that has applied it keeps it, says so, and `conclave status` with it."""
+import json
 import os
 import pathlib
 import shutil
@@ -62,7 +63,7 @@ class PutBack:
         status = self.cluster.conclave("status")
         check(status.returncode == DEGRADED, f"status ended with {status.returncode}")
         check("HISTORY_REPLACED" in status.stdout and "--reinstall" in status.stdout, status.stdout)
-        check(self.cluster.status().get("tolerance") == 0, "status counts a master that takes no part")
+        check(json.loads(self.cluster.conclave("status", "--json").stdout)["tolerance"] == 0, "status counts a master that takes no part")
         check("history_replaced" in self.keeper.log.read_text(), "the log does not say it")
         self._write(1, 10)              # the others serve on
 

@@ -257,8 +257,9 @@ static void what_cannot_be_exec_ed_leaves_the_reason(void **state) {
 static void sigterm_reaches_the_whole_tree(void **state) {
     (void)state;
     directory_make("/bin/sh",
+                   "trap 'echo parent >> got; wait; exit 5' TERM; "
                    "sh -c 'trap \"echo child >> got; exit\" TERM; echo x > ready; while :; do sleep 0.05; done' & "
-                   "trap 'echo parent >> got; wait; exit 5' TERM; while :; do sleep 0.05; done");
+                   "while :; do sleep 0.05; done");
     pid_t shim = shim_spawn();
     output_await("ready");
     assert_int_equal(container_dir_shim(work_fd, dir), shim);
