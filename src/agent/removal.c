@@ -29,7 +29,7 @@ static void task_find(int work_fd, const char *path, char *ret, size_t size) {
 
 /* TASK.INDEX.N.K: people shall see whose it was, and a launch id is used once in a cluster. */
 static void name_make(int work_fd, const char *path, char *ret, size_t size) {
-    char task[200];
+    char task[182];
     const char *launch = strrchr(path, '/');
     task_find(work_fd, path, task, sizeof task);
     (void)snprintf(ret, size, DIRECTORY "/%s%.60s", task, launch ? launch + 1 : path);
