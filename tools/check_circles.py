@@ -5,13 +5,11 @@
 Files that call each other can only be read, tested and changed together. The object files say who calls whom, so a macro
 or an inline function cannot hide a call; a function that is handed over as a callback counts where its address is taken.
 """
-import json
 import pathlib
-import re
 import subprocess
 import sys
 
-from source_rules import TOP
+from source_rules import product_objects
 
 CIRCLE_MAX = 3
 
@@ -64,12 +62,7 @@ def circles(calls: dict) -> list:
 
 
 def calls_of(build: pathlib.Path) -> dict:
-    objects = {}
-    for entry in json.loads((build / "compile_commands.json").read_text()):
-        source = pathlib.Path(entry["file"])
-        made = pathlib.Path(entry["directory"]) / re.search(r" -o (\S+\.o)\b", entry["command"]).group(1)
-        if TOP / "src" in source.parents and made.is_file():
-            objects[str(source.relative_to(TOP / "src"))] = str(made)
+    objects = {name.removeprefix("src/"): str(made) for name, made in product_objects(build) if made.is_file()}
     listed = symbols(list(objects.values()))
     defined = {symbol: name for name, made in objects.items() for symbol in listed[made][0]}
     return {name: {defined[symbol] for symbol in listed[made][1] if symbol in defined} - {name} for name, made in objects.items()}

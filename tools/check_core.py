@@ -5,13 +5,12 @@ thread or float arithmetic, and have no writable global. Which sources those are
 
 Reads the objects, not the sources, so a macro or an inline function cannot hide a call.
 """
-import json
 import pathlib
 import re
 import subprocess
 import sys
 
-from source_rules import TOP, Rules
+from source_rules import Rules, product_objects
 
 FORBIDDEN = re.compile(r"""^_*(
     time|times|clock|clock_.*|gettimeofday|ftime|nanosleep|usleep|sleep|alarm|localtime.*|gmtime.*|mktime|strftime|monotonic_.*|wall_.*|
@@ -54,14 +53,9 @@ def main() -> int:
     build = pathlib.Path(sys.argv[1]).resolve()
     rules = Rules()
     faults, checked = [], 0
-    for entry in json.loads((build / "compile_commands.json").read_text()):
-        source = pathlib.Path(entry["file"])
-        if TOP not in source.parents:
-            continue
-        name = str(source.relative_to(TOP))
-        if name.startswith("src/") and rules.is_core(name):
-            made = re.search(r" -o (\S+\.o)\b", entry["command"]).group(1)
-            faults += faults_of(name, pathlib.Path(entry["directory"]) / made)
+    for name, made in product_objects(build):
+        if rules.is_core(name):
+            faults += faults_of(name, made)
             checked += 1
     print("\n".join(faults + [f"pure core: {checked} objects, {len(faults)} faults"]))
     return 1 if faults or not checked else 0

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads tools/include-rules.txt and answers which file is what."""
 import fnmatch
+import json
 import pathlib
+import re
 import subprocess
 
 TOP = pathlib.Path(__file__).resolve().parent.parent
@@ -17,6 +19,16 @@ def tracked(*suffixes: str) -> list:
         names = [str(path.relative_to(TOP)) for path in TOP.rglob("*") if path.is_file()]
         names = [name for name in names if not name.startswith("build/")]
     return sorted(name for name in names if not suffixes or name.endswith(suffixes))
+
+
+def product_objects(build: pathlib.Path) -> list:
+    """(source as a path from the top, object file) for all of src/. What is compiled again for tests is left out."""
+    found = []
+    for entry in json.loads((build / "compile_commands.json").read_text()):
+        source, made = pathlib.Path(entry["file"]), re.search(r" -o (\S+\.o)\b", entry["command"]).group(1)
+        if TOP / "src" in source.parents and not made.startswith("tests/") and "_test.dir/" not in made:
+            found.append((str(source.relative_to(TOP)), pathlib.Path(entry["directory"]) / made))
+    return found
 
 
 class Rules:

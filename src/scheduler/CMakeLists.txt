@@ -13,9 +13,9 @@ conclave_library(conclave_core SOURCES ${CONCLAVE_CORE_SOURCES} LIBS conclave_se
 conclave_library(conclave_scheduler SOURCES ${CONCLAVE_SCHEDULER_SOURCES}
   LIBS conclave_core conclave_consensus conclave_operator conclave_pattern conclave_wire conclave_net PkgConfig::UV)
 
-# The same over the replica with test switches: for the simulator only.
+# The same objects over the replica with test switches: for the simulator only.
 if(CONCLAVE_TESTS)
-  conclave_library(conclave_scheduler_test SOURCES ${CONCLAVE_SCHEDULER_SOURCES}
+  conclave_library(conclave_scheduler_test SOURCES $<TARGET_OBJECTS:conclave_scheduler>
     LIBS conclave_core conclave_consensus_test conclave_operator conclave_pattern conclave_wire conclave_net PkgConfig::UV)
 endif()
 

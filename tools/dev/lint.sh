@@ -4,5 +4,4 @@ set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 bash tools/dev/deps.sh build unit lint
 build_preset dev
-build_release
 exec bash tools/lint "$@"

@@ -89,8 +89,7 @@ done
 bash tools/dev/deps.sh "${sets[@]}"
 SECONDS=0
 build_preset dev || finish 0 1 0 1
-build_release || finish 0 1 0 1
-export CONCLAVE_BIN=$CONCLAVE_TOP/build/conclave
+export CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave # The release has the same code, so it is not built again.
 export CONCLAVE_LEAK_LEDGER=$logs/leaks.jsonl
 : >"$CONCLAVE_LEAK_LEDGER"
 say "built in $SECONDS s"
