@@ -32,6 +32,7 @@ def an_executor_runs_a_task_exchanges_messages_and_is_shut_down(w):
     stream = Stream(executor.host, subscribe, w.encoding, w.encoding, path=EXECUTOR)
     expect(event()["subscribed"], {"executor_info": executor.ids, "framework_info": {"id": value(f.id)}, "agent_info": {"id": offer["agent_id"]}})
     expect(event()["launch"]["task"], {"task_id": value("t"), "data": data})
+    f.must("SHUTDOWN", {**named, "executor_id": value("t")})    # No KILL follows, because this is no command task.
     status = status_of("t", "TASK_FINISHED", data=data)
     call("UPDATE", {"update": {"status": status}})
     expect([event()["acknowledged"], f.update("t")], [{"uuid": status["uuid"]}, {**status, **named, "source": "SOURCE_EXECUTOR"}])

@@ -169,6 +169,18 @@ def a_kill_that_changes_nothing_is_answered_without_the_log(w):
             expect(w.cluster.status(), {"commit": commit})
 
 
+@case("B1.SHUTDOWN")
+def a_shutdown_of_its_executor_kills_a_command_task(w):
+    f = w.framework(**can("TASK_KILLING_STATE"))
+    named = {key: member for key, member in f.run("t").items() if key in ("executor_id", "agent_id")}
+    for agent in w.operator("GET_AGENTS")["agents"]:
+        if agent["agent_info"]["id"] != named["agent_id"]:
+            f.must("SHUTDOWN", {**named, "agent_id": agent["agent_info"]["id"]})
+    expect(reconcile(f, "t"), {"state": "TASK_RUNNING"})
+    f.must("SHUTDOWN", named)
+    expect([f.update("t"), f.update("t")], [{"state": "TASK_KILLING"}, {"state": "TASK_KILLED"}])
+
+
 @case("B1.KILL", "B6.killing")
 def a_later_kill_can_only_shorten_the_grace_period(w):
     def kill(seconds: int) -> None:

@@ -371,11 +371,25 @@ static void call_suppress(struct call *call, const struct framework *f, size_t n
         f->number);
 }
 
-/* SHUTDOWN is a kill of the executor's record, so it survives a change of leader. */
-static void call_shutdown(struct call *call, const Mesos__V1__Scheduler__Call__Shutdown *s, const struct framework *f) {
-    const struct agent *agent = state_agent_by_id(call->lead->state, s->agent_id->value);
+/* A command task has no executor's record, but its statuses name an executor with the task's own id. */
+static bool is_command_task(const struct task *task, struct arena *arena) {
+    struct bytes kept = task_view(task);
+    const Mesos__V1__Task *view =
+        kept.len ? protobuf_load(&mesos__v1__task__descriptor, kept.data, kept.len, arena) : NULL;
+    return !task->is_executor && !(view && view->executor_id);
+}
+
+/* SHUTDOWN is a kill of the executor's record or of the command task, so it survives a change of leader. */
+static void call_shutdown(struct call *call, const Mesos__V1__Scheduler__Call__Shutdown *s, const struct framework *f,
+                          struct arena *arena) {
+    const struct state *state = call->lead->state;
+    const struct agent *agent = state_agent_by_id(state, s->agent_id->value);
+    const struct task *task = state_task_by_id(state, f->number, s->executor_id->value);
     char id[ID_BYTES_MAX + 1];
-    if (agent && executor_record_id(agent->number, s->executor_id->value, id))
+    if (agent && task && !task->completed && task->agent == agent->number && is_command_task(task, arena) &&
+        !state_executor(state, f->number, agent->number, task->id))
+        propose_accepted(call, COMMAND(task_kill, .framework_id = f->id, .task_id = s->executor_id->value), f->number);
+    else if (agent && executor_record_id(agent->number, s->executor_id->value, id))
         propose_accepted(call, COMMAND(task_kill, .framework_id = f->id, .task_id = id), f->number);
     else
         reply_accepted(call->x);
@@ -441,7 +455,7 @@ static void call_dispatch(struct call *call, Mesos__V1__Scheduler__Call *c, cons
         reply_accepted(call->x);
         return;
     case CALL(SHUTDOWN):
-        call_shutdown(call, c->shutdown, f);
+        call_shutdown(call, c->shutdown, f, arena);
         return;
     case CALL(MESSAGE):
         call_message(call, c->message, f);
