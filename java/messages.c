@@ -5,7 +5,8 @@ enum { EVENT_TYPE = 1 };
 enum { LAUNCH_GROUP_TASKS = 2 };
 enum { ACKNOWLEDGE_AGENT = 1, ACKNOWLEDGE_TASK = 2, ACKNOWLEDGE_UUID = 3 };
 enum { STATUS_MESSAGE = 4, STATUS_TIMESTAMP = 6, STATUS_SOURCE = 9, STATUS_REASON = 10 };
-enum { STATE_LOST = 5, STATE_DROPPED = 9, SOURCE_MASTER = 0, REASON_MASTER_DISCONNECTED = 7 };
+enum { STATE_LOST = 5, STATE_DROPPED = 9, STATE_GONE = 11, STATE_UNKNOWN = 13 };
+enum { SOURCE_MASTER = 0, REASON_MASTER_DISCONNECTED = 7 };
 
 /* The field that holds the body, by type. */
 static const uint8_t call_fields[] = {
@@ -26,6 +27,23 @@ struct buf message_new(void) {
 
 uint64_t call_type_of(struct span call) {
     return pb_number(call, CALL_TYPE);
+}
+
+const char *call_type_name(uint64_t type) {
+    static const char *const names[] = {
+        [CALL_TEARDOWN] = "TEARDOWN",
+        [CALL_ACCEPT] = "ACCEPT",
+        [CALL_DECLINE] = "DECLINE",
+        [CALL_REVIVE] = "REVIVE",
+        [CALL_KILL] = "KILL",
+        [CALL_ACKNOWLEDGE] = "ACKNOWLEDGE",
+        [CALL_RECONCILE] = "RECONCILE",
+        [CALL_MESSAGE] = "MESSAGE",
+        [CALL_REQUEST] = "REQUEST",
+        [CALL_SUPPRESS] = "SUPPRESS",
+        [CALL_UPDATE_FRAMEWORK] = "UPDATE_FRAMEWORK",
+    };
+    return type < sizeof names / sizeof *names && names[type] ? names[type] : "of another type";
 }
 
 struct span call_body(struct span call) {
@@ -117,5 +135,20 @@ struct buf event_task_lost(struct span task, bool partition_aware, uint64_t wall
     pb_put_number(&status, STATUS_REASON, REASON_MASTER_DISCONNECTED);
     struct buf event = event_new(EVENT_UPDATE, span_of_buf(&status));
     buf_done(&status);
+    return event;
+}
+
+bool status_says_unknown(struct span status) {
+    uint64_t state = pb_number(status, STATUS_STATE);
+    return pb_get(status, STATUS_UUID).len == 0 &&
+           (state == STATE_LOST || state == STATE_GONE || state == STATE_UNKNOWN);
+}
+
+struct buf event_with_message(struct span status, struct span message) {
+    struct buf changed = message_new();
+    pb_copy(&changed, status, PB_BIT(STATUS_MESSAGE));
+    pb_put(&changed, STATUS_MESSAGE, message);
+    struct buf event = event_new(EVENT_UPDATE, span_of_buf(&changed));
+    buf_done(&changed);
     return event;
 }

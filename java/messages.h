@@ -59,6 +59,7 @@ uint64_t call_type_of(struct span call);
 struct span call_body(struct span call);
 uint64_t event_type_of(struct span event);
 struct span event_body(struct span event);
+const char *call_type_name(uint64_t type);
 /* Turns a body into a call, in place. */
 void call_wrap(struct buf *body, enum call_type type);
 /* Returns an event whose body has this one field. */
@@ -74,5 +75,9 @@ void call_visit_tasks(struct span call, void (*visit)(void *ctx, struct span tas
 size_t call_make_repeatable(struct buf *call);
 /* Returns the UPDATE for a TaskInfo that was launched while there was no master. */
 struct buf event_task_lost(struct span task, bool partition_aware, uint64_t wall_ms);
+/* Returns whether a TaskStatus has the form in which a master answers a RECONCILE of an unknown task. */
+bool status_says_unknown(struct span status);
+/* Returns the UPDATE for a TaskStatus, with another message. */
+struct buf event_with_message(struct span status, struct span message);
 
 #endif

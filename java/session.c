@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "session.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -53,6 +52,7 @@ struct session {
     struct registration registration;
     struct id_set offers;   /* those that the framework holds */
     struct id_set launches; /* tasks of which it has had no update yet, with their agents */
+    struct id_set refusals; /* those of them whose ACCEPT was refused, with the reason */
     struct live_tasks live;
     bool failover_hidden; /* the live tasks are not reconciled yet */
 };
@@ -101,6 +101,7 @@ static void launch_fail(void *ctx, struct span task) {
 
 static void launch_remember(void *ctx, struct span task) {
     struct session *s = ctx;
+    id_set_remove(&s->refusals, pb_get(task, TASK_ID));
     id_set_add(&s->launches, pb_get(task, TASK_ID), pb_get(task, TASK_AGENT));
 }
 
@@ -273,8 +274,14 @@ static void on_subscribed(struct session *s, struct span event) {
 static void on_update(struct session *s, struct span event) {
     struct span status = pb_get(event_body(event), ONLY_FIELD);
     struct buf body = message_new();
-    id_set_remove(&s->launches, pb_get(status, STATUS_TASK));
-    if (live_tasks_update(&s->live, status)) deliver(s, event);
+    struct span id = pb_get(status, STATUS_TASK), refusal = id_set_value(&s->refusals, id);
+    bool is_news = live_tasks_update(&s->live, status);
+    if (is_news && refusal.len > 0 && status_says_unknown(status))
+        deliver_own(s, event_with_message(status, refusal));
+    else if (is_news)
+        deliver(s, event);
+    id_set_remove(&s->launches, id);
+    id_set_remove(&s->refusals, id);
     if (s->acknowledges && driver_status(s->driver) == DRIVER_RUNNING && acknowledge_put(&body, status))
         call_queue_own(s, CALL_ACKNOWLEDGE, body);
 }
@@ -333,9 +340,19 @@ static bool stream_step(struct session *s) {
 
 /* ---- answers ---- */
 
+struct refusal {
+    struct id_set *set;
+    struct span reason;
+};
+
+static void refusal_remember(void *ctx, struct span task) {
+    const struct refusal *refusal = ctx;
+    id_set_add(refusal->set, pb_get(task, TASK_ID), refusal->reason);
+}
+
 static void on_refused(struct session *s, struct span call, struct err *why) {
     uint64_t type = call_type_of(call);
-    note("The master did not accept a call of type %" PRIu64 ": %s", type, why->text);
+    note("The master did not accept a call (%s): %s", call_type_name(type), why->text);
     if (type == CALL_UPDATE_FRAMEWORK && s->style != SESSION_V1) {
         (void)err_wrap(why, "The master refused updateFramework");
         deliver_error(s, why->text);
@@ -345,6 +362,8 @@ static void on_refused(struct session *s, struct span call, struct err *why) {
         pb_copy(&body, call_body(call), PB_BIT(ACCEPT_OPERATIONS) | PB_BIT(ACCEPT_FILTERS));
         call_queue_own(s, CALL_DECLINE, body);
         s->reconcile_due_ms = 0;
+        (void)err_wrap(why, "The master refused the call that launches this task");
+        call_visit_tasks(call, refusal_remember, &(struct refusal){&s->refusals, span_of_text(why->text)});
     } else if (type == CALL_TEARDOWN) {
         s->tearing_down = false;
     }
@@ -377,6 +396,7 @@ static void subscribe_take(struct session *s, struct span call) {
     if (s->style != SESSION_V1) return;
     registration_set(&s->registration, call_body(call));
     id_set_clear(&s->launches); /* this may be another framework */
+    id_set_clear(&s->refusals);
     live_tasks_clear(&s->live);
 }
 
@@ -517,6 +537,7 @@ void session_free(struct session *s) {
     registration_done(&s->registration);
     id_set_clear(&s->offers);
     id_set_clear(&s->launches);
+    id_set_clear(&s->refusals);
     live_tasks_clear(&s->live);
     free(s);
 }

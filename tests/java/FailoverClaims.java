@@ -104,6 +104,13 @@ public class FailoverClaims extends Claims {
         master.next("ACCEPT").answer("413 Content Too Large", "too large");
         equal(master.accept("DECLINE").getDecline().getOfferIdsList(), List.of(Framework.offerId("offer")));
         equal(reconciled(), List.of("task"));
+        TaskStatus unknown = Framework.status("task").toBuilder().clearUuid().setState(TaskState.TASK_LOST).setMessage("unknown").build();
+        master.update(unknown);
+        TaskStatus heard = framework.next("statusUpdate").get(1);
+        contains(heard.getMessage(), "too large");
+        equal(heard.toBuilder().setMessage("unknown").build(), unknown);
+        master.update(unknown);
+        equal(framework.next("statusUpdate").get(1), unknown);
     }
 
     public void a_teardown_reaches_the_next_leader() throws Exception {
