@@ -49,23 +49,35 @@ static int task_order(const void *a, const void *b) {
     return by_framework ? by_framework : strcmp(x->id, y->id);
 }
 
-/* Counts tasks that were started twice, which have two containers with a start marker in the agents' directories. */
-static uint64_t starts_doubled(const struct dev_cluster *c) {
-    char command[2048];
-    uint64_t doubled = 0;
+/* Returns the newest run of a task's id, or NULL. The list is sorted by task_order. */
+static const Conclave__Admin__Task *run_newest(Conclave__Admin__Task *task, const Conclave__Admin__Tasks *all) {
+    Conclave__Admin__Task **at = bsearch(&task, all->tasks, all->n_tasks, sizeof *all->tasks, task_order);
+    if (!at) return NULL;
+    while (at > all->tasks && task_order(at - 1, &task) == 0)
+        at--;
+    const Conclave__Admin__Task *newest = *at;
+    for (; at < all->tasks + all->n_tasks && task_order(at, &task) == 0; at++)
+        if (strverscmp((*at)->launch, newest->launch) > 0) newest = *at;
+    return newest;
+}
+
+/* Counts the starts of all task ids beyond their first, by the start markers in the agents' directories. */
+static uint64_t starts_repeated(const struct dev_cluster *c) {
+    char command[4096];
+    uint64_t repeated = 0;
     int n = snprintf(command, sizeof command, "find");
     for (unsigned i = DEV_MASTERS; i < DEV_NODES; i++)
         n += snprintf(command + n, sizeof command - (size_t)n, " '%s/containers'", c->nodes[i].dir);
-    (void)snprintf(
-        command + n, sizeof command - (size_t)n,
-        " -mindepth 3 -maxdepth 3 -name started -printf '%%h\\n' 2>/dev/null | while read -r c; do f=${c%%/*}; "
-        "ls \"$c/tasks\" | sed \"s|^|${f##*/}/|\"; done | sort | uniq -d | wc -l");
+    (void)snprintf(command + n, sizeof command - (size_t)n,
+                   " -mindepth 3 -maxdepth 4 -printf '%%P\\n' 2>/dev/null | awk -F/ '{ c = $1 FS $2 } "
+                   "NF == 3 && $3 == \"started\" { starts[c]++ } NF == 4 && $3 == \"tasks\" { task[c] = $1 FS $4 } "
+                   "END { for (c in starts) if (c in task) n += starts[c] - !seen[task[c]]++; print n + 0 }'");
     FILE *f = popen(command, "re");
     if (f) {
-        if (fscanf(f, "%" SCNu64, &doubled) != 1) doubled = 0;
+        if (fscanf(f, "%" SCNu64, &repeated) != 1) repeated = 0;
         (void)pclose(f);
     }
-    return doubled;
+    return repeated;
 }
 
 /* Compares the tasks that were live before with those after. A task is lost if its record is gone or says so. It was
@@ -79,12 +91,12 @@ static void tasks_compare(Conclave__Admin__Tasks *before, Conclave__Admin__Tasks
         Conclave__Admin__Task *task = before->tasks[i];
         if (task->completed) continue;
         ret->before++;
-        Conclave__Admin__Task **found = bsearch(&task, after->tasks, after->n_tasks, sizeof *after->tasks, task_order);
+        const Conclave__Admin__Task *found = run_newest(task, after);
         bool lost = !found;
         for (size_t k = 0; found && k < sizeof bad / sizeof bad[0]; k++)
-            lost |= !strcmp((*found)->state, bad[k]);
+            lost |= !strcmp(found->state, bad[k]);
         ret->lost += lost;
-        ret->restarted += found && strcmp((*found)->launch, task->launch) != 0;
+        ret->restarted += found && strcmp(found->launch, task->launch) != 0;
     }
 }
 
@@ -241,6 +253,7 @@ int dev_fault(struct dev_cluster *c, const char *target, enum dev_fault_kind kin
         char leader[HOST_PORT_MAX];
         dev_node_http(dev_master(c, s->leader ? s->leader->id : 0), leader);
         Conclave__Admin__Tasks *before = tasks_get(leader, &arena);
+        uint64_t reused = starts_repeated(c); /* a framework may use the id of an ended task again */
         f.t0_ms = clock_mono_ms();
         rc = dev_node_signal(f.node,
                              kind == DEV_FAULT_KILL   ? SIGKILL
@@ -258,7 +271,8 @@ int dev_fault(struct dev_cluster *c, const char *target, enum dev_fault_kind kin
             (void)usleep(200000); /* for reports of the agents that are on their way */
             Conclave__Admin__Tasks *after = f.leader >= 0 ? tasks_get(f.survivors[f.leader], &arena) : NULL;
             tasks_compare(before, after, &f.tasks);
-            f.tasks.doubled = starts_doubled(c);
+            uint64_t repeated = starts_repeated(c);
+            f.tasks.doubled = repeated > reused ? repeated - reused : 0;
         }
     }
     bool complete = f.ms.has_gone && f.ms.has_elected && f.ms.has_first_commit && f.ms.has_agents_back;

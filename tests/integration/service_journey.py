@@ -20,6 +20,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, equal, need_root, run  # noqa: E402
 from cluster import BINARY, TOP, wait_until  # noqa: E402
 from enclosed import enclose  # noqa: E402
+from framework import Framework  # noqa: E402
 
 WHERE = TOP / "build" / "service-journey-run"
 ERROR, NO_QUORUM, USAGE = 1, 3, 64
@@ -390,7 +391,13 @@ def a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster() -> None:
     typed("conclave dev clean && conclave dev up && conclave run --host a2 echo there", "there")
     typed("conclave task history run-", "TASK_FINISHED")
     typed("conclave agent drain a2 && conclave run -t 3 --host a2 true", "for a2: it is drained", status=124)
-    typed("conclave dev pause leader")
+    f = Framework(json.loads(typed("conclave status -o json"))["leader"]["http"].partition(":")[0], failover_timeout=600)
+    for _ in range(2):      # Earlier runs of a task's id are not the fault's harm.
+        f.run("again", "true")
+        f.update("again", "TASK_FINISHED")
+    f.run("again")
+    f.close()
+    typed("conclave dev pause leader", "doubled: 0, restarted: 0")
     check("paused" not in typed("conclave dev up", "3 masters"), "dev up leaves a master paused")
     typed(f"conclave cert master --dir pki --cluster-id {'1' * 32} --node 4", "directory of conclave dev", status=1)
     typed("conclave snapshot save saved && conclave snapshot restore --peers 1=127.0.0.11 saved 1=restored", "kill every running task")
