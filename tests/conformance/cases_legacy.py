@@ -127,6 +127,9 @@ def roles_have_what_is_allocated_and_offered(w):
     expect(having(w.get("/roles")["roles"], "name", ROLE), [
         {"weight": 1, "quota": {"role": ROLE, "guarantee": dict, "limit": dict, "consumed": {"cpus": 0.5}}, "resources": {"cpus": 8.5},
          "allocated": {"cpus": 0.5}, "offered": {"cpus": 8}, "reserved": dict, "frameworks": [s.f.id]}])
+    expect(sorted(one["name"] for one in w.get("/roles")["roles"]), ["idle", "shop", ROLE])
+    s.f.must("TEARDOWN")
+    until("no role is listed for the history alone", lambda: not w.get("/roles")["roles"])
 
 
 @case("F0.jsonp")

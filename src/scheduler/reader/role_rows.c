@@ -15,6 +15,7 @@ struct role_row {
     const struct role *role;
     const struct subscription *subscriptions; /* of this very role */
     size_t count;
+    bool subscribed;                /* to this role, or to one below it */
     struct resources offered, held; /* held: used or offered */
 };
 
@@ -49,7 +50,9 @@ static void row_fill(const struct view *view, const struct subscription *all, si
     for (size_t i = low; i < n && !strncmp(role_of(&all[i]), name, len); i++) {
         char next = role_of(&all[i])[len];
         if (!next && row->count++ == 0) row->subscriptions = &all[i];
-        if (!next || next == '/') offers_sum(view, &all[i], &row->offered);
+        if (next && next != '/') continue;
+        row->subscribed = true;
+        offers_sum(view, &all[i], &row->offered);
     }
     resources_sum_add(&row->held, &row->role->used);
     resources_sum_add(&row->held, &row->offered);
@@ -68,7 +71,8 @@ static void rows_write(const struct view *view, struct buf *out,
     for (const struct role *r = NULL; !out->failed && (r = state_role_next(view->state, r ? r->number : 0));) {
         struct role_row row = {.role = r};
         row_fill(view, (const void *)all.data, n, &row);
-        write(writer, &row);
+        /* The state also keeps the roles of the tasks in its history. */
+        if (row.subscribed || !resources_empty(&row.held)) write(writer, &row);
         resources_done(&row.offered);
         resources_done(&row.held);
     }
