@@ -147,7 +147,7 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     task_fields_warn(info, warning, sizeof warning);
     resources_copy(&task->resources, &launched->resources);
     task->name = strdup(info->name);
-    task->role = strdup(plan_role(info));
+    task->role = strdup(launched->role ? launched->role : plan_role(info));
     task->grace_ms = plan_grace_ms(info);
     if (executor_is_custom(info->executor)) return task->name && task->role;
     container_describe(task, info);

@@ -70,6 +70,8 @@ int launch_read(const uint8_t *message, size_t len, struct launch **ret, struct 
     l->user = m->user;
     l->role = m->role ? m->role : "*";
     l->host_right = m->host_right;
+    for (size_t i = 0; i < l->task_n; i++)
+        l->tasks[i].role = m->role;
     rc = content_read(l, m);
     CHECK((rc != 0) == (l->fault.code != 0));
     *ret = l;

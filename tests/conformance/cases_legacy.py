@@ -203,7 +203,8 @@ def an_agent_has_a_tree_of_frameworks_executors_and_tasks(w):
         **BUILD, "start_time": recent, "id": s.agent_id, "pid": f"slave(1)@{s.agent}", "hostname": "a1", "capabilities": list,
         "resources": WHOLE, "reserved_resources": dict, "unreserved_resources": WHOLE, "reserved_resources_full": dict,
         "unreserved_resources_full": scalars(cpus=8), "reserved_resources_allocated": dict, "unreserved_resources_allocated": USED,
-        "resource_providers": [], "attributes": dict, "master_hostname": w.leader, "flags": {"work_dir": work}, "frameworks": [
+        "resource_providers": [], "attributes": dict, "master_hostname": w.leader, "flags": {"work_dir": work},
+        "tasks": [{"id": "live", "role": ROLE}], "frameworks": [
             {"id": s.f.id, "name": "shop", "user": "root", "failover_timeout": 600, "checkpoint": False, "hostname": INFO["hostname"],
              "roles": ["idle", ROLE], "executors": [{**executor("live"), "resources": TAKEN, "tasks": [task(s, "live")], "completed_tasks": []}],
              "completed_executors": [{**executor("done"), "tasks": [], "completed_tasks": [task(s, "done")]}]}]})
