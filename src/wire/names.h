@@ -12,6 +12,9 @@
 #include <stdbool.h>
 
 #define ID_BYTES_MAX 255
+/* The rules in words, for messages. */
+#define ID_RULE   "use 1 to 255 bytes without slashes, backslashes or control characters, and neither '.' nor '..'"
+#define ROLE_RULE "use names like 'shop/web', without spaces, backslashes or a leading '-', in at most 255 bytes"
 
 /* Of tasks, frameworks and agents. NULL is none. */
 bool id_valid(const char *id);

@@ -102,7 +102,7 @@ def an_invalid_task_fails_alone(w):
     f.run("live")
     http, mesos = {"port": 80}, {"type": "MESOS"}
     all_are_invalid(f, [
-        *(("id", {"task_id": value(text)}) for text in ("", "a/b", "a\\b", "a\x01", "..", "x" * 256)),
+        *(("id.*255 bytes", {"task_id": value(text)}) for text in ("", "a/b", "a\\b", "a\x01", "..", "x" * 256)),
         ("duplicate", {"task_id": value("live")}),
         ("agent", {"agent_id": value("another")}),
         ("neither", {"command": None}),

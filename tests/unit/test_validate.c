@@ -137,11 +137,12 @@ static void a_framework_has_a_sound_timeout_and_bounded_texts(void **state) {
     assert_said(framework_said(",\"failover_timeout\":-0.001", ""), "failover_timeout");
     assert_said(framework_said(",\"failover_timeout\":\"Infinity\"", ""), "failover_timeout");
     assert_said(framework_said(",\"failover_timeout\":1e300", ""), "failover_timeout");
-    assert_said(framework_said(",\"id\":{\"value\":\"a/b\"}", ""), "id");
+    assert_said(framework_said(",\"id\":{\"value\":\"a/b\"}", ""), "id is invalid: use");
+    assert_said(framework_said(",\"role\":\"a b\"", ""), "without spaces");
     size_t n = strlen(name);
     memset(name + n, 'n', 1025);
     memcpy(name + n + 1025, "\"", 2);
-    assert_said(framework_said(name, ""), "too long");
+    assert_said(framework_said(name, ""), "too long: a name has at most 1024");
     Mesos__V1__FrameworkInfo info = MESOS__V1__FRAMEWORK_INFO__INIT;
     assert_int_equal(validate_failover_ms(&info), 0);
     info.has_failover_timeout = 1;

@@ -81,7 +81,7 @@ int validate_call(const Mesos__V1__Scheduler__Call *c, struct err *err) {
             return err_set(err, ERR_INVALID, "'update_framework.framework_info.id' must be the same as 'framework_id'");
     }
     if (c->type == CALL(KILL) && !id_valid(c->kill->task_id->value))
-        return err_set(err, ERR_INVALID, "'kill.task_id' is not a valid id");
+        return err_set(err, ERR_INVALID, "'kill.task_id' is not a valid id: " ID_RULE);
     return 0;
 }
 
@@ -105,12 +105,13 @@ static int validate_roles(const Mesos__V1__FrameworkInfo *info, struct err *err)
         return err_set(err, ERR_INVALID, "'FrameworkInfo.roles' needs the MULTI_ROLE capability");
     if (info->n_roles > STATE_ROLES_MAX) return err_set(err, ERR_INVALID, "more than %d roles", STATE_ROLES_MAX);
     for (size_t i = 0; i < info->n_roles; i++) {
-        if (!role_valid(info->roles[i])) return err_set(err, ERR_INVALID, "role '%.80s' is invalid", info->roles[i]);
+        if (!role_valid(info->roles[i]))
+            return err_set(err, ERR_INVALID, "role '%.80s' is invalid: " ROLE_RULE, info->roles[i]);
         if (among(info->roles, i, info->roles[i]))
             return err_set(err, ERR_INVALID, "role '%.80s' is listed twice", info->roles[i]);
     }
     if (!multi && info->role && info->role[0] && !role_valid(info->role))
-        return err_set(err, ERR_INVALID, "role '%.80s' is invalid", info->role);
+        return err_set(err, ERR_INVALID, "role '%.80s' is invalid: " ROLE_RULE, info->role);
     return 0;
 }
 
@@ -129,9 +130,10 @@ int validate_framework(const Mesos__V1__Scheduler__Call__Subscribe *subscribe, s
     if (subscribe->n_suppressed_roles > STATE_ROLES_MAX)
         return err_set(err, ERR_INVALID, "more than %d suppressed roles", STATE_ROLES_MAX);
     if (strlen(info->name) > 1024 || strlen(info->user) > STATE_ID_MAX)
-        return err_set(err, ERR_INVALID, "name or user is too long");
+        return err_set(err, ERR_INVALID, "name or user is too long: a name has at most 1024 bytes, and a user %d",
+                       STATE_ID_MAX);
     if (info->id && info->id->value[0] && !id_valid(info->id->value))
-        return err_set(err, ERR_INVALID, "framework id is invalid");
+        return err_set(err, ERR_INVALID, "framework id is invalid: " ID_RULE);
     double failover = info->has_failover_timeout ? info->failover_timeout : 0.0;
     if (!isfinite(failover) || failover < 0 || failover > FAILOVER_SECONDS_MAX)
         return err_set(err, ERR_INVALID, "'failover_timeout' is not a valid duration");
@@ -195,7 +197,7 @@ static int validate_workload(const Mesos__V1__TaskInfo *t, struct err *err) {
 }
 
 int validate_task(const Mesos__V1__TaskInfo *t, const char *agent_id, struct resources *ret, struct err *err) {
-    if (!id_valid(t->task_id->value)) return err_set(err, ERR_INVALID, "Task id is invalid");
+    if (!id_valid(t->task_id->value)) return err_set(err, ERR_INVALID, "Task id is invalid: " ID_RULE);
     if (agent_id && strcmp(t->agent_id->value, agent_id))
         return err_set(err, ERR_INVALID, "Task uses invalid agent %.80s while agent %.80s is expected",
                        t->agent_id->value, agent_id);

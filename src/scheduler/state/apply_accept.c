@@ -108,7 +108,7 @@ static struct verdict verdict_of(const struct accept *accept, const Conclave__Lo
                                  struct resources *ret_resources) {
     const struct state *state = accept->a->state;
     const struct framework *framework = accept->framework;
-    if (!id_valid(launch->task_id)) return verdict_error("Task id is not valid", false);
+    if (!id_valid(launch->task_id)) return verdict_error("Task id is not valid: " ID_RULE, false);
     const struct task *known = task_find(state, framework->number, launch->task_id);
     if (!accept->role) return verdict_without_offers(framework, known);
     if ((framework->status == FRAMEWORK_INNER || launch->copy_of) && !copy_wanted(state, accept->c, launch))
