@@ -76,6 +76,17 @@ static void body_print(const struct operation *op, const struct given *given, co
     (void)buf_append_byte(ret, '\0');
 }
 
+/* A second kill sends no signal, and only a shorter grace period changes anything. */
+static const char *result_text(const struct operation *op, const struct given *given, const ProtobufCMessage *row) {
+    if (op->command != COMMAND_task_kill) return "done";
+    bool has_grace = false;
+    for (size_t i = 0; i < TIME_COUNT; i++)
+        has_grace |= given->times[i] != NOT_GIVEN;
+    return ((const Conclave__Admin__Task *)row)->kill_wanted && !has_grace
+               ? "it is being killed already; --grace 0 ends its grace period now"
+               : "it gets SIGTERM, and SIGKILL after its grace period";
+}
+
 static int command_post(const struct options *o, const struct operation *op, const struct given *given,
                         const ProtobufCMessage *row, struct err *err) {
     char path[128];
@@ -92,8 +103,7 @@ static int command_post(const struct options *o, const struct operation *op, con
     if (op->command == COMMAND_agent_drain) {
         /* agent_drain_follow tells more */
     } else if (o->output == OUTPUT_TABLE) {
-        printf("%s %s: %s\n", op->words, lookup_text(row, "id"),
-               op->command == COMMAND_task_kill ? "it gets SIGTERM, and SIGKILL after its grace period" : "done");
+        printf("%s %s: %s\n", op->words, lookup_text(row, "id"), result_text(op, given, row));
     } else {
         printf("%.*s\n", (int)answer.body.len, answer.body.data ? (const char *)answer.body.data : "");
     }

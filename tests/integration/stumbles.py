@@ -107,6 +107,15 @@ class Stumbles:
                 agent.kill()
                 agent.reap()
 
+    def a_second_kill_says_how_to_end_a_long_grace(self) -> None:
+        with Framework(self._master) as f:
+            f.run("stubborn", "trap '' TERM; touch trapped; sleep 300")
+            wait_until("it ignores SIGTERM", 30, (self._sandbox() / "trapped").exists, 0.02)
+            self._says("task kill stubborn --grace 1h", OK, "it gets SIGTERM")
+            self._says("task kill stubborn", OK, "being killed already", "--grace 0")
+            self._says("task kill stubborn --grace 0", OK)
+            f.update("stubborn", "TASK_KILLED")
+
     def only_what_is_named_in_full_is_ended(self) -> None:
         with Framework(self._master, "shop") as f:
             for name in "db-10", "db-20", "db-30":
