@@ -5,11 +5,23 @@ import json
 import os
 import pathlib
 import signal
+import socket
+import sys
 
 from rig import PATIENCE, WHERE, Tasks, docker, main, network_inventory, plain
 from claims import check, equal
 from cluster import request, wait_until
 from images import Registry, tool
+
+# A socket that is bound to the interface sends packets for 127.0.0.1 to the gateway. That needs no capability.
+TO_LOOPBACK = """
+import socket
+s = socket.socket(type=socket.SOCK_DGRAM)
+s.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"eth0")
+s.bind((socket.gethostbyname(socket.gethostname()), 0))
+for host in "127.0.0.1", "10.213.0.1":
+    s.sendto(host.encode(), (host, 8125))
+"""
 
 
 def address_of(status: dict) -> str:
@@ -49,6 +61,14 @@ class Networks(Tasks):
         check(any(address in line for line in network_inventory()), "the inventory sees the task")
         self.kill(task)
         nothing_is_left()
+
+    def the_bridge_does_not_lead_to_the_hosts_loopback(self):
+        joined = [{"name": "bridge", "port_mappings": [{"host_port": 31003, "container_port": 80}]}]
+        with socket.socket(type=socket.SOCK_DGRAM) as server:
+            server.bind(("", 8125))
+            server.settimeout(PATIENCE)
+            self.output(f"{sys.executable} -c '{TO_LOOPBACK}'", plain(network_infos=joined), port=31003)
+            equal(server.recv(99), b"10.213.0.1")
 
     def health_checks_connect_inside_the_network(self):
         for port, healthy in (80, True), (5000, False):     # The host has a server at 5000.

@@ -53,6 +53,14 @@ static int masquerade_rule(const char *verb, const char *subnet, struct err *err
                     err);
 }
 
+/* The plugin portmap lets the bridge route 127.0.0.0/8, which would open the host's loopback to tasks (CVE-2020-8558).
+ * This table comes before NAT, so the answers of forwarded ports to 127.0.0.1 still pass. */
+static int loopback_rule(const char *verb, struct err *err) {
+    return tool_run(&(struct tool){.argv = ARGV("iptables", "-w", "-t", "mangle", verb, "PREROUTING", "-i", BRIDGE,
+                                                "-d", "127.0.0.0/8", "-j", "DROP")},
+                    err);
+}
+
 /* One rule serves the whole bridge. The plugin's own rules per container are slower, and a crash can leak them. */
 static int bridge_open(const char *subnet, json_t **ret, struct err *err) {
     (void)mkdir(LEASES, 0700);
@@ -60,6 +68,7 @@ static int bridge_open(const char *subnet, json_t **ret, struct err *err) {
     if (lock < 0 || flock(lock, LOCK_EX) != 0) return err_sys(err, errno, "locking " LEASES);
     int rc = masquerade_rule("-C", subnet, err);
     if (rc == ERR_IO) rc = masquerade_rule("-A", subnet, err);
+    if (rc == 0 && (rc = loopback_rule("-C", err)) == ERR_IO) rc = loopback_rule("-I", err);
     (void)close(lock);
     json_t *ipam = json_pack("{ss ss ss}", "type", "host-local", "subnet", subnet, "dataDir", LEASES);
     json_t *plugin = json_pack("{ss ss sb sb so}", "type", "bridge", "bridge", BRIDGE, "isDefaultGateway", 1,
