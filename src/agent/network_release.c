@@ -2,6 +2,9 @@
 #include "agent/network_release.h"
 
 #include <fcntl.h>
+#include <glob.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -72,24 +75,51 @@ static void on_exited(uv_process_t *process, int64_t status, int signal) {
     uv_close((uv_handle_t *)process, on_closed);
 }
 
-static void slot_run(struct slot *s) {
-    char directory[CONTAINER_PATH_MAX + 4096], program[32];
+/* Runs `conclave-prepare release` in a container's directory. `exited` is called also if that cannot start. */
+static void release_spawn(uv_loop_t *loop, uv_process_t *process, const char *directory, uv_exit_cb exited) {
+    char program[32];
     char *argv[] = {(char[]){"conclave-prepare"}, (char[]){"release"}, NULL};
     char *env[] = {container_tools_path(), crash_point_variable(), NULL};
     uv_stdio_container_t stdio[3] = {[STDERR_FILENO] = {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO}};
     int fd = preparer_image_open();
     (void)snprintf(program, sizeof program, "/proc/self/fd/%d", fd);
-    (void)snprintf(directory, sizeof directory, "%s/%s", s->owner->store->work, s->task->path);
-    const uv_process_options_t options = {.exit_cb = on_exited,
+    const uv_process_options_t options = {.exit_cb = exited,
                                           .file = program,
                                           .args = argv,
                                           .env = env,
                                           .cwd = directory,
                                           .stdio_count = 3,
                                           .stdio = stdio};
-    s->process.data = s;
-    if (CRASH_POINT("release", uv_spawn(s->owner->loop, &s->process, &options)) != 0) on_exited(&s->process, 0, 0);
+    if (CRASH_POINT("release", uv_spawn(loop, process, &options)) != 0) exited(process, 0, 0);
     if (fd >= 0) (void)close(fd);
+}
+
+static void slot_run(struct slot *s) {
+    char directory[CONTAINER_PATH_MAX + 4096];
+    (void)snprintf(directory, sizeof directory, "%s/%s", s->owner->store->work, s->task->path);
+    s->process.data = s;
+    release_spawn(s->owner->loop, &s->process, directory, on_exited);
+}
+
+static void on_exited_alone(uv_process_t *process, int64_t status, int signal) {
+    (void)status, (void)signal;
+    uv_close((uv_handle_t *)process, NULL);
+}
+
+void network_release_all(const char *work) {
+    char pattern[PATH_MAX];
+    glob_t records;
+    uv_loop_t loop;
+    if (uv_loop_init(&loop) != 0) return;
+    (void)snprintf(pattern, sizeof pattern, "%s/containers/*/*/" PREPARER_NETWORK, work);
+    bool found = glob(pattern, 0, NULL, &records) == 0;
+    for (size_t i = 0; found && i < records.gl_pathc; i++) {
+        uv_process_t process;
+        release_spawn(&loop, &process, dirname(records.gl_pathv[i]), on_exited_alone);
+        (void)uv_run(&loop, UV_RUN_DEFAULT);
+    }
+    globfree(&records);
+    (void)uv_loop_close(&loop);
 }
 
 bool network_release_begin(struct network_release *r, struct instance *task) {

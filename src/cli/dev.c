@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "agent/cgroup_base.h"
+#include "agent/network_release.h"
 #include "base/clock.h"
 #include "base/text_file.h"
 #include "base/whole_file.h"
@@ -335,8 +336,10 @@ static int dev_clean(struct dev *d, const char *node) {
     dev_stop_all(d);
     for (int i = 0; i < 50 && dev_end_tasks(&d->cluster, i >= DEV_OBEY_ROUNDS); i++)
         (void)usleep(100000);
-    for (unsigned i = DEV_MASTERS; i < DEV_NODES; i++)
+    for (unsigned i = DEV_MASTERS; i < DEV_NODES; i++) {
+        network_release_all(d->cluster.nodes[i].dir);
         groups_remove(&d->cluster.nodes[i]);
+    }
     if (dev_remove(&d->cluster, &others, &err)) return fail(&err);
     if (d->o.output == OUTPUT_TABLE)
         printf("The dev cluster, its tasks and its data in %s are removed.\n", d->cluster.dir);

@@ -70,6 +70,18 @@ class Networks(Tasks):
             self.output(f"{sys.executable} -c '{TO_LOOPBACK}'", plain(network_infos=joined), port=31003)
             equal(server.recv(99), b"10.213.0.1")
 
+    def dev_clean_releases_the_networks_of_its_tasks(self):
+        task = self.launch("httpd -f", docker(self.image, network="BRIDGE", port_mappings=[{"host_port": 31004, "container_port": 80}]), port=31004)
+        self.until(task, "TASK_RUNNING")
+        directory, container = WHERE / "dev", self.sandbox(task).parents[2]
+        copy = directory / "a2" / container.relative_to(self.agent.dir)
+        copy.mkdir(parents=True)
+        (directory / "cluster").write_text(f"conclave-dev 1\ncluster-id {'0' * 32}\n")
+        (container / "network").rename(copy / "network")        # Only the dev cluster knows of the network now.
+        self.kill(task)
+        equal(self.cluster.conclave("dev", "clean", "--dir", directory, timeout=PATIENCE).returncode, 0)
+        nothing_is_left()
+
     def health_checks_connect_inside_the_network(self):
         for port, healthy in (80, True), (5000, False):     # The host has a server at 5000.
             health = {"type": "TCP", "tcp": {"port": port}, "delay_seconds": 0, "interval_seconds": 0.1,
