@@ -30,8 +30,9 @@ struct parse {
     const struct flag *flags;
     struct flag_found *found; /* one for each flag */
     char **argv;
-    int argc, at; /* argv[at] is being read */
-    int own;      /* operands before another command, or NO_COMMAND */
+    int argc, at;   /* argv[at] is being read */
+    int own;        /* operands before another command, or NO_COMMAND */
+    bool has_image; /* a value called "IMAGE" was given, so the other command may be left out */
     struct err *err;
     struct flag_list listed;                /* the values of all lists, and ... */
     struct flag_list *lists[FLAG_LIST_MAX]; /* ... where each belongs */
@@ -167,12 +168,15 @@ static int unknown(const struct parse *p, const char *arg) {
 
 static bool value_left_out(const struct parse *p, const struct flag *f) {
     if (!f->value || *f->value != '[') return false;
-    return p->at + (p->own == 0 ? 2 : 1) >= p->argc || *p->argv[p->at + 1] == '-';
+    const char *next = p->at + 1 < p->argc ? p->argv[p->at + 1] : NULL;
+    if (!next || *next == '-') return true;
+    return p->own == 0 && p->at + 2 == p->argc && (!p->has_image || strchr(next, ' '));
 }
 
 /* Takes the value from behind the name, or from the next argument. */
 static int value_take(struct parse *p, int i, const char *text) {
     const struct flag *f = &p->flags[i];
+    if (f->value && !strcmp(f->value, "IMAGE")) p->has_image = true;
     if (!text && f->type == FLAG_BOOL) text = "true";
     if (!text && (f->type == FLAG_ABSENT || value_left_out(p, f))) text = "";
     if (!text && ++p->at >= p->argc) return refuse(f, p->err, "a value is missing");

@@ -59,7 +59,8 @@ struct flag {
  * above 65535". */
 int flags_parse(const struct flag *flags, int argc, char **argv, int *ret_rest, struct err *err);
 /* The same for a command that takes another command, whose flags are not ours: the flags end with the first operand
- * after `own` operands. */
+ * after `own` operands. With none of these, the last word is the command and not an optional value, such as "[NAME]".
+ * After a value called "IMAGE" that holds only for a word with a blank, because an image has its own command. */
 int flags_parse_before(const struct flag *flags, int own, int argc, char **argv, int *ret_rest, struct err *err);
 
 /* Sets the flags from one section of a configuration file alone. ERR_NOT_FOUND, ERR_IO, ERR_INVALID. Values from a file

@@ -67,6 +67,13 @@ class ImageServices:
         addresses = set(re.findall(r"[\d.]+:31\d{3}", self._typed("ps", "two")))
         equal([request(address, "GET", "/name")[2] for address in addresses], [b"app"] * 2)
 
+    def the_last_word_is_the_value_of_its_flag_and_not_a_command(self):
+        for name, words, wanted in (("port", ("-p", "80"), 'ports: ["80"]'), ("when", ("--restart", "on-failure"), "on-failure"),
+                                    ("line", ("--port", "httpd -f"), "httpd")):
+            self._typed("run", "-d", "--name", name, "--count", "0", "--image", self.image, *words)
+            settings = self._typed("inspect", name)
+            check(wanted in settings and ("command:" in settings) == (name == "line"), settings)
+
 
 if __name__ == "__main__":
     main(ImageServices)
