@@ -32,7 +32,7 @@ void member_end(const struct executors *all, struct member *m, uint32_t state, i
     if (instance_ended(task)) return;
     if (m->delivered && !task->parent->custom) {
         /* A kill that has begun keeps its grace period. */
-        if (task->workload.kill == KILL_NONE) lifecycle_kill(all->options.lifecycle, task, UINT64_MAX);
+        if (task->workload.kill == KILL_NONE) lifecycle_kill_because(all->options.lifecycle, task, UINT64_MAX, text);
         return;
     }
     (void)snprintf(update.text, sizeof update.text, "%s", text);
@@ -55,10 +55,12 @@ static struct member *group_next(const struct executor *x, struct member *one, s
 
 /* A custom executor decides the fate of a group itself, once it has the group. */
 static void fate_share(struct executor *x, struct member *failed) {
+    char why[WORKLOAD_WHY_MAX];
+    (void)snprintf(why, sizeof why, "The task %.200s of its group has ended", failed->task->key.task_id);
     for (struct member *m = NULL; (m = group_next(x, failed, m));)
         if (!m->delivered || !x->instance->custom_executor)
             member_end(x->all, m, TASK_KILLED, REASON_KILLED_DURING_LAUNCH,
-                       "Another task of its group has ended before the group started");
+                       m->delivered ? why : "Another task of its group has ended before the group started");
 }
 
 void members_sweep(struct executor *x) {

@@ -80,10 +80,15 @@ static void end(struct lifecycle *l, struct instance *task, const struct workloa
     on_event(l, task, WORKLOAD_KILL, kill);
 }
 
-void lifecycle_kill(struct lifecycle *l, struct instance *task, uint64_t grace_ms) {
-    const struct workload_outcome kill = {
+void lifecycle_kill_because(struct lifecycle *l, struct instance *task, uint64_t grace_ms, const char *why) {
+    struct workload_outcome kill = {
         .cause = KILL_ORDER, .at_ms = clock_mono_ms(), .grace_ms = supervisor_grace(grace_ms, task->grace_ms)};
+    (void)snprintf(kill.why, sizeof kill.why, "%s", why);
     end(l, task, &kill);
+}
+
+void lifecycle_kill(struct lifecycle *l, struct instance *task, uint64_t grace_ms) {
+    lifecycle_kill_because(l, task, grace_ms, "");
 }
 
 static void completion_over(struct lifecycle *l, struct instance *task, uint64_t now) {

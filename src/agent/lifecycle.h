@@ -53,6 +53,8 @@ int lifecycle_flush(struct lifecycle *l, struct err *err);
 void lifecycle_resume(struct lifecycle *l, struct instance *task);
 /* Begins to kill a live task on the leader's order. A `grace_ms` of UINT64_MAX selects the task's own grace period. */
 void lifecycle_kill(struct lifecycle *l, struct instance *task, uint64_t grace_ms);
+/* The same for a kill that the agent has decided. The task's last status tells `why`. */
+void lifecycle_kill_because(struct lifecycle *l, struct instance *task, uint64_t grace_ms, const char *why);
 /* Lets the executor's sandbox take so many bytes more than its own disk. The limit never shrinks. */
 void lifecycle_grow_disk(struct lifecycle *l, struct instance *executor, uint64_t bytes);
 /* Each second. `hurry`: the disk will be full soon. */

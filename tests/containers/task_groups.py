@@ -33,6 +33,7 @@ class Groups(Executors):
         self.restart_agent()
         (self.sandbox(failing) / "go").touch()
         equal([self.states(failing), self.states(sibling)], [["RUNNING", "FAILED"], ["RUNNING", "KILLED"]])
+        check(f"{failing} of its group has ended" in self.until(sibling)["message"], self.until(sibling))
         self.uses(0.6)
         self.kill(other)
         equal(self.exit_of("pod"), 0)
@@ -44,6 +45,13 @@ class Groups(Executors):
         self.until(sibling, "TASK_KILLED")
         self.tell("SHUTDOWN", "two")
         self.until(other, "TASK_KILLED")
+        self.uses(0)
+
+    def a_task_is_told_that_a_shared_volume_has_exceeded_the_executors_disk(self):
+        executor = executor_info("full", None)
+        executor["resources"].append({"name": "disk", "type": "SCALAR", "scalar": {"value": 4}})
+        task, = self.launch_group(executor, self.info("head -c 9000000 /dev/zero >shared/big; sleep 600", plain(volumes=[SHARED])))
+        check("disk limit exceeded" in self.until(task, "TASK_KILLED")["message"], self.until(task))
         self.uses(0)
 
     def _lingering(self, name: str, count: int, **more) -> list:
