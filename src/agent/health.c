@@ -26,7 +26,9 @@ struct health *health_new(const Mesos__V1__TaskInfo *task, enum task_health told
 uint64_t health_first_ms(const struct health *h, uint64_t up_ms, uint64_t now_ms, uint32_t random) {
     uint64_t first = up_ms + h->check.delay_ms;
     uint64_t spread = h->check.interval_ms < HEALTH_SPREAD_MS ? h->check.interval_ms : HEALTH_SPREAD_MS;
-    return first >= now_ms ? first : now_ms + random % spread;
+    if (first >= now_ms) return first;
+    if (spread > now_ms - first) spread = now_ms - first;
+    return now_ms + random % spread;
 }
 
 /* Failures are ignored until a check has passed or the grace period is over. No health is reported before that, so

@@ -26,7 +26,7 @@ struct health {
 struct health *health_new(const Mesos__V1__TaskInfo *task, enum task_health told);
 
 /* Returns the time of the first check for a task that started at `up_ms`. `random` spreads out the checks that became
- * due while the agent was down. */
+ * due while the agent was down. It delays none by more than it is late already, so a delay of 0 means at once. */
 uint64_t health_first_ms(const struct health *h, uint64_t up_ms, uint64_t now_ms, uint32_t random);
 
 enum health_news {

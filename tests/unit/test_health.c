@@ -113,6 +113,7 @@ static void the_first_check_waits_for_its_delay_and_a_late_one_is_spread(void **
     (void)state;
     assert_int_equal(health_first_ms(health, UP, UP, 77), UP + 1000);
     assert_int_equal(health_first_ms(health, UP, UP + 1000, 77), UP + 1000);
+    assert_in_range(health_first_ms(health, UP, UP + 1003, 1999), UP + 1003, UP + 1006); /* the agent is barely late */
     uint64_t late = UP + 50000, first = UINT64_MAX, last = 0;
     for (uint32_t i = 0; i < 1000; i++) { /* as many tasks, found by a new agent */
         uint64_t ms = health_first_ms(health, UP, late, i * 7919);
