@@ -28,7 +28,7 @@ class Web(http.server.BaseHTTPRequestHandler):
         path = self.path.split("?")[0]
         ASKED[path] += 1
         moved = {"/moved": "/a", "/loop": "/loop", "/local": "file:///etc/passwd"}.get(path)
-        self.send_response(302 if moved else 200 if path in (*FILES, "/endless", "/slow") else 404)
+        self.send_response(302 if moved or path == "/nowhere" else 200 if path in (*FILES, "/endless", "/slow") else 404)
         if moved:
             self.send_header("Location", moved)
         if path in FILES:
@@ -127,7 +127,8 @@ class Fetcher(Tasks):
         FILES["/cut"] = b"half"
         for words, uri in (("404", f"{WEB}/none"), ("redirects", f"{WEB}/loop"), ('"file" not supported', f"{WEB}/local"), ("remaining", f"{WEB}/cut"),
                            ("certificate", "https://127.0.0.1:8443/a"), ("http://127.0.0.1:1/a: Failed to connect", "http://me:secret@127.0.0.1:1/a?token"),
-                           ("Permission denied", "/etc/shadow"), ("not a regular file", "/dev/zero"), ("unpacking", served("bad.zip", b"x" * 999))):
+                           ("Permission denied", "/etc/shadow"), ("not a regular file", "/dev/zero"), ("unpacking", served("bad.zip", b"x" * 999)),
+                           ("answered 302", f"{WEB}/nowhere")):
             equal(self.fails(words, command("true", uri))["reason"], "REASON_CONTAINER_LAUNCH_FAILED")
         self.fails("No such file", command("true", f"{self.agent.dir}/meta/agent.id", user="root"))
         self.fails("leaves the temporary directory", command("true", f"/tmp/..{self.agent.dir}/meta/agent.id", user="root"),

@@ -70,7 +70,11 @@ static int network_get(const char *url, struct transfer *t) {
     (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, t);
     if (authorities) (void)curl_easy_setopt(curl, CURLOPT_CAINFO, authorities);
     CURLcode code = curl_easy_perform(curl);
+    long status = 0;
+    (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     curl_easy_cleanup(curl);
+    if (t->rc == 0 && code == CURLE_OK && status / 100 == 3) /* curl takes the body of such an answer for the file. */
+        return err_set(t->err, ERR_IO, "the server answered %ld with neither the file nor a Location", status);
     return t->rc || code == CURLE_OK ? t->rc : err_set(t->err, ERR_IO, "%s", *why ? why : curl_easy_strerror(code));
 }
 
