@@ -142,7 +142,8 @@ static const char *read_network(struct container_request *r, char *value) {
 }
 
 static const char *read_pids(struct container_request *r, char *value) {
-    return number_parse(value, strlen(value), INT32_MAX, &r->pids) ? NULL : "must be a number";
+    const char *number = strcmp(value, "-1") ? value : "0"; /* In Docker both mean that no limit is asked for. */
+    return number_parse(number, strlen(number), INT32_MAX, &r->pids) ? NULL : "must be a number";
 }
 
 static const char *read_read_only(struct container_request *r, char *value) {

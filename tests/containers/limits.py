@@ -63,6 +63,7 @@ class Limits(Tasks):
         end = self.until(task, "TASK_FAILED")
         check("at most 20 processes" in end["message"], end)
         equal((len(self.file(task)), "can't fork" in self.file(task, "stderr"), sleepers()), (19, True, 0))
+        self.output("true", docker(self.image, "pids-limit=-1"))
 
     def a_disk_filler_is_killed_wherever_it_writes(self):
         fill = "head -c 9000000 /dev/zero >{}; sleep 600"
