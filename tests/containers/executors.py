@@ -231,7 +231,7 @@ class Custom(Executors):
             equal(set(answers), {202}, "calls wait, and none is refused")
         used, took = (int(stat.read_text().split()[0]) - before) / 1e9, time.monotonic() - begun
         print(f"the agent worked {used:.2f} of {took:.2f} s")
-        check(used < 0.05 + took / 4, "the agent gave the flood more than its share")
+        check(used < 0.05 + took / 6, "the agent gave the flood more than its share")
         hostile.run("exit")
         honest.run("exit")
         self.uses(0)
