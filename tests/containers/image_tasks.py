@@ -3,9 +3,11 @@
 """Tasks with images: the store, the image's configuration, both runtimes, volumes and confinement."""
 import base64
 import crypt
+import itertools
 import json
 import os
 import pathlib
+import shutil
 import subprocess
 import tarfile
 
@@ -173,6 +175,18 @@ class ImageTasks(Tasks):
         self.a_working_directory_in_proc_does_not_lead_to_the_host()
         self.what_a_check_leaves_running_is_killed()
         self.volumes_of_every_kind_are_mounted()
+
+    def two_images_at_most_are_unpacked_at_a_time(self):
+        tools, ledger = WHERE / "slow-tools", WHERE / "unpacking"
+        tools.mkdir()
+        (tools / "umoci").write_text(f'#!/bin/sh\necho 1 >>{ledger}\nsleep 1\n{shutil.which("umoci")} "$@" && echo -1 >>{ledger}\n')
+        (tools / "umoci").chmod(0o755)
+        images = [self.registry.push(f"many{n}", entry("number", b"%d" % n)) for n in range(4)]
+        self.restart_agent(before=("env", f"PATH={tools}:{os.environ['PATH']}"))
+        ends = self.ends(self.launch_all([self.info("true", docker(image)) for image in images]))
+        equal({end["state"] for end in ends}, {"TASK_FINISHED"})
+        at_once = list(itertools.accumulate(map(int, ledger.read_text().split())))
+        check(len(at_once) == 8 and max(at_once) <= 2, at_once)
 
     def an_agent_without_the_tools_says_what_to_install(self):
         self.restart_agent(before=("env", "PATH=/nowhere"))

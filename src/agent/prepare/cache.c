@@ -21,6 +21,9 @@
 #include "base/hash.h"
 #include "base/text_file.h"
 
+#define TURN_NAME     "turn %u" /* It has a lock, and no entry. */
+#define TURN_PAUSE_US 50000
+
 struct entry {
     char *key;
     uint64_t bytes, used_ns;
@@ -59,6 +62,20 @@ int cache_begin(const struct cache *c, const char *key, struct err *err) {
     if (!lock(c->locks_fd, tmp, F_WRLCK, F_OFD_SETLKW)) return err_sys(err, errno, "locking the cache");
     int rc = tree_remove(c->dir_fd, tmp, err);
     return rc || mkdirat(c->dir_fd, tmp, 0700) == 0 ? rc : err_sys(err, errno, "making an entry of the cache");
+}
+
+int cache_turn_take(const struct cache *c, unsigned turns, unsigned *ret_turn, struct err *err) {
+    char name[32];
+    for (*ret_turn = 0;; *ret_turn = (*ret_turn + 1) % turns) {
+        (void)snprintf(name, sizeof name, TURN_NAME, *ret_turn);
+        if (lock(c->locks_fd, name, F_WRLCK, F_OFD_SETLK)) return 0;
+        if (errno != EAGAIN && errno != EACCES) return err_sys(err, errno, "locking the cache");
+        if (*ret_turn == turns - 1) (void)usleep(TURN_PAUSE_US);
+    }
+}
+
+void cache_turn_end(const struct cache *c, unsigned turn) {
+    unlock(c->locks_fd, text_of(TURN_NAME, turn));
 }
 
 static bool always(void *ctx) {

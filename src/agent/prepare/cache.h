@@ -33,6 +33,10 @@ int cache_commit(const struct cache *c, const char *path, const char *key, struc
 /* Removes what is left of KEY.tmp, and lets the next maker in. */
 void cache_end(const struct cache *c, const char *key);
 
+/* Waits until fewer than `turns` makers have a turn, and takes one. cache_turn_end gives it back. */
+int cache_turn_take(const struct cache *c, unsigned turns, unsigned *ret_turn, struct err *err);
+void cache_turn_end(const struct cache *c, unsigned turn);
+
 uint64_t cache_measure(const struct cache *c, const char *path);
 /* Removes what dead makers have left, and the least recently used entries above the bound that nobody uses. */
 void cache_trim(const struct cache *c);

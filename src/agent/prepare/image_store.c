@@ -23,6 +23,7 @@
 
 #define DIGEST_DIGITS  64
 #define STALL_SECONDS  300
+#define UNPACKERS_MAX  2
 #define FREE_BYTES_MIN (256u << 20) /* a pull leaves this much of the disk to the agent */
 
 struct pull {
@@ -132,6 +133,18 @@ static int unpack(struct pull *p, struct err *err) {
     return rc ? rc : cache_commit(&p->cache, text_of("%s/entry", p->tmp), p->digest, err);
 }
 
+/* Unpacking takes a processor and syncs the file system, which delays a master on the same host. Downloads do not wait
+ * for turns, because one slow registry would then hold up all others. */
+static int unpack_in_turn(struct pull *p, struct err *err) {
+    unsigned turn;
+    job_progress(p->job, text_of("Waiting to unpack the image %s after other images", p->job->request.image));
+    int rc = cache_turn_take(&p->cache, UNPACKERS_MAX, &turn, err);
+    if (rc) return rc;
+    rc = unpack(p, err);
+    cache_turn_end(&p->cache, turn);
+    return rc;
+}
+
 /* The source's digest only says whether this name has changed. The entry's key is the digest of what really arrived,
  * so a lying registry cannot replace the image of another name. */
 static int pull(struct pull *p, struct err *err) {
@@ -151,7 +164,7 @@ static int pull(struct pull *p, struct err *err) {
                            local ? "--src-tls-verify=false" : "--retry-times=2", p->source, "oci:layout:image"),
                       err);
         if (rc == 0) rc = digest_read("digest", p->digest, err);
-        if (rc == 0 && !cache_use(&p->cache, p->digest)) rc = unpack(p, err);
+        if (rc == 0 && !cache_use(&p->cache, p->digest)) rc = unpack_in_turn(p, err);
         if (rc == 0) rc = name_set(p, version, err);
     }
     return rc ? rc : name_set(p, p->key, err);
