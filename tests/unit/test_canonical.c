@@ -267,7 +267,7 @@ static void a_batch_keeps_every_command_of_a_full_entry(void **state) {
     size_t len = 0;
     for (int round = 0; round < 3; round++) {
         for (unsigned i = 0; i < 1000; i++) {
-            char id[16];
+            char id[32];
             (void)snprintf(id, sizeof id, "task-%u-%d", i, round);
             struct buf packed;
             buf_init(&packed, 1024);
@@ -280,7 +280,7 @@ static void a_batch_keeps_every_command_of_a_full_entry(void **state) {
             assert_int_equal(command_batch_add(batch, bytes[i], len, &command, &err), 0);
         }
         for (unsigned i = 0; i < 1000; i++) {
-            char id[16];
+            char id[32];
             (void)snprintf(id, sizeof id, "task-%u-%d", i, round);
             command = command_batch_next(batch);
             assert_int_equal(command->type, i % 2 ? COMMAND_task_acknowledge : COMMAND_task_kill);
