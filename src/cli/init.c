@@ -27,6 +27,10 @@ static int cluster_choose(struct this_host *h, struct err *err) {
                        "this host belongs to cluster %s, but has no master's data. Use conclave join, restore a "
                        "back-up, or see Remove Conclave from a host in OPERATING.md",
                        h->cluster_id);
+    if (strcmp(settings_get(s, "master", "tls-ca", HOST_MASTER_CA), HOST_MASTER_CA) != 0)
+        return err_set(err, ERR_EXISTS,
+                       "this master has a CA of your own, which conclave init would replace. Start it with systemctl "
+                       "enable --now conclave-master");
     if (h->open && settings_get(s, "master", "tls-ca", NULL))
         return err_set(err, ERR_EXISTS, "this host has a cluster with TLS, which --open does not change");
     h->open = h->open || !strcmp(settings_get(s, "master", "open", ""), "true");
@@ -37,10 +41,13 @@ static int cluster_choose(struct this_host *h, struct err *err) {
     return 0;
 }
 
-static int ca_make(bool begins, struct err *err) {
+/* A new CA would cut a master off from the others, and would overwrite a key that is still in use. */
+static int ca_make(const struct this_host *h, bool begins, struct err *err) {
     const struct tls_cert_request request = {.dir = HOST_MASTER_DIR, .days = CA_DAYS, .replace = true};
     struct owner owner;
     if (access(HOST_MASTER_CA, F_OK) == 0) return 0;
+    if (!begins && (h->has_peers || access(HOST_MASTER_CERT, F_OK) == 0))
+        return err_set(err, ERR_NOT_FOUND, HOST_CA_LOST);
     if (!begins)
         fprintf(stderr, "conclave: note: " HOST_MASTER_DIR
                         " has no CA. A new one is made, so all other hosts must join again\n");
@@ -93,7 +100,7 @@ static int master_begin(struct this_host *h, struct err *err) {
     int rc = this_host_open(h, NULL, err);
     bool begins = h->node == 0;
     if (rc == 0) rc = cluster_choose(h, err);
-    if (rc == 0 && !h->open) rc = ca_make(begins, err);
+    if (rc == 0 && !h->open) rc = ca_make(h, begins, err);
     return rc ? rc : this_host_master(h, begins, err);
 }
 

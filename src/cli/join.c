@@ -141,6 +141,8 @@ static int member_become(struct join *j, struct err *err) {
 static int member_resume(struct join *j, struct err *err) {
     char own[TLS_PEM_MAX] = "";
     (void)whole_file_read(HOST_MASTER_CA, own, sizeof own, NULL);
+    if (!*own && *j->bundle && !settings_get(&j->host.settings, "master", "open", NULL))
+        return err_set(err, ERR_NOT_FOUND, HOST_CA_LOST);
     if (strncmp(own, j->bundle, sizeof own) != 0)
         return err_set(err, ERR_EXISTS,
                        "this host is a master of another cluster, %s: see Remove Conclave from a host in OPERATING.md",

@@ -21,13 +21,13 @@
 #include "cli/unit.h"
 #include "consensus/log/disk_file.h"
 #include "consensus/log/identity.h"
+#include "consensus/log/known_nodes.h"
 #include "net/host_file.h"
 #include "net/own_address.h"
 #include "net/tls_cert.h"
 
 #define SETTINGS_DIR "/etc/conclave"
 #define SECRET_PATH  HOST_TLS_DIR "/host-secret"
-#define MASTER_CERT  HOST_MASTER_DIR "/master.pem"
 #define MASTER_USER  "conclave"
 #define DATA_DIR     "/var/lib/conclave"
 #define WORK_DIR     "/var/lib/conclave-agent"
@@ -75,6 +75,22 @@ static int data_directory_give(const char *path, struct err *err) {
     return rc ? rc : directory_make(path, 0700, MASTER_USER, err);
 }
 
+/* Files that root has copied from another master pass to the user. A link that the user has made gives it nothing. */
+static int ca_give(struct err *err) {
+    static const char *const paths[] = {HOST_MASTER_CA, HOST_CA_KEY};
+    const struct passwd *user = getpwnam(MASTER_USER);
+    int rc = 0;
+    for (size_t i = 0; user && rc == 0 && i < sizeof paths / sizeof *paths; i++) {
+        struct stat file;
+        int fd = open(paths[i], O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        if (fd < 0) continue;
+        if (fstat(fd, &file) == 0 && file.st_nlink == 1 && fchown(fd, user->pw_uid, user->pw_gid) != 0)
+            rc = err_sys(err, errno, "giving %s to the user " MASTER_USER, paths[i]);
+        (void)close(fd);
+    }
+    return rc;
+}
+
 static int secret_read(struct this_host *h, struct err *err) {
     char hostname[256] = "", name[TLS_NAME_MAX + 1];
     int rc = whole_file_read(SECRET_PATH, h->secret, sizeof h->secret, err);
@@ -90,6 +106,15 @@ static const char *setting_of_either(const struct this_host *h, const char *key)
     return settings_get(&h->settings, "master", key, settings_get(&h->settings, "agent", key, NULL));
 }
 
+/* A restored directory has met nobody. If the file is damaged, the master says so when it starts. */
+static bool peers_met(struct disk *disk, const struct identity *identity) {
+    struct known_nodes known;
+    struct fault fault;
+    struct err ignored;
+    bool repair;
+    return known_nodes_read(disk, identity, &known, &repair, &fault, &ignored) != 0 || known.count > 0;
+}
+
 /* The data directory decides, because it may have been restored, or kept through a purge. */
 static int membership_read(struct this_host *h, struct err *err) {
     const char *dir = settings_get(&h->settings, "master", "data-dir", DATA_DIR),
@@ -99,6 +124,7 @@ static int membership_read(struct this_host *h, struct err *err) {
     int rc = disk_file_open_readonly(dir, &disk, err);
     if (rc == 0) {
         rc = identity_read(disk, &identity, err);
+        h->has_peers = rc == 0 && peers_met(disk, &identity);
         disk_close(disk);
     }
     if (rc && rc != ERR_NOT_FOUND) return err_wrap(err, "%.100s", dir);
@@ -228,8 +254,8 @@ int this_host_master(struct this_host *h, bool begins, struct err *err) {
                                     {"data-dir", DATA_DIR, UNLESS_SET},
                                     {"tls-ca", HOST_MASTER_CA, WITH_TLS},
                                     {"tls-ca-key", HOST_CA_KEY, WITH_TLS},
-                                    {"tls-cert", MASTER_CERT, WITH_TLS},
-                                    {"tls-key", MASTER_CERT, WITH_TLS},
+                                    {"tls-cert", HOST_MASTER_CERT, WITH_TLS},
+                                    {"tls-key", HOST_MASTER_CERT, WITH_TLS},
                                     {"open", h->open ? "true" : NULL, ALWAYS},
                                     {"join", begins ? NULL : "true", ALWAYS},
                                     {0}};
@@ -239,6 +265,7 @@ int this_host_master(struct this_host *h, bool begins, struct err *err) {
     (void)snprintf(hint, sizeof hint, "it needs a leader, and the other masters must reach it at %s", peer);
     bool changed = false;
     int rc = data_directory_give(settings_get(&h->settings, "master", "data-dir", DATA_DIR), err);
+    if (rc == 0) rc = ca_give(err);
     if (rc == 0) rc = section_write(h, "master", master, &changed, err);
     if (rc == 0) rc = ca_publish(h, HOST_MASTER_CA, err);
     if (rc == 0) rc = unit_start("conclave-master", changed, err);

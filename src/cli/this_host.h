@@ -10,14 +10,19 @@
 #include "net/address.h"
 #include "net/join_token.h"
 
-#define HOST_TLS_DIR    "/var/lib/conclave-tls"
-#define HOST_MASTER_DIR HOST_TLS_DIR "/master"
-#define HOST_AGENT_DIR  HOST_TLS_DIR "/agent"
-#define HOST_MASTER_CA  HOST_MASTER_DIR "/ca.pem"
-#define HOST_CA_KEY     HOST_MASTER_DIR "/ca.key"
-#define HOST_AGENT_CA   HOST_AGENT_DIR "/ca.pem"
-#define HOST_AGENT_CERT HOST_AGENT_DIR "/agent.pem"
-#define HOST_PUBLIC_CA  "/etc/conclave/ca.pem"
+#define HOST_TLS_DIR     "/var/lib/conclave-tls"
+#define HOST_MASTER_DIR  HOST_TLS_DIR "/master"
+#define HOST_AGENT_DIR   HOST_TLS_DIR "/agent"
+#define HOST_MASTER_CA   HOST_MASTER_DIR "/ca.pem"
+#define HOST_MASTER_CERT HOST_MASTER_DIR "/master.pem"
+#define HOST_CA_KEY      HOST_MASTER_DIR "/ca.key"
+#define HOST_AGENT_CA    HOST_AGENT_DIR "/ca.pem"
+#define HOST_AGENT_CERT  HOST_AGENT_DIR "/agent.pem"
+#define HOST_PUBLIC_CA   "/etc/conclave/ca.pem"
+
+#define HOST_CA_LOST                                                                                                   \
+    "this master has lost its CA. Copy ca.pem and ca.key from another master or the back-up into " HOST_MASTER_DIR     \
+    ", and give this command again"
 
 struct this_host {
     const char *advertise; /* flags, like the next two */
@@ -27,6 +32,7 @@ struct this_host {
     char secret[JOIN_SECRET_BYTES];
     char cluster_id[33]; /* "": it belongs to no cluster yet */
     uint64_t node;       /* of its master; at first that of its data directory, or 0 if that is empty */
+    bool has_peers;      /* that directory has met other masters */
 };
 
 #define THIS_HOST_FLAGS(h)                                                                                             \

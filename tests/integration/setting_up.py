@@ -96,6 +96,14 @@ class SettingUp:
     def a_purged_host_goes_on_with_its_data(self) -> None:
         sh(self._three, "apt-get purge -y conclave && apt-get install -y ./conclave.deb && conclave init", says="is master 3 and an agent")
 
+    def a_master_that_has_lost_its_ca_makes_no_other(self) -> None:
+        token, keys = TOKEN.search(sh(self._two, "conclave join-token create"))[1], "/var/lib/conclave-tls/master"
+        sh(self._three, f"systemctl stop conclave-master; mv {keys} lost; conclave init", 1, "has lost its CA")
+        sh(self._three, f"conclave join 10.0.0.1 {token}", 1, "has lost its CA")
+        sh(self._three, f"cp lost/ca.* {keys} && conclave init", says="is master 3")
+        sh(self._three, "sed -i.good 's,^tls-ca = .*/master/,tls-ca = /own/,' /etc/conclave/conclave.conf; conclave init", 1, "a CA of your own")
+        sh(self._three, "mv /etc/conclave/conclave.conf{.good,}")
+
     def the_first_master_begins_no_second_cluster_on_an_empty_disk(self) -> None:
         sh(self._one, "systemctl stop conclave-master; rm -r /var/lib/conclave/*; conclave init", 1, "belongs to cluster")
         token = TOKEN.search(sh(self._two, "conclave join-token create"))[1]
@@ -107,6 +115,7 @@ class SettingUp:
     def init_and_join_go_on_wherever_they_are_killed(self) -> None:
         self._reset()
         first, _ = TOKEN.findall(interrupted(self._one, "init"))
+        sh(self._one, "cd /var/lib/conclave-tls/master; mv ca.pem away; conclave init; mv away ca.pem", says="has lost its CA")
         interrupted(self._two, "join", "10.0.0.1", first)
         sh(self._three, f"conclave join 10.0.0.1 {first}", 1, "Another host has used this token")
         interrupted(self._three, "join", "10.0.0.2", TOKEN.search(sh(self._two, "conclave join-token create --agent"))[1], "--agent")
