@@ -176,6 +176,10 @@ static int address_choose(struct this_host *h, const struct address *towards, st
 
 int this_host_open(struct this_host *h, const struct address *towards, struct err *err) {
     int rc = host_lock(err);
+    if (rc == 0 && h->no_agent && unit_enabled("conclave-agent"))
+        return err_set(err, ERR_EXISTS,
+                       "this host has an agent, which --no-agent does not remove. First run conclave agent drain, and "
+                       "then systemctl disable --now conclave-agent");
     if (rc == 0 && access(SETTINGS_PATH, F_OK) == 0) rc = settings_read(SETTINGS_PATH, &h->settings, err);
     if (rc == 0) rc = membership_read(h, err);
     if (rc == 0) rc = address_choose(h, towards, err);

@@ -24,6 +24,10 @@ static int unit_failed(const char *unit, const char *what, struct err *err) {
                    unit, what);
 }
 
+bool unit_enabled(const char *unit) {
+    return systemctl("is-enabled", unit);
+}
+
 int unit_start(const char *unit, bool restart, struct err *err) {
     bool started = systemctl("enable", unit) && systemctl(restart ? "restart" : "start", unit);
     return started ? 0 : unit_failed(unit, "does not start", err);

@@ -7,6 +7,7 @@
 
 #include "base/err.h"
 
+bool unit_enabled(const char *unit);
 /* Enables and starts the unit. If it fails, the end of its journal is printed. */
 int unit_start(const char *unit, bool restart, struct err *err);
 /* Waits until /ready at HOST:PORT says so. After an error the end of the unit's journal is printed. `hint` says what to

@@ -84,6 +84,9 @@ class SettingUp:
         sh(self._one, "runuser -u nobody conclave init", 1, "as root")
         equal(sh(self._one, "find /var/lib/conclave-tls -type f -perm /077 ! -name ca.pem"), "", "secrets that others can read")
 
+    def no_agent_is_not_promised_on_a_host_that_has_one(self) -> None:
+        sh(self._one, "conclave init --no-agent", 1, "this host has an agent")
+
     def the_watchdog_is_fed_and_ends_a_process_that_hangs(self) -> None:
         def shown(key: str) -> list:
             return sh(self._three, f"systemctl show --value --property={key} {UNITS}").split()
