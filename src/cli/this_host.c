@@ -147,10 +147,19 @@ static bool is_wildcard(const struct address *address) {
     return !strcmp(address->host, "0.0.0.0") || !strcmp(address->host, "::");
 }
 
-static int address_take(struct this_host *h, const char *known, struct err *err) {
+static bool is_local(const struct address *address) {
+    return address_is_loopback(address) || !strcmp(address->host, "localhost");
+}
+
+static int address_take(struct this_host *h, const char *known, const struct address *towards, struct err *err) {
     if (host_parse(h->advertise, &h->address, err)) return err_wrap(err, "--advertise");
     if (h->address.port != 1 || is_wildcard(&h->address))
         return err_set(err, ERR_INVALID, "--advertise: give one address or name of this host, without a port");
+    if (towards && !is_local(towards) && is_local(&h->address))
+        return err_set(
+            err, ERR_INVALID,
+            "--advertise: other hosts cannot reach this one at %s. Give another address, or leave the flag out",
+            h->address.host);
     if (h->node && known && strcmp(known, h->address.host) != 0)
         return err_set(
             err, ERR_EXISTS,
@@ -165,7 +174,7 @@ static int address_take(struct this_host *h, const char *known, struct err *err)
 static int address_choose(struct this_host *h, const struct address *towards, struct err *err) {
     static const struct address far_away = {.host = "192.0.2.1"}; /* only the default route leads there */
     const char *known = setting_of_either(h, "advertise");
-    if (h->advertise) return address_take(h, known, err);
+    if (h->advertise) return address_take(h, known, towards, err);
     if (known) return host_parse(known, &h->address, err) ? err_wrap(err, SETTINGS_PATH ": advertise") : 0;
     if (!own_address_towards(towards ? towards : &far_away, &h->address)) own_address_first(&h->address);
     return address_is_loopback(&h->address)

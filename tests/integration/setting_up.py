@@ -119,6 +119,7 @@ class SettingUp:
         self._reset()
         first, _ = TOKEN.findall(interrupted(self._one, "init"))
         sh(self._one, "cd /var/lib/conclave-tls/master; mv ca.pem away; conclave init; mv away ca.pem", says="has lost its CA")
+        sh(self._two, f"conclave join 10.0.0.1 {first} --advertise 127.0.1.1", 64, "other hosts cannot reach")
         interrupted(self._two, "join", "10.0.0.1", first)
         sh(self._three, f"conclave join 10.0.0.1 {first}", 1, "Another host has used this token")
         interrupted(self._three, "join", "10.0.0.2", TOKEN.search(sh(self._two, "conclave join-token create --agent"))[1], "--agent")
