@@ -104,6 +104,7 @@ class Hostile:
                 check(not connect(self.c.at(node, context=old), 30), "TLS 1.2 was accepted")
             equal([plain(node, NEAR, "/state"), plain(node, NEAR, "/state", ""), plain(node, FAR, "/state"), plain(node, NEAR, "/metrics"),
                    plain(node, NEAR, "/state", f"Bearer {self.secret}")], [200, 401, 403, 403, 403], node.name)
+            equal([plain(node, FAR, path, "") for path in ("/health", "/ready")], [200, 200], f"the probes of {node.name}")
         equal([plain(self.leader, NEAR, path) for path in ("/", "/conclave/v1/status", "/master/conclave/v1/status")], [403] * 3)
 
     def nothing_is_smuggled_past_the_check(self):

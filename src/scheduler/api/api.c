@@ -235,7 +235,7 @@ static const struct route *request_admit(struct api *api, const struct http_requ
     enum right right = route_right(route, r->method);
     if (known && caller_require(access_caller(r), right, &refusal)) return route;
     if (refusal.status == 401 && right == RIGHT_ANYBODY) return route;
-    if (refusal.status == 503 && (route->flags & ROUTE_EARLY)) return route;
+    if (route->flags & ROUTE_PROBE) return route;
     request_refuse(api, r, route, &refusal);
     return NULL;
 }

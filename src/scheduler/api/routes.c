@@ -11,8 +11,8 @@
 static const struct route routes[] = {
     {"/", ROUTE_EXACT, RIGHT_ANYBODY, RIGHT_NONE, api_index},
     {"/page", 0, RIGHT_ANYBODY, RIGHT_NONE, api_page},
-    {"/health", ROUTE_EARLY, RIGHT_ANYBODY, RIGHT_NONE, api_health},
-    {"/ready", ROUTE_EXACT | ROUTE_EARLY, RIGHT_ANYBODY, RIGHT_NONE, api_ready},
+    {"/health", ROUTE_PROBE, RIGHT_ANYBODY, RIGHT_NONE, api_health},
+    {"/ready", ROUTE_EXACT | ROUTE_PROBE, RIGHT_ANYBODY, RIGHT_NONE, api_ready},
     {"/version", 0, RIGHT_ANYBODY, RIGHT_NONE, api_version},
     {"/redirect", ROUTE_EXACT, RIGHT_ANYBODY, RIGHT_NONE, api_redirect},
     {"/metrics", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, api_metrics},

@@ -10,7 +10,7 @@ enum route_flags {
     ROUTE_EXACT = 1 << 1,  /* deeper paths are not found */
     ROUTE_ANY = 1 << 2,    /* any master reads from its own state once it has caught up, and forwards changes */
     ROUTE_FORM = 1 << 3,   /* its body may be a form */
-    ROUTE_EARLY = 1 << 4,  /* it is for anybody, and is answered before this master can check secrets */
+    ROUTE_PROBE = 1 << 4,  /* it is for anybody, also over plain HTTP and before this master can check secrets */
 };
 
 struct route {
