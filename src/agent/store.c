@@ -39,8 +39,10 @@ static int dir_make(const char *path, struct err *err) {
 }
 
 /* Recognises a master's data directory by either of two files, because one of them may be lost. */
-static bool masters_directory(int work_fd) {
-    return faccessat(work_fd, "identity", F_OK, 0) == 0 || faccessat(work_fd, "LOCK", F_OK, 0) == 0;
+int store_place_check(int work_fd, const char *work, struct err *err) {
+    if (faccessat(work_fd, "identity", F_OK, 0) != 0 && faccessat(work_fd, "LOCK", F_OK, 0) != 0) return 0;
+    return err_set(err, ERR_FORBIDDEN,
+                   "%.150s is the data directory of a master: give the agent a --work-dir of its own", work);
 }
 
 static int dirs_open(struct store *s, const char *work, struct err *err) {
@@ -50,9 +52,8 @@ static int dirs_open(struct store *s, const char *work, struct err *err) {
     if (!s->work) return err_sys(err, errno, "finding %s", work);
     s->work_fd = open(s->work, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (s->work_fd < 0) return err_sys(err, errno, "opening %s", work);
-    if (masters_directory(s->work_fd))
-        return err_set(err, ERR_FORBIDDEN,
-                       "%.150s is the data directory of a master: give the agent a --work-dir of its own", work);
+    rc = store_place_check(s->work_fd, work, err);
+    if (rc) return rc;
     if (mkdirat(s->work_fd, "meta", 0700) != 0 && errno != EEXIST) return err_sys(err, errno, "making %s/meta", work);
     s->meta_fd = openat(s->work_fd, "meta", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (s->meta_fd < 0) return err_sys(err, errno, "opening %s/meta", work);

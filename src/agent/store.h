@@ -47,6 +47,8 @@ struct store {
  * made. ERR_INCOMPATIBLE: it has another version. */
 int agent_store_open(const char *work, struct store *ret, struct err *err);
 void agent_store_close(struct store *s);
+/* Returns ERR_FORBIDDEN if the open directory is a master's. */
+int store_place_check(int work_fd, const char *work, struct err *err);
 
 /* Whether the directory is still the one that was opened, where it was, and can be written: 0. ENOENT: it is gone from
  * there. Another errno: why nothing can be written. */

@@ -1,14 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave config check reads conclave.conf exactly as master, agent and commands do, and starts nothing. */
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "agent/config.h"
+#include "agent/store.h"
+#include "base/check.h"
 #include "base/settings.h"
 #include "cli/client_settings.h"
 #include "cli/command.h"
 #include "cli/options.h"
+#include "cli/this_host.h"
 #include "consensus/log/disk_file.h"
 #include "consensus/log/identity.h"
 #include "net/tls_cert.h"
@@ -18,6 +26,28 @@ static int certificate_check(const struct tls_files *files, const struct tls_ide
     struct tls *tls = NULL;
     int rc = tls_open(files, self, &tls, err);
     tls_close(tls);
+    return rc;
+}
+
+/* It takes any free port, because the process that runs holds the real one. */
+static int listen_check(struct address address, struct err *err) {
+    struct sockaddr_storage numeric;
+    address.port = 0;
+    if (address_to_sockaddr(&address, &numeric, NULL)) return 0;
+    int fd = socket(numeric.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) return err_sys(err, errno, "listen");
+    bool lacks = bind(fd, (struct sockaddr *)&numeric, sizeof numeric) != 0 && errno == EADDRNOTAVAIL;
+    (void)close(fd);
+    return lacks ? err_set(err, ERR_INVALID, "listen: this host does not have the address %s. Give one of its own",
+                           address.host)
+                 : 0;
+}
+
+static int work_dir_check(const char *path, struct err *err) {
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return 0; /* the agent makes it */
+    int rc = store_place_check(fd, path, err);
+    (void)close(fd);
     return rc;
 }
 
@@ -40,12 +70,30 @@ static int master_check(char *path, struct err *err) {
     enum log_level level;
     int rc = master_config_read(3, argv, &c, &level, err);
     if (rc == 0) rc = directory_check(&c.replica, err);
+    if (rc == 0) rc = listen_check(c.http_listen, err);
     if (rc) return rc;
+    if (c.replica.reinstall)
+        return err_set(
+            err, ERR_INVALID,
+            "reinstall: remove this key, because it is for one start. See Reinstall a master in OPERATING.md");
     struct tls_identity self = {.role = TLS_MASTER, .node = c.replica.node_id};
     memcpy(self.cluster_id, c.replica.cluster_id, sizeof self.cluster_id);
     rc = c.ca_key ? tls_authority_open(c.tls.ca, c.ca_key, &ca, err) : certificate_check(&c.tls, &self, err);
     tls_authority_close(ca);
     return rc;
+}
+
+/* The package's unit runs the master as a user of its own, who cannot read all that root can. */
+static int master_check_as_its_user(char *path, struct err *err) {
+    const struct passwd *user = geteuid() == 0 && !strcmp(path, SETTINGS_PATH) ? getpwnam(MASTER_USER) : NULL;
+    if (!user) return master_check(path, err);
+    uid_t uid = user->pw_uid;
+    gid_t gid = user->pw_gid;
+    if (initgroups(MASTER_USER, gid) != 0 || setegid(gid) != 0 || seteuid(uid) != 0)
+        return err_sys(err, errno, "becoming the user " MASTER_USER);
+    int rc = master_check(path, err);
+    CHECK(seteuid(0) == 0 && setegid(getgid()) == 0);
+    return rc ? err_wrap(err, "as the user " MASTER_USER) : 0;
 }
 
 static int agent_check(char *path, struct err *err) {
@@ -56,6 +104,8 @@ static int agent_check(char *path, struct err *err) {
     if (rc) return rc;
     memcpy(self.cluster_id, c.cluster_id, sizeof self.cluster_id);
     rc = certificate_check(&c.tls, &self, err);
+    if (rc == 0) rc = listen_check(c.listen, err);
+    if (rc == 0) rc = work_dir_check(c.work_dir, err);
     agent_config_done(&c);
     return rc;
 }
@@ -71,7 +121,7 @@ int config_check_main(int argc, char **argv) {
     static const struct {
         const char *name;
         int (*check)(char *path, struct err *err);
-    } sections[] = {{"master", master_check}, {"agent", agent_check}, {"client", client_check}};
+    } sections[] = {{"master", master_check_as_its_user}, {"agent", agent_check}, {"client", client_check}};
     static struct settings file;
     const struct flag table[] = {{0}};
     struct err err = {0};

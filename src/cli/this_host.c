@@ -28,7 +28,6 @@
 
 #define SETTINGS_DIR "/etc/conclave"
 #define SECRET_PATH  HOST_TLS_DIR "/host-secret"
-#define MASTER_USER  "conclave"
 #define DATA_DIR     "/var/lib/conclave"
 #define WORK_DIR     "/var/lib/conclave-agent"
 

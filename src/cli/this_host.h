@@ -10,6 +10,7 @@
 #include "net/address.h"
 #include "net/join_token.h"
 
+#define MASTER_USER      "conclave"
 #define HOST_TLS_DIR     "/var/lib/conclave-tls"
 #define HOST_MASTER_DIR  HOST_TLS_DIR "/master"
 #define HOST_AGENT_DIR   HOST_TLS_DIR "/agent"

@@ -161,12 +161,16 @@ class Joining:
     def config_check_names_each_mistake(self) -> None:
         file, agent = WHERE / "wrong.conf", "[agent]\nmasters = a\nwork-dir = /w\n"
         master = f"[master]\ncluster-id = {'0' * 32}\nnode = 1\npeers = 1=127.0.0.9\njoin = true\ndata-dir = {self._master.dir}"
+        begins = master.replace("join = true\n", "") + "-new\n"
         for text, words in ((master, "belongs to cluster"), (master + "x", "data-dir"), (master + "\nlisten = 0.0.0.0", "without TLS"),
                             ("node = 1", "line 1: put [master]"), ("[mister]", "sections are"), ("[master]\nnode", "line 2: write KEY"),
                             ("[master]\ndata_dir = /d", "did you mean --data-dir"), ("[master]\nnode = x", "not a number"),
                             ("[master]\nnode = 1\nnode = 2", "in line 2 already"), ('[master]\nlisten = "a"', "without quotes"),
                             ("[master]\nconfig = /f", "command line"), (agent + "resources = cpus", "--resources"),
                             (agent + "tls-ca = /no\ntls-cert = /no\ntls-key = /no", "/no"), ("[client]\nmaster = a b", "master"),
+                            (agent + "listen = 10.9.9.9", "does not have the address"),
+                            (agent.replace("/w", str(self._master.dir)), "data directory of a master"),
+                            (begins + "open = true\nlisten = 10.9.9.9", "does not have the address"), (begins + "reinstall = true", "for one start"),
                             ("\0", "not a text file"), ("#" * 70000, "more than"), ("[agent]\n" * 300, "more than"), (agent, "[agent] is valid")):
             file.write_text(text)
             done = self._c.conclave("config", "check", str(file))

@@ -84,6 +84,11 @@ class SettingUp:
         sh(self._one, "runuser -u nobody conclave init", 1, "as root")
         equal(sh(self._one, "find /var/lib/conclave-tls -type f -perm /077 ! -name ca.pem"), "", "secrets that others can read")
 
+    def config_check_reads_with_the_rights_of_the_master(self) -> None:
+        for file in "/etc/conclave/conclave.conf", "/var/lib/conclave-tls/master/ca.key", "/var/lib/conclave/identity":
+            sh(self._one, f"cp -a {file} before; chown root: {file}; chmod 640 {file}; conclave config check", 1, "Permission denied")
+            sh(self._one, f"chown --reference before {file}; chmod --reference before {file}; conclave config check")
+
     def no_agent_is_not_promised_on_a_host_that_has_one(self) -> None:
         sh(self._one, "conclave init --no-agent", 1, "this host has an agent")
 
