@@ -165,9 +165,9 @@ static int operate(const struct operation *op, int argc, char **argv) {
             fprintf(stderr, "conclave: note: its tasks run on, and copies of services never end by themselves; reboot "
                             "that host, or kill -9 its processes 'conclave shim'\n");
         if (rc == 0 && op->command == COMMAND_agent_revoke)
-            fprintf(stderr,
-                    "conclave: note: its tasks run on beside their replacements, until you end them on that host. It "
-                    "can join as a new agent while it knows a valid token: see conclave join-token ls\n");
+            fprintf(stderr, "conclave: note: an agent that is connected kills its tasks. Otherwise they run on until "
+                            "you end them on that host. It can join as a new agent while it knows a valid token: see "
+                            "conclave join-token ls\n");
         if (rc == 0 && op->command == COMMAND_agent_drain)
             code = agent_drain_follow(&o, lookup_text(row, "id"), given.wait);
     }

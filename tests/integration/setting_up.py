@@ -131,6 +131,13 @@ class SettingUp:
         equal(self._roles(), [(1, "voter"), (2, "learner")], "the members")
         equal(len(sh(self._one, "conclave agent ls -o jsonl").splitlines()), 3, "agents")
 
+    def a_revoked_host_comes_back_as_a_new_agent(self) -> None:
+        token = TOKEN.search(sh(self._one, "conclave join-token create --agent"))[1]
+        sh(self._one, "conclave agent revoke host2", says="kills its tasks")
+        wait_until("the agent has ended", 30, lambda: "failed" in sh(self._two, "systemctl is-active conclave-agent || true"), 0.2)
+        sh(self._two, f"rm -r /var/lib/conclave-agent /var/lib/conclave-tls/host-secret; conclave join 10.0.0.1 {token} --agent")
+        equal(self._roles(), [(1, "voter"), (2, "learner")], "the members")
+
     def a_token_is_shown_to_nobody_else(self) -> None:
         token = f"cvj_agent_{'1' * 32}_{'2' * 32}"
         sh(self._three, f"conclave join 10.0.0.1 {token}", 1, "no secret was sent")
