@@ -102,6 +102,7 @@ class SettingUp:
         wait_until("both were started again", 60, lambda: "0" not in shown("NRestarts"), 0.3)
 
     def a_purged_host_goes_on_with_its_data(self) -> None:
+        sh(self._three, "dpkg --remove conclave && dpkg --install conclave.deb", says=f"systemctl enable --now {UNITS}")
         sh(self._three, "apt-get purge -y conclave && apt-get install -y ./conclave.deb && conclave init", says="is master 3 and an agent")
 
     def a_master_that_has_lost_its_ca_makes_no_other(self) -> None:
