@@ -57,7 +57,7 @@ static void step_check(const struct survey *s, struct findings *f) {
     else if (s->status->level < level_max())
         findings_add(f, VERDICT_NOTE, command,
                      "the feature level can be raised; older versions cannot return after that");
-    findings_add(f, VERDICT_OK, NULL, "nothing is left to upgrade");
+    findings_add(f, VERDICT_OK, NULL, "nothing is left to upgrade; builds with one version number look the same");
 }
 
 int upgrade_check_main(int argc, char **argv) {
