@@ -131,7 +131,7 @@ static void journal_add(struct bundle *b) {
     int fd = file_open(b, "master.log");
     if (fd < 0) return;
     if (!program_run(words, fd) || lseek(fd, 0, SEEK_END) <= 0)
-        (void)buf_append_str(&b->missing, "master.log: journalctl shows no conclave-master on this host\n");
+        (void)buf_append_str(&b->missing, "master.log: journalctl shows this user no conclave-master on this host\n");
     (void)close(fd);
 }
 

@@ -116,7 +116,7 @@ class Tls:
             plain_master, plain_agent = master[:master.index("--tls-ca")], agent[:agent.index("--tls-ca")]
             ends_with(plain_master + self.certificates.agent(), "this is a master")
             ends_with(plain_master + self.certificates.master(2), "this is node 1")
-            ends_with(plain_agent + self.certificates.master(2), "this is a agent")
+            ends_with(plain_agent + self.certificates.master(2), "this is an agent")
             ends_with(plain_agent + self.certificates.agent()[:4], "go together")
             ends_with(plain_agent + [*self.certificates.agent()[:5], "/nowhere.key"], "/nowhere.key", 1)
             other = Certificates(BINARY, WHERE / "other-cluster", "0" * 31 + "1")

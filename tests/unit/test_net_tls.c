@@ -82,7 +82,7 @@ static void files_that_do_not_fit_are_refused_by_name(void **state) {
     tls_close(tls);
     expect_refused(&(struct tls_files){.ca = files.ca, .key = files.key}, &m1, ERR_INVALID, "go together");
     expect_refused(&files, &m2, ERR_INVALID, "/master/1, this is node 2");
-    expect_refused(&files, &agent, ERR_INVALID, "this is a agent");
+    expect_refused(&files, &agent, ERR_INVALID, "this is an agent");
     expect_refused(&files, &foreign, ERR_INVALID, "which is another cluster");
     files = tls_directory_files(&f, &f, "old", 0);
     expect_refused(&files, &m1, ERR_INVALID, "certificate has expired");
