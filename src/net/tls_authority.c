@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/buf.h"
 #include "base/clock.h"
@@ -259,6 +260,7 @@ bool tls_authority_signed(const struct tls_authority *ca, const char *pem) {
 }
 
 static int authority_load(struct tls_authority *ca, const char *bundle_path, const char *key_path, struct err *err) {
+    struct stat st;
     int rc = whole_file_read(bundle_path, ca->bundle, sizeof ca->bundle, err);
     if (rc == 0) rc = whole_file_read(key_path, ca->private_key, sizeof ca->private_key, err);
     if (rc) return rc;
@@ -268,6 +270,8 @@ static int authority_load(struct tls_authority *ca, const char *bundle_path, con
     ca->certificate = ca->key ? bundle_find(ca->bundle, has_key, ca->key) : NULL;
     if (!ca->certificate)
         return err_set(err, ERR_INVALID, "%.110s is not the key of a CA in %.110s", key_path, bundle_path);
+    if (stat(key_path, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO)))
+        return err_set(err, ERR_INVALID, "%.160s can be read or changed by others: chmod 600 it", key_path);
     ca->trust = tls_trust(ca->bundle, key_id_hash(X509_get0_subject_key_id(ca->certificate)));
     return 0;
 }

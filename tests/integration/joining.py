@@ -162,7 +162,11 @@ class Joining:
         file, agent = WHERE / "wrong.conf", "[agent]\nmasters = a\nwork-dir = /w\n"
         master = f"[master]\ncluster-id = {'0' * 32}\nnode = 1\npeers = 1=127.0.0.9\njoin = true\ndata-dir = {self._master.dir}"
         begins = master.replace("join = true\n", "") + "-new\n"
-        for text, words in ((master, "belongs to cluster"), (master + "x", "data-dir"), (master + "\nlisten = 0.0.0.0", "without TLS"),
+        exposed = pathlib.Path(shutil.copy(WHERE / "tls/ca.key", WHERE / "exposed.key"))
+        exposed.chmod(0o644)
+        signs = f"{begins}tls-ca = {self._c.ca}\ntls-ca-key = {exposed}\ntls-cert = {WHERE}/m.pem\ntls-key = {WHERE}/m.pem"
+        for text, words in ((signs, "chmod 600"), (master, "belongs to cluster"), (master + "x", "data-dir"),
+                            (master + "\nlisten = 0.0.0.0", "without TLS"),
                             ("node = 1", "line 1: put [master]"), ("[mister]", "sections are"), ("[master]\nnode", "line 2: write KEY"),
                             ("[master]\ndata_dir = /d", "did you mean --data-dir"), ("[master]\nnode = x", "not a number"),
                             ("[master]\nnode = 1\nnode = 2", "in line 2 already"), ('[master]\nlisten = "a"', "without quotes"),

@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/log.h"
@@ -36,9 +35,6 @@ static bool certificate_serves(const struct tls_authority *ca, const char *path,
 
 static int ca_read(struct issuer *issuer, const struct master_config *c, bool *ret_changed, struct err *err) {
     struct tls_authority *ca;
-    struct stat st;
-    if (stat(c->ca_key, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO)))
-        return err_set(err, ERR_INVALID, "%.160s can be read or changed by others: chmod 600 it", c->ca_key);
     int rc = tls_authority_open(c->tls.ca, c->ca_key, &ca, err);
     if (rc) return rc;
     *ret_changed = issuer->ca && issuer->ca->trust != ca->trust;
