@@ -191,6 +191,16 @@ def who_is_gone_is_not_asked(c: Cluster) -> None:
     equal(list((WHERE / AGENT_HOST).iterdir()), [], "files of an agent that was stopped")
 
 
+def a_dead_leader_is_not_said_to_lack_the_whole_log(c: Cluster) -> None:
+    dead = c.leading()
+    dead.kill()
+    dead.reap()
+    c.leading()
+    for line in "status", "members ls":
+        wait_until(f"{line} knows the lag of the living only", 20, lambda line=line: sorted(
+            "lag_entries" in row for row in json.loads(typed(f"conclave {line} -o json").stdout)["members"]) == [False, True, True])
+
+
 def main() -> int:
     (WHERE / "bin").mkdir(parents=True)
     (WHERE / "bin" / "conclave").symlink_to(pathlib.Path(BINARY).resolve())
@@ -203,7 +213,7 @@ def main() -> int:
         claims = [the_diff_of_the_readme_works_after_one_task,
                   a_command_runs_as_under_ssh_srun_and_docker, a_timeout_is_told, an_image_is_not_taken_for_a_command, who_waits_is_told_why,
                   wrong_words_name_the_right_ones, help_is_where_people_look, output_is_followed_until_the_end, tables_fit_a_terminal,
-                  the_commands_of_a_host_find_its_cluster, who_is_gone_is_not_asked]
+                  the_commands_of_a_host_find_its_cluster, who_is_gone_is_not_asked, a_dead_leader_is_not_said_to_lack_the_whole_log]
         status = run([(claim.__name__, lambda claim=claim: claim(cluster)) for claim in claims])
         if status:
             print(cluster.tails())

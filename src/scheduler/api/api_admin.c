@@ -80,7 +80,7 @@ static Conclave__Admin__Member *status_member(const struct master_parts *parts, 
     }
     if (r->role == REPLICA_LEADER) {
         uint64_t match = self ? r->last_index : p->match_index;
-        out->has_lag_entries = 1;
+        out->has_lag_entries = self || match || p->connected; /* a new leader knows nothing of an absent member */
         out->lag_entries = match >= r->last_index ? 0 : (int64_t)(r->last_index - match);
         out->lag_ms = lag_of(&parts->applied.lag, match, state_applied_index(lead->state), clock_mono_ms());
         out->has_lag_ms = out->lag_ms >= 0;

@@ -222,7 +222,7 @@ static Conclave__Admin__Member *member_row(const struct replica_status *r, unsig
     if (p->id == r->leader_id) out->state = (char *)"leader";
     if (r->role == REPLICA_LEADER) {
         uint64_t match = self ? r->last_index : p->match_index;
-        out->has_lag_entries = 1;
+        out->has_lag_entries = self || match || p->connected; /* a new leader knows nothing of an absent member */
         out->lag_entries = match >= r->last_index ? 0 : (int64_t)(r->last_index - match);
     }
     return out;
