@@ -269,15 +269,19 @@ static bool names_leader(const struct answer *a) {
     return a->status == 307 && a->location[0];
 }
 
-int client_leader(const struct options *o, unsigned timeout_ms, char ret[HOST_PORT_MAX], struct err *err) {
+/* Sets *ret_answering to the place of a master that has answered, or to 0. */
+static int leader_find(const struct options *o, unsigned timeout_ms, char ret[HOST_PORT_MAX], size_t *ret_answering,
+                       struct err *err) {
     const struct request request = {.method = "GET", .path = "/redirect", .timeout_ms = timeout_ms};
     struct answer answers[MASTERS_MAX];
     const char *silence = "", *leader = NULL;
     bool answered = false;
+    *ret_answering = 0;
     request_all(o, &request, answers, names_leader); /* any master redirects to the leader */
     for (size_t i = 0; i < o->master_count; i++) {
         if (names_leader(&answers[i])) leader = answers[i].location;
         if (answers[i].err.code) silence = answers[i].err.text;
+        if (answers[i].status && !answered) *ret_answering = i;
         answered |= answers[i].status != 0;
     }
     if (leader) (void)snprintf(ret, HOST_PORT_MAX, "%s", leader);
@@ -291,16 +295,23 @@ int client_leader(const struct options *o, unsigned timeout_ms, char ret[HOST_PO
     return rc;
 }
 
+int client_leader(const struct options *o, unsigned timeout_ms, char ret[HOST_PORT_MAX], struct err *err) {
+    size_t answering;
+    return leader_find(o, timeout_ms, ret, &answering, err);
+}
+
 bool client_leader_first(struct options *o) {
-    char leader[HOST_PORT_MAX];
-    size_t at = 0;
-    if (client_leader(o, LEADER_MS, leader, NULL)) return false;
-    while (at < o->master_count && strcmp(o->masters[at], leader) != 0)
+    char first[HOST_PORT_MAX];
+    size_t at = 0, answering;
+    bool found = leader_find(o, LEADER_MS, first, &answering, NULL) == 0;
+    if (!found && answering == 0) return false;
+    if (!found) memcpy(first, o->masters[answering], sizeof first);
+    while (at < o->master_count && strcmp(o->masters[at], first) != 0)
         at++;
     if (at == o->master_count) at = o->master_count < MASTERS_MAX ? o->master_count++ : MASTERS_MAX - 1;
     memmove(o->masters[1], o->masters[0], at * sizeof o->masters[0]);
-    memcpy(o->masters[0], leader, sizeof leader);
-    return true;
+    memcpy(o->masters[0], first, sizeof first);
+    return found;
 }
 
 int client_ask_leader(const struct options *o, const char *path, const ProtobufCMessageDescriptor *type,

@@ -66,8 +66,8 @@ int client_ask_leader(const struct options *o, const char *path, const ProtobufC
 
 /* Writes the leader's HOST:PORT, as the first master says that knows it. ERR_NO_QUORUM: none does, or none answers. */
 int client_leader(const struct options *o, unsigned timeout_ms, char ret[HOST_PORT_MAX], struct err *err);
-/* Moves the leader to the front of the options' masters, so that it is asked first. Returns false, and changes nothing,
- * if no master knows the leader. */
+/* Moves the leader to the front of the options' masters, so that it is asked first. Returns false if no master knows
+ * it. Then a master that has answered comes first, because one that hangs would cost a whole time limit. */
 bool client_leader_first(struct options *o);
 
 /* Reads the body of a 200 answer as a message into the arena. ERR_IO: another status; ERR_PARSE: another body. */

@@ -71,14 +71,17 @@ static bool any_master_answers(const struct options *o) {
 static int ask(struct service_client *c, struct request request, struct answer *ret, bool *ret_unsure) {
     uint64_t begin = clock_mono_ms();
     request.timeout_ms = ANSWER_MS;
-    if (!c->answered) c->answered = client_leader_first(&c->o) || any_master_answers(&c->o);
+    bool led = c->answered || client_leader_first(&c->o);
+    c->answered = led || any_master_answers(&c->o);
     if (c->answered && c->o.masters_by == MASTERS_BY_DEV)
         c->o.masters_by = MASTERS_BY_HOST; /* errors must not deny it */
     for (bool noted = false;; interrupt_sleep_ms(RETRY_MS)) {
         if (c->stale) request.headers[0] = NULL;
-        int rc = client_ask(&c->o, &request, ret, &c->err);
+        struct options asked = c->o;
+        if (!led && c->answered) asked.master_count = 1; /* the others know no leader either, or they hang */
+        int rc = client_ask(&asked, &request, ret, &c->err);
         uint64_t waited = clock_mono_ms() - begin;
-        if (waited >= NOTE_MS) (void)client_leader_first(&c->o); /* a master that hangs is not asked first again */
+        if (waited >= NOTE_MS) led = client_leader_first(&c->o); /* a master that hangs is not asked first again */
         *ret_unsure |= rc == ERR_UNKNOWN_OUTCOME;
         if (rc != ERR_NO_QUORUM && rc != ERR_UNKNOWN_OUTCOME) return rc;
         if (!c->answered || waited >= LEADER_MS || interrupted()) return rc;

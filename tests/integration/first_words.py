@@ -201,6 +201,19 @@ def a_dead_leader_is_not_said_to_lack_the_whole_log(c: Cluster) -> None:
             "lag_entries" in row for row in json.loads(typed(f"conclave {line} -o json").stdout)["members"]) == [False, True, True])
 
 
+def a_master_that_hangs_does_not_hold_up_the_news_of_a_lost_quorum(c: Cluster) -> None:
+    """One master is dead already. Each request to the one that hangs would cost from 10 to 65 s."""
+    hangs, last = (master for master in c.masters if master.alive())
+    hangs.kill(signal.SIGSTOP)
+    try:
+        wait_until("no leader is named", 20, lambda: not c.named_leader(last))
+        got = typed("for words in 'task ls' ps 'log tail'; do (timeout 18 conclave $words >/dev/null; echo $words $?) & done; wait",
+                    CONCLAVE_MASTERS=f"{hangs.host},{last.host}")
+        equal(sorted(got.stdout.splitlines()), [f"log tail {OK}", f"ps {NO_QUORUM}", f"task ls {NO_QUORUM}"], got.stderr)
+    finally:
+        hangs.kill(signal.SIGCONT)
+
+
 def main() -> int:
     (WHERE / "bin").mkdir(parents=True)
     (WHERE / "bin" / "conclave").symlink_to(pathlib.Path(BINARY).resolve())
@@ -213,7 +226,8 @@ def main() -> int:
         claims = [the_diff_of_the_readme_works_after_one_task,
                   a_command_runs_as_under_ssh_srun_and_docker, a_timeout_is_told, an_image_is_not_taken_for_a_command, who_waits_is_told_why,
                   wrong_words_name_the_right_ones, help_is_where_people_look, output_is_followed_until_the_end, tables_fit_a_terminal,
-                  the_commands_of_a_host_find_its_cluster, who_is_gone_is_not_asked, a_dead_leader_is_not_said_to_lack_the_whole_log]
+                  the_commands_of_a_host_find_its_cluster, who_is_gone_is_not_asked, a_dead_leader_is_not_said_to_lack_the_whole_log,
+                  a_master_that_hangs_does_not_hold_up_the_news_of_a_lost_quorum]
         status = run([(claim.__name__, lambda claim=claim: claim(cluster)) for claim in claims])
         if status:
             print(cluster.tails())
