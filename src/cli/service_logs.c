@@ -23,6 +23,7 @@
 #define LOOK_MS       300
 #define ASK_MS        30000
 #define SILENT_ASK_MS 500   /* for a machine that is known to be silent; it may only be reconnecting */
+#define SILENT_LOOKS  6     /* that -f waits for a machine that has fallen silent, as all do when the leader changes */
 #define SILENT_MS     10000 /* until a machine that did not answer is asked again */
 
 static const char *const streams[] = {"stdout", "stderr"};
@@ -32,6 +33,7 @@ struct source { /* the output of one task */
     uint64_t offsets[2];
     uint64_t tail;
     uint64_t retry_ms; /* 0: its machine answers */
+    unsigned patience; /* looks that are left of SILENT_LOOKS */
     bool listed;       /* by the last look at the service */
     bool ended;        /* the next read is the last */
     bool done;
@@ -160,6 +162,10 @@ static int stream_copy(const struct logs *l, struct source *s, size_t stream) {
 
 static void source_copy(struct logs *l, struct source *s) {
     if (s->done || (s->listed && clock_mono_ms() < s->retry_ms)) return;
+    if (s->silent && s->patience && !s->ended) {
+        s->patience--;
+        return;
+    }
     int rc = stream_copy(l, s, 0);
     if (rc == 0) rc = stream_copy(l, s, 1);
     (void)fflush(l->out);
@@ -199,6 +205,8 @@ static void source_note(struct logs *l, const char *task, bool ended, bool shown
     }
     s->listed = true;
     s->ended = ended;
+    if (s->silent && !silent && s->retry_ms) s->retry_ms = 1; /* its machine is back, so it is asked at once */
+    if (!silent) s->patience = SILENT_LOOKS;
     s->silent = silent;
 }
 

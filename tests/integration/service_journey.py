@@ -222,6 +222,42 @@ class LosesAnswers(http.server.BaseHTTPRequestHandler):
         pass
 
 
+class LosesMachines(LosesAnswers):
+    """Says in some looks at a service that its machines are silent, and notes after which looks a file is asked for."""
+    SILENT = {2, 3, *range(5, 13)}
+    looks, asked = 0, set()
+
+    def do_GET(self) -> None:
+        LosesMachines.looks += "/services/" in self.path
+        silent = self.looks in self.SILENT
+        if "/files/" in self.path:
+            self.asked.add(self.looks)
+        if self.path == "/redirect" or (silent and "/files/" in self.path):
+            self.send_error(502)
+            return
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.11", 5050, timeout=30)) as master:
+            master.request("GET", self.path)
+            answer = master.getresponse()
+            body = answer.read()
+        if silent and answer.status == 200:
+            view = json.loads(body)
+            body = json.dumps({**view, "copies": [{**copy, "silent": True} for copy in view["copies"]]}).encode()
+        with contextlib.suppress(ConnectionError):      # the client is killed at the end
+            self.send_response(answer.status)
+            self.end_headers()
+            self.wfile.write(body)
+
+
+def logs_pass_over_a_short_silence_and_go_on_right_after_a_long_one() -> None:
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), LosesMachines) as proxy:
+        threading.Thread(target=proxy.serve_forever, args=(0.05,), daemon=True).start()
+        with in_background(f"conclave logs web.1 -f --master 127.0.0.1:{proxy.server_port}") as (_, printed):
+            printed("its machine is silent")
+            wait_until("the silence is over", 60, lambda: LosesMachines.looks > 13)
+        proxy.shutdown()
+    equal(sorted(LosesMachines.asked)[:4], [1, 4, 11, 13], "the looks after which it reads")
+
+
 def a_change_whose_answer_is_lost_is_made_once() -> None:
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), LosesAnswers) as proxy:
         threading.Thread(target=proxy.serve_forever, args=(0.05,), daemon=True).start()
@@ -414,6 +450,7 @@ def main() -> int:
     claims = [the_service_of_the_readme_has_three_copies_that_answer, mistakes_are_explained_and_change_nothing,
               an_update_goes_on_when_the_leader_is_killed, logs_follow_the_copies_that_scaling_adds, a_broken_update_goes_back_and_says_why,
               a_rollback_brings_the_old_page_back, what_does_not_come_up_says_why, jobs_run_by_the_clock_and_on_demand,
+              logs_pass_over_a_short_silence_and_go_on_right_after_a_long_one,
               a_change_whose_answer_is_lost_is_made_once, the_file_of_the_manual_is_compose_and_runs, a_stopped_service_starts_again,
               a_file_from_docker_is_told_all_its_mistakes_and_then_works_as_there, health_is_checked_where_clients_are_sent,
               an_update_that_makes_room_lacks_no_machine, a_paused_update_and_a_long_grace_are_not_in_the_way,
