@@ -207,6 +207,7 @@ static int down_find(struct project *p, char **names, size_t *count) {
         const char *name = p->awaited[i].name = of_file ? p->file.services[i].name : names[i];
         rc = of_file ? service_look(&p->client, name, &p->client.arena, &p->before[i])
                      : service_need(&p->client, name, &p->before[i]);
+        p->awaited[i].absent = !p->before[i];
         if (rc == 0) rc = service_source_check(&p->client, p->before[i], p->source, "name the services that you mean");
     }
     return rc;

@@ -60,7 +60,13 @@ int service_names_find(struct service_client *c, char **operands, int count, str
         rc = err_wrap(&c->err, "%s", path);
     buf_done(&text);
     ret->source = service_file_source(c, path, &file);
-    for (; ret->count < file.count; ret->count++)
-        ret->items[ret->count] = file.services[ret->count].name;
-    return rc;
+    for (size_t i = 0; i < file.count && rc == 0; i++) {
+        const char *name = file.services[i].name;
+        ServiceView *view = NULL;
+        rc = service_look(c, name, &c->arena, &view);
+        if (view) ret->items[ret->count++] = name;
+        if (rc == 0 && !view) fprintf(stderr, "conclave: note: %s of %s does not exist, and is left out\n", name, path);
+    }
+    if (rc || ret->count) return rc;
+    return err_set(&c->err, ERR_NOT_FOUND, "no service of %s exists; conclave up makes them", path);
 }

@@ -19,7 +19,7 @@ const char *service_file_usual(void);
 const char *service_file_source(struct service_client *c, const char *path, const struct compose_file *file);
 /* Refuses a service that another file has applied: ERR_EXISTS. `view` and `source` may be NULL. */
 int service_source_check(struct service_client *c, const ServiceView *view, const char *source, const char *advice);
-/* Takes the operands, or without any the names in compose.yaml. */
+/* Takes the operands, or without any those services of compose.yaml that exist. */
 int service_names_find(struct service_client *c, char **operands, int count, struct service_names *ret);
 
 #endif

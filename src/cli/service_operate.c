@@ -55,7 +55,7 @@ static int operate(enum change_kind kind, int argc, char **argv) {
     }
     if (rc && names.count > 1) rc = err_wrap(&c.err, "nothing was changed");
     for (size_t i = 0; i < names.count && rc == 0; i++) {
-        awaited[i].name = names.items[i];
+        awaited[i] = (struct awaited){.name = names.items[i]};
         change.before = before[i];
         rc = service_send(&c, &change, &awaited[i].version);
         if (rc == 0 && kind == CHANGE_ROLLBACK) rollback_tell(&c, before[i], awaited[i].version);

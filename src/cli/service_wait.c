@@ -217,6 +217,10 @@ static enum outcome job_judge(const struct watch *w, const ServiceView *view) {
 }
 
 static enum outcome judge(struct watch *w, const ServiceView *view) {
+    if (w->awaited.absent) {
+        service_say(w->c, "%s: it does not exist, so there is nothing to remove", w->awaited.name);
+        return SUCCEEDED;
+    }
     if (w->how->detach) {
         service_say(w->c, "%s: accepted; conclave ps shows the progress", w->awaited.name);
         return SUCCEEDED;

@@ -187,6 +187,14 @@ class Stumbles:
         for wrong in "state_bytes 16777217T", "state_bytes G", "state_bytes 20s", "history_tasks 1K":
             self._says(f"config set {wrong}", USAGE, "whole number")
 
+    def a_file_may_name_services_that_do_not_exist(self) -> None:
+        (WHERE / "compose.yaml").write_text("services:\n" + "".join(f"  {name}: {{command: ls, deploy: {{replicas: 0}}}}\n" for name in "ab"))
+        self._says("logs", ERROR, "no service of compose.yaml exists; conclave up")
+        self._says("up -d b", OK)
+        self._says("stop", OK, "a of compose.yaml does not exist", "b: stopped")
+        check("a: removed" not in self._says("down", OK, "a: it does not exist", "b: removed"), "what never existed is removed")
+        (WHERE / "compose.yaml").unlink()
+
     def lists_say_where_a_task_is_and_why_it_ends(self) -> None:
         wait_until("the hint", 20, lambda: "--all" in self._says("task ls", OK, COLUMNS="80"))
         with Framework(self._master) as f:
