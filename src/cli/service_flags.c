@@ -182,6 +182,17 @@ static bool image_given(const struct service_flags *flags) {
     return false;
 }
 
+/* The output of a task is a file, so that it needs no process to collect it. A shell empties a file that > opens. */
+static void emptying_tell(const char *word) {
+    for (const char *at = word; (at = strchr(at, '>')); at += strspn(at, ">")) {
+        const char *target = at + 1 + strspn(at + 1, " ");
+        if (strncmp(target, "/dev/stdout", 11) != 0 && strncmp(target, "/dev/stderr", 11) != 0) continue;
+        fprintf(stderr, "conclave: note: >%.11s erases what the task has written there before; write >>%.11s\n", target,
+                target);
+        return;
+    }
+}
+
 int service_flags_check(const struct service_flags *flags, struct err *err) {
     if (!flags->word_count) return 0;
     const char *first = flags->words[0];
@@ -195,6 +206,8 @@ int service_flags_check(const struct service_flags *flags, struct err *err) {
         return err_set(err, ERR_INVALID,
                        "'%.60s' is a line for the shell, and '%.40s' follows it: put flags before the command", first,
                        flags->words[1]);
+    for (size_t i = 0; i < flags->word_count; i++)
+        emptying_tell(flags->words[i]);
     return 0;
 }
 

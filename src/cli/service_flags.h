@@ -24,7 +24,7 @@ void service_flags_add(struct service_flags *flags, unsigned uses, struct flag t
 const char *service_flags_first(const struct service_flags *flags);
 /* Returns the values of a flag, named as "name,n", for a caller that uses them itself. It counts as not given then. */
 struct flag_list service_flags_take(struct service_flags *flags, const char *flag);
-/* Checks the command. ERR_INVALID. */
+/* Checks the command, and warns if it would erase its own output. ERR_INVALID. */
 int service_flags_check(const struct service_flags *flags, struct err *err);
 /* Changes the service as the flags say, and checks it. ERR_INVALID with a text that names the flag. */
 int service_flags_apply(const struct service_flags *flags, struct compose_service *service, struct arena *arena,

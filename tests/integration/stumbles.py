@@ -60,7 +60,12 @@ class Stumbles:
             equal(run.stdout.readline(), "a long line\n", "before")
             (self._sandbox() / "go").touch()
             equal(run.stdout.read(), "b\nc\n", "after")
-            check(">>/dev/stdout" in run.stderr.read(), "no note")
+            check("was emptied, so lines may be missing; >/dev/stdout does that, and >>/dev/stdout" in run.stderr.read(), "no note")
+
+    def a_command_that_empties_its_output_is_warned_of(self) -> None:
+        self._says("run 'echo a; echo b >/dev/stdout'", OK, "write >>/dev/stdout")
+        self._says("run sh -c 'echo a >&2; echo b > /dev/stderr'", OK, "write >>/dev/stderr")
+        equal(self._says("run 'echo a; echo b >>/dev/stdout'", OK), "a\nb\n", "the advice")
 
     def output_with_a_gap_is_no_success(self) -> None:
         self._says("run 'echo one; rm -rf ./*; echo two'", ERROR, "not complete", "deleted")
