@@ -94,7 +94,8 @@ static const struct verb commands[] = {
      .about = "The first part of the task's id is enough, if no other id begins with it.", .like = "cat"},
     {"task", "stats", task_stats_main, "TASK", .help = "show the processes, CPU time, memory and disk of a task"},
     {"task", "exec", task_exec_main, "TASK [COMMAND...]", .help = "run a command or a shell inside a running task",
-     .about = "The command has the task's files, network, user and limits. Its exit status becomes that of conclave.",
+     .about = "The command has the task's files, network, user and limits. Its exit status becomes that of conclave.\n"
+              "A single word with blanks in it is a line for the shell.",
      .like = "ssh shell"},
     {"task", "attach", task_attach_main, "TASK", .help = "join the terminal of a task that was launched with one",
      .about = "Ctrl-P Ctrl-Q detaches, and the task runs on."},

@@ -44,7 +44,8 @@ int task_exec_main(int argc, char **argv) {
     struct exec_wish wish = {.env = &env};
     struct err err = {0};
     const char *framework = NULL;
-    char *shell[] = {(char[]){"sh"}, NULL};
+    char *shell[] = {(char[]){"sh"}, NULL, NULL, NULL};
+    char line_flag[] = "-c";
     bool no_terminal = false, interactive = false;
     const struct flag table[] = {
         OPTION_FLAGS(o),
@@ -63,7 +64,9 @@ int task_exec_main(int argc, char **argv) {
         if (!strchr(env.items[i], '='))
             (void)err_set(&err, ERR_INVALID, "--env: '%.60s' is not NAME=VALUE", env.items[i]);
     if (err.code) return usage_error(&err);
-    wish.argv = rest + 1 < argc ? argv + rest + 1 : shell;
+    bool is_line = rest + 2 == argc && strpbrk(argv[rest + 1], " \t\n");
+    if (is_line) shell[1] = line_flag, shell[2] = argv[rest + 1];
+    wish.argv = rest + 1 < argc && !is_line ? argv + rest + 1 : shell;
     wish.terminal =
         !no_terminal && (wish.terminal || (!wish.no_stdin && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)));
     return find_and_enter(&o, argv[rest], framework, wish);

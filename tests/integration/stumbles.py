@@ -200,6 +200,11 @@ class Stumbles:
         check("a: removed" not in self._says("down", OK, "a: it does not exist", "b: removed"), "what never existed is removed")
         (WHERE / "compose.yaml").unlink()
 
+    def exec_takes_a_line_as_run_does(self) -> None:
+        with Framework(self._master) as f:
+            f.run("entered")
+            self._says("task exec entered 'echo hi | tr h H'", OK, "Hi\n")
+
     def lists_say_where_a_task_is_and_why_it_ends(self) -> None:
         wait_until("the hint", 20, lambda: "--all" in self._says("task ls", OK, COLUMNS="80"))
         with Framework(self._master) as f:
