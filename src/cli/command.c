@@ -41,7 +41,7 @@ static const struct verb commands[] = {
          "With --name it returns when the copies are up, or with 1 and the reason why they are not. Each copy finds "
          "its\n"
          "port in $PORT, so put the command in single quotes. -d without a name runs it once, in the background.",
-     .like = "srun sbatch start submit"},
+     .like = "srun sbatch start submit service-create"},
     {"ps", NULL, ps_main, "[SERVICE]", .help = "list the services and jobs, or the copies of one",
      .like = "service services apps"},
     {"logs", NULL, logs_main, "[SERVICE...]", .help = "show what the copies of a service wrote, or a job's last run",
@@ -57,7 +57,8 @@ static const struct verb commands[] = {
          "Flags stand before the command. What is not given stays. --env and --label add to what there is; --port and\n"
          "--constraint replace it. Exits with 1 if the new version fails; the masters then roll back by themselves.",
      .like = "edit"},
-    {"rollback", NULL, rollback_main, "SERVICE", .help = "return to an earlier version", .like = "revert undo"},
+    {"rollback", NULL, rollback_main, "SERVICE", .help = "return to an earlier version", .like = "revert undo",
+     .surplus = "; --to VERSION names a version"},
     {"restart", NULL, restart_main, "[SERVICE...]", .help = "replace all copies, or start what is stopped",
      .about = OF_THE_FILE, .like = "start"},
     {"stop", NULL, stop_main, "[SERVICE...]", .help = "end all copies, and keep the service or job",
@@ -78,7 +79,7 @@ static const struct verb commands[] = {
     {"job", "ls", job_ls_main, .help = "list the jobs, with their last and next runs", .like = "jobs"},
     {"job", "history", job_history_main, "JOB", .help = "list the runs of a job, also missed ones"},
     {"status", NULL, status_main, .help = "show the leader, the masters, tasks and alarms",
-     .like = "info health cluster", .surplus = "; conclave ps SERVICE shows a service"},
+     .like = "info health cluster leader endpoint", .surplus = "; conclave ps SERVICE shows a service"},
     {"doctor", NULL, doctor_main, .help = "check clocks, disks, ports, versions and limits of all hosts",
      .about = "Exits with 2 if it finds a problem, and with 3 if no master leads.", .like = "diagnose preflight"},
     {"bundle", NULL, bundle_main, "[FILE]", .help = "write an archive for a bug report, without secrets",
@@ -300,6 +301,15 @@ static bool means_without_noun(const struct verb *c, const char *first, const ch
            strstr(c->operands, "SERVICE") && (!strcmp(c->noun, second) || has_word(c->like, second));
 }
 
+/* Tells whether another tool has these two words for the command, as in "node drain" and "service create". */
+static bool means_as_pair(const struct verb *c, const char *first, const char *second) {
+    char pair[2 * VERB_NAME_MAX];
+    if (!second) return false;
+    (void)snprintf(pair, sizeof pair, "%s-%s", first, second);
+    bool is_node = !strcmp(first, "node") && !strcmp(c->noun, "agent");
+    return has_word(c->like, pair) || (is_node && c->verb && !strcmp(c->verb, second));
+}
+
 /* Says in one line that there is no such command, and which ones may be meant. */
 static int unknown(const char *first, const char *second) {
     const struct verb *meant[SUGGESTIONS_MAX];
@@ -308,7 +318,7 @@ static int unknown(const char *first, const char *second) {
     char name[VERB_NAME_MAX];
     bool known = noun_known(first);
     for (size_t i = 0; i < COMMAND_COUNT; i++) {
-        if (means_without_noun(&commands[i], first, second)) {
+        if (means_without_noun(&commands[i], first, second) || means_as_pair(&commands[i], first, second)) {
             meant[0] = &commands[i], n = 1;
             break;
         }
@@ -324,6 +334,8 @@ static int unknown(const char *first, const char *second) {
     }
     char verbs[VERB_LIST_MAX];
     verbs_of_noun(&all_commands, first, verbs);
+    if (!n && !strcmp(first, "log"))
+        fprintf(stderr, "conclave logs shows the output of a service; for the cluster's log ");
     fprintf(stderr, n ? "?\n" : *verbs ? "there are %s\n" : "see conclave --help\n", verbs);
     return EXIT_USAGE;
 }

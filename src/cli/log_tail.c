@@ -51,7 +51,7 @@ static int last_find(struct log_source *source, struct log_filter *filter, size_
     uint64_t near = end > wanted ? end - wanted + 1 : 0;
     if (!narrow && near > from.from.index) from.from = (struct log_position){.index = near, .whole = true};
     if (from.from.index < range->first) from.from.index = 0; /* no warning, because the user did not ask for it */
-    int rc = log_source_walk(source, &from, on_last_item, &last, err);
+    int rc = wanted ? log_source_walk(source, &from, on_last_item, &last, err) : 0;
     if (last.n == 0) {
         filter->from = (struct log_position){.index = range->last + 1, .whole = true};
     } else {
@@ -84,7 +84,7 @@ int log_tail_main(int argc, char **argv) {
         OPTION_FLAGS(o),
         LOG_SOURCE_FLAGS(o),
         LOG_FILTER_FLAGS(filter),
-        {"count,n", FLAG_U64, &count, 1, TAIL_MAX, false, "N", "show the last N commands (10)"},
+        {"count,n", FLAG_U64, &count, 0, TAIL_MAX, false, "N", "show the last N commands (10)"},
         {"follow,f", FLAG_BOOL, &following, 0, 0, false, NULL, "wait for new commands and show them"},
         {0}};
     struct err err = {0};

@@ -382,8 +382,8 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
     r->task.image = last_take(&p.flags, "image");
     if (r->task.image) r->task.volumes = service_flags_take(&p.flags, "volume,v");
     const char *flag = service_flags_first(&p.flags);
-    int rc = stays  ? err_set(&err, ERR_INVALID, "--%s is only for a command without --name and -d",
-                             seconds ? "timeout" : "host")
+    int rc = stays  ? err_set(&err, ERR_INVALID, "--%s is only for a command without --name and -d%s",
+                             seconds ? "timeout" : "host", seconds ? "" : "; give --constraint node.hostname==HOST")
              : flag ? err_set(&err, ERR_INVALID, "--%.*s is for a service: give it a --name%s", (int)strcspn(flag, ","),
                               flag, strcmp(flag, "constraint") ? "" : ", or choose a machine with --host")
                     : checked;

@@ -185,6 +185,7 @@ int up_main(int argc, char **argv) {
         SHOW_VALUES_FLAG(p.client),
         {"take-over", FLAG_BOOL, &p.take_over, 0, 0, false, "", "also change services of another file"},
         {"plan", FLAG_BOOL, &plan_only, 0, 0, false, "", "only show what would change"},
+        {"dry-run", FLAG_ABSENT, .help = "the flag is called --plan"},
         {"file,f", FLAG_ABSENT, .help = "the file needs no flag: conclave up FILE"},
         {0}};
     int rest, code;

@@ -95,6 +95,9 @@ static int any_unset(const struct setting *s, const char *key, const struct flag
     int rc = 0;
     for (size_t i = 0; i < given->count && rc == 0; i++)
         rc = one_set(s, key = given->items[i], NULL);
+    if (rc && isupper((unsigned char)*key))
+        return err_set(s->err, ERR_INVALID, "%.60s is no key; the variable of that name is environment.%.60s", key,
+                       key);
     return rc ? err_wrap(s->err, "%.60s", key) : 0;
 }
 
@@ -137,8 +140,10 @@ static const struct row {
 _Static_assert(ROW_COUNT <= SERVICE_FLAGS_MAX, "each row needs a list of values");
 
 void service_flags_add(struct service_flags *flags, unsigned uses, struct flag table[FLAGS_MAX]) {
-    const struct flag common[] = {
-        RESOURCES_FLAGS(flags->resources), {"replicas", FLAG_ABSENT, .help = "the flag is called --count"}, {0}};
+    const struct flag common[] = {RESOURCES_FLAGS(flags->resources),
+                                  {"replicas", FLAG_ABSENT, .help = "the flag is called --count"},
+                                  {"memory", FLAG_ABSENT, .help = "the flag is called --mem"},
+                                  {0}};
     size_t n = 0;
     while (table[n].name)
         n++;

@@ -109,6 +109,11 @@ int job_run_main(int argc, char **argv) {
     if (service_client_begin(&p.client, table, argc, argv, &rest, &code)) return code;
     p.flags.words = argv + rest;
     p.flags.word_count = (size_t)(argc - rest);
+    if (p.name && !p.flags.word_count && !flags_given(&p.flags)) {
+        (void)err_set(&p.client.err, ERR_INVALID,
+                      "a new job needs a command; conclave job run %.64s runs the job of that name now", p.name);
+        return usage_error(&p.client.err);
+    }
     if (!p.name && p.flags.word_count == 1 && service_name_check(argv[rest], NULL) == 0) job = argv[rest];
     return service_client_end(&p.client, job ? job_trigger(&p, job) : service_make(&p, true));
 }
@@ -145,6 +150,8 @@ int update_main(int argc, char **argv) {
         WAITING_FLAGS(p.waiting),
         SHOW_VALUES_FLAG(p.client),
         {"command", FLAG_ABSENT, .help = "the new command stands at the end: conclave update web 'COMMAND'"},
+        {"force", FLAG_ABSENT, .help = "conclave restart replaces the copies without a change"},
+        {"env-rm", FLAG_ABSENT, .help = "--unset environment.NAME removes a variable"},
     };
     int rest, code;
     service_flags_add(&p.flags, FOR_SERVICE | FOR_JOB | FOR_UPDATE, table);

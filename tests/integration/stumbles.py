@@ -205,6 +205,18 @@ class Stumbles:
             f.run("entered")
             self._says("task exec entered 'echo hi | tr h H'", OK, "Hi\n")
 
+    def words_of_swarm_nomad_and_etcd_lead_to_ours(self) -> None:
+        for line, ours in (("node drain a1", "conclave agent drain?"), ("service create", "conclave run?"), ("endpoint health", "conclave status?"),
+                           ("leader", "conclave status?"), ("log web", "conclave logs"), ("rollback web 1", "--to VERSION"),
+                           ("run --memory 1G true", "called --mem"), ("up --dry-run", "--plan"), ("update web --force", "conclave restart"),
+                           ("update web --env-rm A", "--unset environment."), ("job run --name nightly", "conclave job run nightly"),
+                           ("run -d --host a1 true", "--constraint node.hostname==")):
+            self._says(line, USAGE, ours)
+        self._says("run -d --name idle --count 0 true", OK)
+        self._says("update idle --unset LANG", USAGE, "environment.LANG")
+        self._says("down idle", OK)
+        self._says("log tail -n 0", OK)
+
     def lists_say_where_a_task_is_and_why_it_ends(self) -> None:
         wait_until("the hint", 20, lambda: "--all" in self._says("task ls", OK, COLUMNS="80"))
         with Framework(self._master) as f:
