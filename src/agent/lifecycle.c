@@ -95,7 +95,7 @@ static void completion_over(struct lifecycle *l, struct instance *task, uint64_t
     const struct workload_outcome kill = {.cause = KILL_COMPLETION_TIME,
                                           .at_ms = now,
                                           .grace_ms = supervisor_grace(UINT64_MAX, task->grace_ms),
-                                          .why = "max_completion_time reached"};
+                                          .why = "its time limit (max_completion_time) is over"};
     end(l, task, &kill);
 }
 

@@ -337,8 +337,9 @@ static int nodes_check(const struct dev_cluster *c, struct err *err) {
         if (!c->nodes[i].pid || dev_node_state(&c->nodes[i]) != DEV_DOWN) continue;
         last_words(&c->nodes[i], why, sizeof why);
         fprintf(stderr, "%s\n", why); /* an error has no room for a whole line of the log */
-        return err_set(err, ERR_IO, "%s ended; conclave dev clean begins anew, and more is in %s.log", c->nodes[i].name,
-                       c->nodes[i].dir);
+        return err_set(err, ERR_IO,
+                       "%s ended; conclave dev status shows what runs on, dev clean removes all, and more is in %s.log",
+                       c->nodes[i].name, c->nodes[i].dir);
     }
     return 0;
 }

@@ -353,7 +353,9 @@ static int change_main(int argc, char **argv, const char *verb) {
         OPTION_FLAGS(p.o),
         {"force", FLAG_BOOL, &p.force, 0, 0, false, "",
          "change even if no majority of the voters would run, or if one has lost its data directory"},
-        {"peer", FLAG_STRING, &p.peer, 0, 120, false, "HOST[:PORT]", "address for the other masters (port 5060)"},
+        /* The table ends here for commands that add no master. */
+        {fresh ? "peer" : NULL, FLAG_STRING, &p.peer, 0, 120, false, "HOST[:PORT]",
+         "address for the other masters (port 5060)"},
         {"http", FLAG_STRING, &p.http, 0, 120, false, "HOST:PORT",
          "address for frameworks; default: that of --peer or --link, port 5050"},
         {"link", FLAG_STRING, &p.link, 0, 120, false, "HOST:PORT",

@@ -305,7 +305,7 @@ static int logs_show(const struct logs *how, const struct service_names *names) 
                      all->wanted, all->wanted);
     if (rc == 0 && !read && !open)
         rc = err_set(&how->c->err, ERR_NOT_FOUND, "%.80s has no %s; see conclave ps %s", all->wanted,
-                     how->previous ? "earlier task" : "task yet", all->name);
+                     how->previous ? "earlier task" : "task now", all->name);
     while (open && rc == 0 && !interrupted() && !ferror(how->out)) {
         interrupt_sleep_ms(LOOK_MS);
         for (size_t i = 0; i < names->count && rc == 0; i++) {

@@ -24,6 +24,9 @@ static int view_take(struct views *v, const char *http, const struct answer *ans
         v->full[v->n_full++] = http;
         return err_set(err, ERR_BUSY, "%s accepts no more connections: find who keeps them open", http);
     }
+    if (answer->status == 404)
+        return err_set(err, ERR_NOT_FOUND, "%s answers, but it is no master; masters usually listen at port %d", http,
+                       MASTER_HTTP_PORT);
     int rc = answer_message(answer, &conclave__admin__status__descriptor, arena, &message, err);
     if (rc == 0) v->items[v->count++] = (Conclave__Admin__Status *)message;
     return rc;

@@ -27,7 +27,8 @@ static int download(const char *server, const char *framework_id, const char *ta
                     struct output_copy *at, FILE *out, struct err *err) {
     struct buf path;
     struct answer answer;
-    if (!server || !*server) return err_set(err, ERR_NOT_FOUND, "the address of the task's agent is not known");
+    if (!server || !*server)
+        return err_set(err, ERR_NOT_FOUND, "the task's agent is not known any more, so its output cannot be read");
     bool direct = connection_is_plain();
     buf_init(&path, 8192);
     (void)buf_append_str(&path,

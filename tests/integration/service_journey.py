@@ -194,6 +194,7 @@ def jobs_run_by_the_clock_and_on_demand() -> None:
     equal(ps("once")["services"][0]["status"], "cancelled")
     typed("conclave job run --name hangs --timeout 100ms 'sleep 600'")
     wait_until("the time limit ends it", 60, lambda: ps("hangs")["services"][0]["status"] == "failed", 0.1)
+    typed("conclave why hangs", "its time limit")
     typed("name=$(conclave run -d -e WHO=me 'echo left by $WHO') && conclave logs -f $name && conclave down $name", "| left by me")
 
 

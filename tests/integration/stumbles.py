@@ -217,6 +217,16 @@ class Stumbles:
         self._says("down idle", OK)
         self._says("log tail -n 0", OK)
 
+    def help_and_errors_do_not_mislead(self) -> None:
+        for line, part in ("logs", "conclave task logs"), ("log ls", "refused"), ("audit", "without principals"), ("run", "stays on its machine"):
+            self._says(f"{line} --help", OK, part)
+        check("--peer" not in self._says("members remove --help", OK), "flags of members add")
+        self._says(f"status --master {self._c.agents[0].host}:5051", NO_QUORUM, "it is no master")
+        self._says("agent forget a1", ERROR, "until it is unreachable")
+        self._says("run -d --name none --count 0 true", OK)
+        self._says("logs none", ERROR, "no task now")
+        self._says("down none", OK)
+
     def lists_say_where_a_task_is_and_why_it_ends(self) -> None:
         wait_until("the hint", 20, lambda: "--all" in self._says("task ls", OK, COLUMNS="80"))
         with Framework(self._master) as f:
@@ -249,7 +259,7 @@ class Stumbles:
         got = subprocess.run(["unshare", *(["--map-root-user"] if os.geteuid() else []), "--net", "--pid", "--fork", "--mount-proc", "--kill-child",
                               "sh", "-c", lines, pathlib.Path(BINARY).resolve()], cwd=WHERE, capture_output=True, text=True, timeout=150,
                              check=False, env={**os.environ, "CONCLAVE_DIR": str(WHERE / "dev"), "CONCLAVE_MASTERS": "127.0.0.11"})
-        check("a1 ended" in got.stderr and "kill m2: done. No majority" in got.stderr, f"{got}")
+        check("a1 ended; conclave dev status" in got.stderr and "kill m2: done. No majority" in got.stderr, f"{got}")
         check(got.stdout.partition("newest command found is of ")[2] >= begun, got.stdout)
 
     def help_fits_a_terminal(self) -> None:

@@ -238,7 +238,7 @@ enum outcome_code apply_agent_forget(struct apply *a, const Conclave__Log__Agent
         return OUTCOME_NOT_FOUND;
     }
     if (agent->status == AGENT_ACTIVE)
-        return apply_refuse(a, "The agent is connected, or was a moment ago. Stop it and wait for agent_timeout_ms; "
+        return apply_refuse(a, "The agent is connected, or was a moment ago. Stop it and wait until it is unreachable; "
                                "or give it up at once, for good: conclave agent gone");
     if (agent->revoked)
         return apply_refuse(a, "The record of a revoked agent stays, because it keeps the certificate out");
