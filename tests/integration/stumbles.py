@@ -71,6 +71,8 @@ class Stumbles:
         self._says("run 'echo one; rm -rf ./*; echo two'", ERROR, "not complete", "deleted")
         with self._start(f"run --disk 8M 'echo a; {AWAIT_GO}; yes | head -c 6000000'") as run:
             equal(run.stdout.readline(), "a\n", "before")
+            task = json.loads(self._says("task ls -o json", OK))[-1]["id"]      # its end is told only after its start is acknowledged
+            wait_until("run has acknowledged the start", 30, lambda: "task_acknowledge" in self._says(f"task history {task}", OK), 0.1)
             run.send_signal(signal.SIGSTOP)
             try:
                 (self._sandbox() / "go").touch()
