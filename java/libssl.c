@@ -126,7 +126,8 @@ static bool has_uri(const X509 *certificate, const char *pattern) {
 
 /* The cluster's CA also signs agents. Whoever has an agent's key must not receive a framework's secret. */
 static bool is_of_master(X509 *certificate, const char *host) {
-    if (!certificate || has_uri(certificate, "conclave://*/agent/*")) return false;
+    if (!certificate || has_uri(certificate, "conclave://*/agent") || has_uri(certificate, "conclave://*/agent/*"))
+        return false;
     return has_uri(certificate, "conclave://*/master/*") || lib.X509_check_ip_asc(certificate, host, 0) == 1 ||
            lib.X509_check_host(certificate, host, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
 }

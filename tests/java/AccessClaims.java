@@ -24,6 +24,7 @@ public class AccessClaims extends Claims {
         check(receivesSecret("localhost", "cluster DNS:localhost"), "the right name was refused");
         check(!receivesSecret("localhost", "cluster DNS:other,IP:10.0.0.1"), "another host was trusted");
         check(!receivesSecret("127.0.0.1", "cluster URI:conclave://c/agent/a,IP:127.0.0.1"), "an agent was trusted");
+        check(!receivesSecret("127.0.0.1", "cluster URI:conclave://c/agent,IP:127.0.0.1"), "a shared agent certificate was trusted");
         check(!receivesSecret("127.0.0.1", "itself URI:conclave://c/master/1,IP:127.0.0.1"), "a foreign CA was trusted");
     }
 }
