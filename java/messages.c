@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "messages.h"
 
+#define RECONCILE_TASKS_MAX 10000 /* in one call; the master refuses more than 20,000 */
+
 enum { EVENT_TYPE = 1 };
 enum { LAUNCH_GROUP_TASKS = 2 };
 enum { ACKNOWLEDGE_AGENT = 1, ACKNOWLEDGE_TASK = 2, ACKNOWLEDGE_UUID = 3 };
@@ -87,6 +89,16 @@ void reconcile_put(struct buf *body, struct span task_id, struct span agent_id) 
     pb_put(body, TARGET_TASK, task_id);
     pb_put(body, TARGET_AGENT, agent_id);
     pb_wrap(body, start, ONLY_FIELD);
+}
+
+struct buf reconcile_part(struct span call, struct span *rest) {
+    struct buf part = message_new();
+    struct span task;
+    for (size_t n = 0; n < RECONCILE_TASKS_MAX && pb_next(rest, ONLY_FIELD, &task); n++)
+        pb_put(&part, ONLY_FIELD, task);
+    pb_wrap(&part, 0, call_fields[CALL_RECONCILE]);
+    pb_copy(&part, call, PB_BIT(call_fields[CALL_RECONCILE]));
+    return part;
 }
 
 static bool is_launch(struct span operation) {

@@ -69,6 +69,8 @@ struct buf event_new(enum event_type type, struct span field);
 bool acknowledge_put(struct buf *body, struct span status);
 /* Adds a task to the body of a RECONCILE. */
 void reconcile_put(struct buf *body, struct span task_id, struct span agent_id);
+/* Returns a copy of a RECONCILE with only the next tasks of `rest`, as many as a master takes. `rest` is advanced. */
+struct buf reconcile_part(struct span call, struct span *rest);
 /* Calls `visit` with each TaskInfo that a call launches. */
 void call_visit_tasks(struct span call, void (*visit)(void *ctx, struct span task), void *ctx);
 /* Keeps LAUNCH, LAUNCH_GROUP and operations with an id, which can be sent twice. Returns how many others it removed. */

@@ -8,8 +8,6 @@
 #define SIGNATURE(parameters) "(L" MESOS_PACKAGE "SchedulerDriver;" parameters ")V"
 #define METHOD(name, ...)     NATIVE(jobject, MesosSchedulerDriver_##name, ##__VA_ARGS__)
 
-#define RECONCILE_TASKS_MAX 10000 /* in one call: the master has a limit, and the Java method has none */
-
 enum { TYPE_FRAMEWORK_ID, TYPE_MASTER_INFO, TYPE_OFFER, TYPE_OFFER_ID, TYPE_STATUS, TYPE_EXECUTOR_ID, TYPE_AGENT_ID };
 
 /* ---- callbacks ---- */
@@ -244,13 +242,8 @@ METHOD(acknowledgeStatusUpdate, jobject update) {
 
 METHOD(reconcileTasks, jobject updates) {
     struct buf statuses = body_of_all(env, ONLY_FIELD, jvm_encode_message, updates), body = message_new();
-    size_t count = 0;
-    for (struct span rest = span_of_buf(&statuses), status; pb_next(&rest, ONLY_FIELD, &status);) {
+    for (struct span rest = span_of_buf(&statuses), status; pb_next(&rest, ONLY_FIELD, &status);)
         reconcile_put(&body, pb_get(status, STATUS_TASK), pb_get(status, STATUS_AGENT));
-        if (++count % RECONCILE_TASKS_MAX != 0 || rest.len == 0) continue;
-        (*env)->DeleteLocalRef(env, submit(env, self, CALL_RECONCILE, body));
-        body = message_new();
-    }
     body.failed |= statuses.failed;
     buf_done(&statuses);
     return submit(env, self, CALL_RECONCILE, body);

@@ -105,6 +105,15 @@ static void launch_remember(void *ctx, struct span task) {
     id_set_add(&s->launches, pb_get(task, TASK_ID), pb_get(task, TASK_AGENT));
 }
 
+/* A master limits the tasks of one RECONCILE, so a long one is sent as several. */
+static void reconcile_queue(struct session *s, struct buf call) {
+    struct span bytes = span_of_buf(&call), rest = call_body(bytes);
+    do
+        call_queue_push(&s->sender.queue, reconcile_part(bytes, &rest));
+    while (pb_get(rest, ONLY_FIELD).data);
+    buf_done(&call);
+}
+
 static void call_queue(struct session *s, struct buf call) {
     struct span bytes = span_of_buf(&call), body = call_body(bytes);
     uint64_t type = call_type_of(bytes);
@@ -114,7 +123,10 @@ static void call_queue(struct session *s, struct buf call) {
     call_visit_tasks(bytes, launch_remember, s);
     s->tearing_down |= type == CALL_TEARDOWN;
     registration_complete(&s->registration, &call);
-    call_queue_push(&s->sender.queue, call);
+    if (type == CALL_RECONCILE && body.len > 0 && !call.failed)
+        reconcile_queue(s, call);
+    else
+        call_queue_push(&s->sender.queue, call);
 }
 
 static void call_queue_own(struct session *s, enum call_type type, struct buf body) {

@@ -51,6 +51,17 @@ public class FailoverClaims extends Claims {
         checkNothingElseWasHeard(master);
     }
 
+    public void a_hidden_failover_reconciles_many_tasks_in_several_calls() throws Exception {
+        for (int i = 0; i < 10_001; i++) master.update(Framework.status("task" + i).toBuilder().clearUuid().build());
+        for (int i = 0; i < 10_001; i++) framework.next("statusUpdate");
+        master.cut();
+        master.subscribed();
+        Set<String> asked = new HashSet<>(reconciled());
+        equal(asked.size(), 10_000);
+        asked.addAll(reconciled());
+        equal(asked.size(), 10_001);
+    }
+
     public void a_task_group_is_sent_again_after_503() throws Exception {
         var group = Offer.Operation.newBuilder().setType(Offer.Operation.Type.LAUNCH_GROUP);
         group.getLaunchGroupBuilder().getExecutorBuilder().getExecutorIdBuilder().setValue("default");
