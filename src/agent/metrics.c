@@ -139,7 +139,8 @@ static void figures_tasks(struct figures *f, const struct engine *engine) {
     figure_put(f, "slave/tasks_error", (double)r->errors);
     figure_put(f, "slave/tasks_killed", (double)r->killed);
     figure_put(f, "slave/tasks_lost", (double)r->lost);
-    figure_put(f, "slave/executors_registering", shims[WORKLOAD_ACCEPTED] + shims[WORKLOAD_STARTING]);
+    figure_put(f, "slave/executors_registering",
+               shims[WORKLOAD_ACCEPTED] + shims[WORKLOAD_STARTING] + shims[WORKLOAD_PREPARING]);
     figure_put(f, "slave/executors_running", shims[WORKLOAD_RUNNING]);
     figure_put(f, "slave/executors_terminating", terminating);
 }

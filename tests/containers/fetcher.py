@@ -5,6 +5,7 @@ import collections
 import gzip
 import http.server
 import io
+import json
 import os
 import socket
 import socketserver
@@ -17,6 +18,7 @@ import zipfile
 
 from rig import WHERE, Tasks, docker, main
 from claims import check, equal
+from cluster import request
 from images import Registry, entry, link, tar, tool
 
 WEB = "http://127.0.0.1:8000"
@@ -157,6 +159,7 @@ class Fetcher(Tasks):
         check(f"Fetching {WEB}/slow (1 of 1)" in self.until(task, "TASK_STARTING")["message"], "progress")
         shown = self.cluster.conclave("task", "show", task)
         check(f"Fetching {WEB}/slow" in shown.stdout, shown)
+        equal(json.loads(request(f"{self.agent.host}:5051", "GET", "/metrics/snapshot")[2])["slave/executors_registering"], 1)
         equal(self.output("echo beside"), "beside")
         equal((self.kill(task)["reason"], self.file(task)), ("REASON_TASK_KILLED_DURING_LAUNCH", ""))
 
