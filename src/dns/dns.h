@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * An agent's name server. It answers for services (domain.h) with what the leader says (cache.h), and passes other
  * names on to the host's servers (forwarder.h). It does that only for clients on loopback or at its own address, so it
- * is no open resolver. Tasks with a network of their own are not among them. */
+ * is no open resolver. Tasks with a network of their own are not among them: their resolv.conf has further servers. */
 #ifndef CONCLAVE_DNS_DNS_H
 #define CONCLAVE_DNS_DNS_H
 

@@ -6,7 +6,9 @@ import os
 import pathlib
 import signal
 import socket
+import socketserver
 import sys
+import threading
 
 from rig import PATIENCE, WHERE, Tasks, docker, main, network_inventory, plain
 from claims import check, equal
@@ -32,9 +34,21 @@ def answers(host: str) -> None:
     wait_until(f"{host} answers", PATIENCE, lambda: request(host, "GET", "/name")[2] == b"box")
 
 
+def shim_kill(running: dict) -> None:
+    os.kill(int(pathlib.Path(f"/proc/{running['container_status']['executor_pid']}/stat").read_text().split()[3]), signal.SIGKILL)
+
+
 def nothing_is_left() -> None:
     equal([one for one in network_inventory() if "veth" not in one], [], "rules and addresses")
     wait_until("the kernel removes the interface", PATIENCE, lambda: not network_inventory(), 0.2)
+
+
+class Upstream(socketserver.DatagramRequestHandler):
+    """A name server by which every name has the address 192.0.2.7."""
+
+    def handle(self):
+        query = self.rfile.read()
+        self.wfile.write(query[:2] + bytes.fromhex("8180 0001 0001 0000 0000") + query[12:] + bytes.fromhex("c00c 0001 0001 00000005 0004 c0000207"))
 
 
 class Networks(Tasks):
@@ -98,7 +112,7 @@ class Networks(Tasks):
         equal(address_of(running), "10.99.0.2")
         answers("127.0.0.1:31002")
         self.agent.kill()
-        os.kill(int(pathlib.Path(f"/proc/{running['container_status']['executor_pid']}/stat").read_text().split()[3]), signal.SIGKILL)
+        shim_kill(running)
         self.restart_agent()
         self.until(task, "TASK_FAILED")
         nothing_is_left()
@@ -116,6 +130,21 @@ class Networks(Tasks):
         tool("ip", "address", "add", "10.1.1.1/32", "dev", "lo")
         self.restart_agent("--dns", "--dns-listen", "10.1.1.1")
         check("NXDOMAIN" in self.output("nslookup -type=a absent.conclave. || true", docker(self.image, network="BRIDGE")), "the agent answers")
+
+    def the_bridge_finds_other_names_where_the_host_has_only_systemd_resolved(self):
+        resolved = pathlib.Path("/run/systemd/resolve")
+        resolved.mkdir(parents=True)
+        (resolved / "stub-resolv.conf").write_text("nameserver 127.0.0.53\n")
+        (resolved / "resolv.conf").write_text("nameserver 10.1.1.3\n")
+        tool("mount", "--bind", resolved / "stub-resolv.conf", "/etc/resolv.conf")
+        for address in "10.1.1.2", "10.1.1.3":
+            tool("ip", "address", "add", f"{address}/32", "dev", "lo")
+        self.restart_agent("--dns", "--dns-listen", "10.1.1.2")
+        with socketserver.UDPServer(("10.1.1.3", 53), Upstream) as server:
+            threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+            found = self.output("getent ahostsv4 www.example. | head -1; cat /etc/resolv.conf", plain(network_infos=[{"name": "bridge"}]))
+            server.shutdown()
+        equal(found, "192.0.2.7 STREAM www.example nameserver 10.1.1.2 nameserver 10.1.1.3 search conclave")
 
 
 if __name__ == "__main__":

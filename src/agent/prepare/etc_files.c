@@ -10,6 +10,8 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "base/text_file.h"
+
 struct names {
     const struct container_request *request;
     const char *address;
@@ -46,14 +48,28 @@ static bool is_remote_server(const char *line) {
            strcmp(address, "::1") != 0;
 }
 
+/* With --dns the first line names the agent. */
+static bool agent_is_remote(const struct names *names) {
+    char text[128];
+    return names->covered && text_file_read(AT_FDCWD, "/etc/resolv.conf", text, sizeof text) && is_remote_server(text);
+}
+
+/* The agent refuses to pass names on for another network, so such a container needs a server beside it. */
+static void servers_print(const struct names *names, FILE *to) {
+    bool own_network = names->request->network;
+    unsigned found = lines_copy("/etc/resolv.conf", own_network ? is_remote_server : is_server, to);
+    if (!found && names->covered && umount2("/etc/resolv.conf", MNT_DETACH) == 0)
+        found = lines_copy("/etc/resolv.conf", is_remote_server, to);
+    else if (found == 1 && own_network && agent_is_remote(names))
+        found = 0;
+    if (!found) (void)lines_copy("/run/systemd/resolve/resolv.conf", is_remote_server, to);
+}
+
 static void resolv_conf_print(const struct names *names, FILE *to) {
     const struct container_request *r = names->request;
     for (size_t i = 0; i < r->dns.n; i++)
         (void)fprintf(to, "nameserver %s\n", r->dns.items[i]);
-    bool found = r->dns.n || lines_copy("/etc/resolv.conf", r->network ? is_remote_server : is_server, to);
-    if (!found && names->covered && umount2("/etc/resolv.conf", MNT_DETACH) == 0)
-        found = lines_copy("/etc/resolv.conf", is_remote_server, to);
-    if (!found) (void)lines_copy("/run/systemd/resolve/resolv.conf", is_remote_server, to);
+    if (!r->dns.n) servers_print(names, to);
     (void)lines_copy("/etc/resolv.conf", is_option, to);
     for (size_t i = 0; i < r->dns_search.n; i++)
         (void)fprintf(to, "%s %s%s", i ? "" : "search", r->dns_search.items[i], i + 1 == r->dns_search.n ? "\n" : "");
