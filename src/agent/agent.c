@@ -11,6 +11,7 @@
 
 #include "agent/agent_private.h"
 #include "agent/nested_frames.h"
+#include "agent/network_release.h"
 #include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/exit_status.h"
@@ -141,6 +142,7 @@ static void on_gone(void *ctx, const char *why) {
     log_event(LOG_ERROR, "agent_ends", "%s; its tasks are killed. To use this host again, empty the work directory",
               why);
     engine_force_all(a->engine);
+    a->gone = true;
     agent_stop(a, EXIT_BAD_DATA);
 }
 
@@ -430,6 +432,7 @@ static int agent_run(struct agent_process *a, struct err *err) {
     if (rc == 0) http_masters_guess(a);
     if (rc == 0) notify_ready(&a->notify);
     (void)uv_run(&a->loop, UV_RUN_DEFAULT);
+    if (a->gone) (void)network_release_all(a->store.work);
     if (a->engine) engine_free(a->engine);
     dns_free(a->dns);
     host_file_free(a->host_file);

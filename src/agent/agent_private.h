@@ -62,6 +62,7 @@ struct agent_process {
     uint64_t number; /* random: distinguishes this process from one on a copy of the work directory */
     int status;      /* exit status */
     bool stopping;
+    bool gone;      /* its tasks were killed, and no later agent will release their networks */
     unsigned parts; /* still closing */
 };
 

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/network_release.h"
 
+#include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
-#include <libgen.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -13,10 +11,14 @@
 #include "agent/crash_point.h"
 #include "agent/preparer.h"
 #include "agent/shim_image.h"
+#include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 
-#define AT_ONCE  4
-#define ATTEMPTS 3
+#define AT_ONCE      4
+#define ATTEMPTS     3
+#define SHIMS_END_MS 10000 /* for all shims of a work directory together */
+#define SHIM_POLL_MS 20
 
 struct slot {
     struct network_release *owner;
@@ -101,27 +103,6 @@ static void slot_run(struct slot *s) {
     release_spawn(s->owner->loop, &s->process, directory, on_exited);
 }
 
-static void on_exited_alone(uv_process_t *process, int64_t status, int signal) {
-    (void)status, (void)signal;
-    uv_close((uv_handle_t *)process, NULL);
-}
-
-void network_release_all(const char *work) {
-    char pattern[PATH_MAX];
-    glob_t records;
-    uv_loop_t loop;
-    if (uv_loop_init(&loop) != 0) return;
-    (void)snprintf(pattern, sizeof pattern, "%s/containers/*/*/" PREPARER_NETWORK, work);
-    bool found = glob(pattern, 0, NULL, &records) == 0;
-    for (size_t i = 0; found && i < records.gl_pathc; i++) {
-        uv_process_t process;
-        release_spawn(&loop, &process, dirname(records.gl_pathv[i]), on_exited_alone);
-        (void)uv_run(&loop, UV_RUN_DEFAULT);
-    }
-    globfree(&records);
-    (void)uv_loop_close(&loop);
-}
-
 bool network_release_begin(struct network_release *r, struct instance *task) {
     if (!task->prepared || !is_owed(r, task)) return false;
     queue_push(&r->waiting, &task->in_start);
@@ -143,4 +124,59 @@ void network_release_close(struct network_release *r) {
     queue_remove(&r->waiting);
     for (struct slot *s = r->slots; s < r->slots + AT_ONCE; s++)
         if (s->task && !uv_is_closing((uv_handle_t *)&s->process)) uv_close((uv_handle_t *)&s->process, NULL);
+}
+
+/* ---- a work directory that no agent will use again ---- */
+
+struct sweep {
+    uv_loop_t loop;
+    const char *work;
+    int work_fd;
+    uint64_t deadline_ms;
+    bool complete;
+};
+
+static void on_sweep_exited(uv_process_t *process, int64_t status, int signal) {
+    (void)status, (void)signal;
+    uv_close((uv_handle_t *)process, NULL);
+}
+
+static bool shim_has_ended(const struct sweep *s, const char *path) {
+    while (container_dir_shim(s->work_fd, path) != 0) {
+        if (clock_mono_ms() >= s->deadline_ms) return false;
+        uv_sleep(SHIM_POLL_MS);
+    }
+    return true;
+}
+
+/* A shim that still lives may use its address, or join a network yet. So its end comes first. */
+static int container_sweep(void *ctx, const char *path) {
+    struct sweep *s = ctx;
+    char directory[CONTAINER_PATH_MAX + 4096];
+    (void)snprintf(directory, sizeof directory, "%s/%s", s->work, path);
+    bool ended = shim_has_ended(s, path);
+    for (unsigned attempts = 0; container_dir_has(s->work_fd, path, PREPARER_NETWORK); attempts++) {
+        if (!ended || attempts == ATTEMPTS) {
+            log_event(LOG_ERROR, "network_not_released",
+                      "%sits address and port rules may remain; %s/" PREPARER_NETWORK " describes them",
+                      ended ? "" : "the task has not ended, so ", directory);
+            s->complete = false;
+            break;
+        }
+        uv_process_t process;
+        release_spawn(&s->loop, &process, directory, on_sweep_exited);
+        (void)uv_run(&s->loop, UV_RUN_DEFAULT);
+    }
+    return 0;
+}
+
+bool network_release_all(const char *work) {
+    struct sweep s = {.work = work, .deadline_ms = clock_mono_ms() + SHIMS_END_MS, .complete = true};
+    s.work_fd = open(work, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (s.work_fd < 0) return errno == ENOENT;
+    CHECK(uv_loop_init(&s.loop) == 0);
+    int rc = store_scan(&(struct store){.work_fd = s.work_fd}, container_sweep, &s, NULL);
+    (void)uv_loop_close(&s.loop);
+    (void)close(s.work_fd);
+    return s.complete && (rc == 0 || rc == ERR_NOT_FOUND);
 }

@@ -21,8 +21,8 @@ void network_release_close(struct network_release *r);
 /* Returns false if the task has nothing to give back. */
 bool network_release_begin(struct network_release *r, struct instance *task);
 
-/* Gives back the networks of all containers in a work directory whose agent and shims have ended, and waits for that.
- * The preparer tells failures on stderr. */
-void network_release_all(const char *work);
+/* Releases the networks of a work directory whose agent has stopped for good, and whose tasks were killed. It blocks,
+ * and waits some seconds for shims that are still ending. Returns false if a network may remain. */
+bool network_release_all(const char *work);
 
 #endif

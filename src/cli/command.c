@@ -219,6 +219,7 @@ static const struct verb commands[] = {
      .about = "man finds them in /usr/local/share/man/man1.", .like = "man"},
     {"complete", NULL, complete_main, .help = NULL}, /* for the scripts of conclave completion */
     {"shim", NULL, shim_main, .help = NULL},         /* for agents only, which start one for each task */
+    {"release-networks", NULL, release_networks_main, .help = NULL}, /* for the removal of the package */
 };
 
 #define COMMAND_COUNT (sizeof commands / sizeof commands[0])

@@ -89,6 +89,7 @@ int join_token_create_main(int argc, char **argv);
 int join_token_ls_main(int argc, char **argv);
 int join_token_revoke_main(int argc, char **argv);
 int config_check_main(int argc, char **argv);
+int release_networks_main(int argc, char **argv);
 int dev_main(int argc, char **argv);
 int dev_up_main(int argc, char **argv);
 int dev_status_main(int argc, char **argv);

@@ -337,7 +337,7 @@ static int dev_clean(struct dev *d, const char *node) {
     for (int i = 0; i < 50 && dev_end_tasks(&d->cluster, i >= DEV_OBEY_ROUNDS); i++)
         (void)usleep(100000);
     for (unsigned i = DEV_MASTERS; i < DEV_NODES; i++) {
-        network_release_all(d->cluster.nodes[i].dir);
+        (void)network_release_all(d->cluster.nodes[i].dir);
         groups_remove(&d->cluster.nodes[i]);
     }
     if (dev_remove(&d->cluster, &others, &err)) return fail(&err);

@@ -7,12 +7,13 @@ import pathlib
 import signal
 import socket
 import socketserver
+import subprocess
 import sys
 import threading
 
 from rig import PATIENCE, WHERE, Tasks, docker, main, network_inventory, plain
 from claims import check, equal
-from cluster import request, wait_until
+from cluster import BINARY, TOP, request, wait_until
 from images import Registry, tool
 
 # A socket that is bound to the interface sends packets for 127.0.0.1 to the gateway. That needs no capability.
@@ -145,6 +146,35 @@ class Networks(Tasks):
             found = self.output("getent ahostsv4 www.example. | head -1; cat /etc/resolv.conf", plain(network_infos=[{"name": "bridge"}]))
             server.shutdown()
         equal(found, "192.0.2.7 STREAM www.example nameserver 10.1.1.2 nameserver 10.1.1.3 search conclave")
+
+    def _mapped(self, port: int) -> dict:
+        """Returns the status of a running task that has an address and a mapped port."""
+        mapped = [{"host_port": port, "container_port": 80}]
+        task = self.launch("exec httpd -f", docker(self.image, network="BRIDGE", port_mappings=mapped), port=port)
+        return self.until(task, "TASK_RUNNING")
+
+    def removing_the_package_releases_the_networks(self):
+        """The test does what systemctl would do."""
+        running = self._mapped(31003)
+        self.agent.kill()
+        shim_kill(running)
+        (WHERE / "bin").mkdir()
+        (WHERE / "bin/systemctl").symlink_to("/bin/true")
+        (WHERE / "bin/conclave").symlink_to(pathlib.Path(BINARY).resolve())
+        (WHERE / "settings").write_text(f"[agent]\nwork-dir = {self.agent.dir}\n")
+        os.makedirs("/run/systemd/system")
+        subprocess.run(["sh", TOP / "packaging/prerm", "remove"], check=True,
+                       env={"PATH": f"{WHERE}/bin:/usr/bin:/bin", "CONCLAVE_CONFIG": WHERE / "settings"})
+        os.rmdir("/run/systemd/system")
+        left = [one for one in network_inventory() if "veth" not in one]
+        self.restart_agent()
+        equal(left, [], "rules and addresses")
+
+    def an_agent_that_is_marked_gone_releases_the_networks(self):
+        """This claim is the last, because the agent ends."""
+        equal(self.cluster.conclave("agent", "gone", "--force", self._mapped(31004)["agent_id"]["value"]).returncode, 0)
+        equal(self.agent.reap(PATIENCE), 4, "the agent's exit status")
+        nothing_is_left()
 
 
 if __name__ == "__main__":
