@@ -162,8 +162,9 @@ static int operate(const struct operation *op, int argc, char **argv) {
         if (rc == 0) rc = command_post(&o, op, &given, row, &err);
         if (rc) code = fail(&err);
         if (rc == 0 && given.force)
-            fprintf(stderr, "conclave: note: its tasks run on, and copies of services never end by themselves; reboot "
-                            "that host, or kill -9 its processes 'conclave shim'\n");
+            fprintf(stderr,
+                    "conclave: note: an agent that reaches the leader kills its tasks. Otherwise they run on: reboot "
+                    "that host, or kill -9 its processes 'conclave shim'\n");
         if (rc == 0 && op->command == COMMAND_agent_revoke)
             fprintf(stderr, "conclave: note: an agent that is connected kills its tasks. Otherwise they run on until "
                             "you end them on that host. It can join as a new agent while it knows a valid token: see "
