@@ -100,6 +100,14 @@ class Services:
         promtool("services", "metrics", text=metrics)
         check('conclave_service_copies_ready{service="web"} 2\n' in metrics, metrics)
 
+    def a_copy_that_has_recovered_is_not_said_to_be_starting(self):
+        self._change("PUT", "flaky", {"command": "case $MESOS_TASK_ID in *.[12]) exit 3;; esac; exec sleep 600",
+                                      "deploy": {"replicas": 2, "restart_policy": {"delay": "100ms"}}})
+        self._when("flaky", ready=2, reason=r"2 copies have ended up to 2 times in a row, .*; it is up again, .* 60 s\.")
+        self._change("POST", "flaky/scale", {"count": 1})
+        self._when("flaky", reason=r"1 copy has ended 2 times in a row, most recently on a\d .*")
+        self._change("DELETE", "flaky")
+
     def a_long_page_comes_from_the_reader(self):
         _, headers, body = ask(self.master, "GET", "services/x-huge?offset=10&limit=200")
         got = json.loads(body)

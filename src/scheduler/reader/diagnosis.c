@@ -167,10 +167,17 @@ static const char *failing_trouble(const struct exam *e) {
     if (slot) {
         uint64_t wait_ms = view_ms_until(e->view, slot->not_before_ms);
         say_who(e, e->crashing.count, "has ended", "have ended");
-        if (slot->failures > 1) SAY(e, " %" PRIu32 " times in a row", slot->failures);
-        say_witness(e, slot_end(state, slot, 0), e->crashing.count > 1 || slot->failures > 1);
-        SAY(e, "; %s", wait_ms ? "next try in " : "the next try is under way");
-        if (wait_ms) say_seconds(e, (wait_ms + 999) / 1000);
+        if (slot->failures > 1)
+            SAY(e, " %s%" PRIu32 " times in a row", e->crashing.count > 1 ? "up to " : "", slot->failures);
+        if (slot->failures > 1 && e->crashing.count == 1 && slot_end(state, slot, 0)) SAY(e, ", most recently");
+        say_witness(e, slot_end(state, slot, 0), e->crashing.count > 1);
+        if (slot->ready_ms) {
+            SAY(e, "; it is up again, and counts as failing until that has lasted ");
+            say_seconds(e, SETTLED_MS / 1000);
+        } else {
+            SAY(e, "; %s", wait_ms ? "next try in " : "the next try is under way");
+            if (wait_ms) say_seconds(e, (wait_ms + 999) / 1000);
+        }
         if (e->d->witness && e->d->witness->has_healthy && !e->d->witness->healthy)
             SAY(e, "; if it only starts slowly, update it with --set healthcheck.start_period=1m");
     } else if (e->unhealthy.example) {
