@@ -168,12 +168,16 @@ class Screens:
         keys, mark = self.page.get_by_label("Keys for the shell"), f"sleep 9{os.getpid()}"
         self.tab.look("light", 1280)
         self.tab.click("Shell")
-        keys.press_sequentially("echo /é$MESOS_TASK_ID")
+        keys.press_sequentially("echo /")
+        self.tab.sees(re.compile("[$#] echo /"), ".shell")      # so that é arrives alone, as a person types it
+        keys.press_sequentially("é$MESOS_TASK_ID")
         enter("; stty size", re.compile(r"/éshop\.[\d.]+\s+24 1\d\d"))
         enter(rf"printf '\033[2J\033[H\033[31m{MARKUP}\033[m'; sh -c 'echo $((6*7))x; exec sleep 900'", f"{MARKUP}42x")
         self.tab.sees(MARKUP, ".shell .ansi1")
         keys.press("Control+c")
         self.tab.sees(re.compile(r"\^C.*[$#] "), ".shell")
+        self.tab.look("light", 1)       # no character fits, which must not be an error
+        self.tab.script("new Promise((done) => requestAnimationFrame(() => setTimeout(done)))")
         self.tab.look("light", 390)
         enter("until stty size | grep '24 ..$'; do sleep .1; done; exit 3", "exited with status 3")
         self._accessible()

@@ -6,7 +6,8 @@ import { html } from '../lib/html.js';
 import { pasted, sequenceOf } from '../lib/keys.js';
 import { Card, Notice } from './basics.js';
 
-const SHELL = 'command -v bash >/dev/null && exec bash; exec sh';
+// Without a locale, bash takes a typed é for a shortcut and drops it.
+const SHELL = 'export LANG="${LANG:-C.UTF-8}"; command -v bash >/dev/null && exec bash; exec sh';
 const ROWS = 24;
 const SCROLLBACK = 500;
 const PAINT_MS = 30;
@@ -31,11 +32,15 @@ const rowsOf = ({ buffer: { active }, cols }) => Array.from({ length: active.len
 
 function Screen({ source, terminal, ended }) {
   const [rows, setRows] = useState([]), screen = useRef(), keys = useRef();
-  useEffect(() => {
+  // This runs before the field is painted, so that the first keys are not lost.
+  useLayoutEffect(() => {
     const exec = new Exec(source), box = screen.current, field = keys.current;
     // The field is one character wide.
-    const fit = () => terminal.resize(Math.floor(box.clientWidth / field.getBoundingClientRect().width) - 3, ROWS);
-    const observer = new ResizeObserver(() => box.isConnected && fit());
+    const fit = () => {
+      const { width } = field.getBoundingClientRect();
+      if (width > 0) terminal.resize(Math.floor(box.clientWidth / width) - 3, ROWS);
+    };
+    const observer = new ResizeObserver(fit);
     let timer;
     const paint = () => (timer ||= setTimeout(() => {
       timer = 0;
