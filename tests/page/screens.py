@@ -313,9 +313,24 @@ class Screens:
         # A master that hangs keeps the page for some seconds, so these events certainly happen while it hears nothing.
         make_events(self.cluster.leading)
         node = self._own_master()
+        self.tab.go("masters")
+        # Timers fire in order, so a busy host does not change whether the next read comes before this one.
+        self.tab.script("""window.readsSoon = new Promise((done) => {
+            const real = fetch;
+            let left;
+            window.fetch = (url, options) => {
+                if (url.endsWith('/masters')) {
+                    if (left) done(true);
+                    options.signal.onabort = () => (left = setTimeout(done, 3000, false));
+                }
+                return real(url, options);
+            }; }); 0""")
         node.kill(signal.SIGSTOP)
         others = itertools.cycle([one for one in self.cluster.masters if one is not node])
-        self.tab.sees(make_events(lambda: next(others)))
+        newest = make_events(lambda: next(others))
+        check(self.tab.script("readsSoon"), "the screen stayed out of date after the move to another master")
+        self.tab.go("history")
+        self.tab.sees(newest)
         self.cluster.crash(node)
 
         shown = self.tab.script("[...document.querySelectorAll('.events li')].map((row) => row.dataset.id).reverse()")

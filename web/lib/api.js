@@ -61,7 +61,7 @@ export function useRead(path, query, { every = 4000, live = true } = {}) {
     let wanted = Boolean(key);
     (async () => {
       for (let data, failures = 0; wanted; ) {
-        const seen = changes.peek(), begun = performance.now();
+        const seen = changes.peek(), asked = origin.peek(), begun = performance.now();
         let error;
         try {
           data = await read(key);
@@ -73,7 +73,9 @@ export function useRead(path, query, { every = 4000, live = true } = {}) {
         }
         if (wanted) setResult({ data, error });
         // Slow answers are asked for less often, so that open pages do not add to a master's trouble.
-        await sleep(Math.min(5000, PAUSE_MS + 2 * (performance.now() - begun)));
+        // After a move to another master, the slowness was that of the last one.
+        const took = asked === origin.peek() ? performance.now() - begun : 0;
+        await sleep(Math.min(5000, PAUSE_MS + 2 * took));
         const due = () => failures || performance.now() - begun > every || (live && changes.peek() !== seen);
         while (wanted && (document.hidden || !due())) await sleep(200);
       }
