@@ -294,6 +294,13 @@ class Screens:
         self.tab.click("Switch between dark and light")
         check(self.tab.script(colour) != before, "the theme has not changed")
 
+    def a_chart_marks_a_new_leader_also_after_a_time_without_one(self) -> None:
+        points = [{"wall_ms": 5000 * i, "commit": i, "leader": leader, "term": term}
+                  for i, (leader, term) in enumerate(((0, 0), (1, 2), (2, 3), (0, 3), (1, 4)))]
+        self.page.route("**/series", lambda route: route.fulfill(json={"points": points}))
+        expect(self.page.locator(".chart").first.locator(".failover")).to_have_count(2)
+        self.page.unroute("**/series")
+
     def every_event_is_shown_once_while_masters_die(self) -> None:
         self.tab.go("history")
         first, values = get(self.cluster.leading(), "status")["commit"] + 1, itertools.count(100)

@@ -43,7 +43,9 @@ function Chart({ title, points, unit = '', top, lines, look = '' }) {
         <polyline points=${known.join(' ')} />
       </g>`;
   };
-  const failovers = points.flatMap((one, i) => (points[i - 1]?.leader && one.term > points[i - 1].term ? [i] : []));
+  // The term also rises while a master starts, before it knows any leader.
+  const led = points.findIndex((one) => one.leader);
+  const failovers = points.flatMap((one, i) => (led >= 0 && i > led && one.term > points[i - 1].term ? [i] : []));
   return html`
     <section class="card chart ${look}">
       <div class="card-head">
