@@ -93,6 +93,9 @@ class Screens:
         self.tab.sees("on 2 machines")
 
     def a_service_is_run_scaled_updated_rolled_back_and_restarted(self) -> None:
+        self._submit("Run a command", Name="..", Command="true")
+        self.tab.sees("lower-case letters", "[role=alert]")
+        self.tab.click("Cancel")
         self._submit("Run a command", Name="Not A Name", Command="true")
         self.tab.sees("name", "[role=alert]")
         self._accessible()
@@ -202,6 +205,9 @@ class Screens:
 
     def a_job_is_scheduled_and_run(self) -> None:
         self.tab.go("services")
+        self._submit("Run a command", Name="shop", Command="true")
+        self.tab.sees("The name shop is taken", "[role=alert]")
+        self.tab.click("Cancel")
         self.tab.click("Run a command")
         self.page.locator("dialog select").select_option("cron")
         for name, value in (("name", "backup"), ("command", "true"), ("cron", "0 3 29 2 *")):

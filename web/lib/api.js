@@ -10,7 +10,8 @@ const TIMEOUT_MS = 30000;
 const PAUSE_MS = 700;
 
 export const url = (path, query) => `${origin.peek()}/conclave/v1/${withQuery(path, query)}`;
-export const servicePath = (name) => `services/${encodeURIComponent(name)}`;
+// A slash or dots would lead to another path. With a mark in their place, the master says what a name may contain.
+export const servicePath = (name) => `services/${encodeURIComponent(name.replace(/[/.]/g, '!'))}`;
 
 // The masters' clock, so that "5 s ago" is right on a laptop whose own clock is wrong.
 export const now = signal(Date.now());

@@ -22,7 +22,9 @@ function RunForm() {
     if (/\$\{?PORT\b/.test(line)) spec.ports = ['http'];
     if (kind === 'service') spec.deploy.replicas = Number(copies);
     else spec['x-schedule'] = cron ? { cron, zone } : {};
-    await change('PUT', servicePath(name), spec, { if_revision: 0 });
+    await change('PUT', servicePath(name), spec, { if_revision: 0 }).catch((error) => {
+      throw error.status === 412 ? new Error(`The name ${name} is taken: choose another one`) : error;
+    });
     location.hash = serviceLink(name);
   };
   return html`
