@@ -230,6 +230,24 @@ class Screens:
         self.tab.click("Show what each machine lacks", "link")
         self.tab.sees("No machine would take")
 
+    def a_machine_shows_which_task_uses_its_processors(self) -> None:
+        self.cluster.put("miner", spec("touch a b c d e f; while :; do :; done", cpus=1))
+        copy = self.cluster.service("miner", ready=1)["copies"][0]
+        self.tab.go(f"machine?id={copy['agent']}")
+        self.tab.sees(re.compile(r"^(?!0\.00)\d\.\d\d CPUs · [\d.]+ [KM]iB"), "tr:has-text('miner') [data-label=Used]")
+        self.tab.click(copy["task"], "link")
+        expect(self.page.locator("td[data-label=Name] a")).to_have_text([*"abcdef", "stderr", "stdout"])
+
+    def a_failed_version_and_a_waiting_copy_are_told_as_they_are(self) -> None:
+        self.cluster.put("miner", spec("exit 1", cpus=1))
+        self.tab.go("service?id=miner&tab=versions")
+        self.tab.sees("It failed: miner.1.")
+        self.cluster.service("miner", phase="steady")
+        self.cluster.put("miner", spec("exit 1", cpus=16))
+        self.tab.click("summary", "link")
+        self.tab.sees("Copy 1waiting", "table")
+        self.cluster.change("DELETE", "services/miner", None)
+
     def the_keyboard_finds_a_service_which_is_stopped_and_removed(self) -> None:
         self.page.keyboard.press("/")
         self.page.get_by_role("combobox").press_sequentially("mail")

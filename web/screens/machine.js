@@ -23,7 +23,8 @@ const About = ({ machine }) => html`
     }} />
   <//>
   <${Card} title="Tasks">
-    <${TaskTable} query=${{ agent: machine.id, live: 1 }} empty=${html`<${Empty} text="Nothing runs here." />`} />
+    <${TaskTable} measured query=${{ agent: machine.id, live: 1 }}
+      empty=${html`<${Empty} text="Nothing runs here." />`} />
   <//>`;
 
 export function Machine({ id }) {

@@ -16,6 +16,10 @@ import { Ready, Reason, troubleTone } from './services.js';
 const SlotPager = ({ copies, more }) => html`
   <${Pager} shown=${new Set(copies.map((copy) => copy.slot)).size} more=${more} />`;
 
+// A copy that waits for a machine still has the facts of its last task, which has ended.
+const withoutPast = (copy) => (copy.status !== 'waiting' ? copy
+  : { ...copy, task: null, agent: null, host: null, started_wall_ms: null });
+
 function Copies({ service, copies, more }) {
   // Machines in trouble come first in this list, and only they matter here.
   const machines = useRead('machines', { limit: 100 }, { live: false }).data?.machines ?? [];
@@ -48,7 +52,7 @@ function Copies({ service, copies, more }) {
   };
   return html`
     <${Card} title=${service.job ? 'Runs' : 'Copies'}>
-      <${Table} rows=${copies} id=${(copy) => `${copy.slot} ${copy.old}`} columns=${columns} note=${note}
+      <${Table} rows=${copies.map(withoutPast)} id=${(copy) => `${copy.slot} ${copy.old}`} ...${{ columns, note }}
         empty=${html`<${Empty} text=${service.job ? 'It has not run yet.' : 'It has no copies.'} />`} />
       <${SlotPager} copies=${copies} more=${more} />
     <//>`;
@@ -65,7 +69,7 @@ function Version({ service, versions, version }) {
     <${Card} title="Version ${version.version}${older ? `, compared with ${older.version}` : ''}" aside=${aside}>
       ${version.failure && html`
         <p class="reason bad">
-          <${Reason} service=${{ framework: service.framework, reason: version.failure,
+          <${Reason} service=${{ framework: service.framework, reason: `It failed: ${version.failure}`,
             reason_task: version.failed_task }} />
         </p>`}
       <${Difference} fields=${differences(older?.spec ?? {}, version.spec)}

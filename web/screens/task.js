@@ -28,7 +28,7 @@ function Files({ source, dir = '', offset }) {
     <${Card} title=${dir ? `Files in ${dir}` : 'Files'} aside=${dir && html`<button onClick=${up}>Up</button>`}>
       <${Loaded} from=${useRead('files/browse', { ...source, path: dir }, { live: false })}>
         ${(files) => {
-          const rows = files.slice(offset, offset + PAGE_ROWS);
+          const rows = files.toSorted((a, b) => a.path.localeCompare(b.path)).slice(offset, offset + PAGE_ROWS);
           return html`
             <${Table} rows=${rows} id=${(file) => file.path} columns=${columns}
               empty=${html`<${Empty} text="This directory is empty." />`} />

@@ -4,6 +4,7 @@ import { useRead } from '../lib/api.js';
 import { resources, sentence, taskState } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { adjust, machineLink, serviceLink, taskLink } from '../lib/route.js';
+import { useMeasured } from '../lib/use.js';
 import {
   Ago, Badge, Card, Empty, Loaded, pageQuery, Pager, Search, Setting, Table, Title, toneOf
 } from '../parts/basics.js';
@@ -23,10 +24,18 @@ const COLUMNS = {
 const note = (task) =>
   toneOf(stateOf(task)) === 'bad' && task.message && html`<p class="reason bad">${sentence(task.message)}</p>`;
 
-export const TaskTable = ({ query, empty }) => html`
+function Rows({ tasks, measured, empty }) {
+  const used = useMeasured(measured ? tasks : []);
+  const { Machine, Started, ...first } = COLUMNS;
+  const columns = measured ? { ...first, Used: used, Started } : COLUMNS;
+  return html`<${Table} rows=${tasks} id=${(task) => task.launch} ...${{ columns, note, empty }} />`;
+}
+
+// `measured` is for the tasks of one machine. Their use then takes the place of the machine's name.
+export const TaskTable = ({ query, measured, empty }) => html`
   <${Loaded} from=${useRead('tasks', { ...query, order: 'newest', ...pageQuery() }, { every: 30000 })}>
     ${({ tasks = [], left_out: more }) => html`
-      <${Table} rows=${tasks} id=${(task) => task.launch} columns=${COLUMNS} note=${note} empty=${empty} />
+      <${Rows} ...${{ tasks, measured, empty }} />
       <${Pager} shown=${tasks.length} more=${more} />`}
   <//>`;
 
