@@ -104,7 +104,9 @@ def trouble(cluster: Shop, tab) -> list:
     cluster.crash(cluster.agents[-1])
     tab.sees("unreachable", "h1")
     for_readme(tab, "masters", "masters", "light")
-    flaws = tour(tab, "trouble", {**LISTS, **details(cluster, "mailer"), "service-placement": "service?id=trainer&tab=placement"})
+    flaws = tour(tab, "trouble", LISTS)
+    # The masters keep only a copy's latest tasks, so the task is chosen when the restarts have become rare.
+    flaws += tour(tab, "trouble", {**details(cluster, "mailer"), "service-placement": "service?id=trainer&tab=placement"})
     cluster.crash(cluster.leading())
     tab.sees("No leader", "header")
     flaws += tour(tab, "leaderless", {"overview": "overview", "masters": "masters"})

@@ -8,7 +8,10 @@ export const count = (n, one, many = `${one}s`) => `${number(n)} ${n === 1 ? one
 export const percent = (part, whole) => (whole ? Math.round((100 * part) / whole) : 0);
 export const megabytes = (n) => bytes((n ?? 0) * 2 ** 20);
 export const taskState = (state) => state.replace('TASK_', '').replaceAll('_', ' ').toLowerCase();
-export const sentence = (text) => text.charAt(0).toUpperCase() + text.slice(1) + (/[.?!]$/.test(text) ? '' : '.');
+// A line must not break between a number and its unit of time.
+export const glued = (text) => text.replace(/(\d) (s|min|h)\b/g, '$1\u00a0$2');
+export const sentence = (text) =>
+  glued(text.charAt(0).toUpperCase() + text.slice(1) + (/[.?!]$/.test(text) ? '' : '.'));
 
 export function bytes(n) {
   const step = Math.min(4, Math.floor(Math.log2(n || 1) / 10));

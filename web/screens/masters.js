@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The masters: what `conclave status` and `conclave hash` print, and the changes of leader.
 import { useEvents, useRead } from '../lib/api.js';
-import { count, duration, moment, number, sentence } from '../lib/format.js';
+import { count, duration, glued, moment, number, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { link, machineLink } from '../lib/route.js';
 import { Badge, Card, Facts, Loaded, Notice, Table, Title, toneOf } from '../parts/basics.js';
@@ -19,7 +19,8 @@ export const useMasters = () => useRead('masters', {}, { every: 1000, live: fals
 export const isDown = (member) => toneOf(member.state) === 'bad';
 
 export function lag(member) {
-  if (isDown(member)) return member.contact_ms > 0 ? `silent for ${duration(member.contact_ms)}` : 'does not answer';
+  const silence = member.contact_ms;
+  if (isDown(member)) return silence > 0 ? glued(`silent for ${duration(silence)}`) : 'does not answer';
   if (member.lag_entries > 0) return `${count(member.lag_entries, 'entry', 'entries')} behind`;
   return member.lag_entries === 0 || member.state === 'leader' ? 'up to date' : 'lag unknown';
 }
