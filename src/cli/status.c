@@ -126,11 +126,16 @@ static void status_print_unsettled(const Conclave__Admin__Status *s) {
         printf("%s %" PRIu64 " lost or ended but still tracked", told ? "," : ":", s->tasks_live - told);
 }
 
+/* The view of a master that says that it leads is preferred, so any other view names the leader only by hearsay. */
+static bool leader_answered(const Conclave__Admin__Status *s) {
+    return s->leader && s->leader->id == s->node;
+}
+
 /* Asks the leader what is drained or in trouble. Without an answer, only the counts are shown. */
 static void status_print_work(const Conclave__Admin__Status *s, struct arena *arena) {
     const struct request request = {.method = "GET", .path = "/conclave/v1/overview?limit=3", .timeout_ms = 1500};
     ProtobufCMessage *message = NULL;
-    if (status_exit(s) != EXIT_NO_QUORUM && s->leader && s->leader->http) {
+    if (status_exit(s) != EXIT_NO_QUORUM && leader_answered(s) && s->leader->http) {
         struct answer answer;
         struct err err;
         if (client_request(s->leader->http, &request, &answer) == 0)
@@ -174,6 +179,8 @@ static void status_print(const Conclave__Admin__Status *s, struct arena *arena) 
                s->leader->http ? s->leader->http : "?", s->term, duration_text(s->leader->since_ms, since));
     else
         printf("leader      none, term %" PRIu64 "\n", s->term);
+    if (s->leader && s->leader->id && !leader_answered(s))
+        printf("            it did not answer as the leader, so another may lead by now\n");
     printf("log         committed %" PRIu64 ", applied %" PRIu64 "\n", s->commit, s->applied);
     status_print_ca(s);
     status_print_work(s, arena);

@@ -191,6 +191,18 @@ def who_is_gone_is_not_asked(c: Cluster) -> None:
     equal(list((WHERE / AGENT_HOST).iterdir()), [], "files of an agent that was stopped")
 
 
+def a_leader_that_does_not_answer_is_not_simply_named(c: Cluster) -> None:
+    check("did not answer as" not in typed("conclave status").stdout, "a leader that answers")
+    hangs = c.leading()
+    hangs.kill(signal.SIGSTOP)
+    try:
+        said = typed("conclave status").stdout
+    finally:
+        hangs.kill(signal.SIGCONT)
+    check(f"({hangs.host}:5050), term" not in said or "did not answer as the leader" in said, said)
+    wait_until("all follow one leader", 30, lambda: all(c.named_leader(m) for m in c.masters) and len(set(map(c.named_leader, c.masters))) == 1)
+
+
 def a_dead_leader_is_not_said_to_lack_the_whole_log(c: Cluster) -> None:
     dead = c.leading()
     dead.kill()
@@ -226,7 +238,8 @@ def main() -> int:
         claims = [the_diff_of_the_readme_works_after_one_task,
                   a_command_runs_as_under_ssh_srun_and_docker, a_timeout_is_told, an_image_is_not_taken_for_a_command, who_waits_is_told_why,
                   wrong_words_name_the_right_ones, help_is_where_people_look, output_is_followed_until_the_end, tables_fit_a_terminal,
-                  the_commands_of_a_host_find_its_cluster, who_is_gone_is_not_asked, a_dead_leader_is_not_said_to_lack_the_whole_log,
+                  the_commands_of_a_host_find_its_cluster, who_is_gone_is_not_asked,
+                  a_leader_that_does_not_answer_is_not_simply_named, a_dead_leader_is_not_said_to_lack_the_whole_log,
                   a_master_that_hangs_does_not_hold_up_the_news_of_a_lost_quorum]
         status = run([(claim.__name__, lambda claim=claim: claim(cluster)) for claim in claims])
         if status:
