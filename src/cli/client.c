@@ -17,6 +17,7 @@
 #define LONG_READ_MS 65000   /* a master answers a long list within a minute, or says why not */
 #define CONNECT_MS   3000    /* a host that is off does not even refuse: then the next master is asked */
 #define DOWNLOAD_MS  600000L /* masters pass files on at a limited rate */
+#define WATCH_MS     900     /* without an answer, until other masters are asked who leads */
 #define LINE_BYTES   (1u << 20)
 
 void answer_done(struct answer *a) {
@@ -90,10 +91,32 @@ static void easy_finish(CURL *easy, CURLcode code, const char *host_port, struct
                       curl_easy_strerror(code));
 }
 
+struct leader_watch {
+    struct options *masters;
+    const char *asked;
+    uint64_t next_ms;
+};
+
+static int on_watch_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t to_send, curl_off_t sent) {
+    struct leader_watch *w = ctx;
+    (void)to_get, (void)to_send, (void)sent;
+    if (got || clock_mono_ms() < w->next_ms) return 0;
+    bool replaced = client_leader_first(w->masters) && strcmp(w->masters->masters[0], w->asked) != 0;
+    w->next_ms = clock_mono_ms() + WATCH_MS;
+    return replaced;
+}
+
 int client_request(const char *host_port, const struct request *r, struct answer *ret) {
+    struct leader_watch watch = {r->watched, host_port, clock_mono_ms() + WATCH_MS};
     struct curl_slist *headers;
     CURL *easy = easy_new(host_port, r, ret, &headers);
-    easy_finish(easy, curl_easy_perform(easy), host_port, ret);
+    if (r->watched) {
+        curl_easy_setopt(easy, CURLOPT_XFERINFOFUNCTION, on_watch_progress);
+        curl_easy_setopt(easy, CURLOPT_XFERINFODATA, &watch);
+        curl_easy_setopt(easy, CURLOPT_NOPROGRESS, 0L);
+    }
+    CURLcode code = curl_easy_perform(easy);
+    easy_finish(easy, code == CURLE_ABORTED_BY_CALLBACK ? CURLE_OPERATION_TIMEDOUT : code, host_port, ret);
     curl_easy_cleanup(easy);
     curl_slist_free_all(headers);
     return ret->status ? 0 : ret->err.code;

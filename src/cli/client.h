@@ -36,6 +36,9 @@ struct request {
     bool anonymous;  /* by plain HTTP without credentials, to see whether an agent answers at all */
     bool download;   /* the time limit is that for silence */
     bool follow;     /* follow up to 5 redirects */
+    /* Only for reads, or NULL. While no answer begins, these masters are asked who leads, and client_leader_first
+     * reorders them. The request is given up if another master leads. They must not be the options of client_ask. */
+    struct options *watched;
 };
 
 /* Sends the request to one HOST:PORT. Returns 0 when an answer of any status came. Otherwise returns the error, which

@@ -67,7 +67,8 @@ static int file_ask(const struct logs *l, const struct source *s, size_t stream,
     const struct request request = {.method = "GET",
                                     .path = (const char *)path.data,
                                     .timeout_ms = s->silent ? SILENT_ASK_MS : ASK_MS,
-                                    .download = true};
+                                    .download = true,
+                                    .watched = &l->c->o};
     struct options asked = l->c->o;
     if (s->silent) asked.master_count = 1;
     int rc = client_ask(&asked, &request, ret, &l->c->err);
@@ -166,9 +167,12 @@ static void source_copy(struct logs *l, struct source *s) {
         s->patience--;
         return;
     }
+    char leader[HOST_PORT_MAX];
+    memcpy(leader, l->c->o.masters[0], sizeof leader);
     int rc = stream_copy(l, s, 0);
     if (rc == 0) rc = stream_copy(l, s, 1);
     (void)fflush(l->out);
+    if (rc && l->more && !s->ended && strcmp(leader, l->c->o.masters[0]) != 0) return; /* the next look tries again */
     if (rc && !s->retry_ms) fprintf(stderr, "conclave: the output of %s cannot be read: %s\n", s->task, l->c->err.text);
     if (rc == 0) s->tail = TAIL_ALL;
     s->done = s->ended && (rc == 0 || s->retry_ms);

@@ -14,6 +14,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
@@ -370,6 +371,18 @@ def logs_go_on_when_the_file_shrinks() -> None:
     typed("conclave down cut")
 
 
+def logs_go_on_when_the_leader_hangs() -> None:
+    typed("conclave run -d --name late 'echo before; until grep -q @late /proc/net/unix; do sleep 0.1; done; echo after; sleep 600'")
+    with in_background("conclave logs late -f") as (_, printed), socket.socket(socket.AF_UNIX) as gate:
+        printed("| before")
+        typed("conclave dev pause leader")
+        begun = time.monotonic()
+        gate.bind("\0late")
+        printed("| after")
+        check(time.monotonic() - begun < 7, "it has waited for the time limit of its request")
+    typed("conclave dev up && conclave down late")
+
+
 def a_comparison_numbers_versions_as_the_history_does() -> None:
     update = json.loads(typed("conclave events one --type service_updated -o jsonl"))
     index = int(update["id"].split(".")[0])
@@ -457,7 +470,7 @@ def main() -> int:
               an_update_that_makes_room_lacks_no_machine, a_paused_update_and_a_long_grace_are_not_in_the_way,
               a_file_does_not_touch_the_service_of_another_file,
               a_rollback_that_finds_no_machine_ends_the_waiting,
-              logs_go_on_when_the_file_shrinks,
+              logs_go_on_when_the_file_shrinks, logs_go_on_when_the_leader_hangs,
               a_back_up_says_what_it_holds, a_comparison_numbers_versions_as_the_history_does,
               a_run_that_a_drain_kills_says_so,
               a_drained_or_silent_machine_is_shown, a_copy_is_taken_back_and_a_repeated_run_is_marked, services_are_shown_without_a_quorum,
