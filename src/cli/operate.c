@@ -121,13 +121,14 @@ static bool agent_answers(const Conclave__Admin__Agent *agent) {
     return answers;
 }
 
-/* Refuses what is probably a mistake. The beginning of an id is not enough, or a kill of db-1 could hit db-10. */
+/* Refuses what is probably a mistake. The beginning of an id is not enough, or a kill of db-1 could hit db-10.
+ * The whole name of a service or job stands for its only task. */
 static int target_check(const struct operation *op, const struct given *given, const char *typed,
                         const ProtobufCMessage *row, struct err *err) {
     const Conclave__Admin__Agent *agent = strcmp(op->noun, "agent") ? NULL : (const Conclave__Admin__Agent *)row;
     const char *id = lookup_text(row, "id"), *name = agent                      ? agent->hostname
                                                      : strcmp(op->noun, "task") ? lookup_text(row, "name")
-                                                                                : id;
+                                                                                : lookup_text(row, "service");
     size_t len = strlen(typed);
     if (!strncmp(id, typed, len) && id[len] && strcmp(name, typed) != 0 && !(agent && lookup_has_name(agent, typed)))
         return err_set(err, ERR_NOT_FOUND, "there is no %s %.60s; if you mean %.100s, give that whole id", op->noun,

@@ -136,6 +136,13 @@ class Stumbles:
             self._says("framework teardown shop", OK, f.id)
             f.id = None
 
+    def a_task_is_killed_by_the_name_that_run_printed(self) -> None:
+        name = self._says("run -d 'sleep 300'", OK).split()[0]
+        wait_until("it runs", 30, lambda: "TASK_RUNNING" in self._says(f"ps {name} -o json", OK), 0.1)
+        self._says(f"task kill {name[:-1]}", ERROR, "give that whole id")
+        self._says(f"task kill {name}", OK, "it gets SIGTERM")
+        self._says(f"down {name}", OK)
+
     def an_error_passes_no_escape_to_the_terminal(self) -> None:
         with Framework(self._master, "evil\x1b[31m\nx"):
             self._says("framework teardown nosuch", ERROR, "evil?[31m?x")
