@@ -165,6 +165,18 @@ void client_request_all(const struct options *o, const struct request *r, struct
     request_all(o, r, ret, NULL);
 }
 
+bool client_any_answers(const struct options *o) {
+    const struct request request = {.method = "GET", .path = "/health", .timeout_ms = LEADER_MS};
+    struct answer answers[MASTERS_MAX];
+    bool any = false;
+    client_request_all(o, &request, answers);
+    for (size_t i = 0; i < o->master_count; i++) {
+        any |= answers[i].status != 0;
+        answer_done(&answers[i]);
+    }
+    return any;
+}
+
 bool answer_refused(const struct answer *a, struct err *err) {
     const char *text = a->body.len ? (const char *)a->body.data : "";
     if (a->err.code == ERR_FORBIDDEN) return err_set(err, ERR_FORBIDDEN, "%s", a->err.text) != 0;

@@ -51,6 +51,8 @@ int client_lines(const char *host_port, const struct request *request,
                  bool (*on_line)(void *ctx, const char *line, size_t len), void *ctx, struct err *err);
 /* Sends the request to all masters of the options at once, and fills ret[0..master_count). */
 void client_request_all(const struct options *o, const struct request *request, struct answer *ret);
+/* Tells whether any master of the options answers at all. */
+bool client_any_answers(const struct options *o);
 /* Asks one master after the other until one can speak for the cluster. Returns 0 with a 2xx answer in *ret. Otherwise
  * *ret is empty, and the error is the cluster's:
  *   ERR_INVALID, ERR_NOT_FOUND, ERR_IO   as they say

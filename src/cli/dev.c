@@ -34,14 +34,6 @@ struct dev {
     struct dev_cluster cluster;
 };
 
-static void default_dir(char *ret, size_t size) {
-    const char *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
-    if (state && *state)
-        (void)snprintf(ret, size, "%s/conclave/dev", state);
-    else
-        (void)snprintf(ret, size, "%s/.local/state/conclave/dev", home && *home ? home : "/tmp");
-}
-
 static const char *state_text(enum dev_state s) {
     return s == DEV_RUNNING ? "running" : s == DEV_PAUSED ? "paused" : "down";
 }
@@ -395,7 +387,7 @@ static int dev_verb(int (*run)(struct dev *d, const char *node), int argc, char 
     struct err err = {0};
     int rest, code;
     if (options_parse(table, &d.o, argc, argv, &rest, &code)) return code;
-    default_dir(dir, sizeof dir);
+    dev_default_dir(dir, sizeof dir);
     if (dev_load(d.dir ? d.dir : dir, &d.cluster, &err)) return fail(&err);
     dev_connect(&d.cluster);
     return run(&d, rest < argc ? argv[rest] : NULL);

@@ -48,6 +48,10 @@ struct dev_cluster {
 
 /* Reads DIR/cluster. Without that file the cluster is new and gets an id. ERR_CORRUPT: it is not such a file. */
 int dev_load(const char *dir, struct dev_cluster *ret, struct err *err);
+/* Writes the directory that is used without --dir. */
+void dev_default_dir(char *ret, size_t size);
+/* Tells whether that directory has a cluster, and none of its masters runs. */
+bool dev_is_down(void);
 int dev_save(const struct dev_cluster *c, struct err *err);
 /* Returns ERR_EXISTS if a new cluster's directory has files already, because those are somebody else's. */
 int dev_directory_free(const struct dev_cluster *c, struct err *err);

@@ -93,6 +93,25 @@ int dev_load(const char *dir, struct dev_cluster *ret, struct err *err) {
     return rc ? err_set(err, rc, "%s is damaged, or conclave dev did not write it: give another --dir", path) : 0;
 }
 
+void dev_default_dir(char *ret, size_t size) {
+    const char *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
+    if (state && *state)
+        (void)snprintf(ret, size, "%s/conclave/dev", state);
+    else
+        (void)snprintf(ret, size, "%s/.local/state/conclave/dev", home && *home ? home : "/tmp");
+}
+
+bool dev_is_down(void) {
+    struct dev_cluster c;
+    char dir[sizeof c.dir];
+    struct err err;
+    dev_default_dir(dir, sizeof dir);
+    if (dev_load(dir, &c, &err) || c.fresh) return false;
+    for (unsigned i = 0; i < DEV_MASTERS; i++)
+        if (dev_node_state(&c.nodes[i]) != DEV_DOWN) return false;
+    return true;
+}
+
 int dev_save(const struct dev_cluster *c, struct err *err) {
     char path[600], next[640];
     for (char *slash = strchr(c->dir + 1, '/'); slash; slash = strchr(slash + 1, '/')) { /* parents */

@@ -9,6 +9,7 @@
 
 #include "cli/client_settings.h"
 #include "cli/connection.h"
+#include "cli/dev.h"
 #include "cli/login_file.h"
 #include "cli/print.h"
 #include "net/host_file.h"
@@ -135,6 +136,9 @@ int masters_silent(const struct options *o, const char *why, struct err *err) {
         return err_set(
             err, ERR_NO_QUORUM,
             "no master answers, because Conclave does not run on this host: systemctl status 'conclave-*' says why");
+    if (o->masters_by == MASTERS_BY_DEV && dev_is_down())
+        return err_set(err, ERR_NO_QUORUM,
+                       "no master answers, because the dev cluster is down: conclave dev up starts it again");
     if (o->masters_by == MASTERS_BY_DEV)
         return err_set(err, ERR_NO_QUORUM,
                        "no master answers, for no cluster is known here: --master HOST or conclave login HOST names "

@@ -24,6 +24,7 @@
 #include "cli/client.h"
 #include "cli/command.h"
 #include "cli/connection.h"
+#include "cli/dev.h"
 #include "cli/interrupt.h"
 #include "cli/lookup.h"
 #include "cli/run.h"
@@ -437,6 +438,11 @@ static int run_end(const struct run *r) {
     return r->ended && r->exit_status > 0 ? r->exit_status : EXIT_NO_STATUS;
 }
 
+/* Tells whether waiting is useless, because only conclave dev up brings the masters back. */
+static bool run_in_vain(const struct run *r) {
+    return !r->launched && r->o.masters_by == MASTERS_BY_DEV && dev_is_down() && !client_any_answers(&r->o);
+}
+
 /* Subscribes, again and again, until the task has ended or nobody leads for too long. */
 static int run_loop(struct run *r) {
     uint64_t no_leader_until = clock_mono_ms() + RUN_LEADER_MS;
@@ -445,7 +451,7 @@ static int run_loop(struct run *r) {
         if (client_leader(&r->o, RUN_ASK_MS, r->task.leader, &err) == 0) {
             stream_read(r);
             no_leader_until = clock_mono_ms() + RUN_LEADER_MS;
-        } else if (err.code == ERR_FORBIDDEN) {
+        } else if (err.code == ERR_FORBIDDEN || run_in_vain(r)) {
             (void)fail(&err);
             return EXIT_NO_STATUS;
         } else if (r->stop == RUN_SIGNAL || interrupted() || clock_mono_ms() > no_leader_until) {

@@ -55,24 +55,12 @@ void service_say_lines(const struct service_client *c, const struct buf *text) {
 
 /* ---- requests ---- */
 
-static bool any_master_answers(const struct options *o) {
-    const struct request request = {.method = "GET", .path = "/health", .timeout_ms = NOTE_MS};
-    struct answer answers[MASTERS_MAX];
-    bool any = false;
-    client_request_all(o, &request, answers);
-    for (size_t i = 0; i < o->master_count; i++) {
-        any |= answers[i].status != 0;
-        answer_done(&answers[i]);
-    }
-    return any;
-}
-
 /* Repeats a request until a leader answers. Sets *ret_unsure if an earlier attempt may have been carried out. */
 static int ask(struct service_client *c, struct request request, struct answer *ret, bool *ret_unsure) {
     uint64_t begin = clock_mono_ms();
     request.timeout_ms = ANSWER_MS;
     bool led = c->answered || client_leader_first(&c->o);
-    c->answered = led || any_master_answers(&c->o);
+    c->answered = led || client_any_answers(&c->o);
     if (c->answered && c->o.masters_by == MASTERS_BY_DEV)
         c->o.masters_by = MASTERS_BY_HOST; /* errors must not deny it */
     for (bool noted = false;; interrupt_sleep_ms(RETRY_MS)) {

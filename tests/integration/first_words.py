@@ -27,7 +27,8 @@ MASTER_HOST, AGENT_HOST, BARE_HOST = "master-host", "agent-host", "bare-host"   
 def shell(host: str, **more) -> dict:
     """The environment of somebody who has said nothing about a cluster."""
     environment = {name: value for name, value in os.environ.items() if not name.startswith("CONCLAVE_") and name != "COLUMNS"}
-    return {**environment, "PATH": f"{WHERE / 'bin'}:{os.environ['PATH']}", "CONCLAVE_RUN_DIR": str(WHERE / host), **more}
+    return {**environment, "PATH": f"{WHERE / 'bin'}:{os.environ['PATH']}", "CONCLAVE_RUN_DIR": str(WHERE / host),
+            "XDG_STATE_HOME": str(WHERE / "state"), **more}
 
 
 def typed(line: str, host: str = MASTER_HOST, **more) -> subprocess.CompletedProcess:

@@ -437,6 +437,11 @@ def services_are_shown_without_a_quorum() -> None:
     typed("conclave events", "knows no leader")
 
 
+def a_dev_cluster_that_is_down_is_named_at_once() -> None:
+    typed("conclave dev down && conclave ps", "the dev cluster is down", status=NO_QUORUM)
+    typed("timeout 15 conclave run true", "conclave dev up starts it again", status=125)
+
+
 def a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster() -> None:
     typed("conclave dev clean && conclave dev up && conclave run --host a2 echo there", "there")
     typed("conclave task history run-", "TASK_FINISHED")
@@ -474,7 +479,7 @@ def main() -> int:
               a_back_up_says_what_it_holds, a_comparison_numbers_versions_as_the_history_does,
               a_run_that_a_drain_kills_says_so,
               a_drained_or_silent_machine_is_shown, a_copy_is_taken_back_and_a_repeated_run_is_marked, services_are_shown_without_a_quorum,
-              a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster]
+              a_dev_cluster_that_is_down_is_named_at_once, a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster]
     status = run([(claim.__name__, claim) for claim in claims], story=True)
     if status:
         print(typed("tail -n 5 state/conclave/dev/*.log; true"))
