@@ -159,7 +159,7 @@ static bool fault_look(struct fault *f) {
                 f->out.has_agents = f->out.has_agents_back = 1;
                 f->out.agents = s->agents->active;
                 f->out.agents_back = s->agents_back;
-                unsigned expected = s->agents->active - (f->node->master ? 0 : 1);
+                unsigned expected = f->node->master ? s->agents->active : 0; /* an agent's fault ends no other link */
                 if (!f->ms.has_agents_back && s->agents_back >= expected) {
                     f->ms.has_agents_back = 1;
                     f->ms.agents_back = since(f);
@@ -175,12 +175,18 @@ static bool fault_look(struct fault *f) {
     return false;
 }
 
+static void tasks_print(const Conclave__Admin__DevTasks *t) {
+    printf("  tasks: %" PRIu64 " before, lost: %" PRIu64 ", doubled: %" PRIu64 ", restarted: %" PRIu64 "\n", t->before,
+           t->lost, t->doubled, t->restarted);
+}
+
 /* The masters have nothing to recover from, so there is nothing to time. */
-static void agent_fault_print(const Conclave__Admin__DevFault *o) {
+static void agent_fault_print(const Conclave__Admin__DevFault *o, bool harmless) {
     printf("%s %s: the agent is silent, and its tasks run on\n"
            "  copies of services start elsewhere after agent_timeout_ms; conclave ps shows that\n"
            "  conclave dev resume %s brings the agent back\n",
            o->fault, o->target, o->target);
+    if (!harmless) tasks_print(o->tasks);
 }
 
 static void fault_print(const struct fault *f) {
@@ -203,8 +209,7 @@ static void fault_print(const struct fault *f) {
     }
     printf("  leader: master %" PRIu64 ", term %" PRIu64 " -> %" PRIu64 "; agents back: %" PRIu64 " of %" PRIu64 "\n",
            o->leader_after, o->term_before, o->term_after, o->agents_back, o->agents);
-    printf("  tasks: %" PRIu64 " before, lost: %" PRIu64 ", doubled: %" PRIu64 ", restarted: %" PRIu64 "\n",
-           o->tasks->before, o->tasks->lost, o->tasks->doubled, o->tasks->restarted);
+    tasks_print(o->tasks);
 }
 
 static int fault_target(struct dev_cluster *c, const char *target, const Conclave__Admin__Status *s, struct fault *f,
@@ -279,8 +284,8 @@ int dev_fault(struct dev_cluster *c, const char *target, enum dev_fault_kind kin
     bool harmless = f.tasks.lost == 0 && f.tasks.doubled == 0 && f.tasks.restarted == 0;
     if (rc == 0 && output != OUTPUT_TABLE)
         print_row(&f.out.base);
-    else if (rc == 0 && complete && harmless && !f.node->master)
-        agent_fault_print(&f.out);
+    else if (rc == 0 && complete && !f.node->master)
+        agent_fault_print(&f.out, harmless);
     else if (rc == 0)
         fault_print(&f);
     arena_done(&arena);

@@ -413,6 +413,7 @@ def a_drained_or_silent_machine_is_shown() -> None:
     wait_until("ps says so", 60, lambda: "its machine is silent" in typed("conclave ps one"), 0.1)
     typed("conclave ps", "starts elsewhere when the silence has lasted 10 min", "stays in DNS")
     typed("conclave logs one", "its machine is silent", status=ERROR)
+    typed("conclave dev stop a2 && conclave dev resume a2", "stop a2: the agent is silent")
 
 
 def a_copy_is_taken_back_and_a_repeated_run_is_marked() -> None:
