@@ -24,6 +24,10 @@
 #define OPERAND_agent     "AGENT"
 #define OPERAND_framework "FRAMEWORK"
 #define OPERAND_task      "TASK [TASK...]"
+/* By the same noun: the words of other tools. Tasks have only one such command, kill. */
+#define LIKE_agent     NULL
+#define LIKE_framework NULL
+#define LIKE_task      "cancel scancel alloc-stop"
 
 static int complete_main(int argc, char **argv);
 static int manual_main(int argc, char **argv);
@@ -63,7 +67,7 @@ static const struct verb commands[] = {
     {"restart", NULL, restart_main, "[SERVICE...]", .help = "replace all copies, or start what is stopped",
      .about = OF_THE_FILE, .like = "start"},
     {"stop", NULL, stop_main, "[SERVICE...]", .help = "end all copies, and keep the service or job",
-     .about = OF_THE_FILE},
+     .about = OF_THE_FILE, .like = "cancel"},
     {"history", NULL, history_main, "SERVICE", .help = "list the versions of a service, and what each changed"},
     {"up", NULL, up_main, "[FILE] [SERVICE...]", .help = "make or update the services of a Compose file",
      .about = "FILE is compose.yaml by default, and - is the standard input. Services that it does not name stay as "
@@ -91,20 +95,21 @@ static const struct verb commands[] = {
      .about = "A warning is marked with !. With -f it goes on at another master when one dies.", .like = "watch event"},
     {"task", "ls", task_ls_main, .help = "list the tasks and their states", .like = "top squeue queue"},
     {"task", "show", task_show_main, "TASK",
-     .help = "show the state of a task, with its progress or the reason of its end"},
+     .help = "show the state of a task, with its progress or the reason of its end", .like = "alloc-status"},
     {"task", "logs", task_logs_main, "TASK", .help = "show what a task wrote to stdout or stderr",
-     .about = "The first part of the task's id is enough, if no other id begins with it.", .like = "cat"},
+     .about = "The first part of the task's id is enough, if no other id begins with it.", .like = "cat alloc-logs"},
     {"task", "stats", task_stats_main, "TASK", .help = "show the processes, CPU time, memory and disk of a task"},
     {"task", "exec", task_exec_main, "TASK [COMMAND...]", .help = "run a command or a shell inside a running task",
      .about = "The command has the task's files, network, user and limits. Its exit status becomes that of conclave.\n"
               "A single word with blanks in it is a line for the shell.",
-     .like = "ssh shell"},
+     .like = "ssh shell alloc-exec"},
     {"task", "attach", task_attach_main, "TASK", .help = "join the terminal of a task that was launched with one",
      .about = "Ctrl-P Ctrl-Q detaches, and the task runs on."},
     {"task", "history", task_history_main, "TASK", .help = "show every command that changed a task"},
     {"agent", "ls", agent_ls_main, .help = "list the agents and their resources",
      .like = "agents node nodes host hosts machines sinfo slaves"},
-#define OPERATOR_ROW(field, noun, verb, text) {#noun, #verb, noun##_##verb##_main, OPERAND_##noun, .help = text},
+#define OPERATOR_ROW(field, noun, verb, text)                                                                          \
+    {#noun, #verb, noun##_##verb##_main, OPERAND_##noun, .help = text, .like = LIKE_##noun},
     OPERATOR_COMMANDS(OPERATOR_ROW)
 #undef OPERATOR_ROW
         {"agent", NULL, agent_main, .help = "run the agent of this host",
@@ -126,7 +131,7 @@ static const struct verb commands[] = {
     {"join-token", "revoke", join_token_revoke_main, "NUMBER", .help = "make a join token useless"},
     {"master", NULL, master_main, .help = "run a master", .about = "A cluster has three or five of them."},
     {"members", "ls", members_ls_main, .help = "list the masters, their roles and how far each is behind",
-     .like = "member masters peers"},
+     .like = "member masters peers server-members"},
     {"members", "add", members_add_main, .help = "add a master as a learner, and print how to start it",
      .about = "--peer HOST[:PORT] is required."},
     {"members", "promote", members_promote_main, "ID", .help = "make a learner a voter"},

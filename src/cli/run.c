@@ -35,6 +35,7 @@
 #include "wire/json.h"
 #include "wire/recordio.h"
 #include "wire/resources_mesos.h"
+#include "wire/task_labels.h"
 
 #define RUN_RECORD_MAX  (4u << 20)
 #define RUN_RETRY_MS    200
@@ -379,6 +380,7 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
     r->task.variables = service_flags_take(&p.flags, "env,e");
     r->task.user = last_take(&p.flags, "user,u");
     r->task.role = last_take(&p.flags, "role");
+    r->task.directory = last_take(&p.flags, "workdir,w");
     int checked = service_flags_check(&p.flags, &err);
     r->task.image = last_take(&p.flags, "image");
     if (r->task.image) r->task.volumes = service_flags_take(&p.flags, "volume,v");
@@ -390,6 +392,8 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
                     : checked;
     if (rc == 0 && !r->task.word_count && !r->task.image)
         rc = err_set(&err, ERR_INVALID, "COMMAND is missing: give one, or an --image");
+    if (rc == 0 && r->task.directory && !label_working_dir_valid(r->task.directory))
+        rc = err_set(&err, ERR_INVALID, "--workdir must be an absolute path");
     if (rc == 0) rc = resources_need_read(&p.flags.resources, &r->need, &err);
     if (rc) *ret_exit = usage_error(&err);
     return rc == 0;

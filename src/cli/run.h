@@ -14,6 +14,7 @@ struct run_task {
     const char *user, *role;    /* NULL: the caller, and the default role */
     struct flag_list variables; /* KEY=VALUE, or KEY for the caller's value */
     const char *image;          /* or NULL */
+    const char *directory;      /* --workdir, or NULL */
     struct flag_list volumes;
     char name[64];          /* of the framework and of its task */
     char framework_id[256]; /* "" until subscribed */

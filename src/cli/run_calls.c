@@ -10,6 +10,7 @@
 #include "wire/json.h"
 #include "wire/json_write.h"
 #include "wire/resources_mesos.h"
+#include "wire/task_labels.h"
 
 #define FAILOVER_SECONDS 60
 #define CALL_MS          5000
@@ -182,6 +183,14 @@ static void parameter_put(struct json_writer *w, const char *key, const char *va
     json_end_object(w);
 }
 
+static void directory_put(struct json_writer *w, const char *directory) {
+    json_key(w, "labels"), json_begin_object(w);
+    json_key(w, "labels"), json_begin_array(w);
+    parameter_put(w, LABEL_WORKING_DIR, directory);
+    json_end_array(w);
+    json_end_object(w);
+}
+
 static void container_put(struct json_writer *w, const struct run_task *t) {
     json_key(w, "container"), json_begin_object(w);
     json_key(w, "type"), json_string(w, "DOCKER");
@@ -253,6 +262,7 @@ int run_accept(const struct run_task *t, const Mesos__V1__Offer *offer, const st
     json_key(&w, "command");
     command_object(&w, t);
     if (t->image) container_put(&w, t);
+    if (t->directory) directory_put(&w, t->directory);
     json_end_object(&w);
     json_end_array(&w);
     json_end_object(&w);

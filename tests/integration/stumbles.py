@@ -84,6 +84,7 @@ class Stumbles:
 
     def run_takes_variables_and_a_host(self) -> None:
         self._says("run -e A=1=2 -e MINE -e UNSET --host a1 'echo $A $MINE ${UNSET-none}'", OK, "1=2 own none\n", MINE="own")
+        equal(self._says("run -w /usr pwd", OK), "/usr\n", "its directory")
         self._says("run --gpus 1 true", USAGE, "gpus:1")
         self._says("run --help", OK, "empty directory", "without standard input")
         for line, why in ("--host nosuch", "for nosuch: there is no agent nosuch; there are"), ("--resources racks:1", "it is no number"):
@@ -219,7 +220,8 @@ class Stumbles:
                            ("leader", "conclave status?"), ("log web", "conclave logs"), ("rollback web 1", "--to VERSION"),
                            ("run --memory 1G true", "called --mem"), ("up --dry-run", "--plan"), ("update web --force", "conclave restart"),
                            ("update web --env-rm A", "--unset environment."), ("job run --name nightly", "conclave job run nightly"),
-                           ("run -d --host a1 true", "--constraint node.hostname==")):
+                           ("alloc status", "conclave task show?"), ("server members", "conclave members ls?"), ("cancel", "stop or task kill?"),
+                           ("run -w tmp true", "absolute path"), ("run -d --host a1 true", "--constraint node.hostname==")):
             self._says(line, USAGE, ours)
         self._says("run -d --name idle --count 0 true", OK)
         self._says("update idle --unset LANG", USAGE, "environment.LANG")
