@@ -11,6 +11,7 @@
 
 #define CELL_BYTES    400
 #define WAITING_SHOWN 5
+#define PROBE_MS      300
 
 const char *service_time_text(uint64_t wall_ms, char ret[32]) {
     char *fraction = strrchr(wall_text(wall_ms, ret), '.');
@@ -27,6 +28,28 @@ static const char *cell(char *ret, const char *fmt, ...) {
     (void)vsnprintf(ret, CELL_BYTES, fmt, ap);
     va_end(ap);
     return ret;
+}
+
+bool service_health_tell(const struct service_client *c, const ServiceView *view) {
+    const ServiceRow *s = view->services[0];
+    const Conclave__Services__Health *health = service_wanted(view).spec->health;
+    for (size_t i = 0; health && health->http && i < view->n_copies; i++) {
+        const CopyRow *copy = view->copies[i];
+        if (copy->version != s->version || strcmp(copy->status, "starting") != 0 || !copy->address || !copy->n_ports)
+            continue;
+        const struct request request = {
+            .method = "GET", .path = health->http, .anonymous = true, .timeout_ms = PROBE_MS};
+        bool brackets = strchr(copy->address, ':') && *copy->address != '[';
+        const char *at = CELL(brackets ? "[%.255s]:%u" : "%.255s:%u", copy->address, RESOURCES_PORTS_OF(copy)[0]->port);
+        struct answer answer;
+        bool fails = client_request(at, &request, &answer) == 0 && answer.status >= 400;
+        if (fails)
+            service_say(c, "%s: its health check will fail while http://%s%s answers with status %d", copy->task, at,
+                        health->http, answer.status);
+        answer_done(&answer);
+        return fails;
+    }
+    return false;
 }
 
 /* ---- tables ---- */
@@ -184,13 +207,14 @@ static int list_show(struct service_client *c, bool jobs) {
 static int ps_show(struct service_client *c, ServiceView *view) {
     if (!view) return list_show(c, false);
     bool job = view->services[0]->job;
-    view->n_versions = 0;
     if (c->o.output == OUTPUT_TABLE) {
         (job ? jobs_print : services_print)(view);
         if (view->n_copies) (void)putchar('\n');
         if (view->n_copies) (job ? runs_print : service_copies_print)(view);
         reasons_print(c, view);
+        (void)service_health_tell(c, view);
     } else {
+        view->n_versions = 0;
         print_row(&view->base);
     }
     left_out_tell(view);
@@ -305,13 +329,15 @@ int job_history_main(int argc, char **argv) {
 
 /* ---- why ---- */
 
-static void why_print(struct service_client *c, const ServiceRow *s, const Conclave__Catalog__Why *why) {
+static void why_print(struct service_client *c, const ServiceView *view, const Conclave__Catalog__Why *why) {
+    const ServiceRow *s = view->services[0];
     service_say(c, "%s is %s%s", s->name, s->status,
                 s->job ? "" : CELL("; %u of %u copies are up", s->ready, s->count));
     char next[32];
     if (s->last_run) service_say(c, "The last run, %s: %s.", s->last_run->label, s->last_run->result);
     if (s->next_due_wall_ms) service_say(c, "The next run is at %s.", service_time_text(s->next_due_wall_ms, next));
     if (*s->reason) service_say(c, "%s", s->reason);
+    (void)service_health_tell(c, view);
     service_last_output(c, s, s->reason_task, stdout);
     (void)putchar('\n');
     struct table *t = table_new((const char *const[]){"MACHINE", "COPIES", "ROOM FOR ONE MORE", NULL});
@@ -353,7 +379,7 @@ int why_main(int argc, char **argv) {
     CHECK(buf_append_byte(&path, '\0') == 0);
     rc = service_get(&c, (const char *)path.data, &conclave__catalog__why__descriptor, &c.arena, &why);
     buf_done(&path);
-    if (rc == 0 && c.o.output == OUTPUT_TABLE) why_print(&c, view->services[0], (const Conclave__Catalog__Why *)why);
+    if (rc == 0 && c.o.output == OUTPUT_TABLE) why_print(&c, view, (const Conclave__Catalog__Why *)why);
     if (rc == 0 && c.o.output != OUTPUT_TABLE) print_row(why);
     return service_client_end(&c, rc);
 }

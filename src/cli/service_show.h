@@ -8,5 +8,8 @@
 void service_copies_print(const ServiceView *view);
 /* Writes "2026-01-02T03:04:05Z". */
 const char *service_time_text(uint64_t wall_ms, char ret[32]);
+/* Asks one starting copy for the path of its health check, because agents report no failure during start_period.
+ * Prints the status and returns true if that is an error. */
+bool service_health_tell(const struct service_client *c, const ServiceView *view);
 
 #endif

@@ -29,7 +29,8 @@ struct watch {
     uint64_t since_ms;  /* the time limit counts from here */
     uint64_t steady_ms; /* since when all copies are ready and have this checksum of their ids; 0: they are not */
     uint32_t checksum;
-    bool update_failed;
+    uint64_t probed_ms; /* when a copy was last asked for its health */
+    bool update_failed, health_told;
     char said[400];
 };
 
@@ -238,6 +239,10 @@ static int watch_look(struct watch *w, bool alone) {
     arena_init(&arena, CLIENT_ANSWER_MAX);
     int rc = service_look(w->c, w->awaited.name, &arena, &view);
     if (rc == 0) w->outcome = judge(w, view);
+    if (rc == 0 && view && w->outcome == GOES_ON && !w->health_told && clock_mono_ms() - w->probed_ms >= EXPLAIN_MS) {
+        w->health_told = service_health_tell(w->c, view);
+        w->probed_ms = clock_mono_ms();
+    }
     if (w->outcome != GOES_ON && w->c->o.output != OUTPUT_TABLE) {
         if (view) print_row(&view->services[0]->base);
         if (!view) printf("{\"name\":\"%s\",\"status\":\"removed\"}\n", w->awaited.name);

@@ -321,6 +321,14 @@ def health_is_checked_where_clients_are_sent() -> None:
     typed("conclave down hidden open")
 
 
+def a_wrong_health_path_is_told_during_the_start_period() -> None:
+    line = "conclave run --name typo --health-http /nosuch --set healthcheck.start_period=1h 'python3 -m http.server $PORT'"
+    with in_background(line) as (_, printed):
+        printed("/nosuch answers with status 404")
+    wait_until("ps and why say so", 60, lambda: typed("conclave ps typo; conclave why typo").count("with status 404") == 2, 0.1)
+    typed("conclave down typo")
+
+
 def an_update_that_makes_room_lacks_no_machine() -> None:
     typed("conclave run -d --name one --drain 1h --max-per-machine 1 --constraint node.attributes.name==a1 'sleep 600'")
     wait_until("it runs", 60, lambda: serving("one"), 0.1)
@@ -473,6 +481,7 @@ def main() -> int:
               logs_pass_over_a_short_silence_and_go_on_right_after_a_long_one,
               a_change_whose_answer_is_lost_is_made_once, the_file_of_the_manual_is_compose_and_runs, a_stopped_service_starts_again,
               a_file_from_docker_is_told_all_its_mistakes_and_then_works_as_there, health_is_checked_where_clients_are_sent,
+              a_wrong_health_path_is_told_during_the_start_period,
               an_update_that_makes_room_lacks_no_machine, a_paused_update_and_a_long_grace_are_not_in_the_way,
               a_file_does_not_touch_the_service_of_another_file,
               a_rollback_that_finds_no_machine_ends_the_waiting,
