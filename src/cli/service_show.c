@@ -2,6 +2,7 @@
 #include "cli/service_show.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "base/check.h"
 #include "cli/command.h"
@@ -97,6 +98,18 @@ static const char *address_text(const CopyRow *copy, char ret[CELL_BYTES]) {
     return ret;
 }
 
+static uint64_t attempt_of(const char *task) {
+    const char *dot = task ? strrchr(task, '.') : NULL;
+    return dot ? strtoull(dot + 1, NULL, 10) : 0;
+}
+
+/* The last end of a slot may have been replaced long ago, by the copy that an update replaces now. */
+static bool replaces_lost(const CopyRow *copy) {
+    const Conclave__Catalog__End *end = copy->n_ends ? copy->ends[0] : NULL;
+    return end && (!strcmp(end->state, "TASK_LOST") || !strcmp(end->state, "TASK_UNREACHABLE")) &&
+           attempt_of(copy->task) == attempt_of(end->task) + 1;
+}
+
 static const char *note_text(const CopyRow *copy, char ret[CELL_BYTES]) {
     const char *end = copy->n_ends ? copy->ends[0]->message : "";
     if (copy->next_try_ms) return cell(ret, "next try in %" PRIu64 " s; %s", (copy->next_try_ms + 999) / 1000, end);
@@ -109,9 +122,7 @@ static const char *note_text(const CopyRow *copy, char ret[CELL_BYTES]) {
         if (!strcmp(copy->ends[i]->state, "TASK_LOST"))
             return cell(ret, "may have run twice; %s: %s", copy->ends[i]->task, copy->ends[i]->message);
     if (service_copy_ended(copy)) return end;
-    if (copy->n_ends &&
-        (!strcmp(copy->ends[0]->state, "TASK_LOST") || !strcmp(copy->ends[0]->state, "TASK_UNREACHABLE")))
-        return cell(ret, "replaces %s, which was lost", copy->ends[0]->task);
+    if (replaces_lost(copy)) return cell(ret, "replaces %s, which was lost", copy->ends[0]->task);
     return copy->failures ? cell(ret, "restart %u; %s", copy->failures, end) : NULL;
 }
 

@@ -111,6 +111,14 @@ static const Conclave__Catalog__End *rollback_obstacle(const ServiceView *view) 
     return NULL;
 }
 
+/* Returns the message with which a task has ended, or NULL. `task` may be NULL. */
+static const char *end_message(const ServiceView *view, const char *task) {
+    for (size_t i = 0; task && i < view->n_copies; i++)
+        for (size_t k = 0; k < view->copies[i]->n_ends; k++)
+            if (!strcmp(view->copies[i]->ends[k]->task, task)) return view->copies[i]->ends[k]->message;
+    return NULL;
+}
+
 static enum outcome update_judge(struct watch *w, const ServiceView *view) {
     const ServiceRow *s = view->services[0];
     const VersionRow *ours = service_version(view, w->awaited.version);
@@ -122,7 +130,10 @@ static enum outcome update_judge(struct watch *w, const ServiceView *view) {
         w->update_failed = true;
         const char *failure = ours && ours->failure ? ours->failure : s->reason;
         const char *with_cause = strstr(s->reason, failure);
-        (void)give_up(w, "version %" PRIu64 " has failed: %s", w->awaited.version, with_cause ? with_cause : failure);
+        /* After the rollback, the reason may be about another trouble. */
+        const char *end = with_cause || !ours ? NULL : end_message(view, ours->failed_task);
+        (void)give_up(w, "version %" PRIu64 " has failed: %s%s%s", w->awaited.version,
+                      with_cause ? with_cause : failure, end && *end ? ": " : "", end ? end : "");
         service_last_output(w->c, s, ours ? ours->failed_task : NULL, stderr);
     }
     if (paused) return give_up(w, "the update is paused; go on with conclave update or conclave rollback");

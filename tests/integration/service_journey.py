@@ -260,6 +260,42 @@ def logs_pass_over_a_short_silence_and_go_on_right_after_a_long_one() -> None:
     equal(sorted(LosesMachines.asked)[:4], [1, 4, 11, 13], "the looks after which it reads")
 
 
+class HasOtherTrouble(LosesAnswers):
+    """Gives each service another reason, and shows each killed copy as lost."""
+
+    def do_GET(self) -> None:
+        if self.path == "/redirect":
+            self.send_error(404)
+            return
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.11", 5050, timeout=30)) as master:
+            master.request("GET", self.path, headers={name: value for name, value in self.headers.items() if name != "Host"})
+            answer = master.getresponse()
+            body = re.sub(rb'"reason":"[^"]*"', b'"reason":"1 copy is starting."', answer.read()).replace(b"TASK_KILLED", b"TASK_LOST")
+        with contextlib.suppress(ConnectionError):      # the client is killed at the end
+            self.send_response(answer.status)
+            self.end_headers()
+            self.wfile.write(body)
+
+
+def an_update_tells_of_its_own_copies_whatever_else_has_happened() -> None:
+    typed("conclave run -d --name odd --drain 1h --set deploy.update_config.monitor=1h 'sleep 600'")
+    wait_until("it runs", 60, lambda: serving("odd"), 0.1)
+    typed("conclave task kill odd.1.1")
+    wait_until("it is replaced", 60, lambda: "odd.1.2" in serving("odd"), 0.1)
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), HasOtherTrouble) as proxy:
+        threading.Thread(target=proxy.serve_forever, args=(0.05,), daemon=True).start()
+        through = f"env CONCLAVE_MASTERS=127.0.0.1:{proxy.server_port} conclave"
+        typed(f"{through} ps odd", "replaces odd.1.1, which was lost")
+        with in_background(f"{through} update odd 'until grep -q @odd /proc/net/unix; do sleep 0.1; done; exit 7'") as (_, printed), \
+                socket.socket(socket.AF_UNIX) as gate:
+            shown = wait_until("the new copy", 60, lambda: "odd.1.3" in (said := typed(f"{through} ps odd")) and said, 0.1)
+            check("was lost" not in shown, shown)
+            gate.bind("\0odd")
+            printed("odd.1.3 exited: Command exited with status 7")
+        proxy.shutdown()
+    typed("conclave down odd")
+
+
 def a_change_whose_answer_is_lost_is_made_once() -> None:
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), LosesAnswers) as proxy:
         threading.Thread(target=proxy.serve_forever, args=(0.05,), daemon=True).start()
@@ -479,7 +515,8 @@ def main() -> int:
               an_update_goes_on_when_the_leader_is_killed, logs_follow_the_copies_that_scaling_adds, a_broken_update_goes_back_and_says_why,
               a_rollback_brings_the_old_page_back, what_does_not_come_up_says_why, jobs_run_by_the_clock_and_on_demand,
               logs_pass_over_a_short_silence_and_go_on_right_after_a_long_one,
-              a_change_whose_answer_is_lost_is_made_once, the_file_of_the_manual_is_compose_and_runs, a_stopped_service_starts_again,
+              a_change_whose_answer_is_lost_is_made_once, an_update_tells_of_its_own_copies_whatever_else_has_happened,
+              the_file_of_the_manual_is_compose_and_runs, a_stopped_service_starts_again,
               a_file_from_docker_is_told_all_its_mistakes_and_then_works_as_there, health_is_checked_where_clients_are_sent,
               a_wrong_health_path_is_told_during_the_start_period,
               an_update_that_makes_room_lacks_no_machine, a_paused_update_and_a_long_grace_are_not_in_the_way,
