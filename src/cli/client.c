@@ -13,11 +13,12 @@
 #include "cli/interrupt.h"
 #include "wire/json.h"
 
-#define LEADER_MS    2000    /* for an answer that needs no work */
-#define LONG_READ_MS 65000   /* a master answers a long list within a minute, or says why not */
-#define CONNECT_MS   3000    /* a host that is off does not even refuse: then the next master is asked */
-#define DOWNLOAD_MS  600000L /* masters pass files on at a limited rate */
-#define WATCH_MS     900     /* without an answer, until other masters are asked who leads */
+#define LEADER_MS    2000                /* for an answer that needs no work */
+#define LONG_READ_MS 65000               /* a master answers a long list within a minute, or says why not */
+#define CONNECT_MS   3000                /* a host that is off does not even refuse: then the next master is asked */
+#define DOWNLOAD_MS  600000L             /* masters pass files on at a limited rate */
+#define WATCH_MS     900                 /* without an answer, until other masters are asked who leads */
+#define NO_LEADER    "No leader elected" /* as Mesos says it */
 #define LINE_BYTES   (1u << 20)
 
 void answer_done(struct answer *a) {
@@ -206,6 +207,9 @@ static int answer_judge(const struct answer *a, const char *host_port, struct er
     if (a->status == 503 && len == (int)strlen("no quorum") && !strncmp(text, "no quorum", (size_t)len))
         return err_set(err, ERR_NO_QUORUM,
                        "%s: no leader has a majority of the masters; conclave status shows which run", host_port);
+    if (a->status == 503 && len >= (int)strlen(NO_LEADER) && !strncmp(text, NO_LEADER, strlen(NO_LEADER)))
+        return err_set(err, ERR_NO_QUORUM,
+                       "there is no leader; conclave status shows which masters run, and more than half must");
     if (a->status == 503)
         return err_set(err, memmem(text, (size_t)len, "unknown", 7) ? ERR_UNKNOWN_OUTCOME : ERR_NO_QUORUM, "%.*s", len,
                        text);

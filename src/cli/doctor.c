@@ -68,7 +68,10 @@ static void clocks_check(const struct survey *s, struct findings *f) {
                          "the clock of %s is %.1f s %s", s->nodes[i].name, ahead > 0 ? ahead : behind,
                          ahead > 0 ? "ahead" : "behind");
     }
-    findings_add(f, VERDICT_OK, NULL, "%zu clocks agree within %.0f s", compared, CLOCK_SKEW_S);
+    if (compared == 1)
+        findings_add(f, VERDICT_OK, NULL, "1 clock was read, so there is none to compare it with");
+    else
+        findings_add(f, VERDICT_OK, NULL, "%zu clocks agree within %.0f s", compared, CLOCK_SKEW_S);
 }
 
 /* ---- disks ---- */

@@ -480,6 +480,7 @@ def services_are_shown_without_a_quorum() -> None:
     pids = [master["pid"] for master in json.loads(typed("conclave dev up -o json"))["masters"]]
     typed(f"kill -9 {pids[0]} {pids[1]}; conclave ps web", "web.1.", "out of date", status=NO_QUORUM)
     typed("conclave events", "knows no leader")
+    typed("conclave user add ann", "conclave status shows", status=NO_QUORUM)
 
 
 def a_dev_cluster_that_is_down_is_named_at_once() -> None:
