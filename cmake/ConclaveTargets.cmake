@@ -13,9 +13,9 @@ target_compile_options(conclave_options INTERFACE
   -fno-strict-aliasing # intrusive lists (base/queue.h): GCC 12 made an endless loop of one at -O2
   $<$<BOOL:${CONCLAVE_WERROR}>:-Werror>)
 if(CONCLAVE_ASAN)
-  # With sanitizers, -O2 -g takes twice as long to compile. Their reports need only line numbers.
+  # With sanitizers, -O2 -g takes twice as long to compile. Their reports need only line numbers. gold links twice as fast.
   target_compile_options(conclave_options INTERFACE -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -O1 -g1)
-  target_link_options(conclave_options INTERFACE -fsanitize=address,undefined)
+  target_link_options(conclave_options INTERFACE -fsanitize=address,undefined $<$<C_COMPILER_ID:GNU>:-fuse-ld=gold>)
 elseif(CONCLAVE_TSAN)
   target_compile_options(conclave_options INTERFACE -fsanitize=thread -g)
   target_link_options(conclave_options INTERFACE -fsanitize=thread)
@@ -54,6 +54,9 @@ function(conclave_test name)
   endif()
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 120)
+  endif()
+  if(CONCLAVE_ASAN) # The limit only ends a test that hangs, and sanitizers make programs about three times as slow.
+    math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 3")
   endif()
   set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT ${ARG_TIMEOUT})
 endfunction()

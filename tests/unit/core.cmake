@@ -6,10 +6,10 @@ target_link_libraries(conclave_state_world PUBLIC conclave_command_make PkgConfi
 
 conclave_test(test_tables SOURCES test_tables.c LIBS conclave_base)
 conclave_test(test_allocator SOURCES test_allocator.c LIBS conclave_core)
-foreach(name IN ITEMS cluster members frameworks agents drain tasks roles snapshot random record bounds)
+foreach(name IN ITEMS cluster members frameworks agents drain tasks roles snapshot record bounds)
   conclave_test(test_state_${name} SOURCES test_state_${name}.c LIBS conclave_state_world)
 endforeach()
-set_tests_properties(test_state_random PROPERTIES TIMEOUT 400) # under the sanitizers, on a crowded machine
+conclave_test(test_state_random SOURCES test_state_random.c LIBS conclave_state_world TIMEOUT 250)
 # With the level.c of the next program.
 conclave_test(test_levels SOURCES test_levels.c ../../src/scheduler/state/level.c LIBS conclave_state_world)
 target_compile_definitions(test_levels PRIVATE CONCLAVE_LEVEL_MAX=2)
