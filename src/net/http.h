@@ -19,13 +19,15 @@
  *   400  bare CR or LF, folded lines and control characters in the head, a space before a colon, a missing or second
  *        Host, Content-Length twice or beside Transfer-Encoding, codings other than one "chunked", chunk extensions
  *        over 1 KiB
- *   413  a body over the limit                        503  all bodies together over theirs
+ *   413  a body over the limit                        503  all bodies together over body_bytes_total_max
  *   417  Expect other than 100-continue               501  CONNECT
  *   431  a head over 64 KiB                           505  versions other than 1.0 and 1.1
  *
- * Slow heads, bodies and readers are cut by time, readers of streams also by backlog. A connection over the maximum
- * takes the place of the one that has been idle longest, or else has been sending the same request longest. It gets 503
- * if all are at work.
+ * A slow head or body gets 408. A slow reader is cut by time, and the reader of a stream also by backlog.
+ *
+ * A connection over the maximum takes the place of the one that has been idle longest. Otherwise it replaces the one
+ * that has been sending a head or body longest, if that took a tenth of head_timeout_ms. If there is neither, it gets
+ * 503, unless it asks for a path below kept_path.
  *
  * Every function below copies its arguments and reaches the connection only through the exchange. Every callback hands
  * over memory of the exchange. So connections can move to I/O threads later, and the exchange stays as a mailbox on the

@@ -155,7 +155,7 @@ void http_exchange_release(struct http_exchange *x);
 /* The connection has gone. */
 void http_exchange_detach(struct http_exchange *x);
 
-/* Writes a whole answer; false when a field is bad or memory is short, `out` is unchanged then. */
+/* Writes a whole answer. False: a field is bad and `out` is unchanged, or memory is short and `out` has failed. */
 bool http_answer_write(struct buf *out, const struct http_shared *shared, const struct http_exchange *x, int status,
                        const struct http_field *fields, size_t field_n, const void *body, size_t len, bool keep_alive);
 

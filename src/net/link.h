@@ -106,7 +106,7 @@ struct link_callbacks {
 };
 
 struct link_stats {
-    uint64_t frames_in, frames_out; /* out: handed to the kernel or to the batch on its way there */
+    uint64_t frames_in, frames_out; /* out: queued, whether or not they were sent yet */
     uint64_t bytes_in, bytes_out;   /* headers included */
     uint64_t busy;                  /* sends answered ERR_BUSY */
     uint64_t last_in_ms;            /* clock_mono_ms of the last byte received; of the opening before that */

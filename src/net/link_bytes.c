@@ -105,7 +105,8 @@ void link_bytes_in(struct link *link, const uint8_t *data, size_t len) {
 
 #define BUFS_MAX 64u /* places that one write gathers its bytes from */
 
-/* Takes a batch out of the lanes: all control frames, then bulk up to LINK_BATCH, but at least one piece of it. */
+/* Takes a batch out of the lanes: control frames first, then bulk up to LINK_BATCH. The first piece of bulk may pass
+ * that size, unless the control frames have filled the batch. */
 static void batch_take(struct link *link) {
     struct link_lane_queue *control = &link->lanes[LINK_CONTROL], *bulk = &link->lanes[LINK_BULK];
     struct link_lane_queue *batch = &link->flight;

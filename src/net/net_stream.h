@@ -66,7 +66,7 @@ int net_stream_read(struct net_stream *s, bool on);
 /* Writes all of `out`: what the kernel does not take now is taken over, memory and all, and `sent` follows. `out` is
  * empty afterwards. Must not be called while net_stream_sending. An error calls `ended`, from here. */
 void net_stream_send(struct net_stream *s, struct buf *out);
-/* The same for bytes in several places, which stay the caller's. Returns true when he may free them; else `sent`
+/* The same for bytes in several places, which stay the caller's. Returns true when they may be freed; else `sent`
  * follows, or the stream ends and closes, and until then they are read. Changes `bufs`. */
 bool net_stream_write(struct net_stream *s, uv_buf_t *bufs, unsigned n);
 bool net_stream_sending(const struct net_stream *s);

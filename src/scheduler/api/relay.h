@@ -3,8 +3,8 @@
  *
  * A master shows its certificate and names the principal that it has checked. It never hands a secret on.
  *
- * Each kind has its own bound (shares_relays), so slow downloads cannot hold up a change. A call beyond the
- * bound gets 503. */
+ * Each kind has its own bound, so slow downloads cannot hold up a change. The bound is shares_relays, but at most
+ * RELAYS_MAX. A call beyond it gets 503. */
 #ifndef CONCLAVE_SCHEDULER_API_RELAY_H
 #define CONCLAVE_SCHEDULER_API_RELAY_H
 

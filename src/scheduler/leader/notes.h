@@ -16,7 +16,7 @@ enum note_kind {
     NOTE_TASK,     /* the latest update of the task `number` */
     NOTE_NAME,     /* the status of the task `task_id` (of `agent_id`, may be NULL): explicit reconciliation */
     NOTE_ALL,      /* the status of every live task: implicit reconciliation */
-    NOTE_STATUS,   /* a status that the state does not have: a launch that was refused */
+    NOTE_STATUS,   /* a master-generated status, made from the note alone, as for a launch that was refused */
     NOTE_RESCIND,  /* the offer `number` is void */
     NOTE_EXIT,     /* the executor `task_id` of the agent `number` has ended with the wait status `reason` */
     NOTE_FAILURE,  /* the agent `number` was lost */

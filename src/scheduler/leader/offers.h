@@ -5,9 +5,9 @@
  * total. Only what is neither used nor offered is offered. What an ACCEPT uses stays reserved until its command is
  * applied (invariants no_overcommit and offer_is_used_once).
  *
- *   offer_book.c   keeps the books: offers, filters, who does not answer       pure
- *   offer_round.c  one round: what is taken back, who gets what                pure
- *   offers.c       when a round is due, and the events to frameworks           this shell */
+ *   allocator/offer_book.c   keeps the books: offers, filters, who does not answer       pure
+ *   allocator/offer_round.c  one round: what is taken back, who gets what                pure
+ *   offers.c                 when a round is due, and the events to frameworks           this shell */
 #ifndef CONCLAVE_SCHEDULER_OFFERS_H
 #define CONCLAVE_SCHEDULER_OFFERS_H
 

@@ -7,7 +7,7 @@
 #include "scheduler/leader/leader.h"
 #include "wire/arena.h"
 
-/* `agent_id` may be NULL. NULL when the framework is gone or the arena refuses. */
+/* Returns NULL when the framework is gone or the arena refuses. `agent_id` is NULL if the call names no agent. */
 Mesos__V1__TaskStatus *reconcile_status(const struct leader *lead, uint32_t framework, const char *task_id,
                                         const char *agent_id, struct arena *arena);
 /* The state that the framework is told of an unknown task. `agent_id` may be NULL. */

@@ -10,7 +10,8 @@
  *
  * At most SESSIONS_BACKLOG_MAX bytes wait for a reader, or one event that is larger. Further events are kept as notes
  * (notes.h), and made from the state when the reader has taken everything. Until then its framework gets no offers. A
- * stream is cut when it takes nothing for SESSIONS_STALLED_MS, or when even the notes have no room.
+ * stream is cut when it takes nothing for SESSIONS_STALLED_MS, or when even the notes have no room. The HTTP server
+ * watches that time, which api/api.c gives it as stream_timeout_ms.
  *
  * Answers to RECONCILE and repeated updates are sent in pieces (sessions_deliver.c): one request of a framework at a
  * time, and all frameworks in turn. */
@@ -61,8 +62,8 @@ const char *session_stream_id(const struct session *session);
 
 /* Sends the task's latest update, with its uuid while it is unacknowledged. */
 void sessions_update(struct sessions *s, const struct task *task);
-/* Sends a master-generated status of a task that the state does not have, such as one that an ACCEPT could not
- * launch. */
+/* Sends a master-generated status, such as that of a task that an ACCEPT did not launch. It is made from these
+ * arguments alone, even if the state has the task. */
 void sessions_update_generated(struct sessions *s, uint32_t framework, const char *task_id, const char *agent_id,
                                uint32_t state, int reason, const char *message);
 /* Says that an operation of an ACCEPT, which has an id, was refused: OPERATION_ERROR, with nothing to acknowledge. */

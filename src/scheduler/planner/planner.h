@@ -33,7 +33,7 @@ struct planner_view {
     const struct state *state;
     struct offer_book *book;
     uint64_t cluster_ms, mono_ms, wall_s;
-    bool clock_agreed;  /* the wall clock agrees with the other masters'; otherwise no run begins */
+    bool clock_agreed;  /* the wall clock agrees with the other masters'; otherwise no cron entry starts a run */
     bool agents_return; /* agents are still reconnecting: copies wait, or the first agent would get them all */
     void *ctx;
     uint32_t (*places)(void *ctx, uint32_t agent); /* tasks that it can hold; 0: it can start none now */

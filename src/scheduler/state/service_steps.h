@@ -25,7 +25,7 @@
     X(launch)    /* it needs a copy: the planner answers with an ACCEPT */                                             \
     X(begin)     /* its copy becomes the old one */                                                                    \
     X(withdraw)  /* the old copy leaves discovery */                                                                   \
-    X(make_room) /* it is withdrawn while `launch` is due, because the new copy fits nowhere else */                   \
+    X(make_room) /* the old copy is withdrawn before `launch`, because the new one fits nowhere else */                \
     X(kill)      /* the `drain` time of a withdrawn copy is over */                                                    \
     X(finish)    /* the replacement is over */                                                                         \
     X(undo)      /* the old copy is wanted after all, and the new one goes */                                          \
