@@ -9,8 +9,8 @@
  *   DIR/m1 m2 m3      data directories of the masters, each with a log m1.log beside it
  *   DIR/a1 a2 a3      work directories of the agents, likewise
  *
- * dev.c has the verbs, dev_cluster.c the directory and the processes, dev_ports.c the addresses, dev_tls.c the
- * certificates, and dev_fault.c the faults with their timeline. */
+ * dev.c has the verbs, dev_directory.c the directory, dev_cluster.c the processes, dev_ports.c the addresses, and
+ * dev_tls.c the certificates. dev_fault.c has the faults with their timeline. */
 #ifndef CONCLAVE_CLI_DEV_H
 #define CONCLAVE_CLI_DEV_H
 
@@ -48,6 +48,8 @@ struct dev_cluster {
 
 /* Reads DIR/cluster. Without that file the cluster is new and gets an id. ERR_CORRUPT: it is not such a file. */
 int dev_load(const char *dir, struct dev_cluster *ret, struct err *err);
+/* Reads the state letter and the start time of a process. Returns false if it does not exist. */
+bool dev_process_look(pid_t pid, char *ret_state, uint64_t *ret_start);
 /* Writes the directory that is used without --dir. */
 void dev_default_dir(char *ret, size_t size);
 /* Tells whether that directory has a cluster, and none of its masters runs. */
