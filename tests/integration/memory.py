@@ -4,10 +4,12 @@
 frameworks with the largest FrameworkInfo, the largest tasks, requests and answers that stand still. New things are refused with
 503 at some point, what ends things goes on, nobody ends by itself, and all masters start again with the state that was let in.
 --large does the same with 400 MB a master. Needs root and a memory controller."""
+import contextlib
 import json
 import os
 import pathlib
 import socket
+import struct
 import sys
 import time
 
@@ -94,6 +96,19 @@ def fill_with_tasks(framework: Framework, calls: int) -> int:
 class Memory:
     def __init__(self, cluster: Cluster, groups: list):
         self.cluster, self.groups = cluster, groups
+
+    def large_calls_of_clients_that_have_left_are_dropped(self) -> None:
+        """They come faster than they are parsed, and each connection is reset once the master has read its call."""
+        host, body = self.cluster.leading().host, b'{"unknown":[' + b"0," * 1_900_000 + b"0]}"
+        head = f"POST /api/v1/scheduler HTTP/1.1\r\nHost: {host}\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n"
+        for _ in range(300):
+            with contextlib.suppress(OSError), socket.create_connection((host, HTTP), timeout=5) as sock:
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                sock.sendall(head.encode() + body)
+                time.sleep(0.008)
+        alive(self.cluster)
+        most = max(group.most() for group in self.groups)
+        check(most < MEMORY // 2, f"a master has used {most >> 20} of {MEMORY >> 20} MB")
 
     def nothing_that_frameworks_send_ends_a_master(self) -> None:
         cluster, groups = self.cluster, self.groups

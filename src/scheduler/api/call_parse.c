@@ -72,12 +72,21 @@ static void begin_next(struct master_parts *parts) {
     while (large->active < ACTIVE_MAX && !queue_empty(&large->waiting)) {
         struct parse *p = QUEUE_ENTRY(large->waiting.next, struct parse, on_list);
         queue_remove(&p->on_list);
+        http_exchange_on_closed(p->call.x, NULL, NULL);
         large->active++;
         if (uv_queue_work(parts->loop, &p->work, on_work, on_worked)) {
             on_work(&p->work);
             on_worked(&p->work, 0);
         }
     }
+}
+
+/* The server counts a body only while its connection lasts. So a call that waits without one must not keep its body. */
+static void on_closed(void *ctx) {
+    struct parse *p = ctx;
+    queue_remove(&p->on_list);
+    arena_done(&p->arena);
+    free(p);
 }
 
 void call_parse(const struct call *call, enum encoding encoding, call_parsed on_parsed) {
@@ -98,5 +107,6 @@ void call_parse(const struct call *call, enum encoding encoding, call_parsed on_
     p->work.data = p;
     arena_init(&p->arena, ARENA_MAX);
     queue_push(&call->parts->large_calls.waiting, &p->on_list);
+    http_exchange_on_closed(call->x, on_closed, p);
     begin_next(call->parts);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The calls of frameworks, from their bodies. A RECONCILE of 20,000 names takes 10 ms, so large bodies are parsed on
- * libuv's pool: two at a time, and the others wait in the order in which they came. */
+ * libuv's pool: two at a time, and the others wait in the order in which they came.
+ * A call that waits is dropped when its connection breaks. */
 #ifndef CONCLAVE_SCHEDULER_API_CALL_PARSE_H
 #define CONCLAVE_SCHEDULER_API_CALL_PARSE_H
 
