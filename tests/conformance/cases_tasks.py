@@ -36,6 +36,17 @@ def a_task_runs_ends_and_frees_its_resources(w):
     expect(shown(w, f), {"completed_tasks": [{"slave_id": offer["agent_id"]["value"]}] * 2})
 
 
+@case("0.18", "B6.container")
+def a_repeated_accept_is_answered_with_the_running_task(w):
+    f = w.framework()
+    offer = f.offer()
+    operation = launch(task_info(offer, "t", "sleep 600"))
+    accept(f, [offer], operation)
+    f.update("t", "TASK_RUNNING")
+    accept(f, [offer], operation)
+    expect(f.update("t"), {"state": "TASK_RUNNING", "agent_id": offer["agent_id"], "container_status": CONTAINER})
+
+
 @case("B1.ACKNOWLEDGE", "B6.retry")
 def only_the_right_acknowledgement_releases_the_next_update(w):
     f = w.framework()

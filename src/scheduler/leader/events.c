@@ -153,6 +153,18 @@ Mesos__V1__ContainerStatus *event_container(const struct state *state, const str
     return &m->status;
 }
 
+void event_add_task(const struct state *state, const struct task *task, Mesos__V1__TaskStatus *status,
+                    struct arena *arena) {
+    const char *agent_id = task_agent_id(state, task);
+    struct bytes kept = task_view(task);
+    const Mesos__V1__Task *view =
+        kept.len ? protobuf_load(&mesos__v1__task__descriptor, kept.data, kept.len, arena) : NULL;
+    if (view && view->executor_id) status->executor_id = view->executor_id;
+    if (!status->agent_id && agent_id) status->agent_id = event_agent_id(agent_id, arena);
+    if (status->state == MESOS__V1__TASK_STATE__TASK_RUNNING)
+        status->container_status = event_container(state, task, arena);
+}
+
 /* The status of a state that no agent has reported. Its time is that of the change, so that every reader and every
  * master tells the same. */
 static Mesos__V1__TaskStatus *status_of_record(const struct state *state, const struct task *task, bool reconciliation,
@@ -160,12 +172,9 @@ static Mesos__V1__TaskStatus *status_of_record(const struct state *state, const 
     int reason = reconciliation ? MESOS__V1__TASK_STATUS__REASON__REASON_RECONCILIATION : task->mesos_reason;
     Mesos__V1__TaskStatus *s =
         event_status_generated(task->id, task_agent_id(state, task), task->state, reason, task->message, arena);
-    if (s) s->timestamp = (double)task->changed_wall_ms / 1000.0;
-    struct bytes kept = task_view(task);
-    const Mesos__V1__Task *view =
-        kept.len ? protobuf_load(&mesos__v1__task__descriptor, kept.data, kept.len, arena) : NULL;
-    if (s && view && view->executor_id) s->executor_id = view->executor_id;
-    if (s && task->state == TASK_RUNNING) s->container_status = event_container(state, task, arena);
+    if (!s) return NULL;
+    s->timestamp = (double)task->changed_wall_ms / 1000.0;
+    event_add_task(state, task, s, arena);
     return s;
 }
 

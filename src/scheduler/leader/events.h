@@ -29,6 +29,9 @@ Mesos__V1__ContainerStatus *event_container(const struct state *state, const str
 /* A master-generated status. */
 Mesos__V1__TaskStatus *event_status_generated(const char *task_id, const char *agent_id, uint32_t state, int reason,
                                               const char *message, struct arena *arena);
+/* Adds the task's executor and agent to such a status, and its container to a TASK_RUNNING. */
+void event_add_task(const struct state *state, const struct task *task, Mesos__V1__TaskStatus *status,
+                    struct arena *arena);
 /* Describes the leader. Any master may ask while leader_known. */
 Mesos__V1__MasterInfo *event_master_info(const struct leader *lead, struct arena *arena);
 Mesos__V1__Offer *event_offer(const struct leader *lead, const struct offer *offer, struct arena *arena);

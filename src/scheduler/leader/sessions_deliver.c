@@ -67,6 +67,17 @@ static void note_drop(struct session *session, struct notes *notes) {
     session->owner->note_bytes -= notes_pop(notes);
 }
 
+/* A live state is that of a known task. A terminal one may be the refusal of another launch with the same id. */
+static Mesos__V1__TaskStatus *status_of_note(const struct state *state, uint32_t framework, const struct note *note,
+                                             struct arena *arena) {
+    Mesos__V1__TaskStatus *status =
+        event_status_generated(note->task_id, note->agent_id, note->state, note->reason, note->message, arena);
+    const struct task *task =
+        status && !task_state_terminal(note->state) ? state_task_by_id(state, framework, note->task_id) : NULL;
+    if (task) event_add_task(state, task, status, arena);
+    return status;
+}
+
 /* Makes the event of a note from the state as it is now, and sends it. It returns what session_send does. */
 static int note_send(struct session *session, const struct note *note) {
     struct sessions *s = session->owner;
@@ -86,8 +97,7 @@ static int note_send(struct session *session, const struct note *note) {
     else if (note->kind == NOTE_NAME)
         status = reconcile_status(lead, session->framework, note->task_id, note->agent_id, &arena);
     else
-        status =
-            event_status_generated(note->task_id, note->agent_id, note->state, note->reason, note->message, &arena);
+        status = status_of_note(lead->state, session->framework, note, &arena);
     if (status) event_add_unreachable_time(lead, status, &arena);
     int rc = session_send_status(session, status);
     s->work -= (int64_t)s->record.len / 64;
