@@ -179,6 +179,7 @@ class Joining:
             file.write_text(text)
             done = self._c.conclave("config", "check", str(file))
             check(done.returncode == (text != agent) and words in done.stdout + done.stderr, f"{text[:80]}: {done}")
+        exposed.unlink()
 
 
 def main() -> int:
