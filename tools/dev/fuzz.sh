@@ -17,27 +17,36 @@ else
 fi
 bash tools/dev/deps.sh build unit lint
 build_preset fuzz
-shopt -s nullglob
-targets=(build/fuzz/tests/fuzz/fuzz_*)
-run=0 failed=0
-mkdir -p build/fuzz-crashes
-for target in "${targets[@]}"; do
-    [ -f "$target" ] && [ -x "$target" ] || continue
-    name=${target##*/}
-    run=$((run + 1))
-    mkdir -p "$corpus/$name" "$logs"
-    seeds=()
+# fuzz_one TARGET: leaves the file NAME.passed beside the target's log if it finds no fault.
+fuzz_one() {
+    local name=${1##*/} seeds=()
+    rm -f "$logs/$name.passed"
+    mkdir -p "$corpus/$name"
     [ ! -d "tests/fuzz/corpus/$name" ] || seeds=("tests/fuzz/corpus/$name")
-    if "$target" "${budget[@]}" -rss_limit_mb=2048 -timeout=10 -print_final_stats=1 \
+    if "$1" "${budget[@]}" -rss_limit_mb=2048 -timeout=10 -print_final_stats=1 \
         -artifact_prefix="build/fuzz-crashes/$name-" "$corpus/$name" ${seeds[@]+"${seeds[@]}"} \
         >"$logs/$name.log" 2>&1; then
+        touch "$logs/$name.passed"
         say "$name: $(sed -nE 's/^stat::number_of_executed_units: *//p' "$logs/$name.log") inputs, no fault"
-    else
-        failed=$((failed + 1))
-        say "$name: FAULT"
-        tail -n 40 "$logs/$name.log" >&2
     fi
+}
+
+shopt -s nullglob
+names=() failed=0
+mkdir -p build/fuzz-crashes "$logs"
+for target in build/fuzz/tests/fuzz/fuzz_*; do
+    [ -f "$target" ] && [ -x "$target" ] || continue
+    while [ "$(jobs -pr | wc -l)" -ge "$jobs" ]; do sleep 0.1; done # one target for each processor
+    names+=("${target##*/}")
+    fuzz_one "$target" &
 done
-[ "$run" -gt 0 ] || die "no fuzz target was built"
-printf '%d passed, %d failed, 0 skipped\n' $((run - failed)) "$failed"
+wait
+[ "${#names[@]}" -gt 0 ] || die "no fuzz target was built"
+for name in "${names[@]}"; do
+    [ ! -e "$logs/$name.passed" ] || continue
+    failed=$((failed + 1))
+    say "$name: FAULT"
+    tail -n 40 "$logs/$name.log" >&2
+done
+printf '%d passed, %d failed, 0 skipped\n' $((${#names[@]} - failed)) "$failed"
 [ "$failed" -eq 0 ]

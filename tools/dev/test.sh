@@ -12,12 +12,14 @@ total_limit_s=3900
 # An area's share of that time: those of a lane add up to no more. asan and fuzz build their programs first.
 limit_of() {
     case $1 in
-    unit | secrets) echo 300 ;;
-    sim) echo 450 ;;
-    fuzz | clients) echo 700 ;;
-    jepsen) echo 800 ;;
-    integration) echo 2100 ;;
-    *) echo 1200 ;;
+    secrets) echo 100 ;;
+    unit) echo 250 ;;
+    sim) echo 300 ;;
+    clients | jepsen) echo 600 ;;
+    fuzz) echo 800 ;;
+    lint) echo 1100 ;;
+    asan) echo 1350 ;;
+    integration) echo 2500 ;;
     esac
 }
 
