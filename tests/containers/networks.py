@@ -66,6 +66,15 @@ class Networks(Tasks):
         fetch = "wget -qO- 127.0.0.1:5000/v2/ || echo alone"
         equal([self.output(fetch, docker(self.image, network=kind)) for kind in ("HOST", "NONE")], ["{}", "alone"])
 
+    def the_first_tasks_of_a_host_map_their_ports_at_the_same_time(self):
+        """This claim is the first with ports. Plugins that race for their shared chains fail, or double the jumps to them."""
+        infos = [self.info("true", docker(self.image, network="BRIDGE", port_mappings=[{"host_port": port, "container_port": 80}]), port=port)
+                 for port in range(31010, 31018)]
+        equal({end["message"] for end in self.ends(self.launch_all(infos))}, {"Command exited with status 0"})
+        rules = tool("iptables", "-t", "nat", "-S").splitlines()
+        equal(sorted(rules), sorted(set(rules)), "the rules")
+        nothing_is_left()
+
     def the_bridge_maps_ports_and_tells_the_address(self):
         container = docker(self.image, "user=app", network="BRIDGE", port_mappings=[{"host_port": 31001, "container_port": 80}])
         self.fails("add it to the task's resources", "true", container, state="TASK_ERROR")

@@ -32,6 +32,13 @@ static const char *text_at(const json_t *object, const char *key) {
     return text ? text : "";
 }
 
+/* Waits until no other preparer of this host changes the rules that containers share. Closing the result unlocks. */
+static int rules_lock(struct err *err) {
+    (void)mkdir(LEASES, 0700);
+    int fd = open(LEASES, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return fd >= 0 && flock(fd, LOCK_EX) == 0 ? fd : err_sys(err, errno, "locking " LEASES);
+}
+
 /* ---- networks ---- */
 
 /* Returns the configuration list with this name, or NULL. */
@@ -63,9 +70,8 @@ static int loopback_rule(const char *verb, struct err *err) {
 
 /* One rule serves the whole bridge. The plugin's own rules per container are slower, and a crash can leak them. */
 static int bridge_open(const char *subnet, json_t **ret, struct err *err) {
-    (void)mkdir(LEASES, 0700);
-    int lock = open(LEASES, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (lock < 0 || flock(lock, LOCK_EX) != 0) return err_sys(err, errno, "locking " LEASES);
+    int lock = rules_lock(err);
+    if (lock < 0) return lock;
     int rc = masquerade_rule("-C", subnet, err);
     if (rc == ERR_IO) rc = masquerade_rule("-A", subnet, err);
     if (rc == 0 && (rc = loopback_rule("-C", err)) == ERR_IO) rc = loopback_rule("-I", err);
@@ -104,6 +110,17 @@ static const char *plugin_find(const char *directories, const char *type) {
     return NULL;
 }
 
+/* These two plugins look for their shared chains and then make them. Copies that run together fail or double the rules.
+ * Other plugins do not take turns, because one that waits for a server would hold up every container. */
+static int plugin_exec(const char *type, const struct tool *tool, struct err *err) {
+    if (strcmp(type, "portmap") != 0 && strcmp(type, "firewall") != 0) return tool_run(tool, err);
+    int lock = rules_lock(err);
+    if (lock < 0) return lock;
+    int rc = tool_run(tool, err);
+    (void)close(lock);
+    return rc;
+}
+
 /* `network` is a configuration list with our keys "container", "path" and "result". ADD replaces the result. */
 static int plugin_run(json_t *network, size_t index, const char *verb, const char *namespace, struct err *err) {
     json_t *config = json_copy(json_array_get(json_object_get(network, "plugins"), index));
@@ -123,7 +140,7 @@ static int plugin_run(json_t *network, size_t index, const char *verb, const cha
     int input = text ? embedded_open("config", text, text + strlen(text)) : -1,
         output = memfd_create("result", MFD_CLOEXEC);
     if (input < 0 || output < 0 || lseek(input, 0, SEEK_SET) != 0) return err_sys(err, errno, "starting %.60s", type);
-    int rc = tool_run(&(struct tool){.argv = ARGV(program), .input = input, .output = output}, err);
+    int rc = plugin_exec(type, &(struct tool){.argv = ARGV(program), .input = input, .output = output}, err);
     json_t *answer = json_load_file(text_of("/proc/self/fd/%d", output), 0, NULL);
     if (rc && *text_at(answer, "msg")) return err_set(err, rc, "%.60s: %s", type, text_at(answer, "msg"));
     if (rc == 0 && answer && !strcmp(verb, "ADD")) (void)json_object_set_new(network, "result", answer);
