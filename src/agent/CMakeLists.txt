@@ -1,6 +1,6 @@
 # The shim: a static program of a few hundred KB, carried inside the binary. Sanitizers and coverage cannot be static, so
 # it takes none of the project's flags but its warnings.
-add_executable(conclave_shim shim_program.c shim.c shim_check.c shim_child.c shim_init.c shim_prepare.c crash_point.c last_line.c spec.c cgroup.c cgroup_base.c descendants.c output_trim.c
+add_executable(conclave_shim shim_program.c shim.c shim_check.c shim_child.c shim_init.c shim_prepare.c crash_point.c last_line.c spec.c cgroup.c cgroup_base.c descendants.c time_slice.c output_trim.c
   runtime_exec.c shim_nested.c switchboard.c terminal.c
   ../base/buf.c ../base/check.c ../base/clock.c ../base/crc32c.c ../base/err.c ../base/text_file.c sealed.c)
 target_compile_features(conclave_shim PRIVATE c_std_11)
@@ -21,7 +21,7 @@ set_source_files_properties(shim_image.c PROPERTIES
   OBJECT_DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/conclave_shim;${CMAKE_CURRENT_BINARY_DIR}/prepare/conclave_preparer")
 conclave_library(conclave_shim_lib SOURCES cgroup.c cgroup_base.c cgroup_host.c cgroup_kill.c clone_into.c containment.c descendants.c output_trim.c
   runtime_exec.c shim_nested.c switchboard.c terminal.c
-  shim.c shim_check.c shim_child.c shim_image.c shim_init.c shim_prepare.c spawn.c spawn_mounts.c LIBS conclave_agent_core)
+  shim.c shim_check.c shim_child.c shim_image.c shim_init.c shim_prepare.c spawn.c spawn_mounts.c time_slice.c LIBS conclave_agent_core)
 add_dependencies(conclave_shim_lib conclave_preparer)
 # Its child leaves its stack by exec, never by return. AddressSanitizer would keep the marks of that memory for the next one.
 set_source_files_properties(crash_point.c spawn.c spawn_mounts.c PROPERTIES COMPILE_OPTIONS -fno-sanitize=all)

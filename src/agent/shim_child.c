@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "agent/crash_point.h"
+#include "agent/time_slice.h"
 
 static _Noreturn void fail(int status_fd, const char *what, const char *name, int sys) {
     char text[WORKLOAD_TEXT_MAX];
@@ -134,6 +135,7 @@ static void working_dir_enter(const struct spec *spec, int status_fd) {
 
 static void confine(const struct spec *spec, int status_fd) {
     rlimits_set(spec, status_fd);
+    time_slice_set(spec->cpu_shares);
     if (spec->runtime) {
         runtime_surround(spec, status_fd);
         return;

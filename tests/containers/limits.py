@@ -14,6 +14,7 @@ from framework import Framework
 from images import Registry
 
 CGROUP2_MAGIC = "63677270"
+KERNEL = [int(number) for number in re.findall(r"\d+", os.uname().release)[:2]]
 # $0 is the name of the agent's group of tasks.
 ONLY_V2 = """
 umount -l /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup
@@ -54,6 +55,16 @@ class Limits(Tasks):
     def a_cpu_limit_throttles(self):
         self.output("until grep -qs 'nr_throttled [1-9]' /sys/fs/cgroup/cpu.stat /sys/fs/cgroup/cpu/cpu.stat; do :; done", docker(self.image),
                     more=limits(cpus=0.02), cpus=0.02)
+
+    def a_task_with_more_cpus_has_the_shorter_time_slice(self):
+        """A shorter slice may interrupt a longer one. A kernel before 6.12 takes no wish, and the tasks must still start."""
+        def slice_of(text: str) -> int:
+            return int(text.split(":")[1]) if text else 0
+        told = "grep -s se.slice /proc/self/sched || true"
+        host = slice_of(os.popen(told).read())
+        for container in self.both:
+            large, small = (slice_of(self.output(told, container, cpus=cpus)) for cpus in (2, 0.1))
+            check(host < large < small < host + 100_000 if KERNEL >= [6, 12] and host else host == large == small, (host, large, small))
 
     def a_fork_bomb_meets_its_limit(self):
         """It waits until the runtime has gone, which counts too."""
