@@ -283,7 +283,8 @@ class Round:
         faults = [f"{task} has {starts[task]} starts" for task in submitted | starts.keys() if starts[task] > 1]
         faults += [f"{task} was told FINISHED and has {starts[task]} starts" for task in finished if starts[task] != 1]
         faults += [f"{task} was refused and has a start" for task in refused if starts[task]]
-        faults += [f"{task} was told {told.state.get(task)} after ACCEPT was answered {told.accept_of[task].answer}" for task in lost]
+        faults += [f"{task} was told {told.state.get(task)} after ACCEPT was answered {told.accept_of[task].answer}{self.last_words(task)}"
+                   for task in lost]
         faults += [f"{task} started and was never submitted" for task in starts.keys() - submitted]
         if len(finished) < TASKS:
             faults.append(f"only {len(finished)} tasks finished")
@@ -294,6 +295,11 @@ class Round:
         if faults:
             raise Failure("; ".join(faults[:10]), figures)
         return figures
+
+    def last_words(self, task: str) -> str:
+        """Returns an agent's last line about the task, because the drivers do not pass on why it ended."""
+        lines = [line for agent in self.cluster.agents for line in agent.log.read_text(errors="replace").splitlines() if f" task={task} " in line]
+        return f" ({lines[-1]})" if lines else ""
 
     def hashes(self) -> list:
         """The state hashes of the masters at one position, if they differ."""
