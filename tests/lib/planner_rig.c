@@ -70,8 +70,12 @@ static void order_obey(struct rig *rig, const struct task *task) {
 
 /* ---- the leader ---- */
 
+static bool linked(void *ctx, uint32_t agent) {
+    return agent != ((const struct rig *)ctx)->silent;
+}
+
 static uint32_t places(void *ctx, uint32_t agent) {
-    return agent == ((const struct rig *)ctx)->silent ? 0 : UINT32_MAX;
+    return linked(ctx, agent) && agent != ((const struct rig *)ctx)->full ? UINT32_MAX : 0;
 }
 
 static void rescind(void *ctx, uint32_t agent) {
@@ -121,6 +125,7 @@ static void tick(struct rig *rig) {
                                       .wall_s = RIG_WALL_S + rig->now_ms / 1000,
                                       .clock_agreed = !rig->clock_wrong,
                                       .ctx = rig,
+                                      .linked = linked,
                                       .places = places,
                                       .rescind = rescind,
                                       .zone = utc,

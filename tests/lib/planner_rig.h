@@ -19,6 +19,7 @@ struct rig {
     uint64_t now_ms;
     bool clock_wrong;
     uint32_t silent;                /* an agent that has no link; 0: none */
+    uint32_t full;                  /* an agent that has a link and can start nothing; 0: none */
     uint64_t deaf;                  /* a task that outlasts its kill; 0: none */
     bool forgetful;                 /* a new planner takes over after each piece, and every command is applied twice */
     void (*watch)(struct rig *rig); /* after each command; may be NULL */

@@ -436,6 +436,16 @@ static void a_lost_machine_does_not_use_up_the_deadline_of_an_update(void **unus
     assert_int_not_equal(web()->phase, SERVICE_UPDATING);
 }
 
+static void a_full_machine_does_not_suspend_the_deadline_of_an_update(void **unused) {
+    (void)unused;
+    put(1, V1, 500);
+    put(1, SERVER("'command':'sick','health':{'tcp':true}"), 500);
+    assert_int_equal(web()->phase, SERVICE_UPDATING);
+    rig.full = copy(1)->agent;
+    rig_run(&rig, 80000);
+    assert_int_not_equal(web()->phase, SERVICE_UPDATING);
+}
+
 static void failed_versions_do_not_push_out_good_ones(void **unused) {
     (void)unused;
     put(3, V1, 500);
@@ -624,6 +634,7 @@ int main(void) {
         TEST(a_copy_restarts_while_another_one_is_slow_to_end),
         TEST(a_rollback_passes_over_an_update_that_was_given_up),
         TEST(a_lost_machine_does_not_use_up_the_deadline_of_an_update),
+        TEST(a_full_machine_does_not_suspend_the_deadline_of_an_update),
         TEST(failed_versions_do_not_push_out_good_ones),
         TEST(a_stop_gives_an_update_up),
         TEST(the_old_copy_goes_first_if_that_is_wanted_or_needed),

@@ -56,6 +56,10 @@ static int view_propose(void *ctx, const struct command *command, struct planner
     return rc;
 }
 
+static bool view_linked(void *ctx, uint32_t agent) {
+    return agents_here(((const struct planning *)ctx)->agents, agent);
+}
+
 static uint32_t view_places(void *ctx, uint32_t agent) {
     struct agents *agents = ((struct planning *)ctx)->agents;
     if (!agents_offerable(agents, agent)) return 0;
@@ -88,6 +92,7 @@ static void piece_run(struct planning *p) {
                                       .agents_return = leader_current_for_ms(p->lead) < AGENTS_RETURN_MS &&
                                                        agents_here_count(p->agents) < counts.agents_active,
                                       .ctx = p,
+                                      .linked = view_linked,
                                       .places = view_places,
                                       .rescind = view_rescind,
                                       .zone = view_zone,

@@ -279,7 +279,7 @@ static bool launch_note(struct visit *v, const struct slot *slot) {
 /* A silent machine says nothing about a version. It returns, or it is lost and the copy starts elsewhere. */
 static bool verdict_missing(const struct visit *v, const struct slot *slot) {
     const struct task *task = state_task(v->view->state, slot->task);
-    return task && v->view->places(v->view->ctx, task->agent) == 0;
+    return task && !v->view->linked(v->view->ctx, task->agent);
 }
 
 /* A drain does not stop a copy first while no machine could take its successor. One search serves the whole visit. */

@@ -36,6 +36,7 @@ struct planner_view {
     bool clock_agreed;  /* the wall clock agrees with the other masters'; otherwise no cron entry starts a run */
     bool agents_return; /* agents are still reconnecting: copies wait, or the first agent would get them all */
     void *ctx;
+    bool (*linked)(void *ctx, uint32_t agent);     /* it has a link, so it would tell of its tasks */
     uint32_t (*places)(void *ctx, uint32_t agent); /* tasks that it can hold; 0: it can start none now */
     void (*rescind)(void *ctx, uint32_t agent);    /* ends the offers that frameworks hold of it */
     bool (*zone)(void *ctx, const char *name, const struct zone **ret);
