@@ -1,16 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """Executors on the libraries of others, through two kills of the leader and one of the agent; and mesos-go's msh."""
+import fcntl
 import functools
 import getpass
 import json
 import pathlib
+import pickle
+import socket
 import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "containers"))
 from claims import equal  # noqa: E402
 from cluster import BINARY, HTTP, Cluster, request, wait_until  # noqa: E402
-from executor_api import executor_info  # noqa: E402
+from executor_api import encoded, executor_info  # noqa: E402
 from executor_rig import Executors, Ledger  # noqa: E402
 from inside import Terminal  # noqa: E402
 from operator_tools import HERE, INSTALLED, PYTHON, WAIT_S, ToolRound  # noqa: E402
@@ -48,6 +51,31 @@ def executor_check(command: str, cluster: Cluster) -> dict:
     equal(rig.exit_of("theirs"), 0, "the executor's exit")
     lines = [line for path in rig.agent.dir.glob("containers/*/*/tasks/*/sandbox/stdout") for line in path.read_text().splitlines()]
     equal((lines.count("started"), len(lines)), (1, len(set(lines))), "starts of the executor, and lines of its ledger")
+    rig.uses(0)
+    return {"kills": 2, "tasks": len(tasks), "finished": len(tasks)}
+
+
+def pymesos_subprocess_check(cluster: Cluster) -> dict:
+    """pymesos' own executor runs a process for each task. All of them wait at a gate until the faults are over."""
+    rig, tasks = Executors(cluster, Ledger(cluster.leading().host, user=getpass.getuser())), []
+    info = executor_info("theirs", f"echo started; exec {PYTHON} -m pymesos.subprocess.executor", shutdown_grace_period={"nanoseconds": 0})
+    ledger = cluster.where / "ledger"
+    ledger.touch()
+    with socket.create_server(("127.0.0.1", 0), backlog=1024) as streams, open(cluster.where / "gate", "w", encoding="ascii") as gate:
+        def task_of(number: int) -> dict:
+            order = {"a": [["sh", "-c", f"echo {number} >>{ledger}; exec flock -s {gate.name} true"]], "kw": {},
+                     "hostname": "127.0.0.1", "handlers": [streams.getsockname()[1]] * 3}
+            return rig.task_of(info, cpus=0.01) | {"name": str(number), "task_id": {"value": str(number)}, "data": encoded(pickle.dumps(order))}
+        fcntl.flock(gate, fcntl.LOCK_EX)
+        for fault in kill_leader, Executors.restart_agent, kill_leader:
+            tasks += rig.launch_all([task_of(len(tasks) + n) for n in range(BATCH)])
+            for task in tasks:
+                rig.until(task, "TASK_RUNNING")
+            wait_until("the processes run", WAIT_S, lambda: len(ledger.read_text().split()) >= len(tasks))
+            fault(rig)
+    equal([rig.states(task) for task in tasks], [["RUNNING", "FINISHED"]] * len(tasks), rig.file("executor*", "stderr")[-2000:])
+    equal((sorted(ledger.read_text().split()), rig.file("executor*")), (sorted(tasks), "started\n"), "starts of the tasks and the executor")
+    rig.tell("SHUTDOWN", "theirs")
     rig.uses(0)
     return {"kills": 2, "tasks": len(tasks), "finished": len(tasks)}
 
@@ -136,6 +164,7 @@ def msh_interactive_check(cluster: Cluster) -> dict:
 EXECUTORS = {
     "mesos-go-executor": ("0.0.11", functools.partial(executor_check, INSTALLED / "bin" / "example-executor")),
     "pymesos-executor": ("0.3.15", functools.partial(executor_check, f"{PYTHON} {HERE / 'pymesos' / 'executor.py'}")),
+    "pymesos-subprocess": ("0.3.15", pymesos_subprocess_check),
     "msh-failover": ("0.0.11", functools.partial(msh_failover_check, ())),
     "msh-pod-failover": ("0.0.11", functools.partial(msh_failover_check, ("-pod",))),
     "msh": ("0.0.11", msh_check),
