@@ -18,11 +18,11 @@ from images import Registry, tool
 
 # A socket that is bound to the interface sends packets for 127.0.0.1 to the gateway. That needs no capability.
 TO_LOOPBACK = """
-import socket
+import socket, sys
 s = socket.socket(type=socket.SOCK_DGRAM)
 s.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"eth0")
 s.bind((socket.gethostbyname(socket.gethostname()), 0))
-for host in "127.0.0.1", "10.213.0.1":
+for host in "127.0.0.1", sys.argv[1]:
     s.sendto(host.encode(), (host, 8125))
 """
 
@@ -86,13 +86,16 @@ class Networks(Tasks):
         self.kill(task)
         nothing_is_left()
 
-    def the_bridge_does_not_lead_to_the_hosts_loopback(self):
-        joined = [{"name": "bridge", "port_mappings": [{"host_port": 31003, "container_port": 80}]}]
+    def _sends_to_loopback_in_vain(self, network: str, gateway: str, port: int) -> None:
+        joined = [{"name": network, "port_mappings": [{"host_port": port, "container_port": 80}]}]
         with socket.socket(type=socket.SOCK_DGRAM) as server:
             server.bind(("", 8125))
             server.settimeout(PATIENCE)
-            self.output(f"{sys.executable} -c '{TO_LOOPBACK}'", plain(network_infos=joined), port=31003)
-            equal(server.recv(99), b"10.213.0.1")
+            self.output(f"{sys.executable} -c '{TO_LOOPBACK}' {gateway}", plain(network_infos=joined), port=port)
+            equal(server.recv(99).decode(), gateway)
+
+    def the_bridge_does_not_lead_to_the_hosts_loopback(self):
+        self._sends_to_loopback_in_vain("bridge", "10.213.0.1", 31003)
 
     def dev_clean_releases_the_networks_of_its_tasks(self):
         task = self.launch("httpd -f", docker(self.image, network="BRIDGE", port_mappings=[{"host_port": 31004, "container_port": 80}]), port=31004)
@@ -126,6 +129,9 @@ class Networks(Tasks):
         self.restart_agent()
         self.until(task, "TASK_FAILED")
         nothing_is_left()
+
+    def a_named_bridge_does_not_lead_to_the_hosts_loopback(self):
+        self._sends_to_loopback_in_vain("blue", "10.99.0.1", 31005)
 
     def a_plain_command_joins_a_network_too(self):
         found = self.output("hostname; hostname -i", plain(hostname="mine", network_infos=[{"name": "blue"}]))

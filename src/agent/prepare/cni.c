@@ -23,9 +23,10 @@
 #include "agent/preparer.h"
 #include "agent/sealed.h"
 
-#define INTERFACE "eth0"
-#define BRIDGE    "conclave0"
-#define LEASES    "/run/conclave-bridge" /* All agents of a host share the bridge, and so its addresses. */
+#define INTERFACE      "eth0"
+#define BRIDGE         "conclave0"
+#define PLUGINS_BRIDGE "cni0"                 /* The plugin takes this name if a network gives none. */
+#define LEASES         "/run/conclave-bridge" /* All agents of a host share the bridge, and so its addresses. */
 
 static const char *text_at(const json_t *object, const char *key) {
     const char *text = json_string_value(json_object_get(object, key));
@@ -60,27 +61,38 @@ static int masquerade_rule(const char *verb, const char *subnet, struct err *err
                     err);
 }
 
-/* The plugin portmap lets the bridge route 127.0.0.0/8, which would open the host's loopback to tasks (CVE-2020-8558).
+/* The plugin portmap lets a bridge route 127.0.0.0/8, which would open the host's loopback to tasks (CVE-2020-8558).
  * This table comes before NAT, so the answers of forwarded ports to 127.0.0.1 still pass. */
-static int loopback_rule(const char *verb, struct err *err) {
-    return tool_run(&(struct tool){.argv = ARGV("iptables", "-w", "-t", "mangle", verb, "PREROUTING", "-i", BRIDGE,
+static int loopback_rule(const char *verb, const char *bridge, struct err *err) {
+    return tool_run(&(struct tool){.argv = ARGV("iptables", "-w", "-t", "mangle", verb, "PREROUTING", "-i", bridge,
                                                 "-d", "127.0.0.0/8", "-j", "DROP")},
                     err);
 }
 
-/* One rule serves the whole bridge. The plugin's own rules per container are slower, and a crash can leak them. */
-static int bridge_open(const char *subnet, json_t **ret, struct err *err) {
-    int lock = rules_lock(err);
+/* Adds the rules of a bridge that it lacks. Without a subnet it gets no NAT rule. */
+static int bridge_rules_add(const char *bridge, const char *subnet, struct err *err) {
+    int lock = rules_lock(err), rc = 0;
     if (lock < 0) return lock;
-    int rc = masquerade_rule("-C", subnet, err);
-    if (rc == ERR_IO) rc = masquerade_rule("-A", subnet, err);
-    if (rc == 0 && (rc = loopback_rule("-C", err)) == ERR_IO) rc = loopback_rule("-I", err);
+    if (subnet && (rc = masquerade_rule("-C", subnet, err)) == ERR_IO) rc = masquerade_rule("-A", subnet, err);
+    if (rc == 0 && (rc = loopback_rule("-C", bridge, err)) == ERR_IO) rc = loopback_rule("-I", bridge, err);
     (void)close(lock);
+    return rc;
+}
+
+/* Keeps the tasks of a named network from the host's loopback, if that network is a bridge. */
+static int named_bridge_guard(const json_t *network, struct err *err) {
+    const json_t *plugin = json_array_get(json_object_get(network, "plugins"), 0);
+    if (strcmp(text_at(plugin, "type"), "bridge") != 0) return 0;
+    return bridge_rules_add(*text_at(plugin, "bridge") ? text_at(plugin, "bridge") : PLUGINS_BRIDGE, NULL, err);
+}
+
+/* One NAT rule serves the whole bridge. The plugin's own rules per container are slower, and a crash can leak them. */
+static int bridge_open(const char *subnet, json_t **ret, struct err *err) {
     json_t *ipam = json_pack("{ss ss ss}", "type", "host-local", "subnet", subnet, "dataDir", LEASES);
     json_t *plugin = json_pack("{ss ss sb sb so}", "type", "bridge", "bridge", BRIDGE, "isDefaultGateway", 1,
                                "hairpinMode", 1, "ipam", ipam);
     *ret = json_pack("{ss ss s[o]}", "name", "conclave", "cniVersion", "0.4.0", "plugins", plugin);
-    return rc;
+    return bridge_rules_add(BRIDGE, subnet, err);
 }
 
 /* Gives the ports to the plugins that map ports. A network without one gets portmap. */
@@ -163,8 +175,11 @@ static const char *address_of(const json_t *network) {
 int cni_add(const struct job *job, const char **ret_address, struct err *err) {
     const Conclave__Prepare__Order *o = job->order;
     json_t *network = network_load(o->cni_config, job->request.network);
-    int rc =
-        !network && !strcmp(job->request.network, NETWORK_BRIDGE) ? bridge_open(o->bridge_subnet, &network, err) : 0;
+    int rc = 0;
+    if (!network && !strcmp(job->request.network, NETWORK_BRIDGE))
+        rc = bridge_open(o->bridge_subnet, &network, err);
+    else if (job->request.port_n)
+        rc = named_bridge_guard(network, err);
     if (rc) return rc;
     json_t *plugins = json_object_get(network, "plugins");
     if (!json_array_size(plugins))
