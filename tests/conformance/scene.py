@@ -3,6 +3,7 @@
 import time
 import types
 
+from claims import equal
 from scheduler_api import scalar, task_info
 from shapes import FOREVER, accept, launch, roles, until
 
@@ -59,7 +60,10 @@ def scene(w, command: str = "") -> types.SimpleNamespace:
                               sandbox=f"/frameworks/{f.id}/executors/live/runs/latest")
     f.must("SUPPRESS")
     for one in having(having(w.get("/frameworks", w.leader)["frameworks"], "id", f.id)[0]["offers"], "slave_id", s.agent_id):
-        f.decline({"id": {"value": one["id"]}})     # what the finished task has freed
+        # The finished task has freed this. It is read from the stream, or a case would later take the declined offer.
+        freed = f.offer_of("a1")
+        equal(freed["id"]["value"], one["id"], "the offer of what was freed")
+        f.decline(freed)
     until("the agent forgets the finished task", lambda: len(w.get("/state", s.agent)["tasks"]) == 1)
     until("the output", lambda: w.get(f"/files/read?path={s.sandbox}/stdout", s.agent)["offset"])
     return s
