@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Limits bind, hostile tasks are contained and told, and checks report from inside a container."""
+import ctypes
 import os
 import pathlib
 import re
 import stat
+import struct
 
 from rig import PATIENCE, WHERE, Tasks, docker, main, plain
 from claims import check, equal
@@ -14,7 +16,7 @@ from framework import Framework
 from images import Registry
 
 CGROUP2_MAGIC = "63677270"
-KERNEL = [int(number) for number in re.findall(r"\d+", os.uname().release)[:2]]
+SCHED_GETATTR = {"x86_64": 315, "aarch64": 275}       # Python has no function for this system call.
 # $0 is the name of the agent's group of tasks.
 ONLY_V2 = """
 umount -l /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup
@@ -37,6 +39,13 @@ def sleepers() -> int:
     return int(os.popen("pgrep -cxf 'sleep 6007'").read())
 
 
+def time_slice(pid: int) -> int:
+    """Returns the process's time slice in nanoseconds: the field sched_runtime of struct sched_attr."""
+    attr = ctypes.create_string_buffer(48)
+    equal(ctypes.CDLL(None).syscall(SCHED_GETATTR[os.uname().machine], pid, attr, len(attr), 0), 0, "sched_getattr")
+    return struct.unpack_from("Q", attr, 24)[0]
+
+
 class Limits(Tasks):
     def __init__(self, cluster):
         super().__init__(cluster, Framework(cluster.leading().host, failover_timeout=3600, capabilities=[{"type": "GPU_RESOURCES"}]))
@@ -57,14 +66,16 @@ class Limits(Tasks):
                     more=limits(cpus=0.02), cpus=0.02)
 
     def a_task_with_more_cpus_has_the_shorter_time_slice(self):
-        """A shorter slice may interrupt a longer one. A kernel before 6.12 takes no wish, and the tasks must still start."""
-        def slice_of(text: str) -> int:
-            return int(text.split(":")[1]) if text else 0
-        told = "grep -s se.slice /proc/self/sched || true"
-        host = slice_of(os.popen(told).read())
+        """A shorter slice may interrupt a longer one. A kernel before 6.12 reports a slice of 0, and the tasks must still start."""
+        def slice_of_task(container: dict, cpus: float) -> int:
+            task = self.launch("exec sleep 6008", container, cpus=cpus)
+            found = time_slice(int(wait_until("the task runs", PATIENCE, lambda: os.popen("pgrep -xf 'sleep 6008'").read())))
+            self.kill(task)
+            return found
+        host = time_slice(0)
         for container in self.both:
-            large, small = (slice_of(self.output(told, container, cpus=cpus)) for cpus in (2, 0.1))
-            check(host < large < small < host + 100_000 if KERNEL >= [6, 12] and host else host == large == small, (host, large, small))
+            large, small = (slice_of_task(container, cpus) for cpus in (2, 0.1))
+            check(host < large < small < host + 100_000 if host else large == small == 0, (host, large, small))
 
     def a_fork_bomb_meets_its_limit(self):
         """It waits until the runtime has gone, which counts too."""
