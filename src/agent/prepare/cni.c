@@ -69,7 +69,7 @@ static int loopback_rule(const char *verb, const char *bridge, struct err *err) 
                     err);
 }
 
-/* Adds the rules of a bridge that it lacks. Without a subnet it gets no NAT rule. */
+/* Adds a bridge's missing rules. A bridge without a subnet gets no NAT rule. */
 static int bridge_rules_add(const char *bridge, const char *subnet, struct err *err) {
     int lock = rules_lock(err), rc = 0;
     if (lock < 0) return lock;
