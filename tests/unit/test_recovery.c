@@ -95,7 +95,13 @@ static void file_make(const char *container, const char *name, const char *text)
 
 #define ENDPOINT "192.0.2.1:5051"
 
-/* A process that holds the container's lock, and looks like its shim: this program, which then only waits (main). */
+/* The whole life of the process that shim_start() starts: it says that it runs, and waits to be killed. */
+static int shim_main(void) {
+    return write(STDOUT_FILENO, "x", 1) == 1 ? pause() : 1;
+}
+
+/* Starts this program as a process that holds the container's lock and looks like its shim. The call waits for a byte
+ * from shim_main(), because exec closes descriptors before /proc shows the new command line and environment. */
 static void shim_start(const char *container) {
     int done[2];
     char lock_name[CONTAINER_PATH_MAX + 8], directory[sizeof work + CONTAINER_PATH_MAX];
@@ -108,13 +114,13 @@ static void shim_start(const char *container) {
     if (shim == 0) {
         struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-        if (fcntl(openat(store.work_fd, lock_name, O_RDWR), F_SETLK, &lock) == 0)
+        if (dup2(done[1], STDOUT_FILENO) >= 0 && fcntl(openat(store.work_fd, lock_name, O_RDWR), F_SETLK, &lock) == 0)
             (void)execve("/proc/self/exe", line, environment);
         _exit(1);
     }
     (void)close(done[1]);
     char byte;
-    assert_int_equal(read(done[0], &byte, 1), 0); /* it was exec'd, which closes the pipe */
+    assert_int_equal(read(done[0], &byte, 1), 1);
     (void)close(done[0]);
     assert_int_equal(container_dir_shim(store.work_fd, container), shim);
 }
@@ -228,7 +234,7 @@ static void a_live_container_without_its_lock_file_is_no_copy(void **state) {
 }
 
 int main(int argc, char **argv) {
-    if (argc == 4 && strcmp(argv[1], "shim") == 0) return pause(); /* shim_start */
+    if (argc == 4 && strcmp(argv[1], "shim") == 0) return shim_main();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(what_may_have_started_is_never_taken_back, setup, teardown),
         cmocka_unit_test_setup_teardown(after_a_reboot_a_missing_marker_proves_nothing, setup, teardown),
