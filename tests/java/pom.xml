@@ -31,6 +31,7 @@
             <artifactId>maven-shade-plugin</artifactId>
             <version>3.5.1</version>
             <configuration>
+              <createDependencyReducedPom>false</createDependencyReducedPom>
               <outputFile>${outputDirectory}/mesos-1.4.3-shaded-protobuf.jar</outputFile>
               <relocations>
                 <relocation><pattern>com.google.protobuf</pattern><shadedPattern>org.apache.mesos.protobuf</shadedPattern></relocation>
