@@ -29,11 +29,7 @@ asan)
 fuzz) bash tools/dev/fuzz.sh --smoke ;;
 sim) ctest_area sim dev sim ;;
 integration)
-    # What tests fetch once a machine: in their namespaces they have no network.
-    bash tools/dev/promtool.sh >/dev/null
-    bash tests/page/install.sh
-    python3 -B tests/java/libmesos.py --install
-    [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import systemd_host as s; s.debian_root()'
+    fetch_for_integration
     python3 tools/dev/lanes.py integration build/dev 2
     ;;
 clients) bash tests/clients/run "$@" ;;

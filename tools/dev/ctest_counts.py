@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Reads the JUnit file of a ctest run and prints one SKIP line a skipped test, then 'N passed, N failed, N skipped'.
+"""Reads the JUnit file of a ctest run and prints why a program failed, one SKIP line a skipped test, then 'N passed, N failed, N skipped'.
 
 A cmocka program is one ctest test but many claims, so its own closing lines are counted where it prints them; a
 program that died before them counts as one failure.
@@ -8,6 +8,8 @@ program that died before them counts as one failure.
 import re
 import sys
 import xml.etree.ElementTree as ElementTree
+
+LAST_LINES = 40
 
 
 def count(status: str, output: str) -> tuple:
@@ -22,11 +24,20 @@ def count(status: str, output: str) -> tuple:
     return passed if passed + len(skipped) else 1, failed, skipped
 
 
+def last_words(name: str, output: str) -> str:
+    """The end of a failed program's output, without the claims that passed. A runner prints it just before its closing line,
+    because ./dev test shows only the end of a log, and CI keeps no more than that."""
+    lines = [line for line in output.splitlines() if not re.search(r"\[ RUN      \]|\[       OK \]", line)]
+    return "\n".join([f"{name} failed, and said:"] + [f"    {line[:400]}" for line in lines[-LAST_LINES:]])
+
+
 def main() -> int:
     label, path = sys.argv[1], sys.argv[2]
     passed = failed = skipped = 0
     for case in ElementTree.parse(path).getroot().iter("testcase"):
         own_passed, own_failed, left_out = count(case.get("status"), case.findtext("system-out") or "")
+        if own_failed:
+            print(last_words(case.get("name"), case.findtext("system-out") or ""))
         for what in left_out:
             print(f"SKIP {label}/{case.get('name')}/{what}")
         passed += own_passed

@@ -14,6 +14,7 @@ cat <<'TEXT'
   ./dev lint [--all]          formatter, clang-tidy, cppcheck and our own checks of the source
   ./dev format                rewrite the C sources with clang-format
   ./dev fuzz [SECONDS]        build the fuzz targets and run each for SECONDS (60)
+  ./dev flaky AREA [PATTERN]  repeat the programs of unit, asan or integration on crowded cores, to find rare failures (--help)
   ./dev calls [ARG...]        1,000,000 generated calls against a master and agents under ASan and UBSan; resumable
   ./dev sim [ARG...]          the seeded simulator: --seeds A..B or --seed N, --voters V --mode a|b|c|d|all [--mutant M]; --mutants;
                               gate [--off]: the 20,000 seeds, and the core without the guard

@@ -17,7 +17,7 @@ import sys
 import threading
 import time
 
-from ctest_counts import count
+from ctest_counts import count, last_words
 
 # The shell stays, as the init that programs expect to have: it reaps what they leave, and none of them is process 1.
 ALONE = ["unshare", "--net", "--pid", "--mount", "--fork", "--mount-proc", "--kill-child", "sh", "-c",
@@ -84,6 +84,11 @@ class Lanes:
                 self.kill(process)
 
 
+def programs_of(label: str, build: str) -> list:
+    listed = subprocess.run(["ctest", "--test-dir", build, "-L", f"^{label}$", "--show-only=json-v1"], check=True, stdout=subprocess.PIPE)
+    return [Program(described) for described in json.loads(listed.stdout)["tests"]]
+
+
 def can_be_alone() -> bool:
     return subprocess.run(ALONE + ["true"], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
                           check=False).returncode == 0
@@ -91,15 +96,14 @@ def can_be_alone() -> bool:
 
 def main() -> int:
     label, build, lane_n = sys.argv[1], sys.argv[2], int(sys.argv[3])
-    listed = subprocess.run(["ctest", "--test-dir", build, "-L", f"^{label}$", "--show-only=json-v1"], check=True, stdout=subprocess.PIPE)
-    programs = [Program(described) for described in json.loads(listed.stdout)["tests"]]
+    programs = programs_of(label, build)
     alone = os.geteuid() == 0 and can_be_alone()
     if not alone:
         print("no namespaces without root: one program at a time")
     lanes = Lanes(ALONE if alone else [])
     for sign in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(sign, lanes.end)
-    total = [0, 0, 0]
+    total, failures = [0, 0, 0], []
 
     def one(program: Program) -> None:
         status, output, seconds = lanes.run(program)
@@ -108,6 +112,7 @@ def main() -> int:
             print(f"{program.name}: {'passed' if status == 'run' else status} ({seconds:.1f} s)", flush=True)
             if failed:
                 print(output, flush=True)
+                failures.append(last_words(program.name, output))
             for what in left_out:
                 print(f"SKIP {label}/{program.name}/{what}")
             for i, n in enumerate((passed, failed, len(left_out))):
@@ -120,6 +125,8 @@ def main() -> int:
     for program in programs:
         if program.serial:
             one(program)
+    for words in failures:
+        print(words)
     print(f"{total[0]} passed, {total[1]} failed, {total[2]} skipped")
     return 1 if total[1] or not programs or lanes.ended else 0
 

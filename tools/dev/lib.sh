@@ -46,6 +46,14 @@ build_release() {
     ln -sfn release/conclave build/conclave
 }
 
+# fetch_for_integration: downloads what the integration tests need, because they have no network in their namespaces.
+fetch_for_integration() {
+    bash tools/dev/promtool.sh >/dev/null
+    bash tests/page/install.sh
+    python3 -B tests/java/libmesos.py --install
+    [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import systemd_host as s; s.debian_root()'
+}
+
 # debian_sources: 'URI SUITE COMPONENTS' for each of Debian's own archives that this machine's apt reads.
 debian_sources() {
     apt-get indextargets --format '$(REPO_URI)|$(RELEASE)|$(COMPONENT)|$(ORIGIN)' 'Created-By: Packages' |

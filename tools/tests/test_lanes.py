@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The runner of integration tests: what a program is worth, and that nobody meets in a lane."""
+import contextlib
+import io
 import os
 import pathlib
 import sys
@@ -9,7 +11,8 @@ import time
 import unittest
 
 sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent.parent / "dev")]
-from ctest_counts import count  # noqa: E402
+from ctest_counts import count, last_words  # noqa: E402
+from flaky import Hunt  # noqa: E402
 from lanes import ALONE, Lanes, Program, can_be_alone  # noqa: E402
 
 def program(script, **properties):
@@ -55,6 +58,17 @@ class Lane(unittest.TestCase):
             self.assertEqual(first[0][:2], ("run", ""))
 
 
+class Repeats(unittest.TestCase):
+    def test_a_program_runs_until_it_fails_and_its_output_is_kept(self):
+        with tempfile.TemporaryDirectory() as directory:
+            third = program("echo run >> runs; wc -l < runs; [ $(wc -l < runs) -lt 3 ]", WORKING_DIRECTORY=directory)
+            hunt = Hunt([third], Lanes([]), pathlib.Path(directory))
+            with contextlib.redirect_stdout(io.StringIO()):
+                hunt.lane(time.monotonic() + 100)
+            self.assertEqual((hunt.runs["t"], hunt.failed), (3, ["t"]))
+            self.assertEqual(pathlib.Path(directory, "t.log").read_text(), "3\n")
+
+
 class Counts(unittest.TestCase):
     def test_claims_of_a_program_are_counted_and_a_crash_is_one_failure(self):
         self.assertEqual(count("run", "[  PASSED  ] 7 test(s).\n"), (7, 0, []))
@@ -63,6 +77,12 @@ class Counts(unittest.TestCase):
         self.assertEqual(count("fail", "[  PASSED  ] 7 test(s).\n[  FAILED  ] 2 test(s), listed below:\n"), (7, 2, []))
         self.assertEqual(count("run", "[  SKIPPED ] needs_root\n"), (0, 0, ["needs_root"]))
         self.assertEqual(count("notrun", ""), (0, 0, ["whole"]))
+
+    def test_the_cause_of_a_failure_outlasts_the_claims_that_pass_after_it(self):
+        output = "[  ERROR   ] --- 0 != 0x1\n" + "[ RUN      ] next\n[       OK ] next\n" * 100 + "1 passed, 0 failed, 0 skipped\n"
+        said = last_words("test_x", output).splitlines()
+        self.assertEqual(said, ["test_x failed, and said:", "    [  ERROR   ] --- 0 != 0x1", "    1 passed, 0 failed, 0 skipped"])
+        self.assertLess(len(last_words("test_x", "noise\n" * 1000).splitlines()), 50)
 
 
 if __name__ == "__main__":

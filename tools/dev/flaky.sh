@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: Apache-2.0
+# ./dev flaky AREA [ARG...]: builds what the area needs, then repeats its programs to find those that fail now and then.
+set -euo pipefail
+source "$CONCLAVE_TOP/tools/dev/lib.sh"
+
+case ${1:-} in
+unit)
+    bash tools/dev/deps.sh build unit
+    build_preset dev
+    ;;
+asan)
+    bash tools/dev/deps.sh build unit
+    build_preset asan
+    ;;
+integration)
+    bash tools/dev/deps.sh build unit integration java
+    build_preset dev
+    fetch_for_integration
+    ;;
+esac
+CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave exec python3 -B tools/dev/flaky.py "$@"
