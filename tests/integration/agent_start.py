@@ -66,7 +66,7 @@ def an_agent_of_another_cluster_is_not_registered(w: World) -> None:
 
 def a_directory_of_this_cluster_is_not_used_for_another(w: World) -> None:
     agent = w.agent(w.leader.host)
-    wait_until("it is registered", 10, lambda: agent.name in w.known())
+    wait_until("it has stored whom it belongs to", 10, lambda: " welcome " in agent.log.read_text())      # The masters list it sooner.
     agent.kill()
     agent.reap()
     other = w.agent(w.leader.host, "--cluster-id", ELSEWHERE, directory=agent.dir)

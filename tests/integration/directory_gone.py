@@ -54,9 +54,10 @@ class DirectoryGone:
         check(got.returncode == DEGRADED and "snapshot save" in got.stdout, f"{got}")
 
     def an_election_ends_nobody(self) -> None:
-        old = self.cluster.leading()
+        """The term shows the election. On a slow disk a second one may follow, which the old leader can win."""
+        term = int(self.cluster.status(self.cluster.leading())["term"])
         check(self.cluster.conclave("members", "transfer").returncode == 0, "the leader cannot hand over")
-        wait_until("another leader", 20, lambda: self.cluster.leader() not in (None, old))
+        wait_until("a leader of a later term", 20, lambda: int(self.cluster.status()["term"]) > term)
         check(all(node.alive() for node in self.cluster.masters), "a master ended when it had to vote")
 
     def a_repair_that_would_end_the_cluster_is_refused(self) -> None:

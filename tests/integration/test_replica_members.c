@@ -271,8 +271,8 @@ static void a_hand_over_loses_no_command_and_no_ticket(void **state) {
     (void)state;
     struct cluster *c = cluster_start(3);
     for (unsigned round = 0; round < 10; round++) {
-        uint64_t before = cluster_leader(c)->id, target = round % 2 ? 0 : before % 3 + 1;
-        cluster_push(c, 200);
+        cluster_push(c, 200); /* a slow disk may cause an election here, which is no hand-over and may drop tickets */
+        uint64_t before = cluster_leader(c)->id, target = round % 2 ? 0 : before % 3 + 1, dropped = c->dropped;
         while (c->out < 100 && cluster_propose(c))
             continue;
         int rv = ERR_BUSY;
@@ -287,9 +287,10 @@ static void a_hand_over_loses_no_command_and_no_ticket(void **state) {
         assert_true(cluster_wait(c, has_leader, 5000));
         assert_true(cluster_leader(c)->id != before);
         if (target) assert_int_equal(cluster_leader(c)->id, target);
+        assert_int_equal(c->dropped, dropped); /* what was under way was committed first */
+        assert_int_equal(c->out, 0);
     }
     assert_intact(c);
-    assert_int_equal(c->dropped, 0); /* what was under way was committed first */
     stop(c);
 }
 
