@@ -436,6 +436,29 @@ static void a_lost_machine_does_not_use_up_the_deadline_of_an_update(void **unus
     assert_int_not_equal(web()->phase, SERVICE_UPDATING);
 }
 
+/* The machine of a new copy is silent for so long. The update's deadline is 70 s. */
+static void assert_time_to_report_after(uint64_t silent_ms) {
+    put(1, V1, 500);
+    put(1, SERVER("'command':'sick','health':{'tcp':true}"), 500);
+    rig.silent = copy(1)->agent;
+    rig_run(&rig, silent_ms);
+    rig.silent = 0;
+    rig_run(&rig, PLANNER_RETURN_MS - 1000);
+    assert_int_equal(web()->phase, SERVICE_UPDATING);
+    rig_run(&rig, 2000);
+    assert_int_not_equal(web()->phase, SERVICE_UPDATING);
+}
+
+static void a_machine_that_returns_after_the_deadline_gets_time_to_report(void **unused) {
+    (void)unused;
+    assert_time_to_report_after(74000);
+}
+
+static void a_machine_that_returns_just_before_the_deadline_gets_time_to_report(void **unused) {
+    (void)unused;
+    assert_time_to_report_after(65000);
+}
+
 static void a_full_machine_does_not_suspend_the_deadline_of_an_update(void **unused) {
     (void)unused;
     put(1, V1, 500);
@@ -634,6 +657,8 @@ int main(void) {
         TEST(a_copy_restarts_while_another_one_is_slow_to_end),
         TEST(a_rollback_passes_over_an_update_that_was_given_up),
         TEST(a_lost_machine_does_not_use_up_the_deadline_of_an_update),
+        TEST(a_machine_that_returns_after_the_deadline_gets_time_to_report),
+        TEST(a_machine_that_returns_just_before_the_deadline_gets_time_to_report),
         TEST(a_full_machine_does_not_suspend_the_deadline_of_an_update),
         TEST(failed_versions_do_not_push_out_good_ones),
         TEST(a_stop_gives_an_update_up),

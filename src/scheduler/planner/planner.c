@@ -49,6 +49,7 @@ struct memory {
 struct planner {
     struct slab_table memories;  /* by service */
     struct slab_table launching; /* by agent: the number of launches under way */
+    struct slab_table silent;    /* by agent: when it was last seen without a link while it had a new copy */
     uint64_t service;            /* the pass goes on behind this one */
     uint32_t agent;              /* where the last search for machines ended */
     uint32_t probed;             /* all_machines_away goes on behind this agent */
@@ -73,6 +74,7 @@ struct planner *planner_new(void) {
     CHECK(planner);
     slab_init(&planner->memories, sizeof(struct memory));
     slab_init(&planner->launching, sizeof(uint32_t));
+    slab_init(&planner->silent, sizeof(uint64_t));
     return planner;
 }
 
@@ -83,6 +85,7 @@ void planner_free(struct planner *planner) {
         slab_done(&memory->kept);
     slab_done(&planner->memories);
     slab_done(&planner->launching);
+    slab_done(&planner->silent);
     free(planner);
 }
 
@@ -276,10 +279,21 @@ static bool launch_note(struct visit *v, const struct slot *slot) {
     return true;
 }
 
-/* A silent machine says nothing about a version. It returns, or it is lost and the copy starts elsewhere. */
+/* Notes that the machine of a new copy is silent. An agent that is on its way to a new leader does not count. */
+static void silence_note(struct visit *v, const struct slot *slot) {
+    const struct task *task = slot->replace_ms && !slot->ready_ms ? state_task(v->view->state, slot->task) : NULL;
+    if (task && !v->view->agents_return && !v->view->linked(v->view->ctx, task->agent))
+        *(uint64_t *)get_or_put(&v->planner->silent, task->agent) = v->view->mono_ms;
+}
+
+/* A silent machine says nothing about a version. If it is lost, the copy starts elsewhere. If it returns, its agent
+ * needs time to check the copy and to report it. */
 static bool verdict_missing(const struct visit *v, const struct slot *slot) {
     const struct task *task = state_task(v->view->state, slot->task);
-    return task && !v->view->linked(v->view->ctx, task->agent);
+    if (!task) return false;
+    const uint64_t *silent_ms = slab_get(&v->planner->silent, task->agent);
+    return !v->view->linked(v->view->ctx, task->agent) ||
+           (silent_ms && v->view->mono_ms < *silent_ms + PLANNER_RETURN_MS);
 }
 
 /* A drain does not stop a copy first while no machine could take its successor. One search serves the whole visit. */
@@ -336,6 +350,7 @@ static void slots_look(struct visit *v) {
         enum step step = slot_step(state, slot, v->view->cluster_ms);
         if (step == STEP_launch && !launch_note(v, slot)) break;
         if (step == STEP_begin && replacing++ >= most) step = STEP_none;
+        silence_note(v, slot);
         if (step_waits(v, slot, step)) step = STEP_none;
         if (step != STEP_launch && step != STEP_none) step_add(v, step, slot);
         if (slot->old_stop_ms && slot->old_stop_ms <= v->view->cluster_ms) room_keep(v, slot);

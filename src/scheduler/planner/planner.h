@@ -18,8 +18,9 @@
 #include "scheduler/state/services.h"
 #include "services/zone.h"
 
-#define PLANNER_UNDER_WAY_MAX 1000 /* commands; then it waits for their outcomes */
-#define PLANNER_PATIENCE_MS   1000 /* a copy waits so long before offers are rescinded, or its old copy makes room */
+#define PLANNER_UNDER_WAY_MAX 1000  /* commands; then it waits for their outcomes */
+#define PLANNER_PATIENCE_MS   1000  /* a copy waits so long before offers are rescinded, or its old copy makes room */
+#define PLANNER_RETURN_MS     15000 /* an agent that was silent has so long to report a new copy as healthy */
 
 struct planner; /* opaque */
 
