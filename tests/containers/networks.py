@@ -25,6 +25,11 @@ s.bind((socket.gethostbyname(socket.gethostname()), 0))
 for host in "127.0.0.1", sys.argv[1]:
     s.sendto(host.encode(), (host, 8125))
 """
+HANGING_PORTMAP = """#!/bin/sh
+config=$(cat)
+case $CNI_COMMAND$config in ADD*'"hostPort":31020'*) : > "$0.hangs"; exec sleep 1000 ;; esac
+printf %s "$config" | /usr/lib/cni/portmap
+"""
 
 
 def address_of(status: dict) -> str:
@@ -60,6 +65,8 @@ class Networks(Tasks):
         blue = {"cniVersion": "0.4.0", "name": "blue", "type": "bridge", "bridge": "blue0", "isDefaultGateway": True, "ipMasq": True, "ipam": ipam}
         (WHERE / "blue.conf").write_text(json.dumps(blue))
         (WHERE / "half.conflist").write_text(json.dumps({"cniVersion": "0.4.0", "name": "half", "plugins": [blue, {"type": "absent"}]}))
+        ptp = {"type": "ptp", "ipam": {**ipam, "subnet": "10.98.0.0/24", "routes": [{"dst": "0.0.0.0/0"}]}}
+        (WHERE / "green.conflist").write_text(json.dumps({"cniVersion": "0.4.0", "name": "green", "plugins": [{"type": "loopback"}, ptp]}))
         (WHERE / "bad.conf").write_text("{")
 
     def the_network_is_the_hosts_or_none(self):
@@ -130,8 +137,24 @@ class Networks(Tasks):
         self.until(task, "TASK_FAILED")
         nothing_is_left()
 
-    def a_named_bridge_does_not_lead_to_the_hosts_loopback(self):
-        self._sends_to_loopback_in_vain("blue", "10.99.0.1", 31005)
+    def no_named_network_leads_to_the_hosts_loopback(self):
+        for network, gateway, port in ("blue", "10.99.0.1", 31005), ("green", "10.98.0.1", 31006):
+            tool("iptables", "-t", "mangle", "-F")      # The rule of an earlier task must not help.
+            self._sends_to_loopback_in_vain(network, gateway, port)
+
+    def a_plugin_that_hangs_for_one_task_does_not_keep_back_the_others(self):
+        plugins = WHERE / "plugins"
+        plugins.mkdir()
+        (plugins / "portmap").write_text(HANGING_PORTMAP)
+        (plugins / "portmap").chmod(0o755)
+        self.restart_agent("--cni-plugins", f"{plugins}:/usr/lib/cni")
+        mapped = [{"host_port": 31020, "container_port": 80}]
+        stuck = self.launch("true", docker(self.image, network="BRIDGE", port_mappings=mapped), port=31020)
+        wait_until("the plugin hangs", PATIENCE, (plugins / "portmap.hangs").exists)
+        self.kill(self._mapped(31021)["task_id"]["value"])
+        self.kill(stuck)
+        self.restart_agent()
+        nothing_is_left()
 
     def a_plain_command_joins_a_network_too(self):
         found = self.output("hostname; hostname -i", plain(hostname="mine", network_infos=[{"name": "blue"}]))

@@ -22,22 +22,29 @@
 #include "agent/prepare/tool.h"
 #include "agent/preparer.h"
 #include "agent/sealed.h"
+#include "base/clock.h"
 
-#define INTERFACE      "eth0"
-#define BRIDGE         "conclave0"
-#define PLUGINS_BRIDGE "cni0"                 /* The plugin takes this name if a network gives none. */
-#define LEASES         "/run/conclave-bridge" /* All agents of a host share the bridge, and so its addresses. */
+#define INTERFACE     "eth0"
+#define BRIDGE        "conclave0"
+#define LEASES        "/run/conclave-bridge" /* All agents of a host share the bridge, and so its addresses. */
+#define LOCK_WAIT_MS  10000
+#define LOCK_PAUSE_MS 10
 
 static const char *text_at(const json_t *object, const char *key) {
     const char *text = json_string_value(json_object_get(object, key));
     return text ? text : "";
 }
 
-/* Waits until no other preparer of this host changes the rules that containers share. Closing the result unlocks. */
+/* Waits until no other preparer of this host makes the rules that containers share. Closing the result unlocks.
+ * After LOCK_WAIT_MS it goes on without the lock, because a plugin that hangs must not keep back every other task.
+ * By then the first holder has made those rules, unless it is the one that hangs. */
 static int rules_lock(struct err *err) {
     (void)mkdir(LEASES, 0700);
     int fd = open(LEASES, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return fd >= 0 && flock(fd, LOCK_EX) == 0 ? fd : err_sys(err, errno, "locking " LEASES);
+    if (fd < 0) return err_sys(err, errno, "opening " LEASES);
+    for (uint64_t until = clock_mono_ms() + LOCK_WAIT_MS; flock(fd, LOCK_EX | LOCK_NB) != 0 && clock_mono_ms() < until;)
+        (void)usleep(LOCK_PAUSE_MS * 1000);
+    return fd;
 }
 
 /* ---- networks ---- */
@@ -61,29 +68,24 @@ static int masquerade_rule(const char *verb, const char *subnet, struct err *err
                     err);
 }
 
-/* The plugin portmap lets a bridge route 127.0.0.0/8, which would open the host's loopback to tasks (CVE-2020-8558).
- * This table comes before NAT, so the answers of forwarded ports to 127.0.0.1 still pass. */
-static int loopback_rule(const char *verb, const char *bridge, struct err *err) {
-    return tool_run(&(struct tool){.argv = ARGV("iptables", "-w", "-t", "mangle", verb, "PREROUTING", "-i", bridge,
+/* The plugin portmap lets a network's interface route 127.0.0.0/8, which would open the host's loopback to tasks
+ * (CVE-2020-8558). The rule names no interface, because only the plugins know theirs. This table comes before NAT, so
+ * the answers of forwarded ports to 127.0.0.1 still pass. */
+static int loopback_rule(const char *verb, struct err *err) {
+    return tool_run(&(struct tool){.argv = ARGV("iptables", "-w", "-t", "mangle", verb, "PREROUTING", "!", "-i", "lo",
                                                 "-d", "127.0.0.0/8", "-j", "DROP")},
                     err);
 }
 
-/* Adds a bridge's missing rules. A bridge without a subnet gets no NAT rule. */
-static int bridge_rules_add(const char *bridge, const char *subnet, struct err *err) {
+/* Adds the host's missing rules: the one for loopback and, unless `subnet` is NULL, the bridge's NAT rule. */
+static int host_rules_add(const char *subnet, struct err *err) {
+    if (loopback_rule("-C", err) == 0 && (!subnet || masquerade_rule("-C", subnet, err) == 0)) return 0;
     int lock = rules_lock(err), rc = 0;
     if (lock < 0) return lock;
     if (subnet && (rc = masquerade_rule("-C", subnet, err)) == ERR_IO) rc = masquerade_rule("-A", subnet, err);
-    if (rc == 0 && (rc = loopback_rule("-C", bridge, err)) == ERR_IO) rc = loopback_rule("-I", bridge, err);
+    if (rc == 0 && (rc = loopback_rule("-C", err)) == ERR_IO) rc = loopback_rule("-I", err);
     (void)close(lock);
     return rc;
-}
-
-/* Keeps the tasks of a named network from the host's loopback, if that network is a bridge. */
-static int named_bridge_guard(const json_t *network, struct err *err) {
-    const json_t *plugin = json_array_get(json_object_get(network, "plugins"), 0);
-    if (strcmp(text_at(plugin, "type"), "bridge") != 0) return 0;
-    return bridge_rules_add(*text_at(plugin, "bridge") ? text_at(plugin, "bridge") : PLUGINS_BRIDGE, NULL, err);
 }
 
 /* One NAT rule serves the whole bridge. The plugin's own rules per container are slower, and a crash can leak them. */
@@ -92,7 +94,7 @@ static int bridge_open(const char *subnet, json_t **ret, struct err *err) {
     json_t *plugin = json_pack("{ss ss sb sb so}", "type", "bridge", "bridge", BRIDGE, "isDefaultGateway", 1,
                                "hairpinMode", 1, "ipam", ipam);
     *ret = json_pack("{ss ss s[o]}", "name", "conclave", "cniVersion", "0.4.0", "plugins", plugin);
-    return bridge_rules_add(BRIDGE, subnet, err);
+    return host_rules_add(subnet, err);
 }
 
 /* Gives the ports to the plugins that map ports. A network without one gets portmap. */
@@ -122,10 +124,11 @@ static const char *plugin_find(const char *directories, const char *type) {
     return NULL;
 }
 
-/* These two plugins look for their shared chains and then make them. Copies that run together fail or double the rules.
- * Other plugins do not take turns, because one that waits for a server would hold up every container. */
-static int plugin_exec(const char *type, const struct tool *tool, struct err *err) {
-    if (strcmp(type, "portmap") != 0 && strcmp(type, "firewall") != 0) return tool_run(tool, err);
+/* In ADD, two plugins look for their shared chains and then make them. Copies that run together fail or double the
+ * rules. No other call takes turns, because a slow one would delay every container. */
+static int plugin_exec(const char *type, const char *verb, const struct tool *tool, struct err *err) {
+    bool makes_chains = !strcmp(verb, "ADD") && (!strcmp(type, "portmap") || !strcmp(type, "firewall"));
+    if (!makes_chains) return tool_run(tool, err);
     int lock = rules_lock(err);
     if (lock < 0) return lock;
     int rc = tool_run(tool, err);
@@ -152,7 +155,7 @@ static int plugin_run(json_t *network, size_t index, const char *verb, const cha
     int input = text ? embedded_open("config", text, text + strlen(text)) : -1,
         output = memfd_create("result", MFD_CLOEXEC);
     if (input < 0 || output < 0 || lseek(input, 0, SEEK_SET) != 0) return err_sys(err, errno, "starting %.60s", type);
-    int rc = plugin_exec(type, &(struct tool){.argv = ARGV(program), .input = input, .output = output}, err);
+    int rc = plugin_exec(type, verb, &(struct tool){.argv = ARGV(program), .input = input, .output = output}, err);
     json_t *answer = json_load_file(text_of("/proc/self/fd/%d", output), 0, NULL);
     if (rc && *text_at(answer, "msg")) return err_set(err, rc, "%.60s: %s", type, text_at(answer, "msg"));
     if (rc == 0 && answer && !strcmp(verb, "ADD")) (void)json_object_set_new(network, "result", answer);
@@ -178,8 +181,8 @@ int cni_add(const struct job *job, const char **ret_address, struct err *err) {
     int rc = 0;
     if (!network && !strcmp(job->request.network, NETWORK_BRIDGE))
         rc = bridge_open(o->bridge_subnet, &network, err);
-    else if (job->request.port_n)
-        rc = named_bridge_guard(network, err);
+    else if (network && job->request.port_n)
+        rc = host_rules_add(NULL, err);
     if (rc) return rc;
     json_t *plugins = json_object_get(network, "plugins");
     if (!json_array_size(plugins))
