@@ -130,9 +130,9 @@ struct replica_config {
 /* Hold: if applying the same command has crashed the program twice, the replica opens without reading its log. It then
  * applies, votes and acknowledges nothing. replica_alarms reports HOLD with the position.
  *
- * Opens the data directory (verifying all of it), listens for peers and starts. On error nothing is left open (the last
- * memory is freed when the loop runs). The only calls of the application from inside are those of a loader and
- * loaded, when there is a snapshot, and first_command, in a cluster of one.
+ * Opens the data directory (verifying all of it), listens for peers and starts. After an error the loop must run to
+ * unlock the directory and free the last memory. The only calls of the application from inside are those of a loader
+ * and loaded, when there is a snapshot, and first_command, in a cluster of one.
  * Errors: ERR_LOCKED, ERR_CORRUPT (text names file, offset and remedy), ERR_INCOMPATIBLE, ERR_INVALID (wrong cluster or
  * node id), ERR_IO. `app` is copied. */
 int replica_open(uv_loop_t *loop, const struct replica_config *config, const struct replica_app *app,

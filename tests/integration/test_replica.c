@@ -327,7 +327,8 @@ static void a_read_sees_every_command_acknowledged_before_it(void **state) {
     replica_read(leader.node->replica, read_cb, &leader);
     replica_read(follower.node->replica, read_cb, &follower);
     assert_int_equal(leader.calls + follower.calls, 0);
-    cluster_run(c, 100);
+    for (uint64_t until = clock_mono_ms() + 5000; (!leader.calls || !follower.calls) && clock_mono_ms() < until;)
+        cluster_run(c, 100);
     assert_int_equal(leader.calls, 1);
     assert_int_equal(leader.status, 0);
     assert_true(leader.applied >= c->acked);
@@ -455,8 +456,7 @@ static void a_directory_is_refused_to_another_process_and_to_another_node(void *
     node_stop(c, 1);
     (void)snprintf(to, sizeof to, "%s/1", c->dir);
     assert_int_equal(rename(from, to), 0);
-    assert_int_equal(node_open(twin, &err), ERR_INVALID); /* node 1 in the directory of node 2 */
-    cluster_run(c, 20);
+    assert_int_equal(node_refusal(twin, &err), ERR_INVALID); /* node 1 in the directory of node 2 */
     free(twin);
     stop(c);
 }

@@ -151,9 +151,8 @@ static void a_damaged_node_is_reinstalled_by_the_leader(void **state) {
         node_stop(c, i);
         damage(c, i);
         struct err err = {0};
-        assert_int_equal(node_open(&c->nodes[i], &err), ERR_CORRUPT);
+        assert_int_equal(node_refusal(&c->nodes[i], &err), ERR_CORRUPT);
         assert_non_null(strstr(err.text, "--reinstall"));
-        cluster_run(c, 50);
         c->nodes[i].reinstall = true;
         node_start(c, i);
         assert_true(cluster_wait(c, has_leader, 5000));
@@ -238,8 +237,7 @@ static void the_state_that_differs_from_the_majoritys_stops(void **state) {
             if (i != bad) assert_true(c->nodes[i].fatal == 0 && differs(&c->nodes[i], bad + 1));
         node_stop(c, bad);
         struct err err = {0};
-        assert_int_equal(node_open(&c->nodes[bad], &err), ERR_CORRUPT);
-        cluster_run(c, 50);
+        assert_int_equal(node_refusal(&c->nodes[bad], &err), ERR_CORRUPT);
         c->nodes[bad].fatal = 0;
         c->nodes[bad].reinstall = true;
         assert_true(cluster_wait(c, has_leader, 5000));
@@ -343,8 +341,7 @@ static void the_only_voter_does_not_begin_anew_when_its_log_is_lost(void **state
         (void)snprintf(path, sizeof path, "%s/1/log-%016x", c->dir, seq);
         assert_int_equal(unlink(path), 0);
     }
-    assert_int_equal(node_open(&c->nodes[0], &err), ERR_CORRUPT);
-    cluster_run(c, 20);
+    assert_int_equal(node_refusal(&c->nodes[0], &err), ERR_CORRUPT);
     cluster_end(c);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The membership of a replicated log: nodes come, go and lead in turn, in one process, on real disk and connections. */
+ * The membership of a replicated log: nodes come, go and lead in turn, in one process, over files and connections. */
 #define CLUSTER_NODES 7
 #include "../lib/cmocka_all.h"
 
@@ -84,6 +84,7 @@ again:
     if (told.status != 0) print_error("%s: %s\n", err_name(told.status), told.why);
     assert_int_equal(told.status, 0);
     assert_int_equal(told.calls, 1);
+    assert_true(cluster_wait(c, has_leader, 5000)); /* a transfer may end before its target leads */
 }
 
 static void voter(struct cluster *c, uint64_t id) {
@@ -156,7 +157,6 @@ static void a_member_that_was_away_lets_in_who_was_added_meanwhile(void **state)
     cluster_push(c, 20);
     voter(c, 4);
     change(c, REPLICA_TRANSFER, 4);
-    assert_true(cluster_wait(c, has_leader, 5000));
     assert_int_equal(cluster_leader(c)->id, 4);
     cluster_push(c, 20);
     node_start(c, away);
@@ -271,7 +271,7 @@ static void a_hand_over_loses_no_command_and_no_ticket(void **state) {
     (void)state;
     struct cluster *c = cluster_start(3);
     for (unsigned round = 0; round < 10; round++) {
-        cluster_push(c, 200); /* a slow disk may cause an election here, which is no hand-over and may drop tickets */
+        cluster_push(c, 200); /* an election here is no hand-over and may drop tickets */
         uint64_t before = cluster_leader(c)->id, target = round % 2 ? 0 : before % 3 + 1, dropped = c->dropped;
         while (c->out < 100 && cluster_propose(c))
             continue;

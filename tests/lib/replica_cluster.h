@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Replicas in one process, on one loop, over loopback and a directory on disk, with an application that keeps a hash
+ * Replicas in one process, on one loop, over loopback and real files, with an application that keeps a hash
  * chain over all commands and remembers which ids it has seen. A command is a u64 id and filler. Header only: each test
  * program is one translation unit. */
 #ifndef CONCLAVE_TESTS_REPLICA_CLUSTER_H
 #define CONCLAVE_TESTS_REPLICA_CLUSTER_H
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -17,6 +20,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "consensus/log/disk_file.h"
 #include "consensus/replica.h"
 
 #ifndef CLUSTER_NODES /* those above `members` join */
@@ -172,13 +176,22 @@ static inline void pulse_cb(uv_timer_t *timer) {
     (void)timer;
 }
 
+/* The files are in memory where it has room. A disk that other tests keep busy for 300 ms causes an election, and many
+ * claims here are that there was none. test_replica_kill and the tests of whole masters use the disk. */
+static inline const char *cluster_place(void) {
+    struct statvfs memory;
+    if (getenv("TMPDIR")) return getenv("TMPDIR");
+    bool room = statvfs("/dev/shm", &memory) == 0 && (uint64_t)memory.f_bavail * memory.f_frsize >= 2ull << 30;
+    return room ? "/dev/shm" : "/var/tmp";
+}
+
 static inline void cluster_init(struct cluster *c, unsigned members) {
     log_setup(getenv("VERBOSE") ? LOG_INFO : LOG_ERROR, NULL);
     memset(c, 0, sizeof *c);
     CHECK(uv_loop_init(&c->loop) == 0);
     CHECK(uv_timer_init(&c->loop, &c->pulse) == 0);
     CHECK(uv_timer_start(&c->pulse, pulse_cb, 5, 5) == 0);
-    (void)snprintf(c->dir, sizeof c->dir, "%s/replica-test-XXXXXX", getenv("TMPDIR") ? getenv("TMPDIR") : "/var/tmp");
+    (void)snprintf(c->dir, sizeof c->dir, "%s/replica-test-XXXXXX", cluster_place());
     CHECK(mkdtemp(c->dir) != NULL);
     c->members = members;
     c->command_bytes = 64;
@@ -267,6 +280,21 @@ static inline void cluster_run(struct cluster *c, unsigned ms) {
     uint64_t until = clock_mono_ms() + ms;
     while (clock_mono_ms() < until)
         uv_run(&c->loop, UV_RUN_ONCE);
+}
+
+/* Opens a node that must be refused, and returns the error once the node has given up its directory. */
+static inline int node_refusal(struct node *node, struct err *err) {
+    char path[320];
+    int rc = node_open(node, err);
+    CHECK(rc != 0 && rc != ERR_LOCKED);
+    (void)snprintf(path, sizeof path, "%s/%" PRIu64 "/" DISK_LOCK_FILE, node->cluster->dir, node->id);
+    int lock = open(path, O_RDONLY | O_CLOEXEC);
+    for (uint64_t until = clock_mono_ms() + 10000; flock(lock, LOCK_EX | LOCK_NB) != 0;) {
+        CHECK(clock_mono_ms() < until);
+        uv_run(&node->cluster->loop, UV_RUN_ONCE);
+    }
+    (void)close(lock);
+    return rc;
 }
 
 static inline void node_stop(struct cluster *c, unsigned i) {
