@@ -11,6 +11,7 @@ unit)
 asan)
     bash tools/dev/deps.sh build unit
     build_preset asan
+    sanitizers_configure
     ;;
 integration)
     bash tools/dev/deps.sh build unit integration java

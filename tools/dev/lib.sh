@@ -46,6 +46,11 @@ build_release() {
     ln -sfn release/conclave build/conclave
 }
 
+# sanitizers_configure: sets the options with which the programs of the asan preset are tested.
+sanitizers_configure() {
+    export ASAN_OPTIONS=detect_leaks=1:strict_string_checks=1 UBSAN_OPTIONS=print_stacktrace=1
+}
+
 # fetch_for_integration: downloads what the integration tests need, because they have no network in their namespaces.
 fetch_for_integration() {
     bash tools/dev/promtool.sh >/dev/null
