@@ -54,6 +54,7 @@ sanitizers_configure() {
 # fetch_for_integration: downloads what the integration tests need, because they have no network in their namespaces.
 fetch_for_integration() {
     bash tools/dev/promtool.sh >/dev/null
+    bash tools/dev/release.sh e321a4b >/dev/null
     bash tests/page/install.sh
     python3 -B tests/java/libmesos.py --install
     [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import systemd_host as s; s.debian_root()'

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+# tools/dev/release.sh COMMIT: prints the path of the program of a released commit (docs/UPGRADING.md lists them). The
+# first call builds it from this repository's history, which takes about a minute; after that it is kept in
+# build/releases/COMMIT.
+set -euo pipefail
+CONCLAVE_TOP=${CONCLAVE_TOP:-$(cd -P "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)}
+cd "$CONCLAVE_TOP"
+source tools/dev/lib.sh
+
+[[ $# -eq 1 && $1 =~ ^[0-9a-f]{7,40}$ ]] || usage_error "release.sh takes the hash of one commit, such as e321a4b"
+commit=$1
+kept=$CONCLAVE_TOP/build/releases/$commit
+
+mkdir -p "$kept"
+exec 9>"$kept/lock"
+flock 9
+if [ ! -x "$kept/conclave" ]; then
+    git rev-parse --git-dir >/dev/null 2>&1 ||
+        die "the release $commit is built from git history, and this tree has none: run the tests in a clone"
+    if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
+        [ "$(git rev-parse --is-shallow-repository)" = false ] ||
+            die "this shallow clone lacks the release $commit: run 'git fetch --unshallow' first"
+        die "this repository has no commit $commit"
+    fi
+    say "building the release $commit, once"
+    work=$kept/work
+    rm -rf "$work"
+    mkdir "$work"
+    trap 'rm -rf "$work"' EXIT
+    git archive "$commit" | tar -x -C "$work"
+    # -O1 without debug information compiles fastest of what is still quick enough to run under load.
+    if ! { cmake -S "$work" -B "$work/build/out" -G Ninja -DCONCLAVE_TESTS=OFF -DCMAKE_BUILD_TYPE=Release \
+        -DCMAKE_C_FLAGS_RELEASE='-O1 -DNDEBUG' && cmake --build "$work/build/out" --target conclave --parallel "$jobs"; } \
+        >"$kept/build.log" 2>&1; then
+        tail -n 40 "$kept/build.log" >&2
+        die "building the release $commit failed; the whole output is in ${kept#"$CONCLAVE_TOP"/}/build.log"
+    fi
+    mv "$work/build/out/conclave" "$kept/conclave"
+fi
+printf '%s\n' "$kept/conclave"
