@@ -23,8 +23,9 @@ install -D -m 644 -t "$root/usr/share/doc/conclave" "$here/copyright" "$here/../
 install -D -m 755 -t "$root/DEBIAN" "$here/postinst" "$here/prerm" "$here/postrm"
 (cd "$root" && find lib usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
 
-# A later commit gives a higher version, so that apt takes it for an upgrade.
-version=${4:-$("$root/usr/bin/conclave" --version | cut -d ' ' -f 2)$(last_commit '+git%cd.%h' || true)}
+# A later commit gives a higher version, so that apt takes it for an upgrade. A hash alone would not sort.
+numbers=$("$root/usr/bin/conclave" --version | cut -d ' ' -f 2 | cut -d + -f 1)
+version=${4:-$numbers$(last_commit '+git%cd.%h' || true)}
 # Whoever builds the package maintains it, as with Debian's own tools.
 maintainer="${DEBFULLNAME:-Conclave, built by $(id -un)} <${DEBEMAIL:-$(id -un)@$(uname -n)}>"
 touch "$work/debian/control"

@@ -9,7 +9,12 @@ add_subdirectory(scheduler)
 add_subdirectory(agent)
 add_subdirectory(cli)
 
-add_executable(conclave main.c)
+# The program's own object for base/version.c comes before the library's, and has the commit.
+set(version_file "${CMAKE_CURRENT_BINARY_DIR}/version_with_commit.c")
+add_custom_target(commit BYPRODUCTS "${version_file}" COMMENT "Looking up the commit" VERBATIM
+  COMMAND "${CMAKE_COMMAND}" "-Dsource=${PROJECT_SOURCE_DIR}" "-Dfile=${version_file}" -P "${PROJECT_SOURCE_DIR}/cmake/Commit.cmake")
+
+add_executable(conclave main.c "${version_file}")
 target_link_libraries(conclave PRIVATE conclave_cli)
 set_target_properties(conclave PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 install(TARGETS conclave RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/agent_private.h"
+#include "base/version.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
@@ -130,7 +131,7 @@ int hello_make(const struct agent_process *a, bool watch_only, struct buf *ret) 
     hello.hostname = unconst(a->config.hostname);
     hello.http = unconst(a->config.endpoint);
     hello.resources = resources_to_log(&a->offered, &arena.allocator);
-    hello.version = unconst(CONCLAVE_VERSION);
+    hello.version = unconst(conclave_version);
     hello.boot_id = unconst(s->boot_id);
     if (*s->machine_id) hello.machine_id = unconst(s->machine_id);
     hello.has_protocol = 1;

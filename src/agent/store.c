@@ -16,6 +16,7 @@
 
 #include "agent/sealed.h"
 #include "agent/container_dir.h"
+#include "base/format.h"
 #include "base/hex.h"
 #include "base/rng.h"
 #include "base/text_file.h"
@@ -98,16 +99,14 @@ static int line_save(struct store *s, const char *name, const char *text, struct
 
 /* The first version had no file for it, but always an agent's uuid. */
 static int version_check(struct store *s, struct err *err) {
+    const struct format work_format = {"the work directory", "version", .oldest = 3,
+                                       .newest = (uint32_t)strtoul(WORK_VERSION, NULL, 10), .converted = 1};
     char version[16];
     int rc = line_load(s, "version", version, sizeof version, err);
     if (rc) return rc;
     if (!version[0] && faccessat(s->meta_fd, "agent.uuid", F_OK, 0) == 0) (void)strcpy(version, "1");
     if (!version[0]) rc = line_save(s, "version", WORK_VERSION, err);
-    if (version[0] && strcmp(version, WORK_VERSION) != 0)
-        return err_set(err, ERR_INCOMPATIBLE,
-                       "the work directory has version %s, and this program reads version " WORK_VERSION
-                       ": start the program that wrote it, or give an empty --work-dir",
-                       version);
+    if (version[0]) rc = format_check(&work_format, (uint32_t)strtoul(version, NULL, 10), err);
     if (rc == 0 && mkdirat(s->work_fd, "containers", 0755) != 0 && errno != EEXIST)
         rc = err_sys(err, errno, "making %s/containers", s->work);
     return rc;

@@ -90,8 +90,8 @@ static int local_close(const struct archive_source *a, const struct archived_fil
     if (local->fd >= 0) (void)close(local->fd);
     if (rc == 0) return 0;
     const struct err why = *err;
-    return err_set(err, rc, LOG_ARCHIVE_DIRECTORY "/%s of %.70s: %.90s%s", file->name,
-                   a->o.data_dir ? a->o.data_dir : a->o.masters[file->owner], why.text,
+    return err_set(err, rc, LOG_ARCHIVE_DIRECTORY "/%s of %.70s: %.*s%s", file->name,
+                   a->o.data_dir ? a->o.data_dir : a->o.masters[file->owner], rc == ERR_CORRUPT ? 90 : 128, why.text,
                    rc == ERR_CORRUPT ? "; delete that file, no master needs it" : "");
 }
 

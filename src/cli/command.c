@@ -8,6 +8,7 @@
 #include "agent/agent.h"
 #include "base/exit_status.h"
 #include "base/nearest.h"
+#include "base/version.h"
 #include "cli/completion.h"
 #include "cli/manual.h"
 #include "cli/usage.h"
@@ -382,7 +383,7 @@ static bool is_one_of(const char *word, const char *a, const char *b, const char
 int command_main(int argc, char **argv) {
     const char *noun = argc > 1 ? argv[1] : "", *word = argc > 2 ? argv[2] : NULL;
     if (is_one_of(noun, "--version", "-v", "version")) {
-        printf("conclave %s\n", CONCLAVE_VERSION);
+        printf("conclave %s\n", conclave_version);
         return output_end(0);
     }
     if (is_one_of(noun, "--help", "-h", "help")) return help_main(argc - 1, argv + 1);

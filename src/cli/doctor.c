@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/version.h"
 #include "cli/command.h"
 #include "wire/prometheus.h"
 
@@ -17,7 +18,7 @@ static bool metric(const struct surveyed *node, const char *name, double *ret) {
     return node->metrics && prometheus_get(node->metrics, name, ret);
 }
 
-void doctor_alarms(const struct survey *s, struct findings *f) {
+static void alarms_check(const struct survey *s, struct findings *f) {
     for (size_t i = 0; i < s->status->n_alarms; i++) {
         const Conclave__Admin__Alarm *alarm = s->status->alarms[i];
         findings_add(f, VERDICT_PROBLEM, alarm->next, "%s: %s", alarm->code, alarm->text);
@@ -156,7 +157,7 @@ static void ports_check(const struct survey *s, struct findings *f) {
 /* ---- programs ---- */
 
 static bool is_other_version(const char *version) {
-    return version && version[0] && strcmp(version, CONCLAVE_VERSION) != 0;
+    return version && version[0] && strcmp(version, conclave_version) != 0;
 }
 
 size_t doctor_other_agents(const struct survey *s, const Conclave__Admin__Agent **ret_first) {
@@ -173,13 +174,12 @@ void doctor_versions(const struct survey *s, struct findings *f) {
     size_t others = doctor_other_agents(s, &example);
     for (size_t i = 0; i < s->masters; i++)
         if (is_other_version(s->nodes[i].member->version))
-            findings_add(f, VERDICT_NOTE, NULL, "%s runs %s, and this program is " CONCLAVE_VERSION, s->nodes[i].name,
-                         s->nodes[i].member->version);
+            findings_add(f, VERDICT_NOTE, NULL, "%s runs %s, and this program is %s", s->nodes[i].name,
+                         s->nodes[i].member->version, conclave_version);
     if (example)
-        findings_add(f, VERDICT_NOTE, "conclave agent ls -o wide lists them",
-                     "%zu agents do not run " CONCLAVE_VERSION "; %s runs %s", others, example->hostname,
-                     example->version);
-    findings_add(f, VERDICT_OK, NULL, "all that answer run " CONCLAVE_VERSION);
+        findings_add(f, VERDICT_NOTE, "conclave agent ls -o wide lists them", "%zu agents do not run %s; %s runs %s",
+                     others, conclave_version, example->hostname, example->version);
+    findings_add(f, VERDICT_OK, NULL, "all that answer run %s", conclave_version);
 }
 
 static void limits_check(const struct survey *s, struct findings *f) {
@@ -195,8 +195,8 @@ static void limits_check(const struct survey *s, struct findings *f) {
 }
 
 const struct check doctor_checks[] = {
-    {"alarms", doctor_alarms}, {"clocks", clocks_check},      {"fsync", fsync_check},   {"space", disk_check},
-    {"network", ports_check},  {"versions", doctor_versions}, {"limits", limits_check}, {0},
+    {"alarms", alarms_check}, {"clocks", clocks_check},      {"fsync", fsync_check},   {"space", disk_check},
+    {"network", ports_check}, {"versions", doctor_versions}, {"limits", limits_check}, {0},
 };
 
 int doctor_main(int argc, char **argv) {

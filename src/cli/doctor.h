@@ -7,8 +7,6 @@
 
 extern const struct check doctor_checks[];
 
-/* Each alarm of the cluster is a problem. */
-void doctor_alarms(const struct survey *s, struct findings *f);
 /* Notes the masters and agents that run another version than this program. */
 void doctor_versions(const struct survey *s, struct findings *f);
 /* Counts the connected agents that run another version. Sets *ret_first only if there is one. */

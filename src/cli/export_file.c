@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "base/format.h"
 #include "base/hex.h"
 #include "conclave/admin.pb-c.h"
 #include "conclave/tools.pb-c.h"
@@ -15,6 +16,8 @@
 #define FORMAT         "conclave-log"
 #define VERSION        1u
 #define LINE_ARENA_MAX (16u << 20)
+
+static const struct format export_format = {"the export", "version", .oldest = 1, .newest = VERSION};
 
 /* ---- writing ---- */
 
@@ -103,11 +106,7 @@ static int header_line(struct reader *r, struct export_header *ret) {
     rc = line_parse(r, &conclave__tools__export_header__descriptor, &arena, &message);
     const Conclave__Tools__ExportHeader *h = (const Conclave__Tools__ExportHeader *)message;
     if (rc == 0 && strcmp(h->format, FORMAT) != 0) rc = bad(r, "this is not an export of a log");
-    if (rc == 0 && h->version != VERSION)
-        rc = err_set(r->err, ERR_INCOMPATIBLE,
-                     "the export has version %" PRIu32
-                     ", and this program reads version %u: use the program that made it",
-                     h->version, VERSION);
+    if (rc == 0) rc = format_check(&export_format, h->version, r->err);
     if (rc == 0 && (!hex16_parse(h->cluster_id, header.cluster_id) || h->first == 0 || h->last < h->first - 1))
         rc = bad(r, "the header is impossible");
     if (rc == 0) {

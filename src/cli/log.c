@@ -93,6 +93,10 @@ int log_show_main(int argc, char **argv) {
 }
 
 static void verify_print(const struct verify_report *r, const char *dir) {
+    if (r->n_faults && r->faults[0].remedy == fault_remedy_version) {
+        printf("%s: OF ANOTHER VERSION\n  %s\n", dir, r->faults[0].text);
+        return;
+    }
     printf("%s: %s\n", dir, r->ok ? "every checksum is correct" : "DAMAGED");
     printf("  entries %" PRIu64 "-%" PRIu64 ", %" PRIu64 " groups in %" PRIu64 " segments, term %" PRIu64
            ", snapshot at %" PRIu64 "\n",
@@ -146,6 +150,11 @@ int log_verify_main(int argc, char **argv) {
     if (rc) return fail(&err);
     rc = verify_run(disk, true, &report, &err);
     disk_close(disk);
+    if (rc == ERR_INCOMPATIBLE) {
+        report = (struct verify_report){.first = 1, .n_faults = 1, .faults_total = 1};
+        fault_set(&report.faults[0], IDENTITY_FILE, 0, "version", fault_remedy_version, "%s", err.text);
+        rc = 0;
+    }
     if (rc == 0 && report.pristine) /* a directory that was named by mistake must not pass for an intact one */
         rc = err_set(&err, ERR_NOT_FOUND, "%.150s has no data of a master; give the --data-dir of one", o.data_dir);
     if (rc) return fail(&err);

@@ -54,6 +54,24 @@ static int position_find(const struct options *o, bool before_damage, struct log
     return rc;
 }
 
+/* The cluster is newer than this program, which therefore cannot replay its log. So a master writes the snapshot. */
+static int save_unread(const struct options *o, uint64_t position, const uint8_t cluster[16], const char *file,
+                       struct err *err) {
+    struct archive archive = {0};
+    struct snapshot_info info;
+    uint64_t size = 0;
+    int rc = snapshot_fetch_fresh(o, position, &archive, err);
+    if (rc == 0) rc = archive_file_write(file, cluster, &archive, &size, err);
+    if (rc == 0) {
+        fprintf(stderr, "conclave: note: the cluster is newer than this program, so the back-up's checksums were "
+                        "checked, but not its contents; conclave snapshot verify of the cluster's version does that\n");
+        snapshot_info_make(&info, file, size, cluster, &archive, NULL);
+        info_out(o, &info);
+    }
+    archive_done(&archive);
+    return rc;
+}
+
 static int save(const struct options *o, bool before_damage, const char *file, struct err *err) {
     struct log_source *source = NULL;
     struct replay replay = {0};
@@ -64,7 +82,14 @@ static int save(const struct options *o, bool before_damage, const char *file, s
     int rc = position_find(o, before_damage, &source, &position, err);
     const struct log_position at = {.index = position, .whole = true};
     if (rc == 0) rc = log_source_cluster_id(source, cluster, err);
-    if (rc == 0) rc = replay_at(source, &at, &replay, err);
+    if (rc == 0) {
+        rc = replay_at(source, &at, &replay, err);
+        if (rc == ERR_INCOMPATIBLE && log_source_live(source)) {
+            rc = save_unread(log_source_options(source), position, cluster, file, err);
+            log_source_close(source);
+            return rc;
+        }
+    }
     if (rc == 0) {
         archive = replay.before;
         archive.index = replay.index;
@@ -159,6 +184,7 @@ int snapshot_ls_main(int argc, char **argv) {
 static void verdict_out(const struct options *o, const char *file, const struct fault *fault, const struct err *err,
                         struct snapshot_info *info) {
     Conclave__Tools__SnapshotVerdict v = CONCLAVE__TOOLS__SNAPSHOT_VERDICT__INIT;
+    bool other_version = !info && err->code == ERR_INCOMPATIBLE;
     v.ok = info != NULL;
     v.file = (char *)(uintptr_t)file;
     if (info) {
@@ -169,13 +195,18 @@ static void verdict_out(const struct options *o, const char *file, const struct 
         v.has_offset = 1;
         v.offset = fault->offset;
         v.text = (char *)(uintptr_t)(fault->kind ? fault->text : err->text);
-        v.remedy = (char *)(uintptr_t)(fault->remedy ? fault->remedy : fault_remedy_copy);
+        v.remedy = (char *)(uintptr_t)(other_version   ? fault_remedy_version
+                                       : fault->remedy ? fault->remedy
+                                                       : fault_remedy_copy);
     }
     if (o->output != OUTPUT_TABLE) {
         print_row(&v.base);
     } else if (info) {
         snapshot_info_print(info);
         printf("  every checksum, every record, every invariant and the hash are correct\n");
+    } else if (other_version) {
+        print_plain(file);
+        printf(": OF ANOTHER VERSION\n  %s\n", v.text);
     } else {
         print_plain(file);
         printf(": DAMAGED\n  at byte %" PRIu64 ": %s\n    remedy: %s\n", v.offset, v.text, v.remedy);

@@ -8,14 +8,17 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "cli/client.h"
 #include "cli/interrupt.h"
 #include "conclave/tools.pb-c.h"
 
-#define FETCH_MS    20000
-#define FETCH_BUSY  50 /* tries for a page while the master is busy */
-#define BUSY_MS     100
-#define ARENA_BYTES (4u << 20)
+#define FETCH_MS       20000
+#define FETCH_BUSY     50 /* tries for a page while the master is busy */
+#define BUSY_MS        100
+#define FRESH_MS       300000 /* for a master to write a snapshot */
+#define FRESH_PAUSE_MS 1000
+#define ARENA_BYTES    (4u << 20)
 
 static int rows_take(const struct answer *answer, struct archive_row *ret, size_t *ret_n, struct err *err) {
     struct arena arena;
@@ -126,6 +129,42 @@ int snapshot_fetch(const struct options *o, size_t master, const struct archive_
     if (rc == ERR_CORRUPT) (void)err_wrap(err, "%s: the snapshot at %" PRIu64, o->masters[master], row->index);
     (void)close(fd);
     return rc;
+}
+
+/* A master begins a snapshot only when it applies an entry, and an empty change of the configuration is one. */
+static int snapshot_order(const struct options *o, size_t master, uint64_t index, struct err *err) {
+    char path[64];
+    (void)snprintf(path, sizeof path, "/conclave/v1/snapshot?index=%" PRIu64, index);
+    struct request request = {.method = "POST", .path = path, .body = "{}", .timeout_ms = FETCH_MS};
+    struct answer answer;
+    int rc = 0;
+    if (client_request(o->masters[master], &request, &answer))
+        rc = err_set(err, ERR_NO_QUORUM, "%s", answer.err.text);
+    else if (answer_refused(&answer, err))
+        rc = ERR_FORBIDDEN;
+    else if (answer.status != 202)
+        rc = err_set(err, ERR_IO, "%s writes no snapshot: HTTP %d", o->masters[master], answer.status);
+    answer_done(&answer);
+    if (rc) return rc;
+    request = (struct request){
+        .method = "PUT", .path = "/conclave/v1/config", .body = "{}", .timeout_ms = FETCH_MS, .follow = true};
+    (void)client_request(o->masters[master], &request, &answer); /* the caller tries again, until its time is up */
+    answer_done(&answer);
+    return 0;
+}
+
+int snapshot_fetch_fresh(const struct options *o, uint64_t index, struct archive *ret, struct err *err) {
+    struct archive_row rows[ARCHIVE_DIRECTORY_FILES];
+    for (uint64_t end = clock_mono_ms() + FRESH_MS; clock_mono_ms() < end && !interrupted();) {
+        size_t n = 0, master = 0;
+        int rc = snapshots_fetch(o, rows, &n, &master, err);
+        if (rc == 0 && n > 0 && rows[0].index >= index) return snapshot_fetch(o, master, &rows[0], ret, err);
+        if (rc == 0) rc = snapshot_order(o, master, index, err);
+        if (rc) return rc;
+        interrupt_sleep_ms(FRESH_PAUSE_MS);
+    }
+    return err_set(err, ERR_TIMEOUT,
+                   "no master has written a snapshot with entry %" PRIu64 ": conclave status may say why", index);
 }
 
 int read_index_fetch(const struct options *o, uint64_t *ret_index, uint64_t *ret_node, struct err *err) {

@@ -13,6 +13,8 @@ int snapshots_fetch(const struct options *o, struct archive_row ret[ARCHIVE_DIRE
 /* Fetches one of them. ERR_NOT_FOUND: the master has deleted it meanwhile; ERR_CORRUPT: it is damaged there. */
 int snapshot_fetch(const struct options *o, size_t master, const struct archive_row *row, struct archive *ret,
                    struct err *err);
+/* Fetches a snapshot that includes entry `index`. If the master has none, it is asked to write one. */
+int snapshot_fetch_fresh(const struct options *o, uint64_t index, struct archive *ret, struct err *err);
 
 /* Asks the leader for a position that is not before anything acknowledged so far (ReadIndex). */
 int read_index_fetch(const struct options *o, uint64_t *ret_index, uint64_t *ret_node, struct err *err);

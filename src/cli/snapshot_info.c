@@ -26,25 +26,16 @@ uint64_t snapshot_wall_ms(const struct state *state) {
     return state_leader(state)->wall_ms + state_cluster_ms(state) - state_leader(state)->cluster_ms;
 }
 
-void snapshot_info_make(struct snapshot_info *ret, const char *file, uint64_t bytes, const uint8_t cluster_id[16],
-                        const struct archive *archive, const struct state *state) {
+static void state_describe(struct snapshot_info *ret, const struct state *state) {
     Conclave__Tools__SnapshotInfo *m = &ret->message;
     const struct leader_record *leader = state_leader(state);
-    *m = (Conclave__Tools__SnapshotInfo)CONCLAVE__TOOLS__SNAPSHOT_INFO__INIT;
-    hex16_text(cluster_id, ret->cluster);
     hash128_hex(state_hash(state), ret->hash);
     (void)snprintf(ret->applied, sizeof ret->applied, "%" PRIu64, state_applied_index(state));
-    m->file = (char *)(uintptr_t)file;
-    m->bytes = bytes;
-    m->cluster_id = ret->cluster;
-    m->index = archive->index;
-    m->term = archive->term;
-    m->has_incarnation = m->has_level = m->has_state_bytes = m->has_last_leader = 1;
+    m->has_incarnation = m->has_level = m->has_last_leader = 1;
     m->incarnation = state_incarnation(state);
     m->level = state_config(state)->level;
     m->applied = ret->applied;
     m->hash = ret->hash;
-    m->state_bytes = archive->state_len;
     m->last_leader = leader->node;
     m->last_leader_wall = leader->index ? (char *)(uintptr_t)wall_text(leader->wall_ms, ret->wall) : NULL;
     m->state_wall = leader->index ? (char *)(uintptr_t)wall_text(snapshot_wall_ms(state), ret->state_wall) : NULL;
@@ -52,15 +43,6 @@ void snapshot_info_make(struct snapshot_info *ret, const char *file, uint64_t by
     for (const struct service *s = NULL;
          m->n_services < SNAPSHOT_SERVICES_NAMED && (s = state_service_next(state, s ? s->number : 0));)
         ret->services[m->n_services++] = s->name;
-    m->members = ret->member_pointers;
-    for (unsigned i = 0; i < archive->member_count; i++) {
-        Conclave__Tools__SnapshotMember *member = ret->member_pointers[i] = &ret->members[i];
-        *member = (Conclave__Tools__SnapshotMember)CONCLAVE__TOOLS__SNAPSHOT_MEMBER__INIT;
-        member->id = archive->members[i].id;
-        member->peer = (char *)(uintptr_t)archive->members[i].address;
-        member->role = (char *)(uintptr_t)(archive->members[i].voter ? "voter" : "learner");
-        m->n_members = i + 1;
-    }
     m->kinds = ret->kind_pointers;
     m->n_kinds = RECORD_LAST;
     for (unsigned i = 0; i < RECORD_LAST; i++) {
@@ -71,20 +53,45 @@ void snapshot_info_make(struct snapshot_info *ret, const char *file, uint64_t by
     state_records(state, on_record, ret);
 }
 
+void snapshot_info_make(struct snapshot_info *ret, const char *file, uint64_t bytes, const uint8_t cluster_id[16],
+                        const struct archive *archive, const struct state *state) {
+    Conclave__Tools__SnapshotInfo *m = &ret->message;
+    *m = (Conclave__Tools__SnapshotInfo)CONCLAVE__TOOLS__SNAPSHOT_INFO__INIT;
+    hex16_text(cluster_id, ret->cluster);
+    m->file = (char *)(uintptr_t)file;
+    m->bytes = bytes;
+    m->cluster_id = ret->cluster;
+    m->index = archive->index;
+    m->term = archive->term;
+    m->state_bytes = archive->state_len;
+    m->has_state_bytes = 1;
+    m->members = ret->member_pointers;
+    for (unsigned i = 0; i < archive->member_count; i++) {
+        Conclave__Tools__SnapshotMember *member = ret->member_pointers[i] = &ret->members[i];
+        *member = (Conclave__Tools__SnapshotMember)CONCLAVE__TOOLS__SNAPSHOT_MEMBER__INIT;
+        member->id = archive->members[i].id;
+        member->peer = (char *)(uintptr_t)archive->members[i].address;
+        member->role = (char *)(uintptr_t)(archive->members[i].voter ? "voter" : "learner");
+        m->n_members = i + 1;
+    }
+    if (state) state_describe(ret, state);
+}
+
 void snapshot_info_print(const struct snapshot_info *info) {
     const Conclave__Tools__SnapshotInfo *m = &info->message;
     print_plain(m->file);
     printf("\n  cluster      %s\n", m->cluster_id);
-    printf("  position     entry %" PRIu64 ", term %" PRIu64 "; last command in entry %s\n", m->index, m->term,
-           m->applied);
-    printf("  incarnation  %" PRIu32 ", feature level %" PRIu32 "\n", m->incarnation, m->level);
+    printf("  position     entry %" PRIu64 ", term %" PRIu64, m->index, m->term);
+    if (m->applied) printf("; last command in entry %s", m->applied);
+    printf("\n");
+    if (m->has_level) printf("  incarnation  %" PRIu32 ", feature level %" PRIu32 "\n", m->incarnation, m->level);
     if (m->last_leader_wall)
         printf("  last leader  master %" PRIu64 ", since %s\n", m->last_leader, m->last_leader_wall);
     if (m->state_wall) printf("  last change  %s\n", m->state_wall);
     for (size_t i = 0; i < m->n_services; i++)
         printf("%s%s", i ? ", " : "  services     ", m->services[i]);
     if (m->n_services) printf("%s\n", info->kinds[RECORD_SERVICE - 1].count > m->n_services ? ", ..." : "");
-    printf("  state hash   %s\n", m->hash);
+    if (m->hash) printf("  state hash   %s\n", m->hash);
     printf("  size         %" PRIu64 " bytes, %" PRIu64 " unpacked\n", m->bytes, m->state_bytes);
     for (size_t i = 0; i < m->n_members; i++) {
         printf("  member       %" PRIu64 " at ", m->members[i]->id);

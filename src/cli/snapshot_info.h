@@ -19,7 +19,7 @@ struct snapshot_info {
 };
 
 /* Describes an archive and the state that was restored from it. `bytes` is the size of the file, or 0 if it is not
- * known. `file` is borrowed. */
+ * known. `file` is borrowed. `state` is NULL if this program cannot read it. */
 void snapshot_info_make(struct snapshot_info *ret, const char *file, uint64_t bytes, const uint8_t cluster_id[16],
                         const struct archive *archive, const struct state *state);
 /* Returns when the state's last command was given, by the last leader's clock. */

@@ -4,9 +4,20 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/version.h"
 #include "cli/command.h"
 #include "cli/doctor.h"
 #include "scheduler/state/level.h"
+
+/* A restart does no harm to volumes, and an upgrade is how they come to be kept. So their alarms do not stop it. */
+static void alarms_check(const struct survey *s, struct findings *f) {
+    for (size_t i = 0; i < s->status->n_alarms; i++) {
+        const Conclave__Admin__Alarm *alarm = s->status->alarms[i];
+        bool harmless = !strcmp(alarm->code, "VOLUME_NOT_KEPT") || !strcmp(alarm->code, "VOLUME_SPLIT");
+        findings_add(f, harmless ? VERDICT_NOTE : VERDICT_PROBLEM, alarm->next, "%s: %s", alarm->code, alarm->text);
+    }
+    findings_add(f, VERDICT_OK, NULL, "the cluster has a leader and no alarm");
+}
 
 static void quorum_check(const struct survey *s, struct findings *f) {
     unsigned voters = 0;
@@ -35,7 +46,7 @@ static const struct surveyed *master_to_restart(const struct survey *s) {
     const struct surveyed *found = NULL;
     for (size_t i = 0; i < s->masters; i++) {
         const Conclave__Admin__Member *m = s->nodes[i].member;
-        bool same = m->version && !strcmp(m->version, CONCLAVE_VERSION) && m->program_level == level_max();
+        bool same = m->version && !strcmp(m->version, conclave_version) && m->program_level == level_max();
         if (!same && (!found || !strcmp(found->member->state, "leader"))) found = &s->nodes[i];
     }
     return found;
@@ -57,12 +68,12 @@ static void step_check(const struct survey *s, struct findings *f) {
     else if (s->status->level < level_max())
         findings_add(f, VERDICT_NOTE, command,
                      "the feature level can be raised; older versions cannot return after that");
-    findings_add(f, VERDICT_OK, NULL, "nothing is left to upgrade; builds with one version number look the same");
+    findings_add(f, VERDICT_OK, NULL, "nothing is left to upgrade: all run %s", conclave_version);
 }
 
 int upgrade_check_main(int argc, char **argv) {
-    static const struct check checks[] = {{"alarms", doctor_alarms}, {"quorum", quorum_check},
-                                          {"level", level_check},    {"versions", doctor_versions},
-                                          {"step", step_check},      {0}};
+    static const struct check checks[] = {{"alarms", alarms_check}, {"quorum", quorum_check},
+                                          {"level", level_check},   {"versions", doctor_versions},
+                                          {"step", step_check},     {0}};
     return findings_main(checks, 0, argc, argv);
 }

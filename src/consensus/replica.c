@@ -151,6 +151,11 @@ void replica_read(struct replica *r, void (*cb)(void *ctx, int status), void *ct
     reads_add(&r->reads, cb, ctx);
 }
 
+void replica_snapshot_wanted(struct replica *r, uint64_t index) {
+    CHECK_MAGIC(r, REPLICA_MAGIC);
+    snapshots_want(&r->snapshots, index);
+}
+
 int replica_change(struct replica *r, const struct replica_change *change,
                    void (*done)(void *ctx, int status, const char *why), void *ctx, struct err *err) {
     CHECK_MAGIC(r, REPLICA_MAGIC);

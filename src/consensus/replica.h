@@ -166,6 +166,9 @@ const char *replica_election_cause(const struct replica *replica);
  * majority, a follower asks its leader; without a leader it waits for one. */
 void replica_read(struct replica *replica, void (*cb)(void *ctx, int status), void *ctx);
 
+/* Has this node take a snapshot when it applies its next entry, unless it is writing one that includes `index`. */
+void replica_snapshot_wanted(struct replica *replica, uint64_t index);
+
 /* ---- membership ---- */
 
 enum replica_change_type {

@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/exit_status.h"
 #include "base/log.h"
+#include "base/version.h"
 #include "scheduler/api/access.h"
 #include "scheduler/api/api.h"
 #include "scheduler/api/event_streams.h"
@@ -458,7 +459,8 @@ static int open_replica(struct master *m, struct err *err) {
     replica.memory_bytes = m->parts.shares.memory;
     replica.waiting_bytes = m->parts.shares.waiting;
     if (!replica.snapshot_bytes) replica.snapshot_bytes = m->parts.shares.log;
-    (void)snprintf(replica.program_version, sizeof replica.program_version, "%s", CONCLAVE_VERSION);
+    _Static_assert(sizeof replica.program_version >= VERSION_BYTES, "the whole version");
+    (void)snprintf(replica.program_version, sizeof replica.program_version, "%s", conclave_version);
     return replica_open(m->parts.loop, &replica, &app, &m->lead.replica, err);
 }
 

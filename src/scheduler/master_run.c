@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/notify.h"
+#include "base/version.h"
 #include "consensus/log/crash_mark.h"
 #include "net/host_file.h"
 #include "net/zookeeper_server.h"
@@ -168,7 +169,7 @@ int master_run(const struct master_config *config) {
     host_file_update(&run);
     notify_ready(&run.notify);
     log_event(LOG_INFO, "started", "node=%" PRIu64 " http=%s link=%s version=%s", config->replica.node_id,
-              config->http_advertise, config->link_advertise, CONCLAVE_VERSION);
+              config->http_advertise, config->link_advertise, conclave_version);
     (void)uv_run(&run.loop, UV_RUN_DEFAULT);
     run_end(&run);
     return 0;

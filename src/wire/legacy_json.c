@@ -4,6 +4,7 @@
 #include <math.h>
 
 #include "base/flag_values.h"
+#include "base/version.h"
 #include "wire/json.h"
 #include "wire/mesos_version.h"
 #include "wire/resources_mesos.h"
@@ -32,7 +33,7 @@ void legacy_seconds(struct json_writer *w, const char *key, uint64_t ms) {
 /* A build has no date and no user, so that it can be reproduced. */
 void legacy_version(struct json_writer *w) {
     member_string(w, "version", MESOS_VERSION);
-    member_string(w, "conclave_version", CONCLAVE_VERSION);
+    member_string(w, "conclave_version", conclave_version);
     member_string(w, "build_date", "");
     member_u64(w, "build_time", 0);
     member_string(w, "build_user", "");

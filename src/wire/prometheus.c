@@ -4,8 +4,10 @@
 #include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "base/version.h"
 #include "wire/json_write.h"
 
 /* Powers of two, in microseconds. */
@@ -37,7 +39,9 @@ void prometheus_put_latency(struct buf *out, const char *name, const char *help,
 }
 
 void prometheus_put_process(struct buf *out, const struct process_usage *usage, uint64_t started_wall_ms) {
-    prometheus_put(out, "conclave_build_info{version=\"" CONCLAVE_VERSION "\"}", "gauge", "the version, always 1", 1);
+    char build[32 + VERSION_BYTES];
+    (void)snprintf(build, sizeof build, "conclave_build_info{version=\"%s\"}", conclave_version);
+    prometheus_put(out, build, "gauge", "the version, always 1", 1);
     prometheus_put(out, "process_start_time_seconds", "gauge", "when it was started, in seconds since 1970",
                    (double)started_wall_ms / 1000);
     prometheus_put(out, "process_cpu_seconds_total", "counter", "CPU time of all threads", (double)usage->cpu_us / 1e6);

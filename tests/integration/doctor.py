@@ -46,7 +46,7 @@ class Doctor:
         wait_until("no problem", 30, lambda: not self._problems("doctor"))
         said = self._cluster.conclave("doctor").stdout
         check("4 clocks agree" in said and "3 masters and 1 agents answered" in said and "GiB free" in said, said)
-        check("nothing is left to upgrade; builds" in self._cluster.conclave("upgrade", "check").stdout, "there is a step to take")
+        check("nothing is left to upgrade: all run" in self._cluster.conclave("upgrade", "check").stdout, "there is a step to take")
         wait_until("all are ready", 30, lambda: self._probes() == [200] * 4)
 
     def a_bundle_has_the_cluster_but_no_command_or_environment(self) -> None:

@@ -122,6 +122,15 @@ class Levels:
         ran = subprocess.run([OLD, "upgrade", "check", "--master", self.cluster.http], capture_output=True, text=True, check=False)
         check(ran.returncode and "this program knows only 1" in ran.stdout, f"{ran}")
 
+    def the_old_program_still_saves_a_backup_with_all_that_was_acknowledged(self) -> None:
+        file, acknowledged = str(WHERE / "backup"), config(self.cluster)["applied"]
+        old = [subprocess.run([OLD, "snapshot", verb, file, "--master", self.cluster.http], capture_output=True, text=True, check=False)
+               for verb in ("save", "verify")]
+        check(old[0].returncode == 0 and "but not its contents" in old[0].stderr, f"{old[0]}")
+        check(old[1].returncode == 4 and "OF ANOTHER VERSION" in old[1].stdout and "a later version wrote it" in old[1].stdout, f"{old[1]}")
+        verdict = json.loads(self.cluster.conclave("snapshot", "verify", file, "-o", "json").stdout)
+        check(verdict["ok"] and verdict["info"]["index"] >= acknowledged, f"{verdict} lacks entry {acknowledged}")
+
     def the_configuration_is_a_register_with_compare_and_set(self) -> None:
         at = config(self.cluster)["changed"]
         status, text = change(self.cluster, f"?if={at}", '{"history_tasks": 5000}')

@@ -127,6 +127,7 @@ int archive_file_read(const char *path, uint8_t ret_cluster_id[16], struct archi
     f.fd = open(path, O_RDONLY | O_CLOEXEC);
     if (f.fd < 0) return err_sys(err, errno, "%.150s", path);
     int rc = one_read(&f.face, "", 0, head, sizeof head, &n, err);
+    if (rc == 0 && n == sizeof head) rc = snapshot_format_check(head, err);
     if (rc == 0 && (n != sizeof head || !snapshot_header_decode(head, &h))) rc = no_snapshot(path, ret_fault, err);
     if (rc == 0) {
         const struct archive_row row = {.index = h.index, .term = h.term};

@@ -12,7 +12,7 @@ struct fault {
     char file[DISK_NAME_MAX];
     uint64_t offset;
     const char *kind;   /* static: identity, unfinished, vote, segment-header, segment-size, group, record, gap,
-                           snapshot, cross */
+                           snapshot, cross, version */
     const char *remedy; /* static: one of the texts below */
     char text[160];     /* what was found */
 };
@@ -23,6 +23,7 @@ extern const char fault_remedy_foreign[];  /* wrong files */
 extern const char fault_remedy_snapshot[]; /* one of two snapshots is gone */
 extern const char fault_remedy_repair[];   /* the next start repairs it */
 extern const char fault_remedy_copy[];     /* a back-up is bad */
+extern const char fault_remedy_version[];  /* nothing is damaged: another version wrote the file */
 extern const char fault_remedy_again[];    /* a tool was interrupted */
 
 __attribute__((format(printf, 6, 7))) void fault_set(struct fault *ret, const char *file, uint64_t offset,

@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/format.h"
 #include "consensus/log/fault.h"
 #include "consensus/log/known_nodes.h"
 #include "consensus/log/snapshot_file.h"
@@ -22,6 +23,9 @@
 #define FILE_LARGER 4096u
 #define FLAGS_AT    56u
 #define FLAG_JOINED 1u
+
+static const struct format directory_format = {"the directory", "format", .oldest = 3, .newest = IDENTITY_FORMAT,
+                                               .converted = 1};
 
 static void identity_encode(const struct identity *id, uint8_t bytes[FILE_SIZE]) {
     memset(bytes, 0, FILE_SIZE);
@@ -84,12 +88,9 @@ static int identity_look(struct disk *disk, struct identity *ret, struct err *er
     if (rc != 0) return rc;
     if (n < 20 || load_u64(bytes) != MAGIC) return damaged(0, "this is no identity file", err);
     if (load_u32(bytes + n - 4) != crc32c(0, bytes, n - 4)) return damaged(n - 4, "the checksum does not fit", err);
-    uint32_t format = load_u32(bytes + VERSION_AT);
-    if (format != IDENTITY_FORMAT || n != FILE_SIZE)
-        return err_set(err, ERR_INCOMPATIBLE,
-                       "the directory has format %" PRIu32 ", this program knows %u: start the "
-                       "version that wrote it",
-                       format, IDENTITY_FORMAT);
+    rc = format_check(&directory_format, load_u32(bytes + VERSION_AT), err);
+    if (rc != 0) return rc;
+    if (n != FILE_SIZE) return damaged(0, "the file has the wrong size", err);
     memcpy(ret->cluster_id, bytes + 16, 16);
     ret->node_id = load_u64(bytes + 32);
     ret->created_ms = load_u64(bytes + 40);

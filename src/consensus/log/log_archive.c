@@ -11,13 +11,16 @@
 
 #include "base/buf.h"
 #include "base/crc32c.h"
+#include "base/format.h"
 #include "consensus/log/snapshot_file.h"
 
 #define MAGIC        UINT64_C(0x314e45564c434e43) /* "CNCLVEN1" */
 #define CHUNK_PREFIX "entries-"
 
-enum { AT_CRC = 8, AT_LEN = 12, AT_CLUSTER = 16, AT_FIRST = 32, HEADER_BYTES = 40 };
+enum { AT_FORMAT = 7, AT_CRC = 8, AT_LEN = 12, AT_CLUSTER = 16, AT_FIRST = 32, HEADER_BYTES = 40 };
 enum { ENTRY_TYPE = 8, ENTRY_LEN = 12, ENTRY_BYTES = 16 }; /* an entry begins with its term */
+
+static const struct format chunk_format = {"it", "format", .oldest = 1, .newest = 1};
 
 /* ---- chunks ---- */
 
@@ -79,9 +82,12 @@ static uint64_t entries_count(const uint8_t *data, uint64_t len) {
 int log_chunk_decode(struct log_chunk *chunk, size_t size, const uint8_t cluster_id[16], struct err *err) {
     const uint8_t *data = chunk->data;
     log_chunk_clear(chunk);
-    if (size < HEADER_BYTES || load_u64(data) != MAGIC) return err_set(err, ERR_CORRUPT, "it has an unknown format");
+    if (size < HEADER_BYTES || load_u64(data) << 8 != MAGIC << 8 || data[AT_FORMAT] < '1' || data[AT_FORMAT] > '9')
+        return err_set(err, ERR_CORRUPT, "it has an unknown format");
     if (load_u32(data + AT_CRC) != crc32c(0, data + AT_LEN, size - AT_LEN))
         return err_set(err, ERR_CORRUPT, "its checksum is wrong");
+    int rc = format_check(&chunk_format, (uint32_t)(data[AT_FORMAT] - '0'), err);
+    if (rc) return rc;
     if (memcmp(data + AT_CLUSTER, cluster_id, 16) != 0)
         return err_set(err, ERR_CORRUPT, "it belongs to another cluster");
     size_t len = load_u32(data + AT_LEN);

@@ -79,6 +79,8 @@ static void next(struct snapshot_decoder *d, enum part part, size_t need) {
 
 static int header_take(struct snapshot_decoder *d, const uint8_t *bytes) {
     struct snapshot_header *h = &d->header;
+    int rc = snapshot_format_check(bytes, d->err);
+    if (rc) return rc;
     if (!snapshot_header_decode(bytes, h)) return bad(d, "this is no snapshot of a known format");
     if (h->conf_size > SNAPSHOT_CONF_MAX) return bad(d, "the header has impossible sizes");
     memcpy(d->header_bytes, bytes, sizeof d->header_bytes);

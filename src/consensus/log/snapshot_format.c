@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "base/crc32c.h"
+#include "base/format.h"
 
 #define HEADER_MAGIC UINT64_C(0x324e53564c434e43) /* "CNCLVSN2" */
 #define CHUNK_MAGIC  UINT32_C(0x4b4e4843)         /* "CHNK" */
@@ -29,6 +30,13 @@ void snapshot_header_encode(const struct snapshot_header *h, const uint8_t *conf
     store_u64(bytes + 48, h->conf_index);
     store_u32(bytes + 56, h->conf_size);
     store_u32(bytes + HEADER_CRC, header_crc(bytes, conf, h->conf_size));
+}
+
+int snapshot_format_check(const uint8_t bytes[SNAPSHOT_HEADER_SIZE], struct err *err) {
+    static const struct format file_format = {"the snapshot file", "format", .oldest = 2, .newest = SNAPSHOT_FORMAT};
+    uint32_t format = load_u32(bytes + 8);
+    bool named_twice = load_u64(bytes) << 8 == HEADER_MAGIC << 8 && format <= 9 && bytes[7] == '0' + format;
+    return named_twice ? format_check(&file_format, format, err) : 0;
 }
 
 bool snapshot_header_decode(const uint8_t bytes[SNAPSHOT_HEADER_SIZE], struct snapshot_header *ret) {

@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/err.h"
 #include "base/hash.h"
 
 #define SNAPSHOT_FORMAT       2u
@@ -38,6 +39,9 @@ struct snapshot_footer { /* what is known only at the end */
 
 /* `conf` is covered by the header's checksum. */
 void snapshot_header_encode(const struct snapshot_header *h, const uint8_t *conf, uint8_t bytes[SNAPSHOT_HEADER_SIZE]);
+/* ERR_INCOMPATIBLE: the header is that of a format that this program does not read. Every format has its number twice,
+ * as the magic's last byte and behind it, so that damage is not taken for another format. */
+int snapshot_format_check(const uint8_t bytes[SNAPSHOT_HEADER_SIZE], struct err *err);
 /* Reads the fields; the checksum can be tested only when the configuration has been read. False: not a header. */
 bool snapshot_header_decode(const uint8_t bytes[SNAPSHOT_HEADER_SIZE], struct snapshot_header *ret);
 bool snapshot_header_ok(const uint8_t bytes[SNAPSHOT_HEADER_SIZE], const uint8_t *conf, uint32_t conf_size);

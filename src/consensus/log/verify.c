@@ -79,9 +79,7 @@ static int log_verify(struct disk *disk, struct verify_report *r, struct wal_sca
     r->groups = scan->groups;
     r->segments = scan->n_segments;
     r->torn_bytes = scan->torn_bytes;
-    if (rc != ERR_INCOMPATIBLE) return rc;
-    fault_of_err(r, "log", "segment-header", fault_remedy_replace, err);
-    return 0;
+    return rc;
 }
 
 /* Sets *ret_newest to the newest good one, its index 0 if there is none. */
@@ -129,7 +127,7 @@ static int verify_once(struct disk *disk, struct verify_report *r, struct err *e
         r->pristine = true;
         return 0;
     }
-    if (rc == ERR_CORRUPT || rc == ERR_INCOMPATIBLE) {
+    if (rc == ERR_CORRUPT) {
         fault_of_err(r, IDENTITY_FILE, "identity", fault_remedy_newid, err);
         return 0; /* without an identity the other files cannot be judged */
     }

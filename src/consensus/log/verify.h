@@ -33,7 +33,8 @@ struct verify_report {
 };
 
 /* Checks every file. Returns 0 when the directory could be read, whatever was found (see ret->ok); else ERR_IO,
- * ERR_NOMEM. `live`: a process may be writing; what looks damaged is read again a few times before it is believed. */
+ * ERR_NOMEM, or ERR_INCOMPATIBLE for a format that this program does not read. `live`: a process may be writing;
+ * what looks damaged is read again a few times before it is believed. */
 int verify_run(struct disk *disk, bool live, struct verify_report *ret, struct err *err);
 
 #endif

@@ -62,6 +62,11 @@ void snapshots_count_entry(struct snapshots *s, size_t len) {
         raft_set_snapshot_threshold(&s->local->core, 1);
 }
 
+void snapshots_want(struct snapshots *s, uint64_t index) {
+    if (!local_runs(s->local) || (s->asked && s->figures.index >= index)) return;
+    raft_set_snapshot_threshold(&s->local->core, 1);
+}
+
 static void count_restart(struct snapshots *s) {
     s->log_bytes = s->log_entries = 0;
     s->disk_bytes_before = disk_bytes_written(s);

@@ -53,6 +53,8 @@ int snapshots_restore(struct snapshots *s, struct raft_buffer *buf);
 
 /* One more entry of so many bytes is committed. */
 void snapshots_count_entry(struct snapshots *s, size_t len);
+/* Makes a snapshot due, unless one that includes `index` is being written. */
+void snapshots_want(struct snapshots *s, uint64_t index);
 /* Writes on for a slice. */
 void snapshots_turn(struct snapshots *s);
 void snapshots_tick(struct snapshots *s);

@@ -9,6 +9,7 @@
 #include "scheduler/leader/agents.h"
 #include "scheduler/leader/events.h"
 #include "scheduler/state/agent_identity.h"
+#include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
 
 #define DAY_S     86400
@@ -82,6 +83,22 @@ static bool agents_share_certificate(const struct state *state) {
     return false;
 }
 
+/* What each feature level brings, for an operator whose cluster is below it. */
+static const char *level_gain(uint32_t level) {
+    return level == 2 ? "keep named volumes: a copy stays with its data, and has no second writer"
+                      : "bring what this version adds";
+}
+
+static void level_note(const struct call *call, Conclave__Admin__Status *ret) {
+    uint32_t next = state_config(call->lead->state)->level + 1;
+    char text[256];
+    if (next > level_max() || !state_leader(call->lead->state)->index) return;
+    (void)snprintf(text, sizeof text,
+                   "feature level %u would %s; when conclave upgrade check agrees, run conclave config set level %u",
+                   next, level_gain(next), level_max());
+    note_add(call->arena, ret, text);
+}
+
 static void notes_collect(const struct call *call, Conclave__Admin__Status *ret) {
     const struct config_record *config = state_config(call->lead->state);
     char text[NETWORKS_BYTES + 100];
@@ -93,6 +110,7 @@ static void notes_collect(const struct call *call, Conclave__Admin__Status *ret)
     if (config->open && !state_access_on(call->lead->state)) note_add(call->arena, ret, text);
     if (call->parts->tls && agents_share_certificate(call->lead->state))
         note_add(call->arena, ret, "agents share a certificate: each can pose as another, none is revocable");
+    level_note(call, ret);
 }
 
 int api_alarms(const struct call *call, Conclave__Admin__Status *ret) {

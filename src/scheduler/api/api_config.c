@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/version.h"
 #include "conclave/admin.pb-c.h"
 #include "scheduler/api/access.h"
 #include "scheduler/leader/agents.h"
@@ -219,7 +220,7 @@ static bool change_allowed(struct call *call, const Conclave__Log__Config *confi
     }
     if (!config->has_level || config->level <= state_config(call->lead->state)->level) return true;
     if (config->level > level_max()) {
-        (void)snprintf(text, sizeof text, "The leader's program (%s) knows feature levels up to %u", CONCLAVE_VERSION,
+        (void)snprintf(text, sizeof text, "The leader's program (%s) knows feature levels up to %u", conclave_version,
                        level_max());
         call_reply_text(call, 409, text);
         return false;

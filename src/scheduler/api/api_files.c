@@ -184,5 +184,10 @@ void admin_snapshot(struct call *call) {
     if (!call_query_u64(call, "index", &wanted.index) || !call_query_u64(call, "term", &wanted.term) ||
         !call_query_u64(call, "offset", &wanted.offset))
         return;
-    file_queue(call, &wanted);
+    if (strcmp(call->request->method, "POST") != 0) {
+        file_queue(call, &wanted);
+        return;
+    }
+    replica_snapshot_wanted(call->lead->replica, wanted.index);
+    call_reply_text(call, 202, "This master writes a snapshot when it applies the next entry");
 }

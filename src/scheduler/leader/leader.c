@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "base/version.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/service_steps.h"
@@ -186,7 +187,7 @@ void leader_first_command(struct leader *lead, uint64_t term, struct buf *ret) {
     seed.open = c->open;
     const struct command *command =
         COMMAND(leader_started, .term = term, .node = c->replica.node_id, .http = (char *)c->http_advertise,
-                .link = (char *)c->link_advertise, .version = (char *)CONCLAVE_VERSION,
+                .link = (char *)c->link_advertise, .version = (char *)conclave_version,
                 .cause = lead->replica ? (char *)replica_election_cause(lead->replica) : NULL,
                 .cluster_id = {sizeof c->replica.cluster_id, (uint8_t *)c->replica.cluster_id},
                 .seed = state_config(lead->state)->set ? NULL : &seed);

@@ -303,8 +303,9 @@
     X(6, detail, TEXT)
 
 #define END_RECORD(X)                                                                                                  \
-    X(1, records, U64)  /* how many stand before this one */                                                           \
-    X(2, hash, BYTES16) /* state hash, low half first, little endian */
+    X(1, records, U64)   /* how many stand before this one */                                                          \
+    X(2, hash, BYTES16)  /* state hash, low half first, little endian */                                               \
+    X(3, hash_kind, U32) /* 0: SNAPSHOT_HASH_KIND_UNNAMED */
 
 /* ---- members: a struct holds TASK_RECORD(RECORD_FIELD_MEMBER), for example, and then what is derived ---- */
 

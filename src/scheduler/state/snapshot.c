@@ -32,7 +32,8 @@ static uint32_t begin_append(const struct state *state, struct buf *ret) {
 }
 
 static void end_append(const struct state *state, uint64_t records, struct hash128 hash, struct buf *ret) {
-    struct end_record end = {.records = records};
+    struct end_record end = {.records = records,
+                             .hash_kind = STATE_HASH_KIND == SNAPSHOT_HASH_KIND_UNNAMED ? 0 : STATE_HASH_KIND};
     hash_store(hash, end.hash);
     one_append(state, RECORD_END, &end, ret);
 }

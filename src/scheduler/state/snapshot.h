@@ -17,4 +17,7 @@
 #define SNAPSHOT_RECORD_BYTES 5         /* kind and length */
 #define SNAPSHOT_RECORD_MAX   (4 << 20) /* bytes of one record */
 
+/* The kind of hash (STATE_HASH_KIND) that the end record does not name, because release e321a4b has no field for it. */
+#define SNAPSHOT_HASH_KIND_UNNAMED 4
+
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/format.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/service_change.h"
@@ -280,7 +281,9 @@ static int end_take(struct state_loader *r, const uint8_t *data, size_t len) {
     removed_enter(r);
     state_settle(r->state);
     hash_store(state_hash(r->state), hash);
-    if (memcmp(end.hash, hash, sizeof hash) != 0) return corrupt(r, "the state hash is another");
+    /* A hash of another kind says nothing here. The file's checksums and the invariants still hold the state. */
+    bool comparable = (end.hash_kind ? end.hash_kind : SNAPSHOT_HASH_KIND_UNNAMED) == STATE_HASH_KIND;
+    if (comparable && memcmp(end.hash, hash, sizeof hash) != 0) return corrupt(r, "the state hash is another");
     return state_check_orders(r->state, r->err);
 }
 
@@ -352,15 +355,14 @@ static int record_take(struct state_loader *r, enum record_kind kind, const uint
     return rc;
 }
 
-static int magic_refuse(struct state_loader *r, const uint8_t *magic) {
+static int magic_check(struct state_loader *r, const uint8_t *magic) {
+    const struct format state_format = {"the state in the snapshot", "format", .oldest = 4,
+                                        .newest = (uint32_t)(SNAPSHOT_MAGIC[SNAPSHOT_MAGIC_BYTES - 1] - '0'),
+                                        .converted = 2};
     char format = (char)magic[SNAPSHOT_MAGIC_BYTES - 1];
     if (memcmp(magic, SNAPSHOT_MAGIC, SNAPSHOT_MAGIC_BYTES - 1) != 0 || format < '1' || format > '9')
         return err_set(r->err, ERR_CORRUPT, "not a snapshot of the state");
-    return err_set(r->err, ERR_INCOMPATIBLE,
-                   "a snapshot of format %c, this program (" CONCLAVE_VERSION
-                   ") reads format %c: start the version that "
-                   "wrote it",
-                   format, SNAPSHOT_MAGIC[SNAPSHOT_MAGIC_BYTES - 1]);
+    return format_check(&state_format, (uint32_t)(format - '0'), r->err);
 }
 
 /* Reads all complete records at the start of the bytes. *ret_used is the number of bytes that were read. *ret_wanted is
@@ -370,8 +372,9 @@ static int pieces_take(struct state_loader *r, const uint8_t *data, size_t len, 
     int rc = 0;
     *ret_wanted = SNAPSHOT_MAGIC_BYTES;
     if (!r->begun && len >= SNAPSHOT_MAGIC_BYTES) {
-        r->begun = memcmp(data, SNAPSHOT_MAGIC, SNAPSHOT_MAGIC_BYTES) == 0;
-        if (!r->begun) return magic_refuse(r, data);
+        rc = magic_check(r, data);
+        if (rc) return rc;
+        r->begun = true;
         at = SNAPSHOT_MAGIC_BYTES;
     }
     while (rc == 0 && r->begun) {
@@ -382,6 +385,10 @@ static int pieces_take(struct state_loader *r, const uint8_t *data, size_t len, 
         *ret_wanted = SNAPSHOT_RECORD_BYTES + record;
         if (len - at < SNAPSHOT_RECORD_BYTES + record) break;
         rc = record_take(r, (enum record_kind)data[at], data + at + SNAPSHOT_RECORD_BYTES, record);
+        if (rc == ERR_INCOMPATIBLE && r->err) {
+            struct err cause = *r->err;
+            rc = err_set(r->err, rc, "%.200s: a later version wrote it, so use that one", cause.text);
+        }
         at += SNAPSHOT_RECORD_BYTES + record;
         r->at += SNAPSHOT_RECORD_BYTES + record;
     }
