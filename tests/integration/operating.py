@@ -45,7 +45,7 @@ class Day:
     def __init__(self, root: str):
         self._hosts = {address: SystemdHost(WHERE, root, f"host{address[-1]}", address=address) for address in (ONE, TWO, THREE, FOUR)}
         self._machine = SystemdHost(WHERE, root, "machine", address="10.0.0.9")
-        self._manual = Manual(TOP / "docs/OPERATING.md")
+        self._manual = Manual(TOP / "docs/OPERATING.md", (TOP / "docs/UPGRADING.md", "A rolling upgrade"))
         self._operator = Operator(self._manual, self._machine, self._hosts, WHERE / "screen")
         self._operator.screen.touch()
         self._follow, self._tasks, self._secret = self._operator.follow, {}, ""
@@ -288,8 +288,9 @@ class Day:
         shutil.copy(package(WHERE / "conclave.deb", NEXT, "1:0"), self._machine.path("/root/build"))
         leader = wait_until("a leader", 20, self._status)["leader"]["id"]
         self._operator.masters = dict(sorted(self._operator.masters.items(), key=lambda one: one[1] == str(leader)))
-        self._under_load("Upgrade")
-        equal(self._status()["level"], 2, "the level")
+        level = self._operator.words["LEVEL"] = self._status()["level"] + 1
+        self._under_load("A rolling upgrade")
+        equal(self._status()["level"], level, "the level")
         self._well(agents=3)
 
     def rotate_keys_and_secrets(self) -> None:

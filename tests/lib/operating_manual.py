@@ -43,8 +43,11 @@ class Block:
 
 
 class Manual:
-    def __init__(self, file: pathlib.Path):
+    def __init__(self, file: pathlib.Path, *elsewhere: tuple):
+        """`elsewhere` are further sections, each as (file, title)."""
         self.text, self.sections = file.read_text(encoding="utf-8"), {}
+        for other, title in elsewhere:
+            self.text += "\n" + re.search(rf"^## {title}\n.*?(?=^## |\Z)", other.read_text(encoding="utf-8"), re.M | re.S)[0]
         for part in re.split(r"^(?=#+ .*\n\n)", self.text, flags=re.M):
             title = part.partition("\n")[0].lstrip("# ")
             found = re.findall(r"^( *)```\n(.*?)^ *```$", part, re.M | re.S)

@@ -1,0 +1,92 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""keep_files.py COMMIT: makes kept/COMMIT-files.tar.xz with the real program of that release. Run it once, when a commit is released.
+
+The archive has a master's directory (m1), an agent's (a1), a backup, an export, and in `told.json` what the release itself reads in
+them. stored_files.py is the test. Needs root."""
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tarfile
+import tempfile
+
+from scene import HERE, ask, fill, finish  # it sets the path for the others
+
+import releases
+from cluster import BINARY, wait_until
+from enclosed import enclose
+from scheduler_api import labels, subscribe_and_leave
+from secured import SecuredCluster
+
+NET = "127.0.77"        # the master's address is part of its directory
+
+# Each is run with -o json beside the files.
+READINGS = ["log verify --data-dir m1", "log ls --data-dir m1", "log ls --export export", "log grep accept --export export",
+            "log grep service_put --data-dir m1", "events --from 1 --data-dir m1", "task history fails --export export",
+            "snapshot ls --data-dir m1", "snapshot verify backup", "snapshot save --data-dir m1 saved", "state show --data-dir m1",
+            "state show --data-dir m1 --index 20", "state show --export export", "state diff 10 40 --export export"]
+
+
+def reading(where: pathlib.Path, line: str):
+    done = subprocess.run([BINARY, *line.split(), "-o", "json"], cwd=where, capture_output=True, text=True, check=False)
+    if done.returncode or done.stderr:
+        raise AssertionError(f"conclave {line}: status {done.returncode}: {done.stderr}")
+    (where / "saved").unlink(missing_ok=True)
+    return json.loads(done.stdout)
+
+
+def archive_grow(cluster: SecuredCluster) -> None:
+    """Fills the log until its beginning is in the archive alone."""
+    def grown() -> bool:
+        subscribe_and_leave(cluster, "filler", 50_000, failover_timeout=0)
+        directory = cluster.masters[0].dir
+        return any(directory.glob("archive/entries-*")) and not (directory / f"log-{1:016x}").exists()
+    cluster.must("config", "set", "history_frameworks", "2")
+    wait_until("an archive", 300, grown)
+
+
+def files_make(cluster: SecuredCluster) -> dict:
+    where, master, agent = cluster.where, cluster.masters[0], cluster.agents[0]
+    master.arguments += ["--segment-mb", "1", "--snapshot-mb", "1"]
+    cluster.hold_ca_key()
+    cluster.start()
+    cluster.ready()
+    fill(cluster)
+    cluster.must("log", "export", str(where / "export"))
+    archive_grow(cluster)
+    cluster.must("snapshot", "save", str(where / "backup"))
+    cluster.must("scale", "web", "3")
+    told = {"cluster_id": cluster.cluster_id, "admin": cluster.admin, "agent_id": ask(cluster, "agent", "ls")[0]["id"]}
+    for node in master, agent:
+        node.kill(15)
+        node.reap()
+    cluster.stop()
+    return {**told, "readings": {line: reading(where, line) for line in READINGS}}
+
+
+def portable(entry: tarfile.TarInfo):
+    """Leaves out what names this machine, and what has no content."""
+    return None if entry.name in ("a1/meta/machine", "a1/meta/resolv.conf") or "spare-" in entry.name else entry
+
+
+def main() -> int:
+    commit = sys.argv[1]
+    if BINARY != releases.program(commit):
+        os.execve(sys.executable, [sys.executable, *sys.argv], {**os.environ, "CONCLAVE_BIN": releases.program(commit)})
+    enclose()
+    with tempfile.TemporaryDirectory(dir="/var/tmp", prefix="kept-") as work:
+        cluster = SecuredCluster(pathlib.Path(work) / "c", masters=1, agents=1, net=NET)
+        try:
+            (cluster.where / "told.json").write_text(json.dumps(files_make(cluster)))
+            with tarfile.open(HERE / "kept" / f"{commit}-files.tar.xz", "w:xz", preset=9) as kept:
+                for name in "m1", "a1", "backup", "export", "told.json":
+                    kept.add(cluster.where / name, name, filter=portable)
+        finally:
+            finish(cluster, 0)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

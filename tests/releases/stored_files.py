@@ -1,0 +1,160 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""What the real program of e321a4b stored (keep_files.py) opens today with the same records and hashes, and a cluster runs on it.
+The same files with the number of a later version are named as such, and never called damaged. Needs root."""
+import json
+import re
+import shutil
+import struct
+import subprocess
+import sys
+import tarfile
+
+from scene import HERE, ask, finish  # it sets the path for the others
+
+from certificates import Certificates
+from claims import check, equal, need_root, run
+from cluster import BINARY, wait_until
+from enclosed import enclose
+from keep_files import NET, reading
+from secured import SecuredCluster, run_directory
+
+
+def contained(old, new, path: str) -> None:
+    """Today's JSON may have more keys than the release's, but nothing else may differ."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        for key, value in old.items():
+            check(key in new, f"{path}.{key} is gone")
+            if key == "kinds":      # it also lists the kinds of records that there are none of
+                contained(*([kind for kind in kinds if kind["count"]] for kinds in (value, new[key])), f"{path}.{key}")
+            else:
+                contained(value, new[key], f"{path}.{key}")
+    elif isinstance(old, list) and isinstance(new, list):
+        equal(len(new), len(old), f"the length of {path}")
+        for i, pair in enumerate(zip(old, new)):
+            contained(*pair, f"{path}[{i}]")
+    else:
+        equal(new, old, path)
+
+
+def crc32c(data: bytes) -> int:
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
+    return crc ^ 0xFFFFFFFF
+
+
+def patch(file, at: int, data: bytes) -> None:
+    with open(file, "r+b") as opened:
+        opened.seek(at)
+        opened.write(data)
+
+
+class Stored:
+    def __init__(self, cluster: SecuredCluster):
+        self._cluster, self._where = cluster, cluster.where
+        self._unpack(self._where)
+        self._told = json.loads((self._where / "told.json").read_text())
+        self._saved = self._told["readings"]["snapshot save --data-dir m1 saved"]
+        # No key is kept, so the cluster gets a new CA.
+        cluster.cluster_id, cluster.admin = self._told["cluster_id"], self._told["admin"]
+        shutil.rmtree(cluster.certificates.directory)
+        cluster.certificates = Certificates(BINARY, cluster.certificates.directory, cluster.cluster_id)
+        cluster.certificates.master(1), cluster.certificates.agent("a1")
+        cluster.context = cluster.tls_context()
+        master = cluster.masters[0]
+        master.arguments[master.arguments.index("--cluster-id") + 1] = cluster.cluster_id
+        master.host = cluster.at(master, cluster.admin)
+
+    @staticmethod
+    def _unpack(where):
+        with tarfile.open(HERE / "kept" / "e321a4b-files.tar.xz") as kept:
+            kept.extraction_filter = lambda entry, _: entry        # it has FIFOs, and owners matter
+            kept.extractall(where)
+        return where
+
+    def _named(self, where, line: str, words: str) -> None:
+        """The command refuses with status 4, and names the version and the next step."""
+        done = subprocess.run([BINARY, *line.split()], cwd=where, capture_output=True, text=True, timeout=60, check=False)
+        said = done.stdout + done.stderr
+        check(done.returncode == 4 and re.search(words, said) and not re.search("damage|corrupt|no use", said, re.I), f"{done}")
+
+    def every_reading_gives_what_the_release_read(self) -> None:
+        check(any(self._where.glob("m1/archive/entries-*")), "the directory has no archive")
+        for line, told in self._told["readings"].items():
+            check(told, f"the release read nothing by {line}")
+            contained(told, reading(self._where, line), f"conclave {line}: ")
+
+    def a_master_starts_on_the_directory_with_the_same_hash(self) -> None:
+        self._cluster.masters[0].start()
+        wait_until("the log is applied", 30, lambda: self._cluster.status().get("applied", 0) > self._saved["index"])
+        equal(self._cluster.hashes(self._saved["applied"]), [self._saved["hash"]], "the hash")
+        equal(self._cluster.status()["level"], 1, "the level")
+
+    def an_agent_starts_on_its_directory_and_the_database_finds_its_volume(self) -> None:
+        self._cluster.agents[0].start()
+        wait_until("the old row and a new one", 90, lambda: self._cluster.conclave("logs", "db").stdout.count("row") == 2, pause=0.2)
+        equal([agent["id"] for agent in ask(self._cluster, "agent", "ls")], [self._told["agent_id"]], "the agents")
+
+    def the_backup_is_restored_with_its_services_and_users(self) -> None:
+        master = self._cluster.masters[0]
+        master.kill()
+        master.reap()
+        shutil.rmtree(master.dir)
+        self._cluster.must("snapshot", "restore", str(self._where / "backup"), "--peers", f"1={master.host}", f"1={master.dir}")
+        master.start()
+        wait_until("a leader", 30, lambda: self._cluster.conclave("ps").returncode == 0, pause=0.1)
+        equal(sorted(service["name"] for service in ask(self._cluster, "ps")["services"]), ["db", "huge", "nightly", "web"], "services")
+        equal(sorted(user["name"] for user in ask(self._cluster, "user", "ls")), ["ada", "admin"], "users")
+
+    def a_directory_of_another_version_is_named_and_left_alone(self) -> None:
+        where = self._unpack(self._where / "directory")
+        master = f"master --data-dir m1 --cluster-id {self._told['cluster_id']} --node 1 --peers 1={NET}.99"
+        for number, words in (9, "has format 9, .* a later version wrote it"), (2, "has format 2, .* use the program that did"):
+            patch(where / "m1/identity", 8, struct.pack("<I", number))
+            patch(where / "m1/identity", 60, struct.pack("<I", crc32c((where / "m1/identity").read_bytes()[:60])))
+            files = sorted(where.glob("m1/*"))
+            for line in ("log verify --data-dir m1", "log verify --data-dir m1 -o json", "state show --data-dir m1", "log ls --data-dir m1",
+                         "snapshot save --data-dir m1 saved", "recover plan --data-dir m1 --out plan", master, f"{master} --reinstall"):
+                self._named(where, line, words)
+            equal(sorted(where.glob("m1/*")), files, "the files")
+
+    def the_other_files_of_a_later_version_are_named(self) -> None:
+        where, later = self._unpack(self._where / "files"), "9, and this program reads .*: a later version wrote it"
+        patch(where / "backup", 7, b"9\x09")
+        for line in "snapshot verify backup", "snapshot verify backup -o json", "snapshot inspect backup", \
+                    "snapshot restore backup --peers 1=127.0.0.1 1=new":
+            self._named(where, line, later)
+        (where / "export").write_text((where / "export").read_text().replace('"version":1', '"version":9', 1))
+        self._named(where, "log ls --export export", later)
+        for file in where.glob("m1/archive/entries-*"):
+            patch(file, 7, b"9")
+        self._named(where, "log ls --data-dir m1 --from 1", later)
+        (where / "a1/meta/version").write_text("9\n")
+        self._named(where, f"agent --work-dir a1 --masters {NET}.99 --listen {NET}.98", later)
+
+    def damage_is_still_called_damage(self) -> None:
+        where = self._unpack(self._where / "damage")
+        patch(where / "backup", 8, b"\x09")
+        patch(where / "m1/identity", 8, b"\x09")
+        for words in ("snapshot", "verify", where / "backup"), ("log", "verify", "--data-dir", where / "m1"):
+            done = self._cluster.conclave(*map(str, words))
+            check(done.returncode == 4 and "DAMAGED" in done.stdout, f"{done}")
+
+
+def main() -> int:
+    need_root("releases_stored_files", "a task with a volume")
+    enclose()
+    cluster, status = SecuredCluster(run_directory(), masters=1, agents=1, net=NET), 1
+    try:
+        test = Stored(cluster)
+        status = run([(name, getattr(test, name)) for name in vars(Stored) if name[0] != "_"])
+    finally:
+        finish(cluster, status)
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,289 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""What a release offered to programs is still there: each line of each file in surface/ is found again with today's program.
+
+    surface.py                  the test
+    surface.py --print          all lines of the program that CONCLAVE_BIN names
+    surface.py --keep COMMIT    writes surface/COMMIT.txt, with the lines that the real release shows in each of three clusters
+
+A line is `KIND SUBJECT : FACT`, and a probe finds all facts of one subject. Some figures appear only after a while, so a probe that
+lacks a fact is repeated. New lines do not fail the test. Needs root."""
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+
+from scene import HERE, ask, fill, finish, tasks  # it sets the path for the others
+
+import releases
+from claims import check, need_root, run
+from cluster import BINARY, TOP, request, wait_until
+from enclosed import enclose
+from secured import SecuredCluster, run_directory
+
+# Commands whose JSON is kept. Words in capitals stand for things of the scene.
+JSON_COMMANDS = """ps;ps web;inspect web;why huge;history web;job ls;job history nightly;status;doctor;upgrade check;events -n 1000
+task ls --all;task show stays;task show fails;task stats stays;task history stays;agent ls;framework ls;join-token ls;members ls;user ls
+user show ada;audit;config get;hash;log ls;log tail -n 1000;log grep task;log stat;log verify --data-dir DIR;state show;state diff 1 now
+snapshot ls;snapshot save NEW;snapshot inspect BACKUP;snapshot verify BACKUP;snapshot verify EXPORT;cert show CA;up --plan KEYS
+scale huge 1 -d;snapshot restore BACKUP --peers 1=127.0.0.1 --node 1 --data-dir NEW;user add NAME view;join-token create --agent"""
+
+# Commands whose exit status is kept, besides those above.
+EXIT_COMMANDS = """nonsense;status --nonsense;status --master NOWHERE;ps nothing;task show nothing;run true;run false;run EXIT7;run -t 1 SLEEP
+task exec -n stays EXIT7;log grep no-such-text;log verify --data-dir NEW;log ls --export BACKUP;snapshot save BACKUP;config set level 0
+config get nonsense;config set history_tasks 1 --if 1.0;agent drain nothing;members remove 9;user rm nobody;logs web"""
+
+MASTER_ROUTES = """/ /page/ /health /ready /version /redirect /metrics /metrics/snapshot /metrics/services /v2/apps /v2/apps/web /state
+/master/state.json /state-summary /slaves /frameworks /tasks /roles /flags /files/debug /files/browse?path=/master /maintenance/schedule
+/files/read?path=/master/log /files/download status agents frameworks tasks services services?copies=1 services/web
+services/huge/why services/web/endpoints http_sd overview machines masters series diff?from=1&to=9 files/read?task=stays&path=stdout&offset=0
+files/browse?task=stays files/download?task=stays&path=stdout stats?task=stays config members whoami users audit ca join-tokens
+events?follow=0 hash read snapshots snapshot?index=x archive log?from=1&count=5"""
+AGENT_ROUTES = """/health /ready /version /flags /metrics /metrics/snapshot /state /slave(1)/state /containers /monitor/statistics
+/monitor/container /files/read /files/browse /files/download /files/debug"""
+# METHOD TARGET BODY: each changes nothing, or names something that is not there.
+MASTER_CHANGES = """PUT config {}
+PUT services/web?dry_run=1 {"command": "true", "user": "root"}
+DELETE services/web?dry_run=1 {}
+POST services/web/scale?dry_run=1 {"count": 3}
+POST services/web/restart?dry_run=1 {}
+POST services/web/rollback?dry_run=1 {}
+POST services/web/stop?dry_run=1 {}
+POST services/nightly/run?dry_run=1 {}
+POST commands/agent_drain {"nonsense": 1}
+POST commands/agent_undrain {"nonsense": 1}
+POST commands/agent_forget {"nonsense": 1}
+POST commands/agent_gone {"nonsense": 1}
+POST commands/agent_revoke {"nonsense": 1}
+POST commands/task_kill {"nonsense": 1}
+POST commands/framework_teardown {"nonsense": 1}
+POST users/principal_add {}
+POST users/principal_rights {}
+POST users/principal_secret {}
+POST users/principal_remove {}
+POST members {}
+POST join {}
+POST exec?task=stays {}
+POST /teardown {}
+POST /api/v1/scheduler {}"""
+OPERATOR_CALLS = {"master": "HEALTH VERSION FLAGS METRICS STATE AGENTS FRAMEWORKS EXECUTORS TASKS ROLES MASTER",
+                  "agent": "HEALTH VERSION FLAGS METRICS STATE CONTAINERS FRAMEWORKS EXECUTORS TASKS AGENT"}
+TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number", float: "number", type(None): "null"}
+
+
+def paths(value, path: str = "") -> set:
+    """`PATH TYPE` of all that is in a JSON value. A key that is an id or a path is written as *."""
+    found = {f"{path or '.'} {TYPES[type(value)]}"}
+    if isinstance(value, list):
+        for item in value:
+            found |= paths(item, path + "[]")
+    if isinstance(value, dict):
+        for key, item in value.items():
+            found |= paths(item, f"{path}.{'*' if re.search(r'^/|[0-9a-f]{8}-', key) else key}")
+    return found
+
+
+def json_paths(text) -> set:
+    """Of one document or of JSON lines; nothing for other text."""
+    for documents in [text], text.splitlines():
+        try:
+            return set().union(*(paths(json.loads(document)) for document in documents))
+        except ValueError:
+            continue
+    return set()
+
+
+def help_lines() -> set:
+    def printed(*words: str) -> str:
+        return subprocess.run([BINARY, *words, "--help"], capture_output=True, text=True, check=False).stdout
+    lines = set()
+    for command in re.findall(r"^  ([a-z-]+(?: [a-z-]+)?)  +\S", printed(), re.M):
+        lines.add(f"command {command} : exists")
+        for short, long, value in re.findall(r"^  (?:(-\w),|   ) (--[\w-]+)( \S)?", printed(*command.split()), re.M):
+            lines |= {f"flag {command} : {flag}{' VALUE' if value else ''}" for flag in (short, long) if flag}
+    return lines
+
+
+def schema_lines(read) -> set:
+    """The fields of our messages, which are JSON, the log and the links. This also holds what no probe happens to show."""
+    lines = set()
+    for name in read(""):
+        nesting = []
+        text = re.sub(r"//.*", "", read(name))
+        for opened, label, kind, field, number, closed in re.findall(
+                r"(?:message|enum|oneof) (\w+) *\{|(?:(required|optional|repeated) )?(map<[^>]+>|[\w.]+) +(\w+) *= *(\d+)|(\})", text):
+            if opened:
+                nesting.append(opened)
+            elif closed:
+                nesting.pop()
+            else:
+                lines.add(f"field {name.removesuffix('.proto')}.{'.'.join(nesting)} : {field} {number} {kind}{'[]' * (label == 'repeated')}")
+    return lines
+
+
+def schemas_of(commit: str):
+    """A function that returns the text of a schema, or for no name their names. Without a commit it reads this tree."""
+    def read(name: str):
+        if commit:
+            text = subprocess.run(["git", "-C", TOP, "show", f"{commit}:proto/conclave/{name}"], capture_output=True, text=True, check=True).stdout
+            return text if name else re.findall(r"^\w+\.proto$", text, re.M)
+        return (TOP / "proto/conclave" / name).read_text() if name else [file.name for file in TOP.glob("proto/conclave/*.proto")]
+    return read
+
+
+class Probes:
+    """Each probe returns lines. `all` maps what these lines begin with to the probe."""
+
+    def __init__(self, cluster: SecuredCluster, commit: str):
+        self.cluster, self.commit, self.count = cluster, commit, 0
+        self.words = {"DIR": cluster.masters[0].dir, "BACKUP": cluster.where / "backup", "EXPORT": cluster.where / "export", "CA": cluster.ca,
+                      "KEYS": HERE / "every_key.yaml", "NOWHERE": f"{cluster.masters[0].host}:1", "EXIT7": "exit 7", "SLEEP": "sleep 60"}
+        cluster.must("snapshot", "save", str(self.words["BACKUP"]))
+        cluster.must("log", "export", str(self.words["EXPORT"]))
+        self.all = {("command ", "flag "): help_lines, ("field ",): lambda: schema_lines(schemas_of(commit)), ("setting ",): self.settings,
+                    ("variable ",): self.variables, ("metric ",): self.metrics}
+        for line in re.split("[;\n]", JSON_COMMANDS):
+            self.all[f"exit {line} :", f"json {line} :"] = lambda line=line: self.command(line, "-o", "json")
+        for line in re.split("[;\n]", EXIT_COMMANDS):
+            self.all[f"exit {line} :",] = lambda line=line: self.command(line)
+        for role, routes in ("master", MASTER_ROUTES), ("agent", AGENT_ROUTES):
+            for target in routes.split():
+                self.route_add(role, "GET", target)
+            for call in OPERATOR_CALLS[role].split():
+                self.route_add(role, "POST", "/api/v1", json.dumps({"type": f"GET_{call}", f"get_{call.lower()}": {}}), f" GET_{call}")
+        for line in MASTER_CHANGES.splitlines():
+            self.route_add("master", *line.split(" ", 2))
+        self.route_add("agent", "POST", "/api/v1/executor", "{}")
+        self.all["key ",] = self.compose_keys
+
+    def command(self, line: str, *flags: str) -> set:
+        self.count += 1
+        words = {**self.words, "NEW": self.cluster.where / f"new-{self.count}", "NAME": f"user{self.count}"}
+        done = self.cluster.conclave(*(str(words.get(word, word)) for word in line.split()), *flags)
+        status = 0 if line == "doctor" and done.returncode == 2 else done.returncode        # it may warn of this machine
+        return {f"exit {line} : {status}", *(f"json {line} : {path}" for path in json_paths(done.stdout) if flags)}
+
+    def host(self, role: str):
+        return self.cluster.leading().host if role == "master" else self.cluster.at(self.cluster.agents[0], self.cluster.admin)
+
+    def route_add(self, role: str, method: str, target: str, body: str = None, call: str = "") -> None:
+        path = target if target.startswith("/") else f"/conclave/v1/{target}"
+        subject = f"http {role} {method} {path}{call} :"
+
+        def probe() -> set:
+            status, _, text = request(self.host(role), method, path, body, timeout=30)
+            alias = path in ("/master/state.json", "/slave(1)/state") and self.commit      # one copy of its paths is enough
+            return {f"{subject} {fact}" for fact in (f"status {status}", *(() if alias else json_paths(text.decode(errors="replace"))))}
+        self.all[subject,] = probe
+
+    def metrics(self) -> set:
+        lines = set()
+        for role, path in ("master", "/metrics"), ("master", "/metrics/services"), ("agent", "/metrics"):
+            text = request(self.host(role), "GET", path, timeout=30)[2].decode()
+            lines |= {f"metric {role} {name} : {kind}" for name, kind in re.findall(r"^# TYPE (\S+) (\S+)", text, re.M)}
+            for name, labels in re.findall(r"^(\w+)(\{.*\})? ", text, re.M):
+                lines |= {f"metric {role} {name} : sample", *(f"metric {role} {name} : label {one}" for one in re.findall(r'(\w+)="', labels))}
+        return lines
+
+    def variables(self) -> set:
+        printed = {"service": ("logs", "web.1"), "job": ("logs", "nightly"), "task": ("task", "logs", "stays"), "run": ("run", "-p", "http", "env")}
+        return {f"variable {kind} : {name}" for kind, words in printed.items()
+                for name in re.findall(r"(?:^|\| )([A-Z][A-Z0-9_]*)=", self.cluster.conclave(*words).stdout, re.M)}
+
+    def settings(self) -> set:
+        """A key of conclave.conf is known if it is not refused in the words that a key of nonsense gets."""
+        def complaint(section: str, key: str) -> str:
+            file = self.cluster.where / "conclave.conf"
+            file.write_text(f"[{section}]\n{key} = 1\n")
+            done = self.cluster.conclave("config", "check", str(file))
+            return (done.stdout + done.stderr).replace(key, "KEY").partition("KEY")[2][:12]
+        flags = re.findall(r"^flag (master|agent) : --(\S+)", "\n".join(help_lines()), re.M)
+        unknown = {section: complaint(section, "qqqqqqqq") for section in ("master", "agent", "client")}
+        check(all(unknown.values()), f"a key of nonsense is not named: {unknown}")
+        return {f"setting {section} : {key}" for section, key in [*flags, ("client", "master"), ("client", "ca")]
+                if complaint(section, key) != unknown[section]}
+
+    def compose_keys(self) -> set:
+        """The keys that come back from the cluster, after the file with all of them was applied without a complaint."""
+        self.cluster.must("up", "-d", str(self.words["KEYS"]))
+        names = re.findall(r"^  (\w+):$", self.words["KEYS"].read_text(), re.M)
+        return {f"key compose : {path}" for name in names for path in paths(ask(self.cluster, "inspect", name))}
+
+
+def cluster_make() -> SecuredCluster:
+    cluster = SecuredCluster(run_directory(), masters=3, agents=1, master_flags=("--election-ms", "2000"))
+    cluster.agents[0].arguments += ["--attributes", "rack:r1"]
+    cluster.hold_ca_key()
+    return cluster
+
+
+def probes_make(cluster: SecuredCluster, commit: str = "") -> Probes:
+    cluster.start()
+    cluster.ready(60)
+    cluster.framework = fill(cluster)
+    wait_until("all run", 60, lambda: len(tasks(cluster)) == 4, pause=0.1)
+    return Probes(cluster, commit)
+
+
+def lines_find(commit: str) -> set:
+    cluster = cluster_make()
+    try:
+        probes = probes_make(cluster, commit).all.values()
+        lines = set().union(*(probe() for probe in probes))
+        if commit:      # what shows only for a moment would fail the test by chance
+            time.sleep(15)
+            lines &= set().union(*(probe() for probe in probes))
+        return lines
+    finally:
+        finish(cluster, 0)
+
+
+def keep(commit: str) -> None:
+    environment = {**os.environ, "CONCLAVE_BIN": releases.program(commit)}
+    runs = [subprocess.run([sys.executable, __file__, "--print", commit], env=environment, stdout=subprocess.PIPE, text=True,
+                           check=True).stdout.splitlines() for _ in range(3)]
+    lines = sorted(set.intersection(*map(set, runs)))
+    parents = {line[:at.start()] for line in lines for at in re.finditer(r"[.\[]", line)}
+    implied = {f"{parent} {kind}" for parent in parents for kind in ("object", "array")}
+    (HERE / "surface" / f"{commit}.txt").write_text(
+        f"# What the program of {commit} offers. Made by surface.py --keep; no line may be changed or removed.\n"
+        + "".join(f"{line}\n" for line in lines if line not in implied))
+
+
+def nothing_is_gone(probes: Probes, file) -> None:
+    wanted = {line for line in file.read_text().splitlines() if line and not line.startswith("#")}
+    missing, end = set(wanted), None
+    while missing and (end is None or time.monotonic() < end):
+        time.sleep(1 if end else 0)
+        for begins, probe in probes.all.items():
+            if any(line.startswith(begins) for line in missing):
+                missing -= probe()
+        end = end or time.monotonic() + 30
+    print(f"    {len(wanted) - len(missing)} of {len(wanted)} lines")
+    check(not missing, f"{len(missing)} lines of {file.name} are gone:\n" + "\n".join(sorted(missing)[:100]))
+
+
+def main() -> int:
+    need_root("releases_surface", "a task with a volume")
+    if sys.argv[1:2] == ["--keep"]:
+        keep(sys.argv[2])
+        return 0
+    enclose()
+    if sys.argv[1:2] == ["--print"]:
+        print("\n".join(sorted(lines_find("".join(sys.argv[2:3])))))
+        return 0
+    cluster, status = cluster_make(), 1
+    try:
+        check((HERE / "surface/e321a4b.txt").exists(), "the kept surface is missing")
+        probes = probes_make(cluster)
+        status = run([(f"nothing_of_{file.stem}_is_gone", lambda file=file: nothing_is_gone(probes, file))
+                      for file in sorted((HERE / "surface").glob("*.txt"))])
+    finally:
+        finish(cluster, status)
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * At a feature level that was released, apply decides exactly as the release did. Otherwise the replicas of a cluster
+ * that is being upgraded would differ, and so would the replay of an old log. If this test fails, put the new rule
+ * behind a level (level.h). The kept log is never made anew. */
+#include "../lib/cmocka_all.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "random_log.h"
+#include "scheduler/state/command.h"
+#include "scheduler/state/services.h"
+#include "scheduler/state/snapshot.h"
+#include "state_world.h"
+
+struct reading {
+    struct world world;
+    unsigned history;
+    uint64_t commands, hashes, snapshots;
+    uint64_t with_volumes, with_drained, with_unreachable; /* positions with such records */
+};
+
+#define WHERE       "history %u, entry %llu: "
+#define WHERE_OF(r) (r)->history, (unsigned long long)(r)->world.index
+
+static void command_take(struct reading *r, uint8_t *data, size_t len) {
+    struct world *w = &r->world;
+    if (world_try(w, (struct made){data + 1, len - 1})) fail_msg(WHERE "%s", WHERE_OF(r), w->err.text);
+    if (w->outcome->code != data[0])
+        fail_msg(WHERE "the outcome is %d (%s), and was %d in the release", WHERE_OF(r), w->outcome->code,
+                 w->outcome->reason, data[0]);
+    r->commands++;
+}
+
+static void coverage_note(struct reading *r) {
+    const struct state *state = r->world.state;
+    bool volumes = false, drained = false, unreachable = false;
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
+        drained |= a->drained != 0;
+        unreachable |= a->status == AGENT_UNREACHABLE_STATUS;
+    }
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
+        for (const struct slot *slot = NULL; (slot = service_slot_after(s, slot));) {
+            const struct version *version = state_version(state, slot->version);
+            volumes |= slot->task && version && memmem(version->spec.data, version->spec.len, "data:/mnt", 9);
+        }
+    r->with_volumes += volumes;
+    r->with_drained += drained;
+    r->with_unreachable += unreachable;
+}
+
+static void hash_take(struct reading *r, const uint8_t *data) {
+    char hash[33];
+    hash128_hex(state_hash(r->world.state), hash);
+    if (memcmp(hash, data, 32) != 0)
+        fail_msg(WHERE "the state's hash is %s, and was %.32s in the release", WHERE_OF(r), hash, (const char *)data);
+    coverage_note(r);
+    r->hashes++;
+}
+
+/* The release can read what we write, and the history goes on from what the release wrote. */
+static void snapshot_take(struct reading *r, const uint8_t *data, size_t len) {
+    struct world *w = &r->world;
+    struct buf ours;
+    buf_init(&ours, 64u << 20);
+    assert_int_equal(state_snapshot(w->state, &ours), 0);
+    if (ours.len != len || memcmp(ours.data, data, len) != 0)
+        fail_msg(WHERE "the snapshot has other bytes than the release's", WHERE_OF(r));
+    buf_done(&ours);
+    if (state_restore(w->state, data, len, &w->err) || state_check(w->state, &w->err))
+        fail_msg(WHERE "%s", WHERE_OF(r), w->err.text);
+    r->snapshots++;
+}
+
+static void item_take(struct reading *r, enum log_item_kind kind, uint8_t *data, size_t len) {
+    switch (kind) {
+    case ITEM_BEGIN:
+        if (r->history++) world_close(&r->world);
+        world_open(&r->world);
+        r->world.checked = false;
+        return;
+    case ITEM_COMMAND:
+        command_take(r, data, len);
+        return;
+    case ITEM_HASH:
+        hash_take(r, data);
+        return;
+    case ITEM_SNAPSHOT:
+        snapshot_take(r, data, len);
+        return;
+    }
+    fail_msg("an item of kind %d", kind);
+}
+
+static void the_log_of_e321a4b_gives_the_same_outcomes_hashes_and_snapshots(void **unused) {
+    (void)unused;
+    static uint8_t data[4 << 20];
+    struct reading r = {0};
+    uint8_t header[ITEM_HEADER_BYTES];
+    FILE *file = fopen(KEPT_DIR "/e321a4b.log", "re");
+    assert_non_null(file);
+    while (fread(header, sizeof header, 1, file) == 1) {
+        size_t len = load_u32(header + 1);
+        assert_true(len <= sizeof data);
+        assert_int_equal(fread(data, 1, len, file), len);
+        item_take(&r, (enum log_item_kind)header[0], data, len);
+    }
+    (void)fclose(file);
+    world_close(&r.world);
+    print_message("hashes with copies on volumes: %llu, with drained agents: %llu, with unreachable ones: %llu\n",
+                  (unsigned long long)r.with_volumes, (unsigned long long)r.with_drained,
+                  (unsigned long long)r.with_unreachable);
+    assert_int_equal(r.commands, 60000);
+    assert_int_equal(r.hashes, 3000);
+    assert_int_equal(r.snapshots, 12);
+    assert_true(r.with_volumes > 100 && r.with_drained > 100 && r.with_unreachable > 100);
+}
+
+/* The end record is the snapshot's last. Appends the field that names a kind of hash, and changes the hash. */
+static void hash_kind_forge(struct buf *bytes, uint8_t kind) {
+    size_t end = SNAPSHOT_MAGIC_BYTES;
+    while (bytes->data[end] != RECORD_END)
+        end += SNAPSHOT_RECORD_BYTES + load_u32(bytes->data + end + 1);
+    bytes->data[bytes->len - 1] ^= 1;
+    store_u32(bytes->data + end + 1, load_u32(bytes->data + end + 1) + 2);
+    assert_int_equal(buf_append(bytes, (uint8_t[]){3 << 3, kind}, 2), 0);
+}
+
+static void a_snapshot_with_another_kind_of_hash_is_not_corrupt(void **unused) {
+    (void)unused;
+    struct world w;
+    world_start(&w);
+    (void)world_agent(&w, 1);
+    struct hash128 hash = state_hash(w.state);
+    for (uint8_t kind = STATE_HASH_KIND - 1; kind <= STATE_HASH_KIND + 1; kind++) {
+        struct buf bytes;
+        buf_init(&bytes, 1u << 20);
+        assert_int_equal(state_snapshot(w.state, &bytes), 0);
+        hash_kind_forge(&bytes, kind);
+        assert_int_equal(state_restore(w.state, bytes.data, bytes.len, &w.err),
+                         kind == STATE_HASH_KIND ? ERR_CORRUPT : 0);
+        assert_true(hash128_equal(state_hash(w.state), hash));
+        buf_done(&bytes);
+    }
+    world_close(&w);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_log_of_e321a4b_gives_the_same_outcomes_hashes_and_snapshots),
+        cmocka_unit_test(a_snapshot_with_another_kind_of_hash_is_not_corrupt),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
