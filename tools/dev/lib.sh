@@ -58,6 +58,7 @@ fetch_for_integration() {
     bash tests/page/install.sh
     python3 -B tests/java/libmesos.py --install
     [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import systemd_host as s; s.debian_root()'
+    [ "$(id -u)" != 0 ] || python3 -B tests/lib/postgres.py >/dev/null
 }
 
 # debian_sources: 'URI SUITE COMPONENTS' for each of Debian's own archives that this machine's apt reads.
