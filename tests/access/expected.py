@@ -63,6 +63,7 @@ admin        404 POST   members {"verb": "promote", "id": 99}
 admin        200 GET    users,log,join-tokens,archive,/files/read?path=/master/log,/files/browse?path=/master,/files/debug
 admin        404 GET    /files/download?path=/none
 admin        404 GET    snapshot
+admin        202 POST   snapshot?index=1 {}
 admin        400 GET    diff
 admin        200 GET    audit
 admin        409 POST   users/principal_add {"name": "admin", "kind": "person", "rights": "", "secret_hash": "$bytes"}

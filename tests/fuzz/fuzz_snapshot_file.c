@@ -85,7 +85,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     snapshot_name(&id, name);
     CHECK(disk_replace(sim_disk_face(disk), name, file, size - 1, &err) == 0);
     int rv = snapshot_read(sim_disk_face(disk), cluster, &id, &snapshot, &fault, &err);
-    CHECK(rv == 0 || (rv == ERR_CORRUPT && fault.text[0]));
+    CHECK(rv == 0 || rv == ERR_INCOMPATIBLE || (rv == ERR_CORRUPT && fault.text[0]));
     if (rv == 0) CHECK(snapshot->index == id.index && snapshot->n_bufs == 1);
     struct plain whole = {0}, pieces = {0};
     CHECK(decode(file, size - 1, 0, &whole) == rv);
@@ -95,7 +95,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     snapshot_free(rv == 0 ? snapshot : NULL);
     snapshot = NULL;
     rv = snapshot_head(sim_disk_face(disk), cluster, &id, &snapshot, &fault, &err); /* sees less, breaks nothing */
-    CHECK(rv == 0 || rv == ERR_CORRUPT);
+    CHECK(rv == 0 || rv == ERR_INCOMPATIBLE || rv == ERR_CORRUPT);
     snapshot_free(rv == 0 ? snapshot : NULL);
     free(file);
     sim_disk_free(disk);
