@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs services, jobs or updates on real processes under faults (docs/TESTING.md). Needs root.
+"""Runs services, jobs, updates or a database on real processes under faults (docs/TESTING.md). Needs root.
 
 A campaign has parts, each with a cluster in namespaces of its own. build/campaigns/NAME.jsonl gets a line for each.
 A part that has passed with the same programs is not run again, so a campaign goes on where it was stopped."""
@@ -20,13 +20,17 @@ import time
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(1, str(HERE.parent / "lib"))
 import jobs  # noqa: E402
+import moves  # noqa: E402
+import postgres  # noqa: E402
 import services  # noqa: E402
 import updates  # noqa: E402
+import volumes  # noqa: E402
 from claims import need_root  # noqa: E402
 from cluster import BINARY, TOP  # noqa: E402
 from enclosed import enclose, groups  # noqa: E402
 
-CAMPAIGNS = {"services": services, "jobs": jobs, "updates": updates}
+CAMPAIGNS = {"services": services, "jobs": jobs, "updates": updates, "volumes": volumes, "moves": moves}
+OF_A_DATABASE = ("volumes", "moves")
 RUNS = TOP / "build" / "campaigns"
 
 
@@ -40,10 +44,23 @@ def part_inside(part, where: pathlib.Path) -> None:
     (where / "verdict.json").write_text(json.dumps(part(where / "cluster")))
 
 
+def dealing(options) -> dict:
+    """Those of --rounds and --seed that were given."""
+    return {flag: value for flag in ("rounds", "seed") if (value := getattr(options, flag)) is not None}
+
+
+def parts_of(options) -> dict:
+    campaign = CAMPAIGNS[options.campaign]
+    if campaign is volumes:
+        return volumes.parts(options.short, **dealing(options))
+    return campaign.SHORT if options.short else campaign.FULL
+
+
 def part_run(options, name: str) -> dict:
     begun, where = time.monotonic(), pathlib.Path(tempfile.mkdtemp(prefix=f"{options.campaign}-{name}-", dir=RUNS))
     with open(where / "output", "wb") as output:
-        subprocess.run([sys.executable, "-B", __file__, options.campaign, "--part", name, "--inside", where, *["--short"] * options.short],
+        subprocess.run([sys.executable, "-B", __file__, options.campaign, "--part", name, "--inside", where, *["--short"] * options.short,
+                        *(f"--{flag}={value}" for flag, value in dealing(options).items())],
                        stdin=subprocess.DEVNULL, stdout=output, stderr=output, check=False)
     if (where / "verdict.json").exists():
         broken, figures = json.loads((where / "verdict.json").read_text())
@@ -57,9 +74,9 @@ def part_run(options, name: str) -> dict:
             "broken": dict(collections.Counter(text.split(":")[0] for text in broken)), "figures": figures}
 
 
-def fingerprint() -> str:
-    digest = hashlib.sha256(os.environ.get("CONCLAVE_MUTANT", "").encode())
-    for path in pathlib.Path(BINARY), HERE / "task.c", *sorted(HERE.glob("*.py")):
+def fingerprint(options) -> str:
+    digest = hashlib.sha256(f"{os.environ.get('CONCLAVE_MUTANT', '')}{dealing(options)}".encode())
+    for path in pathlib.Path(BINARY), HERE / "task.c", pathlib.Path(postgres.__file__), *sorted(HERE.glob("*.py")):
         digest.update(path.read_bytes())
     return digest.hexdigest()[:16]
 
@@ -82,7 +99,7 @@ def show(options, row: dict) -> None:
 
 def campaign_run(options, names: list) -> int:
     RUNS.mkdir(parents=True, exist_ok=True)
-    record, programs = RUNS / f"{options.campaign}{'-short' * options.short}.jsonl", fingerprint()
+    record, programs = RUNS / f"{options.campaign}{'-short' * options.short}.jsonl", fingerprint(options)
     lines = record.read_text().splitlines() if record.exists() and not (options.fresh or options.short) else []
     before = {row["part"]: row for row in map(json.loads, lines) if row["programs"] == programs}
 
@@ -94,7 +111,8 @@ def campaign_run(options, names: list) -> int:
                 file.write(json.dumps(row) + "\n")
         show(options, row)
         return row
-    with concurrent.futures.ThreadPoolExecutor(options.jobs or (len(names) if options.short else 1)) as pool:
+    usual = len(names) if options.short else 5 if options.campaign in OF_A_DATABASE else 1
+    with concurrent.futures.ThreadPoolExecutor(options.jobs or usual) as pool:
         rows = list(pool.map(one, names))
     show(options, total_of(rows))
     passed = sum(row["passed"] for row in rows)
@@ -107,15 +125,23 @@ def main() -> int:
     parser.add_argument("campaign", choices=CAMPAIGNS)
     parser.add_argument("--short", action="store_true", help="the form that ./dev test runs: always fresh, and all parts at once")
     parser.add_argument("--part", action="append", help="only this part; may be repeated")
-    parser.add_argument("--jobs", type=int, choices=range(1, 17), metavar="N", help="parts at a time (1)")
+    parser.add_argument("--jobs", type=int, choices=range(1, 17), metavar="N", help="parts at a time (1; of a database 5)")
+    parser.add_argument("--rounds", type=int, metavar="N", help="of the campaign volumes (200)")
+    parser.add_argument("--seed", type=int, metavar="N", help="chooses the order and the details of those rounds (1)")
     parser.add_argument("--fresh", action="store_true", help="also run the parts that have passed before")
     parser.add_argument("--json", action="store_true", help="a JSON line for each part, and one for the total")
     parser.add_argument("--inside", type=pathlib.Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
-    parts = CAMPAIGNS[options.campaign].SHORT if options.short else CAMPAIGNS[options.campaign].FULL
+    if dealing(options) and options.campaign != "volumes":
+        parser.error("only the campaign volumes takes --rounds and --seed")
+    if options.rounds is not None and (options.rounds < 1 or options.short):
+        parser.error("--rounds takes a number from 1 on, and does not go with --short")
+    parts = parts_of(options)
     if set(options.part or []) - set(parts):
         parser.error(f"no such part; there are {', '.join(parts)}")
     need_root(f"campaign_{options.campaign}", "network and PID namespaces")
+    if options.campaign in OF_A_DATABASE:
+        postgres.image()        # while there is a network
     if not options.inside:
         return campaign_run(options, options.part or list(parts))
     part_inside(parts[options.part[0]], options.inside)

@@ -118,3 +118,31 @@ def not_made_up(lives: list, history: dict, wrong_clock: Span, period_s: int):
             yield f"not-made-up: the next run of {job} was {first}"
         elif not any(run["due_wall_ms"] == first.due * 1000 and run["late"] for run in runs):
             yield f"not-made-up: {first.task} is not marked late"
+
+
+# ---- a database ----
+
+def rows_missing(missing: list, acknowledged: int):
+    if missing:
+        yield f"rows-missing: {len(missing)} of {acknowledged} acknowledged rows, from number {missing[0]} to {missing[-1]}"
+
+
+def second_databases(initdbs: list, systems: set):
+    """`initdbs` are the witness's notes, and `systems` the system identifiers that the client has met."""
+    if len(initdbs) > 1 or len(systems) > 1:
+        yield f"second-database: initdb ran on {[note.host for note in initdbs]}, and the client met {sorted(systems)}"
+
+
+def two_writers(second_writers: list):
+    for note in second_writers:
+        yield f"two-writers: a server started on {note.host} at {note.time:.3f}, while a process of another one lived"
+
+
+def stale_starts(starts: list, removals: list):
+    """Once a server has run elsewhere, a host's directory is stale until it is removed. `removals` are pairs of host and time."""
+    left = {}
+    for before, note in zip(starts, starts[1:]):
+        if note.host != before.host:
+            left[before.host] = note.time
+            if note.host in left and not any(host == note.host and left[host] < when < note.time for host, when in removals):
+                yield f"stale-start: a server started on {note.host} at {note.time:.3f}, after one had run on another host"

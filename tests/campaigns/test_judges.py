@@ -11,6 +11,7 @@ from claims import equal, run  # noqa: E402
 from clients import Visit  # noqa: E402
 from judges import Span  # noqa: E402
 from ledger import Life  # noqa: E402
+from postgres import Note  # noqa: E402
 
 
 def copy(host: str, start: float, end: float = math.inf, version: int = 1) -> Life:
@@ -86,8 +87,26 @@ def only_the_latest_run_is_made_up() -> None:
         finds(wrong, "not-made-up")
 
 
+def a_database_is_made_once_and_has_all_rows() -> None:
+    made = Note("initdb", "h1", 0)
+    finds([*judges.rows_missing([], 9), *judges.second_databases([made], {"7"}), *judges.two_writers([])])
+    finds(judges.rows_missing([4], 9), "rows-missing")
+    finds(judges.second_databases([made, made], {"7"}), "second-database")
+    finds(judges.second_databases([made], {"7", "8"}), "second-database")
+    finds(judges.two_writers([Note("second-writer", "h1", 1)]), "two-writers")
+
+
+def a_server_returns_only_to_a_host_whose_directory_was_removed() -> None:
+    starts = [Note("start", host, time) for host, time in (("h1", 0), ("h1", 10), ("h2", 20), ("h1", 30))]
+    finds(judges.stale_starts(starts[:3], []))
+    finds(judges.stale_starts(starts, [("h1", 25)]))
+    for removals in [], [("h1", 15)], [("h1", 35)], [("h3", 25)]:
+        finds(judges.stale_starts(starts, removals), "stale-start")
+
+
 if __name__ == "__main__":
     sys.exit(run([(claim.__name__, claim) for claim in (
         a_copy_more_needs_an_update_or_an_unreachable_machine, an_old_copy_has_ten_seconds, a_copy_ends_only_with_its_machine_or_its_version,
         only_a_server_that_is_down_may_be_silent, no_request_may_fail, a_leader_takes_one_step, a_due_time_gets_one_run,
-        a_missing_run_is_in_the_history, only_the_latest_run_is_made_up)]))
+        a_missing_run_is_in_the_history, only_the_latest_run_is_made_up, a_database_is_made_once_and_has_all_rows,
+        a_server_returns_only_to_a_host_whose_directory_was_removed)]))

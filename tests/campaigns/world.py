@@ -68,8 +68,11 @@ class World(Cluster):
         super().__init__(where, agents=agents, resources="cpus:100;mem:100000;disk:100000;ports:[31000-31999]", net=NET,
                          master_flags=("--segment-mb", "1", "--snapshot-mb", "1", *master_flags))
         self.ledger = Ledger(where / "ledger")
-        self.agents = [Machine(agent) for agent in self.agents]
         shell(f"mount -t tmpfs run /run; ip link add hub address 02:00:00:00:00:01 up type bridge; ip address add {NET}.1/24 dev hub")
+        self._place_nodes()
+
+    def _place_nodes(self) -> None:
+        self.agents = [Machine(agent) for agent in self.agents]
         for node in self.masters + self.agents:
             shell(f"""ip netns add {node.name}
                       {on_host(node)} sysctl -q net.ipv4.icmp_ratemask=0       # so that a closed UDP port always says so

@@ -19,7 +19,7 @@ cat <<'TEXT'
   ./dev sim [ARG...]          the seeded simulator: --seeds A..B or --seed N, --voters V --mode a|b|c|d|all [--mutant M]; --mutants;
                               gate [--off]: the 20,000 seeds, and the core without the guard
   ./dev jepsen [ARG...]       real processes as hosts, real faults, a checked history
-  ./dev campaign NAME         services, jobs or updates under faults, judged by what tasks and clients record (--json)
+  ./dev campaign NAME         services, jobs, updates, volumes or moves under faults, judged from outside (--json)
   ./dev frameworks NAME       spark, singularity, cassandra, hadoop, flink or toil: a job through two killed leaders (--help)
   ./dev containers NAME       crash_matrix (resumable), or figures: the start of images and the cost of hostile tasks
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page; on this machine's disk
