@@ -11,6 +11,7 @@ target_link_options(conclave_shim PRIVATE -static -no-pie -Wl,--gc-sections -s)
 
 conclave_library(conclave_agent_files SOURCES crash_point.c disk_usage.c embedded.c last_line.c sealed.c tree.c LIBS conclave_base)
 add_subdirectory(prepare)
+add_subdirectory(volumes)
 
 conclave_library(conclave_agent_core SOURCES fence.c health.c launch.c plan.c room.c spec.c status.c supervisor.c launch_key.c updates.c
   nested_frames.c task_check.c workload.c LIBS conclave_agent_files conclave_core conclave_wire)
@@ -27,10 +28,10 @@ add_dependencies(conclave_shim_lib conclave_preparer)
 set_source_files_properties(crash_point.c spawn.c spawn_mounts.c PROPERTIES COMPILE_OPTIONS -fno-sanitize=all)
 conclave_library(conclave_agent_store SOURCES container_dir.c container_launch.c journal.c removal.c store.c strays.c task_dir.c task_table.c LIBS conclave_agent_core)
 conclave_library(conclave_agent_engine
-  SOURCES checkups.c command_check.c container_prepare.c disk_limits.c disk_scan.c engine.c host_watch.c lifecycle.c lost_shim.c recovery.c
+  SOURCES checkups.c command_check.c container_prepare.c disk_limits.c disk_scan.c engine.c holder.c host_watch.c lifecycle.c lost_shim.c recovery.c
   executor_calls.c executor_events.c executor_limits.c executor_tasks.c executors.c
   container_host.c container_order.c network_release.c reporter.c retention.c runner.c systemd_scope.c tasks_scope.c
-  LIBS conclave_shim_lib conclave_agent_store conclave_net PkgConfig::UV)
+  LIBS conclave_shim_lib conclave_agent_volumes conclave_agent_store conclave_net PkgConfig::UV)
 conclave_library(conclave_agent
   SOURCES agent.c api.c config.c files.c hello.c master_link.c metrics.c names.c orders.c renewal.c search.c
   api_nested.c nested_line.c nested_files.c

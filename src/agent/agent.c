@@ -53,6 +53,7 @@ static void agent_stop(struct agent_process *a, int status) {
     pace_close(a->executor_pace);
     dns_close(a->dns);
     engine_close(a->engine);
+    volumes_close(a->volumes);
     a->parts = 2;
     master_link_close(a->masters, on_part_closed, a);
     http_server_close(a->http, on_part_closed, a);
@@ -86,7 +87,14 @@ static void on_welcome(void *ctx) {
 }
 
 static void on_lost(void *ctx) {
-    dns_linked(((struct agent_process *)ctx)->dns, false);
+    struct agent_process *a = ctx;
+    dns_linked(a->dns, false);
+    volumes_leader_lost(a->volumes);
+}
+
+static void on_level(void *ctx, uint32_t level) {
+    struct agent_process *a = ctx;
+    if (!a->stopping) volumes_welcome(a->volumes, level);
 }
 
 static void host_file_update(struct agent_process *a, char *const *masters, size_t n) {
@@ -308,6 +316,7 @@ static int masters_open(struct agent_process *a, struct err *err) {
         .measure = host_use_measure,
         .on_welcome = on_welcome,
         .on_lost = on_lost,
+        .on_level = on_level,
         .on_http_masters = on_http_masters,
         .on_order = on_order,
         .on_writable = on_writable,
@@ -321,6 +330,28 @@ static int masters_open(struct agent_process *a, struct err *err) {
     return rc;
 }
 
+static int volumes_send(void *ctx, const Conclave__Link__Volumes *list) {
+    const struct agent_process *a = ctx;
+    return master_link_send(a->masters, LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__VOLUMES, &list->base);
+}
+
+static bool volumes_obey(void *ctx, const Conclave__Link__Fence *fence) {
+    return master_link_obeys(((struct agent_process *)ctx)->masters, fence);
+}
+
+static int volumes_start(struct agent_process *a, struct err *err) {
+    const struct volumes_options options = {.loop = &a->loop,
+                                            .net = a->net,
+                                            .tls = a->tls,
+                                            .store = &a->store,
+                                            .hostname = a->config.hostname,
+                                            .send = volumes_send,
+                                            .obeys = volumes_obey,
+                                            .ctx = a};
+    a->volumes = volumes_open(&options);
+    return a->volumes ? 0 : err_set(err, ERR_NOMEM, "no memory");
+}
+
 static int engine_start(struct agent_process *a, struct err *err) {
     const struct engine_options options = {
         .loop = &a->loop,
@@ -329,6 +360,7 @@ static int engine_start(struct agent_process *a, struct err *err) {
         .scope = &a->scope,
         .containment = &a->containment,
         .containers = &a->config.containers,
+        .volumes = a->volumes,
         .endpoint = a->config.endpoint,
         .ip = a->config.ip[0] ? a->config.ip : NULL,
         .tasks_max = (size_t)a->config.tasks_max,
@@ -369,8 +401,11 @@ static int parts_open(struct agent_process *a, struct err *err) {
     rc = strays_look(a, &changed, err); /* before a copied directory's tasks are taken for ended */
     if (rc) goto close_http;
     names_open(a); /* before any task starts */
-    rc = engine_start(a, err);
+    rc = volumes_start(a, err);
     if (rc) goto close_http;
+    rc = engine_start(a, err);
+    if (rc) goto close_volumes;
+    volumes_recovered(a->volumes);
     rc = masters_open(a, err);
     if (rc) goto close_engine;
     a->executor_pace = pace_new(&a->loop, a->http_limits.connections_max, executor_serve, a);
@@ -379,6 +414,8 @@ static int parts_open(struct agent_process *a, struct err *err) {
     return 0;
 close_engine:
     engine_close(a->engine);
+close_volumes:
+    volumes_close(a->volumes);
 close_http:
     dns_close(a->dns);
     a->parts = 1;
@@ -433,6 +470,7 @@ static int agent_run(struct agent_process *a, struct err *err) {
     if (rc == 0) notify_ready(&a->notify);
     (void)uv_run(&a->loop, UV_RUN_DEFAULT);
     if (a->gone) (void)network_release_all(a->store.work);
+    volumes_free(a->volumes);
     if (a->engine) engine_free(a->engine);
     dns_free(a->dns);
     host_file_free(a->host_file);

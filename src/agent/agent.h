@@ -12,6 +12,7 @@
  *   engine.h       the parts that start, watch and report tasks
  *   master_link.h  the search for the leader
  *   shim.h         the process that runs one task
+ *   volumes/       named volumes: their marks, users and transfers
  *   preparer.h     images, URIs, networks and volumes; the code is in prepare/
  *   cgroup.h       limits of memory, cpu and processes; disk_limits.h has that of the disk
  *   executors.h    custom executors and task groups

@@ -35,6 +35,7 @@ struct agent_process {
     uv_loop_t loop;
     struct net *net;
     struct engine *engine;
+    struct volumes *volumes;
     uint32_t incarnation; /* of the cluster that has acknowledged the updates of its tasks */
     struct master_link *masters;
     struct host_file *host_file; /* tells commands on this host where the masters are */

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -186,6 +187,14 @@ int container_dir_exit(int work_fd, const char *path, struct exit_record *ret, s
     (void)close(fd);
     if (n < 0) return err_sys(err, errno, "reading exit record");
     return exit_record_decode(data, (size_t)n, ret, err);
+}
+
+bool container_dir_capabilities(int work_fd, const char *path, uint64_t *ret) {
+    char text[128], *at = text;
+    if (container_dir_text(work_fd, path, "started", text, sizeof text) != 0 || !*text) return false;
+    for (int field = 0; field < 5; field++)
+        *ret = strtoull(at, &at, 10);
+    return true;
 }
 
 int container_dir_exit_write(int work_fd, const char *path, const struct exit_record *record, struct err *err) {

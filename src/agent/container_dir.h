@@ -7,6 +7,7 @@
  *   lock     who runs it                                     agent makes it, shim holds it
  *   started  start marker; then up: it was exec'd            shim (shim.h)
  *   exit     exit record                                     shim, or the agent where it was killed
+ *   holder   its shim's process, if it has named volumes     agent (holder.h)
  *   tasks/   a directory for each task                       agent (task_dir.h)
  *
  * A container that needs preparing has further files (preparer.h).
@@ -53,6 +54,8 @@ int container_dir_text(int work_fd, const char *path, const char *file, char *re
 bool container_dir_up(int work_fd, const char *path);
 /* The start marker: false if there is none. A marker that is being written has pid 0. */
 bool container_dir_started(int work_fd, const char *path, uint32_t *ret_pid, uint64_t *ret_at_ms);
+/* The shim's capabilities (shim.h). Returns false while it has not said them. */
+bool container_dir_capabilities(int work_fd, const char *path, uint64_t *ret);
 /* Writes the exit record for a shim that could not do it itself. */
 int container_dir_exit_write(int work_fd, const char *path, const struct exit_record *record, struct err *err);
 /* ERR_NOT_FOUND: not there yet; ERR_CORRUPT. */

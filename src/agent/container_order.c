@@ -62,6 +62,19 @@ static void host_describe(const struct container_order *o, struct arena *arena, 
     m->fetch_bytes = o->disk_bytes ? o->disk_bytes : o->options->fetch_mb << 20;
 }
 
+/* A failure shows in arena->error. */
+static void writers_describe(const struct container_order *o, struct arena *arena, Conclave__Prepare__Order *m) {
+    Conclave__Prepare__Writer *writers = arena_alloc(arena, (o->volume_n + 1) * sizeof *writers);
+    m->writers = arena_alloc(arena, (o->volume_n + 1) * sizeof *m->writers);
+    for (size_t i = 0; writers && m->writers && i < o->volume_n; i++) {
+        if (!o->volumes[i]->writer) continue;
+        conclave__prepare__writer__init(&writers[i]);
+        writers[i].volume = o->volumes[i]->name;
+        writers[i].name = o->volumes[i]->writer;
+        m->writers[m->n_writers++] = &writers[i];
+    }
+}
+
 static Conclave__Prepare__Process process_of(const struct spec_command *command, const char *file) {
     Conclave__Prepare__Process m = CONCLAVE__PREPARE__PROCESS__INIT;
     m.file = lend(file);
@@ -79,6 +92,7 @@ static void order_print(const struct container_order *o, const struct spec *spec
     Conclave__Prepare__Process info = process_of(&spec->info_check, INFO_PROCESS), *checks[2];
     char *tool_env[COUNT(inherited) + 1];
     host_describe(o, arena, &m);
+    writers_describe(o, arena, &m);
     user.uid = spec->uid, user.gid = spec->gid;
     user.groups = lend(spec->groups), user.n_groups = spec->group_n;
     if (spec->switch_user || (o->runtime && o->command->user && *o->command->user)) m.user = &user;

@@ -6,6 +6,7 @@
 
 #include "agent/container_host.h"
 #include "agent/spec.h"
+#include "conclave/link.pb-c.h"
 #include "wire/arena.h"
 
 struct container_order { /* all borrowed; paths are absolute */
@@ -17,6 +18,8 @@ struct container_order { /* all borrowed; paths are absolute */
     const char *role;           /* Named volumes belong to a role. */
     const char *runtime;        /* the program of crun or runc; NULL: there is no image */
     const char *parent_sandbox; /* relative to `work`; NULL: the task is in no group */
+    Conclave__Link__VolumeUse *const *volumes;
+    size_t volume_n;
     bool any_host_path;
     uint64_t disk_bytes; /* 0: the task asked for none */
 };

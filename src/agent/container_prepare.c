@@ -120,6 +120,8 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .role = launch->role,
                                           .parent_sandbox = p->on->executor_sandbox,
                                           .runtime = request.image ? p->runtime : NULL,
+                                          .volumes = p->task->volumes,
+                                          .volume_n = p->task->volume_n,
                                           .any_host_path = launch->host_right,
                                           .disk_bytes = resources_limits(&launch->resources).disk_bytes};
     return container_order_make(&order, &p->spec, &p->arena, ret, err);
@@ -146,6 +148,12 @@ static int custom_task_prepare(struct preparation *p, const struct launch *launc
     return refuse(p, ERR_IO, TASK_FAILED, REASON_LAUNCH_FAILED, err.text);
 }
 
+static bool is_writer(const struct launch_task *task) {
+    for (size_t i = 0; i < task->volume_n; i++)
+        if (task->volumes[i]->writer) return true;
+    return false;
+}
+
 static int directory_make(struct preparation *p, const struct launch *launch) {
     struct err err = {0};
     struct buf spec, order;
@@ -159,6 +167,7 @@ static int directory_make(struct preparation *p, const struct launch *launch) {
     if (rc == 0) rc = container_dir_create(fd, p->path, launch->message, launch->message_len, &err);
     if (rc == 0) rc = task_dir_create(fd, p->path, p->task->key.task_id, p->host.switch_user ? &owner : NULL, &err);
     if (rc == 0 && order.len) rc = container_dir_write(fd, p->path, PREPARER_ORDER, &order, &err);
+    if (rc == 0 && is_writer(p->task)) rc = container_dir_text_write(fd, p->path, PREPARER_WAIT, "", &err);
     if (rc == 0 && p->task->executor) rc = executor_files_write(p, &err);
     if (rc == 0) rc = container_dir_spec_write(fd, p->path, &spec, &err);
     buf_done(&spec);

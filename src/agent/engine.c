@@ -165,13 +165,18 @@ static int refuse(struct workload_outcome *refusal, uint32_t state, int reason, 
     return ERR_INVALID;
 }
 
+static bool volumes_claimed(const struct engine *e, struct instance *task, const struct launch_task *launched) {
+    return !e->options.volumes || volumes_claim(e->options.volumes, task, launched) == 0;
+}
+
 /* Adds the task of a prepared container to the table and to the journal. */
 static int container_add(struct engine *e, const char *path, const struct launch *launch,
                          struct workload_outcome *refusal) {
     const struct launch_key *key = &launch->tasks[0].key;
     struct instance *task = task_table_add(e->tasks, key, path);
     int rc = 0;
-    if (!task || !describe(task, &launch->tasks[0]) || !executors_add(e->executors, task, &launch->tasks[0]))
+    if (!task || !describe(task, &launch->tasks[0]) || !executors_add(e->executors, task, &launch->tasks[0]) ||
+        !volumes_claimed(e, task, &launch->tasks[0]))
         rc = refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "The agent is out of memory");
     else if (journal_start(e->store->journal, key) != 0)
         rc = refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "The agent's journal is full");
@@ -180,6 +185,7 @@ static int container_add(struct engine *e, const char *path, const struct launch
         e->flush_wanted = true;
         return 0;
     }
+    if (task) volumes_task_ended(task);
     if (task) executors_forget(e->executors, task);
     if (task) task_table_remove(e->tasks, task);
     (void)container_dir_discard(e->store->work_fd, path, NULL);
@@ -203,7 +209,12 @@ static int container_launch(struct engine *e, const struct launch *launch, struc
     container_dir_path(&launch->tasks[0].key, path);
     int rc = container_prepare(&host, path, launch, refusal);
     if (rc == ERR_IO) host_watch_start_failed(e->host, refusal->text);
-    return rc ? rc : container_add(e, path, launch, refusal);
+    if (rc) return rc;
+    char why[WORKLOAD_TEXT_MAX];
+    if (!e->options.volumes || volumes_admit(e->options.volumes, &launch->tasks[0], why) == 0)
+        return container_add(e, path, launch, refusal);
+    (void)container_dir_discard(e->store->work_fd, path, NULL);
+    return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, why);
 }
 
 static void refused_report(struct engine *e, const struct launch *launch, const struct workload_outcome *refusal) {
@@ -359,7 +370,8 @@ static int on_resumed(void *ctx, const char *path, const struct launch_task *lau
     if (!task) return ERR_NOMEM;
     task->updates = *updates;
     updates_init(updates);
-    (void)describe(task, launched); /* if memory runs out, the task runs on with fewer details */
+    (void)describe(task, launched);           /* if memory runs out, the task runs on with fewer details */
+    (void)volumes_claimed(e, task, launched); /* without memory, its shim's locks still tell */
     if (!executors_resume(e->executors, task, launched)) lifecycle_resume(e->lifecycle, task);
     return 0;
 }

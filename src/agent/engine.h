@@ -24,6 +24,7 @@
 #include "agent/store.h"
 #include "agent/task_table.h"
 #include "agent/tasks_scope.h"
+#include "agent/volumes/volumes.h"
 #include "base/err.h"
 #include "base/hash.h"
 #include "net/net.h"
@@ -37,6 +38,7 @@ struct engine_options {
     struct tasks_scope *scope;                  /* borrowed */
     const struct containment *containment;      /* what this host permits; borrowed */
     const struct container_options *containers; /* borrowed */
+    struct volumes *volumes;                    /* borrowed; NULL: no task has named volumes */
     const char *endpoint;                       /* HOST:PORT for the tasks' environment; borrowed */
     const char *ip;                             /* for container_status; NULL: none; borrowed */
     size_t tasks_max;                           /* live or unacknowledged; more are refused with TASK_FAILED */

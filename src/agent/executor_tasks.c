@@ -5,6 +5,7 @@
 
 #include "agent/container_launch.h"
 #include "agent/executors_private.h"
+#include "agent/volumes/volumes.h"
 #include "base/clock.h"
 #include "base/rng.h"
 
@@ -38,6 +39,7 @@ void member_end(const struct executors *all, struct member *m, uint32_t state, i
     (void)snprintf(update.text, sizeof update.text, "%s", text);
     random_bytes(uuid, sizeof uuid);
     task->workload.state = WORKLOAD_ENDED;
+    volumes_task_ended(task);
     task->by_agent = true;
     reporter_add(all->options.reporter, task, &update, uuid);
 }

@@ -136,6 +136,8 @@ int hello_make(const struct agent_process *a, bool watch_only, struct buf *ret) 
     if (*s->machine_id) hello.machine_id = unconst(s->machine_id);
     hello.has_protocol = 1;
     hello.protocol = CONCLAVE__LINK__PROTOCOL__CURRENT;
+    hello.has_capabilities = 1;
+    hello.capabilities = CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES;
     hello.has_process = 1;
     hello.process = a->number;
     hello.containment = unconst(containment_name(&a->containment));

@@ -41,6 +41,11 @@ static int task_read(struct launch *l, const Conclave__Link__LaunchTask *m, stru
 static int content_read(struct launch *l, const Conclave__Link__Launch *m) {
     if (l->task_n > 1)
         return err_set(&l->fault, ERR_INVALID, "Containers of several tasks are not supported by this agent yet");
+    for (size_t i = 0; i < m->n_volumes; i++)
+        if (m->volumes[i]->mark.len != 16)
+            return err_set(&l->fault, ERR_INVALID, "The mark of the volume %.100s is malformed", m->volumes[i]->name);
+    l->tasks[0].volumes = m->volumes;
+    l->tasks[0].volume_n = m->n_volumes;
     int rc = task_read(l, m->tasks[0], &l->tasks[0]);
     if (rc == 0) rc = resources_from_log(m->resources, &l->resources, &l->fault);
     if (rc == 0 && !resources_equal(&l->resources, &l->tasks[0].resources))

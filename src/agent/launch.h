@@ -13,10 +13,12 @@
 #include "wire/resources.h"
 
 struct launch_task {
-    struct launch_key key;                   /* its strings are the launch's */
-    const Mesos__V1__TaskInfo *info;         /* NULL only in a launch with a fault */
-    const Mesos__V1__ExecutorInfo *executor; /* set if this is an executor; `info` is then made from it */
-    const char *role;                        /* that the master allocated it to; NULL: plan_role */
+    struct launch_key key;                     /* its strings are the launch's */
+    const Mesos__V1__TaskInfo *info;           /* NULL only in a launch with a fault */
+    const Mesos__V1__ExecutorInfo *executor;   /* set if this is an executor; `info` is then made from it */
+    const char *role;                          /* that the master allocated it to; NULL: plan_role */
+    Conclave__Link__VolumeUse *const *volumes; /* those of its named volumes that the cluster keeps */
+    size_t volume_n;
     struct task_group group;
     struct resources resources;
 };

@@ -14,6 +14,7 @@
 #include "agent/runner.h"
 #include "agent/shim.h"
 #include "agent/supervisor.h"
+#include "agent/volumes/volumes.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -45,6 +46,8 @@ static void on_event(struct lifecycle *l, struct instance *task, enum workload_e
     if (!workload_step(&task->workload, event, outcome, &change)) return;
     task->by_agent = event == WORKLOAD_REFUSED || event == WORKLOAD_REBOOTED || event == WORKLOAD_SHIM_LOST ||
                      (event == WORKLOAD_KILL && task->workload.state == WORKLOAD_ENDED);
+    if (task->workload.state == WORKLOAD_ENDED) volumes_task_ended(task); /* The list comes before the report. */
+    if (event == WORKLOAD_UP) volumes_task_up(task);
     for (unsigned i = 0; i < change.update_n; i++) {
         uint8_t uuid[16];
         if (change.updates[i].state == TASK_RUNNING && task->warning)
@@ -214,6 +217,7 @@ static void spawn(struct lifecycle *l, struct instance *task) {
     if (rc == 0) {
         on_event(l, task, task->prepared ? WORKLOAD_PREPARE : WORKLOAD_SPAWNED, NULL);
         disk_limits_add(l->limits, task);
+        volumes_task_watched(task);
         return;
     }
     host_watch_start_failed(l->options.host, err.text);
@@ -311,6 +315,7 @@ void lifecycle_resume(struct lifecycle *l, struct instance *task) {
     CHECK(task->path && task->workload.state == WORKLOAD_ACCEPTED);
     if (task_state_terminal(task->updates.latest)) {
         task->workload.state = WORKLOAD_ENDED;
+        volumes_task_ended(task);
         return;
     }
     bool up = task->updates.latest == TASK_RUNNING;
@@ -320,6 +325,7 @@ void lifecycle_resume(struct lifecycle *l, struct instance *task) {
         task->workload.pid = runner_command_pid(task, inner);
         disk_limits_add(l->limits, task);
         checkups_add(l->checkups, task);
+        volumes_task_watched(task);
         supervise(l, task);
         return;
     }

@@ -429,6 +429,10 @@ static void http_masters_take(const struct master_link *m, char *const *masters,
     if (n > 0 && m->options.on_http_masters) m->options.on_http_masters(m->options.ctx, masters, n);
 }
 
+static void level_take(const struct master_link *m, const Conclave__Link__Welcome *w) {
+    if (m->options.on_level) m->options.on_level(m->options.ctx, w->has_level ? w->level : 1);
+}
+
 static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w) {
     struct master_link *m = c->owner;
     struct err err = {0};
@@ -436,6 +440,7 @@ static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w) {
     if (c->state == CONN_WELCOME && fence_from(w->fence, &fence) &&
         fence_judge(&m->fence, m->options.cluster_id, &fence) == FENCE_SAME) { /* our leader has news for us */
         http_names_take(m, w->http_names, w->n_http_names);
+        level_take(m, w);
         return;
     }
     if (c->state == CONN_WELCOME || !fence_take(m, w->fence, "welcome")) {
@@ -472,6 +477,7 @@ static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w) {
     watch_dial(m);
     http_names_take(m, w->http_names, w->n_http_names);
     http_masters_take(m, w->http_masters, w->n_http_masters);
+    level_take(m, w);
     m->options.on_welcome(m->options.ctx);
 }
 

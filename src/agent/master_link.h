@@ -42,6 +42,8 @@ struct master_link_options {
     bool (*measure)(struct host_meter *meter, struct host_use *ret);
     void (*on_welcome)(void *ctx); /* a leader has us; its fence is on disk */
     void (*on_lost)(void *ctx);    /* and not any more */
+    /* The cluster's feature level, before on_welcome and when it is raised. NULL: nobody wants to know. */
+    void (*on_level)(void *ctx, uint32_t level);
     /* The leader says where all masters serve HTTP. NULL: nobody wants to know. */
     void (*on_http_masters)(void *ctx, char *const *masters, size_t n);
     /* A frame from the leader that is none of this module's. The link may be closed from inside. */

@@ -79,6 +79,8 @@ void order_take(struct agent_process *a, uint16_t type, const uint8_t *payload, 
         rc = small_take(a, type, payload, len, &err);
     else if (type == FRAME(EXECUTOR_MESSAGE))
         rc = message_take(a, payload, len, &err);
+    else if (type == FRAME(VOLUME_ORDERS))
+        rc = volumes_orders_take(a->volumes, payload, len, &err);
     else if (type == FRAME(ENDPOINTS))
         rc = dns_endpoints_take(a->dns, payload, len, &err);
     else if (type == FRAME(CERTIFICATE_NEW))

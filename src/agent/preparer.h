@@ -7,9 +7,10 @@
 #ifndef CONCLAVE_AGENT_PREPARER_H
 #define CONCLAVE_AGENT_PREPARER_H
 
-#define PREPARER_FD_PROGRAM 6 /* These follow the descriptors of shim.h. */
-#define PREPARER_FD_CACHE   7 /* the directory CACHE_DIRECTORY */
-#define PREPARER_FD_LOCKS   8 /* CACHE_LOCKS; the shim keeps it open, which keeps the image in the store */
+#define PREPARER_FD_PROGRAM 6  /* These follow the descriptors of shim.h. */
+#define PREPARER_FD_CACHE   7  /* the directory CACHE_DIRECTORY */
+#define PREPARER_FD_LOCKS   8  /* CACHE_LOCKS; the shim keeps it open, which keeps the image in the store */
+#define PREPARER_FD_VOLUMES 10 /* the locks of named volumes (volumes/locks.h), which the shim keeps open too */
 
 #define CACHE_DIRECTORY "cache" /* in the work directory */
 #define CACHE_LOCKS     "locks" /* in that */
@@ -22,6 +23,7 @@
 #define PREPARER_ORDER       "order"       /* conclave.prepare.Order, sealed; by the agent */
 #define PREPARER_PROGRESS    "progress"    /* one line for people; left behind by a preparation that was cut off */
 #define PREPARER_NETWORK     "network"     /* exists from before the first CNI ADD until the last DEL has succeeded */
+#define PREPARER_WAIT        "wait"        /* by the agent: another task writes its volume; the text says which */
 #define PREPARER_ADDRESS     "address"     /* the container's IP address */
 #define PREPARER_STOP_SIGNAL "stop-signal" /* the number of the image's stop signal */
 #define RUNTIME_BUNDLE       "bundle" /* a tmpfs in the shim's namespace, with the OCI bundle and the runtime's state */

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/holder.h"
 #include "agent/shim.h"
 #include "agent/shim_image.h"
 #include "agent/spawn.h"
@@ -178,6 +179,7 @@ static int watch_begin(struct runner *r, struct instance *task, pid_t pid, int p
     }
     w->task = task;
     task->watch = w;
+    if (task->claim) holder_note(r->work_fd, task->path, pid);
     queue_push(&r->watches, &w->in_runner);
     if (w->notice_fd < 0 && !uv_is_active((uv_handle_t *)&r->up_timer))
         (void)uv_timer_start(&r->up_timer, on_up_timer, UP_POLL_MS, UP_POLL_MS);
@@ -222,6 +224,7 @@ static int shim_start(struct runner *r, const struct instance *task, int notice_
                                 .mark = marked ? (char *)mark.data : NULL,
                                 .program_fd = r->program_fd,
                                 .preparer_fd = task->prepared ? r->preparer_fd : 0,
+                                .volumes = task->claim != NULL,
                                 .notice_fd = fd,
                                 .network_fd = task->network_of ? runner_shim_fd(task->network_of) : 0,
                                 .groups = &r->scope->shims,
@@ -254,12 +257,17 @@ int runner_spawn(struct runner *r, struct instance *task, struct err *err) {
     return rc;
 }
 
-int runner_adopt(struct runner *r, struct instance *task, bool up, struct err *err) {
+static pid_t shim_find(const struct runner *r, const struct instance *task) {
     pid_t pid = container_dir_shim(r->work_fd, task->path);
+    return pid == 0 && task->claim ? holder_find(r->work_fd, task->path) : pid;
+}
+
+int runner_adopt(struct runner *r, struct instance *task, bool up, struct err *err) {
+    pid_t pid = shim_find(r, task);
     if (pid <= 0) return err_set(err, ERR_NOT_FOUND, "no live shim");
     int pid_fd = pid_open(pid);
     if (pid_fd < 0) return err_sys(err, errno == ESRCH ? ENOENT : errno, "watching the shim %d", (int)pid);
-    if (container_dir_shim(r->work_fd, task->path) != pid) { /* it ended in between, the number may be another's */
+    if (shim_find(r, task) != pid) { /* it ended in between, the number may be another's */
         (void)close(pid_fd);
         return err_set(err, ERR_NOT_FOUND, "no live shim");
     }

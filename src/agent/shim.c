@@ -134,8 +134,8 @@ static int marker_make(const char *name, const struct shim *s) {
     int fd = open(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) return -errno;
     char text[96];
-    int n = snprintf(text, sizeof text, "%d %llu %llu %llu\n", (int)s->child, (unsigned long long)clock_mono_ms(),
-                     inode_of(s->output.files[0].fd), inode_of(s->output.files[1].fd));
+    int n = snprintf(text, sizeof text, "%d %llu %llu %llu %u\n", (int)s->child, (unsigned long long)clock_mono_ms(),
+                     inode_of(s->output.files[0].fd), inode_of(s->output.files[1].fd), SHIM_CAPABILITIES);
     ssize_t written = CRASH_POINT(name, write(fd, text, (size_t)n));
     (void)close(fd);
     return written == n ? 0 : -EIO;
@@ -420,7 +420,10 @@ int shim_main(int argc, char **argv) {
     s.files.var_tmp_fd = directory_fd_take(SHIM_FD_VAR_TMP);
     s.preparer_files = directory_fd_take(PREPARER_FD_CACHE) >= 0;
     (void)close_range(s.preparer_files ? PREPARER_FD_LOCKS : PREPARER_FD_PROGRAM, SHIM_FD_NETWORK - 1, 0);
-    (void)close_range(shim_joined_network() ? SHIM_FD_NETWORK + 1 : SHIM_FD_NETWORK, ~0U, 0);
+    if (!shim_joined_network()) (void)close(SHIM_FD_NETWORK);
+    bool volumes = s.preparer_files && fcntl(PREPARER_FD_VOLUMES, F_SETFD, FD_CLOEXEC) == 0;
+    s.files.volumes_fd = volumes ? PREPARER_FD_VOLUMES : -1;
+    (void)close_range(PREPARER_FD_VOLUMES + volumes, ~0U, 0);
     if (fcntl(SHIM_FD_NOTICE, F_SETFD, FD_CLOEXEC) < 0) (void)open("/dev/null", O_WRONLY | O_CLOEXEC);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     (void)umask(022);

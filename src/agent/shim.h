@@ -10,8 +10,8 @@
  * The agent makes D (container_dir.h), which holds:
  *   lock     held (fcntl) as long as the shim lives; who holds it is the shim, so its process id needs no file
  *   spec     what to run (spec.h); a directory without it was taken back, and nothing is started
- *   started  made by the shim with O_EXCL before the command may exec: "PID MONOTONIC_MS" and the inodes of stdout
- *            and stderr. After a preparation the shim replaces it, so that it has the time of the command's start
+ *   started  made by the shim with O_EXCL before the command may exec: "PID MONOTONIC_MS", the inodes of stdout
+ *            and stderr, and its capabilities. After a preparation the shim replaces it, so that it has the time of the command's start
  *   up       made when the command was exec'd; empty
  *   exit     the exit record (spec.h), renamed into place when nothing of the task runs any more; for a shim that was
  *            killed, its agent writes it
@@ -40,6 +40,10 @@
 #define SHIM_FORCE      SIGUSR1
 #define SHIM_CHECK      SIGUSR2
 #define SHIM_INFO_CHECK SIGURG
+
+/* What a shim can do beyond those of the first release, which name no capabilities. A shim outlives upgrades. */
+#define SHIM_LOCKS_VOLUMES 1u
+#define SHIM_CAPABILITIES  SHIM_LOCKS_VOLUMES
 
 enum shim_status {
     SHIM_DONE = 0,    /* an exit record was written */

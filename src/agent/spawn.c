@@ -21,6 +21,7 @@
 #include "agent/preparer.h"
 #include "agent/shim.h"
 #include "agent/spawn_mounts.h"
+#include "agent/volumes/locks.h"
 #include "base/text_file.h"
 
 #define STACK_BYTES 65536
@@ -74,6 +75,12 @@ static int preparer_files_set(const struct spawn *s) {
     return dup2(s->preparer_fd, PREPARER_FD_PROGRAM) < 0 ? -1 : 0;
 }
 
+/* Each shim gets an open file description of its own, because the locks belong to that. */
+static int volume_locks_set(void) {
+    int fd = open(VOLUME_LOCKS, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    return fd < 0 || dup2(fd, PREPARER_FD_VOLUMES) < 0 ? -1 : fcntl(PREPARER_FD_VOLUMES, F_SETFD, 0);
+}
+
 /* Resets signals with raw system calls. ThreadSanitizer keeps the agent's handlers in memory that the child shares, and
  * its sigaction would overwrite them. */
 static void signals_reset(void) {
@@ -115,6 +122,7 @@ static const char *steps_take(const struct child *child) {
     if (s->network_fd && network_join(s->network_fd) != 0) return "joining the network of its executor";
     if (s->notice_fd >= 0 && files_set(s) != 0) return "setting up files";
     if (s->preparer_fd && preparer_files_set(s) != 0) return "opening the cache";
+    if (s->preparer_fd && s->volumes && volume_locks_set() != 0) return "opening the locks of volumes";
     if (chdir(s->directory) != 0) return "entering the directory of the launch";
     const char *failed = s->containment->namespaces ? spawn_mounts_make(s) : NULL;
     if (failed || s->program_fd < 0) return failed;

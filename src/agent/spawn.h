@@ -31,6 +31,7 @@ struct spawn {                             /* all borrowed; paths are absolute *
     char *mark;                            /* its one variable (strays.h); NULL: none */
     int program_fd;                        /* the shim's program */
     int preparer_fd;                       /* the preparer's program; 0: the container needs no preparation */
+    bool volumes;                          /* the container has named volumes */
     int notice_fd;                         /* becomes SHIM_FD_NOTICE */
     int network_fd;                        /* pidfd of the process whose network the shim joins; 0: none */
     const struct spawn_groups *groups;     /* that the shim is to live in; NULL: the agent's */

@@ -15,10 +15,11 @@
 #include "base/queue.h"
 #include "wire/resources.h"
 
-struct checkup;   /* checkups.c */
-struct disk_walk; /* disk_usage.h */
-struct health;    /* health.h */
-struct watch;     /* runner.c */
+struct checkup;      /* checkups.c */
+struct disk_walk;    /* disk_usage.h */
+struct health;       /* health.h */
+struct volume_claim; /* volumes/claims.c */
+struct watch;        /* runner.c */
 
 /* What a task knows of its executor, also after that has ended. */
 struct task_parent {
@@ -59,6 +60,8 @@ struct instance {
     struct watch *watch;     /* owned by the runner while there is a shim */
     struct health *health;   /* owned; NULL: nothing checks it */
     struct checkup *checkup; /* owned by checkups.c while it is checked */
+
+    struct volume_claim *claim; /* on its named volumes, until it has ended; NULL: it has none */
 
     struct task_check *check;     /* owned; NULL: it has no TaskInfo.check */
     struct checkup *info_checkup; /* as `checkup`, for that */

@@ -13,8 +13,9 @@ if(CONCLAVE_ASAN OR CONCLAVE_TSAN)
   target_compile_definitions(conclave_fetcher PRIVATE CONCLAVE_SANITIZED)
 endif()
 
-add_executable(conclave_preparer preparer.c bundle.c cni.c etc_files.c image_store.c image_user.c oci_process.c seccomp.c volumes.c)
-target_link_libraries(conclave_preparer PRIVATE conclave_prepare_common PkgConfig::JANSSON)
+add_executable(conclave_preparer preparer.c bundle.c cni.c etc_files.c image_store.c image_user.c named_volume.c oci_process.c
+  seccomp.c volumes.c)
+target_link_libraries(conclave_preparer PRIVATE conclave_prepare_common conclave_volume_disk PkgConfig::JANSSON)
 add_dependencies(conclave_preparer conclave_fetcher)
 set_source_files_properties(preparer.c PROPERTIES
   COMPILE_DEFINITIONS "FETCHER_PATH=\"${CMAKE_CURRENT_BINARY_DIR}/conclave_fetcher\""

@@ -157,7 +157,7 @@ static int prepare(struct preparer *p, struct err *err) {
     if (rc == 0 && p->job.order->command->n_uris) rc = uris_fetch(p, err);
     if (rc || !mounts) return rc;
     rc = network_join(p, err);
-    if (rc == 0) rc = volumes_open(&p->job, &p->mounts, err);
+    if (rc == 0) rc = mounts_open(&p->job, p->image, &p->mounts, err);
     if (rc) return rc;
     p->job.step = "set up the container";
     return p->image ? bundle_make(&p->job, p->image, p->process, &p->mounts, err) : task_view_finish(p, err);

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/prepare/named_volume.h"
 #include "agent/prepare/paths.h"
 #include "base/check.h"
 #include "wire/uri.h"
@@ -37,25 +38,21 @@ static int tmpfs_make(uint64_t bytes) {
 
 static int source_open(const struct job *job, const struct container_volume *v, struct err *err) {
     if (v->kind == VOLUME_HOST || v->kind == VOLUME_DEVICE) return host_path_open(job, v->source, err);
-    if (v->kind == VOLUME_NAMED) { /* Other users of the host must not reach what containers leave there. */
-        (void)mkdir(text_of("%s/volumes", job->order->work), 0700);
-        (void)mkdir(job->order->volumes, 0700);
-    }
     const char *sandbox = v->of_parent ? job->order->parent_sandbox : job->order->sandbox;
     if (!sandbox) return err_set(err, ERR_INVALID, "the container has no parent");
-    int parent = path_open(AT_FDCWD, v->kind == VOLUME_NAMED ? job->order->volumes : sandbox, O_PATH, 0);
+    int parent = path_open(AT_FDCWD, sandbox, O_PATH, 0);
     int fd = parent < 0 ? -1 : path_make(parent, v->source, false, &job->user);
     if (fd < 0 && errno == ELOOP) return err_set(err, ERR_INVALID, "%.150s leads through a symbolic link", v->source);
     return fd >= 0 ? fd : err_sys(err, errno, "making %.150s", v->source);
 }
 
-static int volume_open(const struct job *job, const struct container_volume *v, struct mounts *mounts,
-                       struct err *err) {
+static int volume_open(const struct job *job, const struct container_volume *v, const char *image,
+                       struct mounts *mounts, struct err *err) {
     bool devices = v->kind == VOLUME_DEVICE || job->request.privileged;
     uint64_t attributes = (v->read_only ? MOUNT_ATTR_RDONLY : 0) | (v->no_exec ? MOUNT_ATTR_NOEXEC : 0) |
                           (devices ? 0 : MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID);
     if (v->kind == VOLUME_TMPFS) return mount_keep(mounts, tmpfs_make(v->bytes), v->target, attributes, err);
-    int source = source_open(job, v, err);
+    int source = v->kind == VOLUME_NAMED ? named_volume_open(job, v, image, err) : source_open(job, v, err);
     return source < 0 ? source : mounts_add(mounts, source, v->target, attributes, err);
 }
 
@@ -63,13 +60,13 @@ static int by_target(const void *a, const void *b) {
     return strcmp(((const struct container_volume *)a)->target, ((const struct container_volume *)b)->target);
 }
 
-int volumes_open(struct job *job, struct mounts *mounts, struct err *err) {
+int mounts_open(struct job *job, const char *image, struct mounts *mounts, struct err *err) {
     struct container_request *r = &job->request;
-    int rc = 0;
+    int rc = named_volumes_lock(job, err);
     qsort(r->volumes, r->volume_n, sizeof *r->volumes, by_target);
     for (size_t i = 0; rc == 0 && i < r->volume_n; i++) {
         job->step = text_of("mount the volume %.150s", r->volumes[i].target);
-        rc = volume_open(job, &r->volumes[i], mounts, err);
+        rc = volume_open(job, &r->volumes[i], image, mounts, err);
     }
     return rc;
 }

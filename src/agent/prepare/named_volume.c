@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/prepare/named_volume.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/openat2.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "agent/crash_point.h"
+#include "agent/prepare/paths.h"
+#include "agent/prepare/tool.h"
+#include "agent/preparer.h"
+#include "agent/tree.h"
+#include "agent/volumes/locks.h"
+#include "base/text_file.h"
+
+#define WAIT_MS 20
+
+static void place_find(const struct job *job, const char *name, struct volume_place *ret) {
+    volume_place_set(ret, path_open(AT_FDCWD, job->order->work, O_PATH, 0), basename(job->order->volumes), name);
+}
+
+/* ---- locks ---- */
+
+static void turn_await(const struct job *job) {
+    char why[256], told[sizeof why] = "";
+    while (faccessat(job->dir_fd, PREPARER_WAIT, F_OK, 0) == 0 || errno != ENOENT) {
+        (void)text_file_read(job->dir_fd, PREPARER_WAIT, why, sizeof why);
+        if (*why && strcmp(why, told) != 0) job_progress(job, memcpy(told, why, sizeof why));
+        (void)poll(NULL, 0, WAIT_MS);
+    }
+}
+
+static int lock_await(const struct job *job, const char *name, const char *writer, struct err *err) {
+    struct volume_place place;
+    place_find(job, name, &place);
+    for (bool told = false; volume_lock(PREPARER_FD_VOLUMES, &place, writer) != 0; told = true) {
+        if (errno != EAGAIN) return err_sys(err, errno, "locking %.150s", name);
+        if (!told)
+            job_progress(job, text_of("Waiting for the end of another container that writes the volume %s; the "
+                                      "agent's log names those that it does not know",
+                                      name));
+        (void)poll(NULL, 0, WAIT_MS);
+    }
+    (void)close(place.work_fd);
+    return 0;
+}
+
+int named_volumes_lock(struct job *job, struct err *err) {
+    const struct container_request *r = &job->request;
+    int rc = 0;
+    job->step = "lock the task's volumes";
+    if (job->order->n_writers) turn_await(job);
+    for (size_t i = 0; rc == 0 && i < job->order->n_writers; i++)
+        rc = lock_await(job, job->order->writers[i]->volume, job->order->writers[i]->name, err);
+    for (size_t i = 0; rc == 0 && i < r->volume_n; i++)
+        if (r->volumes[i].kind == VOLUME_NAMED) rc = lock_await(job, r->volumes[i].source, NULL, err);
+    return rc;
+}
+
+/* ---- a new volume's files ---- */
+
+/* Links of the image are followed as the container would follow them, so none leads out. */
+static int image_directory_open(const char *image, const char *target) {
+    if (!image || *target != '/') return -1;
+    int root = path_open(AT_FDCWD, text_of("%s/rootfs", image), O_PATH | O_DIRECTORY, 0);
+    int fd = path_open(root, target, O_RDONLY | O_DIRECTORY, RESOLVE_IN_ROOT);
+    (void)close(root);
+    return fd;
+}
+
+/* The seed is whole and on the disk before it gets its name. */
+static int seed_make(const struct job *job, const char *name, int source, int notes, struct err *err) {
+    bool has_files = !directory_is_empty(source);
+    if (has_files) job_progress(job, text_of("Filling the new volume %s from the image", name));
+    const char *from = text_of("/proc/%d/fd/%d/.", (int)getpid(), source);
+    const char *to = text_of("/proc/%d/fd/%d/" NOTE_SEED_TMP, (int)getpid(), notes);
+    int rc = tree_remove(notes, NOTE_SEED_TMP, err);
+    if (rc == 0) rc = tool_run(&(struct tool){.argv = ARGV("cp", "-a", from, to), .seconds = TOOL_SECONDS_LONG}, err);
+    if (rc == 0 && ((has_files && CRASH_POINT("volume seed", syncfs(notes)) != 0) ||
+                    CRASH_POINT("volume seed", renameat(notes, NOTE_SEED_TMP, notes, NOTE_SEED)) != 0 ||
+                    CRASH_POINT("volume seed", fsync(notes)) != 0))
+        rc = err_sys(err, errno, "copying the image's files");
+    if (rc) (void)tree_remove(notes, NOTE_SEED_TMP, NULL);
+    return rc;
+}
+
+/* The files are moved into the directory that exists, because another container may have mounted it already. */
+static int fill(const struct job *job, const struct container_volume *v, const char *image, int notes, int directory,
+                struct err *err) {
+    if (flock(notes, LOCK_EX) != 0) return err_sys(err, errno, "locking its notes");
+    int rc = volume_seed_finish(notes, directory, err);
+    if (rc || faccessat(notes, NOTE_BLANK, F_OK, 0) != 0) return rc;
+    if (!directory_is_empty(directory)) {
+        (void)unlinkat(notes, NOTE_BLANK, 0);
+        return 0;
+    }
+    int source = image_directory_open(image, v->target);
+    if (source >= 0) {
+        rc = seed_make(job, v->source, source, notes, err);
+        (void)close(source);
+        return rc ? rc : volume_seed_finish(notes, directory, err);
+    }
+    if (faccessat(notes, NOTE_UNOWNED, F_OK, 0) != 0) return 0;
+    if (fchown(directory, job->user.uid, job->user.gid) != 0) return err_sys(err, errno, "giving it to its user");
+    (void)unlinkat(notes, NOTE_UNOWNED, 0);
+    return 0;
+}
+
+int named_volume_open(const struct job *job, const struct container_volume *v, const char *image, struct err *err) {
+    struct volume_place place;
+    struct volume_state state;
+    place_find(job, v->source, &place);
+    int directory = volume_directory_open(&place), rc = volume_look(&place, &state, err);
+    if (rc) return rc;
+    if (directory < 0 || volume_judge(&state, &(struct volume_wish){0}) != VOLUME_USE)
+        return err_set(err, ERR_NOT_FOUND,
+                       "the directory of %.60s was removed, replaced or moved while the task was prepared; see "
+                       "`conclave volume show %.60s`",
+                       v->source, v->source);
+    int notes = volume_notes_open(&place);
+    if (notes < 0 && errno != ENOENT) return err_sys(err, errno, "opening %s", place.notes);
+    if (notes >= 0) rc = fill(job, v, image, notes, directory, err);
+    if (notes >= 0) (void)close(notes);
+    (void)close(place.work_fd);
+    return rc ? rc : directory;
+}

@@ -1,0 +1,173 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The slow work on volumes, done on the loop's thread pool: measuring them, and emptying the trash. */
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/disk_usage.h"
+#include "agent/tree.h"
+#include "agent/volumes/volumes_private.h"
+#include "base/clock.h"
+#include "base/log.h"
+
+#define MEASURE_MS     3000 /* between two measurements of a volume, at least */
+#define PIECE_US       100000
+#define REST_FACTOR    25 /* measuring rests so many times as long as it has worked */
+#define TRASH_AGAIN_MS 60000
+
+struct chores {
+    struct volumes *owner;
+    atomic_bool closing;
+
+    uv_work_t measuring;
+    bool measures;
+    struct volume *volume; /* whose walk is under way; it is held */
+    struct directory_identity directory;
+    struct disk_walk *walk;
+    bool whole;
+    uint64_t piece_began_us, piece_us;
+    uint64_t rest_until_us;
+
+    uv_work_t emptying;
+    bool empties, trash_waits;
+    uint64_t empty_ms; /* not before */
+    struct err trash_error;
+};
+
+/* ---- measuring ---- */
+
+static bool piece_goes_on(void *ctx) {
+    const struct chores *c = ctx;
+    return !atomic_load(&c->closing) && clock_mono_us() - c->piece_began_us < PIECE_US;
+}
+
+static void piece_measure(uv_work_t *work) {
+    struct chores *c = work->data;
+    c->piece_began_us = clock_mono_us();
+    c->whole = disk_walk_run(c->walk, piece_goes_on, c);
+    c->piece_us = clock_mono_us() - c->piece_began_us;
+}
+
+static void walk_end(struct chores *c) {
+    if (!c->walk) return;
+    disk_walk_free(c->walk);
+    c->walk = NULL;
+    c->volume->holds--;
+}
+
+/* A change of less than a hundredth is not worth a report. */
+static void size_take(struct volume *volume, uint64_t bytes) {
+    uint64_t change = bytes > volume->bytes ? bytes - volume->bytes : volume->bytes - bytes;
+    if (!volume->measured || change > volume->bytes / 100) volume->bytes = bytes;
+    volume->measured = true;
+    volume->measure_ms = clock_mono_ms() + MEASURE_MS;
+}
+
+static void on_piece_done(uv_work_t *work, int status) {
+    struct chores *c = work->data;
+    (void)status;
+    c->measures = false;
+    uint64_t earliest = clock_mono_us() - 1000000; /* A second of rest may be saved up, for many small volumes. */
+    c->rest_until_us = (c->rest_until_us > earliest ? c->rest_until_us : earliest) + c->piece_us * REST_FACTOR;
+    if (!c->whole || atomic_load(&c->closing)) return;
+    bool first = !c->volume->measured;
+    if (directory_is(&c->volume->state.directory, &c->directory)) size_take(c->volume, disk_walk_bytes(c->walk));
+    walk_end(c);
+    chores_run(c);
+    if (first && !c->measures) volumes_tell(c->owner);
+}
+
+static void walk_begin(struct chores *c) {
+    const struct volumes *v = c->owner;
+    struct volume *due = NULL;
+    uint64_t now = clock_mono_ms();
+    for (size_t i = 0; i < v->n; i++) {
+        struct volume *volume = v->table[i];
+        if (volume_has_directory(&volume->state) && volume->measure_ms <= (due ? due->measure_ms : now)) due = volume;
+    }
+    if (!due) return;
+    due->measure_ms = now + MEASURE_MS;
+    c->walk = disk_walk_new(due->place.work_fd, due->place.directory, 0);
+    if (!c->walk) return;
+    c->volume = due;
+    c->directory = due->state.directory;
+    due->holds++;
+}
+
+static void measure(struct chores *c) {
+    if (c->measures || !c->owner->reporting || clock_mono_us() < c->rest_until_us) return;
+    if (!c->walk) walk_begin(c);
+    c->measures = c->walk && uv_queue_work(c->owner->options.loop, &c->measuring, piece_measure, on_piece_done) == 0;
+}
+
+/* ---- the trash ---- */
+
+static DIR *listing_open(int dir_fd, const char *path) {
+    int fd = openat(dir_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+    if (!dir && fd >= 0) (void)close(fd);
+    return dir;
+}
+
+static bool is_trash(const char *name) {
+    return strncmp(name, VOLUME_TRASH, strlen(VOLUME_TRASH)) == 0 && name[strlen(VOLUME_TRASH)];
+}
+
+static void role_empty(struct chores *c, int volumes_fd, const char *role) {
+    DIR *dir = listing_open(volumes_fd, role);
+    for (const struct dirent *e; dir && !atomic_load(&c->closing) && (e = readdir(dir)) != NULL;)
+        if (is_trash(e->d_name) && unlinkat(dirfd(dir), e->d_name, 0) != 0 &&
+            tree_remove(dirfd(dir), e->d_name, &c->trash_error) != 0)
+            (void)err_wrap(&c->trash_error, VOLUMES_DIRECTORY "/%s", role);
+    if (dir) (void)closedir(dir);
+}
+
+static void trash_empty(uv_work_t *work) {
+    struct chores *c = work->data;
+    DIR *dir = listing_open(c->owner->options.store->work_fd, VOLUMES_DIRECTORY);
+    c->trash_error.code = 0;
+    for (const struct dirent *e; dir && (e = readdir(dir)) != NULL;)
+        if (e->d_name[0] != '.') role_empty(c, dirfd(dir), e->d_name);
+    if (dir) (void)closedir(dir);
+}
+
+static void on_emptied(uv_work_t *work, int status) {
+    struct chores *c = work->data;
+    (void)status;
+    c->empties = false;
+    if (!c->trash_error.code) return;
+    log_event(LOG_WARN, "volume_not_deleted", "%s", c->trash_error.text);
+    c->empty_ms = clock_mono_ms() + TRASH_AGAIN_MS;
+}
+
+void chores_trash(struct chores *c) {
+    c->trash_waits = true;
+}
+
+void chores_run(struct chores *c) {
+    if (atomic_load(&c->closing)) return;
+    measure(c);
+    if (!c->trash_waits || c->empties || clock_mono_ms() < c->empty_ms) return;
+    c->trash_waits = false;
+    c->empties = uv_queue_work(c->owner->options.loop, &c->emptying, trash_empty, on_emptied) == 0;
+}
+
+struct chores *chores_new(struct volumes *v) {
+    struct chores *c = calloc(1, sizeof *c);
+    if (!c) return NULL;
+    c->owner = v;
+    c->measuring.data = c->emptying.data = c;
+    return c;
+}
+
+void chores_close(struct chores *c) {
+    atomic_store(&c->closing, true);
+}
+
+void chores_free(struct chores *c) {
+    walk_end(c);
+    free(c);
+}

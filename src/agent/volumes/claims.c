@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Which task has which volume. A writer's container begins with the file PREPARER_WAIT, and its preparer mounts nothing
+ * while that exists. The agent removes it when no other task of that writer has a process left. So the turn of a writer
+ * survives the agent, and does not depend on what the other task's shim can do. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/preparer.h"
+#include "agent/shim.h"
+#include "agent/volumes/volumes_private.h"
+#include "base/log.h"
+#include "wire/container_request.h"
+
+struct claimed {
+    struct volume *volume;
+    bool writes;
+    char *writer; /* owned; NULL: the launch names none */
+};
+
+struct volume_claim {
+    struct queue in_all;
+    struct volumes *owner;
+    struct instance *task;
+    bool watched;
+    bool waits;          /* PREPARER_WAIT exists */
+    uint64_t waits_hash; /* of its text */
+    size_t n;
+    struct claimed items[];
+};
+
+/* ---- what a launch asks for ---- */
+
+static const char *role_of(const struct launch_task *launched) {
+    return launched->role ? launched->role : "*";
+}
+
+/* Leaves only the named volumes in the request. A custom executor's task has no container of its own. */
+static size_t named_read(const struct launch_task *launched, struct container_request *ret) {
+    const Mesos__V1__TaskInfo *info = launched->info;
+    size_t n = 0;
+    if (!info->container || executor_is_custom(info->executor)) return 0;
+    if (container_request_read(info->container, ret, NULL) != 0) return 0;
+    for (size_t i = 0; i < ret->volume_n; i++)
+        if (ret->volumes[i].kind == VOLUME_NAMED) ret->volumes[n++] = ret->volumes[i];
+    return n;
+}
+
+static const Conclave__Link__VolumeUse *use_of(const struct launch_task *launched, const char *name) {
+    for (size_t i = 0; i < launched->volume_n; i++)
+        if (strcmp(launched->volumes[i]->name, name) == 0) return launched->volumes[i];
+    return NULL;
+}
+
+static struct volume_wish wish_of(const struct launch_task *launched, const char *name) {
+    const Conclave__Link__VolumeUse *use = use_of(launched, name);
+    return use ? (struct volume_wish){(int)use->expect, use->mark.data, use->generation} : (struct volume_wish){0};
+}
+
+/* ---- admission ---- */
+
+static int provide(const struct volumes *v, struct volume *volume, const struct volume_wish *wish, bool writes,
+                   struct err *err) {
+    enum volume_verdict verdict;
+    int rc = volume_keep(volume, wish, &verdict, err);
+    if (rc == 0 && verdict == VOLUME_MAKE) {
+        struct volume_mark mark;
+        if (wish->expect) mark = volume_mark_of(volume, MARK_KEPT, wish->id, wish->generation);
+        rc = volume_make(&volume->place, wish->expect ? &mark : NULL, !writes && v->level >= 2, err);
+    }
+    if (rc == 0 && writes) volume_note_drop(&volume->place, NOTE_UNWRITTEN);
+    return rc ? rc : volume_refresh(volume, err);
+}
+
+/* Without `act` it only judges. */
+static int admit(struct volumes *v, const struct launch_task *launched, const struct container_volume *mount, bool act,
+                 char ret_why[WORKLOAD_TEXT_MAX]) {
+    struct err err = {0};
+    struct volume *volume = volume_get(v, role_of(launched), mount->source);
+    const struct volume_wish wish = wish_of(launched, mount->source);
+    int rc = volume ? volume_refresh(volume, &err) : err_set(&err, ERR_NOMEM, "the agent is out of memory");
+    if (rc == 0) {
+        enum volume_verdict verdict =
+            volume_in_transfer(v, volume) ? VOLUME_IS_IN_TRANSFER : volume_judge(&volume->state, &wish);
+        if (verdict >= VOLUME_IS_MISSING) {
+            volume_refusal_of(v, volume, verdict, ret_why, WORKLOAD_TEXT_MAX);
+            return ERR_FORBIDDEN;
+        }
+    }
+    if (rc == 0 && act) rc = provide(v, volume, &wish, !mount->read_only, &err);
+    if (rc) (void)snprintf(ret_why, WORKLOAD_TEXT_MAX, "Cannot use the volume %.200s: %s", mount->source, err.text);
+    return rc;
+}
+
+int volumes_admit(struct volumes *v, const struct launch_task *launched, char ret_why[WORKLOAD_TEXT_MAX]) {
+    struct container_request request;
+    size_t n = named_read(launched, &request);
+    int rc = 0;
+    for (int act = 0; act <= 1; act++) /* If one volume is refused, no other is made. */
+        for (size_t i = 0; rc == 0 && i < n; i++)
+            rc = admit(v, launched, &request.volumes[i], act, ret_why);
+    if (rc) volumes_tell(v);
+    return rc;
+}
+
+/* ---- the writer's turn ---- */
+
+/* A task that was launched before the cluster kept its volumes has no writer's name, but its id tells whose it is. */
+static bool writes_as(const struct volume_claim *other, const struct volume_claim *claim, const struct claimed *mine) {
+    for (const struct claimed *its = other->items; its < other->items + other->n; its++) {
+        if (its->volume != mine->volume) continue;
+        if (its->writer ? strcmp(its->writer, mine->writer) == 0
+                        : its->writes && task_is_of_writer(other->task->key.task_id, mine->writer) &&
+                              strcmp(other->task->key.framework_id, claim->task->key.framework_id) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns false if nobody is in the claim's way. */
+static bool wait_reason(const struct volume_claim *claim, char *ret, size_t size) {
+    const struct queue *all = &claim->owner->claims;
+    for (const struct claimed *mine = claim->items; mine < claim->items + claim->n; mine++) {
+        for (const struct queue *at = all->next; mine->writer && at != all; at = at->next) {
+            const struct volume_claim *other = QUEUE_ENTRY(at, struct volume_claim, in_all);
+            if (other->waits || !writes_as(other, claim, mine)) continue;
+            (void)snprintf(ret, size, "Waiting for the end of the task %.100s, which writes the volume %.80s",
+                           other->task->key.task_id, mine->volume->name);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void grant(struct volume_claim *claim) {
+    char text[CONTAINER_PATH_MAX + sizeof "/" PREPARER_WAIT];
+    int work_fd = claim->owner->options.store->work_fd;
+    if (!wait_reason(claim, text, sizeof text)) {
+        (void)snprintf(text, sizeof text, "%s/" PREPARER_WAIT, claim->task->path);
+        claim->waits = unlinkat(work_fd, text, 0) != 0 && errno != ENOENT;
+        return;
+    }
+    uint64_t hash = hash64_of(text, strlen(text));
+    if (hash == claim->waits_hash) return;
+    claim->waits_hash = hash;
+    log_event(LOG_INFO, "writer_waits", "task=%s %s", claim->task->key.task_id, text);
+    (void)container_dir_text_write(work_fd, claim->task->path, PREPARER_WAIT, text, NULL);
+}
+
+void claims_grant(struct volumes *v) {
+    for (struct queue *at = v->claims.next; v->recovered && at != &v->claims; at = at->next) {
+        struct volume_claim *claim = QUEUE_ENTRY(at, struct volume_claim, in_all);
+        if (claim->waits && claim->watched) grant(claim);
+    }
+}
+
+void volumes_recovered(struct volumes *v) {
+    v->recovered = true;
+    claims_grant(v);
+}
+
+/* ---- a task's life ---- */
+
+static void claim_free(struct volume_claim *claim) {
+    for (struct claimed *item = claim->items; item < claim->items + claim->n; item++) {
+        item->volume->users--;
+        item->volume->writers -= item->writes;
+        free(item->writer);
+    }
+    queue_remove(&claim->in_all);
+    claim->task->claim = NULL;
+    free(claim);
+}
+
+int volumes_claim(struct volumes *v, struct instance *task, const struct launch_task *launched) {
+    struct container_request request;
+    size_t n = named_read(launched, &request);
+    if (n == 0) return 0;
+    struct volume_claim *claim = calloc(1, sizeof *claim + n * sizeof *claim->items);
+    if (!claim) return ERR_NOMEM;
+    claim->owner = v;
+    claim->task = task;
+    claim->waits = container_dir_has(v->options.store->work_fd, task->path, PREPARER_WAIT);
+    task->claim = claim;
+    queue_push(&v->claims, &claim->in_all);
+    for (const struct container_volume *mount = request.volumes; mount < request.volumes + n; mount++) {
+        const Conclave__Link__VolumeUse *use = use_of(launched, mount->source);
+        struct claimed item = {volume_get(v, role_of(launched), mount->source), !mount->read_only, NULL};
+        if (item.volume && use && use->writer) item.writer = strdup(use->writer);
+        if (!item.volume || (use && use->writer && !item.writer)) {
+            claim_free(claim);
+            return ERR_NOMEM;
+        }
+        item.volume->users++;
+        item.volume->writers += item.writes;
+        claim->items[claim->n++] = item;
+    }
+    return 0;
+}
+
+void volumes_task_watched(struct instance *task) {
+    struct volume_claim *claim = task->claim;
+    if (!claim) return;
+    claim->watched = true;
+    uint64_t capabilities;
+    if (container_dir_capabilities(claim->owner->options.store->work_fd, task->path, &capabilities) &&
+        !(capabilities & SHIM_LOCKS_VOLUMES))
+        log_event(LOG_INFO, "older_shim", "task=%s its shim locks no volumes, so the agent alone counts it as a user",
+                  task->key.task_id);
+    claims_grant(claim->owner);
+    volumes_tell(claim->owner);
+}
+
+static void claim_refresh(const struct volume_claim *claim) {
+    for (const struct claimed *item = claim->items; item < claim->items + claim->n; item++)
+        (void)volume_refresh(item->volume, NULL);
+}
+
+void volumes_task_up(struct instance *task) {
+    if (!task->claim) return;
+    claim_refresh(task->claim);
+    volumes_tell(task->claim->owner);
+}
+
+void volumes_task_ended(struct instance *task) {
+    if (!task->claim) return;
+    struct volumes *v = task->claim->owner;
+    claim_refresh(task->claim);
+    claim_free(task->claim);
+    claims_grant(v);
+    orders_run(v);
+    volumes_tell(v);
+}
+
+void claims_free(struct volumes *v) {
+    for (struct queue *at = v->claims.next, *next; at != &v->claims; at = next) {
+        next = at->next;
+        claim_free(QUEUE_ENTRY(at, struct volume_claim, in_all));
+    }
+}

@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The leader's standing orders. Each is tried until it is done, and the list of volumes shows the result. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/volumes/volumes_private.h"
+#include "base/log.h"
+#include "wire/protobuf.h"
+
+#define ARENA_BYTES_MAX (8u << 20)
+
+static struct order *order_find(const struct volumes *v, const struct volume *volume, int what) {
+    for (size_t i = 0; i < v->order_n; i++)
+        if (v->orders[i].volume == volume && (int)v->orders[i].is->what == what) return &v->orders[i];
+    return NULL;
+}
+
+bool volume_in_transfer(const struct volumes *v, const struct volume *volume) {
+    return order_find(v, volume, ORDER(SERVE)) != NULL;
+}
+
+/* ---- the orders, each with the volume's state just read ---- */
+
+static int keep(struct order *o, struct err *err) {
+    const struct volume_wish wish = {o->is->has_expect ? (int)o->is->expect : EXPECT(MARK), o->is->mark.data,
+                                     o->is->generation};
+    enum volume_verdict verdict;
+    int rc = volume_keep(o->volume, &wish, &verdict, err);
+    o->done = rc == 0 && (verdict == VOLUME_USE || verdict == VOLUME_MARK);
+    return rc;
+}
+
+static int seal(struct order *o, struct err *err) {
+    struct volume *volume = o->volume;
+    if (volume_needs_seal(&volume->state, o->is->mark.data, o->is->move)) {
+        struct volume_mark mark = volume_mark_of(volume, MARK_MOVED, o->is->mark.data, o->is->generation);
+        if (*volume->state.mark.role) mark.generation = volume->state.mark.generation;
+        mark.directory = volume->state.mark.directory;
+        mark.moved_to = o->is->move;
+        int rc = volume_mark_write(&volume->place, &mark, err);
+        if (rc) return rc;
+        log_event(LOG_INFO, "volume_sealed", "directory=%s move=%" PRIu64, volume->place.directory, o->is->move);
+    }
+    o->done = true;
+    return 0;
+}
+
+static int discard(struct volumes *v, struct order *o, struct err *err) {
+    struct volume *volume = o->volume;
+    const struct volume_state *s = &volume->state;
+    o->done = s->marked ? memcmp(s->mark.id, o->is->mark.data, 16) != 0 : s->entry == ENTRY_NONE;
+    if (o->done || volume_in_use(volume) || volume_in_transfer(v, volume)) return 0;
+    int rc = volume_discard(&volume->place, err);
+    chores_trash(v->chores);
+    if (rc) return rc;
+    log_event(LOG_INFO, "volume_removed", "directory=%s", volume->place.directory);
+    o->done = true;
+    return 0;
+}
+
+static int order_run(struct volumes *v, struct order *o, struct err *err) {
+    switch (o->is->what) {
+    case ORDER(KEEP):
+    case ORDER(SERVE):
+        return keep(o, err);
+    case ORDER(SEAL):
+        return seal(o, err);
+    case ORDER(REMOVE):
+        return discard(v, o, err);
+    default:
+        o->done = true;
+        return 0;
+    }
+}
+
+void orders_run(struct volumes *v) {
+    for (size_t i = 0; i < v->order_n; i++) {
+        struct order *o = &v->orders[i];
+        struct err err = {0};
+        if (o->done) continue;
+        int rc = volume_refresh(o->volume, &err);
+        if (rc == 0) rc = order_run(v, o, &err);
+        if (rc && !o->failure_logged)
+            log_event(LOG_ERROR, "volume_order_failed", "directory=%s %s; it is tried again",
+                      o->volume->place.directory, err.text);
+        o->failure_logged = rc != 0;
+        (void)volume_refresh(o->volume, NULL);
+    }
+}
+
+/* ---- the list ---- */
+
+static void list_free(struct arena *arena, struct order *orders, size_t n) {
+    for (size_t i = 0; i < n; i++)
+        orders[i].volume->holds--;
+    if (arena) arena_done(arena);
+    free(arena);
+}
+
+void orders_drop(struct volumes *v) {
+    list_free(v->order_arena, v->orders, v->order_n);
+    v->order_arena = NULL, v->orders = NULL, v->order_n = 0;
+}
+
+static bool order_valid(const Conclave__Link__VolumeOrder *o) {
+    bool transfer = o->what == ORDER(SERVE) || o->what == ORDER(FETCH);
+    return role_valid(o->role) && volume_name_valid(o->name) && o->mark.len == 16 &&
+           (!transfer || o->token.len == 16) && (o->what != ORDER(FETCH) || (o->source && o->has_move)) &&
+           (o->what != ORDER(SEAL) || o->has_move);
+}
+
+/* *ret_n counts the orders that hold their volumes, also after an error. */
+static int list_read(struct volumes *v, const Conclave__Link__VolumeOrders *list, struct order *orders, size_t *ret_n,
+                     struct err *err) {
+    for (size_t i = 0; i < list->n_orders; i++) {
+        const Conclave__Link__VolumeOrder *is = list->orders[i];
+        if (!order_valid(is)) return err_set(err, ERR_INVALID, "a malformed order for a volume");
+        orders[i] = (struct order){.is = is, .volume = volume_get(v, is->role, is->name)};
+        if (!orders[i].volume) return err_set(err, ERR_NOMEM, "no memory for the orders of volumes");
+        orders[i].volume->holds++;
+        *ret_n = i + 1;
+    }
+    return 0;
+}
+
+int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, struct err *err) {
+    struct arena *arena = malloc(sizeof *arena);
+    ProtobufCMessage *message;
+    if (!arena) return err_set(err, ERR_NOMEM, "no memory for the orders of volumes");
+    arena_init(arena, ARENA_BYTES_MAX);
+    int rc = protobuf_parse(&conclave__link__volume_orders__descriptor, payload, len, 0, arena, &message, err);
+    const Conclave__Link__VolumeOrders *list = rc ? NULL : (const Conclave__Link__VolumeOrders *)message;
+    if (!list || !v->options.obeys(v->options.ctx, list->fence) || !v->reporting) {
+        list_free(arena, NULL, 0);
+        return rc;
+    }
+    size_t n = 0;
+    struct order *orders = arena_alloc(arena, (list->n_orders + 1) * sizeof *orders);
+    rc = orders ? list_read(v, list, orders, &n, err) : err_set(err, ERR_LIMIT, "too many orders for volumes");
+    if (rc) {
+        list_free(arena, orders, n);
+        return rc;
+    }
+    list_free(v->order_arena, v->orders, v->order_n);
+    v->order_arena = arena, v->orders = orders, v->order_n = n;
+    orders_run(v);
+    volumes_tell(v);
+    chores_run(v->chores);
+    return 0;
+}

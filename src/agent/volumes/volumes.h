@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The agent's named volumes. It knows what is on the disk and which tasks use it, tells the leader, and carries out the
+ * leader's orders. Its parts:
+ *
+ *   rules, place, locks   what may be done, how it is done on the disk, and the kernel's locks; the preparer has them too
+ *   volumes.c             the table, and the list for the leader
+ *   claims.c              which task may have which volume, and when
+ *   orders.c              the leader's standing orders
+ *   chores.c              measuring and deleting, beside the loop */
+#ifndef CONCLAVE_AGENT_VOLUMES_VOLUMES_H
+#define CONCLAVE_AGENT_VOLUMES_VOLUMES_H
+
+#include <uv.h>
+
+#include "agent/launch.h"
+#include "agent/store.h"
+#include "agent/task_table.h"
+#include "net/http.h"
+
+struct volumes; /* opaque */
+
+struct volumes_options { /* all pointers are borrowed */
+    uv_loop_t *loop;
+    struct net *net;
+    struct tls *tls; /* NULL: none */
+    const struct store *store;
+    const char *hostname;
+    /* Sends the list to the leader. After an error it is sent again later. */
+    int (*send)(void *ctx, const Conclave__Link__Volumes *list);
+    /* Judges the fence of an order. */
+    bool (*obeys)(void *ctx, const Conclave__Link__Fence *fence);
+    void *ctx;
+};
+
+/* Finishes what a crash has interrupted. Returns NULL without memory. */
+struct volumes *volumes_open(const struct volumes_options *options);
+/* Stops transfers and chores. Then run the loop until idle, and call volumes_free before the tasks are freed. */
+void volumes_close(struct volumes *v);
+void volumes_free(struct volumes *v);
+
+/* All tasks of an earlier agent have been claimed. */
+void volumes_recovered(struct volumes *v);
+/* A leader has said the cluster's feature level. From 2 on it gets the list now, and at each change. */
+void volumes_welcome(struct volumes *v, uint32_t level);
+/* The link has ended, and the leader's orders with it. */
+void volumes_leader_lost(struct volumes *v);
+/* Takes a VOLUME_ORDERS frame. */
+int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, struct err *err);
+
+/* The calls below follow a task through its life. They do nothing if it has no named volume. */
+
+/* Checks that the launch gets the directories that it expects, and makes and marks those that are new. Otherwise it
+ * returns an error, and `ret_why` is the message for the task's status. */
+int volumes_admit(struct volumes *v, const struct launch_task *launched, char ret_why[WORKLOAD_TEXT_MAX]);
+/* Counts the task as a user until it ends, also one of an earlier agent. ERR_NOMEM. */
+int volumes_claim(struct volumes *v, struct instance *task, const struct launch_task *launched);
+/* Its shim is watched. A writer may go on from now, as soon as those before it have ended. */
+void volumes_task_watched(struct instance *task);
+/* Its command runs. */
+void volumes_task_up(struct instance *task);
+/* No process of it lives any more. */
+void volumes_task_ended(struct instance *task);
+
+#endif
