@@ -92,6 +92,12 @@ static const struct verb commands[] = {
      .about = "FILE is conclave-bundle.tar.gz by default. It must not exist.", .like = "debug sosreport"},
     {"upgrade", "check", upgrade_check_main, .help = "tell whether an upgrade is safe now, and which step is next",
      .about = "Run it with the new program. Exits with 2 if no master should be restarted now."},
+    {"upgrade", "convert", upgrade_convert_main, "OLD NEW",
+     .help = "convert a back-up or a directory of the release 5b80e55",
+     .about = "A back-up, or the data directory of a stopped master, becomes a back-up for conclave snapshot restore.\n"
+              "The work directory of a stopped agent becomes a new one with its identity and a copy of its sandboxes.\n"
+              "Tasks that still run there are ended, and listed. NEW must not exist, and no old file is changed.",
+     .like = "migrate"},
     {"events", NULL, events_main, "[SERVICE]", .help = "show what happened, and with -f also what happens",
      .about = "A warning is marked with !. With -f it goes on at another master when one dies.", .like = "watch event"},
     {"task", "ls", task_ls_main, .help = "list the tasks and their states", .like = "top squeue queue"},

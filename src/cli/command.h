@@ -80,6 +80,7 @@ int history_main(int argc, char **argv);
 int doctor_main(int argc, char **argv);
 int bundle_main(int argc, char **argv);
 int upgrade_check_main(int argc, char **argv);
+int upgrade_convert_main(int argc, char **argv);
 int job_run_main(int argc, char **argv);
 int job_ls_main(int argc, char **argv);
 int job_history_main(int argc, char **argv);

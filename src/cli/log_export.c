@@ -51,6 +51,7 @@ static int export_to(struct log_source *source, const struct log_filter *filter,
                                 range->first, range->last);
     }
     int rc = log_source_cluster_id(source, header.cluster_id, err);
+    if (rc == 0 && filter->redact) rc = log_source_current(source, err);
     if (rc) return rc;
     export_begin(&w, out, &header);
     struct export e = {.writer = &w, .err = err};

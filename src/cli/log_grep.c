@@ -24,7 +24,7 @@ struct grep {
 static bool on_item(void *ctx, const struct log_item *item) {
     struct grep *g = ctx;
     buf_clear(&g->line);
-    if (log_item_json(item, &g->line) || buf_append_byte(&g->line, '\0')) return true;
+    if (log_item_text(item, &g->line) || buf_append_byte(&g->line, '\0')) return true;
     const char *line = (const char *)g->line.data;
     bool match = g->is_regex      ? regexec(&g->regex, line, 0, NULL, 0) == 0
                  : g->ignore_case ? strcasestr(line, g->text) != NULL

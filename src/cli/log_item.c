@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/convert/old_json.h"
 #include "consensus/log/entry.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "scheduler/state/command.h"
@@ -14,12 +15,25 @@
 
 #define ITEM_ARENA_MAX (64u << 20)
 
-static int command_item(struct log_item *item, log_item_cb cb, void *ctx, bool *ret_go_on, struct err *err) {
+static bool old_item(struct log_item item, const Conclave__Old__Command *old, log_item_cb cb, void *ctx) {
+    Conclave__Log__Command envelope = CONCLAVE__LOG__COMMAND__INIT;
+    envelope.cluster_ms = old->cluster_ms;
+    envelope.wall_ms = old->wall_ms;
+    envelope.principal = old->principal;
+    item.command = &envelope;
+    item.old = old;
+    return cb(ctx, &item);
+}
+
+static int command_item(const ProtobufCMessageDescriptor *schema, struct log_item *item, log_item_cb cb, void *ctx,
+                        bool *ret_go_on, struct err *err) {
     struct arena arena;
     ProtobufCMessage *message = NULL;
     arena_init(&arena, ITEM_ARENA_MAX);
-    int rc = protobuf_parse(&conclave__log__command__descriptor, item->data, item->bytes, 0, &arena, &message, err);
-    if (rc == 0) {
+    int rc = protobuf_parse(schema, item->data, item->bytes, 0, &arena, &message, err);
+    if (rc == 0 && schema == &conclave__old__command__descriptor) {
+        *ret_go_on = old_item(*item, (const Conclave__Old__Command *)message, cb, ctx);
+    } else if (rc == 0) {
         item->command = (const Conclave__Log__Command *)message;
         *ret_go_on = cb(ctx, item);
     } else {
@@ -31,8 +45,8 @@ static int command_item(struct log_item *item, log_item_cb cb, void *ctx, bool *
     return rc;
 }
 
-int log_entry_items(uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len, log_item_cb cb, void *ctx,
-                    bool *ret_go_on, struct err *err) {
+static int entry_items(const ProtobufCMessageDescriptor *schema, uint64_t index, uint64_t term, int type,
+                       const uint8_t *data, size_t len, log_item_cb cb, void *ctx, bool *ret_go_on, struct err *err) {
     struct log_item item = {.index = index, .term = term, .type = type, .bytes = len, .data = data};
     struct entry_iter it;
     *ret_go_on = true;
@@ -44,14 +58,25 @@ int log_entry_items(uint64_t index, uint64_t term, int type, const uint8_t *data
         return err_set(err, ERR_CORRUPT, "entry %" PRIu64 " is damaged: it is not a batch of commands", index);
     int rc = 0;
     for (; rc == 0 && *ret_go_on && entry_iter_next(&it, &item.data, &item.bytes); item.n++)
-        rc = command_item(&item, cb, ctx, ret_go_on, err);
+        rc = command_item(schema, &item, cb, ctx, ret_go_on, err);
     return rc;
+}
+
+int log_entry_items(uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len, log_item_cb cb, void *ctx,
+                    bool *ret_go_on, struct err *err) {
+    return entry_items(&conclave__log__command__descriptor, index, term, type, data, len, cb, ctx, ret_go_on, err);
+}
+
+int log_entry_old_items(uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len, log_item_cb cb,
+                        void *ctx, bool *ret_go_on, struct err *err) {
+    return entry_items(&conclave__old__command__descriptor, index, term, type, data, len, cb, ctx, ret_go_on, err);
 }
 
 /* ---- subject ---- */
 
-static const ProtobufCMessage *command_body(const Conclave__Log__Command *command, const char **ret_type) {
-    const ProtobufCMessageDescriptor *d = command->base.descriptor;
+static const ProtobufCMessage *command_body(const struct log_item *item, const char **ret_type) {
+    const ProtobufCMessage *command = item->old ? &item->old->base : &item->command->base;
+    const ProtobufCMessageDescriptor *d = command->descriptor;
     for (unsigned i = 0; i < d->n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &d->fields[i];
         if (f->type != PROTOBUF_C_TYPE_MESSAGE) continue;
@@ -92,7 +117,7 @@ void log_subject(const struct log_item *item, struct log_subject *ret) {
         ret->type = item->type == LOG_ENTRY_BARRIER ? "barrier" : "configuration";
         return;
     }
-    const ProtobufCMessage *body = command_body(item->command, &ret->type);
+    const ProtobufCMessage *body = command_body(item, &ret->type);
     if (!body) return;
     ret->task = body_text(body, "task_id");
     if (ret->task) ret->task_count = 1;
@@ -100,6 +125,8 @@ void log_subject(const struct log_item *item, struct log_subject *ret) {
     const Conclave__Log__TaskLaunch *launch;
     while (item->command->accept && (launch = accept_next(item->command->accept, &walk)))
         if (ret->task_count++ == 0) ret->task = launch->task_id;
+    for (size_t i = 0; item->old && item->old->accept && i < item->old->accept->n_tasks; i++)
+        if (ret->task_count++ == 0) ret->task = item->old->accept->tasks[i]->task_id;
     ret->framework_number = body_number(body, "framework");
     ret->framework = body_text(body, "framework_id");
     if (!ret->framework) ret->framework = number_text(ret->framework_number, ret->framework_text);
@@ -114,7 +141,9 @@ bool log_item_names_task(const struct log_item *item, const char *task_id) {
     const Conclave__Log__TaskLaunch *launch;
     while (item->command->accept && (launch = accept_next(item->command->accept, &walk)))
         if (!strcmp(launch->task_id, task_id)) return true;
-    const ProtobufCMessage *body = command_body(item->command, &type);
+    for (size_t i = 0; item->old && item->old->accept && i < item->old->accept->n_tasks; i++)
+        if (!strcmp(item->old->accept->tasks[i]->task_id, task_id)) return true;
+    const ProtobufCMessage *body = command_body(item, &type);
     const char *named = body ? body_text(body, "task_id") : NULL;
     return named && !strcmp(named, task_id);
 }
@@ -141,13 +170,24 @@ const ProtobufCMessageDescriptor *log_message_held(const ProtobufCFieldDescripto
     return NULL;
 }
 
-int log_item_json(const struct log_item *item, struct buf *ret) {
+int log_item_text(const struct log_item *item, struct buf *ret) {
     (void)buf_printf(ret, "{\"position\":\"%" PRIu64 ".%" PRIu32 "\",\"term\":%" PRIu64 ",\"bytes\":%zu,\"command\":",
                      item->index, item->n, item->term, item->bytes);
     if (!item->command)
         (void)buf_append_str(ret, item->type == LOG_ENTRY_BARRIER ? "\"barrier\"" : "\"configuration\"");
-    else if (json_print_open(&item->command->base, JSON_ONLY_SET, log_message_held, ret))
+    else if (json_print_open(item->old ? &item->old->base : &item->command->base, JSON_ONLY_SET, log_message_held, ret))
         return ERR_LIMIT;
     (void)buf_append_byte(ret, '}');
     return ret->failed ? ERR_LIMIT : 0;
+}
+
+int log_item_json(const struct log_item *item, struct buf *ret) {
+    int rc = log_item_text(item, ret);
+    struct log_subject subject;
+    log_subject(item, &subject);
+    if (rc || item->old || strcmp(subject.type, "accept") != 0 || subject.task_count == 0) return rc;
+    ret->len -= strlen("}}}"); /* the body is the last member of the command, and that of the line */
+    (void)buf_append_str(ret, ",\"tasks\":");
+    (void)old_json_tasks(item->command->accept, ret);
+    return buf_append_str(ret, "}}}");
 }

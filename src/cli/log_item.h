@@ -10,6 +10,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "conclave/log.pb-c.h"
+#include "conclave/old_log.pb-c.h"
 #include "consensus/log/log_reader.h"
 
 /* One command, or an entry without commands. */
@@ -20,6 +21,7 @@ struct log_item {
     size_t bytes;
     const uint8_t *data;                   /* the packed command; `bytes` long */
     const Conclave__Log__Command *command; /* NULL for a barrier or a configuration */
+    const Conclave__Old__Command *old;     /* set if 5b80e55 wrote it; `command` has no body then */
 };
 /* Return false to stop. The item is borrowed. */
 typedef bool (*log_item_cb)(void *ctx, const struct log_item *item);
@@ -28,6 +30,9 @@ typedef bool (*log_item_cb)(void *ctx, const struct log_item *item);
  * position that cannot be decoded. */
 int log_entry_items(uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len, log_item_cb cb, void *ctx,
                     bool *ret_go_on, struct err *err);
+/* The same for an entry that 5b80e55 wrote. */
+int log_entry_old_items(uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len, log_item_cb cb,
+                        void *ctx, bool *ret_go_on, struct err *err);
 
 /* What an item is about. It is found by the names of the fields in the schema, so that a new command needs no change
  * here. Texts may be NULL, and are borrowed from the item or from this struct. */
@@ -45,6 +50,8 @@ bool log_item_names_task(const struct log_item *item, const char *task_id);
 /* Appends the command as one line of JSON, with the fields that are set only:
  * {"position":...,"term":...,"bytes":...,"command":{...}}. The messages of Mesos in it appear as objects. */
 int log_item_json(const struct log_item *item, struct buf *ret);
+/* The same without what an ACCEPT repeats for programs of 5b80e55. A search could find anything in that base64. */
+int log_item_text(const struct log_item *item, struct buf *ret);
 
 /* Returns the type of the Mesos message that a field of bytes holds, or NULL. */
 const ProtobufCMessageDescriptor *log_message_held(const ProtobufCFieldDescriptor *field);

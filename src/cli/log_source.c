@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "cli/client.h"
+#include "cli/convert/old_log.h"
 #include "cli/export_file.h"
 #include "cli/interrupt.h"
 #include "conclave/admin.pb-c.h"
@@ -31,6 +32,7 @@ struct log_source {
     struct export_header header;
     struct archive_source archive;
     uint64_t log_first; /* entries before it come from the archive; 0: none do */
+    bool old;           /* 5b80e55 wrote it */
 };
 
 /* ---- live ---- */
@@ -111,10 +113,13 @@ static int live_entries(struct log_source *s, uint64_t from, uint64_t to, log_en
 
 static int directory_open(struct log_source *s, struct err *err) {
     struct err damage = {0};
+    struct identity old;
     int rc = s->disk ? 0 : disk_file_open_readonly(s->o.data_dir, &s->disk, err);
     if (rc) return rc;
     log_reader_close(s->reader);
-    rc = log_reader_open(s->disk, &s->reader, &damage);
+    s->old = old_identity_read(s->disk, &old);
+    rc =
+        s->old ? log_reader_open_as(s->disk, &old, &s->reader, &damage) : log_reader_open(s->disk, &s->reader, &damage);
     if (rc && !s->reader) {
         *err = damage;
         return err_wrap(err, "%.100s", s->o.data_dir);
@@ -134,6 +139,7 @@ static int export_open(struct log_source *s, struct err *err) {
     if (!s->export) return err_sys(err, errno, "%.160s", s->o.export_file);
     int rc = export_header_read(s->export, &s->header, err);
     s->range = (struct log_range){.first = s->header.first, .last = s->header.last};
+    s->old = rc == 0 && old_export_is(s->export);
     return rc ? err_wrap(err, "%.100s", s->o.export_file) : 0;
 }
 
@@ -199,6 +205,13 @@ int log_source_damage(const struct log_source *s, struct err *err) {
     return damage ? err_set(err, damage->code, "%s", damage->text) : 0;
 }
 
+int log_source_current(const struct log_source *s, struct err *err) {
+    if (!s->old) return 0;
+    return err_set(err, ERR_INCOMPATIBLE,
+                   "this log is of the release 5b80e55, and can only be listed: use that program, or make a back-up "
+                   "of today from its data directory with conclave upgrade convert");
+}
+
 int log_source_refresh(struct log_source *s, struct err *err) {
     s->log_first = 0;
     if (log_source_live(s)) return live_range(s, err);
@@ -241,7 +254,7 @@ int log_source_cluster_id(struct log_source *s, uint8_t ret[16], struct err *err
         memcpy(ret, s->header.cluster_id, 16);
         return 0;
     }
-    int rc = identity_read(s->disk, &identity, err);
+    int rc = old_identity_read(s->disk, &identity) ? 0 : identity_read(s->disk, &identity, err);
     if (rc == 0) memcpy(ret, identity.cluster_id, 16);
     return rc;
 }
@@ -286,6 +299,7 @@ int log_source_entries(struct log_source *s, uint64_t from, uint64_t to, log_ent
 /* ---- commands ---- */
 
 struct walk {
+    bool old;
     const struct log_filter *filter;
     log_item_cb cb;
     void *ctx;
@@ -304,13 +318,13 @@ static bool on_item(void *ctx, const struct log_item *item) {
 static bool on_entry(void *ctx, uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len) {
     struct walk *w = ctx;
     bool go_on = true;
-    w->rc = log_entry_items(index, term, type, data, len, on_item, w, &go_on, w->err);
+    w->rc = (w->old ? log_entry_old_items : log_entry_items)(index, term, type, data, len, on_item, w, &go_on, w->err);
     if (w->rc == 0 && go_on) w->next = index + 1;
     return w->rc == 0 && go_on;
 }
 
 int log_source_walk(struct log_source *s, const struct log_filter *filter, log_item_cb cb, void *ctx, struct err *err) {
-    struct walk w = {.filter = filter, .cb = cb, .ctx = ctx, .err = err};
+    struct walk w = {.old = s->old, .filter = filter, .cb = cb, .ctx = ctx, .err = err};
     uint64_t from = filter ? filter->from.index : 0, to = filter ? filter->to.index : UINT64_MAX;
     if ((from && from < s->range.first) || to < s->range.first)
         fprintf(stderr, "conclave: note: the log begins at entry %" PRIu64 "; it no longer has earlier ones\n",
@@ -334,7 +348,7 @@ int log_source_follow(struct log_source *s, const struct log_filter *filter, uin
      * only behind. */
     if (!s->range.committed && s->range.last + 1 < *next) *next = s->range.last + 1;
     if (s->range.last < *next) return 0;
-    struct walk w = {.filter = filter, .cb = cb, .ctx = ctx, .next = *next, .err = err};
+    struct walk w = {.old = s->old, .filter = filter, .cb = cb, .ctx = ctx, .next = *next, .err = err};
     rc = log_source_entries(s, *next, s->range.last, on_entry, &w, err);
     *next = w.next;
     return w.rc ? w.rc : rc;

@@ -32,6 +32,8 @@ const struct log_range *log_source_range(const struct log_source *s);
 /* Returns ERR_CORRUPT if the directory is damaged, and 0 otherwise. The range ends before the damage, so whoever needs
  * the whole log must ask. */
 int log_source_damage(const struct log_source *s, struct err *err);
+/* Returns ERR_INCOMPATIBLE if 5b80e55 wrote the log. Whoever applies or rewrites commands must ask. */
+int log_source_current(const struct log_source *s, struct err *err);
 /* Updates the range to what the log has now, without the archive. */
 int log_source_refresh(struct log_source *s, struct err *err);
 bool log_source_live(const struct log_source *s); /* entries come from masters */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "cli/convert/old_json.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "wire/arena.h"
 #include "wire/canonical.h"
@@ -218,7 +219,7 @@ static void message_json(struct json_writer *w, const struct record_field *field
     arena_done(&arena);
 }
 
-int record_json(const struct record *record, struct buf *ret) {
+int record_json(const struct state *state, const struct record *record, struct buf *ret) {
     const struct record_field *fields = record_fields(record->kind);
     struct json_writer w;
     json_writer_init(&w, ret);
@@ -230,6 +231,7 @@ int record_json(const struct record *record, struct buf *ret) {
         struct record_value value = value_of(record, f);
         if (!message_of(f->kind) && is_set(record, f)) value_json(&w, f, &value);
     }
+    old_json_record(&w, state, record);
     json_end_object(&w);
     for (const struct record_field *f = fields; f->number; f++) {
         struct record_value value = value_of(record, f);

@@ -24,7 +24,7 @@ int record_kind_parse(const char *text, enum record_kind *ret);
 /* Appends the id of an agent, framework or task, or "" for another record, with a terminator. */
 void record_id(const struct record *record, struct buf *ret);
 /* Appends {"kind":"task","number":7,"record":{...}}. Mesos messages, which the state keeps as bytes, follow as JSON. */
-int record_json(const struct record *record, struct buf *ret);
+int record_json(const struct state *state, const struct record *record, struct buf *ret);
 /* Appends the most important fields in one line, for a table. */
 int record_summary(const struct record *record, struct buf *ret);
 

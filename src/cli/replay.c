@@ -133,6 +133,7 @@ int replay_open(struct log_source *source, uint64_t at, bool oldest, struct repl
     const struct log_range *range = log_source_range(source);
     uint64_t begins = range->first == 1 ? 0 : UINT64_MAX; /* oldest entry that can be rebuilt; UINT64_MAX for none */
     *ret = (struct replay){0};
+    if (log_source_current(source, err)) return ERR_INCOMPATIBLE;
     r.state = state_new();
     r.outcome = malloc(sizeof *r.outcome);
     r.batch = command_batch_new();

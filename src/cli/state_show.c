@@ -16,6 +16,7 @@
 struct show {
     enum output output;
     struct rows rows;
+    const struct state *state;
     enum record_kind kind; /* 0 for any */
     const char *id;        /* NULL for any */
     uint64_t shown;
@@ -51,7 +52,7 @@ static bool on_record(void *ctx, enum record_kind kind, uint64_t number, const u
         s->shown++;
         if (s->output == OUTPUT_TABLE && !s->id)
             table_record(&record, (const char *)id.data);
-        else if (record_json(&record, &line) == 0)
+        else if (record_json(s->state, &record, &line) == 0)
             rows_text(&s->rows, (const char *)line.data, line.len);
     }
     buf_done(&line);
@@ -80,6 +81,7 @@ static int show_state(const struct options *o, struct moment *at, struct show *s
     if (rc == 0) {
         if (o->output == OUTPUT_TABLE && !s->id) show_head(&replay);
         rows_begin(&s->rows, o->output == OUTPUT_TABLE ? OUTPUT_JSONL : o->output);
+        s->state = replay.state;
         state_records(replay.state, on_record, s);
         rows_end(&s->rows);
         if (s->id && s->shown == 0)

@@ -107,12 +107,19 @@ static int survey(struct log_reader *r, struct err *err) {
 }
 
 int log_reader_open(struct disk *disk, struct log_reader **ret, struct err *err) {
+    struct identity identity;
+    *ret = NULL;
+    int rc = identity_read(disk, &identity, err);
+    return rc ? rc : log_reader_open_as(disk, &identity, ret, err);
+}
+
+int log_reader_open_as(struct disk *disk, const struct identity *identity, struct log_reader **ret, struct err *err) {
     *ret = NULL;
     struct log_reader *r = calloc(1, sizeof *r);
     if (!r) return err_set(err, ERR_NOMEM, "no memory to read the log");
     r->disk = disk;
-    int rc = identity_read(disk, &r->identity, err);
-    if (rc == 0) rc = survey(r, err);
+    r->identity = *identity;
+    int rc = survey(r, err);
     if (rc != 0 && !r->damaged) {
         log_reader_close(r);
         return rc;

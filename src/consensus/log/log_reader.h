@@ -15,6 +15,7 @@
 
 #include "base/err.h"
 #include "consensus/log/disk.h"
+#include "consensus/log/identity.h"
 
 struct log_reader; /* opaque */
 
@@ -30,6 +31,8 @@ struct log_span {
  * ERR_NOT_FOUND: the directory is empty; ERR_LIMIT: over a million truncations. What looks damaged while it is being
  * written is read again a few times before it is believed. */
 int log_reader_open(struct disk *disk, struct log_reader **ret, struct err *err);
+/* The same for a directory of another format with the same segments, whose identity the caller has read. */
+int log_reader_open_as(struct disk *disk, const struct identity *identity, struct log_reader **ret, struct err *err);
 const struct log_span *log_reader_span(const struct log_reader *r);
 /* Returns the damage that ends the readable part, as log_reader_open reported it, or NULL. */
 const struct err *log_reader_damage(const struct log_reader *r);
