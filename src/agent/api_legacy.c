@@ -10,11 +10,10 @@
 
 /* ---- what Conclave adds to /state ---- */
 
-static void sandbox_write(struct json_writer *w, const struct agent_process *a, const char *container,
-                          const char *task_id) {
+static void sandbox_write(struct json_writer *w, const char *work, const char *container, const char *task_id) {
     char sandbox[TASK_PATH_MAX], directory[TASK_PATH_MAX + 4096];
     task_dir_sandbox(container, task_id, sandbox);
-    (void)snprintf(directory, sizeof directory, "%s/%s", a->store.work, sandbox);
+    (void)snprintf(directory, sizeof directory, "%s/%s", work, sandbox);
     member_string(w, "directory", directory);
 }
 
@@ -33,6 +32,7 @@ static void workload_write(struct json_writer *w, const struct agent_process *a,
     member_string(w, "container", container);
     member_string(w, "launch", launch);
     member_string(w, "workload", workload_state_name(t->workload.state));
+    member_string(w, "life", workload_state_name(t->workload.state)); /* its name in 5b80e55 */
     json_key(w, "unacknowledged");
     json_u64(w, t->updates.count);
     if (t->workload.pid) {
@@ -43,7 +43,7 @@ static void workload_write(struct json_writer *w, const struct agent_process *a,
         json_key(w, "healthy");
         json_bool(w, t->health->now == HEALTH_GOOD);
     }
-    if (t->path) sandbox_write(w, a, t->path, t->key.task_id);
+    if (t->path) sandbox_write(w, a->store.work, t->path, t->key.task_id);
     legacy_resources(w, "resources", &t->resources);
     if (t->measured_ms) {
         json_key(w, "disk_used_bytes");
@@ -188,7 +188,22 @@ static void frameworks_write(struct json_writer *w, struct inventory *all, bool 
     json_end_array(w);
 }
 
+static void completed_tasks_write(struct json_writer *w, const struct inventory *all) {
+    member_array(w, "completed_tasks");
+    for (size_t i = 0; i < all->count; i++) {
+        const struct inventory_row *row = &all->rows[i];
+        if (row->stage != STAGE_COMPLETED || executor_id_of(row->key.task_id)) continue;
+        json_begin_object(w);
+        member_string(w, "id", row->key.task_id);
+        member_string(w, "framework_id", row->key.framework_id);
+        sandbox_write(w, all->work, row->path, row->key.task_id);
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
 static void state_write(struct listing *l) {
+    completed_tasks_write(&l->json, &l->inventory);
     frameworks_write(&l->json, &l->inventory, false);
     frameworks_write(&l->json, &l->inventory, true);
     json_end_object(&l->json);

@@ -88,6 +88,19 @@ static void metrics_alarms(struct buf *out, const struct room *room) {
     }
 }
 
+/* The names under which 5b80e55 told what other metrics tell today. */
+static void metrics_former(struct buf *out, const struct agent_process *a) {
+    const struct latency *starts = &engine_task_stats(a->engine)->starts;
+    uint64_t now = clock_wall_ms();
+    put(out, "uptime_seconds", "gauge", "since the process started",
+        now > a->started_wall_ms ? (now - a->started_wall_ms) / 1000 : 0);
+    put(out, "start_microseconds_total", "counter", "from order to exec, summed", starts->sum_us);
+    put(out, "start_microseconds_max", "gauge", "longest time from order to exec", starts->max_us);
+    put(out, "starts_timed_total", "counter", "starts in that sum", starts->n);
+    put(out, "stranger_refused_total", "counter", "welcomes and orders of another cluster",
+        master_link_stats(a->masters)->other_cluster_refused);
+}
+
 void metrics_write(const struct agent_process *a, struct buf *ret) {
     struct process_usage usage;
     metrics_masters(ret, a->masters);
@@ -95,6 +108,7 @@ void metrics_write(const struct agent_process *a, struct buf *ret) {
     metrics_dns(ret, a->dns);
     metrics_tasks(ret, a->engine);
     metrics_alarms(ret, engine_room(a->engine));
+    metrics_former(ret, a);
     process_usage(&usage);
     prometheus_put_process(ret, &usage, a->started_wall_ms);
 }

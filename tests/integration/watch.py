@@ -13,6 +13,8 @@ from cluster import BINARY, TOP, Cluster, Node, request, wait_until  # noqa: E40
 from framework import Framework  # noqa: E402
 from promtool import promtool  # noqa: E402
 
+# The release 5b80e55 had these names, which are against the conventions of Prometheus.
+RELEASED_NAMES = ("conclave_resources_total", "conclave_agent_start_microseconds_total", "conclave_agent_start_microseconds_max")
 ALERTS = TOP / "docs" / "alerts.yml"
 QUERIES = [target["expr"] for panel in json.loads((TOP / "docs" / "dashboard.json").read_text())["panels"] for target in panel["targets"]]
 # A series, its values in a sound cluster, its values in trouble, and the alert that these must raise.
@@ -55,7 +57,7 @@ class Watch:
         """In what the leader, a follower and the agent tell, nor in the alerts."""
         follower = next(node for node in self._cluster.masters if node is not self._leader)
         for host in self._leader.host, follower.host, self._agent:
-            promtool(host, "metrics", text=metrics(host))
+            promtool(host, "metrics", text=metrics(host), excused=RELEASED_NAMES)
         promtool("alerts", "rules", str(ALERTS))
 
     def each_alert_fires_in_its_trouble_and_in_no_other(self) -> None:

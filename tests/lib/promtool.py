@@ -6,11 +6,15 @@ import subprocess
 from claims import check
 from cluster import TOP
 
+NAMES_FAULTED = 3      # its exit status when all is well-formed, but against the conventions
 
-def promtool(what: str, *arguments: str, text: str = "", verb: str = "check") -> str:
-    """`promtool VERB ARGUMENTS` must find nothing; returns what it prints. `what`: for the report of a failure."""
+
+def promtool(what: str, *arguments: str, text: str = "", verb: str = "check", excused: tuple = ()) -> str:
+    """`promtool VERB ARGUMENTS` must find nothing; returns what it prints. `what`: for the report of a failure.
+    `excused`: metrics whose names it may find fault with."""
     tool = subprocess.run(["bash", str(TOP / "tools/dev/promtool.sh")], stdout=subprocess.PIPE, text=True, check=True,
                           env={**os.environ, "CONCLAVE_TOP": str(TOP)}).stdout.strip()
     judged = subprocess.run([tool, verb, *arguments], input=text, capture_output=True, text=True, check=False)
-    check(judged.returncode == 0 and not judged.stderr, f"{what}: {judged.stdout}{judged.stderr}")
+    faults = [line for line in judged.stderr.splitlines() if line.split(" ")[0] not in excused]
+    check(judged.returncode == (NAMES_FAULTED if judged.stderr else 0) and not faults, f"{what}: {judged.stdout}{judged.stderr}")
     return judged.stdout

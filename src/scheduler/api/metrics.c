@@ -59,6 +59,9 @@ static void metrics_latencies(const struct metrics *m, struct replica *replica) 
     struct replica_latencies l;
     replica_latencies(replica, &l);
     put_latency(m, "conclave_log_fsync_duration_seconds", "time of a durable write of the log", l.fsync);
+    put(m, "conclave_log_fsync_p99_seconds", NULL, "gauge",
+        "what 99 of 100 durable writes since the start took at most",
+        l.fsync ? (double)latency_at(l.fsync, 990) / 1e6 : 0);
     put_latency(m, "conclave_commit_duration_seconds",
                 "time of a log entry from its first command until a majority has it; on the leader", l.commit);
     put_latency(m, "conclave_election_duration_seconds", "time without a leader, until this master knew the next one",
@@ -133,12 +136,25 @@ static void metrics_sum(const struct metrics *m, const char *metric, const char 
     }
 }
 
+/* The capacity as 5b80e55 told it: the four usual figures, with the unit in the names of those in MB. */
+static void metrics_former_total(const struct metrics *m, const struct resources *total) {
+    char text[NAME_BYTES];
+    int64_t milli;
+    for (uint32_t i = 0; i < 4; i++) {
+        const char *name = resources_figure(total, i, &milli);
+        (void)snprintf(text, sizeof text, "conclave_resources_total{name=\"%s%s\"}", name,
+                       resources_base_units(name) > 1 ? "_mb" : "");
+        put(m, text, NULL, i ? NULL : "gauge", "what active agents have", (double)milli / 1000);
+    }
+}
+
 static void metrics_resources(const struct metrics *m, struct master_parts *parts) {
     struct capacity *c = &parts->capacity;
     capacity_refresh(c, parts->lead->state, CAPACITY_PIECE);
     if (!c->known) return;
     metrics_sum(m, "conclave_resources_capacity", "what active agents have; mem and disk in bytes", &c->total);
     metrics_sum(m, "conclave_resources_used", "what tasks have of it", &c->used);
+    metrics_former_total(m, &c->total);
     if (m->keys) figures_put_resources(m->keys, "master", &c->total, &c->used);
 }
 

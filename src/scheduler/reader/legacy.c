@@ -46,6 +46,10 @@ void legacy_slave_summary(struct json_writer *w, const struct view *view, const 
     member_string(w, "version", MESOS_VERSION);
     member_string(w, "conclave_version", agent->version);
     legacy_agent_capabilities(w);
+    legacy_empty_object(w, "reserved_resources_full");
+    legacy_resources_full(w, "unreserved_resources_full", &agent->total);
+    legacy_resources_full(w, "used_resources_full", &agent->used);
+    legacy_resources_full(w, "offered_resources_full", &soft_agent(view->soft, agent->number)->offered);
     if (!view_agent_drain(agent, &drain)) return;
     legacy_message(w, "drain_info", &drain.info);
     legacy_seconds(w, "estimated_drain_start_time_seconds", agent->drained_wall_ms);
@@ -54,10 +58,6 @@ void legacy_slave_summary(struct json_writer *w, const struct view *view, const 
 void legacy_slave(struct json_writer *w, const struct view *view, const struct agent *agent) {
     json_begin_object(w);
     legacy_slave_summary(w, view, agent);
-    legacy_empty_object(w, "reserved_resources_full");
-    legacy_resources_full(w, "unreserved_resources_full", &agent->total);
-    legacy_resources_full(w, "used_resources_full", &agent->used);
-    legacy_resources_full(w, "offered_resources_full", &soft_agent(view->soft, agent->number)->offered);
     json_end_object(w);
 }
 

@@ -102,6 +102,8 @@ void summary_write(struct json_writer *w, const struct question *q, const struct
     member_string(w, "hostname", view->soft->hostname);
     member_string(w, "cluster", state_cluster_name(view->state));
     slaves_write(w, q, view, &marks);
+    member_array(w, "recovered_slaves");
+    json_end_array(w);
     frameworks_write(w, view, &marks);
     member_object(w, "task_counts");
     counts_write(w, marks.items, marks.count);
