@@ -19,6 +19,7 @@ import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(1, str(HERE.parent / "lib"))
+import convert  # noqa: E402
 import jobs  # noqa: E402
 import moves  # noqa: E402
 import postgres  # noqa: E402
@@ -29,7 +30,7 @@ from claims import need_root  # noqa: E402
 from cluster import BINARY, TOP  # noqa: E402
 from enclosed import enclose, groups  # noqa: E402
 
-CAMPAIGNS = {"services": services, "jobs": jobs, "updates": updates, "volumes": volumes, "moves": moves}
+CAMPAIGNS = {"services": services, "jobs": jobs, "updates": updates, "volumes": volumes, "moves": moves, "convert": convert}
 OF_A_DATABASE = ("volumes", "moves")
 RUNS = TOP / "build" / "campaigns"
 

@@ -8,4 +8,8 @@ if [[ -z ${CONCLAVE_BIN:-} ]]; then # a binary that is given is used as it is
     build_preset dev
     export CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave${CONCLAVE_MUTANT:+_mutant}
 fi
+if [[ ${1:-} == convert ]]; then # once, before the parts run in namespaces of their own
+    bash tools/dev/deps.sh build releases
+    bash tools/dev/release.sh 5b80e55 >/dev/null
+fi
 exec python3 -B tests/campaigns/campaign.py "$@"

@@ -28,6 +28,7 @@ packages_of() {
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
     bench) echo chromium etcd-server nghttp2-client util-linux procps git ;;
     java) echo openjdk-17-jdk-headless maven ca-certificates binutils openssl iproute2 procps util-linux ;;
+    releases) echo libsmartcols-dev lz4 procps iproute2 git ;; # to build and run 5b80e55
     bare) echo debootstrap ca-certificates git ;;
     *) usage_error "unknown set of packages '$1'" ;;
     esac
@@ -127,7 +128,7 @@ apt_retry() {
     die "apt-get $1 failed three times"
 }
 
-[ $# -gt 0 ] || set -- build up unit lint integration clients java jepsen bench bare
+[ $# -gt 0 ] || set -- build up unit lint integration clients java jepsen bench releases bare
 command -v dpkg-query >/dev/null && command -v apt-get >/dev/null ||
     die "this needs Debian 12 (bookworm) or a child of it: dpkg and apt-get are not here"
 

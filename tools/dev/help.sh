@@ -8,7 +8,7 @@ cat <<'TEXT'
                               lint unit asan fuzz sim integration clients jepsen secrets (all of them by default)
   ./dev test clients --json   one JSON line a client (also: --rounds N)
 
-  ./dev deps [SET...]         install packages and nothing else; sets: build unit lint integration clients java jepsen bench bare (all)
+  ./dev deps [SET...]         install packages and nothing else; sets: build unit lint integration clients java jepsen bench releases bare (all)
   ./dev build [PRESET...]     build a preset into build/PRESET: dev release asan tsan coverage fuzz tidy (release)
   ./dev package               build the Debian package, build/conclave.deb
   ./dev lint [--all]          formatter, clang-tidy, cppcheck and our own checks of the source
@@ -20,6 +20,7 @@ cat <<'TEXT'
                               gate [--off]: the 20,000 seeds, and the core without the guard
   ./dev jepsen [ARG...]       real processes as hosts, real faults, a checked history
   ./dev campaign NAME         services, jobs, updates, volumes or moves under faults, judged from outside (--json)
+  ./dev campaign convert      converts clusters of the real release 5b80e55, and compares every record
   ./dev frameworks NAME       spark, singularity, cassandra, hadoop, flink or toil: a job through two killed leaders (--help)
   ./dev containers NAME       crash_matrix (resumable), or figures: the start of images and the cost of hostile tasks
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page; on this machine's disk
