@@ -155,7 +155,7 @@ static int unknown(const struct parse *p, const char *arg) {
     for (const struct flag *f = p->flags; f->name; f++) {
         unsigned distance = nearest_distance(typed, typed_len, f->name, (size_t)flag_name_len(f));
         if (distance < best && typed_len > 1) best = distance, meant = f;
-        if (f->type == FLAG_ABSENT || len >= sizeof names) continue;
+        if (!flag_is_shown(f) || len >= sizeof names) continue;
         len += (size_t)snprintf(names + len, sizeof names - len, "--%.*s, ", flag_name_len(f), f->name);
         count++;
     }
@@ -326,7 +326,7 @@ void flags_left(const struct flag *f, char *ret, size_t size) {
 void flags_help(const struct flag *flags) {
     for (const struct flag *f = flags; f->name; f++) {
         char left[80];
-        if (f->type == FLAG_ABSENT) continue;
+        if (!flag_is_shown(f)) continue;
         flags_left(f, left, sizeof left);
         printf("  %-34s %s%s\n", left, f->help, f->required ? " (required)" : "");
     }

@@ -43,8 +43,13 @@ struct flag {
     uint64_t min, max; /* of a number; max 0 means no bound. FLAG_STRING: length in bytes, max 0 means 4,096 */
     bool required;     /* FLAG_STRING: must be given and not be empty */
     const char *value; /* what to call the value in the help: "HOST:PORT" */
-    const char *help;  /* one line */
+    const char *help;  /* one line; NULL: it is only accepted, because a release had it */
 };
+
+/* Whether help, manual and completion show it. */
+static inline bool flag_is_shown(const struct flag *f) {
+    return f->type != FLAG_ABSENT && f->help;
+}
 
 #define CONFIG_FLAG(section)                                                                                           \
     {                                                                                                                  \

@@ -123,7 +123,7 @@ static void flags_offer(struct line *l, const struct flag *flags) {
     char word[VERB_NAME_MAX];
     for (const struct flag *f = flags; f->name; f++) {
         (void)snprintf(word, sizeof word, "--%.*s", flag_name_len(f), f->name);
-        if (f->type != FLAG_ABSENT) offer(l, word, f->help);
+        if (flag_is_shown(f)) offer(l, word, f->help);
     }
     offer(l, "--help", "list the flags of this command");
 }

@@ -69,7 +69,7 @@ static void command_put(const struct flag *flags, void *ctx) {
     if (p->about->about) line_put(p->out, p->about->about);
     fprintf(p->out, ".SH OPTIONS\n");
     for (const struct flag *f = flags; f->name; f++) {
-        if (f->type == FLAG_ABSENT) continue;
+        if (!flag_is_shown(f)) continue;
         flags_left(f, text, sizeof text);
         item_put(p->out, text + strspn(text, " "), f->help);
         if (f->required) fprintf(p->out, "(required)\n");

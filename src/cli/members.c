@@ -349,19 +349,19 @@ static int change_main(int argc, char **argv, const char *verb) {
     struct member_options p = {.wait_s = 300};
     bool add = !strcmp(verb, "add"), replace = !strcmp(verb, "replace");
     bool fresh = add || replace;
-    const char *unused = "has no effect here; an earlier release accepted it";
     const struct flag rows[] = {
         OPTION_FLAGS(p.o),
         {"force", FLAG_BOOL, &p.force, 0, 0, false, "",
          "change even if no majority of the voters would run, or if one has lost its data directory"},
+        /* Commands that add no master ignore the rest, as they did in 5b80e55. */
         {"peer", FLAG_STRING, &p.peer, 0, 120, false, "HOST[:PORT]",
-         fresh ? "address for the other masters (port 5060)" : unused},
+         fresh ? "address for the other masters (port 5060)" : NULL},
         {"http", FLAG_STRING, &p.http, 0, 120, false, "HOST:PORT",
-         fresh ? "address for frameworks; default: that of --peer or --link, port 5050" : unused},
+         fresh ? "address for frameworks; default: that of --peer or --link, port 5050" : NULL},
         {"link", FLAG_STRING, &p.link, 0, 120, false, "HOST:PORT",
-         fresh ? "address for agents; default: that of --peer or --http, port 5061" : unused},
+         fresh ? "address for agents; default: that of --peer or --http, port 5061" : NULL},
         {"wait", FLAG_U64, &p.wait_s, 1, 86400, false, "S",
-         fresh ? "seconds that a new master has to catch up in `replace` (300)" : unused},
+         fresh ? "seconds that a new master has to catch up in `replace` (300)" : NULL},
         {0}};
     char peer[ADDRESS_TEXT_MAX] = "", advertised[ADDRESS_TEXT_MAX];
     struct arena arena;

@@ -122,7 +122,7 @@ static void flags_wrap(const struct flag *flags) {
     char left[80];
     for (const struct flag *f = flags; f->name; f++) {
         flags_left(f, left, sizeof left);
-        if (f->type != FLAG_ABSENT) usage_wrap(stdout, printf("  %-*s ", HELP_COLUMN - 3, left), HELP_COLUMN, f->help);
+        if (flag_is_shown(f)) usage_wrap(stdout, printf("  %-*s ", HELP_COLUMN - 3, left), HELP_COLUMN, f->help);
     }
 }
 
