@@ -3,7 +3,7 @@
 import json
 import re
 
-from old_scene import HERE, call, must
+from old_scene import HERE, call
 
 from cluster import request
 
@@ -28,7 +28,10 @@ def lines_find(program: str, cluster) -> set:
     """Of a cluster whose first agent has a live task and an ended one."""
     lines, nodes = set(), {"master": cluster.leading(), "agent": cluster.agents[0]}
     for verb in "demote", "promote", "remove", "transfer":
-        lines |= {f"flag members {verb} : {flag} VALUE" for flag in re.findall(r"(--\w+) [A-Z]", must(program, "members", verb, "--help"))}
+        for flag, value in ("--peer", "127.0.0.2"), ("--http", "127.0.0.2:1"), ("--link", "127.0.0.2:2"), ("--wait", "1"):
+            without, given = (call(program, "members", verb, "77", "--master", cluster.http, *more) for more in ((), (flag, value)))
+            if "77" in given.stderr and (given.returncode, given.stderr) == (without.returncode, without.stderr):     # there is no master 77
+                lines.add(f"flag members {verb} : {flag} VALUE")
     for line in "log grep task", "state show", "status":
         done = call(program, *line.split(), "--master", cluster.http, "-o", "json")     # a degraded cluster has a status too
         lines |= paths(f"json {line}", json.loads(done.stdout))

@@ -135,7 +135,7 @@ def fill_and_stop(old: str, cluster: Cluster, live: int = 0, ended: int = 0, mea
         meanwhile()
     a2.kill(signal.SIGSTOP)
     plain.launch("a2", ("staged", "echo staged"))
-    wait_until("the launch is in the log", 30, lambda: any(task["id"] == "staged" for task in ask(old, "task", "ls", *operator)), pause=0.1)
+    wait_until("the launch is in the log", 30, lambda: call(old, "state", "show", "task", "staged", *operator).returncode == 0, pause=0.1)
     for agent in cluster.agents:
         agent.kill()
         agent.reap()
