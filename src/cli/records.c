@@ -21,7 +21,8 @@ int record_kind_parse(const char *text, enum record_kind *ret) {
     for (unsigned kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
         const char *name = record_kind_name(kind);
         size_t len = strlen(name);
-        if (strncmp(text, name, len) != 0 || (text[len] && strcmp(text + len, "s") != 0)) continue;
+        if (kind == RECORD_END || strncmp(text, name, len) != 0 || (text[len] && strcmp(text + len, "s") != 0))
+            continue;
         *ret = (enum record_kind)kind;
         return 0;
     }
@@ -284,6 +285,8 @@ int record_summary(const struct record *record, struct buf *ret) {
         [RECORD_PRINCIPAL] = " kind rights ",
         [RECORD_AUDIT] = " principal action ",
         [RECORD_JOIN_TOKEN] = " agent expires_wall_ms member ",
+        [RECORD_VOLUME] = " role name machine generation phase ",
+        [RECORD_CLAIM] = " volume service index slot ",
     };
     char wanted[64];
     const char *separator = "";

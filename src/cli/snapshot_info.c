@@ -44,9 +44,9 @@ static void state_describe(struct snapshot_info *ret, const struct state *state)
          m->n_services < SNAPSHOT_SERVICES_NAMED && (s = state_service_next(state, s ? s->number : 0));)
         ret->services[m->n_services++] = s->name;
     m->kinds = ret->kind_pointers;
-    m->n_kinds = RECORD_LAST;
+    m->n_kinds = 0;
     for (unsigned i = 0; i < RECORD_LAST; i++) {
-        ret->kind_pointers[i] = &ret->kinds[i];
+        if (i + 1 != RECORD_END) ret->kind_pointers[m->n_kinds++] = &ret->kinds[i];
         ret->kinds[i] = (Conclave__Tools__Count)CONCLAVE__TOOLS__COUNT__INIT;
         ret->kinds[i].name = (char *)(uintptr_t)record_kind_name(i + 1);
     }

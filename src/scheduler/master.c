@@ -140,6 +140,9 @@ static void effect_follow(struct master *m, const struct effect *e) {
     case EFFECT_KILLING:
         if (task && !task->is_executor) sessions_killing(m->parts.sessions, task);
         break;
+    case EFFECT_VOLUMES_CHANGED:
+        agents_volumes_changed(m->parts.agents, e->agent);
+        break;
     case EFFECT_FRAMEWORK_CHANGED:
     case EFFECT_RESOURCES_FREED:
         break;

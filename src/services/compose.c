@@ -408,12 +408,55 @@ int compose_body_read(const void *text, size_t len, struct arena *arena, struct 
     return rc;
 }
 
-/* A named volume is made when it is first used, so a declaration without settings changes nothing. */
+/* A named volume is made when it is first used, so x-keep is all that its declaration can say. */
 static bool declares_volumes(const struct tree_item *item) {
     if (strcmp(item->key, "volumes") != 0 || item->value->kind != TREE_MAP) return false;
     for (const struct tree_item *volume = item->value->first; volume; volume = volume->next)
-        if (volume->value->kind == TREE_TEXT || volume->value->count) return false;
+        if (volume->value->kind == TREE_TEXT || volume->value->count > (tree_find(volume->value, "x-keep") != NULL))
+            return false;
     return true;
+}
+
+/* Returns 0 with *ret set, also for a volume that says nothing. */
+static int keep_read(struct reader *r, const struct tree_item *volume, protobuf_c_boolean *ret) {
+    const struct tree_item *keep = volume ? tree_find(volume->value, "x-keep") : NULL;
+    *ret = true;
+    if (!keep) return 0;
+    (void)snprintf(r->path, sizeof r->path, "volumes.%.60s.x-keep", volume->key);
+    r->line = keep->line;
+    return switch_read(r, keep->value->kind == TREE_TEXT ? keep->value->text : "", ret);
+}
+
+static int keeps_check(struct reader *r, const struct tree_item *volumes) {
+    protobuf_c_boolean keep;
+    int rc = 0;
+    if (!volumes || !declares_volumes(volumes)) return 0;
+    for (const struct tree_item *volume = volumes->value->first; volume && rc == 0; volume = volume->next)
+        rc = pass_over(r, keep_read(r, volume, &keep));
+    return locate(r, rc);
+}
+
+/* Each service that mounts a volume with `x-keep: false` has it among its x-caches. */
+static int caches_add(const struct reader *r, const struct tree_item *volumes) {
+    Conclave__Services__Spec *spec = r->service->spec;
+    struct reader quiet = {.arena = r->arena};
+    if (!volumes || !spec->n_volumes) return 0;
+    char **caches = arena_alloc(r->arena, (spec->n_caches + spec->n_volumes) * sizeof *caches);
+    if (!caches) return too_large(r);
+    for (size_t i = 0; i < spec->n_caches; i++)
+        caches[i] = spec->caches[i];
+    spec->caches = caches;
+    for (size_t i = 0; i < spec->n_volumes; i++) {
+        char *name = arena_strndup(r->arena, spec->volumes[i], strcspn(spec->volumes[i], ":"));
+        protobuf_c_boolean keep;
+        size_t known = 0;
+        if (!name) return too_large(r);
+        while (known < spec->n_caches && strcmp(caches[known], name) != 0)
+            known++;
+        if (known == spec->n_caches && keep_read(&quiet, tree_find(volumes->value, name), &keep) == 0 && !keep)
+            caches[spec->n_caches++] = name;
+    }
+    return 0;
 }
 
 /* Compose itself ignores `version`, and keys with x- are where files keep their anchors. */
@@ -441,6 +484,7 @@ int compose_file_read(const void *text, size_t len, const struct compose_host *h
     int rc = tree_read(text, len, &bounds, arena, &top, err);
     struct reader r = {.host = host, .err = err};
     if (rc == 0) rc = services_find(&r, top, &services);
+    if (rc == 0) rc = keeps_check(&r, tree_find(top, "volumes"));
     if (rc) return rc;
     struct compose_file file = {.services = arena_alloc(arena, services->count * sizeof *file.services)};
     if (!file.services) return err_set(err, ERR_LIMIT, "the file is too large");
@@ -449,6 +493,7 @@ int compose_file_read(const void *text, size_t len, const struct compose_host *h
         *r.service = (struct compose_service){.name = item->key, .line = item->line};
         rc = service_name_check(item->key, err);
         if (rc == 0 && host) rc = service_read(&r, item);
+        if (rc == 0 && host) rc = caches_add(&r, tree_find(top, "volumes"));
         if (pass_over(&r, rc)) return locate(&r, rc);
     }
     if (r.mistakes)

@@ -98,6 +98,7 @@ const struct compose_key compose_keys[] = {
     {"x-role", KEY_ROLE, .field = NULL},
     {"x-schedule", KEY_MESSAGE, "schedule", schedule},
     {"volumes", KEY_LIST, .field = "volumes"},
+    {"x-caches", KEY_WORDS, .field = "caches"},
     {"tmpfs", KEY_WORDS, .field = "tmpfs"},
     {"read_only", KEY_SWITCH, .field = "read_only"},
     {"network_mode", KEY_TEXT, .field = "network_mode"},

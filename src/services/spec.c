@@ -2,8 +2,10 @@
 #include "services/spec.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "wire/health_check.h"
 #include "wire/task_labels.h"
 
@@ -185,6 +187,7 @@ static struct rollout rollout_read(struct reading *r, const Conclave__Services__
     if (!from) return ret;
     if (from->has_parallelism) ret.parallelism = from->parallelism ? from->parallelism : SERVICE_COUNT_MAX;
     ret.stop_first = choice_read(r, "order", from->order, "start-first, stop-first", usual.stop_first) == 1;
+    if (from->order) ret.overlaps = !ret.stop_first;
     ret.pauses = choice_read(r, "failure_action", from->failure_action, actions, 1) == 0;
     ret.monitor_ms = time_read(r, "monitor", OR_DEFAULT(from, monitor_ms, usual.monitor_ms), 0);
     ret.delay_ms = time_read(r, "delay", OR_DEFAULT(from, delay_ms, usual.delay_ms), 0);
@@ -232,6 +235,56 @@ static void need_read(struct reading *r, const Conclave__Services__Spec *spec, s
         require(r, false, "resources.limits", cause.text);
 }
 
+static bool names_volume(const char *volume, const char *name) {
+    size_t len = strlen(name);
+    return *volume != '/' && strncmp(volume, name, len) == 0 && volume[len] == ':';
+}
+
+static bool is_cache(const Conclave__Services__Spec *spec, const char *volume) {
+    for (size_t i = 0; i < spec->n_caches; i++)
+        if (names_volume(volume, spec->caches[i])) return true;
+    return false;
+}
+
+static void caches_read(struct reading *r, const Conclave__Services__Spec *spec) {
+    r->section = "";
+    require(r, spec->n_caches <= spec->n_volumes, "x-caches", "has more names than the service has volumes");
+    for (size_t i = 0; r->rc == 0 && i < spec->n_caches; i++) {
+        bool mounted = false;
+        for (size_t k = 0; k < spec->n_volumes; k++)
+            mounted |= names_volume(spec->volumes[k], spec->caches[i]);
+        require(r, mounted, "x-caches", "may only have the names of volumes that the service mounts");
+    }
+}
+
+/* Each volume is SOURCE:/PATH[:MODE], as spec_container_check has seen. */
+static void mounts_read(const Conclave__Services__Spec *spec, struct policy *ret) {
+    for (size_t i = 0; i < spec->n_volumes; i++) {
+        const char *volume = spec->volumes[i];
+        if (*volume == '/' || is_cache(spec, volume)) continue;
+        if (!ret->mounts) ret->mounts = calloc(spec->n_volumes, sizeof *ret->mounts);
+        CHECK(ret->mounts);
+        struct spec_mount *mount = ret->mounts;
+        while (mount->name && !names_volume(volume, mount->name))
+            mount++;
+        if (!mount->name) {
+            size_t len = strcspn(volume, ":");
+            mount->name = calloc(1, len + 1);
+            CHECK(mount->name);
+            memcpy(mount->name, volume, len);
+            ret->mount_count++;
+        }
+        mount->writes |= strcmp(strrchr(volume, ':'), ":ro") != 0;
+        ret->writes |= mount->writes;
+    }
+}
+
+const struct spec_mount *policy_mount(const struct policy *policy, const char *name) {
+    for (uint32_t i = 0; i < policy->mount_count; i++)
+        if (strcmp(policy->mounts[i].name, name) == 0) return &policy->mounts[i];
+    return NULL;
+}
+
 int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct err *err) {
     struct reading r = {.err = err, .section = ""};
     struct policy policy = {0};
@@ -243,6 +296,8 @@ int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct e
     deploy_read(&r, spec, &policy);
     schedule_read(&r, spec->schedule, &policy);
     need_read(&r, spec, &policy);
+    caches_read(&r, spec);
+    if (r.rc == 0) mounts_read(spec, &policy);
     if (r.rc)
         policy_done(&policy);
     else
@@ -252,4 +307,8 @@ int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct e
 
 void policy_done(struct policy *policy) {
     resources_need_done(&policy->need);
+    while (policy->mount_count > 0)
+        free(policy->mounts[--policy->mount_count].name);
+    free(policy->mounts);
+    policy->mounts = NULL;
 }

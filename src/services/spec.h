@@ -32,8 +32,14 @@ enum overlap { OVERLAP_SKIP, OVERLAP_QUEUE, OVERLAP_REPLACE };
 struct rollout {
     uint32_t parallelism; /* at least 1 */
     bool stop_first;
-    bool pauses; /* after a failure, instead of rolling back */
+    bool overlaps; /* the order start-first was written out, so it also holds for copies with a volume */
+    bool pauses;   /* after a failure, instead of rolling back */
     uint64_t monitor_ms, delay_ms, deadline_ms;
+};
+
+struct spec_mount { /* a named volume that is no cache */
+    char *name;
+    bool writes;
 };
 
 /* A specification as numbers, with every default filled in. */
@@ -54,12 +60,17 @@ struct policy {
     struct rollout update, rollback;
     enum overlap overlap;
     uint32_t keep;
+    struct spec_mount *mounts; /* each name once */
+    uint32_t mount_count;
+    bool writes; /* one of them */
 };
 
 /* ERR_INVALID: the text begins with the key as Compose has it, such as "deploy.update_config.order: ". The cron entry
  * and the zone are not looked at, because only the leader's host knows zones. */
 int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct err *err);
 void policy_done(struct policy *policy);
+/* Returns the mount of that name, or NULL. */
+const struct spec_mount *policy_mount(const struct policy *policy, const char *name);
 
 /* A name is a DNS label in lower case. ERR_INVALID with the rule. */
 int service_name_check(const char *name, struct err *err);

@@ -33,12 +33,14 @@ const char *image_name_fault(const char *image) {
     return "must be [REGISTRY/]NAME[:TAG], oci:DIR:TAG, oci-archive:FILE or docker-archive:FILE";
 }
 
+bool volume_name_valid(const char *name) {
+    return container_name_valid(name, "._-", VOLUME_NAME_MAX);
+}
+
 static const char *source_fault(const struct container_volume *v) {
     if (v->kind == VOLUME_TMPFS) return NULL;
     if (v->kind == VOLUME_NAMED)
-        return container_name_valid(v->source, "._-", 200)
-                   ? NULL
-                   : "needs an absolute path, or a name of letters, digits and ._-";
+        return volume_name_valid(v->source) ? NULL : "needs an absolute path, or a name of letters, digits and ._-";
     if (!container_path_valid(v->source)) return "needs a source of 1 to 1024 bytes without '..'";
     if (v->kind == VOLUME_SANDBOX) return *v->source == '/' ? "needs a sandbox path that is relative" : NULL;
     return *v->source == '/' ? NULL : "needs a host path that is absolute";

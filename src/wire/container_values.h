@@ -8,6 +8,8 @@
 
 /* Tells whether `text` begins with a letter or digit and continues with those and the characters of `more`. */
 bool container_name_valid(const char *text, const char *more, size_t len_max);
+#define VOLUME_NAME_MAX 200
+bool volume_name_valid(const char *name);
 /* Tells whether the path has at most 1024 bytes, is not empty and has no "..". */
 bool container_path_valid(const char *path);
 

@@ -68,6 +68,10 @@ static int order_run(struct volumes *v, struct order *o, struct err *err) {
         return seal(o, err);
     case ORDER(REMOVE):
         return discard(v, o, err);
+    case ORDER(FORGET):
+        if (o->volume->state.entry == ENTRY_NONE) return discard(v, o, err);
+        o->done = true;
+        return 0;
     default:
         o->done = true;
         return 0;

@@ -167,7 +167,3 @@ bool role_of_directory(const char *directory, char ret[ID_BYTES_MAX + 1]) {
     ret[n] = '\0';
     return strlen(ret) == n && role_valid(ret);
 }
-
-bool volume_name_valid(const char *name) {
-    return container_name_valid(name, "._-", VOLUME_NAME_BYTES - 1);
-}

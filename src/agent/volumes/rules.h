@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "conclave/link.pb-c.h"
 #include "wire/names.h"
+#include "wire/container_values.h"
 
 #define VOLUME_NAME_BYTES 201
 #define MARK_MAGIC        0x4d534e43u /* "CNSM" */
@@ -94,6 +95,5 @@ void volume_refusal(enum volume_verdict verdict, const struct volume_names *name
 bool task_is_of_writer(const char *task_id, const char *writer);
 /* Undoes task_id_encode for the directory of a role. It fails for a name that was cut. */
 bool role_of_directory(const char *directory, char ret[ID_BYTES_MAX + 1]);
-bool volume_name_valid(const char *name);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "scheduler/allocator/allocator.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/homes.h"
 
 #define LOOK_GAP_MS 1000   /* between two looks for unanswered offers */
 #define LOOKS_MAX   100000 /* questions whether a framework could use an offer, in one round; the next one goes on */
@@ -72,12 +73,13 @@ static void gather_frameworks(struct round *r, size_t connected) {
 }
 
 /* Computes what is neither used nor offered on an agent. False: nothing, or the sum is not exact. */
-static bool agent_free(const struct offer_book *book, const struct agent *agent, struct resources *ret) {
+static bool agent_free(const struct round *r, const struct agent *agent, struct resources *ret) {
     struct resources free_now = {0};
     bool unsure;
-    const struct resources *offered = book_offered(book, agent->number, &unsure);
+    const struct resources *offered = book_offered(r->book, agent->number, &unsure);
     if (unsure) return false;
     agent_free_resources(agent, &free_now);
+    homes_keep_room(r->view->state, agent, &free_now);
     if (offered) resources_remain(&free_now, offered);
     *ret = free_now;
     return !resources_empty(&free_now);
@@ -90,7 +92,7 @@ static bool wanted_elsewhere(const struct round *r, const struct offer *offer, b
     struct allocator_agent agent = {.number = offer->agent};
     const struct agent *record = state_agent(r->view->state, offer->agent);
     bool wanted = false;
-    if (record) (void)agent_free(r->book, record, &agent.free);
+    if (record) (void)agent_free(r, record, &agent.free);
     if (resources_add(&agent.free, &offer->resources) == 0)
         for (size_t i = 0; i < r->framework_count && !wanted; i++, ++*looks) {
             const struct allocator_framework *other = &r->frameworks[i];
@@ -167,7 +169,7 @@ static void gather_agents(struct round *r) {
         if (agent_drains(a)) continue;
         struct allocator_agent *aa = &r->agents[r->agent_count];
         aa->number = a->number;
-        if (r->view->here(r->view->ctx, a->number) && agent_free(b, a, &aa->free)) r->agent_count++;
+        if (r->view->here(r->view->ctx, a->number) && agent_free(r, a, &aa->free)) r->agent_count++;
     }
 }
 

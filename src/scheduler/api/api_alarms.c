@@ -6,6 +6,7 @@
 
 #include "base/alarms.h"
 #include "scheduler/api/alarms.h"
+#include "scheduler/api/volume_advice.h"
 #include "scheduler/leader/agents.h"
 #include "scheduler/leader/events.h"
 #include "scheduler/state/agent_identity.h"
@@ -62,6 +63,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     alarm_of_share(&parts->shares, "clients", http.connections - http.idle, parts->shares.http, ret);
     agents_alarms(parts->agents, ret);
     planning_alarms(parts->planning, ret);
+    if (parts->lead->current) volume_alarms(parts->lead->state, ret);
     reader_alarms(parts->reader, ret);
     if (parts->lead->current && state_principals_unconfirmed(parts->lead->state))
         alarms_add(ret, "PRINCIPALS_RESTORED", 0,

@@ -40,6 +40,8 @@ void admin_http_sd(struct call *call);
 void api_apps(struct call *call);
 void api_metrics_services(struct call *call);
 
+void admin_volumes(struct call *call); /* api_volumes.c */
+
 void admin_status(struct call *call); /* api_admin.c: /conclave/v1, like the following */
 void admin_hash(struct call *call);
 void admin_log(struct call *call);

@@ -7,6 +7,7 @@
 
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/run_rights.h"
+#include "scheduler/api/volume_advice.h"
 #include "scheduler/state/services.h"
 #include "services/compose.h"
 #include "services/zones.h"
@@ -21,6 +22,7 @@ struct change {
     uint64_t if_revision, dry_run;
     bool conditional; /* it has if_revision */
     bool runs;        /* it may start a run of a job */
+    struct volume_notes notes;
 };
 
 /* The fields that all these commands have. */
@@ -30,6 +32,9 @@ static void changed_reply(struct change *c, bool changed) {
     const struct state *state = c->lead->state;
     const struct service *service = state_service_by_name(state, c->name);
     Conclave__Catalog__Changed out = CONCLAVE__CATALOG__CHANGED__INIT;
+    char *notes[VOLUME_NOTES_MAX];
+    for (out.notes = notes; out.n_notes < c->notes.count; out.n_notes++)
+        notes[out.n_notes] = c->notes.texts[out.n_notes];
     out.name = c->name;
     out.changed = changed;
     out.applied = state_applied_index(state);
@@ -73,8 +78,10 @@ static int rights_check(const struct call *call, const char *name, const struct 
 }
 
 static void propose(const struct call *call, struct change *c, const struct command *command) {
+    const Conclave__Log__ServicePut *put = command->message->service_put;
     struct err err;
-    if (rights_check(call, c->name, command, &err)) {
+    if (rights_check(call, c->name, command, &err) ||
+        (put && volume_put_check(call->lead->state, put, &c->notes, &err))) {
         call_reply_text(call, err_http_status(err.code), err.text);
         return;
     }

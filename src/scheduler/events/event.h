@@ -63,7 +63,17 @@
     X(task_failed, true, "Task $t failed on $h$:")                                                                     \
     X(task_killed, false, "Task $t was killed on $h$:")                                                                \
     X(task_lost, true, "Task $t on $h is lost$:")                                                                      \
-    X(task_unreachable, true, "Task $t on $h is unreachable")
+    X(task_unreachable, true, "Task $t on $h is unreachable")                                                          \
+    /* Those of volumes come last: without a service, only who may view all roles sees them. */                        \
+    X(volume_created, false, "Volume $d has its home on $h")                                                           \
+    X(volume_found, false, "Volume $d was found on $h")                                                                \
+    X(volume_moving, false, "Volume $d")                                                                               \
+    X(volume_moved, false, "Volume $d was moved to $h")                                                                \
+    X(volume_move_failed, true, "Volume $d")                                                                           \
+    X(volume_broken, true, "The directory of volume $d on $h is missing, or was replaced")                             \
+    X(volume_chosen, false, "Volume $d on $h was chosen")                                                              \
+    X(volume_set_aside, false, "Volume $d on $h was set aside")                                                        \
+    X(volume_removing, false, "Volume $d on $h is being deleted")
 
 enum cluster_event_type {
 #define EVENT_ENUM(type, ...) EVENT_##type,

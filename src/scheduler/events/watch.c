@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "scheduler/state/services.h"
+#include "scheduler/state/homes.h"
 #include "wire/canonical.h"
 
 /* Keys of the first fields of mesos.v1.TaskStatus. */
@@ -50,6 +50,7 @@ static const char *stop_reason(const struct state *state, const struct slot *slo
     if (service->stopped) return service->removed ? "its service was removed" : "its service was stopped";
     if (service->job) return "a later run replaces it";
     if (!slot_wanted(service, slot)) return "its service was scaled down";
+    if (task_volume_moves(state, task, slot->version)) return "its volume is being moved";
     return state_agent(state, task->agent)->drained ? "its machine is drained" : "another copy replaces it";
 }
 
@@ -206,6 +207,44 @@ static void slot_events(struct event_watch *w, const struct state *state, const 
     }
 }
 
+/* ---- volumes ---- */
+
+/* The event belongs to one of the volume's services, which is the same on every master. */
+static void tell_volume(struct event_watch *w, const struct state *state, const struct volume *volume,
+                        enum cluster_event_type type, const char *more, const char *cause) {
+    const struct claim *oldest = NULL;
+    char detail[EVENT_TEXT_MAX + 1];
+    for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));)
+        if (claim->slot && (!oldest || claim->number < oldest->number)) oldest = claim;
+    w->next.texts[EVENT_HOST] = volume->machine;
+    name_agent(w, volume_agent(state, volume));
+    if (oldest) w->next.texts[EVENT_SERVICE] = oldest->service;
+    (void)snprintf(detail, sizeof detail, "%.60s%s%.160s", volume->name, more, cause);
+    tell(w, type, detail);
+}
+
+static void volume_events(struct event_watch *w, const struct state *state, const struct volume *v,
+                          struct volume_before before, const Conclave__Log__Command *c) {
+    bool was_broken = before.found == FOUND(MISSING) || before.found == FOUND(REPLACED),
+         turned = v->phase != before.phase;
+    if (!before.existed)
+        tell_volume(w, state, v,
+                    v->predecessor ? EVENT_volume_moved
+                    : c->accept    ? EVENT_volume_created
+                                   : EVENT_volume_found,
+                    "", "");
+    else if (c->volume_choose && c->volume_choose->volume == v->number)
+        tell_volume(w, state, v, EVENT_volume_chosen, "", "");
+    else if (turned && v->phase == VOLUME_MOVING)
+        tell_volume(w, state, v, EVENT_volume_moving, " is being moved to ",
+                    state_agent_by_uuid(state, v->target)->hostname);
+    else if (before.phase == VOLUME_MOVING && v->phase == VOLUME_KEPT)
+        tell_volume(w, state, v, EVENT_volume_move_failed, " was not moved: ", v->failure);
+    else if (turned && (v->phase == VOLUME_ASIDE || v->phase == VOLUME_REMOVING))
+        tell_volume(w, state, v, v->phase == VOLUME_ASIDE ? EVENT_volume_set_aside : EVENT_volume_removing, "", "");
+    if (volume_broken(v) && !was_broken && volume_current(v)) tell_volume(w, state, v, EVENT_volume_broken, "", "");
+}
+
 /* ---- agents and frameworks ---- */
 
 static void tell_agent(struct event_watch *w, enum cluster_event_type type, const struct agent *agent) {
@@ -326,6 +365,7 @@ void event_watch_after(struct event_watch *w, const struct state *state, uint64_
         if (one->kind == RECORD_TASK && !((const struct task *)one->record)->is_executor)
             task_events(w, state, one->record, one->before.task, command);
         if (one->kind == RECORD_SLOT) slot_events(w, state, one->record, one->before.slot);
+        if (one->kind == RECORD_VOLUME) volume_events(w, state, one->record, one->before.volume, command);
         if (one->kind == RECORD_SERVICE) service_events(w, state, one->record, command);
     }
 }

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/rng.h"
 #include "scheduler/leader/agents_hello.h"
 #include "scheduler/leader/shares.h"
 #include "scheduler/leader/validate.h"
@@ -203,6 +204,8 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         frame_task_list(a, l, payload, len, &arena);
     else if (type == FRAME(EXECUTOR_MESSAGE) && ours)
         frame_message(a, l, payload, len, &arena);
+    else if (type == FRAME(VOLUMES) && ours)
+        agents_volumes_take(a, l, payload, len);
     else if (type == FRAME(LOOKUP) && ours)
         agents_lookup_take(a, l, payload, len, &arena);
     else if (type == FRAME(CERTIFICATE_HELD) && ours)
@@ -266,6 +269,7 @@ static void on_accept(void *ctx, struct link *link) {
     l->last_in_ms = clock_mono_ms();
     buf_init(&l->hello, 2u << 20);
     buf_init(&l->list, 32u << 20);
+    buf_init(&l->volumes.report, COMMAND_BYTES_MAX);
     queue_push(&a->links, &l->on_list);
     queue_init(&l->on_due);
     a->link_count++;
@@ -274,20 +278,9 @@ static void on_accept(void *ctx, struct link *link) {
 
 /* ---- what links are due ---- */
 
-static void on_turn(uv_timer_t *timer);
-
-static void link_due(struct agents *a, struct agent_link *l, enum due due) {
-    if (!l->link) return;
-    l->due |= due;
-    if (queue_empty(&l->on_due)) queue_push(&a->due, &l->on_due);
-    if (a->turn_planned) return;
-    a->turn_planned = true;
-    CHECK(uv_timer_start(&a->turn, on_turn, 0, 0) == 0);
-}
-
 static void all_due(struct agents *a, enum due due) {
     for (struct queue *q = a->links.next; q != &a->links; q = q->next)
-        link_due(a, QUEUE_ENTRY(q, struct agent_link, on_list), due);
+        agents_link_due(a, QUEUE_ENTRY(q, struct agent_link, on_list), due);
 }
 
 static void link_serve(struct agents *a, struct agent_link *l) {
@@ -298,14 +291,16 @@ static void link_serve(struct agents *a, struct agent_link *l) {
     if (l->state != LINK_WELCOME || !a->lead->current || l->term != a->lead->term) return;
     if (due & DUE_MEMBERS) agents_send_members(a, l);
     if (due & DUE_NAMES) agents_send_names(a, l);
+    if ((due & DUE_VOLUMES) || ((due & DUE_PING) && l->volumes.again)) agents_volumes_serve(a, l);
+    if (due & DUE_PING) agents_volumes_drain(a, l);
     if (due & DUE_PING) agents_certificate_remind(a, l);
     if (due & DUE_PING) agents_ping(a, l, clock_mono_ms());
 }
 
-/* An agent with many tasks costs more: their digest is compared with the log. */
+/* An agent with many tasks costs more: their digest is compared with the log. So does one with many volumes. */
 static int work_of(const struct agents *a, const struct agent_link *l) {
     const struct agent *agent = l->agent ? state_agent(a->lead->state, l->agent) : NULL;
-    return 1 + (agent ? (int)(agent->task_count / 50) : 0);
+    return 1 + (agent ? (int)(agent->task_count / 50) : 0) + (int)(l->volumes.report.len / 2048);
 }
 
 static void on_turn(uv_timer_t *timer) {
@@ -346,7 +341,14 @@ void agents_names_changed(struct agents *a) {
     all_due(a, DUE_NAMES);
 }
 
+void agents_volumes_changed(struct agents *a, uint32_t agent) {
+    struct agent_link *l = agents_link_of(a, agent);
+    if (l) agents_link_due(a, l, DUE_VOLUMES);
+}
+
 void agents_current(struct agents *a) {
+    a->volumes_known = false;
+    random_bytes(a->volume_secret, sizeof a->volume_secret);
     slab_done(&a->soft);
     memset(a->twins, 0, sizeof a->twins);
     a->here_count = 0;
@@ -361,7 +363,7 @@ static void tick_link(struct agents *a, struct agent_link *l, uint64_t now_ms) {
     if (now_ms > l->last_in_ms + AGENTS_SILENT_PINGS * AGENTS_PING_MS && l->last_ping_ms > l->last_in_ms)
         link_close(l->link);
     else
-        link_due(a, l, DUE_PING);
+        agents_link_due(a, l, DUE_PING);
 }
 
 void agents_tick(struct agents *a, uint64_t now_ms) {
@@ -371,6 +373,7 @@ void agents_tick(struct agents *a, uint64_t now_ms) {
         tick_link(a, QUEUE_ENTRY(q, struct agent_link, on_list), now_ms);
     }
     agents_absent_tick(a, now_ms);
+    agents_moves_watch(a, now_ms);
 }
 
 void agents_gone(struct agents *a, uint32_t agent) {
@@ -414,6 +417,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     }
     CHECK(uv_timer_init(given->loop, &a->turn) == 0);
     a->turn.data = a;
+    a->on_turn = on_turn;
     uv_unref((uv_handle_t *)&a->turn);
     *ret = a;
     return 0;

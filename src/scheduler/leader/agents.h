@@ -40,8 +40,12 @@ void agents_close(struct agents *a, void (*closed)(void *ctx), void *ctx);
 void agents_leader_changed(struct agents *a);
 /* The members have changed: every welcomed agent gets the new list. */
 void agents_members_changed(struct agents *a);
-/* The configuration's http_names may have changed: welcomed agents that know others get the new ones. */
+/* The configuration's http_names or feature level may have changed: welcomed agents that know others get them. */
 void agents_names_changed(struct agents *a);
+/* The agent may need other orders for its volumes. */
+void agents_volumes_changed(struct agents *a, uint32_t agent);
+/* Whether a reachable agent may have volumes that the state lacks: after a restore, or when the level was raised. */
+bool agents_volumes_unknown(struct agents *a);
 /* This master is current now: it serves the Hellos that waited. */
 void agents_current(struct agents *a);
 /* Pings agents, closes silent links, and marks agents that stay away. */

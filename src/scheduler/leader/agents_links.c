@@ -74,8 +74,18 @@ uint32_t agents_links_count(const struct agents *a) {
     return a->link_count;
 }
 
+void agents_link_due(struct agents *a, struct agent_link *l, enum due due) {
+    if (!l->link) return;
+    l->due |= due;
+    if (queue_empty(&l->on_due)) queue_push(&a->due, &l->on_due);
+    if (a->turn_planned) return;
+    a->turn_planned = true;
+    CHECK(uv_timer_start(&a->turn, a->on_turn, 0, 0) == 0);
+}
+
 void agents_link_drop(struct agent_link *l) {
     if (l->link || l->uses) return;
+    buf_done(&l->volumes.report);
     buf_done(&l->hello);
     free(l->condition);
     l->magic = 0;

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "scheduler/leader/agents_private.h"
 #include "scheduler/leader/authenticate.h"
+#include "scheduler/leader/volume_orders.h"
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/services.h"
 #include "wire/executor_info.h"
@@ -112,6 +113,10 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     struct agent_link *l = agents_link_of(a, task->agent);
     const struct framework *f = state_framework(a->lead->state, task->framework);
     if (!l || l->merging || !f || obligation_of_task(a->lead->state, task) != OWES_LAUNCH) return;
+    struct volume_uses uses;
+    volume_uses_make(a->lead->state, task, &uses);
+    /* The agent was downgraded after the launch was committed. It would start the task without the check. */
+    if (uses.count && !(l->capabilities & CAPABILITY_KEEPS_VOLUMES)) return;
     Conclave__Link__Fence fence = agents_fence(a->lead);
     Conclave__Log__LaunchId id = agents_launch_id(task->launch);
     struct resources taken = task_resources(task);
@@ -131,6 +136,8 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launched.info.data = info.data;
     launched.info.len = info.len;
     launch.user = f->user;
+    launch.volumes = uses.list;
+    launch.n_volumes = uses.count;
     launch.role = state_role(a->lead->state, task_role(task))->name;
     launch.framework_name = f->name;
     launch.has_framework_info = f->info.len > 0 && (f->info.len <= FRAMEWORK_INFO_SENT_MAX || task->is_executor);

@@ -10,6 +10,7 @@
  *   agents_condition.c  what an agent lacks
  *   agents_lookup.c     where the copies of a service are, for DNS
  *   agents_permit.c     whether an agent may answer an HTTP request
+ *   agents_volumes.c    what an agent reports of its volumes, and what it is told to do with them
  *   agents_absent.c     what time does to agents: those that stay away, and drained ones
  *   agents_orders.c     refusals, orders, who leads
  *   agents_links.c      which agent is on which link
@@ -51,7 +52,18 @@ enum due {
     DUE_LEADER = 2,  /* who leads */
     DUE_MEMBERS = 4, /* who the masters are */
     DUE_NAMES = 8,   /* the configuration's http_names */
-    DUE_PING = 16
+    DUE_PING = 16,
+    DUE_VOLUMES = 32 /* what follows from its volumes: agents_volumes_serve */
+};
+
+struct link_volumes {  /* of agents_volumes.c, for one Welcome */
+    struct buf report; /* its last VOLUMES frame */
+    bool reported;     /* there is one */
+    bool proposing;    /* an AgentInventory is under way */
+    bool again;        /* they are to be served once more */
+    uint64_t orders;   /* hash of the last VOLUME_ORDERS; 0: none were sent */
+    uint64_t drained;  /* the volume that a drain has last tried to move */
+    uint32_t target;   /* the agent at which its search for a machine has ended */
 };
 
 struct agent_link {
@@ -65,7 +77,9 @@ struct agent_link {
     uint32_t agent; /* number; 0 until known */
     uint64_t term;  /* of its welcome */
     uint64_t last_in_ms, last_ping_ms;
-    uint64_t names_sent;               /* hash of the http_names in its last Welcome */
+    uint64_t names_sent;   /* hash of the http_names and the feature level in its last Welcome */
+    uint64_t capabilities; /* of its Hello */
+    struct link_volumes volumes;
     struct agent_condition *condition; /* what it said last (agents_condition.c); NULL: nothing */
     uint64_t condition_ms;             /* when it became full, or got room again */
     uint64_t answered_ms;              /* when we sent the last ping that it answered */
@@ -120,6 +134,7 @@ struct agents {
     unsigned links_max;
     struct queue links, due; /* struct agent_link: all, and those that are due something */
     uv_timer_t turn;
+    uv_timer_cb on_turn; /* serves the links that are due something */
     bool turn_planned;
     uint32_t link_count;
     uint64_t full_logged_ms; /* of a link that was refused for want of room, at most one line a second */
@@ -134,6 +149,9 @@ struct agents {
     const struct issuer *issuer;
     uint64_t signing_paid_ms; /* when the certificates signed so far are within their rate again */
     struct impostor impostor;
+    bool volumes_known;        /* in this term, every agent has reported them that can */
+    uint8_t volume_secret[16]; /* from which the tokens of this term's moves follow */
+    uint64_t move_ended_ms;    /* when a VolumeStay was last proposed */
     struct buf out;
     struct report_waiting *spare_waiting; /* kept for re-use */
     unsigned spare_count;
@@ -157,6 +175,8 @@ void agents_here_set(struct agents *a, struct agent_link *l);
 void agents_here_end(struct agents *a, struct agent_link *l);
 /* Notes what the agent has measured, if this is its link. */
 void agents_use_set(struct agents *a, const struct agent_link *l, struct host_use use);
+/* Notes what must be sent on the link, and plans the turn that does it. */
+void agents_link_due(struct agents *a, struct agent_link *l, enum due due);
 /* Frees the link once its connection is closed and no proposal of it is under way. */
 void agents_link_drop(struct agent_link *l);
 
@@ -173,7 +193,7 @@ void agents_absent_tick(struct agents *a, uint64_t now_ms);
 void agents_hello_serve(struct agents *a, struct agent_link *l, bool registered);
 /* Sends the list of masters. */
 void agents_send_members(struct agents *a, struct agent_link *l);
-/* Sends the configuration's http_names, if the agent knows others. */
+/* Sends the configuration's http_names and feature level, if the agent knows others. */
 void agents_send_names(struct agents *a, struct agent_link *l);
 /* Follows the verdicts of obligations.h on the agent's complete list of `n` tasks, which are borrowed. */
 void agents_merge(struct agents *a, struct agent_link *l, Conclave__Link__TaskKey *const *keys, size_t n);
@@ -184,6 +204,17 @@ void agents_merge(struct agents *a, struct agent_link *l, Conclave__Link__TaskKe
 void agents_condition_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len);
 /* Adds the alarms that agents report of themselves. */
 void agents_condition_alarms(struct agents *a, struct alarms *ret);
+
+/* ---- agents_volumes.c ---- */
+
+/* Keeps a VOLUMES frame for agents_volumes_serve. */
+void agents_volumes_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len);
+/* Proposes what is news in the agent's report, and sends its orders if they have changed. */
+void agents_volumes_serve(struct agents *a, struct agent_link *l);
+/* Begins the next move of a drain that takes its volumes along. */
+void agents_volumes_drain(struct agents *a, struct agent_link *l);
+/* Ends the moves that cannot be completed. */
+void agents_moves_watch(struct agents *a, uint64_t now_ms);
 
 /* ---- agents_lookup.c ---- */
 

@@ -111,7 +111,7 @@ static bool hello_needs_list(struct agents *a, const struct agent *agent, const 
 
 static uint64_t names_hash(const struct state *state) {
     const char *names = state_config(state)->http_names;
-    return hash128_of(names, strlen(names)).lo;
+    return hash128_of(names, strlen(names)).lo + state_config(state)->level;
 }
 
 /* The Welcome also says what an agent must know of the cluster besides its orders. */
@@ -123,6 +123,8 @@ static void welcome_send(struct agents *a, struct agent_link *l, const struct ag
     welcome.fence = &fence;
     welcome.ping_ms = AGENTS_PING_MS;
     welcome.agent_timeout_ms = config->agent_timeout_ms;
+    welcome.has_level = config->level > 1;
+    welcome.level = config->level;
     struct member_view views[REPLICA_MEMBERS_MAX];
     char *masters[REPLICA_MEMBERS_MAX], *https[REPLICA_MEMBERS_MAX];
     char text[STATE_HTTP_NAMES_MAX], *names[CONFIG_HTTP_NAMES_MAX];
@@ -164,6 +166,9 @@ static void link_welcome(struct agents *a, struct agent_link *l, const Conclave_
     }
     if (hello->containment && strlen(hello->containment) < sizeof l->containment)
         (void)strcpy(l->containment, hello->containment);
+    l->capabilities = hello->capabilities;
+    l->volumes.reported = false;
+    l->volumes.orders = 0;
     l->state = LINK_WELCOME;
     l->term = a->lead->term;
     agents_here_set(a, l);

@@ -91,6 +91,7 @@ static void piece_run(struct planning *p) {
                                       .clock_agreed = replica_clock_agreed(p->lead->replica, wall_ms),
                                       .agents_return = leader_current_for_ms(p->lead) < AGENTS_RETURN_MS &&
                                                        agents_here_count(p->agents) < counts.agents_active,
+                                      .volumes_unknown = agents_volumes_unknown(p->agents),
                                       .ctx = p,
                                       .linked = view_linked,
                                       .places = view_places,

@@ -11,7 +11,7 @@ static void unoffered(const struct machines *m, const struct agent *agent, struc
     const struct resources *offered = book_offered(m->view->book, agent->number, &unsure);
     *ret = (struct resources){0};
     if (unsure) return;
-    agent_free_resources(agent, ret);
+    placement_free(m->view->state, m->version, agent, ret);
     if (offered) resources_remain(ret, offered);
 }
 
@@ -23,9 +23,43 @@ static bool needs_its_offers(const struct machines *m, const struct agent *agent
     return is_short;
 }
 
+/* Whether a copy would share a directory there with the service of another file. */
+static bool has_foreign_volume(const struct machines *m, const struct service *service, const struct agent *agent) {
+    const struct state *state = m->view->state;
+    const struct policy *policy = &m->version->policy;
+    for (uint32_t i = 0; i < policy->mount_count; i++) {
+        const struct volume *volume =
+            state_volume_at(state, service_role(state, service), policy->mounts[i].name, agent->uuid);
+        if (volume && policy->mounts[i].writes && volume_foreign_writer(state, volume, service->source)) return true;
+    }
+    return false;
+}
+
+static void machine_add(struct machines *m, const struct slab_table *launching, const struct agent *agent) {
+    const struct planner_view *view = m->view;
+    const struct service *service = state_service(view->state, m->version->service);
+    const uint32_t *under_way = slab_get(launching, agent->number);
+    uint32_t tasks = agent->task_count + (under_way ? *under_way : 0);
+    bool ready = tasks < view->places(view->ctx, agent->number);
+    if (placement_judge(view->state, m->version, agent, ready, NULL).misfit != MISFIT_NONE) return;
+    m->items[m->count++] = (struct machine){.agent = agent,
+                                            .copies = service_copies_on(service, agent->number),
+                                            .tasks = tasks,
+                                            .offered = needs_its_offers(m, agent),
+                                            .foreign = has_foreign_volume(m, service, agent)};
+}
+
+void machines_take_one(struct machines *m, const struct planner_view *view, const struct version *version,
+                       const struct slab_table *launching, const struct agent *agent) {
+    m->view = view;
+    m->version = version;
+    m->count = m->rescinded = 0;
+    m->looked = 1;
+    machine_add(m, launching, agent);
+}
+
 void machines_collect(struct machines *m, const struct planner_view *view, const struct version *version,
                       const struct slab_table *launching, uint32_t *cursor) {
-    const struct service *service = state_service(view->state, version->service);
     const struct agent *first = NULL;
     m->view = view;
     m->version = version;
@@ -35,14 +69,7 @@ void machines_collect(struct machines *m, const struct planner_view *view, const
         if (!agent || agent == first) return;
         if (!first) first = agent;
         *cursor = agent->number;
-        const uint32_t *under_way = slab_get(launching, agent->number);
-        uint32_t tasks = agent->task_count + (under_way ? *under_way : 0);
-        bool ready = tasks < view->places(view->ctx, agent->number);
-        if (placement_judge(view->state, version, agent, ready, NULL).misfit != MISFIT_NONE) continue;
-        m->items[m->count++] = (struct machine){.agent = agent,
-                                                .copies = service_copies_on(service, agent->number),
-                                                .tasks = tasks,
-                                                .offered = needs_its_offers(m, agent)};
+        machine_add(m, launching, agent);
     }
 }
 
@@ -72,7 +99,7 @@ static struct machine *best_for(struct machines *m, const struct slot *slot, enu
         uint64_t staying = at->copies - (old && old->agent == at->agent->number);
         uint64_t failed_there = failed && failed->agent == at->agent->number;
         uint64_t rank = staying << 34 | (uint64_t)at->offered << 33 | failed_there << 32 | at->tasks;
-        rank |= (uint64_t)is_avoided(ends, at->agent) << 63;
+        rank |= (uint64_t)at->foreign << 63 | (uint64_t)is_avoided(ends, at->agent) << 62;
         if (rank >= best_rank || (at->offered && offered == OFFERED_PASS_OVER) || is_barred(m, slot, at->agent))
             continue;
         best = at;

@@ -45,10 +45,18 @@ static const char *constraint_broken(const Conclave__Services__Spec *spec, const
     return broken;
 }
 
-static const char *free_short(const struct resources_need *need, const struct agent *agent,
+/* Copies that have their home on one machine do not keep room from each other, or two could wait for ever. */
+void placement_free(const struct state *state, const struct version *version, const struct agent *agent,
+                    struct resources *ret) {
+    agent_free_resources(agent, ret);
+    if (!agent_has_volume_of(state, agent, version)) homes_keep_room(state, agent, ret);
+}
+
+static const char *free_short(const struct state *state, const struct version *version, const struct agent *agent,
                               const struct task *leaving) {
+    const struct resources_need *need = &version->policy.need;
     struct resources free_now = {0};
-    agent_free_resources(agent, &free_now);
+    placement_free(state, version, agent, &free_now);
     if (leaving && leaving->holds && !agent_overcommitted(agent)) {
         struct resources freed = task_resources(leaving);
         (void)resources_add(&free_now, &freed);
@@ -68,10 +76,75 @@ struct placement placement_judge(const struct state *state, const struct version
     if ((what = resources_need_short(&version->policy.need, &agent->total)))
         return (struct placement){MISFIT_TOO_SMALL, what};
     if (agent_drains(agent)) return (struct placement){MISFIT_DRAINED, NULL};
+    const struct obstacle obstacle = volumes_obstacle(state, version, agent);
+    if (obstacle.kind == OBSTACLE_UNREPORTED) return (struct placement){MISFIT_TOO_OLD, NULL};
+    if (obstacle.kind != OBSTACLE_NONE)
+        return (struct placement){MISFIT_VOLUME,
+                                  obstacle.volume ? obstacle.volume->name : version->policy.mounts->name};
     if (most && service_copies_on(state_service(state, version->service), agent->number) - (leaving != NULL) >= most)
         return (struct placement){MISFIT_PER_MACHINE, NULL};
-    if ((what = free_short(&version->policy.need, agent, leaving))) return (struct placement){MISFIT_FULL, what};
+    if ((what = free_short(state, version, agent, leaving))) return (struct placement){MISFIT_FULL, what};
     return (struct placement){ready ? MISFIT_NONE : MISFIT_NOT_READY, NULL};
+}
+
+/* ---- homes ---- */
+
+static const struct task *last_task(const struct state *state, const struct slot *slot) {
+    const struct service *service = state_service(state, slot->service);
+    for (; slot; slot = service->job ? service_slot_before(service, slot) : NULL) {
+        uint64_t number = slot->old_task ? slot->old_task : slot->task ? slot->task : slot->end0;
+        if (number) return state_task(state, number);
+    }
+    return NULL;
+}
+
+struct home placement_home(const struct state *state, const struct slot *slot) {
+    const struct version *version = state_version(state, slot->version);
+    if (state_keeps_volumes(state)) return slot_home(state, slot);
+    const struct task *last = version->policy.writes ? last_task(state, slot) : NULL;
+    const struct agent *agent = last ? state_agent(state, last->agent) : NULL;
+    if (!agent || agent_given_up(agent) || constraint_broken(version->parsed, agent) ||
+        resources_need_short(&version->policy.need, &agent->total))
+        return (struct home){.kind = HOME_ANY};
+    return (struct home){.kind = HOME_AT, .agent = agent, .claimed = true};
+}
+
+struct placement placement_at_home(const struct state *state, const struct slot *slot, const struct home *home,
+                                   bool ready) {
+    const struct task *old = state_task(state, slot->old_task);
+    if (!home->agent) return (struct placement){MISFIT_UNREACHABLE, NULL};
+    return placement_judge(state, state_version(state, slot->version), home->agent, ready,
+                           old && old->agent == home->agent->number ? old : NULL);
+}
+
+static struct placement holders_judge(const struct state *state, const struct volume *volume, const struct agent *agent,
+                                      const struct service **ret_service) {
+    for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));) {
+        const struct slot *slot = state_slot(state, claim->slot);
+        const struct service *service = slot ? state_service(state, slot->service) : NULL;
+        const struct version *version = service ? state_version(state, service->version) : NULL;
+        if (!version || !policy_mount(&version->policy, volume->name)) continue;
+        struct placement why = placement_judge(state, version, agent, true, NULL);
+        if (why.misfit == MISFIT_NONE || (why.misfit == MISFIT_FULL && service->stopped)) continue;
+        *ret_service = service;
+        return why;
+    }
+    return (struct placement){MISFIT_NONE, NULL};
+}
+
+struct placement placement_of_volume(const struct state *state, const struct volume *volume, const struct agent *agent,
+                                     bool ready, const struct service **ret_service) {
+    const struct volume *movers[VOLUMES_MOVING_MAX];
+    struct placement why = {MISFIT_NONE, NULL};
+    *ret_service = NULL;
+    if (agent->status != AGENT_ACTIVE) return (struct placement){MISFIT_UNREACHABLE, NULL};
+    if (agent_drains(agent)) return (struct placement){MISFIT_DRAINED, NULL};
+    if (!agent_keeps_volumes(agent)) return (struct placement){MISFIT_TOO_OLD, NULL};
+    for (uint32_t i = 0, count = volume_companions(state, volume, movers); i < count && why.misfit == MISFIT_NONE; i++)
+        why = state_volume_at(state, movers[i]->role, movers[i]->name, agent->uuid)
+                  ? (struct placement){MISFIT_VOLUME, movers[i]->name}
+                  : holders_judge(state, movers[i], agent, ret_service);
+    return why.misfit == MISFIT_NONE && !ready ? (struct placement){MISFIT_NOT_READY, NULL} : why;
 }
 
 bool placement_awaits_return(const struct state *state, const struct task *unreachable, const struct agent *agent,

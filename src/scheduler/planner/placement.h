@@ -6,7 +6,7 @@
 #ifndef CONCLAVE_SCHEDULER_PLANNER_PLACEMENT_H
 #define CONCLAVE_SCHEDULER_PLANNER_PLACEMENT_H
 
-#include "scheduler/state/services.h"
+#include "scheduler/state/homes.h"
 
 enum misfit {
     MISFIT_NONE,
@@ -16,7 +16,10 @@ enum misfit {
     MISFIT_DRAINED,
     MISFIT_PER_MACHINE, /* it has as many copies as one machine may have */
     MISFIT_FULL,        /* other tasks use it; `what` is the resource */
-    MISFIT_NOT_READY    /* the agent has no link to the leader, or says that it can start nothing */
+    MISFIT_NOT_READY,   /* the agent has no link to the leader, or says that it can start nothing */
+    MISFIT_TOO_OLD,     /* it has not reported its volumes */
+    MISFIT_VOLUME,      /* volumes_obstacle says more; `what` is the volume */
+    MISFIT_ELSEWHERE    /* the slot's home is another machine; `what` is the volume. placement_judge never says it */
 };
 
 struct placement {
@@ -28,6 +31,20 @@ struct placement {
  * that would make room, or NULL. */
 struct placement placement_judge(const struct state *state, const struct version *version, const struct agent *agent,
                                  bool ready, const struct task *leaving);
+
+/* Computes what a copy of the version may take of the agent, if nothing is on offer. `ret` is initialised. */
+void placement_free(const struct state *state, const struct version *version, const struct agent *agent,
+                    struct resources *ret);
+
+/* Returns the slot's home. Below feature level 2 the state has none, so this is the machine of the slot's last task, as
+ * long as that could ever take the version. `volume` is NULL then. */
+struct home placement_home(const struct state *state, const struct slot *slot);
+/* Judges the machine of HOME_AT for the slot's next copy, when its old one has gone. */
+struct placement placement_at_home(const struct state *state, const struct slot *slot, const struct home *home,
+                                   bool ready);
+/* Judges the agent as the next home of a volume and its companions. *ret_service is who would not fit, or NULL. */
+struct placement placement_of_volume(const struct state *state, const struct volume *volume, const struct agent *agent,
+                                     bool ready, const struct service **ret_service);
 
 /* Whether the agent was unreachable together with the copy's machine, and has been back for less than agent_timeout_ms.
  * It does not replace the copy then, because that machine is likely to return too. */

@@ -64,7 +64,9 @@ struct visit {
     const struct service *service;
     struct memory *memory;
     unsigned step_count, launch_count;
-    uint64_t searched; /* the version for which has_nowhere_to_go has collected machines */
+    unsigned home_count; /* slots whose home was judged */
+    bool claiming;       /* a slot gets its claims, so no other may choose a volume before that is applied */
+    uint64_t searched;   /* the version for which has_nowhere_to_go has collected machines */
     Conclave__Log__Step steps[SERVICE_STEP_SLOTS];
     const struct slot *launches[VISIT_LAUNCHES]; /* all of one version */
 };
@@ -245,6 +247,64 @@ static void launches_plan(struct visit *v) {
     if (search->looked >= counts.agents_active + counts.agents_unreachable + counts.agents_gone) search_failed(v);
 }
 
+/* ---- copies that have a home ---- */
+
+static bool home_takes(struct visit *v, const struct slot *slot, const struct home *home) {
+    if (home->kind != HOME_AT) return false;
+    bool ready = home->agent && v->view->places(v->view->ctx, home->agent->number) > 0;
+    v->planner->work += WORK_AGENT;
+    return placement_at_home(v->view->state, slot, home, ready).misfit == MISFIT_NONE;
+}
+
+static void home_launch(struct visit *v, const struct slot *slot, const struct home *home) {
+    const struct state *state = v->view->state;
+    struct machines *machines = &v->planner->machines;
+    struct state_counts counts;
+    struct resources taken;
+    v->home_count++;
+    if (!home_takes(v, slot, home) || slot_earlier_writer(state, slot, home->agent)) return;
+    state_counts(state, &counts);
+    v->searched = 0;
+    machines->kept = &v->memory->kept;
+    machines_take_one(machines, v->view, state_version(state, slot->version), &v->planner->launching, home->agent);
+    bool fits = machines_left(machines);
+    const struct agent *agent = machines_choose(machines, slot, offered_rule(v, &counts), &taken);
+    if (machines->rescinded || (!agent && !v->memory->waiting_ms)) v->memory->waiting_ms = v->view->mono_ms;
+    if (!fits && waited_ms(v) >= PLANNER_PATIENCE_MS && fits_in_old_place(v, slot)) step_add(v, STEP_make_room, slot);
+    if (!agent) return;
+    if (launch_propose(v, slot, agent, &taken) && !home->claimed) v->claiming = true;
+    resources_done(&taken);
+}
+
+/* Deals with a launch that the slot's volumes decide. False: any machine may take the copy now.
+ * Below feature level 2, a launch is due while the old copy still writes, and only the planner holds it back. */
+static bool home_plan(struct visit *v, const struct slot *slot) {
+    const struct state *state = v->view->state;
+    if (state_version(state, slot->version)->policy.mount_count == 0) return false;
+    const struct home home = placement_home(state, slot);
+    if (slot->old_task && slot_writes_alone(state, slot)) {
+        if (!slot->old_stop_ms && (home.kind == HOME_ANY || home_takes(v, slot, &home)))
+            step_add(v, STEP_make_room, slot);
+        return true;
+    }
+    if (!home.claimed && (v->view->volumes_unknown || v->claiming)) return true;
+    if (home.kind == HOME_AT) home_launch(v, slot, &home);
+    return home.kind != HOME_ANY;
+}
+
+/* Whether a step would end a copy whose successor could not start, or take a copy away from its volume. */
+static bool home_holds(struct visit *v, const struct slot *slot, enum step step) {
+    const struct state *state = v->view->state;
+    if (step != STEP_withdraw && step != STEP_begin && step != STEP_give_up) return false;
+    const struct home home = placement_home(state, slot);
+    if (home.kind == HOME_ANY) return false;
+    if (step == STEP_withdraw)
+        return !slot->task && !task_volume_moves(state, state_task(state, slot->old_task), slot->old_version) &&
+               !home_takes(v, slot, &home);
+    if (state_keeps_volumes(state)) return false; /* slot_step has seen to the other two */
+    return step == STEP_give_up || slot->version == v->service->version || v->service->phase == SERVICE_PAUSED;
+}
+
 /* ---- one service ---- */
 
 static void job_plan(struct visit *v) {
@@ -272,7 +332,9 @@ static void job_plan(struct visit *v) {
 static bool launch_note(struct visit *v, const struct slot *slot) {
     bool waits = slot->version == v->memory->unplaced;
     v->memory->needed_machine = true;
-    if (v->view->agents_return || (waits && !slot->replace_ms)) return true;
+    if (v->view->agents_return) return true;
+    if (v->home_count == VISIT_LAUNCHES) return false;
+    if (home_plan(v, slot) || (waits && !slot->replace_ms)) return true;
     if (v->launch_count == VISIT_LAUNCHES || (v->launch_count && v->launches[0]->version != slot->version))
         return false;
     v->launches[v->launch_count++] = slot;
@@ -322,6 +384,7 @@ static bool all_machines_away(struct visit *v, const struct slot *slot) {
 
 /* Whether a step that is due has to wait, for a reason that only the leader knows. */
 static bool step_waits(struct visit *v, const struct slot *slot, enum step step) {
+    if (home_holds(v, slot, step)) return true;
     if (step == STEP_give_up) return all_machines_away(v, slot);
     if (step == STEP_time_out) return verdict_missing(v, slot);
     return step == STEP_withdraw && has_nowhere_to_go(v, slot);
@@ -353,6 +416,7 @@ static void slots_look(struct visit *v) {
         silence_note(v, slot);
         if (step_waits(v, slot, step)) step = STEP_none;
         if (step != STEP_launch && step != STEP_none) step_add(v, step, slot);
+        if (step == STEP_pin) v->claiming = true;
         if (slot->old_stop_ms && slot->old_stop_ms <= v->view->cluster_ms) room_keep(v, slot);
         v->planner->work++;
         slot = service_slot_after(v->service, slot);
@@ -404,7 +468,8 @@ bool planner_run(struct planner *planner, const struct planner_view *view) {
             return false;
         }
         v.memory = get_or_put(&planner->memories, v.service->number);
-        v.launch_count = 0;
+        v.launch_count = v.home_count = 0;
+        v.claiming = false;
         v.searched = 0;
         if (!service_visit(&v)) planner->service = v.service->number;
     }

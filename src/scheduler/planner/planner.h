@@ -34,8 +34,9 @@ struct planner_view {
     const struct state *state;
     struct offer_book *book;
     uint64_t cluster_ms, mono_ms, wall_s;
-    bool clock_agreed;  /* the wall clock agrees with the other masters'; otherwise no cron entry starts a run */
-    bool agents_return; /* agents are still reconnecting: copies wait, or the first agent would get them all */
+    bool clock_agreed;    /* the wall clock agrees with the other masters'; otherwise no cron entry starts a run */
+    bool agents_return;   /* agents are still reconnecting: copies wait, or the first agent would get them all */
+    bool volumes_unknown; /* an agent has still to report its volumes, so no slot claims one */
     void *ctx;
     bool (*linked)(void *ctx, uint32_t agent);     /* it has a link, so it would tell of its tasks */
     uint32_t (*places)(void *ctx, uint32_t agent); /* tasks that it can hold; 0: it can start none now */

@@ -16,6 +16,7 @@
 #include "scheduler/reader/discovery.h"
 #include "scheduler/reader/service_rows.h"
 #include "scheduler/reader/summary.h"
+#include "scheduler/reader/volume_rows.h"
 #include "wire/prometheus.h"
 
 static void write_slaves(struct json_writer *w, const struct question *q, const struct view *view) {
@@ -122,6 +123,7 @@ static const struct {
     [QUESTION_TASK_ROWS] = {rows_tasks, 0, NULL},
     [QUESTION_FRAMEWORK_ROWS] = {rows_frameworks, 0, NULL},
     [QUESTION_MACHINES] = {machines_write, SOFT_AGENTS, NULL},
+    [QUESTION_VOLUMES] = {volumes_write, 0, NULL},
     [QUESTION_SERVICES] = {services_write, SOFT_AGENTS, NULL},
     [QUESTION_SERVICE] = {service_write, SOFT_AGENTS, NULL},
     [QUESTION_WHY] = {why_write, SOFT_AGENTS, NULL},

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "scheduler/reader/volume_reasons.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/service_steps.h"
 
@@ -27,7 +28,8 @@ struct exam {
     const struct version *wanted;
     struct diagnosis *d;
     int64_t *budget;
-    struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable, overdue;
+    struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable, overdue, homebound;
+    bool has_home; /* a copy on a silent machine has, so it will not start elsewhere */
     uint32_t alive, finished;
     const struct slot *last_ended; /* the newest run with an end of its own */
 };
@@ -62,6 +64,13 @@ static bool is_overdue(const struct exam *e, const struct slot *slot) {
            e->view->soft->cluster_ms >= slot->replace_ms + e->wanted->policy.rollback.deadline_ms;
 }
 
+/* Whether the slot needs a new copy, or would stop its old one for it, and its volumes hold that up. */
+static bool is_homebound(const struct exam *e, const struct slot *slot, const struct home *home) {
+    const struct state *state = e->view->state;
+    if (home->kind == HOME_ANY || (slot->task && !copy_unreachable(state, slot->task))) return false;
+    return home_wait_say(e->view, slot, home, NULL) != HOME_WAIT_NONE;
+}
+
 static void slot_examine(struct exam *e, const struct slot *slot) {
     const struct state *state = e->view->state;
     const struct task *task = state_task(state, slot->task);
@@ -77,13 +86,22 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
         if (slot->result != SLOT_FINISHED && !e->service->job) finding_add(&e->given_up, slot);
         return;
     }
+    const struct home home = placement_home(state, slot);
+    if (is_homebound(e, slot, &home)) {
+        finding_add(&e->homebound, slot);
+        return;
+    }
     if (copy_unreachable(state, slot->task)) {
         finding_add(&e->unreachable, slot);
         return;
     }
-    if (!task && slot_step(state, slot, e->view->soft->cluster_ms) == STEP_launch && !fits_in_old_place(state, slot))
+    if (!task && home.kind == HOME_ANY && slot_step(state, slot, e->view->soft->cluster_ms) == STEP_launch &&
+        !fits_in_old_place(state, slot))
         finding_add(&e->unplaced, slot);
-    if (task && view_agent_silent(e->view, task->agent)) finding_add(&e->silent, slot);
+    if (task && view_agent_silent(e->view, task->agent)) {
+        finding_add(&e->silent, slot);
+        e->has_home |= home.kind != HOME_ANY;
+    }
     if (is_crashing(e, slot)) finding_add(&e->crashing, slot);
     if (is_running(task) && !slot->ready_ms && !task->kill_wanted && !task->healthy)
         finding_add(task->has_healthy ? &e->unhealthy : &e->unchecked, slot);
@@ -145,6 +163,16 @@ static const char *placing_trouble(const struct exam *e) {
     misfits_say(&misfits, &e->d->reason);
     e->d->misfits = malloc(sizeof misfits);
     if (e->d->misfits) *e->d->misfits = misfits;
+    return "waiting";
+}
+
+static const char *home_trouble(const struct exam *e) {
+    const struct slot *slot = e->homebound.example;
+    if (!slot) return NULL;
+    const struct home home = placement_home(e->view->state, slot);
+    say_who(e, e->homebound.count, "waits ", "wait for their volumes; one of them waits ");
+    bool stuck = home_wait_say(e->view, slot, &home, &e->d->reason) == HOME_WAIT_STUCK;
+    e->d->stuck = stuck && e->service->phase != SERVICE_STEADY;
     return "waiting";
 }
 
@@ -274,6 +302,9 @@ static const char *service_status(const struct exam *e) {
     if (s->phase != SERVICE_STEADY) {
         SAY(e, "The %s to version %" PRIu64 " is under way: %" PRIu32 " of %" PRIu32 " done",
             s->phase == SERVICE_ROLLING_BACK ? "rollback" : "update", e->wanted->ordinal, e->d->updated, s->count);
+    } else if (e->has_home) {
+        say_who(e, e->silent.count, "is on a silent machine", "are on silent machines");
+        SAY(e, "; a copy stays with its volume, and serves on if only its agent is down");
     } else if (e->silent.example) {
         say_who(e, e->silent.count, "is on a silent machine, and starts", "are on silent machines, and start");
         SAY(e, " elsewhere when the silence has lasted ");
@@ -292,9 +323,11 @@ static const char *service_status(const struct exam *e) {
 }
 
 static const char *status_of(const struct exam *e) {
-    static const char *(*const troubles[])(const struct exam *) = {
-        stuck_trouble,   update_trouble,      room_trouble,  placing_trouble,
-        failing_trouble, unreachable_trouble, clock_trouble, last_run_trouble}; /* the first one that applies is told */
+    static const char
+        *(*const troubles[])(
+            const struct exam *) = {home_trouble,    stuck_trouble,   update_trouble,      room_trouble,
+                                    placing_trouble, failing_trouble, unreachable_trouble, clock_trouble,
+                                    last_run_trouble}; /* the first one that applies is told */
     if (e->service->removed) return "removing";
     if (e->service->stopped) return e->alive ? "stopping" : "stopped";
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {

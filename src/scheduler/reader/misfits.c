@@ -19,9 +19,29 @@ static const struct {
                             "have as many copies as one machine may have"},
     [MISFIT_FULL] = {"full", "does not have enough free ", "do not have enough free "},
     [MISFIT_NOT_READY] = {"not-ready", "cannot start tasks now", "cannot start tasks now"},
+    [MISFIT_TOO_OLD] = {"too-old", "has an agent that is too old to keep volumes",
+                        "have agents that are too old to keep volumes"},
+    [MISFIT_VOLUME] = {"volume", "cannot take a copy because of its directory of ",
+                       "cannot take a copy because of their directories of "},
+    [MISFIT_ELSEWHERE] = {"elsewhere", "does not have the volume ", "do not have the volume "},
 };
 
-static struct placement judge(const struct view *view, const struct version *version, const struct agent *agent) {
+const char *misfit_words(enum misfit misfit) {
+    return words[misfit].one;
+}
+
+/* Returns the home of a single copy or of a job's last run. Several copies may each have another one. */
+static struct home home_of(const struct state *state, const struct version *version) {
+    const struct service *service = state_service(state, version->service);
+    const struct slot *slot = service->job ? service_slot_last(service) : service_slot_after(service, NULL);
+    return slot && service_single(service) && slot->version == version->number ? slot_home(state, slot)
+                                                                               : (struct home){.kind = HOME_ANY};
+}
+
+static struct placement judge(const struct view *view, const struct misfits *m, const struct agent *agent) {
+    const struct version *version = m->version;
+    if (m->home.kind == HOME_AT && m->home.agent != agent)
+        return (struct placement){MISFIT_ELSEWHERE, m->home.volume->name};
     bool ready = !view->soft->current || soft_agent(view->soft, agent->number)->offerable;
     struct placement why = placement_judge(view->state, version, agent, ready, NULL);
     if (!why.what) why.what = "";
@@ -38,11 +58,11 @@ static void kind_count(struct misfits *m, struct placement why, const struct age
 }
 
 void misfits_count(const struct view *view, const struct version *version, bool until_fit, struct misfits *ret) {
-    *ret = (struct misfits){.version = version};
+    *ret = (struct misfits){.version = version, .home = home_of(view->state, version)};
     for (const struct agent *a = NULL;
          !(until_fit && ret->fit) && (a = state_agent_next(view->state, a ? a->number : 0));) {
         if (agent_given_up(a)) continue;
-        const struct placement why = judge(view, version, a);
+        const struct placement why = judge(view, ret, a);
         ret->machines++;
         resources_most_see(&version->policy.need, &a->total, &ret->most);
         if (why.misfit == MISFIT_NONE)
@@ -71,7 +91,7 @@ void misfits_say(const struct misfits *m, struct buf *ret) {
 
 static void verdict_write(struct json_writer *w, const struct version *version, const struct agent *agent,
                           struct placement why) {
-    int64_t wanted = resources_amount(&version->policy.need.amounts, why.what),
+    int64_t wanted = why.misfit < MISFIT_VOLUME ? resources_amount(&version->policy.need.amounts, why.what) : 0,
             has = resources_amount(&agent->total, why.what);
     const char *unit = resources_base_units(why.what) > 1 ? " MB" : "";
     struct buf text;
@@ -105,12 +125,13 @@ void misfits_write(struct json_writer *w, const struct misfits *m) {
     json_end_array(w);
 }
 
-void misfit_machine_write(struct json_writer *w, const struct view *view, const struct version *version,
+void misfit_machine_write(struct json_writer *w, const struct view *view, const struct misfits *m,
                           const struct agent *agent) {
+    const struct version *version = m->version;
     json_begin_object(w);
     member_string(w, "agent", agent->id);
     member_string(w, "host", agent->hostname);
-    verdict_write(w, version, agent, judge(view, version, agent));
+    verdict_write(w, version, agent, judge(view, m, agent));
     member_u64(w, "copies", service_copies_on(state_service(view->state, version->service), agent->number));
     json_end_object(w);
 }

@@ -11,6 +11,7 @@
 
 struct misfits { /* borrows from the view */
     const struct version *version;
+    struct home home;
     uint32_t machines, fit;
     struct resources_most most;
     unsigned count;
@@ -28,7 +29,9 @@ void misfits_say(const struct misfits *m, struct buf *ret);
 /* Writes the member `misfits`. */
 void misfits_write(struct json_writer *w, const struct misfits *m);
 /* Writes the verdict on one machine, as a Machine of catalog.proto. */
-void misfit_machine_write(struct json_writer *w, const struct view *view, const struct version *version,
+void misfit_machine_write(struct json_writer *w, const struct view *view, const struct misfits *m,
                           const struct agent *agent);
+/* Returns what is said of one such machine: "is drained". The placement's `what` follows it. */
+const char *misfit_words(enum misfit misfit);
 
 #endif

@@ -31,7 +31,7 @@ bool question_same(const struct question *a, const struct question *b) {
            a->offset == b->offset && a->limit == b->limit && !strcmp(a->agent, b->agent) &&
            !strcmp(a->framework, b->framework) && !strcmp(a->task, b->task) && !strcmp(a->search, b->search) &&
            a->order == b->order && !strcmp(a->service, b->service) && a->sort == b->sort && a->copies == b->copies &&
-           a->stale == b->stale;
+           a->stale == b->stale && !strcmp(a->volume, b->volume) && !strcmp(a->role, b->role);
 }
 
 bool question_finds(const struct question *q, const char *text) {
@@ -161,6 +161,7 @@ static bool services_are_short(const struct question *q, const struct state *sta
     if (q->kind == QUESTION_ENDPOINTS) return paged <= SHORT_ROWS && slots <= SHORT_PASSED;
     if (q->kind == QUESTION_TARGETS || q->kind == QUESTION_APPS) return services + slots <= SHORT_ROWS;
     if (q->kind == QUESTION_WHY) written += agents;
+    if (q->kind == QUESTION_SERVICE_METRICS) written += state_volume_count(state);
     if (q->kind == QUESTION_SERVICES && q->copies) written += slots;
     if (q->kind == QUESTION_SERVICE && one) {
         written += paged;
@@ -205,6 +206,10 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_TARGETS:
     case QUESTION_APPS:
         return services_are_short(q, state, agents);
+    case QUESTION_VOLUMES: /* each row looks at the tasks of its machine */
+        written = state_volume_count(state);
+        passed = written * (COMPARED + counts.tasks_live);
+        break;
     case QUESTION_MACHINES:
         written = agents;
         passed = COMPARED * agents;

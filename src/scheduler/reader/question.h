@@ -9,6 +9,7 @@
 
 #include "scheduler/state/services.h"
 #include "scheduler/state/sight.h"
+#include "scheduler/state/volumes.h"
 #include "wire/encoding.h"
 
 enum question_kind {                           /* Mesos' first: their plain form is for the leader alone */
@@ -23,6 +24,7 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_TASK_ROWS,       /* GET /conclave/v1/tasks */
                      QUESTION_FRAMEWORK_ROWS,  /* GET /conclave/v1/frameworks */
                      QUESTION_MACHINES,        /* GET /conclave/v1/machines */
+                     QUESTION_VOLUMES,         /* GET /conclave/v1/volumes */
                      QUESTION_SERVICES,        /* GET /conclave/v1/services */
                      QUESTION_SERVICE,         /* GET /conclave/v1/services/NAME */
                      QUESTION_WHY,             /* GET /conclave/v1/services/NAME/why */
@@ -53,9 +55,10 @@ struct question {
     char search[STATE_ID_MAX + 1];      /* question_finds */
     unsigned order;                     /* enum question_order */
     char service[SERVICE_NAME_MAX + 1]; /* only this one; "": all */
-    unsigned sort;                      /* enum question_sort */
-    bool copies;                        /* a list of services has their copies too */
-    bool stale;                         /* the answer says that this master may have missed changes */
+    char volume[VOLUME_NAME_MAX + 1], role[STATE_ID_MAX + 1]; /* likewise, of volumes */
+    unsigned sort;                                            /* enum question_sort */
+    bool copies;                                              /* a list of services has their copies too */
+    bool stale; /* the answer says that this master may have missed changes */
     uint64_t offset, limit;
     bool restricted; /* question_restrict */
     struct caller caller;

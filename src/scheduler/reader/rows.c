@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A row is built and printed by itself: the memory that a list takes is its text. */
+#include "scheduler/planner/placement.h"
 #include "scheduler/reader/rows.h"
 
 #include <inttypes.h>
@@ -64,6 +65,19 @@ static char *attributes_text(const struct agent *agent, struct arena *arena) {
     return out;
 }
 
+static void staying_list(const struct state *state, const struct agent *a, struct arena *arena,
+                         Conclave__Admin__Agent *row) {
+    row->staying = arena_alloc(arena, a->task_count * sizeof *row->staying);
+    for (const struct task *t = agent_task_first(a); t && row->staying; t = agent_task_after(a, t)) {
+        const struct slot *slot = t->in_slot ? state_slot_of_task(state, t->number) : NULL;
+        if (!slot || (t->number != slot->task && t->number != slot->old_task) || t->kill_wanted ||
+            state_service(state, slot->service)->job)
+            continue;
+        const struct home home = placement_home(state, slot);
+        if (home.kind > HOME_AT || home.agent == a) row->staying[row->n_staying++] = t->id;
+    }
+}
+
 static void agent_row(struct rows *rows, const struct view *view, const struct agent *a) {
     static const char *const names[AGENT_STATUSES] = {"", "active", "unreachable", "gone", "forgotten"};
     const struct soft_agent *soft = soft_agent(view->soft, a->number);
@@ -78,6 +92,8 @@ static void agent_row(struct rows *rows, const struct view *view, const struct a
     row.tasks = a->task_count;
     row.running = agent_running_tasks(a);
     row.drained = agent_drains(a);
+    row.has_move_volumes = row.move_volumes = a->move_volumes;
+    if (row.drained) staying_list(view->state, a, &arena, &row);
     row.has_evict_in_ms = a->evict_ms && !a->evicted;
     row.evict_in_ms = agent_evict_due(a, view->soft->cluster_ms) ? 0 : (int64_t)(a->evict_ms - view->soft->cluster_ms);
     row.resources = resources_text(&a->total, &arena);

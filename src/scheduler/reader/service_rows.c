@@ -9,6 +9,7 @@
 #include "scheduler/reader/copy_rows.h"
 #include "scheduler/reader/diagnosis.h"
 #include "scheduler/reader/machines.h"
+#include "scheduler/reader/volume_rows.h"
 #include "services/compose.h"
 #include "wire/prometheus.h"
 
@@ -198,7 +199,7 @@ static void verdicts_write(struct json_writer *w, const struct question *q, cons
         if (!agent_given_up(a) && (!q->by_agent || match_agent(a, q->agent) >= MATCH_HOST)) sorted[count++] = a;
     qsort(sorted, count, sizeof(const struct agent *), hostname_order);
     for (size_t i = 0; i < count; i++)
-        if (page_takes(page)) misfit_machine_write(w, view, misfits->version, sorted[i]);
+        if (page_takes(page)) misfit_machine_write(w, view, misfits, sorted[i]);
     free(sorted);
 }
 
@@ -300,5 +301,6 @@ void service_metrics_write(struct json_writer *w, const struct question *q, cons
             prometheus_put(w->out, name, i ? NULL : "gauge", gauges[g][1], (double)values[g]);
         }
     job_metrics_write(w, &l);
+    volume_metrics_write(w, view);
     listing_done(&l);
 }

@@ -117,6 +117,7 @@ enum outcome_code apply_agent_register(struct apply *a, const Conclave__Log__Age
     bool back = agent->status == AGENT_UNREACHABLE_STATUS;
     agent_turn(a, agent, AGENT_ACTIVE);
     agent->registered = a->index;
+    agent->capabilities = 0; /* it may run another program now */
     if (back) agent_back(a, agent, rebooted);
     a->outcome->agent = agent->number;
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);

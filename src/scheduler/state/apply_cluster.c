@@ -22,6 +22,8 @@ static enum outcome_code config_merge(struct apply *a, const Conclave__Log__Conf
     if (c->n_http_names && config_names_join(c->n_http_names, c->http_names, merged.http_names, &err))
         return apply_refuse(a, "%s", err.text);
     if (c->plain_http) memcpy(merged.plain_http, c->plain_http, strlen(c->plain_http) + 1);
+    if (merged.set && a->state->config.level < VOLUMES_LEVEL && merged.level >= VOLUMES_LEVEL)
+        a->state->volumes_since = a->index;
     merged.set = true;
     if (sets) {
         merged.changed_index = a->index;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "scheduler/state/apply_services.h"
+#include "scheduler/state/homes.h"
 
 /* ---- phases ---- */
 
@@ -101,6 +102,7 @@ static void copy_follow(struct apply *a, struct task *task) {
     bool killed = task->kill_wanted || (task->state == TASK_KILLED && task->mesos_reason != MESOS_REASON_NONE);
     if (task->unacked) apply_acknowledge(a, task);
     if (task->number != found->task && task->number != found->old_task) return;
+    if (task->number == found->task && task->state == TASK_RUNNING) slot_volumes_made(a, found, task);
     unreachable_follow(a, task);
     struct slot *slot = slot_change(a->state, found->number);
     uint64_t window_ms = state_version(a->state, slot->version)->policy.restart.window_ms;
@@ -144,9 +146,10 @@ bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
     if (!slot || slot->version != of->version || slot_step(state, slot, state->cluster_ms) != STEP_launch) return false;
     const struct service *service = state_service(state, slot->service);
     uint32_t most = state_version(state, slot->version)->parsed->max_per_machine;
-    return service->framework == accept->framework && service->revision == of->revision &&
-           slot_next_id(state, slot, id) == of->attempt && strcmp(id, launch->task_id) == 0 &&
-           (most == 0 || service_copies_on(service, accept->agent) < most);
+    const struct agent *agent = state_agent(state, accept->agent);
+    return (!agent || slot_may_start_at(state, slot, agent)) && service->framework == accept->framework &&
+           service->revision == of->revision && slot_next_id(state, slot, id) == of->attempt &&
+           strcmp(id, launch->task_id) == 0 && (most == 0 || service_copies_on(service, accept->agent) < most);
 }
 
 void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struct task *task) {
@@ -160,4 +163,5 @@ void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struc
     slot->attempt = of->attempt;
     slot->not_before_ms = 0;
     slot_changed(a->state, slot);
+    slot_bind(a, slot, task);
 }

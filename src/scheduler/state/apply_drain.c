@@ -3,6 +3,7 @@
 #include "scheduler/state/drain.h"
 
 #include "scheduler/state/apply.h"
+#include "scheduler/state/volume_change.h"
 
 bool agent_drains(const struct agent *agent) {
     return agent->drained != 0;
@@ -23,10 +24,13 @@ enum outcome_code apply_agent_drain(struct apply *a, const Conclave__Log__AgentD
     if (!agent) return code;
     if (c->has_within_ms ? c->keep_copies : c->mark_gone || c->has_max_grace_ms)
         return apply_refuse(a, "mark_gone and max_grace_ms need within_ms, and keep_copies excludes it");
-    bool stricter = c->has_within_ms || (agent->keep_copies && !c->keep_copies);
+    if (c->move_volumes && c->keep_copies) return apply_refuse(a, "move_volumes and keep_copies exclude each other");
+    bool stricter = c->has_within_ms || c->move_volumes || (agent->keep_copies && !c->keep_copies);
     if (agent_drains(agent) && !stricter) return OUTCOME_NO_CHANGE;
     agent_touch(a->state, agent);
     agent->keep_copies = c->keep_copies;
+    agent->move_volumes |= c->move_volumes;
+    if (c->move_volumes) volumes_forget_failures(a->state, agent);
     if (!agent_drains(agent)) {
         agent->drained = a->index;
         agent->drained_wall_ms = a->wall_ms;
@@ -56,7 +60,7 @@ enum outcome_code apply_agent_undrain(struct apply *a, const Conclave__Log__Agen
 void apply_drain_end(struct apply *a, struct agent *agent) {
     agent_touch(a->state, agent);
     agent->drained = agent->drained_wall_ms = agent->evict_ms = agent->max_grace_ms = 0;
-    agent->evicted = agent->keep_copies = agent->mark_gone = agent->has_max_grace = false;
+    agent->evicted = agent->keep_copies = agent->mark_gone = agent->has_max_grace = agent->move_volumes = false;
 }
 
 /* The tasks of an unreachable agent are killed when it returns. */

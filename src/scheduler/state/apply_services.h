@@ -4,7 +4,8 @@
  *   apply_service.c   what operators want of a service or job
  *   apply_job.c       runs
  *   apply_step.c      the steps of the planner
- *   apply_copy.c      copies begin, turn healthy and end; updates fail */
+ *   apply_copy.c      copies begin, turn healthy and end; updates fail
+ *   apply_home.c      slots claim their volumes */
 #ifndef CONCLAVE_SCHEDULER_APPLY_SERVICES_H
 #define CONCLAVE_SCHEDULER_APPLY_SERVICES_H
 
@@ -32,5 +33,13 @@ bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
 void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struct task *task);
 /* Updates the slots whose tasks the command has changed. state_apply calls it after every command. */
 void copies_follow(struct apply *a);
+
+/* ---- apply_home.c ---- */
+/* The slot's new copy writes its volumes on that agent. Those that have no record get one. */
+void slot_bind(struct apply *a, const struct slot *slot, const struct task *task);
+/* The slot's copy runs, so its directories exist. */
+void slot_volumes_made(struct apply *a, const struct slot *slot, const struct task *task);
+/* Takes STEP_pin for a slot that is being changed. */
+void slot_pin(struct apply *a, struct slot *slot);
 
 #endif

@@ -110,6 +110,12 @@ static void slot_step_take(struct apply *a, const struct service *service, struc
     case STEP_time_out:
         slot_time_out(a, service, slot);
         break;
+    case STEP_pin:
+        slot_pin(a, slot);
+        break;
+    case STEP_vacate:
+        copy_leave(a, slot->task, slot->version, true, &slot->stop_ms);
+        break;
     default:
         CHECK(step == STEP_kill);
     }

@@ -51,6 +51,8 @@ void task_touch(struct state *state, struct task *task) {
 static struct record_tally *tally_of(enum record_kind kind, void *record) {
     if (kind == RECORD_PRINCIPAL) return &((struct principal *)record)->tally;
     if (kind == RECORD_JOIN_TOKEN) return &((struct join_token *)record)->tally;
+    if (kind == RECORD_VOLUME) return &((struct volume *)record)->tally;
+    if (kind == RECORD_CLAIM) return &((struct claim *)record)->tally;
     if (kind == RECORD_AUDIT) return &((struct audit *)record)->tally;
     if (kind == RECORD_SERVICE) return &((struct service *)record)->tally;
     return kind == RECORD_VERSION ? &((struct version *)record)->tally : &((struct slot *)record)->tally;
@@ -63,6 +65,9 @@ static void before_note(struct touched_record *touched) {
     } else if (touched->kind == RECORD_SERVICE) {
         struct service *s = touched->record;
         s->before = (struct service_before){s->version, s->count, s->phase, s->stopped, s->removed};
+    } else if (touched->kind == RECORD_VOLUME) {
+        const struct volume *v = touched->record;
+        touched->before.volume = (struct volume_before){*v->name != '\0', (uint8_t)v->phase, (uint8_t)v->found};
     }
 }
 

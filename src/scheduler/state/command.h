@@ -70,7 +70,13 @@
     X(service_remove, ServiceRemove, 1)                                                                                \
     X(service_step, ServiceStep, 1)                                                                                    \
     X(job_run, JobRun, 1)                                                                                              \
-    X(job_trigger, JobTrigger, 1)
+    X(job_trigger, JobTrigger, 1)                                                                                      \
+    X(agent_inventory, AgentInventory, 2)                                                                              \
+    X(volume_move, VolumeMove, 2)                                                                                      \
+    X(volume_stay, VolumeStay, 2)                                                                                      \
+    X(volume_choose, VolumeChoose, 2)                                                                                  \
+    X(volume_abandon, VolumeAbandon, 2)                                                                                \
+    X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
  * POST /conclave/v1/commands/FIELD (api/api_operate.c), `conclave NOUN VERB NAME` (cli/operate.c) and random tests. The
@@ -90,11 +96,14 @@
     X(agent_drain, within, "then kill what still runs there; without it tasks run until they end")                     \
     X(task_kill, grace, "from SIGTERM to SIGKILL, instead of the task's own")
 
-/* Fields that came later than their message: X(message of conclave.log in lower case, number of the field, level). The
+/* Fields that came later than their message: X(package, message in lower case, number of the field, level). The
  * first row is above the newest level. Only tests have a program that knows it, so that the change to the next level is
  * tried before there is one. A row for TaskReport or TaskAcknowledge also needs level_check in leader.c to stop
  * skipping them. */
-#define LEVEL_FIELDS(X) X(config, 1000, STATE_LEVEL_MAX + 1)
+#define LEVEL_FIELDS(X)                                                                                                \
+    X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
+    X(log, agent_drain, 6, 2)                                                                                          \
+    X(services, spec, 39, 2)
 
 enum command_type {
     COMMAND_NONE,

@@ -7,6 +7,7 @@
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/service_change.h"
+#include "scheduler/state/volume_change.h"
 
 /* ---- one record ---- */
 
@@ -328,10 +329,12 @@ static int role_check(const struct state *state, const struct role *role, struct
 static int services_check(const struct state *state, struct totals *totals, struct err *err) {
     const char *fault = services_fault(state);
     const void *record;
-    for (enum record_kind kind = RECORD_SERVICE; kind <= RECORD_LAST; kind++)
+    for (enum record_kind kind = RECORD_SERVICE; kind <= RECORD_LAST; kind = record_table_after(kind))
         for (uint64_t number = 0; (record = slab_next(table_of(state, kind), number, &number)); number++)
             (void)hash_add(state, totals, kind, record);
-    return fault ? broken(err, "services", 0, fault) : 0;
+    if (fault) return broken(err, "services", 0, fault);
+    fault = volumes_fault(state);
+    return fault ? broken(err, "volumes", 0, fault) : 0;
 }
 
 int state_check_orders(const struct state *state, struct err *err) {

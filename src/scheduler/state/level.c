@@ -27,7 +27,7 @@ static const struct field_level {
     const ProtobufCMessageDescriptor *type;
     uint32_t field, level;
 } newer[] = {
-#define LEVEL_ROW(message, field, level) {&conclave__log__##message##__descriptor, field, level},
+#define LEVEL_ROW(package, message, field, level) {&conclave__##package##__##message##__descriptor, field, level},
     LEVEL_FIELDS(LEVEL_ROW)
 #undef LEVEL_ROW
 };

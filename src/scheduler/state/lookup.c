@@ -36,19 +36,29 @@ static bool task_id_equal(const void *ctx, const void *key, uint64_t value) {
 }
 
 struct slab_table *table_of(const struct state *state, enum record_kind kind) {
-    const struct slab_table *const tables[] = {&state->agents,   &state->frameworks, &state->roles, &state->tasks,
-                                               &state->services, &state->versions,   &state->slots, &state->principals,
-                                               &state->audits,   &state->join_tokens};
-    CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST);
+    const struct slab_table *const tables[] = {&state->agents,   &state->frameworks,  &state->roles, &state->tasks,
+                                               &state->services, &state->versions,    &state->slots, &state->principals,
+                                               &state->audits,   &state->join_tokens, NULL,          &state->volumes,
+                                               &state->claims};
+    CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return (struct slab_table *)(uintptr_t)tables[kind - RECORD_AGENT];
 }
 
 uint64_t table_end(const struct state *state, enum record_kind kind) {
-    const uint64_t ends[] = {state->agent_next,         state->framework_next,     state->role_next,
-                             state->task_next,          state->service_last + 1,   state->version_last + 1,
-                             state->slot_last + 1,      state->principal_last + 1, state->audit_last + 1,
-                             state->join_token_last + 1};
-    CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST);
+    const uint64_t ends[] = {state->agent_next,
+                             state->framework_next,
+                             state->role_next,
+                             state->task_next,
+                             state->service_last + 1,
+                             state->version_last + 1,
+                             state->slot_last + 1,
+                             state->principal_last + 1,
+                             state->audit_last + 1,
+                             state->join_token_last + 1,
+                             0,
+                             state->volume_last + 1,
+                             state->claim_last + 1};
+    CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return ends[kind - RECORD_AGENT];
 }
 

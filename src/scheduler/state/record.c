@@ -544,6 +544,14 @@ void slot_done(struct slot *r) {
     SLOT_RECORD(DONE)
 }
 
+void volume_done(struct volume *r) {
+    VOLUME_RECORD(DONE)
+}
+
+void claim_done(struct claim *r) {
+    CLAIM_RECORD(DONE)
+}
+
 /* ---- the records that are few and always there: globals, leader, config, masters ---- */
 
 bool head_record(const struct state *state, uint32_t i, enum record_kind *ret_kind, const void **ret) {

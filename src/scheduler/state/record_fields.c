@@ -10,7 +10,6 @@ const char *record_kind_name(unsigned kind) {
     case number:                                                                                                       \
         return #name;
         RECORDS(RECORD_NAME)
-        RECORDS_RESERVED(RECORD_NAME)
 #undef RECORD_NAME
     default:
         return NULL;

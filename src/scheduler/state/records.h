@@ -6,7 +6,7 @@
  * meaning in apply. What a kind is, in memory and in bytes, stands in record.c; how people see it in src/cli/records.c.
  *
  * The bytes of a record are a protobuf message in one canonical form: the fields in the order of their rows, and none
- * that is 0 or empty. Numbers may change until the first release; afterwards a number is never used again. */
+ * that is 0 or empty. A number is never used again. A field of a later feature level stays 0 below that level. */
 #ifndef CONCLAVE_SCHEDULER_RECORDS_H
 #define CONCLAVE_SCHEDULER_RECORDS_H
 
@@ -30,10 +30,9 @@
     X(12, principal, PRINCIPAL, struct principal)                                                                      \
     X(13, audit, AUDIT, struct audit)                                                                                  \
     X(14, join_token, JOIN_TOKEN, struct join_token)                                                                   \
-    X(15, end, END, struct end_record)
-
-/* X(number, name): kinds that are to come. A snapshot that holds one is refused with its name. */
-#define RECORDS_RESERVED(X) X(16, volume)
+    X(15, end, END, struct end_record)                                                                                 \
+    X(16, volume, VOLUME, struct volume)                                                                               \
+    X(17, claim, CLAIM, struct claim)
 
 #define GLOBALS_RECORD(X)                                                                                              \
     X(1, applied_index, U64) /* position of the last command */                                                        \
@@ -58,7 +57,10 @@
     X(30, principal_last, U64)                                                                                         \
     X(31, audit_last, U64)                                                                                             \
     X(32, principals_unconfirmed, FLAG) /* since a restore */                                                          \
-    X(40, join_token_last, U64)
+    X(40, join_token_last, U64)                                                                                        \
+    X(41, volume_last, U64)                                                                                            \
+    X(42, claim_last, U64)                                                                                             \
+    X(43, volumes_since, U64) /* index of the entry that raised the level to 2; 0 if the cluster began there */
 
 /* The last leader_started. */
 #define LEADER_RECORD(X)                                                                                               \
@@ -132,7 +134,6 @@
     X(boot_id)                                                                                                         \
     X(machine_id)
 
-/* The number 17 is kept for its volumes. */
 #define AGENT_RECORD(X)                                                                                                \
     X(1, number, U32) /* dense, from 1, never re-used */                                                               \
     X(2, status, AGENT_STATUS)                                                                                         \
@@ -147,6 +148,7 @@
     X(14, away_cluster_ms, U64) /* cluster time of the mark as unreachable or gone; 0 while it is active */            \
     X(15, certificate, TEXT)    /* the identity in its certificate; "": its link has none */                           \
     X(16, machine_id, TEXT)     /* of its host; may be "" */                                                           \
+    X(17, capabilities, U64)    /* of its last AgentInventory; 0 after a registration or a restore */                  \
     X(18, drained, U64)         /* index of its AgentDrain; 0: it is not being drained (drain.h) */                    \
     X(19, drained_wall_ms, U64) /* when that was */                                                                    \
     X(20, evict_ms, U64)        /* cluster time from which its tasks are killed; 0: they run until they end */         \
@@ -155,6 +157,7 @@
     X(23, mark_gone, FLAG)                                                                                             \
     X(24, has_max_grace, FLAG)                                                                                         \
     X(25, max_grace_ms, U64)                                                                                           \
+    X(26, move_volumes, FLAG)   /* another option of its AgentDrain */                                                 \
     X(30, back_cluster_ms, U64) /* cluster time of its last return from being unreachable; 0: never */                 \
     X(40, revoked, FLAG)        /* its certificate is refused (agent_identity.h) */
 
@@ -280,7 +283,36 @@
     X(22, missed, U64)        /* due times right before this one that had no run */                                    \
     X(23, missed_from, U64)   /* the first of them */                                                                  \
     X(24, cancelled, FLAG)    /* the run is to end */                                                                  \
-    X(25, last_attempt, FLAG) /* the run is from before a restore, and is not tried again */
+    X(25, last_attempt, FLAG) /* the run is from before a restore, and is not tried again */                           \
+    X(26, pinned, FLAG)       /* its volumes from before level 2 have records: STEP_pin */
+
+/* volumes.h explains these two. */
+#define VOLUME_RECORD(X)                                                                                               \
+    X(1, number, U64)                                                                                                  \
+    X(2, role, TEXT)                                                                                                   \
+    X(3, name, TEXT)                                                                                                   \
+    X(4, home, BYTES16) /* uuid of the agent's work directory */                                                       \
+    X(5, machine, TEXT) /* that agent's host name, which outlives its record */                                        \
+    X(6, mark, BYTES16)                                                                                                \
+    X(7, generation, U64) /* index of the move that brought it here; 0: it was made here */                            \
+    X(8, phase, U32)      /* enum volume_phase */                                                                      \
+    X(9, made, U32)       /* enum volume_made */                                                                       \
+    X(10, found, U32)     /* VolumeFound.Condition, as its agent last reported; 0: it has not */                       \
+    X(11, bytes, U64)     /* on the disk, likewise */                                                                  \
+    X(12, created_wall_ms, U64)                                                                                        \
+    X(13, move, U64)        /* index of its last VolumeMove; 0: none since the last restore */                         \
+    X(14, target, BYTES16)  /* while it is moving: uuid of its next home */                                            \
+    X(15, copied, U64)      /* likewise: bytes that are there */                                                       \
+    X(16, arrived, FLAG)    /* likewise: all are */                                                                    \
+    X(17, failure, TEXT)    /* why its last move ended early; "": it did not */                                        \
+    X(18, predecessor, U64) /* the volume that it is a copy of; that record may be gone */
+
+#define CLAIM_RECORD(X)                                                                                                \
+    X(1, number, U64)                                                                                                  \
+    X(2, volume, U64)                                                                                                  \
+    X(3, service, TEXT) /* by name, because a claim outlives its service */                                            \
+    X(4, index, U64)    /* of the slot; 0 for all runs of a job */                                                     \
+    X(5, slot, U64)     /* that holds the claim now; 0: none, the claim is dormant */
 
 /* principals.h explains these two. */
 #define PRINCIPAL_RECORD(X)                                                                                            \
@@ -349,7 +381,12 @@ enum record_kind {
     RECORDS(RECORD_ENUM)
 #undef RECORD_ENUM
 };
-#define RECORD_LAST RECORD_JOIN_TOKEN /* from RECORD_AGENT to this one, each kind has a table by number */
+#define RECORD_LAST RECORD_CLAIM
+
+/* From RECORD_AGENT to RECORD_LAST, each kind but RECORD_END has a table by number. This returns the next such kind. */
+static inline enum record_kind record_table_after(enum record_kind kind) {
+    return (enum record_kind)(kind + 1 == RECORD_END ? kind + 2 : kind + 1);
+}
 
 enum field_kind {
     FIELD_U64,
@@ -395,9 +432,9 @@ struct record_value {    /* borrows the record's bytes */
     size_t len;
 };
 
-/* "task"; also of a reserved kind. NULL: no such kind. */
+/* "task". NULL: no such kind. */
 const char *record_kind_name(unsigned kind);
-/* The fields of a kind that is built, in their order; the last one has the number 0. */
+/* The fields of a kind, in their order; the last one has the number 0. */
 const struct record_field *record_fields(enum record_kind kind);
 /* Finds a field in a record's bytes; false: it is 0, empty, or the bytes are no record. */
 bool record_value(const uint8_t *data, size_t len, uint32_t number, struct record_value *ret);

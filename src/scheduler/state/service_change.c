@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/volume_change.h"
 
 /* ---- counters ---- */
 
@@ -85,6 +86,7 @@ struct slot *slot_put(struct state *state, uint64_t number) {
     struct slot *slot = slab_put(&state->slots, number);
     record_begin(state, RECORD_SLOT, slot);
     slot->number = number;
+    queue_init(&slot->claims);
     return tally_touch(state, RECORD_SLOT, number);
 }
 
@@ -171,6 +173,7 @@ void slot_drop(struct state *state, uint64_t number) {
     slot_count(state, slot, -1);
     for (size_t i = 0; i < sizeof tasks / sizeof *tasks; i++)
         task_disown(state, slot, tasks[i]);
+    claims_release(state, slot);
     queue_remove(&slot->in_service);
     slot_done(slot);
     slab_drop(&state->slots, number);

@@ -2,6 +2,7 @@
 #include "scheduler/state/service_steps.h"
 
 #include "scheduler/state/bounds.h"
+#include "scheduler/state/homes.h"
 #include "scheduler/state/service_change.h"
 
 const char *step_name(enum step step) {
@@ -36,9 +37,17 @@ static bool lives_on(const struct look *l, uint64_t number) {
     return task && !task->kill_wanted && !task_state_terminal(task->latest_state);
 }
 
+/* Whether the copy is on the machine that has the slot's volumes. No other machine could take its place. */
+static bool at_home(const struct look *l, uint64_t number) {
+    const struct task *task = state_task(l->state, number);
+    if (!task) return false;
+    const struct home home = slot_home(l->state, l->slot);
+    return home.kind > HOME_AT || (home.agent && home.agent->number == task->agent);
+}
+
 static bool on_drained_machine(const struct look *l, uint64_t number) {
     const struct agent *agent = lives_on(l, number) ? state_agent(l->state, state_task(l->state, number)->agent) : NULL;
-    return agent && agent->drained && !agent->keep_copies;
+    return agent && agent->drained && !agent->keep_copies && !at_home(l, number);
 }
 
 static bool kill_due(const struct look *l, uint64_t task, uint64_t stop_ms) {
@@ -90,19 +99,22 @@ static enum step replacing_step(const struct look *l) {
     bool updating = l->service->phase == SERVICE_UPDATING;
     bool passed = slot->result == SLOT_FINISHED ||
                   (slot->ready_ms && !slot->stop_ms && l->now >= time_add(slot->ready_ms, rollout->monitor_ms));
+    bool overdue = updating && !passed && !slot->ready_ms && !slot->old_stop_ms &&
+                   l->now >= time_add(slot->replace_ms, rollout->deadline_ms);
+    bool alone = state_keeps_volumes(l->state) && slot_writes_alone(l->state, slot);
+    if (alone && overdue) return STEP_time_out; /* the planner has not withdrawn a copy that had no successor */
     if (slot->old_task && !slot->old_stop_ms) {
         bool moving = slot->old_version == slot->version && lives_on(l, slot->old_task);
         if (moving && !slot->task && !on_drained_machine(l, slot->old_task)) return STEP_undo;
-        if (passed || rollout->stop_first) return STEP_withdraw;
+        if (passed || rollout->stop_first || alone) return STEP_withdraw;
+        if (task_volume_moves(l->state, state_task(l->state, slot->old_task), slot->old_version)) return STEP_withdraw;
     }
     /* In a rollback or drain, an unhealthy copy blocks further replacements to protect the other copies. The last copy
      * of a rollback has no others to protect. */
     bool last = l->service->phase == SERVICE_ROLLING_BACK && all_slots_updated(l->state, l->service);
     if (!slot->old_task && (passed || last)) return STEP_finish;
-    if (updating && !passed && !slot->ready_ms && !slot->old_stop_ms &&
-        l->now >= time_add(slot->replace_ms, rollout->deadline_ms))
-        return STEP_time_out;
-    return slot->old_task && rollout->stop_first ? STEP_none : launch_step(l);
+    if (overdue) return STEP_time_out;
+    return slot->old_task && (rollout->stop_first || alone) ? STEP_none : launch_step(l);
 }
 
 static bool wants_replacing(const struct look *l) {
@@ -119,10 +131,33 @@ static bool wants_replacing(const struct look *l) {
 static enum step unreachable_step(const struct look *l) {
     const struct slot *slot = l->slot;
     bool restarts = slot_restarts(l->state, slot, SLOT_LOST);
+    if (at_home(l, copy_unreachable(l->state, slot->task) ? slot->task : slot->old_task)) return STEP_none;
     if (slot->replace_ms || slot->stop_ms) return STEP_give_up;
     if (l->service->job && !restarts) return l->service->open > 1 ? STEP_give_up : STEP_none;
     if (l->outdated) return STEP_give_up;
     return restarts ? STEP_launch : STEP_none;
+}
+
+static bool pin_due(const struct look *l) {
+    const struct slot *slot = l->slot;
+    if (slot->pinned || !l->state->volumes_since) return false;
+    const struct task *last = state_task(l->state, slot->task       ? slot->task
+                                                   : slot->old_task ? slot->old_task
+                                                                    : slot->end0);
+    const struct version *old = state_version(l->state, slot->old_version);
+    return last && task_predates_volumes(l->state, last) &&
+           (state_version(l->state, slot->version)->policy.writes || (old && old->policy.writes));
+}
+
+/* A run is not cut short. A reader follows a volume only to a machine that answers, and not because of an upgrade. */
+static bool vacate_due(const struct look *l) {
+    const struct slot *slot = l->slot;
+    if (state_volume_count(l->state) == 0 || l->service->job || slot->stop_ms || !lives_on(l, slot->task)) return false;
+    const struct task *task = state_task(l->state, slot->task);
+    if (task_volume_moves(l->state, task, slot->version)) return true;
+    const struct home home = slot_home(l->state, slot);
+    if (home.kind != HOME_AT || (home.agent && home.agent->number == task->agent)) return false;
+    return home.claimed || (home.agent && home.agent->status == AGENT_ACTIVE && !task_predates_volumes(l->state, task));
 }
 
 static bool may_begin(const struct look *l) {
@@ -138,9 +173,11 @@ enum step slot_step(const struct state *state, const struct slot *slot, uint64_t
                            .slot = slot,
                            .now = slot_time(cluster_ms),
                            .outdated = slot->version != service->version && service->phase != SERVICE_PAUSED};
+    if (pin_due(&l)) return STEP_pin;
     if (kill_due(&l, slot->task, slot->stop_ms) || kill_due(&l, slot->old_task, slot->old_stop_ms)) return STEP_kill;
     if (!slot_wanted(service, slot)) return unwanted_step(&l);
     if (copy_unreachable(state, slot->task) || copy_unreachable(state, slot->old_task)) return unreachable_step(&l);
+    if (vacate_due(&l)) return STEP_vacate;
     if (service->job) return run_step(&l);
     if (slot->replace_ms) return l.outdated ? overtaken_step(&l) : replacing_step(&l);
     if (l.outdated && !slot->task && service->proven) return STEP_retarget;

@@ -9,6 +9,7 @@
  *   BEGIN -> LAUNCH -> (healthy for `monitor`) -> WITHDRAW -> (`drain`) -> KILL -> (the old copy ends) -> FINISH
  *
  * WITHDRAW comes before LAUNCH if the order is stop-first, or if the new copy fits only in the old one's place.
+ * From feature level 2 on, a copy that writes a volume stops first too, and stays with that volume (homes.h).
  * The delay before a restart is not computed here: restart_decide in apply_copy.c sets it when a copy ends. */
 #ifndef CONCLAVE_SCHEDULER_SERVICE_STEPS_H
 #define CONCLAVE_SCHEDULER_SERVICE_STEPS_H
@@ -34,6 +35,8 @@
     X(retire)    /* it is not wanted any more, and its copies go */                                                    \
     X(give_up)   /* its unreachable copies are lost, because an update or a later run waits for them */                \
     X(time_out)  /* its new copy was not healthy in time, so the update fails */                                       \
+    X(pin)       /* the volumes that it has used before feature level 2 get their records */                           \
+    X(vacate)    /* its copy goes, because its volume is being moved or lies elsewhere */                              \
     /* of a service */                                                                                                 \
     X(grow)     /* it gets more slots */                                                                               \
     X(shrink)   /* it drops empty slots, or old runs */                                                                \

@@ -78,6 +78,7 @@ struct version {
 struct slot {
     SLOT_RECORD(RECORD_FIELD_MEMBER)
     /* private */
+    struct queue claims; /* struct claim.of_slot, in no order */
     struct queue in_service;
     struct record_tally tally;
 };

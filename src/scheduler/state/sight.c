@@ -18,6 +18,10 @@ bool caller_sees_framework(const struct caller *caller, const struct framework *
     return f->role_count > 0;
 }
 
+bool caller_sees_role(const struct caller *caller, const char *role) {
+    return caller_may(caller, RIGHT_VIEW) || caller_views_role(caller, role) || caller_runs(caller, role, NULL);
+}
+
 bool caller_sees_task(const struct caller *caller, const struct state *state, const struct task *task) {
     if (task->is_executor) return false; /* It is in no list of tasks. */
     return caller_may(caller, RIGHT_VIEW) || caller_sees_framework(caller, state_framework(state, task->framework));

@@ -12,6 +12,8 @@
 bool caller_owns_framework(const struct caller *caller, const struct framework *f);
 /* Whether it owns the framework, or may view all of its roles. `f` may be NULL. */
 bool caller_sees_framework(const struct caller *caller, const struct framework *f);
+/* Whether it may see the services and volumes of the role. */
+bool caller_sees_role(const struct caller *caller, const char *role);
 bool caller_sees_task(const struct caller *caller, const struct state *state, const struct task *task);
 
 #endif

@@ -43,7 +43,7 @@ static void end_append(const struct state *state, uint64_t records, struct hash1
 int state_snapshot(const struct state *state, struct buf *ret) {
     CHECK(state->touched_count == 0);
     uint64_t records = begin_append(state, ret);
-    for (enum record_kind kind = RECORD_AGENT; kind <= RECORD_LAST; kind++) {
+    for (enum record_kind kind = RECORD_AGENT; kind <= RECORD_LAST; kind = record_table_after(kind)) {
         const struct slab_table *table = table_of(state, kind);
         uint64_t number = 0;
         for (const void *r = slab_next(table, 0, &number); r && !ret->failed;
@@ -63,7 +63,7 @@ void state_snapshot_begin(struct state *state) {
     CHECK(!e->active && state->touched_count == 0);
     uint64_t round = e->round + 1;
     *e = (struct epoch){.active = true, .round = round, .kind = RECORD_AGENT, .hash = state_hash(state)};
-    for (enum record_kind kind = RECORD_AGENT; kind <= RECORD_LAST; kind++) {
+    for (enum record_kind kind = RECORD_AGENT; kind <= RECORD_LAST; kind = record_table_after(kind)) {
         e->end[kind] = table_end(state, kind);
         e->records += slab_count(table_of(state, kind));
     }
@@ -93,7 +93,7 @@ static bool epoch_step(struct state *state, struct buf *ret) {
         uint64_t number = 0;
         const void *record = slab_next(table, e->next, &number);
         if (!record || number >= e->end[e->kind]) {
-            e->kind++;
+            e->kind = record_table_after(e->kind);
             e->next = 0;
             continue;
         }
@@ -158,7 +158,7 @@ void state_records(const struct state *state,
         uint64_t number = kind == RECORD_MEMBER ? ((const struct member_record *)record)->id : 0;
         more = cb(ctx, kind, number, state->scratch->data, len);
     }
-    for (kind = RECORD_AGENT; kind <= RECORD_LAST; kind++) {
+    for (kind = RECORD_AGENT; kind <= RECORD_LAST; kind = record_table_after(kind)) {
         const struct slab_table *table = table_of(state, kind);
         uint64_t number = 0;
         for (record = slab_next(table, 0, &number); record && more; record = slab_next(table, number + 1, &number)) {

@@ -13,6 +13,7 @@
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/snapshot.h"
 #include "scheduler/state/state_private.h"
+#include "scheduler/state/volume_change.h"
 
 /* ---- one record ---- */
 
@@ -127,12 +128,14 @@ static int task_take(struct state_loader *r, const uint8_t *data, size_t len) {
     return 0;
 }
 
-/* A service, a version or a slot. They name each other, so services_link judges them at the end. */
+/* These name each other, so services_link and volumes_link judge them at the end. */
 static int service_part_take(struct state_loader *r, enum record_kind kind, const uint8_t *data, size_t len) {
     uint64_t number = number_new(r, table_of(r->state, kind), table_end(r->state, kind), data, len);
     if (!number) return ERR_CORRUPT;
     if (kind == RECORD_SERVICE) return read_into(r, kind, service_put(r->state, number), data, len);
     if (kind == RECORD_VERSION) return read_into(r, kind, version_put(r->state, number), data, len);
+    if (kind == RECORD_VOLUME) return read_into(r, kind, volume_put(r->state, number), data, len);
+    if (kind == RECORD_CLAIM) return read_into(r, kind, claim_put(r->state, number), data, len);
     return read_into(r, kind, slot_put(r->state, number), data, len);
 }
 
@@ -273,6 +276,7 @@ static int end_take(struct state_loader *r, const uint8_t *data, size_t len) {
     if (end.records != r->records) return corrupt(r, "records are missing");
     const char *fault = roles_link(r->state);
     if (!fault) fault = services_link(r->state);
+    if (!fault) fault = volumes_link(r->state);
     rc = fault ? corrupt(r, fault) : tasks_name(r);
     if (rc == 0) rc = tasks_enter(r);
     if (rc) return rc;
@@ -293,18 +297,10 @@ static bool order_sound(const struct state_loader *r, enum record_kind kind) {
     return kind > RECORD_CONFIG && (kind != RECORD_MEMBER || !r->headed);
 }
 
-static int kind_refuse(struct state_loader *r, enum record_kind kind) {
-    const char *name = record_kind_name(kind);
-    if (name)
-        return err_set(r->err, ERR_INCOMPATIBLE, "this program (" CONCLAVE_VERSION ") has no records of kind '%s' yet",
-                       name);
-    return err_set(r->err, ERR_INCOMPATIBLE, "snapshot record of unknown kind %d", (int)kind);
-}
-
 /* Takes one whole record. */
 static int record_take(struct state_loader *r, enum record_kind kind, const uint8_t *data, size_t len) {
     if (r->ended) return corrupt(r, "bytes after the end");
-    if (!record_fields(kind)) return kind_refuse(r, kind);
+    if (!record_fields(kind)) return err_set(r->err, ERR_INCOMPATIBLE, "snapshot record of unknown kind %d", (int)kind);
     if (!order_sound(r, kind)) return corrupt(r, "order of records");
     int rc = kind > RECORD_MEMBER ? head_end(r) : 0;
     if (rc) return rc;
@@ -336,6 +332,8 @@ static int record_take(struct state_loader *r, enum record_kind kind, const uint
     case RECORD_SERVICE:
     case RECORD_VERSION:
     case RECORD_SLOT:
+    case RECORD_VOLUME:
+    case RECORD_CLAIM:
         rc = service_part_take(r, kind, data, len);
         break;
     case RECORD_PRINCIPAL:

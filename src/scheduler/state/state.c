@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "scheduler/state/service_change.h"
+#include "scheduler/state/volume_change.h"
 
 static void state_init(struct state *state) {
     *state = (struct state){.agent_next = 1, .framework_next = 1, .task_next = 1, .role_next = 1, .sequence_next = 1};
@@ -24,6 +25,9 @@ static void state_init(struct state *state) {
     slab_init(&state->principals, sizeof(struct principal));
     slab_init(&state->audits, sizeof(struct audit));
     slab_init(&state->join_tokens, sizeof(struct join_token));
+    slab_init(&state->volumes, sizeof(struct volume));
+    slab_init(&state->claims, sizeof(struct claim));
+    slab_init(&state->volumes_moving, sizeof(uint64_t));
     queue_init(&state->history);
     queue_init(&state->removed);
     command_arena_init(&state->arena);
@@ -44,6 +48,7 @@ static void state_done(struct state *state) {
         agent_done(a);
     for (struct role *r = slab_next(&state->roles, 0, &number); r; r = slab_next(&state->roles, number + 1, &number))
         role_done(r);
+    volumes_done(state);
     services_done(state);
     principals_done(state);
     audits_done(state);
@@ -132,6 +137,7 @@ void state_begin_incarnation(struct state *state, uint32_t incarnation, uint64_t
     state->applied_n = 0;
     state->principals_unconfirmed = state_access_on(state);
     join_tokens_expire(state, UINT64_MAX);
+    volumes_begin_incarnation(state);
     services_begin_incarnation(state);
 }
 

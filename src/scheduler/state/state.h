@@ -28,7 +28,7 @@
 
 /* The newest feature level of this source; level_max() says what the program that is running can apply. Everything that
  * changes what apply does, and every new field of a snapshot record, is behind a level (level.h). */
-#define STATE_LEVEL_MAX 1
+#define STATE_LEVEL_MAX 2
 /* Raise this whenever state_hash would give the same state a different hash. */
 #define STATE_HASH_KIND 4
 
@@ -215,7 +215,8 @@ enum effect_type {
     EFFECT_AGENT_CHANGED,     /* agent: registered, returned, unreachable, given up, drained, or without a record now */
     EFFECT_AGENT_LOST,        /* agent: it was active, and is unreachable or gone now */
     EFFECT_KILLING,           /* task: it runs, and its kill is wanted from now on */
-    EFFECT_RESOURCES_FREED    /* agent: something of it is free again */
+    EFFECT_RESOURCES_FREED,   /* agent: something of it is free again */
+    EFFECT_VOLUMES_CHANGED    /* agent: something else is wanted of its volumes */
 };
 struct effect {
     enum effect_type type;
@@ -293,12 +294,17 @@ struct slot_before {
     bool existed;
     uint8_t result;
 };
+struct volume_before {
+    bool existed;
+    uint8_t phase, found;
+};
 /* A record that a command made or changed, with some of its earlier fields. A service has those in service.before. */
 struct touched_record {
     enum record_kind kind;
     union {
         struct task_before task;
         struct slot_before slot;
+        struct volume_before volume;
     } before;
     void *record;
 };

@@ -19,6 +19,7 @@
 #include "scheduler/state/principals.h"
 #include "scheduler/state/services.h"
 #include "scheduler/state/state.h"
+#include "scheduler/state/volumes.h"
 
 struct end_record { /* the last of a snapshot */
     END_RECORD(RECORD_FIELD_MEMBER)
@@ -60,11 +61,14 @@ struct state {
 
     /* records */
     struct slab_table agents, frameworks, roles, tasks, services, versions, slots, principals, audits, join_tokens;
+    struct slab_table volumes, claims;
     struct queue history; /* struct task.in_history, oldest first */
     struct queue removed; /* struct framework.in_removed, oldest first */
 
     /* derived */
     struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids, service_names, slot_tasks, principal_names;
+    struct map volume_places, volume_families, volume_homes, claim_keys; /* volumes.c */
+    struct slab_table volumes_moving;                                    /* has the numbers of those in VOLUME_MOVING */
     uint32_t agents_by_status[AGENT_STATUSES], frameworks_by_status[FRAMEWORK_STATUSES];
     uint64_t tasks_now[TASK_STATES];
     uint64_t tasks_live, tasks_completed;
@@ -286,6 +290,8 @@ void audit_done(struct audit *audit);
 void service_done(struct service *service);
 void version_done(struct version *version);
 void slot_done(struct slot *slot);
+void volume_done(struct volume *volume);
+void claim_done(struct claim *claim);
 /* The globals, the leader, the configuration and the masters, by their place from 0; false: there are no more. */
 bool head_record(const struct state *state, uint32_t i, enum record_kind *ret_kind, const void **ret);
 

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * /conclave/v1/volumes: the list, and the changes of one volume, which is named by its number. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/number.h"
+#include "conclave/catalog.pb-c.h"
+#include "scheduler/api/answer.h"
+#include "scheduler/api/handlers.h"
+#include "scheduler/reader/misfits.h"
+#include "wire/json.h"
+
+#define LIST_DEFAULT 1000
+#define CHANGE_BYTES 1024
+
+static void list_serve(struct call *call) {
+    struct question q = {.kind = QUESTION_VOLUMES, .limit = LIST_DEFAULT};
+    if (!call_query_page(call, &q) || !call_query_text(call, "name", q.volume, sizeof q.volume) ||
+        !call_query_text(call, "role", q.role, sizeof q.role) ||
+        !call_query_text(call, "service", q.service, sizeof q.service) ||
+        !call_query_text(call, "machine", q.agent, sizeof q.agent))
+        return;
+    q.by_agent = *q.agent != '\0';
+    call_answer(call, &q);
+}
+
+/* ---- changes ---- */
+
+struct change { /* until its command is applied */
+    const struct leader *lead;
+    struct http_exchange *x;
+    uint64_t volume;
+};
+
+static void on_applied(void *ctx, int status, const struct outcome *outcome) {
+    const struct change c = *(struct change *)ctx;
+    free(ctx);
+    if (status) {
+        reply_outcome_unknown(c.x);
+    } else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE) {
+        const struct volume *volume = state_volume(c.lead->state, c.volume);
+        Conclave__Catalog__VolumeChanged out = CONCLAVE__CATALOG__VOLUME_CHANGED__INIT;
+        out.changed = outcome->code == OUTCOME_OK;
+        out.applied = state_applied_index(c.lead->state);
+        out.has_move = volume && volume->phase == VOLUME_MOVING;
+        out.move = out.has_move ? volume->move : 0;
+        reply_message(c.x, &out.base);
+    } else {
+        http_reply_text(c.x, outcome->code == OUTCOME_NOT_FOUND ? 404 : 409, outcome->reason);
+    }
+}
+
+static void propose(const struct call *call, const struct volume *volume, const struct command *command) {
+    struct change *c = malloc(sizeof *c);
+    if (c) *c = (struct change){call->lead, call->x, volume->number};
+    int rc = c ? leader_propose(call->lead, call->principal, command, on_applied, c) : ERR_NOMEM;
+    if (rc == 0) return;
+    free(c);
+    call_reply_not_proposed(call, rc);
+}
+
+/* Returns the one agent with that id or host name. NULL: the call is answered. */
+static const struct agent *machine_find(const struct call *call, const char *text) {
+    const struct state *state = call->lead->state;
+    const struct agent *found = state_agent_by_id(state, text);
+    if (found) return found;
+    for (const struct agent *agent = NULL; (agent = state_agent_next(state, agent ? agent->number : 0));) {
+        if (agent_given_up(agent) || match_agent(agent, text) < MATCH_HOST) continue;
+        if (found) {
+            call_reply_format(call, 400, "Several agents are called %.64s: give the id of one", text);
+            return NULL;
+        }
+        found = agent;
+    }
+    if (!found) call_reply_format(call, 404, "There is no machine %.64s: conclave agent ls lists them", text);
+    return found;
+}
+
+/* Apply refuses what is unsafe. This refuses a machine on which the volume's copies could not start. */
+static void move_serve(const struct call *call, const struct volume *volume, const char *machine) {
+    const struct state *state = call->lead->state;
+    const struct agent *target = machine_find(call, machine);
+    const struct service *service = NULL;
+    if (!target) return;
+    bool ready = agents_offerable(call->parts->agents, target->number);
+    struct placement why = {MISFIT_NONE, NULL};
+    if (volume_movable(volume) && volume_agent(state, volume) != target)
+        why = placement_of_volume(state, volume, target, ready, &service);
+    if (service)
+        call_reply_format(call, 409, "%s could not run on %.64s, which %s%.100s: choose another machine", service->name,
+                          target->hostname, misfit_words(why.misfit), why.what ? why.what : "");
+    else if (why.misfit == MISFIT_NOT_READY)
+        call_reply_format(call, 409, "%.64s %s: see conclave status, or choose another machine", target->hostname,
+                          misfit_words(why.misfit));
+    else
+        propose(call, volume, COMMAND(volume_move, .volume = volume->number, .agent_id = target->id));
+}
+
+static int body_read(const struct call *call, const char *verb, Conclave__Catalog__VolumeChange *ret, struct err *err) {
+    const struct http_request *r = call->request;
+    ProtobufCMessage *parsed = NULL;
+    if (r->body_len > CHANGE_BYTES) return err_set(err, ERR_LIMIT, "The body has more than %d bytes", CHANGE_BYTES);
+    if (r->query && *r->query) return err_set(err, ERR_INVALID, "A change of a volume takes no query");
+    int rc = r->body_len ? json_parse_exact(ret->base.descriptor, r->body, r->body_len, call->arena, &parsed, err) : 0;
+    if (rc) return rc;
+    if (parsed) *ret = *(Conclave__Catalog__VolumeChange *)parsed;
+    if ((ret->machine != NULL) != !strcmp(verb, "move"))
+        return err_set(err, ERR_INVALID, "machine: move needs it, and nothing else takes it");
+    if (ret->service && strcmp(verb, "choose") != 0) return err_set(err, ERR_INVALID, "service: only choose takes it");
+    return 0;
+}
+
+/* An operator may move anybody's volume, as a drain does. What can lose data is for the role's owners. */
+static bool may_change(const struct caller *caller, const struct volume *volume, const char *verb) {
+    bool moves = !strcmp(verb, "move") || !strcmp(verb, "cancel");
+    return caller_may(caller, moves ? RIGHT_OPERATE : RIGHT_ADMIN) || caller_runs(caller, volume->role, NULL);
+}
+
+static void change_serve(const struct call *call, const struct volume *volume, const char *verb) {
+    Conclave__Catalog__VolumeChange body = CONCLAVE__CATALOG__VOLUME_CHANGE__INIT;
+    struct err err = {0};
+    uint64_t number = volume->number;
+    if (!may_change(call->caller, volume, verb))
+        call_reply_format(call, 403, "%.64s may not change this volume: that needs the right 'run %s'", call->principal,
+                          volume->role);
+    else if (body_read(call, verb, &body, &err))
+        call_reply_text(call, err_http_status(err.code), err.text);
+    else if (!*verb)
+        propose(call, volume, COMMAND(volume_remove, .volume = number));
+    else if (!strcmp(verb, "move"))
+        move_serve(call, volume, body.machine);
+    else if (!strcmp(verb, "cancel"))
+        propose(call, volume,
+                COMMAND(volume_stay, .volume = number, .move = volume->move, .why = (char *)"it was cancelled"));
+    else if (!strcmp(verb, "choose"))
+        propose(call, volume, COMMAND(volume_choose, .volume = number, .service = body.service));
+    else if (!strcmp(verb, "abandon"))
+        propose(call, volume, COMMAND(volume_abandon, .volume = number));
+    else
+        call_reply_text(call, 404, "There is no such change: POST to move, cancel, choose or abandon");
+}
+
+void admin_volumes(struct call *call) {
+    const char *method = call->request->method, *at = strstr(call->request->path, "/volumes") + strlen("/volumes");
+    at += *at == '/';
+    size_t len = strcspn(at, "/");
+    const char *verb = at + len + (at[len] == '/');
+    uint64_t number = 0;
+    if (!*at && (!strcmp(method, "GET") || !strcmp(method, "HEAD"))) {
+        list_serve(call);
+        return;
+    }
+    if (!*at || strcmp(method, *verb ? "POST" : "DELETE") != 0) {
+        call_reply_text(call, 405, "GET volumes?name=NAME, DELETE volumes/NUMBER, or POST to volumes/NUMBER/VERB");
+        return;
+    }
+    const struct volume *volume =
+        number_parse(at, len, UINT64_MAX, &number) ? state_volume(call->lead->state, number) : NULL;
+    if (volume && caller_sees_role(call->caller, volume->role))
+        change_serve(call, volume, verb);
+    else
+        call_reply_text(call, 404, "There is no volume of that number: GET /conclave/v1/volumes lists them");
+}

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What people are told of volumes without asking: alarms, and what a new version of a service will do with them. */
+#ifndef CONCLAVE_SCHEDULER_API_VOLUME_ADVICE_H
+#define CONCLAVE_SCHEDULER_API_VOLUME_ADVICE_H
+
+#include "base/alarms.h"
+#include "conclave/log.pb-c.h"
+#include "scheduler/state/state.h"
+
+#define VOLUME_NOTES_MAX  2
+#define VOLUME_NOTE_BYTES 400
+
+struct volume_notes {
+    unsigned count;
+    char texts[VOLUME_NOTES_MAX][VOLUME_NOTE_BYTES];
+};
+
+/* ERR_EXISTS with the ways out, if the service would be sent to a volume that another file's service writes. */
+int volume_put_check(const struct state *state, const Conclave__Log__ServicePut *put, struct volume_notes *ret,
+                     struct err *err);
+void volume_alarms(const struct state *state, struct alarms *ret);
+
+#endif

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the apply functions of volumes share:
+ *
+ *   apply_inventory.c   what agents find
+ *   apply_volume.c      what operators want */
+#ifndef CONCLAVE_SCHEDULER_APPLY_VOLUMES_H
+#define CONCLAVE_SCHEDULER_APPLY_VOLUMES_H
+
+#include "scheduler/state/apply.h"
+#include "scheduler/state/volume_change.h"
+
+/* Adds the effect that the volume's agents may need other orders. */
+void volume_tell(struct apply *a, const struct volume *volume);
+/* Ends a move before the home has changed. All of its volumes stay where they are, and note why. */
+void move_end(struct apply *a, uint64_t move, const char *why);
+
+#endif
