@@ -10,9 +10,11 @@
 #include "cli/command.h"
 #include "cli/lookup.h"
 #include "cli/print.h"
+#include "cli/volume/notes.h"
 #include "conclave/admin.pb-c.h"
 
 #define DRAIN_LOOK_MS 500   /* between two looks */
+#define MOVE_LOOKS    6     /* looks without a move, and two more for each volume, after which no machine takes them */
 #define LEADERLESS_MS 60000 /* that a look may fail for want of a leader */
 
 static const char *status_text(const Conclave__Admin__Agent *a, char ret[48]) {
@@ -67,10 +69,11 @@ int agent_ls_main(int argc, char **argv) {
 
 /* ---- draining ---- */
 
-static void drain_tell(const Conclave__Admin__Agent *a) {
+static void drain_tell(const Conclave__Admin__Agent *a, bool has_volumes) {
     char time[32];
     if (a->running == 0) {
-        printf("%s (%s): no task runs there; it can be taken away\n", a->id, a->hostname);
+        printf("%s (%s): no task runs there; %s\n", a->id, a->hostname,
+               has_volumes ? "but it still has volumes" : "it can be taken away");
         return;
     }
     printf("%s (%s): gets no new tasks; %u still run%s there", a->id, a->hostname, a->running,
@@ -78,12 +81,42 @@ static void drain_tell(const Conclave__Admin__Agent *a) {
     if (a->has_evict_in_ms) printf(", to be killed in %s", duration_text(a->evict_in_ms, time));
     if (strcmp(a->status, "active") != 0) printf("; it is %s, so that nobody can end them", a->status);
     printf("\n  copies of services move as in an update, and stay while they fit nowhere else; see conclave ps\n");
+    for (size_t i = 0; i < a->n_staying; i++)
+        printf("  %s %s\n", a->staying[i],
+               a->move_volumes ? "leaves when its volume is moved"
+                               : "stays with its volume; --move-volumes takes both along");
     (void)fflush(stdout);
 }
 
+struct drain {
+    const struct options *o;
+    bool wait;
+    uint32_t told; /* the number of tasks in the last line */
+    unsigned idle; /* looks in a row at which nothing was left but what stays */
+};
+
+/* Returns the exit status when the command is over, and -1 until then. */
+static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
+    const struct volumes_left left = volumes_left_on(d->o, a->id, false);
+    bool moves = a->move_volumes && left.count, empty = a->running == 0 && !moves;
+    d->idle = a->running == a->n_staying && !a->has_evict_in_ms && !left.moving ? d->idle + 1 : 0;
+    bool stuck = !empty && d->idle > (moves ? MOVE_LOOKS + 2 * left.count : 0), over = !d->wait || empty || stuck;
+    if (d->o->output != OUTPUT_TABLE && over) print_row(&a->base);
+    if (d->o->output == OUTPUT_TABLE && (d->told != a->running || (over && a->running == 0)))
+        drain_tell(a, left.count > 0);
+    d->told = a->running;
+    if (!over) return -1;
+    if (left.count) (void)volumes_left_on(d->o, a->id, true);
+    if (!d->wait || !stuck) return 0;
+    fprintf(stderr, "conclave: %s does not become empty by itself: %s\n", a->id,
+            moves ? "conclave volume move NAME MACHINE says why a machine does not take a volume"
+                  : "give --move-volumes, or --within 0 to end the copies that stay with their volumes");
+    return 1;
+}
+
 int agent_drain_follow(const struct options *o, const char *id, bool wait) {
-    uint64_t known_ms = clock_mono_ms();
-    for (uint32_t told = UINT32_MAX;; (void)usleep(DRAIN_LOOK_MS * 1000)) {
+    struct drain d = {.o = o, .wait = wait, .told = UINT32_MAX};
+    for (uint64_t known_ms = clock_mono_ms();; (void)usleep(DRAIN_LOOK_MS * 1000)) {
         struct err err = {0};
         struct arena arena;
         ProtobufCMessage *row = NULL;
@@ -92,12 +125,10 @@ int agent_drain_follow(const struct options *o, const char *id, bool wait) {
         const Conclave__Admin__Agent *a = (const Conclave__Admin__Agent *)row;
         if (rc == 0 && !a->drained)
             rc = err_set(&err, ERR_EXISTS, "%.60s is not drained any more: somebody else has ended that", id);
-        bool over = rc == 0 && (!wait || a->running == 0);
-        if (rc == 0 && o->output != OUTPUT_TABLE && over) print_row(row);
-        if (rc == 0 && o->output == OUTPUT_TABLE && (over || told != a->running)) drain_tell(a);
+        int code = rc == 0 ? drain_judge(&d, a) : -1;
         arena_done(&arena);
-        if (rc == 0) told = a->running, known_ms = clock_mono_ms();
-        if (over) return 0;
+        if (code >= 0) return code;
+        if (rc == 0) known_ms = clock_mono_ms();
         if (rc && (rc != ERR_NO_QUORUM || clock_mono_ms() > known_ms + LEADERLESS_MS)) return fail(&err);
     }
 }

@@ -5,8 +5,8 @@
 
 #include "cli/options.h"
 
-/* Tells how many tasks still run on the drained agent. With `wait` it returns when none does any more. Returns the exit
- * status. */
+/* Tells how many tasks still run on the drained agent. With `wait` it returns when none does any more, or with 1 when
+ * only copies are left that stay with their volumes. Returns the exit status. */
 int agent_drain_follow(const struct options *o, const char *id, bool wait);
 
 #endif

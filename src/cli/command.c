@@ -75,7 +75,8 @@ static const struct verb commands[] = {
               "they are.\nA word without a dot or a slash picks one service of the file.",
      .like = "apply deploy compose stack"},
     {"down", NULL, down_main, "[FILE|SERVICE...]", .help = "end and remove services or jobs",
-     .about = "A word with a dot or a slash is a Compose file. The default is compose.yaml.", .like = "rm delete"},
+     .about = "A word with a dot or a slash is a Compose file. The default is compose.yaml. Named volumes stay.",
+     .like = "rm delete"},
     {"job", "run", job_run_main, "[COMMAND|JOB [ARG...]]",
      .help = "make a job that runs by the clock, or run a job now",
      .about = "conclave job run --name nightly --cron '0 3 * * *' COMMAND makes a job; conclave job run nightly runs "
@@ -84,6 +85,21 @@ static const struct verb commands[] = {
      .like = "cron schedule"},
     {"job", "ls", job_ls_main, .help = "list the jobs, with their last and next runs", .like = "jobs"},
     {"job", "history", job_history_main, "JOB", .help = "list the runs of a job, also missed ones"},
+    {"volume", "ls", volume_ls_main, .help = "list the named volumes, with their machines, sizes and users",
+     .like = "volumes"},
+    {"volume", "show", volume_show_main, "VOLUME", .help = "show each directory of a volume, and what is wrong with it",
+     .like = "volume-inspect"},
+    {"volume", "move", volume_move_main, "VOLUME [AGENT]", .help = "move a volume to another machine, with its copies",
+     .about = "Its copies stop, the files are copied and compared, and the copies start on the new machine. Volumes "
+              "that a copy\n"
+              "mounts together move together. If the move fails, the copies start again where they were."},
+    {"volume", "choose", volume_choose_main, "VOLUME [AGENT]", .help = "say which of several directories has the data",
+     .about = "Single copies and jobs go there, and are restarted if they run elsewhere. It also accepts a directory "
+              "that was\n"
+              "replaced on purpose, and takes back one that was set aside. Nothing is deleted."},
+    {"volume", "abandon", volume_abandon_main, "VOLUME", .help = "let the copies of a lost volume start empty",
+     .about = "Nothing is deleted, and conclave volume choose takes the volume back."},
+    {"volume", "rm", volume_rm_main, "VOLUME [VOLUME...]", .help = "delete a volume that no service uses"},
     {"status", NULL, status_main, .help = "show the leader, the masters, tasks and alarms",
      .like = "info health cluster leader endpoint", .surplus = "; conclave ps SERVICE shows a service"},
     {"doctor", NULL, doctor_main, .help = "check clocks, disks, ports, versions and limits of all hosts",

@@ -10,6 +10,7 @@
 #include "cli/config.h"
 #include "cli/lookup.h"
 #include "cli/service_client.h"
+#include "cli/volume/find.h"
 #include "scheduler/events/event.h"
 #include "services/compose_keys.h"
 
@@ -83,6 +84,17 @@ static void versions_offer(struct line *l, const struct options *o) {
     arena_done(&c.arena);
 }
 
+static void volumes_offer(struct line *l, const struct options *o) {
+    struct service_client c = {.o = *o, .shows_only = true};
+    VolumeList *list = NULL;
+    arena_init(&c.arena, CLIENT_ANSWER_MAX);
+    int rc = volumes_get(&c, &(struct volume_query){0}, &c.arena, &list);
+    for (size_t i = 0; rc == 0 && i < list->n_volumes; i++)
+        if (i == 0 || strcmp(list->volumes[i]->name, list->volumes[i - 1]->name) != 0)
+            offer(l, list->volumes[i]->name, list->volumes[i]->state);
+    arena_done(&c.arena);
+}
+
 static void ids_offer(struct line *l, const char *noun) {
     struct options o = {.masters_text = l->masters};
     struct err err;
@@ -95,6 +107,7 @@ static void ids_offer(struct line *l, const char *noun) {
     if (known && !strcmp(l->command->noun, "logs") && !strcmp(noun, "SERVICE") && strchr(l->typed, '.'))
         lookup_each(&o, "task", l->typed, offer, l);
     if (known && !strcmp(noun, "VERSION") && l->operand) versions_offer(l, &o);
+    if (known && !strcmp(noun, "VOLUME")) volumes_offer(l, &o);
     (void)alarm(0);
 }
 

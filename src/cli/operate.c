@@ -8,6 +8,7 @@
 #include "cli/command.h"
 #include "cli/lookup.h"
 #include "cli/status.h"
+#include "cli/volume/notes.h"
 #include "conclave/admin.pb-c.h"
 #include "wire/json_write.h"
 
@@ -32,7 +33,7 @@ static const struct {
 struct given { /* by flags */
     uint64_t times[TIME_COUNT];
     const char *framework;
-    bool wait, force;
+    bool wait, force, move_volumes;
 };
 
 /* Fills the table behind the flags that all commands have. */
@@ -55,8 +56,16 @@ static void flags_add(const struct operation *op, struct given *given, struct fl
     if (op->command == COMMAND_agent_gone)
         *flag++ = (struct flag){
             "force", FLAG_BOOL, &given->force, 0, 0, false, "", "even if the agent answers and runs tasks"};
-    if (op->command == COMMAND_agent_drain)
-        *flag = (struct flag){"wait", FLAG_BOOL, &given->wait, 0, 0, false, "", "return when no task runs there"};
+    if (op->command != COMMAND_agent_drain) return;
+    *flag++ = (struct flag){"wait", FLAG_BOOL, &given->wait, 0, 0, false, "", "return when no task runs there"};
+    *flag = (struct flag){"move-volumes",
+                          FLAG_BOOL,
+                          &given->move_volumes,
+                          0,
+                          0,
+                          false,
+                          "",
+                          "move its volumes too, one at a time, with their copies"};
 }
 
 /* Appends the command's message in JSON. */
@@ -72,6 +81,7 @@ static void body_print(const struct operation *op, const struct given *given, co
     for (size_t i = 0; i < TIME_COUNT; i++)
         if (times[i].command == op->command && given->times[i] != NOT_GIVEN)
             json_key(&w, times[i].field), json_u64(&w, given->times[i]);
+    if (given->move_volumes) member_bool(&w, "move_volumes", true);
     json_end_object(&w);
     (void)buf_append_byte(ret, '\0');
 }
@@ -144,6 +154,11 @@ static int target_check(const struct operation *op, const struct given *given, c
     return 0;
 }
 
+static bool gives_agent_up(const struct operation *op) {
+    return op->command == COMMAND_agent_gone || op->command == COMMAND_agent_forget ||
+           op->command == COMMAND_agent_revoke;
+}
+
 static int operate(const struct operation *op, int argc, char **argv) {
     struct options o = {0};
     struct given given = {0};
@@ -160,6 +175,7 @@ static int operate(const struct operation *op, int argc, char **argv) {
     for (; rest < argc; rest++) {
         int rc = lookup(&o, op->noun, argv[rest], given.framework, &arena, &row, &err);
         if (rc == 0) rc = target_check(op, &given, argv[rest], row, &err);
+        if (rc == 0 && gives_agent_up(op)) volumes_tell_stranded(&o, lookup_text(row, "id"));
         if (rc == 0) rc = command_post(&o, op, &given, row, &err);
         if (rc) code = fail(&err);
         if (rc == 0 && given.force)

@@ -30,6 +30,7 @@
 #include "cli/run.h"
 #include "cli/service_put.h"
 #include "cli/task_logs.h"
+#include "cli/volume/notes.h"
 #include "conclave/admin.pb-c.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "wire/json.h"
@@ -396,7 +397,10 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
         rc = err_set(&err, ERR_INVALID, "--workdir must be an absolute path");
     if (rc == 0) rc = resources_need_read(&p.flags.resources, &r->need, &err);
     if (rc) *ret_exit = usage_error(&err);
-    return rc == 0;
+    if (rc || r->host || !volumes_machine_for(&p.client, r->task.role, r->task.volumes, &r->host)) return rc == 0;
+    (void)fail(&p.client.err);
+    *ret_exit = EXIT_NO_STATUS;
+    return false;
 }
 
 /* ---- the whole ---- */

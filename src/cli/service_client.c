@@ -93,6 +93,16 @@ int service_get(struct service_client *c, const char *path, const ProtobufCMessa
     return rc;
 }
 
+int service_post(struct service_client *c, const struct request *request, const ProtobufCMessageDescriptor *type,
+                 ProtobufCMessage **ret, bool *ret_unsure) {
+    struct answer answer;
+    int rc = ask(c, *request, &answer, ret_unsure);
+    if (rc) return rc;
+    rc = answer_message(&answer, type, &c->arena, ret, &c->err);
+    answer_done(&answer);
+    return rc;
+}
+
 void service_each(const struct options *o, bool jobs, void (*each)(void *ctx, const char *name, const char *status),
                   void *ctx) {
     ProtobufCMessage *message = NULL;
@@ -196,7 +206,6 @@ static int change_send(struct service_client *c, const struct service_change *ch
     };
     char body[64] = "{}";
     struct buf path;
-    struct answer answer;
     ProtobufCMessage *changed = NULL;
     buf_init(&path, CLIENT_ANSWER_MAX);
     (void)buf_printf(&path, SERVICES_PATH "/%s%s?if_revision=%" PRIu64 "%s", change_name(change),
@@ -212,14 +221,17 @@ static int change_send(struct service_client *c, const struct service_change *ch
     const struct request request = {.method = routes[change->kind][0],
                                     .path = (const char *)path.data,
                                     .body = change->put ? service_json(c, change->put) : body};
-    int rc = ask(c, request, &answer, ret_unsure);
+    int rc = service_post(c, &request, &conclave__catalog__changed__descriptor, &changed, ret_unsure);
     buf_done(&path);
     c->sent |= !change->dry_run && (rc == 0 || *ret_unsure);
     if (rc) return rc;
-    rc = answer_message(&answer, &conclave__catalog__changed__descriptor, &c->arena, &changed, &c->err);
-    if (rc == 0) *ret_version = ((const Conclave__Catalog__Changed *)changed)->version;
-    answer_done(&answer);
-    return rc;
+    const Conclave__Catalog__Changed *answer = (const Conclave__Catalog__Changed *)changed;
+    *ret_version = answer->version;
+    for (size_t i = 0; i < answer->n_notes && !change->checked; i++) {
+        text_plain(answer->notes[i]);
+        fprintf(stderr, "conclave: note: %s: %s\n", change_name(change), answer->notes[i]);
+    }
+    return 0;
 }
 
 static bool version_has(struct service_client *c, const VersionRow *version, Conclave__Services__Spec *spec) {

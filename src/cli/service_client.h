@@ -43,6 +43,10 @@ void service_say_lines(const struct service_client *c, const struct buf *text);
 
 int service_get(struct service_client *c, const char *path, const ProtobufCMessageDescriptor *type, struct arena *arena,
                 ProtobufCMessage **ret);
+/* Sends a change that may be repeated, and reads its answer into the client's arena. *ret_unsure: an
+ * earlier attempt may have been carried out. */
+int service_post(struct service_client *c, const struct request *request, const ProtobufCMessageDescriptor *type,
+                 ProtobufCMessage **ret, bool *ret_unsure);
 /* Sets *ret to NULL if there is no such service. */
 int service_look(struct service_client *c, const char *name, struct arena *arena, ServiceView **ret);
 /* Reads a service into the client's arena. ERR_NOT_FOUND names the one that may be meant. */
@@ -69,6 +73,7 @@ struct service_change {
     const struct compose_service *put; /* of CHANGE_PUT */
     const char *source;                /* names the file that `put` comes from, or NULL */
     bool dry_run;                      /* the masters only check `put` */
+    bool checked;                      /* they have, so their notes were printed */
     uint64_t number;                   /* the count of CHANGE_SCALE; the version of CHANGE_ROLLBACK, or 0 */
 };
 /* Returns the version that is wanted after the change. ERR_EXISTS: it was refused, or somebody else came first. */

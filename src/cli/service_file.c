@@ -11,6 +11,7 @@
 #include "cli/plain.h"
 #include "cli/service_names.h"
 #include "cli/service_put.h"
+#include "cli/volume/notes.h"
 #include "services/compose_variables.h"
 
 #define DEFAULTS_MAX 1024
@@ -124,7 +125,8 @@ static int service_plan(struct project *p, size_t i, bool plan_only) {
         rc =
             err_set(&c->err, ERR_EXISTS, "its role is %s, and that cannot change; conclave down removes it", old->role);
     else if (differs)
-        rc = service_send(c, &(struct service_change){CHANGE_PUT, p->before[i], service, .dry_run = true}, &version);
+        rc = service_send(c, &(struct service_change){CHANGE_PUT, p->before[i], service, p->source, .dry_run = true},
+                          &version);
     if (rc) {
         (void)err_wrap(&c->err, "%.60s: line %u: %s", basename(p->path), service->line, service->name);
         if (rc == ERR_INVALID) c->err.code = ERR_PARSE; /* the file is wrong, and not the command line */
@@ -168,7 +170,7 @@ static int project_up(struct project *p, char **names, int count, bool plan_only
     if (rc || plan_only) return rc;
     for (size_t i = 0; i < p->file.count; i++) {
         const struct service_change change = {CHANGE_PUT, p->before[i], .put = &p->file.services[i],
-                                              .source = p->source};
+                                              .source = p->source, .checked = true};
         p->awaited[i].name = change.put->name;
         if (service_send(c, &change, &p->awaited[i].version))
             return err_wrap(&c->err, "stopped at %s, after %zu of %zu services", change.put->name, i, p->file.count);
@@ -227,5 +229,8 @@ int down_main(int argc, char **argv) {
     for (size_t i = 0; i < count && rc == 0; i++)
         if (p.before[i] && strcmp(p.before[i]->services[0]->status, "removing") != 0)
             rc = service_send(c, &(struct service_change){CHANGE_REMOVE, .before = p.before[i]}, &version);
-    return service_client_end(c, rc ? rc : service_wait(c, &p.waiting, p.awaited, count));
+    if (rc == 0) rc = service_wait(c, &p.waiting, p.awaited, count);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        if (p.before[i] && service_wanted(p.before[i]).spec->n_volumes) volumes_tell_kept(c, p.awaited[i].name);
+    return service_client_end(c, rc);
 }

@@ -87,7 +87,7 @@ static const char *step_text(const ServiceView *view) {
     const ServiceRow *s = view->services[0];
     for (size_t i = 0; i < view->n_copies; i++)
         if (view->copies[i]->old && !strcmp(view->copies[i]->status, "stopping")) return "draining an old copy";
-    if (s->n_misfits) return s->reason;
+    if (s->n_misfits || (s->trouble && strstr(s->reason, " waits for "))) return s->reason;
     if (!s->deployment->replacing) return "";
     for (size_t i = 0; i < view->n_copies; i++) {
         const CopyRow *copy = view->copies[i];

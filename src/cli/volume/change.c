@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave volume rm, choose and abandon. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "cli/command.h"
+#include "cli/interrupt.h"
+#include "cli/print.h"
+#include "cli/volume/find.h"
+
+#define LOOK_MS    100
+#define REMOVAL_MS 30000 /* then the command leaves the removal to the agent */
+
+struct change {
+    struct service_client client;
+    struct volume_query query;
+    const char *service;
+    VolumeRow *volume;
+};
+
+static int change_send(struct change *ch, const char *verb) {
+    Conclave__Catalog__VolumeChanged *changed = NULL;
+    bool unsure = false;
+    int rc = volume_send(&ch->client, ch->volume, verb, "service", ch->service, &changed, &unsure);
+    if (rc == ERR_NOT_FOUND && unsure && !*verb) return 0; /* the first attempt has removed it */
+    if (rc == 0 && ch->client.o.output != OUTPUT_TABLE) print_row(&changed->base);
+    return rc;
+}
+
+/* ---- rm ---- */
+
+/* A name alone must not delete the data when its owner means the old directory of a move. */
+static int only_one_check(struct change *ch) {
+    VolumeList *list = NULL;
+    const struct volume_query same = {.name = ch->volume->name, .role = ch->volume->role};
+    int rc = ch->query.machine ? 0 : volumes_get(&ch->client, &same, &ch->client.arena, &list);
+    if (rc || !list || list->n_volumes < 2) return rc;
+    return err_set(&ch->client.err, ERR_EXISTS,
+                   "%.40s has a directory on %.40s (%s) and one on %.40s (%s); name one with --machine", same.name,
+                   list->volumes[0]->machine, list->volumes[0]->state, list->volumes[1]->machine,
+                   list->volumes[1]->state);
+}
+
+/* Returns 1 while the record is there, and 0 when it is gone. */
+static int removal_look(struct change *ch) {
+    const struct volume_query same = {.name = ch->volume->name, .role = ch->volume->role};
+    VolumeList *list = NULL;
+    struct arena arena;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = volumes_get(&ch->client, &same, &arena, &list);
+    if (rc == 0) rc = volume_of_number(list, ch->volume->number) != NULL;
+    arena_done(&arena);
+    return rc;
+}
+
+static int remove_one(struct change *ch) {
+    struct service_client *c = &ch->client;
+    int rc = volume_find(c, &ch->query, &ch->volume);
+    if (rc == 0) rc = only_one_check(ch);
+    if (rc == 0) rc = change_send(ch, "");
+    if (rc) return rc;
+    const VolumeRow *v = ch->volume;
+    for (uint64_t end_ms = clock_mono_ms() + REMOVAL_MS; (rc = removal_look(ch)) == 1; interrupt_sleep_ms(LOOK_MS))
+        if (!v->reachable || clock_mono_ms() >= end_ms) {
+            service_say(c, "%s on %s: its agent deletes it as soon as it can; conclave volume ls shows it until then",
+                        v->name, v->machine);
+            return 0;
+        }
+    if (rc == 0)
+        service_say(c, "%s on %s: %s", v->name, v->machine,
+                    v->reachable ? "deleted" : "forgotten; the directory stays on that machine, which was given up");
+    return rc;
+}
+
+int volume_rm_main(int argc, char **argv) {
+    static struct change ch;
+    const struct flag table[] = {
+        OPTION_FLAGS(ch.client.o),
+        VOLUME_FLAGS(ch.query),
+        {"force,f", FLAG_ABSENT, .help = "a volume that a service uses is never deleted; end the service first"},
+        {0}};
+    int rest, code, rc = 0;
+    if (service_client_begin(&ch.client, table, argc, argv, &rest, &code)) return code;
+    for (; rest < argc && rc == 0; rest++) {
+        ch.query.name = argv[rest];
+        rc = remove_one(&ch);
+    }
+    return service_client_end(&ch.client, rc);
+}
+
+/* ---- choose and abandon ---- */
+
+int volume_choose_main(int argc, char **argv) {
+    static struct change ch;
+    struct service_client *c = &ch.client;
+    const struct flag table[] = {
+        OPTION_FLAGS(c->o),
+        VOLUME_FLAGS(ch.query),
+        {"service", FLAG_STRING, &ch.service, 1, SERVICE_NAME_MAX, false, "SERVICE", "only for this service or job"},
+        {0}};
+    int rest, code;
+    if (service_client_begin(c, table, argc, argv, &rest, &code)) return code;
+    ch.query.name = argv[rest];
+    if (rest + 1 < argc) ch.query.machine = argv[rest + 1];
+    int rc = volume_find(c, &ch.query, &ch.volume);
+    if (rc == 0) rc = change_send(&ch, "choose");
+    if (rc == 0)
+        service_say(
+            c, "%s on %s: chosen; single copies and jobs run there, and unused directories of that name are set aside",
+            ch.volume->name, ch.volume->machine);
+    return service_client_end(c, rc);
+}
+
+int volume_abandon_main(int argc, char **argv) {
+    static struct change ch;
+    struct service_client *c = &ch.client;
+    const struct flag table[] = {OPTION_FLAGS(c->o), VOLUME_FLAGS(ch.query), {0}};
+    int rest, code;
+    if (service_client_begin(c, table, argc, argv, &rest, &code)) return code;
+    ch.query.name = argv[rest];
+    int rc = volume_find(c, &ch.query, &ch.volume);
+    if (rc == 0) rc = change_send(&ch, "abandon");
+    if (rc == 0)
+        service_say(
+            c,
+            "%s on %s: abandoned; its copies start without it, and what is left of it stays until conclave volume rm",
+            ch.volume->name, ch.volume->machine);
+    return service_client_end(c, rc);
+}

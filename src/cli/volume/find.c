@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/volume/find.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "cli/lookup.h"
+#include "scheduler/state/volumes.h"
+
+#define PATH_BYTES 4096
+
+static void parameter_add(struct buf *path, const char *key, const char *value) {
+    if (!value) return;
+    (void)buf_printf(path, "&%s=", key);
+    url_component(value, path);
+}
+
+/* The machine of a volume may be one that the cluster has forgotten. Then only its host name is left. */
+static const char *machine_resolve(const struct service_client *c, const char *typed, struct arena *arena) {
+    ProtobufCMessage *agent = NULL;
+    struct err err;
+    if (!typed || lookup_among_all(&c->o, "agent", typed, NULL, arena, &agent, &err)) return typed;
+    return lookup_has_name((const Conclave__Admin__Agent *)agent, typed) ? lookup_text(agent, "id") : typed;
+}
+
+int volumes_get(struct service_client *c, const struct volume_query *q, struct arena *arena, VolumeList **ret) {
+    ProtobufCMessage *message = NULL;
+    struct buf path;
+    if (q->name && !volume_name_valid(q->name))
+        return err_set(&c->err, ERR_INVALID, "'%.60s' is not the name of a volume; conclave volume ls lists them",
+                       q->name);
+    buf_init(&path, PATH_BYTES);
+    (void)buf_printf(&path, VOLUMES_PATH "?limit=%d", STATE_VOLUMES_MAX);
+    parameter_add(&path, "name", q->name);
+    parameter_add(&path, "role", q->role);
+    parameter_add(&path, "service", q->service);
+    parameter_add(&path, "machine", machine_resolve(c, q->machine, arena));
+    CHECK(buf_append_byte(&path, '\0') == 0); /* the flags bound each value */
+    int rc = service_get(c, (const char *)path.data, &conclave__catalog__volumes__descriptor, arena, &message);
+    buf_done(&path);
+    *ret = (VolumeList *)message;
+    if (rc == ERR_NOT_FOUND || (rc == 0 && !(*ret)->kept))
+        return err_set(
+            &c->err, ERR_INCOMPATIBLE,
+            "this cluster keeps no volumes below feature level 2; conclave upgrade check says how to get there");
+    return rc;
+}
+
+static int several_refuse(struct service_client *c, const VolumeRow *a, const VolumeRow *b) {
+    if (strcmp(a->role, b->role) != 0)
+        return err_set(&c->err, ERR_EXISTS, "the roles %.40s and %.40s both have a volume %.60s; name one with --role",
+                       a->role, b->role, a->name);
+    if (!strcmp(a->machine, b->machine) && a->agent_id && b->agent_id)
+        return err_set(&c->err, ERR_EXISTS,
+                       "the agents %.40s and %.40s both have a volume %.60s; name one with --machine", a->agent_id,
+                       b->agent_id, a->name);
+    return err_set(&c->err, ERR_EXISTS, "%.40s and %.40s both have a volume %.60s; name one with --machine", a->machine,
+                   b->machine, a->name);
+}
+
+int volume_find(struct service_client *c, const struct volume_query *q, VolumeRow **ret) {
+    VolumeList *list = NULL;
+    int rc = volumes_get(c, q, &c->arena, &list);
+    if (rc) return rc;
+    if (list->n_volumes == 0)
+        return err_set(&c->err, ERR_NOT_FOUND, "there is no volume %.60s%s%.60s; conclave volume ls lists them",
+                       q->name, q->machine ? " on " : "", q->machine ? q->machine : "");
+    *ret = list->volumes[0]; /* within a role, current ones come first */
+    for (size_t i = 1; i < list->n_volumes; i++) {
+        const VolumeRow *other = list->volumes[i];
+        if (strcmp(other->role, (*ret)->role) != 0 || other->current == (*ret)->current)
+            return several_refuse(c, *ret, other);
+    }
+    return 0;
+}
+
+VolumeRow *volume_of_number(const VolumeList *list, uint64_t number) {
+    for (size_t i = 0; i < list->n_volumes; i++)
+        if (list->volumes[i]->number == number) return list->volumes[i];
+    return NULL;
+}
+
+int volume_send(struct service_client *c, const VolumeRow *volume, const char *verb, const char *key, const char *value,
+                Conclave__Catalog__VolumeChanged **ret, bool *ret_unsure) {
+    ProtobufCMessage *message = NULL;
+    struct json_writer w;
+    struct buf body;
+    char path[96];
+    (void)snprintf(path, sizeof path, VOLUMES_PATH "/%" PRIu64 "%s%s", volume->number, *verb ? "/" : "", verb);
+    buf_init(&body, PATH_BYTES);
+    json_writer_init(&w, &body);
+    json_begin_object(&w);
+    if (value) member_string(&w, key, value);
+    json_end_object(&w);
+    CHECK(buf_append_byte(&body, '\0') == 0);
+    const struct request request = {.method = *verb ? "POST" : "DELETE", .path = path, .body = (const char *)body.data};
+    int rc = service_post(c, &request, &conclave__catalog__volume_changed__descriptor, &message, ret_unsure);
+    buf_done(&body);
+    c->sent |= rc == 0 || *ret_unsure;
+    *ret = (Conclave__Catalog__VolumeChanged *)message;
+    return rc;
+}
+
+const char *size_text(uint64_t bytes, char ret[24]) {
+    static const char *const units[] = {"KB", "MB", "GB", "TB", "PB", "EB"};
+    double size = (double)bytes / 1024;
+    size_t unit = 0;
+    for (; size >= 1024; unit++)
+        size /= 1024;
+    if (bytes < 1024)
+        (void)snprintf(ret, 24, "%" PRIu64 " B", bytes);
+    else
+        (void)snprintf(ret, 24, "%.1f %s", size, units[unit]);
+    return ret;
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The commands for volumes, and what they share: asking for volumes, and finding the one that a person names. */
+#ifndef CONCLAVE_CLI_VOLUME_FIND_H
+#define CONCLAVE_CLI_VOLUME_FIND_H
+
+#include "cli/service_client.h"
+
+#define VOLUMES_PATH "/conclave/v1/volumes"
+
+typedef Conclave__Catalog__Volume VolumeRow;
+typedef Conclave__Catalog__Volumes VolumeList;
+
+struct volume_query { /* NULL: any */
+    const char *name, *role, *service;
+    const char *machine; /* an agent's id, host name or attribute `name` */
+};
+
+#define VOLUME_FLAGS(q)                                                                                                \
+    {"machine", FLAG_STRING, &(q).machine, 1, 255, false, "AGENT", "only the directory on this machine"}, {            \
+        "role", FLAG_STRING, &(q).role, 1, 255, false, "ROLE", "only the volume of this role"                          \
+    }
+
+/* Reads the volumes into the arena. ERR_INCOMPATIBLE: the cluster does not keep volumes. */
+int volumes_get(struct service_client *c, const struct volume_query *q, struct arena *arena, VolumeList **ret);
+/* Finds the one volume that is meant. Without a machine, a current volume goes before old directories of its name.
+ * ERR_NOT_FOUND, or ERR_EXISTS if several are meant; the text says how to tell them apart. */
+int volume_find(struct service_client *c, const struct volume_query *q, VolumeRow **ret);
+/* Returns the row of that number, or NULL. */
+VolumeRow *volume_of_number(const VolumeList *list, uint64_t number);
+/* Sends POST volumes/NUMBER/VERB, or DELETE for the verb "". `key` and `value` are the body's member, or NULL. */
+int volume_send(struct service_client *c, const VolumeRow *volume, const char *verb, const char *key, const char *value,
+                Conclave__Catalog__VolumeChanged **ret, bool *ret_unsure);
+
+/* Writes a size as people read it: "512 B", "38.2 MB", "1.1 GB". A MB has 2^20 bytes. */
+const char *size_text(uint64_t bytes, char ret[24]);
+
+#endif

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What other commands say of volumes, and ask about them. A cluster that keeps no volumes has nothing to say. */
+#ifndef CONCLAVE_CLI_VOLUME_NOTES_H
+#define CONCLAVE_CLI_VOLUME_NOTES_H
+
+#include "cli/service_client.h"
+
+/* Says which volumes of a removed service stay. */
+void volumes_tell_kept(struct service_client *c, const char *service);
+/* Says which volumes lie on an agent that is given up. */
+void volumes_tell_stranded(const struct options *o, const char *agent_id);
+
+struct volumes_left { /* of an agent that is being drained */
+    unsigned count;   /* that are still there */
+    bool moving;      /* one of them is on its way */
+};
+/* With `tell` it prints each of them, and what is known of why it has not moved. */
+struct volumes_left volumes_left_on(const struct options *o, const char *agent_id, bool tell);
+
+/* Finds the machine for a single task with these volumes, each SOURCE:/PATH[:ro]. *ret is an agent's id in the client's
+ * arena, or NULL for any machine. */
+int volumes_machine_for(struct service_client *c, const char *role, struct flag_list volumes, const char **ret);
+
+#endif

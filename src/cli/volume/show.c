@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave volume ls and conclave volume show. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/command.h"
+#include "cli/print.h"
+#include "cli/volume/find.h"
+
+#define USERS_BYTES 200
+
+static const char *user_text(const Conclave__Catalog__VolumeUser *user, char ret[USERS_BYTES]) {
+    int len = snprintf(ret, USERS_BYTES, "%.63s", user->service);
+    if (user->slot) len += snprintf(ret + len, USERS_BYTES - (size_t)len, ".%" PRIu64, user->slot);
+    (void)snprintf(ret + len, USERS_BYTES - (size_t)len, "%s",
+                   !user->exists  ? " (down)"
+                   : user->writes ? ""
+                                  : " (reads)");
+    return ret;
+}
+
+static const char *users_text(const VolumeRow *v, char ret[USERS_BYTES]) {
+    char one[USERS_BYTES];
+    size_t len = 0;
+    for (size_t i = 0; i < v->n_users && len < USERS_BYTES; i++)
+        len += (size_t)snprintf(ret + len, USERS_BYTES - len, "%s%s", i ? ", " : "", user_text(v->users[i], one));
+    return len ? ret : NULL;
+}
+
+static const char *state_text(const VolumeRow *v, char ret[96]) {
+    char size[24];
+    if (v->moving_to)
+        (void)snprintf(ret, 96, "moving to %.40s, %s", v->moving_to, size_text(v->copied_bytes, size));
+    else
+        (void)snprintf(ret, 96, "%.20s%s", v->state, v->reachable ? "" : ", away");
+    return ret;
+}
+
+static void table_print(const VolumeList *list) {
+    static const char *const columns[] = {"VOLUME", "MACHINE", "STATE", "SIZE", "USERS", "ROLE", "AGE", "NOTE", NULL};
+    struct table *t = table_new(columns);
+    for (size_t i = 0; i < list->n_volumes; i++) {
+        const VolumeRow *v = list->volumes[i];
+        char state[96], size[24], users[USERS_BYTES], age[32];
+        table_row(t, (const char *const[]){v->name, v->machine, state_text(v, state), size_text(v->bytes, size),
+                                           users_text(v, users), v->role, age_text(v->created_wall_ms, age),
+                                           v->trouble || v->move_failure ? v->reason : NULL});
+    }
+    table_print_free(t);
+}
+
+static void details_print(const struct service_client *c, const VolumeRow *v) {
+    char state[96], size[24], user[USERS_BYTES], when[32];
+    service_say(c, "%s on %s", v->name, v->machine);
+    service_say(c, "  state      %s", state_text(v, state));
+    service_say(c, "  size       %s", size_text(v->bytes, size));
+    service_say(c, "  role       %s", v->role);
+    service_say(c, "  agent      %s", v->agent_id ? v->agent_id : "forgotten");
+    service_say(c, "  created    %s", wall_text(v->created_wall_ms, when));
+    for (size_t i = 0; i < v->n_users; i++)
+        service_say(c, "  %-10s %s%s%s", i ? "" : "users", user_text(v->users[i], user),
+                    v->users[i]->task ? ", open in " : "", v->users[i]->task ? v->users[i]->task : "");
+    if (*v->reason) service_say(c, "  %s", v->reason);
+}
+
+/* JSON is the answer of the masters; JSON lines have a volume each. */
+static int list_print(struct service_client *c, const struct volume_query *q, bool details) {
+    VolumeList *list = NULL;
+    int rc = volumes_get(c, q, &c->arena, &list);
+    if (rc) return rc;
+    if (details && list->n_volumes == 0)
+        return err_set(&c->err, ERR_NOT_FOUND, "there is no volume %.60s%s%.60s; conclave volume ls lists them",
+                       q->name, q->machine ? " on " : "", q->machine ? q->machine : "");
+    if (c->o.output == OUTPUT_JSON) print_row(&list->base);
+    if (c->o.output == OUTPUT_TABLE && !details) table_print(list);
+    for (size_t i = 0; i < list->n_volumes; i++) {
+        if (c->o.output == OUTPUT_JSONL) print_row(&list->volumes[i]->base);
+        if (c->o.output == OUTPUT_TABLE && details) details_print(c, list->volumes[i]);
+    }
+    return 0;
+}
+
+static int list_main(int argc, char **argv, bool details) {
+    static struct service_client c = {.shows_only = true};
+    struct volume_query q = {0};
+    const struct flag table[] = {OPTION_FLAGS(c.o),
+                                 VOLUME_FLAGS(q),
+                                 {"service", FLAG_STRING, &q.service, 1, SERVICE_NAME_MAX, false, "SERVICE",
+                                  "only the volumes of this service or job"},
+                                 {0}};
+    int rest, code;
+    if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
+    if (details) q.name = argv[rest];
+    return service_client_end(&c, list_print(&c, &q, details));
+}
+
+int volume_ls_main(int argc, char **argv) {
+    return list_main(argc, argv, false);
+}
+
+int volume_show_main(int argc, char **argv) {
+    return list_main(argc, argv, true);
+}
