@@ -88,14 +88,14 @@ def goes_on(new: str, cluster, told: list, ended: set) -> int:
     return len(ends) + 1
 
 
-def part(live: int, ended: int, tls: bool = False, flags: tuple = (), to: str = "", net: str = ""):
+def part(live: int, ended: int, bulky: int = 0, tls: bool = False, flags: tuple = (), to: str = "", net: str = ""):
     def run(where: pathlib.Path) -> tuple:
         old, new = releases.program("5b80e55"), releases.program(to) if to else BINARY
         if net:
             subprocess.run(["ip", "address", "add", f"{net}.1/24", "dev", "lo"], check=True)
         cluster = cluster_make(old, where, masters=3, tls=tls, flags=flags, net=net)
         try:
-            fill_and_stop(old, cluster, live, ended, lambda: while_it_runs(old, cluster))
+            fill_and_stop(old, cluster, live, ended, bulky, lambda: while_it_runs(old, cluster))
             told, begun = told_by(old, where), time.monotonic()
             figures = masters_convert(old, new, cluster, told, ("--open",) if net else ())
             stopped, sandboxes = agents_convert(cluster)
@@ -112,6 +112,7 @@ def part(live: int, ended: int, tls: bool = False, flags: tuple = (), to: str = 
     return run
 
 
-FULL = {"large": part(100, 1500), "network": part(0, 0, net=NETWORK), "tls": part(0, 0, tls=True),
+# The history of "bulky" is over the default of history_bytes, and its masters have taken a snapshot.
+FULL = {"large": part(100, 1500), "bulky": part(0, 0, 1200), "network": part(0, 0, net=NETWORK), "tls": part(0, 0, tls=True),
         "level-1": part(0, 0, flags=("--feature-level", "1")), "to-e321a4b": part(0, 0, to="e321a4b")}
 SHORT = {"small": part(0, 0)}

@@ -76,11 +76,10 @@ class Placing(Framework):
                 waiting.discard(status["task_id"]["value"])
 
 
-def batch_fill(host: str, live: int, ended: int) -> str:
+def batch_fill(host: str, live: int, ended: int, bulky: int) -> str:
     labels = {"labels": [{"key": "team", "value": "data"}]}
     batch = Placing(host, "batch", failover_timeout=86400, checkpoint=True, labels=labels, principal="ada", roles=["eng/batch", "ops"],
                     capabilities=[{"type": "MULTI_ROLE"}, {"type": "PARTITION_AWARE"}])
-    batch.must("SUPPRESS", {"roles": ["ops"]})
     ports = {"name": "ports", "type": "RANGES", "ranges": {"range": [{"begin": 31000, "end": 31002}, {"begin": 31999, "end": 31999}]}}
     batch.launch("a1", ("stays", f"{FILES}; {SLEEP}", {"labels": labels, "resources": [scalar("cpus", 0.25), scalar("mem", 48),
                                                                                        scalar("disk", 7), ports]}),
@@ -101,10 +100,15 @@ def batch_fill(host: str, live: int, ended: int) -> str:
             ids = [f"{kind}-{i}" for i in range(first, min(count, first + 50))]
             batch.launch(f"a{1 + first // 50 % 2}", *((one, command) for one in ids))
             batch.reach(state, *ids)
+    for first in range(0, bulky, 10):       # each takes 30 kB of the history
+        ids = [f"bulky-{i}" for i in range(first, first + 10)]
+        batch.launch(f"a{1 + first // 10 % 2}", *((one, "true", {"labels": {"labels": [{"key": one, "value": "v" * 30000}]}}) for one in ids))
+        batch.reach("TASK_FINISHED", *ids)
     batch.must("KILL", {"task_id": {"value": "dying"}, "kill_policy": {"grace_period": {"nanoseconds": 86400 * 10**9}}})
     batch.launch("a2", ("unacknowledged", "true"))
     batch.update("unacknowledged", "TASK_RUNNING")
     batch.update("unacknowledged", "TASK_FINISHED", ack=False)
+    batch.must("SUPPRESS", {"roles": ["ops"]})
     batch.close()
     return batch.id
 
@@ -113,7 +117,7 @@ def sandbox(work: pathlib.Path, task: str) -> pathlib.Path:
     return next(work.glob(f"tasks/*/{task}/*/sandbox"))
 
 
-def fill_and_stop(old: str, cluster: Cluster, live: int = 0, ended: int = 0, meanwhile=None) -> None:
+def fill_and_stop(old: str, cluster: Cluster, live: int = 0, ended: int = 0, bulky: int = 0, meanwhile=None) -> None:
     """Afterwards `where` has a back-up and an export. Agents and masters are stopped, and the tasks run on."""
     cluster.start()
     cluster.ready(60)
@@ -123,7 +127,7 @@ def fill_and_stop(old: str, cluster: Cluster, live: int = 0, ended: int = 0, mea
     with Placing(host, "removed", role="gone/long") as removed:
         removed.launch("a1", ("first", "echo first"))
         removed.reach("TASK_FINISHED", "first")
-    batch_fill(host, live, ended)
+    batch_fill(host, live, ended, bulky)
     plain = Placing(host, "plain", failover_timeout=86400)
     plain.launch("a3", ("lost", SLEEP))
     plain.reach("TASK_RUNNING", "lost")
