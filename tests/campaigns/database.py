@@ -63,8 +63,9 @@ class Database:
         return file
 
     def addresses(self) -> list:
+        masters = [master for master in self.world.masters if master.machine.plugged]
         try:
-            return endpoints([master for master in self.world.masters if master.machine.plugged], "db")
+            return endpoints(masters, "db") if masters else []
         except FAILURES:
             return []
 
