@@ -50,6 +50,9 @@ owner        200 DELETE services/victim-web?dry_run=1
 owner        200 POST   services/victim-web/scale?dry_run=1 {"count": 2}
 owner        200 POST   services/victim-web/restart?dry_run=1,services/victim-web/rollback?dry_run=1
 owner        200 POST   services/victim-web/stop?dry_run=1,services/victim-web/run?dry_run=1
+principal    200 GET    volumes
+principal    404 DELETE volumes/999
+principal    404 POST   volumes/999/move,volumes/999/cancel,volumes/999/choose,volumes/999/abandon
 operate      200 PUT    config {"history_tasks": 9000}
 operate      404 POST   commands/agent_drain,commands/agent_undrain,commands/agent_forget,commands/agent_gone,commands/agent_revoke {"agent_id": "none"}
 operate      404 POST   commands/task_kill {"framework_id": "none", "task_id": "none"}

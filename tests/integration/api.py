@@ -644,7 +644,7 @@ def operating(c: World) -> None:
     equal(len(get_json(c.leader, "/conclave/v1/agents")["agents"]), AGENTS, "agents")
     check(len(get_json(c.leader, "/conclave/v1/tasks?limit=2")["tasks"]) == 2, "tasks")
     equal(get(c.leader, "/conclave/v1/nothing")[0], 404, "unknown")
-    equal(get_json(c.leader, "/conclave/v1/config")["level"], 1, "GET config")
+    equal(get_json(c.leader, "/conclave/v1/config")["level"], 2, "GET config")
     equal(request(c.leader, "DELETE", "/conclave/v1/config")[0], 405, "DELETE config")
     equal(request(c.leader, "POST", "/conclave/v1/config", "{")[0], 400, "bad config")
     equal(request(c.leader, "POST", "/conclave/v1/config", '{"agent_timeout_ms":0}')[0], 400, "config out of range")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Old and new programs in one cluster. Three masters begin as the release (feature level 1), are upgraded one by one under load,
+"""Old and new programs in one cluster. Three masters begin as this program (feature level NOW), are upgraded one by one under load,
 and the level is raised, too early with force and then for all. The new program is this one with another object for level.c
 (levels.cmake); what it knows besides is one field of the configuration, `next_level`."""
 import json
@@ -16,6 +16,7 @@ from claims import check, run  # noqa: E402
 from cluster import BINARY, TOP, Cluster, request, wait_until  # noqa: E402
 from short_tasks import ShortTasks  # noqa: E402
 
+NOW, NEXT = 2, 3
 OLD = os.environ["CONCLAVE_OLD_BIN"]
 WHERE = TOP / "build" / "levels-run" / str(os.getpid())
 
@@ -53,7 +54,7 @@ def upgrade(cluster: Cluster, master) -> None:
         master.reap()
     master.arguments[0] = BINARY
     master.start()
-    wait_until(f"{master.name} back", 20, lambda: cluster.leader() and program_levels(cluster)[int(master.name[1:])] == 2)
+    wait_until(f"{master.name} back", 20, lambda: cluster.leader() and program_levels(cluster)[int(master.name[1:])] == NEXT)
 
 
 class Levels:
@@ -66,11 +67,11 @@ class Levels:
         before = len(self.load.ended)
         wait_until("tasks that end", 20, lambda: len(self.load.ended) > before + 20)
 
-    def a_cluster_of_old_programs_begins_at_level_1(self) -> None:
+    def a_cluster_of_old_programs_begins_at_their_level(self) -> None:
         self.cluster.ready()
         self.load.start()
         self.progress()
-        check(self.cluster.status()["level"] == 1, "the level is not 1")
+        check(self.cluster.status()["level"] == NOW, f"the level is not {NOW}")
 
     def two_are_upgraded_under_load_and_all_states_are_the_same(self) -> None:
         for master in self.cluster.masters[:2]:
@@ -78,13 +79,13 @@ class Levels:
             self.progress()
             same_hashes(self.cluster)
         levels = wait_until("hellos", 10, lambda: (lambda told: told if None not in told.values() else None)(program_levels(self.cluster)))
-        check(levels == {1: 2, 2: 2, 3: 1}, f"the programs are told as {levels}")
-        check(self.cluster.status()["level"] == 1, "the level rose by itself")
+        check(levels == {1: NEXT, 2: NEXT, 3: NOW}, f"the programs are told as {levels}")
+        check(self.cluster.status()["level"] == NOW, "the level rose by itself")
 
     def upgrade_check_names_the_master_that_is_left(self) -> None:
         wait_until("the advice", 20, lambda: f"master 3 ({self.old.host}:5050) is next" in self.cluster.conclave("upgrade", "check").stdout)
 
-    def what_belongs_to_level_2_is_refused_until_then(self) -> None:
+    def what_belongs_to_the_next_level_is_refused_until_then(self) -> None:
         while self.cluster.leader() is self.old:        # the leader of this claim is a new one
             self.old.kill()
             self.old.reap()
@@ -92,21 +93,21 @@ class Levels:
             self.old.start()
             self.cluster.ready()
         status, text = change(self.cluster, "", '{"next_level": 5}')
-        check((status, "conclave config set level 2" in text) == (409, True), f"{status} {text}")
-        wait_until("the old one's hello", 10, lambda: program_levels(self.cluster)[3] == 1)
-        answer = self.cluster.conclave("config", "set", "level", "2")
-        check(answer.returncode and "master 3 runs" in answer.stderr and "knows up to 1" in answer.stderr, f"{answer}")
-        answer = self.cluster.conclave("config", "set", "level", "3", "--force")
-        check(answer.returncode and "knows feature levels up to 2" in answer.stderr, f"{answer}")
-        check(self.cluster.status()["level"] == 1, "the level rose")
+        check((status, f"conclave config set level {NEXT}" in text) == (409, True), f"{status} {text}")
+        wait_until("the old one's hello", 10, lambda: program_levels(self.cluster)[3] == NOW)
+        answer = self.cluster.conclave("config", "set", "level", str(NEXT))
+        check(answer.returncode and "master 3 runs" in answer.stderr and f"knows up to {NOW}" in answer.stderr, f"{answer}")
+        answer = self.cluster.conclave("config", "set", "level", str(NEXT + 1), "--force")
+        check(answer.returncode and f"knows feature levels up to {NEXT}" in answer.stderr, f"{answer}")
+        check(self.cluster.status()["level"] == NOW, "the level rose")
 
     def a_raised_level_stops_the_old_one_with_status_4_and_the_others_go_on(self) -> None:
-        answer = self.cluster.conclave("config", "set", "level", "2", "--force")
+        answer = self.cluster.conclave("config", "set", "level", str(NEXT), "--force")
         check(answer.returncode == 0, f"{answer}")
         check(self.old.reap(10) == 4, f"the old one ended with {self.old.process.returncode}")
         said = self.old.log.read_text()
-        check("feature level 2, this program" in said and "the leader runs" in said, said[-400:])
-        check(self.cluster.status()["level"] == 2, "the level did not rise")
+        check(f"feature level {NEXT}, this program" in said and "the leader runs" in said, said[-400:])
+        check(self.cluster.status()["level"] == NEXT, "the level did not rise")
         self.progress()
         self.old.start()        # and so at each start
         check(self.old.reap(20) == 4, f"the old one came back and ended with {self.old.process.returncode}")
@@ -120,7 +121,7 @@ class Levels:
 
     def upgrade_check_of_the_old_program_refuses_the_way_back(self) -> None:
         ran = subprocess.run([OLD, "upgrade", "check", "--master", self.cluster.http], capture_output=True, text=True, check=False)
-        check(ran.returncode and "this program knows only 1" in ran.stdout, f"{ran}")
+        check(ran.returncode and f"this program knows only {NOW}" in ran.stdout, f"{ran}")
 
     def the_old_program_still_saves_a_backup_with_all_that_was_acknowledged(self) -> None:
         file, acknowledged = str(WHERE / "backup"), config(self.cluster)["applied"]

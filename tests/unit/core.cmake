@@ -1,4 +1,5 @@
-add_library(conclave_command_make STATIC ../lib/command_make.c ../lib/command_random.c ../lib/service_random.c)
+add_library(conclave_command_make STATIC ../lib/command_make.c ../lib/command_random.c ../lib/service_random.c
+  ../lib/volume_random.c)
 target_link_libraries(conclave_command_make PUBLIC conclave_core)
 target_include_directories(conclave_command_make PUBLIC ../lib)
 add_library(conclave_state_world STATIC ../lib/state_world.c ../lib/planner_rig.c)
@@ -17,4 +18,5 @@ conclave_test(test_obligations SOURCES test_obligations.c LIBS conclave_state_wo
 conclave_test(test_obligations_world SOURCES test_obligations_world.c LIBS conclave_state_world)
 conclave_test(test_offer_round SOURCES test_offer_round.c LIBS conclave_state_world)
 conclave_test(test_planner SOURCES test_planner.c LIBS conclave_state_world)
+conclave_test(test_homes SOURCES test_homes.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_canonical SOURCES test_canonical.c LIBS conclave_core conclave_wire)

@@ -27,7 +27,7 @@ static void a_newer_field_is_refused_until_the_level_is_raised(void **unused) {
     newer.has_next_level = newer.has_history_tasks = 1;
     newer.history_tasks = 7;
     assert_int_equal(world_apply(&w, make_config(&newer)), OUTCOME_REFUSED);
-    assert_non_null(strstr(w.outcome->reason, "Config.next_level needs feature level 2, the cluster has 1"));
+    assert_non_null(strstr(w.outcome->reason, "Config.next_level needs feature level 3, the cluster has 2"));
     assert_int_equal(state_config(w.state)->history_tasks, 10000);
     level.has_level = 1;
     level.level = STATE_LEVEL_MAX + 1;

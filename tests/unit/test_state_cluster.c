@@ -128,8 +128,11 @@ static void a_state_has_the_hash_that_other_programs_give_it(void **unused) {
     (void)unused;
     struct world w;
     struct buf bytes;
-    world_start(&w);
-    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    Conclave__Log__Config seed = CONCLAVE__LOG__CONFIG__INIT, config = CONCLAVE__LOG__CONFIG__INIT;
+    seed.has_level = 1;
+    seed.level = 1;
+    world_open(&w);
+    assert_int_equal(world_apply(&w, make_leader_seeded(1, WORLD_CLUSTER, &seed)), OUTCOME_OK);
     config.has_history_tasks = 1;
     config.history_tasks = 7;
     assert_int_equal(world_apply(&w, make_config(&config)), OUTCOME_OK);
@@ -182,13 +185,13 @@ static void what_this_program_does_not_know_is_seen_before_anything_is_applied(v
     config.level = level_max() + 1;
     struct made m = make_config(&config);
     assert_int_equal(made_admit(w.state, m, &w.err), ERR_INCOMPATIBLE);
-    assert_non_null(strstr(w.err.text, "feature level 2"));
+    assert_non_null(strstr(w.err.text, "feature level 3"));
     assert_non_null(strstr(w.err.text, "the leader runs 0.1.0, start that"));
     config = (Conclave__Log__Config)CONCLAVE__LOG__CONFIG__INIT;
     config.has_next_level = 1;
     m = make_config(&config);
     assert_int_equal(made_admit(w.state, m, &w.err), ERR_INCOMPATIBLE);
-    assert_non_null(strstr(w.err.text, "Config.next_level needs feature level 2, this program"));
+    assert_non_null(strstr(w.err.text, "Config.next_level needs feature level 3, this program"));
     const char unknown[] = "\x08\x01\x10\x01\x7a\x05\x0a\x01\x78\x78\x01"; /* teardown with a field 15 */
     assert_int_equal(made_admit(w.state, (struct made){(uint8_t *)unknown, 11}, &w.err), ERR_INCOMPATIBLE);
     const char command[] = "\x08\x01\x10\x01\xfa\x07\x00"; /* command 127 */

@@ -22,7 +22,7 @@ static uint64_t number_of(const char *name, uint64_t otherwise) {
 
 /* What every history must have met, or the test tests nothing. */
 struct coverage {
-    uint64_t codes[OUTCOME_NOT_FOUND + 1], effects[EFFECT_RESOURCES_FREED + 1], states[14], refused_tasks, trimmed;
+    uint64_t codes[OUTCOME_NOT_FOUND + 1], effects[EFFECT_VOLUMES_CHANGED + 1], states[14], refused_tasks, trimmed;
 };
 
 static void coverage_note(struct coverage *c, const struct world *w) {

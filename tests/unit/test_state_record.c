@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/rng.h"
-#include "service_random.h"
+#include "volume_random.h"
 #include "scheduler/state/state_private.h"
 #include "state_world.h"
 #include "wire/canonical.h"
@@ -44,13 +44,13 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     rng_seed(&rng, 7);
     world_open(&w);
     w.checked = false;
-    for (int step = 0; step < 80000; step++) {
+    for (int step = 0; step < 160000; step++) {
         if (step > 0 && step % 8000 == 0) { /* in a long history all agents are given up sooner or later */
             world_close(&w);
             world_open(&w);
             w.checked = false;
         }
-        assert_int_equal(world_try(&w, service_random(&draw, w.state)), 0);
+        assert_int_equal(world_try(&w, (step / 8000 % 2 ? volume_random : service_random)(&draw, w.state)), 0);
         if (step % 1000 == 999) state_begin_incarnation(w.state, state_incarnation(w.state) + 1, w.index);
         if (step % 20 == 0) state_records(w.state, once, met);
     }
@@ -67,7 +67,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     state_records(w.state, once, met);
     for (enum record_kind kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
         const struct record_field *fields = record_fields(kind);
-        for (unsigned i = 0; fields[i].number; i++)
+        for (unsigned i = 0; kind != RECORD_END && fields[i].number; i++)
             if (met[kind][i] == 0) fail_msg("%s of a %s was never written", fields[i].name, record_kind_name(kind));
     }
     world_close(&w);

@@ -331,7 +331,7 @@ static void a_record_that_no_state_can_hold_is_refused(void **unused) {
     world_close(&w);
 }
 
-static void a_kind_that_is_to_come_is_refused_with_its_name(void **unused) {
+static void a_kind_that_is_to_come_is_refused_with_its_number(void **unused) {
     (void)unused;
     struct world w;
     struct buf bytes;
@@ -341,9 +341,9 @@ static void a_kind_that_is_to_come_is_refused_with_its_name(void **unused) {
     size_t end = SNAPSHOT_MAGIC_BYTES;
     while (bytes.data[end] != RECORD_END)
         end += SNAPSHOT_RECORD_BYTES + load_u32(bytes.data + end + 1);
-    bytes.data[end] = 16;
+    bytes.data[end] = RECORD_LAST + 1;
     assert_int_equal(state_restore(w.state, bytes.data, bytes.len, &w.err), ERR_INCOMPATIBLE);
-    if (!strstr(w.err.text, "records of kind 'volume'")) fail_msg("%s", w.err.text);
+    if (!strstr(w.err.text, "unknown kind 18")) fail_msg("%s", w.err.text);
     bytes.data[end] = 99;
     assert_int_equal(state_restore(w.state, bytes.data, bytes.len, &w.err), ERR_INCOMPATIBLE);
     buf_done(&bytes);
@@ -371,7 +371,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_waits_for_a_slow_disk_is_bounded_and_goes_out_in_pieces),
         cmocka_unit_test(a_record_that_no_state_can_hold_is_refused),
-        cmocka_unit_test(a_kind_that_is_to_come_is_refused_with_its_name),
+        cmocka_unit_test(a_kind_that_is_to_come_is_refused_with_its_number),
         cmocka_unit_test(a_snapshot_of_another_format_is_refused_with_both_numbers),
         cmocka_unit_test(every_field_of_every_record_comes_back),
         cmocka_unit_test(a_restore_replaces_what_was_there),

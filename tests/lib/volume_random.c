@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "volume_random.h"
+
+#include "scheduler/state/command.h"
+#include "scheduler/state/volumes.h"
+
+#define MAKE(...)       make_packed(COMMAND(__VA_ARGS__)->message)
+#define ONE_OF(choices) ((char *)(choices)[below(draw, sizeof(choices) / sizeof *(choices))])
+#define RAISED_AT       1500 /* index */
+
+static uint32_t below(struct draw *draw, uint32_t n) {
+    return draw->below(draw->ctx, n);
+}
+
+static const struct agent *agent_draw(struct draw *draw, const struct state *state) {
+    const struct agent *chosen = NULL;
+    for (const struct agent *agent = NULL; (agent = state_agent_next(state, agent ? agent->number : 0));)
+        if (!chosen || (agent->status == AGENT_ACTIVE && (chosen->status != AGENT_ACTIVE || below(draw, 2))))
+            chosen = agent;
+    return chosen;
+}
+
+static const struct volume *volume_draw(struct draw *draw, const struct state *state) {
+    const struct volume *volume = state_volume_next(state, 0);
+    for (uint32_t skip = volume ? below(draw, (uint32_t)state_volume_count(state)) : 0; skip > 0; skip--)
+        volume = state_volume_next(state, volume->number);
+    return volume;
+}
+
+static struct made random_put(struct draw *draw) {
+    static const char *const names[] = {"web", "db", "job"}, *const sources[] = {NULL, NULL, NULL, "other"};
+    static const char *const firsts[] = {"data:/data", "data:/data", "data:/data:ro", "wal:/data"};
+    char *name = ONE_OF(names), *volumes[] = {ONE_OF(firsts), (char *)"wal:/wal"};
+    Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
+    Conclave__Services__Rollout update = CONCLAVE__SERVICES__ROLLOUT__INIT;
+    Conclave__Services__Schedule schedule = CONCLAVE__SERVICES__SCHEDULE__INIT;
+    spec.command = (char *)"sleep 1";
+    spec.volumes = volumes;
+    spec.n_volumes = below(draw, 4) ? 1 : 2;
+    spec.update = &update;
+    spec.schedule = *name == 'j' ? &schedule : NULL;
+    update.has_monitor_ms = true;
+    update.order = below(draw, 8) ? NULL : (char *)"start-first";
+    return MAKE(service_put, .name = name, .spec = &spec, .source = ONE_OF(sources), .has_count = *name == 'w',
+                .count = 1 + below(draw, 3));
+}
+
+/* Mostly about a volume of the state, which may lie on another agent. */
+static void found_draw(struct draw *draw, const struct state *state, Conclave__Log__VolumeFound *ret) {
+    static const char *const names[] = {"data", "wal", "other", "no/name"};
+    static uint8_t foreign[16] = {1};
+    const struct volume *v = below(draw, 8) ? volume_draw(draw, state) : NULL;
+    conclave__log__volume_found__init(ret);
+    ret->role = v ? v->role : (char *)"*";
+    ret->name = v ? v->name : ONE_OF(names);
+    ret->condition =
+        below(draw, 2) ? FOUND(KEPT) : (Conclave__Log__VolumeFound__Condition)(1 + below(draw, FOUND(MOVED)));
+    ret->has_mark = ret->condition != FOUND(PLAIN);
+    ret->mark = (ProtobufCBinaryData){16, v && below(draw, 16) ? (uint8_t *)(uintptr_t)v->mark : foreign};
+    ret->has_generation = ret->has_moved_to = ret->has_bytes = true;
+    ret->generation = !v ? 0 : below(draw, 4) ? v->generation : v->move;
+    ret->moved_to = v && v->move ? v->move : below(draw, 3);
+    ret->bytes = below(draw, 3);
+}
+
+static struct made random_inventory(struct draw *draw, const struct state *state, const struct agent *agent) {
+    Conclave__Log__VolumeFound found[2], *list[] = {&found[0], &found[1]};
+    const struct volume *moving = state_moving_after(state, NULL), *absent = volume_draw(draw, state);
+    uint64_t numbers[] = {absent ? absent->number : 1, absent ? absent->number : 2};
+    size_t count = below(draw, 4) ? below(draw, 2) : 2;
+    found_draw(draw, state, &found[0]);
+    found_draw(draw, state, &found[1]);
+    if (moving && state_agent_by_uuid(state, moving->target) && below(draw, 2)) {
+        agent = state_agent_by_uuid(state, moving->target);
+        count = 1;
+        found[0].role = moving->role, found[0].name = moving->name, found[0].generation = moving->move;
+        found[0].has_mark = true, found[0].mark.data = (uint8_t *)(uintptr_t)moving->mark;
+        found[0].condition = below(draw, 4) ? FOUND(ARRIVED) : below(draw, 4) ? FOUND(ARRIVING) : FOUND(FAILED);
+    }
+    return MAKE(agent_inventory, .agent = agent->number, .registered = agent->registered - (below(draw, 32) == 0),
+                .capabilities = CAPABILITY_KEEPS_VOLUMES, .found = list, .n_found = count, .absent = numbers,
+                .n_absent = below(draw, 3));
+}
+
+static struct made random_wish(struct draw *draw, const struct volume *v, const struct agent *agent) {
+    uint32_t kind = below(draw, 16);
+    if (kind < 6) return MAKE(volume_move, .volume = v->number, .agent_id = agent->id);
+    if (kind < 7) return MAKE(volume_stay, .volume = v->number, .move = v->move, .why = (char *)"cancelled");
+    if (kind < 9) return MAKE(volume_choose, .volume = v->number, .service = kind == 7 ? (char *)"db" : NULL);
+    if (kind < 10) return MAKE(volume_abandon, .volume = v->number);
+    if (kind < 15) return MAKE(volume_remove, .volume = v->number + (kind == 14));
+    return below(draw, 4) ? make_undrain(agent->number)
+                          : MAKE(agent_drain, .agent_id = agent->id, .has_move_volumes = true, .move_volumes = true);
+}
+
+struct made volume_random(struct draw *draw, const struct state *state) {
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    const struct agent *agent = agent_draw(draw, state);
+    const struct volume *volume = volume_draw(draw, state);
+    uint32_t kind = below(draw, 64);
+    config.has_level = true;
+    config.level = state_leader(state)->index ? VOLUMES_LEVEL : 1;
+    if (!state_leader(state)->index) return make_leader_seeded(1, "0123456789abcdef", &config);
+    if (!state_keeps_volumes(state) && state_applied_index(state) >= RAISED_AT) return make_config(&config);
+    if (kind == 0) return random_put(draw);
+    if (kind < 7 && agent) return random_inventory(draw, state, agent);
+    if (kind < 10 && agent && volume) return random_wish(draw, volume, agent);
+    return service_random(draw, state);
+}

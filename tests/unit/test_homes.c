@@ -1,0 +1,547 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copies and their volumes: the planner and apply together, with agents whose reports the test writes itself. */
+#include "../lib/cmocka_all.h"
+
+#include "base/rng.h"
+#include "planner_rig.h"
+#include "scheduler/leader/volume_orders.h"
+#include "scheduler/planner/copy_launch.h"
+#include "scheduler/planner/placement.h"
+#include "scheduler/state/service_steps.h"
+#include "volume_random.h"
+
+#define DB            (char *)"db"
+#define SPEC(v, more) "{'command':'" v "','volumes':['data:/data']" more "}"
+#define V1            SPEC("v1", "")
+#define V2            SPEC("v2", "")
+#define READER        "{'command':'v1','volumes':['data:/data:ro']}"
+#define ORDER(name)   CONCLAVE__LINK__VOLUME_ORDER__WHAT__##name
+#define AGENTS        3
+
+static const struct make_amount machine = {.cpus = 4, .mem = 4000};
+static struct rig rig;
+static bool overlap_allowed;
+
+/* ---- looking ---- */
+
+static const struct agent *agent(uint32_t number) {
+    return state_agent(rig.w.state, number);
+}
+
+static const struct slot *slot_of(const char *name, unsigned index) {
+    const struct service *service = state_service_by_name(rig.w.state, name);
+    const struct slot *slot = NULL;
+    while (index-- > 0)
+        slot = service_slot_after(service, slot);
+    return slot;
+}
+
+/* Returns the agent on which the slot's copy runs, or 0. */
+static uint32_t runs_on(const char *name, unsigned index) {
+    const struct task *task = state_task(rig.w.state, slot_of(name, index)->task);
+    return task && task->state == TASK_RUNNING ? task->agent : 0;
+}
+
+static const struct volume *named_on(const char *name, uint32_t number) {
+    return state_volume_at(rig.w.state, "*", name, agent(number)->uuid);
+}
+
+static const struct volume *data_on(uint32_t number) {
+    return named_on("data", number);
+}
+
+static uint32_t other_than(uint32_t number) {
+    return number % AGENTS + 1;
+}
+
+static bool is_ordered(uint32_t number, Conclave__Link__VolumeOrder__What what) {
+    static const uint8_t secret[16];
+    Conclave__Link__VolumeOrders orders = CONCLAVE__LINK__VOLUME_ORDERS__INIT;
+    struct arena arena;
+    bool found = false;
+    arena_init(&arena, 1u << 20);
+    assert_true(volume_orders_make(rig.w.state, agent(number), secret, &arena, &orders));
+    for (size_t i = 0; i < orders.n_orders; i++)
+        found |= orders.orders[i]->what == what;
+    arena_done(&arena);
+    return found;
+}
+
+/* After every command: the first copy of db has at most one task that has not ended. */
+static void one_writer(struct rig *r) {
+    unsigned writers[AGENTS + 1] = {0};
+    for (const struct task *t = NULL; (t = state_task_next(r->w.state, t ? t->number : 0));)
+        if (!strncmp(t->id, "db.1.", 5) && !t->completed && !task_state_terminal(t->latest_state))
+            assert_true(++writers[t->agent] == 1 || overlap_allowed);
+}
+
+/* ---- acting ---- */
+
+static enum outcome_code report(uint32_t number, Conclave__Log__VolumeFound *found) {
+    return RIG_DO(&rig, agent_inventory, .agent = number, .registered = agent(number)->registered,
+                  .capabilities = CAPABILITY_KEEPS_VOLUMES, .found = &found, .n_found = found != NULL);
+}
+
+/* `like` is a copy of a record, because the report may change or drop the record itself. */
+static void report_as(uint32_t number, const char *name, Conclave__Log__VolumeFound__Condition condition,
+                      const struct volume *like, uint64_t generation) {
+    Conclave__Log__VolumeFound found = CONCLAVE__LOG__VOLUME_FOUND__INIT;
+    found.role = (char *)"*";
+    found.name = (char *)name;
+    found.condition = condition;
+    found.has_mark = found.has_generation = found.has_moved_to = like != NULL;
+    if (like) found.mark = (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)like->mark};
+    found.generation = generation;
+    found.moved_to = like ? like->move : 0;
+    found.error = condition == FOUND(FAILED) ? (char *)"the disk is full" : NULL;
+    (void)report(number, &found);
+}
+
+static void all_report(void) {
+    for (uint32_t i = 1; i <= AGENTS; i++)
+        (void)report(i, NULL);
+}
+
+static void put(const char *name, uint32_t count, const char *json) {
+    assert_int_equal(rig_put(&rig, name, count, json), OUTCOME_OK);
+    rig_run(&rig, 20000);
+}
+
+static uint32_t db_start(void) {
+    put(DB, 1, V1);
+    uint32_t home = runs_on(DB, 1);
+    assert_int_not_equal(home, 0);
+    if (data_on(home)) report_as(home, "data", FOUND(KEPT), data_on(home), 0);
+    return home;
+}
+
+static void cut_off(uint32_t number) {
+    assert_int_equal(rig_apply(&rig, make_unreachable(number, agent(number)->since)), OUTCOME_OK);
+}
+
+static enum outcome_code move(const struct volume *volume, uint32_t to) {
+    return RIG_DO(&rig, volume_move, .volume = volume->number, .agent_id = agent(to)->id);
+}
+
+static void level_raise(void) {
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    config.has_level = true;
+    config.level = VOLUMES_LEVEL;
+    assert_int_equal(rig_apply(&rig, make_config(&config)), OUTCOME_OK);
+}
+
+static int set_up(void **unused) {
+    (void)unused;
+    rig_open(&rig, AGENTS, machine);
+    rig.watch = one_writer;
+    overlap_allowed = false;
+    all_report();
+    return 0;
+}
+
+static int set_up_at_level_1(void **unused) {
+    Conclave__Log__Config seed = CONCLAVE__LOG__CONFIG__INIT;
+    (void)set_up(unused);
+    world_close(&rig.w);
+    world_open(&rig.w);
+    seed.has_level = true;
+    seed.level = 1;
+    assert_int_equal(world_apply(&rig.w, make_leader_seeded(1, WORLD_CLUSTER, &seed)), OUTCOME_OK);
+    for (uint8_t i = 1; i <= AGENTS; i++)
+        assert_int_equal(world_apply(&rig.w, make_agent(i, machine)), OUTCOME_OK);
+    return 0;
+}
+
+static int tear_down(void **unused) {
+    (void)unused;
+    rig_close(&rig);
+    return 0;
+}
+
+/* ---- a copy stays ---- */
+
+static void a_copy_stays_through_all_that_its_owner_does(void **unused) {
+    (void)unused;
+    uint32_t home = db_start();
+    put(DB, 1, V2);
+    assert_int_equal(runs_on(DB, 1), home);
+    assert_int_equal(RIG_DO(&rig, service_rollback, .name = DB), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_int_equal(runs_on(DB, 1), home);
+    put(DB, 1, SPEC("exit", ""));
+    assert_int_equal(runs_on(DB, 1), home);
+    for (int crashes = 0; crashes < 4; crashes++) {
+        rig_report(&rig, state_task(rig.w.state, slot_of(DB, 1)->task), TASK_FAILED);
+        rig_run(&rig, 20000);
+        assert_int_equal(runs_on(DB, 1), home);
+    }
+    assert_int_equal(RIG_DO(&rig, service_remove, .name = DB), OUTCOME_OK);
+    rig_run(&rig, 1000);
+    assert_null(state_service_by_name(rig.w.state, DB));
+    put("filler", 2, "{'command':'v1'}");
+    assert_int_equal(db_start(), home);
+    assert_int_equal(state_volume_count(rig.w.state), 1);
+}
+
+static void apply_refuses_a_launch_elsewhere(void **unused) {
+    (void)unused;
+    uint32_t home = db_start();
+    struct arena arena;
+    arena_init(&arena, COPY_LAUNCH_ARENA_BYTES);
+    rig.full = home;
+    rig_report(&rig, state_task(rig.w.state, slot_of(DB, 1)->task), TASK_LOST);
+    rig_run(&rig, 5000);
+    const struct slot *slot = slot_of(DB, 1);
+    const struct resources *taken = &state_version(rig.w.state, slot->version)->policy.need.amounts;
+    const uint32_t tried[] = {other_than(home), home};
+    for (int i = 0; i < 2; i++) {
+        Conclave__Log__Accept *accept = copy_launch(rig.w.state, slot, agent(tried[i]), taken, &arena);
+        (void)rig_apply(&rig, make_packed(COMMAND_OF(accept, accept)->message));
+        assert_int_equal(rig.w.outcome->tasks[0].launched, tried[i] == home);
+    }
+    arena_done(&arena);
+}
+
+static void a_copy_waits_for_a_machine_that_is_away_or_drained(void **unused) {
+    (void)unused;
+    uint32_t home = db_start();
+    uint64_t task = slot_of(DB, 1)->task;
+    assert_int_equal(rig_apply(&rig, make_drain(home, -1)), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    cut_off(home);
+    put(DB, 1, V2);
+    assert_true(copy_unreachable(rig.w.state, task));
+    assert_int_equal(rig_apply(&rig, make_returned(home)), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_false(state_task(rig.w.state, task)->kill_wanted); /* the update does not stop what cannot start again */
+    assert_int_equal(rig_apply(&rig, make_undrain(home)), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_int_equal(runs_on(DB, 1), home);
+    assert_int_not_equal(slot_of(DB, 1)->task, task);
+}
+
+static void an_update_that_cannot_run_at_home_fails_without_stopping_the_copy(void **unused) {
+    (void)unused;
+    uint32_t home = db_start();
+    uint64_t task = slot_of(DB, 1)->task;
+    put(DB, 1, SPEC("v2", ",'resources':'cpus:5','update':{'deadline_ms':5000}"));
+    assert_int_equal(state_service_by_name(rig.w.state, DB)->phase, SERVICE_STEADY);
+    assert_int_equal(slot_of(DB, 1)->task, task);
+    assert_int_equal(runs_on(DB, 1), home);
+}
+
+static void a_lost_writer_ends_before_its_successor_starts(void **unused) {
+    (void)unused;
+    uint32_t home = db_start();
+    const struct task *lost = state_task(rig.w.state, slot_of(DB, 1)->task);
+    cut_off(home);
+    assert_int_equal(RIG_DO(&rig, service_remove, .name = DB), OUTCOME_OK);
+    rig_run(&rig, 1000);
+    put(DB, 1, V1);
+    rig.deaf = lost->number;
+    assert_int_equal(rig_apply(&rig, make_returned(home)), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_int_equal(runs_on(DB, 1), 0);
+    rig_report(&rig, lost, TASK_KILLED);
+    rig_run(&rig, 1000);
+    assert_int_equal(runs_on(DB, 1), home);
+}
+
+static void only_a_written_start_first_overlaps(void **unused) {
+    (void)unused;
+    uint32_t home = db_start();
+    struct volume_uses uses;
+    volume_uses_make(rig.w.state, state_task(rig.w.state, slot_of(DB, 1)->task), &uses);
+    assert_string_equal(uses.list[0]->writer, "db.1");
+    overlap_allowed = true;
+    assert_int_equal(rig_put(&rig, DB, 1, SPEC("v2", ",'update':{'order':'start-first'}")), OUTCOME_OK);
+    rig_run(&rig, 1000);
+    assert_int_not_equal(slot_of(DB, 1)->old_task, 0);
+    assert_int_equal(runs_on(DB, 1), home);
+    volume_uses_make(rig.w.state, state_task(rig.w.state, slot_of(DB, 1)->task), &uses);
+    assert_null(uses.list[0]->writer);
+}
+
+static void a_cache_has_no_home(void **unused) {
+    (void)unused;
+    put(DB, 1, SPEC("v1", ",'caches':['data']"));
+    uint32_t first = runs_on(DB, 1);
+    cut_off(first);
+    rig_run(&rig, 1000);
+    assert_int_not_equal(runs_on(DB, 1), 0);
+    assert_int_equal(state_volume_count(rig.w.state), 0);
+    assert_int_equal(rig_put(&rig, DB, 1, SPEC("v1", ",'caches':['other']")), OUTCOME_REFUSED);
+}
+
+static void the_room_of_a_copy_is_kept_between_attempts(void **unused) {
+    (void)unused;
+    put(DB, 1, SPEC("v1", ",'resources':'cpus:3','restart':{'delay_ms':30000}"));
+    uint32_t home = runs_on(DB, 1);
+    rig_report(&rig, state_task(rig.w.state, slot_of(DB, 1)->task), TASK_FAILED);
+    put("greedy", 3, "{'command':'v1','resources':'cpus:3'}");
+    rig_run(&rig, 20000);
+    assert_int_equal(runs_on(DB, 1), home);
+}
+
+/* ---- who goes where ---- */
+
+static void each_of_several_copies_finds_its_own_volume_again(void **unused) {
+    (void)unused;
+    uint32_t homes[AGENTS + 1];
+    put(DB, AGENTS, V1);
+    for (unsigned i = 1; i <= AGENTS; i++)
+        homes[i] = runs_on(DB, i);
+    assert_int_equal(state_volume_count(rig.w.state), AGENTS);
+    put(DB, 1, V1);
+    assert_int_equal(RIG_DO(&rig, service_remove, .name = DB), OUTCOME_OK);
+    rig_run(&rig, 1000);
+    put("filler", 1, "{'command':'v1'}");
+    put(DB, AGENTS, V2);
+    for (unsigned i = 1; i <= AGENTS; i++)
+        assert_int_equal(runs_on(DB, i), homes[i]);
+}
+
+static void several_copies_take_volumes_that_nobody_holds(void **unused) {
+    (void)unused;
+    report_as(2, "data", FOUND(PLAIN), NULL, 0);
+    report_as(3, "data", FOUND(PLAIN), NULL, 0);
+    put(DB, 2, V1);
+    assert_int_equal(runs_on(DB, 1), 2);
+    assert_int_equal(runs_on(DB, 2), 3);
+}
+
+static void jobs_and_readers_follow_the_writer(void **unused) {
+    (void)unused;
+    put("early", 1, READER);
+    uint32_t home = db_start();
+    assert_int_equal(rig_put(&rig, "backup", 1, "{'command':'true','volumes':['data:/d'],'schedule':{}}"), OUTCOME_OK);
+    rig_run(&rig, 2000);
+    assert_int_equal(slot_end(rig.w.state, slot_of("backup", 1), 0)->agent, home);
+    assert_int_equal(runs_on("early", 1), home);
+    put("many", AGENTS, READER);
+    assert_int_equal(service_copies_on(state_service_by_name(rig.w.state, "many"), home), 1);
+}
+
+static void of_two_directories_an_operator_chooses(void **unused) {
+    (void)unused;
+    report_as(1, "data", FOUND(PLAIN), NULL, 0);
+    report_as(2, "data", FOUND(PLAIN), NULL, 0);
+    put(DB, 1, V1);
+    assert_int_equal(slot_home(rig.w.state, slot_of(DB, 1)).kind, HOME_CHOICE);
+    assert_int_equal(runs_on(DB, 1), 0);
+    for (uint32_t chosen = 2; chosen >= 1; chosen--) {
+        assert_int_equal(RIG_DO(&rig, volume_choose, .volume = data_on(chosen)->number), OUTCOME_OK);
+        rig_run(&rig, 2000);
+        assert_int_equal(runs_on(DB, 1), chosen);
+        assert_int_equal(data_on(3 - chosen)->phase, VOLUME_ASIDE);
+    }
+}
+
+static void only_abandon_and_remove_start_empty(void **unused) {
+    (void)unused;
+    uint32_t home = db_start();
+    uint64_t number = data_on(home)->number;
+    assert_int_equal(RIG_DO(&rig, volume_abandon, .volume = number), OUTCOME_REFUSED);
+    assert_int_equal(RIG_DO(&rig, volume_remove, .volume = number), OUTCOME_REFUSED);
+    assert_int_equal(rig_apply(&rig, make_gone(home)), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_int_equal(runs_on(DB, 1), 0);
+    assert_int_equal(RIG_DO(&rig, volume_remove, .volume = number), OUTCOME_REFUSED);
+    assert_int_equal(RIG_DO(&rig, volume_abandon, .volume = number), OUTCOME_OK);
+    rig_run(&rig, 1000);
+    assert_int_not_equal(runs_on(DB, 1), 0);
+    assert_int_equal(RIG_DO(&rig, volume_remove, .volume = number), OUTCOME_OK);
+    assert_null(state_volume(rig.w.state, number));
+}
+
+/* ---- moves ---- */
+
+/* Moves the database up to the entry that changes its home, and returns what the old record was then. */
+static struct volume moved(uint32_t from, uint32_t to) {
+    assert_int_equal(move(data_on(from), to), OUTCOME_OK);
+    assert_false(is_ordered(from, ORDER(SERVE)) || is_ordered(to, ORDER(FETCH))); /* the copy still runs */
+    rig_run(&rig, 1000);
+    assert_true(is_ordered(from, ORDER(SERVE)) && is_ordered(to, ORDER(FETCH)));
+    const struct volume old = *data_on(from);
+    report_as(to, "data", FOUND(ARRIVED), &old, old.move);
+    return old;
+}
+
+static void a_moved_volume_is_used_once_the_old_directory_is_sealed(void **unused) {
+    (void)unused;
+    uint32_t from = db_start(), to = other_than(from);
+    const struct volume old = moved(from, to);
+    rig_run(&rig, 5000);
+    assert_int_equal(runs_on(DB, 1), 0);
+    assert_true(is_ordered(from, ORDER(SEAL)));
+    report_as(from, "data", FOUND(MOVED), &old, 0);
+    rig_run(&rig, 1000);
+    assert_int_equal(runs_on(DB, 1), to);
+    assert_int_equal(RIG_DO(&rig, volume_choose, .volume = old.number), OUTCOME_REFUSED);
+    assert_int_equal(move(data_on(to), from), OUTCOME_REFUSED);
+}
+
+static void a_failed_move_leaves_the_old_home_in_use(void **unused) {
+    (void)unused;
+    uint32_t from = db_start(), to = other_than(from);
+    assert_int_equal(move(data_on(from), to), OUTCOME_OK);
+    rig_run(&rig, 1000);
+    const struct volume old = *data_on(from);
+    report_as(to, "data", FOUND(FAILED), &old, old.move);
+    rig_run(&rig, 1000);
+    assert_int_equal(runs_on(DB, 1), from);
+    assert_non_null(strstr(data_on(from)->failure, "the disk is full"));
+    report_as(to, "data", FOUND(ARRIVED), &old, old.move); /* too late */
+    assert_true(is_ordered(to, ORDER(REMOVE)));
+    assert_int_equal(data_on(from)->holders, 1);
+}
+
+static void volumes_of_one_copy_move_together(void **unused) {
+    (void)unused;
+    put(DB, 1, "{'command':'v1','volumes':['data:/data','wal:/wal']}");
+    uint32_t from = runs_on(DB, 1), to = other_than(from);
+    const struct volume data = moved(from, to), wal = *named_on("wal", from);
+    assert_null(data_on(to));
+    report_as(to, "wal", FOUND(ARRIVED), &wal, wal.move);
+    assert_true(data_on(to) && named_on("wal", to) && data.move == wal.move);
+}
+
+/* Each order in which the two agents may report to masters that know nothing of the move. */
+static void a_restore_from_before_a_move_never_starts_the_old_directory(void **unused) {
+    for (int variant = 0; variant < 4; variant++) {
+        bool used = variant & 1, new_home_first = variant & 2;
+        struct buf backup;
+        uint32_t from = db_start(), to = other_than(from);
+        assert_int_equal(RIG_DO(&rig, service_stop, .name = DB), OUTCOME_OK);
+        rig_run(&rig, 1000);
+        buf_init(&backup, 1u << 20);
+        assert_int_equal(state_snapshot(rig.w.state, &backup), 0);
+        assert_int_equal(RIG_DO(&rig, service_restart, .name = DB), OUTCOME_OK);
+        rig_run(&rig, 1000);
+        const struct volume old = moved(from, to);
+        assert_int_equal(state_restore(rig.w.state, backup.data, backup.len, &rig.w.err), 0);
+        buf_done(&backup);
+        state_begin_incarnation(rig.w.state, 1, rig.w.index);
+        assert_int_equal(RIG_DO(&rig, service_restart, .name = DB), OUTCOME_OK);
+        for (int turn = 0; turn < 2; turn++) {
+            rig_run(&rig, 2000);
+            assert_int_equal(runs_on(DB, 1), turn && used && new_home_first ? to : 0);
+            if (new_home_first == (turn == 0))
+                report_as(to, "data", used ? FOUND(KEPT) : FOUND(ARRIVED), &old, old.move);
+            else
+                report_as(from, "data", FOUND(MOVED), &old, 0);
+        }
+        rig_run(&rig, 2000);
+        assert_int_equal(runs_on(DB, 1), to);
+        assert_int_equal(data_on(from)->phase, VOLUME_MOVED);
+        (void)tear_down(unused), (void)set_up(unused);
+    }
+}
+
+/* ---- an upgraded cluster ---- */
+
+static void at_level_1_the_planner_alone_keeps_a_copy_at_home(void **unused) {
+    (void)unused;
+    uint32_t home = db_start();
+    put(DB, 1, V2);
+    assert_int_equal(runs_on(DB, 1), home);
+    assert_int_equal(rig_apply(&rig, make_drain(home, -1)), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_int_equal(runs_on(DB, 1), home);
+    cut_off(home);
+    rig_run(&rig, 20000);
+    assert_true(copy_unreachable(rig.w.state, slot_of(DB, 1)->task));
+    assert_int_equal(state_volume_count(rig.w.state), 0);
+    assert_int_equal(report(home, NULL), OUTCOME_REFUSED);
+    assert_int_equal(rig_put(&rig, DB, 1, SPEC("v1", ",'caches':['data']")), OUTCOME_REFUSED);
+}
+
+static void raising_the_level_pins_a_copy_where_it_runs(void **unused) {
+    (void)unused;
+    uint32_t home = db_start(), other = other_than(home);
+    put("reader", 2, READER);
+    put("reader", 1, READER);
+    uint64_t task = slot_of(DB, 1)->task, reader = slot_of("reader", 1)->task;
+    level_raise();
+    report_as(other, "data", FOUND(PLAIN), NULL, 0);
+    rig_run(&rig, 1000);
+    assert_int_equal(data_on(home)->holders, 1);
+    assert_int_equal(slot_of("reader", 1)->task, reader);
+    put(DB, 1, V2); /* the agent of its home is too old to start the new copy */
+    assert_int_equal(slot_of(DB, 1)->old_task, task);
+    assert_false(state_task(rig.w.state, task)->kill_wanted);
+    report_as(home, "data", FOUND(PLAIN), NULL, 0);
+    rig_run(&rig, 20000);
+    assert_int_equal(runs_on(DB, 1), home);
+    assert_int_not_equal(slot_of(DB, 1)->task, task);
+}
+
+/* ---- anything ---- */
+
+static uint32_t below(void *ctx, uint32_t n) {
+    return (uint32_t)rng_below(ctx, n);
+}
+
+/* The second replica is loaded from a snapshot again and again, so its queues and indexes have another history. */
+static void replicas_agree_whatever_agents_and_operators_say(void **unused) {
+    (void)unused;
+    unsigned phases[VOLUME_REMOVING + 1] = {0}, arrivals = 0;
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        struct rng rng;
+        struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
+        struct world a, b;
+        struct buf bytes;
+        rng_seed(&rng, seed);
+        world_open(&a), world_open(&b);
+        buf_init(&bytes, 64u << 20);
+        for (unsigned step = 1; step <= 8000; step++) {
+            struct made made = volume_random(&draw, a.state);
+            a.checked = step % 8 == 0, b.checked = false;
+            assert_int_equal(world_try(&a, made), 0);
+            assert_int_equal(world_try(&b, made), 0);
+            assert_true(hash128_equal(state_hash(a.state), state_hash(b.state)));
+            for (const struct volume *v = NULL; (v = state_volume_next(a.state, v ? v->number : 0));)
+                phases[v->phase]++, arrivals += v->predecessor != 0;
+            if (step % 200) continue;
+            if (step % 3000 == 0) state_begin_incarnation(a.state, state_incarnation(a.state) + 1, a.index);
+            buf_clear(&bytes);
+            assert_int_equal(state_snapshot(a.state, &bytes), 0);
+            if (state_restore(b.state, bytes.data, bytes.len, &b.err))
+                fail_msg("seed %u: %s", (unsigned)seed, b.err.text);
+        }
+        buf_done(&bytes);
+        world_close(&a), world_close(&b);
+    }
+    for (unsigned phase = 0; phase <= VOLUME_REMOVING; phase++)
+        assert_true(phases[phase] > 0);
+    assert_true(arrivals > 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(a_copy_stays_through_all_that_its_owner_does),
+        TEST(apply_refuses_a_launch_elsewhere),
+        TEST(a_copy_waits_for_a_machine_that_is_away_or_drained),
+        TEST(an_update_that_cannot_run_at_home_fails_without_stopping_the_copy),
+        TEST(a_lost_writer_ends_before_its_successor_starts),
+        TEST(only_a_written_start_first_overlaps),
+        TEST(a_cache_has_no_home),
+        TEST(the_room_of_a_copy_is_kept_between_attempts),
+        TEST(each_of_several_copies_finds_its_own_volume_again),
+        TEST(several_copies_take_volumes_that_nobody_holds),
+        TEST(jobs_and_readers_follow_the_writer),
+        TEST(of_two_directories_an_operator_chooses),
+        TEST(only_abandon_and_remove_start_empty),
+        TEST(a_moved_volume_is_used_once_the_old_directory_is_sealed),
+        TEST(a_failed_move_leaves_the_old_home_in_use),
+        TEST(volumes_of_one_copy_move_together),
+        TEST(a_restore_from_before_a_move_never_starts_the_old_directory),
+        cmocka_unit_test_setup_teardown(at_level_1_the_planner_alone_keeps_a_copy_at_home, set_up_at_level_1,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(raising_the_level_pins_a_copy_where_it_runs, set_up_at_level_1, tear_down),
+        cmocka_unit_test(replicas_agree_whatever_agents_and_operators_say),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
