@@ -22,8 +22,9 @@ import { Service } from './screens/service.js';
 import { Services } from './screens/services.js';
 import { Task } from './screens/task.js';
 import { Tasks } from './screens/tasks.js';
+import { Volumes } from './screens/volumes.js';
 
-const MENU = { Overview, Services, Tasks, Machines, Masters, Frameworks, History };
+const MENU = { Overview, Services, Tasks, Volumes, Machines, Masters, Frameworks, History };
 const DETAILS = { Service, Task, Machine };
 const root = document.documentElement;
 

@@ -293,6 +293,24 @@ class Screens:
         harmless("service?id=" + urllib.parse.quote(name), shown)
         harmless("constructor?%", "no such screen")
 
+    def a_volume_is_shown_moved_and_deleted(self) -> None:
+        self.tab.go("volumes")
+        self.tab.sees("No service has a named volume")
+        self.cluster.put("orders", spec("sleep 1000", volumes=["rows:/mnt"]))
+        home = self.cluster.service("orders", ready=1)["copies"][0]["host"]
+        other = "a1" if home == "a2" else "a2"
+        self.tab.sees("orders.1", "table")
+        self._accessible()
+        self._submit(f"Delete rows on {home}")
+        self.tab.sees("rders uses this volume", "[role=alert]")
+        self.tab.click("Cancel")
+        self._act(f"Move rows on {home}", To=other)
+        self._when("services/orders", lambda told: told["copies"][0].get("host") == other and told["copies"][0]["ready"])
+        self._act(f"Delete rows on {home}")
+        self._when("volumes", lambda told: [one["machine"] for one in told["volumes"]] == [other])
+        self.cluster.change("DELETE", "services/orders", {})
+        self.tab.sees("orders.1 (down)", "table")
+
     def a_machine_is_drained_undrained_and_forgotten(self) -> None:
         self.tab.go("machines")
         self.tab.sees("% used", "table")

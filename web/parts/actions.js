@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Everything that changes the cluster. Each action first says what it will do, and asks.
 import { useState } from 'preact/hooks';
-import { change, read, servicePath } from '../lib/api.js';
+import { change, read, servicePath, useRead } from '../lib/api.js';
 import { count } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { link, serviceLink } from '../lib/route.js';
@@ -110,7 +110,7 @@ export const stop = ({ name }) => open(Form, {
 
 export const remove = ({ name }) => open(Form, {
   title: `Remove ${name}`, verb: 'Remove', danger: true, done: `${name} was removed.`,
-  text: 'Its definition and all its versions are deleted. This cannot be undone.',
+  text: 'Its definition and all its versions are deleted. This cannot be undone. Its volumes stay.',
   act: () => change('DELETE', servicePath(name)).then(() => (location.hash = link('services'))),
 });
 
@@ -122,10 +122,13 @@ export const kill = ({ id, framework, service }) => open(Form, {
 
 export const drain = ({ id, hostname, tasks }) => open(Form, {
   title: `Drain ${hostname}`, verb: 'Drain', danger: true, done: `${hostname} is draining.`,
-  text: `It has ${count(tasks, 'task')} and gets no new ones. Copies of services move to other machines.`,
+  text: `It has ${count(tasks, 'task')} and gets no new ones. Copies of services move to other machines, `
+    + 'unless they have a volume here.',
   children: html`<${Field} label="Kill what still runs after (minutes)" name="minutes" type="number" min="0"
-    hint="Leave it empty to let tasks run until they end." />`,
-  act: ({ minutes }) => command('agent_drain', { agent_id: id, within_ms: minutes ? minutes * 60000 : undefined }),
+    hint="Leave it empty to let tasks run until they end." />
+    <label class="row"><input type="checkbox" name="volumes" />Move its volumes too, one at a time</label>`,
+  act: ({ minutes, volumes }) => command('agent_drain',
+    { agent_id: id, within_ms: minutes ? minutes * 60000 : undefined, move_volumes: volumes && true }),
 });
 
 export const undrain = ({ id, hostname }) => open(Form, {
@@ -134,8 +137,14 @@ export const undrain = ({ id, hostname }) => open(Form, {
   act: () => command('agent_undrain', { agent_id: id }),
 });
 
+function Stranded({ id }) {
+  const names = useRead('volumes', { machine: id }).data?.volumes.filter((one) => one.current).map((one) => one.name);
+  return names?.length > 0 && html`<p class="notice warn">This strands its volumes: ${names.join(', ')}.</p>`;
+}
+
 export const forget = ({ id, hostname }) => open(Form, {
   title: `Forget ${hostname}`, verb: 'Forget', danger: true, done: `${hostname} was forgotten.`,
   text: 'Its tasks count as gone and its record is deleted. Do this only if the machine is switched off for good.',
+  children: html`<${Stranded} id=${id} />`,
   act: () => command('agent_forget', { agent_id: id }).then(() => (location.hash = link('machines'))),
 });

@@ -5,6 +5,7 @@ import { duration, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { Card, Empty, Facts, Loaded, Notice, Title } from '../parts/basics.js';
 import { EventCard } from '../parts/events.js';
+import { VolumeCard } from '../parts/volumes.js';
 import { Load, MachineButton, machineState, machineTone } from './machines.js';
 import { TaskTable } from './tasks.js';
 
@@ -22,6 +23,7 @@ const About = ({ machine }) => html`
       Attributes: Object.entries(machine.attributes).map((pair) => pair.join('=')).join(', '),
     }} />
   <//>
+  <${VolumeCard} query=${{ machine: machine.id }} />
   <${Card} title="Tasks">
     <${TaskTable} measured query=${{ agent: machine.id, live: 1 }}
       empty=${html`<${Empty} text="Nothing runs here." />`} />

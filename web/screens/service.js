@@ -11,6 +11,7 @@ import {
 import { Difference, differences } from '../parts/difference.js';
 import { EventCard } from '../parts/events.js';
 import { Logs } from '../parts/logs.js';
+import { VolumeCard } from '../parts/volumes.js';
 import { Ready, Reason, troubleTone } from './services.js';
 
 const SlotPager = ({ copies, more }) => html`
@@ -93,6 +94,7 @@ function Summary(props) {
     <//>
     ${versions.length > 1 && html`<${Version} ...${props} version=${versions[0]} />`}
     <${Copies} ...${props} />
+    <${VolumeCard} query=${{ service: service.name }} />
     <div class="columns">
       <${EventCard} title="Changes" filter=${{ service: service.name, type: 'service' }} />
       <${EventCard} title="What its tasks did" filter=${{ service: service.name, type: 'task' }} />

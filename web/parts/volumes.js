@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+// A table of named volumes with what can be done to each, for the screens of volumes, of a service and of a machine.
+import { change, useRead } from '../lib/api.js';
+import { bytes, percent } from '../lib/format.js';
+import { html } from '../lib/html.js';
+import { machineLink, serviceLink } from '../lib/route.js';
+import { Badge, Bar, Card, Table } from './basics.js';
+import { Field, Form, open } from './dialog.js';
+
+/**
+ * A Volume of catalog.proto, as far as the page shows it.
+ * @typedef {{service: string, slot: number, writes: boolean, exists: boolean}} User
+ * @typedef {{number: number, name: string, role: string, machine: string, agent_id?: string, reachable: boolean,
+ *   state: string, current: boolean, trouble: boolean, reason: string, bytes: number, users?: User[],
+ *   moving_to?: string, copied_bytes?: number}} Volume
+ */
+
+/** @type {(volume: Volume, verb: string, body?: object) => Promise<unknown>} */
+const post = ({ number }, verb, body) => change('POST', `volumes/${number}/${verb}`, body);
+
+/** @type {Record<string, (volume: Volume) => object>} Each gives the form that says what it will do, and asks. */
+const FORMS = {
+  Move: (volume) => ({
+    done: `${volume.name} is being moved.`,
+    text: 'Its copies stop, its files are copied and compared, and the copies start on the other machine.',
+    children: html`<${Field} label="To the machine" name="machine" hint="A host name or an agent's id." required />`,
+    act: (/** @type {{machine: string}} */ { machine }) => post(volume, 'move', { machine }),
+  }),
+  Keep: (volume) => ({
+    done: `${volume.name} stays where it is.`,
+    text: 'Its move ends, and its copies start again where they were.',
+    act: () => post(volume, 'cancel'),
+  }),
+  Choose: (volume) => ({
+    done: `${volume.name} on ${volume.machine} was chosen.`,
+    text: 'Single copies and jobs run on this directory, and are restarted if they run elsewhere. Nothing is deleted.',
+    act: () => post(volume, 'choose'),
+  }),
+  Abandon: (volume) => ({
+    danger: true, done: `${volume.name} was abandoned.`,
+    text: 'Its copies start on an empty volume. Nothing is deleted.',
+    act: () => post(volume, 'abandon'),
+  }),
+  Delete: (volume) => ({
+    danger: true, done: `${volume.name} is being deleted.`,
+    text: `Its files (${bytes(volume.bytes)}) are deleted. This cannot be undone.`,
+    act: () => change('DELETE', `volumes/${volume.number}`),
+  }),
+};
+
+/** @type {(volume: Volume) => string[]} */
+function wordsFor({ state, current, trouble, reachable, users = [] }) {
+  if (state === 'moving') return ['Keep'];
+  if (state === 'removing') return [];
+  const unclaimed = state === 'kept' && !users.some((user) => user.writes);
+  return [
+    state === 'kept' && reachable && 'Move',
+    (unclaimed || state === 'replaced' || state === 'set-aside') && 'Choose',
+    current && trouble && !unclaimed && 'Abandon',
+    'Delete',
+  ].filter((word) => typeof word === 'string');
+}
+
+/** @type {(volume: Volume) => unknown} */
+const buttons = (volume) => wordsFor(volume).map((word) => {
+  const title = `${word} ${volume.name} on ${volume.machine}`;
+  const ask = () => open(Form, { title, verb: word, ...FORMS[word](volume) });
+  return html`<button class="link" aria-label=${title} onClick=${ask}>${word}</button>${' '}`;
+});
+
+/** @type {(user: User, index: number) => unknown} */
+function userText({ service, slot, writes, exists }, index) {
+  const name = slot ? `${service}.${slot}` : service;
+  return html`${index > 0 && ', '}${exists ? html`<a href=${serviceLink(service)}>${name}</a>` : `${name} (down)`}
+    ${!writes && ' (reads)'}`;
+}
+
+/** @type {(volume: Volume) => string} */
+const tone = ({ state, trouble }) => (trouble ? 'bad' : { moving: 'busy', kept: 'good' }[state] ?? 'plain');
+
+/** @type {Record<string, (volume: Volume) => unknown>} */
+const COLUMNS = {
+  Volume: (one) => html`<span class="name">${one.name}</span>${one.role !== '*' && ` (${one.role})`}`,
+  State: (one) => html`<${Badge} word=${one.state} tone=${tone(one)} />`,
+  Machine: (one) => (one.agent_id ? html`<a href=${machineLink(one.agent_id)}>${one.machine}</a>` : one.machine),
+  Size: (one) => bytes(one.bytes),
+  Users: (one) => (one.users?.length ? one.users.map(userText) : '–'),
+  Actions: buttons,
+};
+
+/** @type {(volume: Volume) => unknown} */
+const note = (one) => one.reason && html`
+  <p class="reason ${one.trouble ? 'bad' : 'plain'}">${one.reason}</p>
+  ${one.moving_to && html`<${Bar} share=${percent(one.copied_bytes, one.bytes)} />`}`;
+
+/** @type {(props: {volumes: Volume[], empty?: unknown}) => unknown} */
+export const VolumeTable = ({ volumes, empty }) => html`
+  <${Table} rows=${volumes} id=${(/** @type {Volume} */ one) => one.number} columns=${COLUMNS} note=${note}
+    empty=${empty} />`;
+
+/**
+ * The volumes of a service or a machine. It shows nothing if there are none.
+ * @param {{query: object}} props
+ */
+export function VolumeCard({ query }) {
+  const volumes = useRead('volumes', { ...query, limit: 50 }).data?.volumes ?? [];
+  return volumes.length > 0 && html`<${Card} title="Volumes"><${VolumeTable} volumes=${volumes} /><//>`;
+}
