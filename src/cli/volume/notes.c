@@ -81,7 +81,9 @@ static int mount_find(struct service_client *c, const char *role, const char *mo
     const VolumeRow *v = *ret = list->volumes[0];
     const char *mode = strrchr(mount, ':');
     if (list->n_volumes > 1 && list->volumes[1]->current)
-        return err_set(&c->err, ERR_EXISTS, "%.40s and %.40s both have a volume %.60s; name one with --host",
+        return err_set(&c->err, ERR_EXISTS,
+                       "%.40s and %.40s both have a volume %.60s; name one with --host, or say by conclave volume "
+                       "choose which one counts",
                        v->machine, list->volumes[1]->machine, v->name);
     if (!v->agent_id || v->moving_to)
         return err_set(&c->err, ERR_EXISTS, "the volume %.60s cannot be used now; conclave volume show says why",
