@@ -72,8 +72,9 @@ class ShortTasks(threading.Thread):
     def open_tasks(self) -> set:
         return self.accepted - set(self.ended)
 
-    def finish(self, seconds: float = 30) -> None:
-        """Launches no more and waits for the end of what runs; then every accepted task must have finished."""
+    def finish(self, seconds: float = 30, rescinds: bool = False) -> None:
+        """Launches no more and waits for the end of what runs; then every accepted task must have finished.
+        `rescinds`: services take offers back all the time, so any number of launches may come too late and be refused."""
         self.closing.set()
         end = time.monotonic() + seconds
         while self.open_tasks() and time.monotonic() < end:
@@ -88,7 +89,7 @@ class ShortTasks(threading.Thread):
         check(not self.open_tasks(), f"{len(self.open_tasks())} of {len(self.accepted)} accepted tasks never ended ({self.problem})")
         seen = {directory.name for agent in self.cluster.agents for directory in agent.dir.glob("containers/*/*/tasks/*")}
         refused = {task for task in self.accepted if set(self.ended[task]) == {"TASK_LOST"} and task not in seen}
-        check(len(refused) * 10 <= len(self.accepted), f"{len(refused)} of {len(self.accepted)} were refused")
+        check(rescinds or len(refused) * 10 <= len(self.accepted), f"{len(refused)} of {len(self.accepted)} were refused")
         wrong = {task: states for task, states in self.ended.items()
                  if task in self.accepted - refused and set(states) != {"TASK_FINISHED"}}
         check(not wrong, f"accepted tasks ended as {wrong}")

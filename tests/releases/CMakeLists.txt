@@ -12,3 +12,9 @@ endforeach()
 add_test(NAME releases_convert COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/5b80e55/kept_files.py")
 set_tests_properties(releases_convert PROPERTIES LABELS integration TIMEOUT 600
   ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
+
+foreach(order IN ITEMS masters_first mixed)
+  add_test(NAME releases_rolling_${order} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/rolling.py" ${order})
+  set_tests_properties(releases_rolling_${order} PROPERTIES LABELS integration TIMEOUT 600 SKIP_RETURN_CODE 77
+    ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
+endforeach()

@@ -20,7 +20,7 @@ def ask(cluster: SecuredCluster, *arguments: str):
 
 
 def tasks(cluster: SecuredCluster, state: str = "TASK_RUNNING") -> list:
-    return [task for task in ask(cluster, "task", "ls", "--all") if task["state"] == state]
+    return [task for task in ask(cluster, "task", "ls", "--all", "--limit", "100000") if task["state"] == state]
 
 
 def services_start(cluster: SecuredCluster) -> None:

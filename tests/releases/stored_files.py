@@ -27,6 +27,11 @@ def contained(old, new, path: str) -> None:
             check(key in new, f"{path}.{key} is gone")
             if key == "kinds":      # it also lists the kinds of records that there are none of
                 contained(*([kind for kind in kinds if kind["count"]] for kinds in (value, new[key])), f"{path}.{key}")
+            elif key == "fields":       # of a difference: a new record comes with the fields that were added since
+                named = {field["field"] for field in value}
+                added = [field for field in new[key] if field["field"] not in named]
+                check(all(field.get("after", field.get("before")) in ("", "0", "false") for field in added), f"{path} also has {added}")
+                contained(value, [field for field in new[key] if field not in added], f"{path}.{key}")
             else:
                 contained(value, new[key], f"{path}.{key}")
     elif isinstance(old, list) and isinstance(new, list):

@@ -1,0 +1,276 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""rolling.py masters_first|mixed: a cluster of the real e321a4b is upgraded under load, and its feature level is raised.
+
+It has a web service, a database on a named volume, a volume that the release has split over two machines, a cron job, users, and the
+tasks of two frameworks. `masters_first` upgrades the followers, the leader and the agents, takes all back, and upgrades again. `mixed`
+begins with an agent and the leader. Needs root."""
+import itertools
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import threading
+import time
+
+from scene import SLEEP, ask, finish, framework_start, tasks  # it sets the path for the others
+
+import releases
+from claims import check, equal, need_root, run
+from cluster import BINARY as NEW, request, wait_until
+from enclosed import enclose
+from own_api import ask as ask_master, get
+from secured import SecuredCluster, run_directory
+from short_tasks import ShortTasks
+from task_processes import task_processes
+
+# A row is acknowledged once it is in the volume. The lock lies outside of it, so that it also sees a writer on another machine. The
+# writer is slow to end, as a database is, so that a successor that does not wait is seen.
+WRITER = """exec 9>>{out}/lock; flock -n 9 || echo $MESOS_TASK_ID >>{out}/overlaps
+trap 'sleep 1; exit 0' TERM
+for n in $(seq 100000); do echo $MESOS_TASK_ID-$n >>/mnt/rows && echo $MESOS_TASK_ID-$n >>{out}/acknowledged; sleep 0.1 9>&-; done"""
+SERVER = "exec busybox httpd -f -p $PORT -h {out}"
+QUICK = ("--wait", "90s", "--drain", "0s", "--set", "deploy.update_config.monitor=0s")
+
+
+class Requests(threading.Thread):
+    """Makes one kind of request again and again, and keeps every failure."""
+
+    def __init__(self, once, pause: float):
+        super().__init__(daemon=True)
+        self.once, self.pause, self.count, self.failures, self.ended = once, pause, 0, [], threading.Event()
+
+    def run(self) -> None:
+        while not self.ended.wait(self.pause):
+            try:
+                self.once()
+            except Exception as failure:        # whatever it is, the request has failed
+                self.failures.append(f"{time.strftime('%T')} {failure!r}")
+            self.count += 1
+
+
+class Rolling:
+    def __init__(self, cluster: SecuredCluster, old: str):
+        self.cluster, self.old, self.out = cluster, old, cluster.where / "out"
+        self.short, self.requests, self.processes, self.secret, self.updates = ShortTasks(cluster, batch=1), [], {}, "", itertools.count(1)
+        self.master_stops, self.repeated = 0, 0     # the first is odd while a master stops
+        self.version = {program: subprocess.run([program, "--version"], capture_output=True, text=True, check=True).stdout.split()[1]
+                        for program in (old, NEW)}
+
+    def cli(self, program: str, *arguments: str, secret: str = "") -> subprocess.CompletedProcess:
+        variables = {"CONCLAVE_MASTERS": self.cluster.http, "CONCLAVE_CA": self.cluster.ca, "CONCLAVE_TOKEN": secret or self.cluster.admin,
+                     "CONCLAVE_RUN_DIR": "", "XDG_CONFIG_HOME": str(self.cluster.where / "config")}
+        return subprocess.run([program, *arguments], capture_output=True, text=True, timeout=150, env={**os.environ, **variables}, check=False)
+
+    def must(self, program: str, *arguments: str, secret: str = "") -> str:
+        done = self.cli(program, *arguments, secret=secret)
+        check(done.returncode == 0, f"{done}")
+        return done.stdout
+
+    def change(self, number: int) -> None:
+        """A change that is under way at a master as it stops may be left without an answer. The command says so, and is repeated."""
+        words, stops = ("config", "set", "history_tasks", str(number)), self.master_stops
+        done = self.cli(self.old, *words)
+        met_a_stop = stops % 2 == 1 or stops != self.master_stops
+        if done.returncode == 1 and met_a_stop and re.search("may have been made|outcome is unknown", done.stderr):
+            self.repeated += 1
+            done = self.cli(self.old, *words)
+        check(done.returncode == 0, f"{done}")
+
+    def lines(self, name: str) -> list:
+        return (self.out / name).read_text().split()
+
+    def lasting(self) -> dict:
+        """Task id -> pid, of all tasks that are meant to stay."""
+        return {task: pid for task, pid in task_processes(self.cluster.where).items() if task.startswith(("web.", "db.", "split.", "stays"))}
+
+    def home(self, service: str):
+        """The agent on which the one copy of a service runs."""
+        agents = [agent for agent in self.cluster.agents for task in task_processes(agent.dir) if task.startswith(f"{service}.")]
+        equal(len(agents), 1, f"copies of {service}")
+        return agents[0]
+
+    def alarm(self, code: str) -> str:
+        return " ".join(alarm["text"] for alarm in self.cluster.status().get("alarms", []) if alarm["code"] == code)
+
+    def progress(self) -> None:
+        """Every kind of load gets on."""
+        def counts() -> list:
+            finished = sum("TASK_FINISHED" in states for states in list(self.short.ended.values()))
+            return [finished, len(self.lines("acknowledged")), len(self.lines("runs")), *(one.count for one in self.requests)]
+        before = counts()
+        wait_until(f"the load gets beyond {before}", 90, lambda: all(now > then for now, then in zip(counts(), before)))
+
+    def same_hashes(self) -> None:
+        wait_until("the same hash on all masters", 60, lambda: self.cli(NEW, "hash").returncode == 0, pause=0.2)
+
+    def restart(self, node, program: str) -> None:
+        def back() -> bool:
+            leader = self.cluster.leader()
+            if node in self.cluster.masters:
+                status = json.loads(self.cli(NEW, "status", "-o", "json").stdout)
+                return status.get("tolerance") == 1 and status["members"][int(node.name[1:]) - 1].get("version") == self.version[program]
+            return leader and any(agent["hostname"] == node.name and agent.get("connected") and agent["version"] == self.version[program]
+                       for agent in get(leader, "agents")["agents"])
+        self.master_stops += node in self.cluster.masters
+        node.kill(signal.SIGTERM)
+        equal(node.reap(60), 0, f"the status of {node.name}")
+        self.master_stops += node in self.cluster.masters
+        node.arguments[0] = program
+        node.start()
+        wait_until(f"{node.name} is back", 90, back, pause=0.1)
+        self.progress()
+
+    def move(self, order: str, program: str) -> None:
+        """Restarts with this program: L is the leader, F a follower that has another one, and a digit that agent."""
+        for step in order:
+            leader = self.cluster.leading()
+            others = sorted((master for master in self.cluster.masters if master.arguments[0] != program),
+                            key=lambda master: (master is leader) == (step == "F"))
+            self.restart(self.cluster.agents[int(step) - 1] if step.isdigit() else others[0], program)
+        self.same_hashes()
+        equal(self.lasting(), self.processes, "the tasks and their processes")
+
+    def database_update(self) -> None:
+        home, before = self.home("db"), self.lasting()
+        self.must(NEW, "update", "db", "--wait", "90s", "-e", f"ROUND={next(self.updates)}")
+        wait_until("the old copy has ended", 60, lambda: sum(task.startswith("db.") for task in self.lasting()) == 1)
+        self.processes = self.lasting()
+        equal([task[:3] for task in dict(before.items() ^ self.processes.items())], ["db.", "db."], "the tasks that changed")
+        self.progress()
+        equal(self.lines("overlaps"), [], "writers that began beside another one")
+        acknowledged = self.lines("acknowledged")
+        rows = next(self.home("db").dir.glob("volumes/*/data/rows")).read_text().split()
+        equal(len(set(acknowledged) - set(rows)), 0, f"rows that are missing, of {len(acknowledged)}")
+        equal(self.home("db").name, home.name, "the database's machine")
+
+    # ---- the claims ----
+
+    def the_release_runs_some_of_everything(self) -> None:
+        self.out.mkdir()
+        for name in "overlaps", "acknowledged", "runs", "index.html":
+            (self.out / name).touch()
+        self.secret = self.cluster.user("ada", "view")
+        self.must(self.old, "run", "--name", "web", *QUICK, "--count", "2", "-p", "http", "--health-http", "/", "--health-interval", "500ms",
+                  "--set", "healthcheck.retries=100", SERVER.format(out=self.out))
+        self.must(self.old, "run", "--name", "db", *QUICK, "-v", "data:/mnt", WRITER.format(out=self.out))
+        self.must(self.old, "run", "--name", "split", *QUICK, "-v", "torn:/mnt", "--constraint", "node.hostname == a1", f"date >/mnt/x; {SLEEP}")
+        self.must(self.old, "update", "split", "--wait", "90s", "--constraint", "node.hostname == a2")
+        self.must(self.old, "job", "run", "--name", "tick", "--cron", "* * * * * *", f"echo $MESOS_TASK_ID >>{self.out}/runs")
+        framework_start(self.cluster)
+        wait_until("five tasks that stay", 60, lambda: len(self.lasting()) == 5)
+        self.processes = self.lasting()
+        equal(self.cluster.status()["level"], 1, "the level")
+
+    def the_load_begins(self) -> None:
+        copies = itertools.cycle(get(self.cluster.leading(), "http_sd")[i]["targets"][0] for i in (0, 1))
+        programs, numbers = itertools.cycle((self.old, NEW)), itertools.count(5000)
+        self.requests = [Requests(lambda: equal(request(next(copies), "GET", "/", timeout=60)[0], 200, "the web service"), 0.02),
+                         Requests(lambda: self.must(next(programs), "ps", secret=self.secret), 0.2),
+                         Requests(lambda: self.change(next(numbers)), 0.2)]
+        for load in self.short, *self.requests:
+            load.start()
+        self.progress()
+
+    def the_masters_are_upgraded_and_then_the_agents(self) -> None:
+        self.move("FFL12", NEW)
+
+    def an_agent_and_the_leader_are_upgraded_first(self) -> None:
+        self.move("1L", NEW)
+        check("is next" in self.must(NEW, "upgrade", "check"), "upgrade check names no step")
+        self.move("F2", NEW)
+
+    def the_level_is_refused_while_a_master_is_old(self) -> None:
+        new = next(master for master in self.cluster.masters if master.arguments[0] == NEW)
+        if self.cluster.leading().arguments[0] != NEW:
+            self.must(NEW, "members", "transfer", new.name[1:])
+        done = self.cli(NEW, "config", "set", "level", "2")
+        check(done.returncode == 1 and "runs 0.1.0, which knows up to 1" in done.stderr, f"{done}")
+        self.move("L", NEW)
+
+    def an_update_at_level_1_has_one_writer_and_keeps_the_rows(self) -> None:
+        self.database_update()
+
+    def all_is_taken_back_from_snapshots_of_the_new_program(self) -> None:
+        index = self.cluster.status()["applied"]
+        for master in self.cluster.masters:
+            equal(ask_master(master, "POST", f"snapshot?index={index}", {})[0], 202, "the order of a snapshot")
+            wait_until("the snapshot", 60, lambda master=master: any(master.dir.glob("snapshot-*")))
+        self.move("2LFF1", self.old)
+
+    def all_is_upgraded_again(self) -> None:
+        self.move("12FLF", NEW)
+
+    def status_says_what_the_level_would_bring(self) -> None:
+        status = self.cluster.status()
+        equal(status["level"], 1, "the level")
+        check(any("keep named volumes" in note and "conclave config set level 2" in note for note in status["notes"]), f"{status['notes']}")
+        check("conclave config set level 2" in self.must(NEW, "upgrade", "check"), "upgrade check does not advise the level")
+        wait_until("the alarm", 60, lambda: self.alarm("VOLUME_NOT_KEPT"))
+        self.must(self.old, "snapshot", "save", str(self.cluster.where / "backup"))
+
+    def the_level_is_raised_and_the_database_is_pinned_where_it_runs(self) -> None:
+        self.must(NEW, "config", "set", "level", "2")
+        home = wait_until("the volume's home", 60, lambda: [volume.get("machine") for volume in ask(self.cluster, "volume", "ls").get("volumes", [])
+                                                            if volume["name"] == "data"], pause=0.2)
+        equal(home, [self.home("db").name], "the volume's machine")
+        self.progress()
+        self.same_hashes()
+        equal(self.lasting(), self.processes, "the tasks and their processes")
+
+    def the_volume_that_the_release_has_split_is_named(self) -> None:
+        text = wait_until("the alarm", 60, lambda: self.alarm("VOLUME_SPLIT"), pause=0.2)
+        check(re.findall(r"the volume (\S+)", text) == ["torn"] and "a1" in text and "a2" in text, text)
+
+    def an_update_at_level_2_has_one_writer_and_keeps_the_rows(self) -> None:
+        self.database_update()
+
+    def no_request_has_failed_and_no_task_was_lost(self) -> None:
+        for one in self.requests:
+            one.ended.set()
+            one.join()
+        equal([failure for one in self.requests for failure in one.failures], [], "failed requests")
+        self.short.finish(90, rescinds=True)
+        placed = [task for task in get(self.cluster.leading(), "tasks?search=short-&limit=100000")["tasks"] if task["id"].startswith("short-")]
+        equal({task["state"] for task in placed}, {"TASK_FINISHED"}, "the ends of the short tasks that were placed")
+        runs = self.lines("runs")
+        equal(len(set(runs)), len(runs), "runs of the job that differ")
+        running = {task["id"] for task in tasks(self.cluster)}
+        check(set(self.processes) <= running, f"the masters know {running}, and not all of {self.processes}")
+        check(all("state_differs" not in master.log.read_text() for master in self.cluster.masters), "a state was another for a while")
+        print(f"    requests: {[one.count for one in self.requests]}, short tasks: {len(placed)}, runs: {len(runs)}, "
+              f"rows: {len(self.lines('acknowledged'))}, changes repeated: {self.repeated}")
+
+
+ORDERS = {"masters_first": (Rolling.the_masters_are_upgraded_and_then_the_agents, Rolling.an_update_at_level_1_has_one_writer_and_keeps_the_rows,
+                            Rolling.all_is_taken_back_from_snapshots_of_the_new_program, Rolling.all_is_upgraded_again),
+          "mixed": (Rolling.an_agent_and_the_leader_are_upgraded_first, Rolling.the_level_is_refused_while_a_master_is_old,
+                    Rolling.an_update_at_level_1_has_one_writer_and_keeps_the_rows)}
+
+
+def main() -> int:
+    need_root(f"releases_rolling_{sys.argv[1]}", "tasks with volumes")
+    old = releases.program("e321a4b")
+    enclose()
+    # A master that is stopped hands the lead over, so a long time before an election costs only the start.
+    cluster, status = SecuredCluster(run_directory(), masters=3, agents=2, master_flags=("--election-ms", "5000")), 1
+    for node in cluster.masters + cluster.agents:
+        node.arguments[0] = old
+    story = (Rolling.the_release_runs_some_of_everything, Rolling.the_load_begins, *ORDERS[sys.argv[1]],
+             Rolling.status_says_what_the_level_would_bring, Rolling.the_level_is_raised_and_the_database_is_pinned_where_it_runs,
+             Rolling.the_volume_that_the_release_has_split_is_named, Rolling.an_update_at_level_2_has_one_writer_and_keeps_the_rows,
+             Rolling.no_request_has_failed_and_no_task_was_lost)
+    try:
+        cluster.start()
+        cluster.ready(60)
+        test = Rolling(cluster, old)
+        status = run([(claim.__name__, lambda claim=claim: claim(test)) for claim in story], story=True)
+    finally:
+        finish(cluster, status)
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())
