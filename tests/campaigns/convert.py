@@ -7,7 +7,7 @@ import time
 
 sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "releases" / "5b80e55"))
 from compare import ends_collect, named, readings_compare, records_compare, restore, sandboxes_compare, tree  # noqa: E402
-from old_scene import ODD_ID, Placing, ask, call, cluster_make, fill_and_stop, must, told_by  # noqa: E402
+from old_scene import ODD_ID, READINGS, Placing, ask, call, cluster_make, fill_and_stop, must, told_by  # noqa: E402
 
 import releases  # noqa: E402
 from claims import check, equal  # noqa: E402
@@ -96,7 +96,8 @@ def part(live: int, ended: int, bulky: int = 0, tls: bool = False, flags: tuple 
         cluster = cluster_make(old, where, masters=3, tls=tls, flags=flags, net=net)
         try:
             fill_and_stop(old, cluster, live, ended, bulky, lambda: while_it_runs(old, cluster))
-            told, begun = told_by(old, where), time.monotonic()
+            told = told_by(old, where, [line for line in READINGS if not bulky or "ls --limit" in line])     # a bulky log has lost its beginning
+            begun = time.monotonic()
             figures = masters_convert(old, new, cluster, told, ("--open",) if net else ())
             stopped, sandboxes = agents_convert(cluster)
             seconds = round(time.monotonic() - begun)

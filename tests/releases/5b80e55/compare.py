@@ -6,7 +6,7 @@ import os
 import pathlib
 import stat
 
-from old_scene import READINGS, ask, must
+from old_scene import ask, must
 
 from claims import check, equal
 from cluster import BINARY
@@ -48,7 +48,8 @@ def records_compare(told: list, directory: pathlib.Path) -> dict:
 
 
 def readings_compare(told: dict, where: pathlib.Path) -> None:
-    for line in READINGS:
+    check(told, "there are no readings")
+    for line in told:
         check(told[line], f"5b80e55 printed nothing for {line}")
         equal(must(BINARY, *line.split(), "-o", "jsonl", cwd=where), told[line], line)
 

@@ -50,8 +50,9 @@ def cluster_make(old: str, where: pathlib.Path, masters: int, tls: bool = False,
     return cluster
 
 
-def memory(offer: dict) -> float:
-    return sum(resource["scalar"]["value"] for resource in offer["resources"] if resource["name"] == "mem")
+def holds(offer: dict, tasks: int) -> bool:
+    amounts = {resource["name"]: resource["scalar"]["value"] for resource in offer["resources"] if "scalar" in resource}
+    return amounts.get("cpus", 0) >= tasks / 4 and amounts.get("mem", 0) >= tasks * 64
 
 
 class Placing(Framework):
@@ -60,7 +61,7 @@ class Placing(Framework):
     def launch(self, host: str, *tasks: tuple) -> None:
         """Each task is (id, command) or (id, command, further fields)."""
         self.must("REVIVE")
-        while (offer := self.offer(60))["hostname"] != host or memory(offer) < 64 * len(tasks):
+        while (offer := self.offer(60))["hostname"] != host or not holds(offer, len(tasks)):
             self.decline(offer, refuse=0 if offer["hostname"] == host else 3600)     # what one task has left joins the rest again
         infos = [task_info(offer, *task) for task in tasks]
         for resource in (resource for info in infos for resource in info["resources"] if "roles" in self.info):
@@ -161,8 +162,8 @@ READINGS = [f"log {line} {source}" for source in ("--export export", "--data-dir
                          "ls --framework #2 --limit 1000000", "show 1", "show 3")]
 
 
-def told_by(old: str, where: pathlib.Path) -> dict:
+def told_by(old: str, where: pathlib.Path, readings: list = READINGS) -> dict:
     saved = ask(old, "snapshot", "inspect", "backup", cwd=where)
     return {"backup": ask(old, "state", "show", "--data-dir", "leader", "--index", saved["index"], cwd=where),
             "directory": ask(old, "state", "show", "--data-dir", "leader", cwd=where), "cluster_id": saved["cluster_id"],
-            "readings": {line: must(old, *line.split(), "-o", "jsonl", cwd=where) for line in READINGS}}
+            "readings": {line: must(old, *line.split(), "-o", "jsonl", cwd=where) for line in readings}}
