@@ -141,7 +141,8 @@ struct placement placement_of_volume(const struct state *state, const struct vol
     if (agent_drains(agent)) return (struct placement){MISFIT_DRAINED, NULL};
     if (!agent_keeps_volumes(agent)) return (struct placement){MISFIT_TOO_OLD, NULL};
     for (uint32_t i = 0, count = volume_companions(state, volume, movers); i < count && why.misfit == MISFIT_NONE; i++)
-        why = state_volume_at(state, movers[i]->role, movers[i]->name, agent->uuid)
+        why = state_volume_at(state, movers[i]->role, movers[i]->name, agent->uuid) ||
+                      volume_arriving_at(state, movers[i]->role, movers[i]->name, agent)
                   ? (struct placement){MISFIT_VOLUME, movers[i]->name}
                   : holders_judge(state, movers[i], agent, ret_service);
     return why.misfit == MISFIT_NONE && !ready ? (struct placement){MISFIT_NOT_READY, NULL} : why;

@@ -189,6 +189,12 @@ static void lineage_settle(struct apply *a, const struct volume *volume) {
     volume_tell(a, newest);
 }
 
+/* The copy of a move waits until its source is sealed or deleted. */
+static void successor_tell(struct apply *a, const struct volume *source) {
+    for (const struct volume *v = NULL; (v = family_after(source->family, v));)
+        if (v->predecessor == source->number) volume_tell(a, v);
+}
+
 static void directory_follow(struct apply *a, const struct volume *found, const Found *f) {
     const struct facts facts = facts_learn(found, f);
     bool other = !has_mark(found, facts.mark) || found->generation != facts.generation || found->phase != facts.phase;
@@ -203,8 +209,7 @@ static void directory_follow(struct apply *a, const struct volume *found, const 
     volume->found = facts.found;
     if (volume->phase != facts.phase) volume_phase_set(a->state, volume, facts.phase);
     if (other) lineage_settle(a, volume);
-    for (const struct volume *v = NULL; f->condition == FOUND(MOVED) && (v = family_after(volume->family, v));)
-        if (v->predecessor == volume->number) volume_tell(a, v); /* it has waited for this seal */
+    if (f->condition == FOUND(MOVED)) successor_tell(a, volume);
 }
 
 static bool has_room(const struct state *state, const struct agent *agent) {
@@ -246,6 +251,7 @@ static bool absence_follow(struct apply *a, const struct agent *agent, uint64_t 
     const struct volume *volume = state_volume(a->state, number);
     if (!volume || volume->tally.touched || volume_agent(a->state, volume) != agent || !absence_is_news(volume))
         return false;
+    successor_tell(a, volume);
     if (absence_ends(volume))
         volume_drop(a->state, volume);
     else

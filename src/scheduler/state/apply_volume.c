@@ -37,6 +37,9 @@ static enum outcome_code mover_check(struct apply *a, const struct volume *v, co
         return apply_refuse(a,
                             "%.40s already has a directory of %.40s: remove it first with conclave volume rm --machine",
                             target->hostname, v->name);
+    if (volume_arriving_at(a->state, v->role, v->name, target))
+        return apply_refuse(a, "Another directory of %.40s is being moved to %.40s: choose another machine", v->name,
+                            target->hostname);
     return OUTCOME_OK;
 }
 

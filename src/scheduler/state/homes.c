@@ -126,7 +126,7 @@ static const char *role_of(const struct state *state, const struct version *vers
     return service_role(state, state_service(state, version->service));
 }
 
-static const struct volume *arriving_at(const struct state *state, const char *role, const char *name,
+const struct volume *volume_arriving_at(const struct state *state, const char *role, const char *name,
                                         const struct agent *agent) {
     const struct volume *v = NULL;
     while ((v = state_moving_after(state, v)))
@@ -152,7 +152,8 @@ struct obstacle volumes_obstacle(const struct state *state, const struct version
             return (struct obstacle){OBSTACLE_UNREPORTED, volume};
         if (volume && volume->phase != VOLUME_KEPT) return (struct obstacle){OBSTACLE_PHASE, volume};
         if (volume && (other = volume_awaits_seal(state, volume))) return (struct obstacle){OBSTACLE_UNSEALED, other};
-        if ((other = arriving_at(state, role, mount->name, agent))) return (struct obstacle){OBSTACLE_ARRIVING, other};
+        if ((other = volume_arriving_at(state, role, mount->name, agent)))
+            return (struct obstacle){OBSTACLE_ARRIVING, other};
         new_volumes += !volume && mount->writes;
     }
     return (struct obstacle){new_volumes && !has_room_for(state, agent, new_volumes) ? OBSTACLE_LIMIT : OBSTACLE_NONE,

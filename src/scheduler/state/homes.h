@@ -52,6 +52,9 @@ struct obstacle {
     const struct volume *volume;
 };
 
+/* Returns the volume of this name that is being moved to the agent, or NULL. */
+const struct volume *volume_arriving_at(const struct state *state, const char *role, const char *name,
+                                        const struct agent *agent);
 /* Says why the volumes of the version keep its copies from this agent, wherever their home is. */
 struct obstacle volumes_obstacle(const struct state *state, const struct version *version, const struct agent *agent);
 /* Returns an earlier task of the slot that may still write on the agent, also one that counts as lost; or NULL. */

@@ -208,12 +208,18 @@ void volumes_forget_failures(struct state *state, const struct agent *agent) {
         if (*v->failure) text_set(&volume_change(state, v)->failure, "");
 }
 
+static bool was_moved(const struct volume *volume) {
+    for (const struct volume *v = NULL; (v = family_after(volume->family, v));)
+        if (v->predecessor == volume->number && memcmp(v->mark, volume->mark, sizeof v->mark) == 0) return true;
+    return volume->found == FOUND(MOVED);
+}
+
 /* The lost cluster may have completed a move, used a new volume, or made another in the place of a removed one. */
 static void volume_restore(struct state *state, const struct volume *found) {
     struct volume *volume = volume_change(state, found);
     if (volume->phase == VOLUME_MOVING) volume_phase_set(state, volume, VOLUME_KEPT);
     if (volume->phase == VOLUME_REMOVING)
-        volume_phase_set(state, volume, volume->found == FOUND(MOVED) ? VOLUME_MOVED : VOLUME_ASIDE);
+        volume_phase_set(state, volume, was_moved(volume) ? VOLUME_MOVED : VOLUME_ASIDE);
     if (volume->phase != VOLUME_MOVED && volume->phase != VOLUME_LEFT) volume->move = 0;
     if (volume->made == VOLUME_UNMADE) volume->made = VOLUME_UNMARKED;
 }

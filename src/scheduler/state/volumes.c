@@ -146,7 +146,9 @@ bool volume_movable(const struct volume *volume) {
 
 const struct volume *volume_awaits_seal(const struct state *state, const struct volume *volume) {
     const struct volume *old = state_volume(state, volume->predecessor);
-    if (!old || old->phase != VOLUME_MOVED || old->found == FOUND(MOVED)) return NULL;
+    if (!old || (old->phase != VOLUME_MOVED && old->phase != VOLUME_REMOVING) || old->found == FOUND(MOVED))
+        return NULL;
+    if (memcmp(old->mark, volume->mark, sizeof old->mark) != 0) return NULL; /* another volume lies there now */
     const struct agent *agent = volume_agent(state, old);
     return agent && !agent_given_up(agent) ? old : NULL;
 }
