@@ -243,6 +243,16 @@ class Rolling:
         print(f"    requests: {[one.count for one in self.requests]}, short tasks: {len(placed)}, runs: {len(runs)}, "
               f"rows: {len(self.lines('acknowledged'))}, changes repeated: {self.repeated}")
 
+    def the_release_now_refuses_to_save_a_backup_and_to_run_a_master(self) -> None:
+        file, master = self.cluster.where / "late-backup", self.cluster.masters[0]
+        done = self.cli(self.old, "snapshot", "save", str(file))
+        check(done.returncode == 4 and "knows levels up to 1" in done.stderr and not file.exists(), f"{done}")
+        master.kill(signal.SIGTERM)
+        master.reap(60)
+        master.arguments[0] = self.old
+        master.start()
+        equal(master.reap(60), 4, "the status of the old master")
+
 
 ORDERS = {"masters_first": (Rolling.the_masters_are_upgraded_and_then_the_agents, Rolling.an_update_at_level_1_has_one_writer_and_keeps_the_rows,
                             Rolling.all_is_taken_back_from_snapshots_of_the_new_program, Rolling.all_is_upgraded_again),
@@ -261,7 +271,7 @@ def main() -> int:
     story = (Rolling.the_release_runs_some_of_everything, Rolling.the_load_begins, *ORDERS[sys.argv[1]],
              Rolling.status_says_what_the_level_would_bring, Rolling.the_level_is_raised_and_the_database_is_pinned_where_it_runs,
              Rolling.the_volume_that_the_release_has_split_is_named, Rolling.an_update_at_level_2_has_one_writer_and_keeps_the_rows,
-             Rolling.no_request_has_failed_and_no_task_was_lost)
+             Rolling.no_request_has_failed_and_no_task_was_lost, Rolling.the_release_now_refuses_to_save_a_backup_and_to_run_a_master)
     try:
         cluster.start()
         cluster.ready(60)
