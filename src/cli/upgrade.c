@@ -13,7 +13,8 @@
 static void alarms_check(const struct survey *s, struct findings *f) {
     for (size_t i = 0; i < s->status->n_alarms; i++) {
         const Conclave__Admin__Alarm *alarm = s->status->alarms[i];
-        bool harmless = !strcmp(alarm->code, "VOLUME_NOT_KEPT") || !strcmp(alarm->code, "VOLUME_SPLIT");
+        bool harmless = !strcmp(alarm->code, "VOLUME_NOT_KEPT") || !strcmp(alarm->code, "VOLUME_SPLIT") ||
+                        !strcmp(alarm->code, "VOLUME_AGENT_TOO_OLD");
         findings_add(f, harmless ? VERDICT_NOTE : VERDICT_PROBLEM, alarm->next, "%s: %s", alarm->code, alarm->text);
     }
     findings_add(f, VERDICT_OK, NULL, "the cluster has a leader and no alarm");
