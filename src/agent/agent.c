@@ -147,7 +147,9 @@ static void on_masters_fatal(void *ctx, int code, const char *why) {
 
 static void on_gone(void *ctx, const char *why) {
     struct agent_process *a = ctx;
-    log_event(LOG_ERROR, "agent_ends", "%s; its tasks are killed. To use this host again, empty the work directory",
+    log_event(LOG_ERROR, "agent_ends",
+              "%s; its tasks are killed. To use this host again, empty the work directory, but first copy what you "
+              "need from its volumes/",
               why);
     engine_force_all(a->engine);
     a->gone = true;

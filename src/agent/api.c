@@ -6,6 +6,7 @@
 #include "operator/routes.h"
 #include "wire/legacy_json.h"
 #include "wire/prometheus.h"
+#include "wire/volume_stream.h"
 
 #define PROCESS_NAME "/slave(1)"
 
@@ -64,6 +65,10 @@ static void download_handle(struct agent_process *a, const struct http_request *
     files_download(&source, request);
 }
 
+static void archive_handle(struct agent_process *a, const struct http_request *request) {
+    volumes_archive_handle(a->volumes, request);
+}
+
 enum methods { READS, ANY_METHOD };
 
 static const struct agent_route {
@@ -86,6 +91,7 @@ static const struct agent_route {
     {"/files/browse", READS, RIGHT_RUN, browse_handle},
     {"/files/download", READS, RIGHT_RUN, download_handle},
     {"/files/debug", READS, RIGHT_ADMIN, real_paths_handle},
+    {VOLUME_ARCHIVE_PATH, ANY_METHOD, RIGHT_ADMIN, archive_handle},
     {"/api/v1", ANY_METHOD, RIGHT_VIEW_OWN, operator_handle},
     {"/api/v1/executor", ANY_METHOD, RIGHT_ANYBODY, executor_handle}, /* It checks the executor's token. */
     {"/api/v1/resource_provider", ANY_METHOD, RIGHT_VIEW_OWN, unbuilt_handle},
@@ -106,6 +112,7 @@ static const struct agent_route *route_of(const char *path) {
 
 static bool takes_type(const char *path, const char *type) {
     const struct agent_route *route = route_of(path);
+    if (route && route->handle == archive_handle) return http_type_is(type, VOLUME_STREAM_TYPE);
     return route && route->handle == operator_handle && http_type_is(type, "application/recordio");
 }
 
@@ -143,12 +150,19 @@ static bool route_allows(struct agent_process *a, const struct agent_route *rout
     char path[FILES_PATH_BYTES];
     if (route->right == RIGHT_RUN && http_query_get(request->query, "path", path, sizeof path) == 0)
         return files_allow(a, request, path);
-    return permits_allow(a->permits, request,
-                         (struct permit_need){.right = route->right, .own_api = route->handle == metrics_handle});
+    return permits_allow(
+        a->permits, request,
+        (struct permit_need){.right = route->right,
+                             .own_api = route->handle == metrics_handle || route->handle == archive_handle});
 }
 
 void api_handle(void *ctx, const struct http_request *request) {
     struct agent_process *a = ctx;
+    if (strcmp(request->path, VOLUME_STREAM_PATH) == 0 &&
+        a->volumes) { /* No page has its token, so any Host will do. */
+        volumes_stream_handle(a->volumes, request);
+        return;
+    }
     if (!guard_admits(a, request)) return;
     const struct agent_route *route = route_of(request->path);
     if (route_matches("/api/v1/scheduler", request->path, true))

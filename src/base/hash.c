@@ -13,6 +13,25 @@ uint64_t hash64_of(const void *data, size_t len) {
     return XXH3_64bits(data, len);
 }
 
+struct hash_stream *hash_stream_new(void) {
+    XXH3_state_t *state = XXH3_createState();
+    if (state) (void)XXH3_128bits_reset(state);
+    return (struct hash_stream *)state;
+}
+
+void hash_stream_add(struct hash_stream *s, const void *data, size_t len) {
+    (void)XXH3_128bits_update((XXH3_state_t *)s, data, len);
+}
+
+struct hash128 hash_stream_sum(const struct hash_stream *s) {
+    XXH128_hash_t h = XXH3_128bits_digest((const XXH3_state_t *)s);
+    return (struct hash128){.lo = h.low64, .hi = h.high64};
+}
+
+void hash_stream_free(struct hash_stream *s) {
+    (void)XXH3_freeState((XXH3_state_t *)s);
+}
+
 struct hash128 hash128_add(struct hash128 a, struct hash128 b) {
     uint64_t lo = a.lo + b.lo;
     return (struct hash128){.lo = lo, .hi = a.hi + b.hi + (lo < a.lo)};

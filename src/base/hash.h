@@ -16,6 +16,13 @@ struct hash128 {
 struct hash128 hash128_of(const void *data, size_t len);
 uint64_t hash64_of(const void *data, size_t len);
 
+/* The same hash for bytes that come in pieces. */
+struct hash_stream;
+struct hash_stream *hash_stream_new(void); /* NULL without memory */
+void hash_stream_add(struct hash_stream *s, const void *data, size_t len);
+struct hash128 hash_stream_sum(const struct hash_stream *s);
+void hash_stream_free(struct hash_stream *s);
+
 struct hash128 hash128_add(struct hash128 a, struct hash128 b);
 struct hash128 hash128_sub(struct hash128 a, struct hash128 b);
 bool hash128_equal(struct hash128 a, struct hash128 b);

@@ -56,6 +56,10 @@ static CURL *easy_new(const char *host_port, const struct request *r, struct ans
         headers = curl_slist_append(headers, "Content-Type: application/json");
         curl_easy_setopt(easy, CURLOPT_POSTFIELDS, r->body);
     }
+    if (r->bytes) {
+        curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->byte_count);
+        curl_easy_setopt(easy, CURLOPT_POSTFIELDS, r->bytes);
+    }
     curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
     if (strcmp(r->method, "GET") && strcmp(r->method, "POST")) curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, r->method);
     *ret_headers = headers;
@@ -225,6 +229,7 @@ struct lines {
     CURL *easy;
     struct answer answer; /* its body is a line that is not whole yet, or the text of a refusal */
     bool (*on_line)(void *ctx, const char *line, size_t len);
+    bool (*on_bytes)(void *ctx, const uint8_t *data, size_t len); /* instead, for a stream that has no lines */
     void *ctx;
     uint64_t heard_ms, silence_ms;
 };
@@ -235,6 +240,11 @@ static size_t on_lines(char *data, size_t size, size_t n, void *ctx) {
     long status = 0;
     size_t at = 0;
     curl_easy_getinfo(l->easy, CURLINFO_RESPONSE_CODE, &status);
+    if (status == 200 && l->on_bytes) {
+        bool taken = l->on_bytes(l->ctx, (const uint8_t *)data, size * n);
+        l->heard_ms = clock_mono_ms();
+        return taken ? size * n : 0;
+    }
     if (n == 0 || buf_append(body, data, size * n) != 0) return 0;
     for (const uint8_t *end; status == 200 && (end = memchr(body->data + at, '\n', body->len - at));) {
         size_t len = (size_t)(end - body->data) - at;
@@ -252,10 +262,10 @@ static int on_lines_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_
     return interrupted() || ferror(stdout) || clock_mono_ms() - l->heard_ms > l->silence_ms;
 }
 
-int client_lines(const char *host_port, const struct request *r,
-                 bool (*on_line)(void *ctx, const char *line, size_t len), void *ctx, struct err *err) {
-    struct lines l = {.on_line = on_line, .ctx = ctx, .heard_ms = clock_mono_ms(), .silence_ms = r->timeout_ms};
+static int stream_read(const char *host_port, const struct request *r, struct lines l, struct err *err) {
     struct curl_slist *headers;
+    l.heard_ms = clock_mono_ms();
+    l.silence_ms = r->timeout_ms;
     l.easy = easy_new(host_port, r, &l.answer, &headers);
     buf_init(&l.answer.body, LINE_BYTES);
     curl_easy_setopt(l.easy, CURLOPT_TIMEOUT_MS, 0L);
@@ -272,6 +282,16 @@ int client_lines(const char *host_port, const struct request *r,
     curl_slist_free_all(headers);
     answer_done(&l.answer);
     return rc;
+}
+
+int client_lines(const char *host_port, const struct request *r,
+                 bool (*on_line)(void *ctx, const char *line, size_t len), void *ctx, struct err *err) {
+    return stream_read(host_port, r, (struct lines){.on_line = on_line, .ctx = ctx}, err);
+}
+
+int client_bytes(const char *host_port, const struct request *r,
+                 bool (*on_bytes)(void *ctx, const uint8_t *data, size_t len), void *ctx, struct err *err) {
+    return stream_read(host_port, r, (struct lines){.on_bytes = on_bytes, .ctx = ctx}, err);
 }
 
 int client_ask(const struct options *o, const struct request *r, struct answer *ret, struct err *err) {

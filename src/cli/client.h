@@ -27,9 +27,11 @@ void answer_done(struct answer *a);
 bool answer_refused(const struct answer *a, struct err *err);
 
 struct request {
-    const char *method;     /* "GET" */
-    const char *path;       /* "/conclave/v1/status" */
-    const char *body;       /* JSON, or NULL */
+    const char *method; /* "GET" */
+    const char *path;   /* "/conclave/v1/status" */
+    const char *body;   /* JSON, or NULL */
+    const void *bytes;  /* a body of another type, which `headers` must name; or NULL */
+    size_t byte_count;
     const char *headers[4]; /* additional headers; NULL ends them */
     unsigned timeout_ms;
     bool unverified; /* by HTTPS, from a server whose certificate cannot be checked yet (ca_fetch.h) */
@@ -49,6 +51,9 @@ int client_request(const char *host_port, const struct request *request, struct 
  * false, or the command was interrupted. */
 int client_lines(const char *host_port, const struct request *request,
                  bool (*on_line)(void *ctx, const char *line, size_t len), void *ctx, struct err *err);
+/* The same for a stream of any bytes. */
+int client_bytes(const char *host_port, const struct request *request,
+                 bool (*on_bytes)(void *ctx, const uint8_t *data, size_t len), void *ctx, struct err *err);
 /* Sends the request to all masters of the options at once, and fills ret[0..master_count). */
 void client_request_all(const struct options *o, const struct request *request, struct answer *ret);
 /* Tells whether any master of the options answers at all. */

@@ -58,6 +58,8 @@ int members_replace_main(int argc, char **argv);
 int members_transfer_main(int argc, char **argv);
 int volume_ls_main(int argc, char **argv);
 int volume_show_main(int argc, char **argv);
+int volume_save_main(int argc, char **argv);
+int volume_load_main(int argc, char **argv);
 int volume_rm_main(int argc, char **argv);
 int volume_move_main(int argc, char **argv);
 int volume_choose_main(int argc, char **argv);

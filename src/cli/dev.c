@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -319,6 +320,16 @@ static void groups_remove(const struct dev_node *agent) {
     }
 }
 
+static void volumes_name(const struct dev_node *agent) {
+    char pattern[600];
+    glob_t found;
+    (void)snprintf(pattern, sizeof pattern, "%s/volumes/*/*/", agent->dir);
+    if (glob(pattern, 0, NULL, &found) != 0) return;
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        fprintf(stderr, "conclave: deleting the volume %s\n", found.gl_pathv[i]);
+    globfree(&found);
+}
+
 /* Ends what still runs and removes what the cluster made. Other files in its directory stay. */
 static int dev_clean(struct dev *d, const char *node) {
     (void)node;
@@ -331,6 +342,7 @@ static int dev_clean(struct dev *d, const char *node) {
     for (unsigned i = DEV_MASTERS; i < DEV_NODES; i++) {
         (void)network_release_all(d->cluster.nodes[i].dir);
         groups_remove(&d->cluster.nodes[i]);
+        volumes_name(&d->cluster.nodes[i]);
     }
     if (dev_remove(&d->cluster, &others, &err)) return fail(&err);
     if (d->o.output == OUTPUT_TABLE)

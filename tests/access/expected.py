@@ -51,6 +51,8 @@ owner        200 POST   services/victim-web/scale?dry_run=1 {"count": 2}
 owner        200 POST   services/victim-web/restart?dry_run=1,services/victim-web/rollback?dry_run=1
 owner        200 POST   services/victim-web/stop?dry_run=1,services/victim-web/run?dry_run=1
 principal    200 GET    volumes
+inside       404 GET    volumes/archive?role=private&name=v&agent=none
+inside       404 POST   volumes/archive?role=private&name=v&agent=none&load=1
 principal    404 DELETE volumes/999
 principal    404 POST   volumes/999/move,volumes/999/cancel,volumes/999/choose,volumes/999/abandon
 operate      200 PUT    config {"history_tasks": 9000}
@@ -87,6 +89,8 @@ owner        200 GET    /files/read?offset=0&path=$sandbox/stdout,/files/browse?
 owner        200 GET    /files/download?path=$directory/stdout
 admin        200 GET    /files/read?path=/slave/log
 admin        200 GET    /files/debug
+admin        404 GET    /volumes/archive?role=private&name=v
+public       403 GET    /volumes/stream
 """
 
 # RULE STATUS TYPE[,TYPE...] [the member of the call]

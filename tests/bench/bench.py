@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access: measures Conclave beside etcd on this machine's disk; see docs/TESTING.md.
+"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume: measures Conclave beside etcd on this machine's disk; see docs/TESTING.md.
 
 Exit 0: measured (aims are judged by the reader). Exit 1: could not run, or a correctness counter is not 0.
 """
@@ -22,13 +22,13 @@ PEERS = ("conclave", "etcd")
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench", description=__doc__.split("\n", 1)[0])
-    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start", "page", "access"))
+    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start", "page", "access", "volume"))
     parser.add_argument("--json", action="store_true", help="JSON Lines on stdout")
-    parser.add_argument("--rounds", type=int, help="failover: kills (100); commit: turns (3); access: turns (7); handover: hand-overs (50); start: tasks each (200)")
+    parser.add_argument("--rounds", type=int, help="failover: kills (100); commit: turns (3); access: turns (7); handover: hand-overs (50); start: tasks each (200); volume: turns (3)")
     parser.add_argument("--freezes", type=int, help="failover: SIGSTOPs (20)")
     parser.add_argument("--seconds", type=int, help="commit: length of one load (10); snapshot: of each of two (30); reads: the same (300)")
     parser.add_argument("--tasks", type=int, help="snapshot: in the state (1,000,000); reads: the same (100,000); soak: in all (10,000,000); start: alive on one agent (1,000)")
-    parser.add_argument("--mib", type=int, help="catchup: of log that a master has missed (1,024)")
+    parser.add_argument("--mib", type=int, help="catchup: of log that a master has missed (1,024); volume: of files (1,024)")
     parser.add_argument("--rate", type=int, help="snapshot: reports a second (20,000); reads: the same (300); catchup: the same (5,000)")
     parser.add_argument("--agents", type=int, help="reads: registered (60,000)")
     parser.add_argument("--snapshot-mb", type=int, help="snapshot: log between two snapshots (64)")
@@ -36,7 +36,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--only", choices=PEERS, help="measure one cluster alone")
     parser.add_argument("--dir", type=os.path.abspath, default=str(TOP / "build" / "bench"), help="where the data goes: a directory on a disk")
     parser.add_argument("--against", type=os.path.abspath, metavar="BINARY", help="start: another program, whose agent starts tasks in turns with ours")
-    parser.add_argument("--tls", action="store_true", help="commit, failover: our links and the load's with TLS; the figures say so")
+    parser.add_argument("--tls", action="store_true", help="commit, failover, volume: our links and the load's with TLS; the figures say so")
     parser.add_argument("--rehearsal", action="store_true", help="allow a tree with changes; the figures say so")
     options = parser.parse_args()
     for name, least in (("rounds", 1), ("freezes", 0), ("seconds", 1), ("tasks", 1), ("rate", 1), ("mib", 1), ("snapshot_mb", 1), ("agents", 1)):
@@ -126,6 +126,11 @@ def run_access(options: argparse.Namespace, _names: list, printer: Printer) -> i
     return access.run(options, printer)
 
 
+def run_volume(options: argparse.Namespace, _names: list, printer: Printer) -> int:
+    import volume     # of our own cluster
+    return volume.run(options, printer)
+
+
 def main() -> int:
     # So that the clusters are ended when the bench is.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
@@ -135,7 +140,8 @@ def main() -> int:
         printer = Printer(options.json, bench=options.bench, rev=revision(options.rehearsal), file_system=file_system(options.dir))
         names = [options.only] if options.only else list(PEERS)
         return {"failover": run_failover, "commit": run_commit, "snapshot": run_snapshot, "reads": run_reads, "catchup": run_endurance,
-                "soak": run_endurance, "handover": run_handover, "start": run_start, "page": run_page, "access": run_access}[options.bench](options, names, printer)
+                "soak": run_endurance, "handover": run_handover, "start": run_start, "page": run_page, "access": run_access,
+                "volume": run_volume}[options.bench](options, names, printer)
     except (CannotMeasure, TimeoutError) as error:
         talk(f"./dev bench: {error}")
         return 1

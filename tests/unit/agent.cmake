@@ -13,3 +13,4 @@ conclave_test(test_disk_limits SOURCES test_disk_limits.c LIBS conclave_agent_en
 conclave_test(test_host_watch SOURCES test_host_watch.c LIBS conclave_agent_engine)
 conclave_test(test_agent_room SOURCES test_agent_room.c LIBS conclave_agent_core)
 conclave_test(test_health SOURCES test_health.c LIBS conclave_agent_core)
+conclave_test(test_volume_rules SOURCES test_volume_rules.c LIBS conclave_volume_disk conclave_agent_core)

@@ -23,7 +23,7 @@ cat <<'TEXT'
   ./dev campaign convert      converts clusters of the real release 5b80e55, and compares every record
   ./dev frameworks NAME       spark, singularity, cassandra, hadoop, flink or toil: a job through two killed leaders (--help)
   ./dev containers NAME       crash_matrix (resumable), or figures: the start of images and the cost of hostile tasks
-  ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page; on this machine's disk
+  ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page, volume; on this machine's disk
   ./dev bare [--up-only]      the two commands again, in a bare Debian bookworm made by debootstrap
   ./dev clean                 remove build/
 

@@ -32,7 +32,7 @@ struct chores {
     uint64_t rest_until_us;
 
     uv_work_t emptying;
-    bool empties, trash_waits;
+    bool empties;
     uint64_t empty_ms; /* not before */
     struct err trash_error;
 };
@@ -143,15 +143,11 @@ static void on_emptied(uv_work_t *work, int status) {
     c->empty_ms = clock_mono_ms() + TRASH_AGAIN_MS;
 }
 
-void chores_trash(struct chores *c) {
-    c->trash_waits = true;
-}
-
 void chores_run(struct chores *c) {
     if (atomic_load(&c->closing)) return;
     measure(c);
-    if (!c->trash_waits || c->empties || clock_mono_ms() < c->empty_ms) return;
-    c->trash_waits = false;
+    if (!c->owner->trash_waits || c->empties || clock_mono_ms() < c->empty_ms) return;
+    c->owner->trash_waits = false;
     c->empties = uv_queue_work(c->owner->options.loop, &c->emptying, trash_empty, on_emptied) == 0;
 }
 

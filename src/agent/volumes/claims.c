@@ -83,8 +83,9 @@ static int admit(struct volumes *v, const struct launch_task *launched, const st
     const struct volume_wish wish = wish_of(launched, mount->source);
     int rc = volume ? volume_refresh(volume, &err) : err_set(&err, ERR_NOMEM, "the agent is out of memory");
     if (rc == 0) {
-        enum volume_verdict verdict =
-            volume_in_transfer(v, volume) ? VOLUME_IS_IN_TRANSFER : volume_judge(&volume->state, &wish);
+        enum volume_verdict verdict = volume_in_transfer(v, volume, !mount->read_only)
+                                          ? VOLUME_IS_IN_TRANSFER
+                                          : volume_judge(&volume->state, &wish);
         if (verdict >= VOLUME_IS_MISSING) {
             volume_refusal_of(v, volume, verdict, ret_why, WORKLOAD_TEXT_MAX);
             return ERR_FORBIDDEN;

@@ -10,21 +10,10 @@
 
 #define ARENA_BYTES_MAX (8u << 20)
 
-static struct order *order_find(const struct volumes *v, const struct volume *volume, int what) {
-    for (size_t i = 0; i < v->order_n; i++)
-        if (v->orders[i].volume == volume && (int)v->orders[i].is->what == what) return &v->orders[i];
-    return NULL;
-}
-
-bool volume_in_transfer(const struct volumes *v, const struct volume *volume) {
-    return order_find(v, volume, ORDER(SERVE)) != NULL;
-}
-
 /* ---- the orders, each with the volume's state just read ---- */
 
 static int keep(struct order *o, struct err *err) {
-    const struct volume_wish wish = {o->is->has_expect ? (int)o->is->expect : EXPECT(MARK), o->is->mark.data,
-                                     o->is->generation};
+    const struct volume_wish wish = order_wish(o);
     enum volume_verdict verdict;
     int rc = volume_keep(o->volume, &wish, &verdict, err);
     o->done = rc == 0 && (verdict == VOLUME_USE || verdict == VOLUME_MARK);
@@ -50,13 +39,24 @@ static int discard(struct volumes *v, struct order *o, struct err *err) {
     struct volume *volume = o->volume;
     const struct volume_state *s = &volume->state;
     o->done = s->marked ? memcmp(s->mark.id, o->is->mark.data, 16) != 0 : s->entry == ENTRY_NONE;
-    if (o->done || volume_in_use(volume) || volume_in_transfer(v, volume)) return 0;
+    if (o->done || volume_in_use(volume) || volume->senders || volume->load || volume_arrives(volume) ||
+        order_find(v, volume, ORDER(SERVE)))
+        return 0;
     int rc = volume_discard(&volume->place, err);
-    chores_trash(v->chores);
+    v->trash_waits = true;
     if (rc) return rc;
     log_event(LOG_INFO, "volume_removed", "directory=%s", volume->place.directory);
     o->done = true;
     return 0;
+}
+
+static int fetch(struct volumes *v, struct order *o, struct err *err) {
+    struct volume *volume = o->volume;
+    o->done = true;
+    if (volume->fetch || volume_has_mark(&volume->state, o->is->mark.data, o->is->move)) return 0;
+    volume->fetch = fetch_start(v, volume, o->is);
+    o->done = volume->fetch != NULL;
+    return o->done ? 0 : err_set(err, ERR_NOMEM, "no memory");
 }
 
 static int order_run(struct volumes *v, struct order *o, struct err *err) {
@@ -72,6 +72,8 @@ static int order_run(struct volumes *v, struct order *o, struct err *err) {
         if (o->volume->state.entry == ENTRY_NONE) return discard(v, o, err);
         o->done = true;
         return 0;
+    case ORDER(FETCH):
+        return fetch(v, o, err);
     default:
         o->done = true;
         return 0;
@@ -102,9 +104,22 @@ static void list_free(struct arena *arena, struct order *orders, size_t n) {
     free(arena);
 }
 
+/* Stops the transfers that the orders no longer name. */
+static void transfers_review(struct volumes *v) {
+    for (size_t i = 0; i < v->n; i++) {
+        struct volume *volume = v->table[i];
+        const struct order *o = volume->fetch ? order_find(v, volume, ORDER(FETCH)) : NULL;
+        if (!volume->fetch || (o && fetch_is_for(volume->fetch, o->is))) continue;
+        fetch_stop(volume->fetch);
+        volume->fetch = NULL;
+    }
+    senders_review(v);
+}
+
 void orders_drop(struct volumes *v) {
     list_free(v->order_arena, v->orders, v->order_n);
     v->order_arena = NULL, v->orders = NULL, v->order_n = 0;
+    transfers_review(v);
 }
 
 static bool order_valid(const Conclave__Link__VolumeOrder *o) {
@@ -148,6 +163,7 @@ int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, s
     }
     list_free(v->order_arena, v->orders, v->order_n);
     v->order_arena = arena, v->orders = orders, v->order_n = n;
+    transfers_review(v);
     orders_run(v);
     volumes_tell(v);
     chores_run(v->chores);

@@ -91,8 +91,8 @@ enum volume_verdict volume_judge(const struct volume_state *s, const struct volu
         return same ? VOLUME_MARK : VOLUME_IS_UNUSED_COPY;
     case FOUND(REPLACED):
         return expect == EXPECT(DIRECTORY) ? VOLUME_MARK : VOLUME_IS_REPLACED;
-    case FOUND(MISSING): /* Only a volume that was abandoned begins again, and then it has a new mark. */
-        return expect == EXPECT(ANY) && memcmp(s->mark.id, wish->id, 16) != 0 ? VOLUME_MAKE : VOLUME_IS_MISSING;
+    case FOUND(MISSING):
+        return VOLUME_IS_MISSING;
     default:
         return !expect || expect == EXPECT(ANY) ? VOLUME_MAKE : VOLUME_IS_MISSING;
     }
@@ -112,10 +112,10 @@ bool volume_has_room(const struct volume_state *s, const uint8_t id[16]) {
 
 /* ---- words ---- */
 
-void volume_refusal(enum volume_verdict verdict, const struct volume_names *n, char *ret, size_t size) {
+const char *volume_fault(enum volume_verdict verdict) {
     static const char *const faults[] = {
         [VOLUME_IS_MISSING] = "is missing",
-        [VOLUME_IS_REPLACED] = "was replaced by another one, or its disk is not mounted",
+        [VOLUME_IS_REPLACED] = "was replaced, or its disk is not mounted",
         [VOLUME_IS_ANOTHER] = "belongs to another volume of that name, or to another copy",
         [VOLUME_IS_UNUSED_COPY] = "is a copy that no move has put into use",
         [VOLUME_IS_MOVED] = "is the old copy of a volume that was moved",
@@ -123,8 +123,12 @@ void volume_refusal(enum volume_verdict verdict, const struct volume_names *n, c
         [VOLUME_IS_IN_TRANSFER] = "is being moved, saved or loaded",
     };
     CHECK(verdict >= VOLUME_IS_MISSING && verdict <= VOLUME_IS_IN_TRANSFER);
-    int len = snprintf(ret, size, "The volume %.48s cannot be used on %.40s: its directory %.110s %s. ", n->name,
-                       n->host, n->path, faults[verdict]);
+    return faults[verdict];
+}
+
+void volume_refusal(enum volume_verdict verdict, const struct volume_names *n, char *ret, size_t size) {
+    int len = snprintf(ret, size, "Cannot use the volume %.40s on %.30s: its directory %.100s %s. ", n->name, n->host,
+                       n->path, volume_fault(verdict));
     if (len < 0 || (size_t)len >= size) return;
     ret += len, size -= (size_t)len;
     if (verdict == VOLUME_IS_IN_TRANSFER)
@@ -133,12 +137,12 @@ void volume_refusal(enum volume_verdict verdict, const struct volume_names *n, c
         (void)snprintf(ret, size, "Put the directory there, or mount it there");
     else if (verdict == VOLUME_IS_MISSING || verdict == VOLUME_IS_REPLACED)
         (void)snprintf(ret, size,
-                       "Put the directory back. `conclave volume choose %.48s --machine %.40s` accepts one that was "
-                       "put there on purpose, and `conclave volume abandon %.48s` starts empty",
+                       "Put it back. `conclave volume choose %.40s --machine %.30s` accepts a directory "
+                       "put there on purpose; `conclave volume abandon %.40s` starts empty",
                        n->name, n->host, n->name);
     else
         (void)snprintf(ret, size,
-                       "`conclave volume show %.48s` lists its copies. `conclave volume choose` takes one of them, and "
+                       "`conclave volume show %.40s` lists its copies. `conclave volume choose` takes one of them, and "
                        "`conclave volume rm` deletes one",
                        n->name);
 }

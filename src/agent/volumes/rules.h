@@ -85,10 +85,13 @@ bool volume_needs_seal(const struct volume_state *s, const uint8_t id[16], uint6
 /* Whether a copy with this mark may be put in its place without losing anything. */
 bool volume_has_room(const struct volume_state *s, const uint8_t id[16]);
 
+/* What is wrong with the directory, as in "is missing", for a verdict from VOLUME_IS_MISSING on. */
+const char *volume_fault(enum volume_verdict verdict);
+
 struct volume_names {
     const char *name, *host, *path;
 };
-/* Says what is wrong and what to do, for a verdict from VOLUME_IS_MISSING on. */
+/* Says what is wrong and what to do. */
 void volume_refusal(enum volume_verdict verdict, const struct volume_names *names, char *ret, size_t size);
 
 /* Whether a task that was launched without a writer's name is a copy of `writer`, which is "SERVICE.SLOT". */

@@ -2,10 +2,13 @@
  * The agent's named volumes. It knows what is on the disk and which tasks use it, tells the leader, and carries out the
  * leader's orders. Its parts:
  *
- *   rules, place, locks   what may be done, how it is done on the disk, and the kernel's locks; the preparer has them too
- *   volumes.c             the table, and the list for the leader
+ *   rules, place, locks   what may be done, how it is done on the disk, and the kernel's locks
+ *   table.c               what is on the disk, and the list for the leader
  *   claims.c              which task may have which volume, and when
- *   orders.c              the leader's standing orders
+ *   orders.c, standing.c  the leader's standing orders
+ *   routes.c              HTTP, which leads to sender.c (a move's source, and save) and load.c
+ *   fetch.c               a move's target
+ *   copier.h              the program that reads and writes the tar of each of these
  *   chores.c              measuring and deleting, beside the loop */
 #ifndef CONCLAVE_AGENT_VOLUMES_VOLUMES_H
 #define CONCLAVE_AGENT_VOLUMES_VOLUMES_H
@@ -16,6 +19,9 @@
 #include "agent/store.h"
 #include "agent/task_table.h"
 #include "net/http.h"
+
+#define VOLUME_STREAM_PATH  "/volumes/stream"
+#define VOLUME_ARCHIVE_PATH "/volumes/archive"
 
 struct volumes; /* opaque */
 
@@ -46,6 +52,11 @@ void volumes_welcome(struct volumes *v, uint32_t level);
 void volumes_leader_lost(struct volumes *v);
 /* Takes a VOLUME_ORDERS frame. */
 int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, struct err *err);
+
+/* Answers the agent that fetches a volume. The token of the leader's order is the only credential. */
+void volumes_stream_handle(struct volumes *v, const struct http_request *request);
+/* Answers a save or a piece of a load. The caller has checked the rights. */
+void volumes_archive_handle(struct volumes *v, const struct http_request *request);
 
 /* The calls below follow a task through its life. They do nothing if it has no named volume. */
 

@@ -8,6 +8,17 @@
 
 #define ORDER(what) CONCLAVE__LINK__VOLUME_ORDER__WHAT__##what
 
+#define VOLUME_TOKEN_HEADER "Conclave-Volume-Token"
+#define TRANSFERS_MAX       8 /* each has a process, and a few descriptors */
+#define LOAD_ID_BYTES       65
+
+struct arrival { /* a copy that is being fetched, as the leader is to see it */
+    bool listed; /* in the place of what is on the disk */
+    struct volume_mark mark;
+    uint64_t bytes;
+    char error[201]; /* not "": it has failed */
+};
+
 struct volume {
     struct volume_place place;
     const char *name;            /* lies in `place` */
@@ -16,6 +27,10 @@ struct volume {
     bool seen;                   /* `state` is valid */
     unsigned users, writers;     /* mounts of live tasks */
     unsigned holds;              /* orders, transfers and chores that point here */
+    unsigned senders, frozen;    /* streams of it, and those that no task may write meanwhile */
+    struct fetch *fetch;         /* as long as its order stands */
+    struct arrival arrival;
+    struct load *load;
     uint64_t bytes;
     bool measured;
     uint64_t measure_ms; /* when it is due */
@@ -41,11 +56,20 @@ struct volumes {
     struct arena *order_arena;
     struct order *orders;
     size_t order_n;
+    struct queue senders;
+    unsigned transfers;
     struct chores *chores;
-    bool recovered; /* all tasks of an earlier agent have their claims */
+    bool trash_waits; /* something may lie there */
+    bool recovered;   /* all tasks of an earlier agent have their claims */
     bool closing;
 };
 
+static inline bool volume_arrives(const struct volume *volume) {
+    return volume->arrival.listed && !*volume->arrival.error;
+}
+
+/* Looks at all that is on the disk. Only a starting agent may `recover`. */
+void volumes_scan(struct volumes *v, bool recover);
 /* Finds or adds the entry. It lasts until the next tick, and while it has users or holds. NULL without memory. */
 struct volume *volume_get(struct volumes *v, const char *role, const char *name);
 /* Reads its state from the disk. */
@@ -69,14 +93,38 @@ void claims_free(struct volumes *v);
 /* Carries out what can be done now. */
 void orders_run(struct volumes *v);
 void orders_drop(struct volumes *v);
-/* Whether no task may take the volume, because it is being copied. */
-bool volume_in_transfer(const struct volumes *v, const struct volume *volume);
+
+const struct order *order_find(const struct volumes *v, const struct volume *volume, int what);
+struct volume_wish order_wish(const struct order *o);
+/* Returns the order to serve that has this token, or NULL. It takes the same time for every token. */
+const struct order *order_of_token(const struct volumes *v, const uint8_t token[16]);
+/* Whether a task that reads or `writes` must not take the volume, because it is being copied. */
+bool volume_in_transfer(const struct volumes *v, const struct volume *volume, bool writes);
+
+/* Answers the exchange with the stream, or with an error. `token` is that of its order, or NULL. */
+void sender_start(struct volumes *v, struct volume *volume, struct http_exchange *x, bool live, const uint8_t *token);
+/* Cuts the streams whose orders have ended, and all when the agent stops. */
+void senders_review(struct volumes *v);
+
+struct fetch *fetch_start(struct volumes *v, struct volume *volume, const Conclave__Link__VolumeOrder *order);
+void fetch_stop(struct fetch *f);
+bool fetch_is_for(const struct fetch *f, const Conclave__Link__VolumeOrder *order);
+
+struct load_piece {
+    char id[LOAD_ID_BYTES];
+    uint64_t offset;
+    bool last;
+    char hash[33];   /* of all pieces; "": the sender has none */
+    bool privileges; /* files may be set-user-ID, and have any extended attribute */
+};
+void load_take(struct volumes *v, struct volume *volume, const struct load_piece *piece, const struct http_request *r);
+void load_cancel(struct volume *volume, const char *id);
+/* Ends the loads whose senders are silent, and all when the agent stops. */
+void loads_review(struct volumes *v);
 
 struct chores *chores_new(struct volumes *v);
 void chores_close(struct chores *c);
 void chores_free(struct chores *c);
-/* Something may lie in the trash. */
-void chores_trash(struct chores *c);
 /* Begins what is due. */
 void chores_run(struct chores *c);
 

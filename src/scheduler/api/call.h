@@ -75,6 +75,7 @@ struct master_parts {
 
     /* What waits for other processes. */
     unsigned relayed_reads, relayed_changes, relayed_local, relayed_execs; /* relay.c */
+    unsigned relayed_volumes;                                              /* likewise */
     struct canvass *canvass;                                               /* api_masters.c; NULL: none is under way */
     bool comparing;                                                        /* api_diff.c */
 

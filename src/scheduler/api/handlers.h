@@ -56,6 +56,7 @@ void sandbox_read(struct call *call);  /* api_sandbox.c */
 void sandbox_browse(struct call *call);
 void sandbox_download(struct call *call);
 void sandbox_exec(struct call *call);
+void admin_volume_files(struct call *call); /* api_volume_files.c */
 void sandbox_stats(struct call *call);
 void admin_config(struct call *call);      /* api_config.c */
 void admin_ca(struct call *call);          /* api_join.c */

@@ -9,6 +9,7 @@
 #include "net/http_client.h"
 #include "net/http_upload.h"
 #include "wire/nested_call.h"
+#include "wire/volume_stream.h"
 
 #define FORWARDED        "Conclave-Forwarded"
 #define PATIENCE_MS      10000
@@ -16,6 +17,7 @@
 #define LONG_MS          120000   /* for a change of the members, and for whatever the admin socket asks */
 #define EXEC_MS          86400000 /* for a command in a task to end, or to take its input */
 #define RELAYS_MAX       64u      /* of each kind */
+#define VOLUMES_MAX      4u
 #define FILE_BYTES_PER_S (4u << 20)
 #define FIELDS_MAX       12
 #define CHANGE_MAX       (256u << 10) /* bytes of a request, and of a whole answer */
@@ -271,4 +273,27 @@ void relay_exec(const struct call *call, const struct agent *agent, const struct
         reply_unavailable(call->x, "Too many sessions in tasks go through this master: end one, or ask another master");
     else
         http_exchange_watch_peer(call->x);
+}
+
+/* Each holds a piece of a load up to three times, so they are few. */
+void relay_volume(const struct call *call, const struct agent *agent, const char *target, const char *file_name) {
+    static const struct http_field type = {"Content-Type", VOLUME_STREAM_TYPE};
+    struct relay relay = {.call = *call, .count = &call->parts->relayed_volumes, .failed = exec_failed};
+    const struct http_client_request request = {.address = agent->http,
+                                                .method = call->request->method,
+                                                .target = target,
+                                                .fields = &type,
+                                                .field_n = 1,
+                                                .body = call->request->body,
+                                                .body_len = call->request->body_len,
+                                                .timeout_ms = LONG_MS,
+                                                .connect_ms = PATIENCE_MS,
+                                                .answer_bytes_max = CHANGE_MAX,
+                                                .piece = file_name ? on_piece : NULL,
+                                                .expect = agent_expected(agent)};
+    (void)snprintf(relay.host, sizeof relay.host, "%s", agent->hostname);
+    if (file_name) files_disposition(file_name, relay.disposition);
+    if (*relay.count >= VOLUMES_MAX || !relay_start(&relay, &request))
+        reply_unavailable(call->x,
+                          "Too many volumes are saved and loaded through this master: try again, or ask another");
 }

@@ -23,5 +23,7 @@ void relay_local(const struct call *call, const char *member);
 void relay_agent(const struct call *call, const struct agent *agent, const char *target, const char *file_name);
 /* Hands a packed call of wire/nested_call.h to an agent, with the caller's rights. The answer is in JSON. */
 void relay_exec(const struct call *call, const struct agent *agent, const struct buf *body, bool streams);
+/* Hands a save or a piece of a load to an agent, at full speed. With a file name the answer is a download. */
+void relay_volume(const struct call *call, const struct agent *agent, const char *target, const char *file_name);
 
 #endif

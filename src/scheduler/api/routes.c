@@ -5,6 +5,7 @@
 
 #include "operator/routes.h"
 #include "scheduler/api/handlers.h"
+#include "wire/volume_stream.h"
 
 /* Without the leading process name: "/master/state" and "/state" are one route. A row without its rights does not
  * compile. */
@@ -65,6 +66,7 @@ static const struct route routes[] = {
     {"/conclave/v1/files/download", ROUTE_EXACT | ROUTE_ANY, RIGHT_RUN, RIGHT_NONE, sandbox_download},
     {"/conclave/v1/exec", ROUTE_EXACT | ROUTE_ANY, RIGHT_RUN, RIGHT_NONE,
      sandbox_exec}, /* The log has no part in it. */
+    {"/conclave/v1/volumes/archive", ROUTE_EXACT | ROUTE_ANY | ROUTE_TAR, RIGHT_RUN, RIGHT_NONE, admin_volume_files},
     {"/conclave/v1/stats", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, sandbox_stats},
     {"/conclave/v1/config", ROUTE_EXACT, RIGHT_VIEW, RIGHT_OPERATE, admin_config},
     {"/conclave/v1/commands", 0, RIGHT_VIEW, RIGHT_OPERATE, admin_command},
@@ -100,6 +102,7 @@ const struct route *route_find(const char *path) {
 
 bool route_takes(const char *path, const char *type) {
     const struct route *route = route_find(path);
+    if (route && (route->flags & ROUTE_TAR)) return http_type_is(type, VOLUME_STREAM_TYPE);
     return route && (route->flags & ROUTE_FORM) && http_type_is(type, "application/x-www-form-urlencoded");
 }
 

@@ -11,6 +11,7 @@ enum route_flags {
     ROUTE_ANY = 1 << 2,    /* any master reads from its own state once it has caught up, and forwards changes */
     ROUTE_FORM = 1 << 3,   /* its body may be a form */
     ROUTE_PROBE = 1 << 4,  /* it is for anybody, also over plain HTTP and before this master can check secrets */
+    ROUTE_TAR = 1 << 5,    /* its body may be a tar */
 };
 
 struct route {

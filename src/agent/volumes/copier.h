@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The copier is a program of its own (copier/), carried inside the binary, that turns a directory into a stream of
+ * wire/volume_stream.h or back. So the agent never waits for a disk, and never parses a tar. It ends with the agent.
+ *
+ * Its one argument is the mode. The stream is its standard input or output, and COPIER_FD_DIRECTORY is the directory.
+ * When it has unpacked a stream, the hash was right and the files are on the disk. */
+#ifndef CONCLAVE_AGENT_VOLUMES_COPIER_H
+#define CONCLAVE_AGENT_VOLUMES_COPIER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/err.h"
+
+#define COPIER_FD_DIRECTORY 3
+#define COPIER_PACK         "pack"
+#define COPIER_PACK_LIVE    "pack-live" /* files may vanish and shrink meanwhile */
+#define COPIER_UNPACK       "unpack"
+#define COPIER_UNPACK_PLAIN "unpack-plain" /* no file gets a privilege: no set-user-ID bit, no capability */
+
+enum copier_status { COPIER_DONE, COPIER_FAILED /* trying again would not help */, COPIER_CUT };
+
+struct copier;
+struct uv_loop_s;
+
+struct copier_events {
+    void (*data)(void *ctx, const uint8_t *data, size_t len); /* of a packer; NULL: it unpacks */
+    void (*written)(void *ctx);                               /* copier_backlog has shrunk */
+    /* It has ended, and a packer's data are all delivered. The handle is dead. `why` is "" for COPIER_DONE. */
+    void (*ended)(void *ctx, enum copier_status status, const char *why);
+};
+
+/* `events` is borrowed. No event comes from inside a call. */
+int copier_start(struct uv_loop_s *loop, const char *mode, int directory_fd, const struct copier_events *events,
+                 void *ctx, struct copier **ret, struct err *err);
+/* Kills it. No event follows. */
+void copier_stop(struct copier *c);
+/* Stops or resumes `data`. */
+void copier_pause(struct copier *c, bool paused);
+/* Copies the bytes. After a failure the copier sees a stream that was cut. */
+void copier_write(struct copier *c, const uint8_t *data, size_t len);
+size_t copier_backlog(const struct copier *c);
+/* Ends its input behind what was written. */
+void copier_finish(struct copier *c);
+
+#endif

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The copier's program (agent/volumes/copier.h). */
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "agent/volumes/copier.h"
+#include "agent/volumes/copier/tar.h"
+
+#define MEMORY_BYTES_MAX (1u << 30) /* A compressed archive chooses how much its reader needs. */
+#define SOCKET_BYTES     (1 << 20)
+
+int main(int argc, char **argv) {
+    struct err err = {0};
+    const char *mode = argc == 2 ? argv[1] : "";
+    int rc;
+    (void)prctl(PR_SET_NAME, "conclave-copy");
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    (void)signal(SIGPIPE, SIG_IGN);
+    (void)setsockopt(STDOUT_FILENO, SOL_SOCKET, SO_SNDBUF, &(int){SOCKET_BYTES}, sizeof(int));
+#ifndef CONCLAVE_SANITIZED
+    (void)setrlimit(RLIMIT_DATA, &(struct rlimit){MEMORY_BYTES_MAX, MEMORY_BYTES_MAX});
+#endif
+    if (strcmp(mode, COPIER_PACK) == 0 || strcmp(mode, COPIER_PACK_LIVE) == 0)
+        rc = tar_pack(COPIER_FD_DIRECTORY, strcmp(mode, COPIER_PACK_LIVE) == 0, &err);
+    else if (strcmp(mode, COPIER_UNPACK) == 0 || strcmp(mode, COPIER_UNPACK_PLAIN) == 0)
+        rc = tar_unpack(COPIER_FD_DIRECTORY, strcmp(mode, COPIER_UNPACK) == 0, &err);
+    else
+        rc = err_set(&err, ERR_INVALID, "this program is started by the agent");
+    for (char *at = err.text; (at = strchr(at, '\n')) != NULL;) /* A file's name may have anything. */
+        *at = '?';
+    if (rc) (void)dprintf(STDERR_FILENO, "%s\n", err.text);
+    _exit(rc == 0 ? COPIER_DONE : rc == ERR_CLOSED || rc == ERR_CORRUPT ? COPIER_CUT : COPIER_FAILED);
+}

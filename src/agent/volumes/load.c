@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * `conclave volume load` on the agent. The archive comes in pieces, one request each, so that every master on the way
+ * holds a bounded part and no state. A piece is answered when there is room for the next, and the last one when the
+ * directory is in place. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/volumes/copier.h"
+#include "agent/volumes/volumes_private.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "wire/volume_stream.h"
+
+#define IDLE_MS 60000
+
+struct load {
+    struct volumes *owner;
+    struct volume *volume;
+    char id[LOAD_ID_BYTES];
+    struct copier *copier;   /* NULL: it has failed between two pieces, and `error` waits for the next */
+    struct http_exchange *x; /* of a piece that waits for its answer */
+    uint64_t bytes, heard_ms;
+    bool last;
+    char error[256];
+};
+
+static void load_free(struct load *l) {
+    if (l->copier) copier_stop(l->copier);
+    volume_unstage(&l->volume->place);
+    l->owner->trash_waits = true;
+    l->volume->load = NULL;
+    l->volume->holds--;
+    l->owner->transfers--;
+    free(l);
+}
+
+static void load_refuse(struct load *l, int status, const char *why) {
+    log_event(LOG_WARN, "volume_not_loaded", "directory=%s %s", l->volume->place.directory, why);
+    if (l->x) http_reply_format(l->x, status, "Nothing was loaded on %s: %s", l->owner->options.hostname, why);
+    load_free(l);
+}
+
+static void on_closed(void *ctx) {
+    struct load *l = ctx;
+    l->x = NULL;
+    load_refuse(l, 0, "its sender has gone");
+}
+
+static int room_check(struct volume *volume, struct err *err) {
+    const struct volume_state *s = &volume->state;
+    int rc = volume_refresh(volume, err);
+    if (rc) return rc;
+    if (s->entry == ENTRY_FILLED || s->entry == ENTRY_OTHER || (s->marked && s->mark.phase != MARK_KEPT))
+        return err_set(err, ERR_EXISTS,
+                       "it has the volume already (%.80s): delete that with `conclave volume rm`, or load under "
+                       "another name",
+                       volume->place.directory);
+    if (volume_in_use(volume)) return err_set(err, ERR_LOCKED, "a task uses the volume: end it with `conclave stop`");
+    return 0;
+}
+
+static void on_written(void *ctx) {
+    struct load *l = ctx;
+    if (!l->x || l->last || copier_backlog(l->copier) > VOLUME_PIECE_MAX) return;
+    http_reply_text(l->x, 202, NULL);
+    l->x = NULL;
+    l->heard_ms = clock_mono_ms();
+}
+
+static void loaded_tell(struct load *l) {
+    static const struct http_field type = {"Content-Type", "application/json"};
+    const struct volume_state *s = &l->volume->state;
+    char body[64];
+    log_event(LOG_INFO, "volume_loaded", "directory=%s bytes=%" PRIu64, l->volume->place.directory, l->bytes);
+    (void)volume_refresh(l->volume, NULL);
+    volumes_tell(l->owner);
+    int len = snprintf(body, sizeof body, "{\"condition\":\"%s\"}",
+                       s->marked                 ? "replaced"
+                       : s->entry == ENTRY_EMPTY ? "empty"
+                                                 : "plain");
+    http_reply(l->x, 200, &type, 1, body, (size_t)len);
+    load_free(l);
+}
+
+static void on_ended(void *ctx, enum copier_status status, const char *why) {
+    struct load *l = ctx;
+    struct err err = {0};
+    l->copier = NULL;
+    (void)snprintf(l->error, sizeof l->error, "%s", why);
+    if (!l->x) {
+        volume_unstage(&l->volume->place);
+        l->owner->trash_waits = true;
+    } else if (status != COPIER_DONE) {
+        load_refuse(l, 400, why);
+    } else if (room_check(l->volume, &err) != 0 || volume_install(&l->volume->place, NULL, &err) != 0) {
+        load_refuse(l, 409, err.text);
+    } else {
+        loaded_tell(l);
+    }
+}
+
+static int load_begin(struct volumes *v, struct volume *volume, const struct load_piece *piece, struct err *err) {
+    static const struct copier_events events = {.written = on_written, .ended = on_ended};
+    if (volume->load) load_refuse(volume->load, 409, "another load of this volume has begun");
+    int rc = room_check(volume, err);
+    if (rc) return rc;
+    if (volume_in_transfer(v, volume, true)) return err_set(err, ERR_LOCKED, "the volume is being moved or saved");
+    struct load *l = v->transfers < TRANSFERS_MAX ? calloc(1, sizeof *l) : NULL;
+    if (!l) return err_set(err, ERR_BUSY, "it copies too many volumes now: try again later");
+    const char *mode = piece->privileges ? COPIER_UNPACK : COPIER_UNPACK_PLAIN;
+    int fd = volume_stage(&volume->place, err);
+    rc = fd < 0 ? fd : copier_start(v->options.loop, mode, fd, &events, l, &l->copier, err);
+    if (fd >= 0) (void)close(fd);
+    if (rc) {
+        free(l);
+        return rc;
+    }
+    l->owner = v;
+    l->volume = volume;
+    memcpy(l->id, piece->id, sizeof l->id);
+    volume->load = l;
+    volume->holds++;
+    v->transfers++;
+    return 0;
+}
+
+static struct load *load_find(const struct volume *volume, const char *id) {
+    return volume->load && strcmp(volume->load->id, id) == 0 ? volume->load : NULL;
+}
+
+void load_take(struct volumes *v, struct volume *volume, const struct load_piece *piece, const struct http_request *r) {
+    struct err err = {0};
+    uint8_t end[VOLUME_END_BYTES];
+    struct load *l = load_find(volume, piece->id);
+    if (!l && piece->offset == 0 && load_begin(v, volume, piece, &err) == 0) l = volume->load;
+    if (!l && !err.code)
+        (void)err_set(&err, ERR_EXISTS, "this load has ended, or the agent was restarted: begin again");
+    if (l && (l->x || piece->offset != l->bytes))
+        (void)err_set(&err, ERR_EXISTS, "this piece is out of turn: %" PRIu64 " bytes have come", l->bytes);
+    if (!l || err.code) {
+        http_reply_format(r->exchange, err_http_status(err.code), "Nothing was loaded on %s: %s", v->options.hostname,
+                          err.text);
+        return;
+    }
+    l->x = r->exchange;
+    if (!l->copier) {
+        load_refuse(l, 400, l->error);
+        return;
+    }
+    http_exchange_on_closed(l->x, on_closed, l);
+    copier_write(l->copier, r->body, r->body_len);
+    l->bytes += r->body_len;
+    l->last = piece->last;
+    if (l->last) {
+        volume_end_whole(l->bytes, *piece->hash ? piece->hash : "-", end);
+        copier_write(l->copier, end, sizeof end);
+        copier_finish(l->copier);
+    }
+    on_written(l);
+}
+
+void load_cancel(struct volume *volume, const char *id) {
+    if (load_find(volume, id)) load_refuse(volume->load, 409, "it was given up");
+}
+
+void loads_review(struct volumes *v) {
+    for (size_t i = 0; v->transfers && i < v->n; i++) {
+        struct load *l = v->table[i]->load;
+        if (l && v->closing)
+            load_refuse(l, 503, "the agent is stopping");
+        else if (l && !l->x && clock_mono_ms() > l->heard_ms + IDLE_MS)
+            load_refuse(l, 0, "its sender has sent nothing for a minute");
+    }
+}

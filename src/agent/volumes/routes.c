@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The agent's HTTP routes for the files of volumes. */
+#include <string.h>
+
+#include "agent/volumes/volumes_private.h"
+#include "base/hex.h"
+#include "base/number.h"
+
+/* ---- for the agent that fetches ---- */
+
+/* 410 tells the target that trying again would not help. */
+void volumes_stream_handle(struct volumes *v, const struct http_request *request) {
+    const char *text = http_request_header(request, VOLUME_TOKEN_HEADER), *host = v->options.hostname;
+    struct http_exchange *x = request->exchange;
+    struct err err = {0};
+    uint8_t token[16];
+    const struct order *order = text && hex16_parse(text, token) ? order_of_token(v, token) : NULL;
+    if (!order || (v->options.tls && !request->secure) || strcmp(request->method, "GET") != 0) {
+        http_reply_text(x, 403, "The source has no order to serve a volume for this token");
+        return;
+    }
+    struct volume *volume = order->volume;
+    const struct volume_wish wish = order_wish(order);
+    enum volume_verdict verdict = VOLUME_IS_MISSING;
+    if (volume_refresh(volume, &err) != 0 || volume_keep(volume, &wish, &verdict, &err) != 0)
+        http_reply_format(x, 410, "%.40s cannot read the volume: %s", host, err.text);
+    else if (verdict != VOLUME_USE && verdict != VOLUME_MARK)
+        http_reply_format(x, 410, "its directory on %.40s %s", host,
+                          volume_fault(verdict == VOLUME_MAKE ? VOLUME_IS_MISSING : verdict));
+    else if (volume_in_use(volume))
+        http_reply_text(x, 409, "A task on the source still uses the volume");
+    else
+        sender_start(v, volume, x, false, token);
+}
+
+/* ---- save and load ---- */
+
+static bool is_set(const struct http_request *request, const char *name) {
+    char value[8];
+    return http_query_get(request->query, name, value, sizeof value) == 0 && strcmp(value, "true") == 0;
+}
+
+static void save(struct volumes *v, struct volume *volume, const struct http_request *request) {
+    const char *host = v->options.hostname;
+    struct http_exchange *x = request->exchange;
+    struct err err = {0};
+    bool live = is_set(request, "live");
+    if (volume_refresh(volume, &err) != 0)
+        http_reply_format(x, 500, "%s cannot read the volume: %s", host, err.text);
+    else if (!volume_has_directory(&volume->state))
+        http_reply_format(x, 404, "%s has no directory of the volume %s: see `conclave volume show`", host,
+                          volume->name);
+    else if (!live && (volume->writers || (!volume->users && volume_in_use(volume))))
+        http_reply_format(x, 409,
+                          "A task writes the volume %.40s on %.40s. End it with `conclave stop` first, or give --live "
+                          "to save files that change meanwhile, which a database may not be able to open",
+                          volume->name, host);
+    else
+        sender_start(v, volume, x, live, NULL);
+}
+
+static bool piece_read(const struct http_request *request, struct load_piece *ret) {
+    char offset[24] = "0";
+    uint8_t bytes[16];
+    *ret = (struct load_piece){.last = is_set(request, "last"), .privileges = is_set(request, "privileges")};
+    int hash = http_query_get(request->query, "hash", ret->hash, sizeof ret->hash);
+    int at = http_query_get(request->query, "offset", offset, sizeof offset);
+    return http_query_get(request->query, "load", ret->id, sizeof ret->id) == 0 && *ret->id &&
+           (hash == ERR_NOT_FOUND || (hash == 0 && hex16_parse(ret->hash, bytes))) &&
+           (at == ERR_NOT_FOUND || (at == 0 && number_parse(offset, strlen(offset), UINT64_MAX, &ret->offset)));
+}
+
+void volumes_archive_handle(struct volumes *v, const struct http_request *request) {
+    char role[ID_BYTES_MAX + 1], name[VOLUME_NAME_BYTES];
+    struct http_exchange *x = request->exchange;
+    struct load_piece piece;
+    if (http_query_get(request->query, "role", role, sizeof role) != 0 || !role_valid(role) ||
+        http_query_get(request->query, "name", name, sizeof name) != 0 || !volume_name_valid(name)) {
+        http_reply_text(x, 400, "Expecting a role, and a volume's name of at most 200 letters, digits and ._-");
+        return;
+    }
+    struct volume *volume = volume_get(v, role, name);
+    if (!volume || volume_refresh(volume, NULL) == ERR_NOMEM) {
+        http_reply_text(x, 503, "The agent is out of memory");
+    } else if (strcmp(request->method, "GET") == 0) {
+        save(v, volume, request);
+    } else if (!piece_read(request, &piece)) {
+        http_reply_text(x, 400, "Expecting load=ID of at most 64 bytes, offset=NUMBER, and hash= of 32 hex digits");
+    } else if (strcmp(request->method, "POST") == 0) {
+        load_take(v, volume, &piece, request);
+    } else if (strcmp(request->method, "DELETE") == 0) {
+        load_cancel(volume, piece.id);
+        http_reply_text(x, 204, NULL);
+    } else {
+        http_reply_text(x, 405, "Expecting GET, POST or DELETE");
+    }
+}

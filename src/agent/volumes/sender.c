@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Answers a request with a volume's stream: for the agent that fetches it, or for `conclave volume save`. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "agent/volumes/copier.h"
+#include "agent/volumes/volumes_private.h"
+#include "base/log.h"
+#include "wire/volume_stream.h"
+
+#define BACKLOG_BYTES (512u << 10)
+
+struct sender {
+    struct queue in_all;
+    struct volumes *owner;
+    struct volume *volume;
+    struct http_exchange *x;
+    struct copier *copier; /* NULL: it has ended */
+    bool live, ordered;
+    uint8_t token[16]; /* of the order */
+};
+
+static void sender_free(struct sender *s) {
+    if (s->copier) copier_stop(s->copier);
+    queue_remove(&s->in_all);
+    s->volume->holds--;
+    s->volume->senders--;
+    s->volume->frozen -= !s->live;
+    s->owner->transfers--;
+    free(s);
+}
+
+static void on_closed(void *ctx) {
+    sender_free(ctx);
+}
+
+static void sender_cut(void *ctx) {
+    struct sender *s = ctx;
+    http_abort(s->x);
+    sender_free(s);
+}
+
+static void on_drained(void *ctx) {
+    const struct sender *s = ctx;
+    if (s->copier) copier_pause(s->copier, false);
+}
+
+static void on_data(void *ctx, const uint8_t *data, size_t len) {
+    struct sender *s = ctx;
+    if (http_stream_chunk(s->x, data, len) == 0 && http_stream_backlog(s->x) < BACKLOG_BYTES) return;
+    copier_pause(s->copier, true);
+    http_stream_on_drained(s->x, on_drained, s);
+}
+
+/* After a failure the end block goes out with the reason, and then the connection is cut. */
+static void on_ended(void *ctx, enum copier_status status, const char *why) {
+    struct sender *s = ctx;
+    s->copier = NULL;
+    if (status == COPIER_DONE) {
+        http_stream_end(s->x);
+        sender_free(s);
+        return;
+    }
+    log_event(LOG_WARN, "volume_not_sent", "directory=%s %s", s->volume->place.directory, why);
+    http_stream_on_drained(s->x, sender_cut, s);
+}
+
+/* A preparer that was killed may have left the image's files half moved. */
+static int directory_open(const struct volume *volume, struct err *err) {
+    int fd = volume_directory_open(&volume->place);
+    if (fd < 0) return err_sys(err, errno, "opening %s", volume->place.directory);
+    int notes = volume_notes_open(&volume->place), rc = 0;
+    if (notes >= 0 && flock(notes, LOCK_EX | LOCK_NB) == 0) rc = volume_seed_finish(notes, fd, err);
+    if (notes >= 0) (void)close(notes);
+    if (rc) (void)close(fd);
+    return rc ? rc : fd;
+}
+
+void sender_start(struct volumes *v, struct volume *volume, struct http_exchange *x, bool live, const uint8_t *token) {
+    static const struct copier_events events = {.data = on_data, .ended = on_ended};
+    static const struct http_field type = {"Content-Type", VOLUME_STREAM_TYPE};
+    struct err err = {0};
+    struct sender *s = v->transfers < TRANSFERS_MAX ? calloc(1, sizeof *s) : NULL;
+    if (!s) {
+        http_reply_format(x, 503, "%s copies too many volumes now: try again later", v->options.hostname);
+        return;
+    }
+    int fd = directory_open(volume, &err);
+    int rc =
+        fd < 0 ? fd
+               : copier_start(v->options.loop, live ? COPIER_PACK_LIVE : COPIER_PACK, fd, &events, s, &s->copier, &err);
+    if (fd >= 0) (void)close(fd);
+    if (rc) {
+        http_reply_format(x, fd < 0 ? 410 : 503, "%s cannot read the volume: %s", v->options.hostname, err.text);
+        free(s);
+        return;
+    }
+    *s = (struct sender){.owner = v, .volume = volume, .x = x, .copier = s->copier, .live = live, .ordered = token};
+    if (token) memcpy(s->token, token, sizeof s->token);
+    queue_push(&v->senders, &s->in_all);
+    volume->holds++;
+    volume->senders++;
+    volume->frozen += !live;
+    v->transfers++;
+    http_exchange_on_closed(x, on_closed, s);
+    http_stream_begin(x, 200, &type, 1);
+}
+
+void senders_review(struct volumes *v) {
+    for (struct queue *at = v->senders.next, *next; at != &v->senders; at = next) {
+        struct sender *s = QUEUE_ENTRY(at, struct sender, in_all);
+        next = at->next;
+        const struct order *order = s->ordered ? order_of_token(v, s->token) : NULL;
+        if (v->closing || (s->ordered && (!order || order->volume != s->volume))) sender_cut(s);
+    }
+}

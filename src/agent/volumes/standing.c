@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Questions about the orders that stand. */
+#include <openssl/crypto.h>
+
+#include "agent/volumes/volumes_private.h"
+
+const struct order *order_find(const struct volumes *v, const struct volume *volume, int what) {
+    for (size_t i = 0; i < v->order_n; i++)
+        if (v->orders[i].volume == volume && (int)v->orders[i].is->what == what) return &v->orders[i];
+    return NULL;
+}
+
+const struct order *order_of_token(const struct volumes *v, const uint8_t token[16]) {
+    const struct order *found = NULL;
+    for (const struct order *o = v->orders; v->order_n && o < v->orders + v->order_n; o++)
+        if (o->is->what == ORDER(SERVE) && CRYPTO_memcmp(o->is->token.data, token, 16) == 0) found = o;
+    return found;
+}
+
+struct volume_wish order_wish(const struct order *o) {
+    return (struct volume_wish){o->is->has_expect ? (int)o->is->expect : EXPECT(MARK), o->is->mark.data,
+                                o->is->generation};
+}
+
+bool volume_in_transfer(const struct volumes *v, const struct volume *volume, bool writes) {
+    return order_find(v, volume, ORDER(SERVE)) || volume_arrives(volume) || volume->load || (writes && volume->frozen);
+}

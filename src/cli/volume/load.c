@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave volume load sends a tar to an agent in pieces. The agent installs it only when it is whole. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/hex.h"
+#include "base/rng.h"
+#include "cli/command.h"
+#include "cli/interrupt.h"
+#include "cli/lookup.h"
+#include "cli/print.h"
+#include "cli/volume/transfer.h"
+#include "wire/volume_stream.h"
+
+#define PIECE_LEAST (128u << 10)
+#define PIECE_MS    2000  /* Pieces grow while they take less, because a master waits only so long for a body. */
+#define GATHER_MS   10000 /* An agent gives up a load that is silent for long. */
+#define LISTED_MS   60000
+#define LOOK_MS     50
+
+struct load {
+    struct service_client client;
+    struct volume_query query;
+    const char *file, *agent_id, *machine;
+    int fd;
+    char id[33];
+    struct hash_stream *hash;
+    uint64_t sent;
+    bool at_end, empty, replaces;
+    struct progress progress;
+    uint8_t piece[VOLUME_PIECE_MAX];
+};
+
+/* ---- sending ---- */
+
+static int piece_read(struct load *l, size_t max, size_t *ret_len) {
+    uint64_t end_ms = clock_mono_ms() + GATHER_MS;
+    size_t len = 0;
+    while (len < max && !l->at_end && !interrupted() && clock_mono_ms() < end_ms) {
+        if (poll(&(struct pollfd){.fd = l->fd, .events = POLLIN}, 1, 200) <= 0) continue;
+        ssize_t n = read(l->fd, l->piece + len, max - len);
+        if (n < 0 && errno != EINTR) return err_sys(&l->client.err, errno, "cannot read %.150s", l->file);
+        l->at_end = n == 0;
+        len += n > 0 ? (size_t)n : 0;
+    }
+    *ret_len = len;
+    return interrupted() ? EXIT_INTERRUPTED : 0;
+}
+
+static int request_send(struct load *l, const char *method, size_t len, struct err *err) {
+    struct answer answer;
+    struct buf path;
+    char hash[33];
+    hash128_hex(hash_stream_sum(l->hash), hash);
+    transfer_path(l->agent_id, l->query.role, l->query.name, &path);
+    (void)buf_printf(&path, "&load=%s&offset=%" PRIu64, l->id, l->sent);
+    if (l->at_end) (void)buf_printf(&path, "&last=true&hash=%s", hash);
+    CHECK(buf_append_byte(&path, '\0') == 0);
+    const struct request request = {.method = method,
+                                    .path = (const char *)path.data,
+                                    .headers = {"Content-Type: " VOLUME_STREAM_TYPE, "Expect:"},
+                                    .bytes = l->piece,
+                                    .byte_count = len,
+                                    .timeout_ms = strcmp(method, "POST") ? PIECE_MS : TRANSFER_SILENCE_MS};
+    int rc = client_ask(&l->client.o, &request, &answer, err);
+    buf_done(&path);
+    if (rc) return err->code = rc == ERR_INVALID ? ERR_IO : rc; /* A bad archive is no mistake of usage. */
+    l->empty = answer.body.len && memmem(answer.body.data, answer.body.len, "\"empty\"", 7);
+    l->replaces = answer.body.len && memmem(answer.body.data, answer.body.len, "\"replaced\"", 10);
+    answer_done(&answer);
+    return 0;
+}
+
+static int pieces_send(struct load *l) {
+    int rc = 0;
+    for (size_t max = PIECE_LEAST, len = 0; rc == 0 && !l->at_end; l->sent += len) {
+        rc = piece_read(l, max, &len);
+        if (rc) break;
+        uint64_t began_ms = clock_mono_ms();
+        hash_stream_add(l->hash, l->piece, len);
+        rc = request_send(l, "POST", len, &l->client.err);
+        max = clock_mono_ms() - began_ms < PIECE_MS ? max * 2 : max / 2;
+        max = max < PIECE_LEAST ? PIECE_LEAST : max > VOLUME_PIECE_MAX ? VOLUME_PIECE_MAX : max;
+        progress_show(&l->progress, l->sent + len);
+    }
+    progress_clear(&l->progress);
+    if (rc) (void)request_send(l, "DELETE", 0, &(struct err){0});
+    return rc;
+}
+
+/* ---- what follows ---- */
+
+static void next_tell(const struct load *l, const VolumeList *list, const VolumeRow *loaded) {
+    const struct service_client *c = &l->client;
+    char size[24], time[32];
+    bool chosen = loaded->current && strcmp(loaded->state, "replaced") != 0;
+    for (size_t i = 0; i < list->n_volumes; i++)
+        chosen &= list->volumes[i] == loaded || !list->volumes[i]->current;
+    if (c->o.output != OUTPUT_TABLE) print_row(&loaded->base);
+    service_say(c, "%s on %s: loaded %s in %s", loaded->name, loaded->machine, size_text(l->sent, size),
+                duration_text((int64_t)(clock_mono_ms() - l->progress.begun_ms), time));
+    if (chosen)
+        service_say(c, "A service of the role %s that mounts %s finds these files.", loaded->role, loaded->name);
+    else
+        service_say(c,
+                    "The cluster has known another directory of that name. To use this one: conclave volume choose %s "
+                    "--machine %s",
+                    loaded->name, l->query.machine);
+}
+
+/* Returns 1 as long as the masters have not heard of the directory. */
+static int listed_look(struct load *l) {
+    const struct volume_query family = {.name = l->query.name, .role = l->query.role};
+    VolumeList *list = NULL;
+    struct arena arena;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = volumes_get(&l->client, &family, &arena, &list), waits = 1;
+    for (size_t i = 0; rc == 0 && waits && i < list->n_volumes; i++) {
+        const VolumeRow *v = list->volumes[i];
+        waits = !v->agent_id || strcmp(v->agent_id, l->agent_id) != 0 || strcmp(v->state, "missing") == 0 ||
+                strcmp(v->state, "new") == 0 || (l->replaces && strcmp(v->state, "kept") == 0);
+        if (!waits) next_tell(l, list, v);
+    }
+    arena_done(&arena);
+    return rc ? rc : waits;
+}
+
+static int listed_await(struct load *l) {
+    int rc;
+    if (l->empty) {
+        service_say(
+            &l->client,
+            "%s on %s: the archive has no files, and conclave volume ls leaves out a volume that is empty and unused",
+            l->query.name, l->machine);
+        return 0;
+    }
+    for (uint64_t end_ms = clock_mono_ms() + LISTED_MS; (rc = listed_look(l)) == 1; interrupt_sleep_ms(LOOK_MS))
+        if (interrupted() || clock_mono_ms() >= end_ms)
+            return err_set(&l->client.err, ERR_TIMEOUT,
+                           "%.60s is loaded on %.60s, but the masters have not heard of it yet; see conclave volume ls",
+                           l->query.name, l->machine);
+    return rc;
+}
+
+/* ---- the command ---- */
+
+/* Without --role it is the role that has a volume of that name, or else the default one. */
+static int place_find(struct load *l) {
+    struct service_client *c = &l->client;
+    ProtobufCMessage *agent = NULL;
+    VolumeList *list = NULL;
+    int rc = volumes_get(c, &(struct volume_query){.name = l->query.name, .role = l->query.role}, &c->arena, &list);
+    if (rc == 0) rc = lookup(&c->o, "agent", l->query.machine, NULL, &c->arena, &agent, &c->err);
+    if (rc) return rc;
+    l->agent_id = lookup_text(agent, "id");
+    l->machine = lookup_text(agent, "hostname");
+    if (!l->query.role) l->query.role = list->n_volumes ? list->volumes[0]->role : "*";
+    for (size_t i = 0; i < list->n_volumes; i++)
+        if (strcmp(list->volumes[i]->role, l->query.role) != 0)
+            return err_set(&c->err, ERR_EXISTS,
+                           "the roles %.40s and %.40s both have a volume %.60s; name one with --role", l->query.role,
+                           list->volumes[i]->role, l->query.name);
+    return 0;
+}
+
+static int volume_load(struct load *l) {
+    struct err *err = &l->client.err;
+    struct stat st;
+    uint8_t id[16];
+    l->fd = strcmp(l->file, "-") == 0 ? STDIN_FILENO : open(l->file, O_RDONLY | O_CLOEXEC);
+    if (l->fd < 0 || fstat(l->fd, &st) != 0) return err_sys(err, errno, "cannot read %.150s", l->file);
+    if (isatty(l->fd))
+        return err_set(err, ERR_INVALID, "a tar does not come from a terminal: name a file, or use a pipe");
+    int rc = place_find(l);
+    if (rc) return rc;
+    random_bytes(id, sizeof id);
+    hex16_text(id, l->id);
+    l->progress = (struct progress){.name = l->query.name,
+                                    .verb = "sent",
+                                    .total = S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0,
+                                    .begun_ms = clock_mono_ms()};
+    l->hash = hash_stream_new();
+    CHECK(l->hash);
+    interrupt_catch();
+    rc = pieces_send(l);
+    hash_stream_free(l->hash);
+    return rc ? rc : listed_await(l);
+}
+
+int volume_load_main(int argc, char **argv) {
+    static struct load l;
+    const struct flag table[] = {
+        OPTION_FLAGS(l.client.o),
+        {"machine", FLAG_STRING, &l.query.machine, 1, 255, false, "AGENT", "the machine that gets the volume"},
+        {"role", FLAG_STRING, &l.query.role, 1, 255, false, "ROLE", "default: the role that has this name, or else *"},
+        {0}};
+    int rest, code;
+    if (service_client_begin(&l.client, table, argc, argv, &rest, &code)) return code;
+    l.query.name = argv[rest];
+    l.file = argv[rest + 1];
+    if (!l.query.machine) {
+        (void)err_set(&l.client.err, ERR_INVALID,
+                      "--machine: say which machine gets the volume; conclave agent ls lists them");
+        return usage_error(&l.client.err);
+    }
+    return service_client_end(&l.client, volume_load(&l));
+}

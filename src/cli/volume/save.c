@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave volume save. A file gets its name only when it is whole and on the disk. A pipe gets the blocks that end a
+ * tar only then, and after a failure something that every reader of tars refuses. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "cli/command.h"
+#include "cli/interrupt.h"
+#include "cli/print.h"
+#include "cli/volume/transfer.h"
+#include "wire/volume_stream.h"
+
+#define PIECE_BYTES   65536
+#define TAR_END_BYTES 1024
+
+struct save {
+    struct service_client client;
+    struct volume_query query;
+    bool live;
+    const char *file;
+    char path[PATH_MAX], partial[PATH_MAX + 32]; /* "": it writes to a pipe or a device */
+    FILE *out;
+    int sys; /* of a write that has failed */
+    bool begun;
+    struct volume_reader reader;
+    struct buf held;
+    struct progress progress;
+    uint8_t piece[VOLUME_END_BYTES + PIECE_BYTES];
+};
+
+/* ---- the output ---- */
+
+static int output_open(struct save *s, struct err *err) {
+    struct stat st;
+    if (strcmp(s->file, "-") == 0) {
+        s->out = stdout;
+    } else if (stat(s->file, &st) == 0 && !S_ISREG(st.st_mode)) {
+        s->out = fopen(s->file, "we");
+    } else {
+        if (!realpath(s->file, s->path)) (void)snprintf(s->path, sizeof s->path, "%s", s->file);
+        (void)snprintf(s->partial, sizeof s->partial, "%s.partial-XXXXXX", s->path);
+        int fd = mkostemp(s->partial, O_CLOEXEC);
+        s->out = fd < 0 ? NULL : fdopen(fd, "w");
+    }
+    if (!s->out) return err_sys(err, errno, "cannot write %.150s", s->file);
+    if (isatty(fileno(s->out)))
+        return err_set(err, ERR_INVALID, "a tar is not for a terminal: name a file, or use a pipe");
+    return 0;
+}
+
+static bool output_put(struct save *s, size_t len) {
+    if (len && fwrite(s->held.data, 1, len, s->out) != len) s->sys = errno;
+    buf_consume(&s->held, len);
+    return s->sys == 0;
+}
+
+static int output_finish(struct save *s, struct err *err) {
+    char directory[sizeof s->path];
+    bool is_file = *s->partial != '\0';
+    if (!output_put(s, s->held.len) || fflush(s->out) != 0 ||
+        (is_file && (fsync(fileno(s->out)) != 0 || rename(s->partial, s->path) != 0)))
+        return err_sys(err, errno, "cannot write %.150s", s->file);
+    if (!is_file) return 0;
+    int fd = open(dirname(memcpy(directory, s->path, sizeof directory)), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int rc = fd < 0 || fsync(fd) == 0 ? 0 : err_sys(err, errno, "cannot sync the directory of %.150s", s->file);
+    if (fd >= 0) (void)close(fd);
+    return rc;
+}
+
+/* GNU tar takes an archive that ends between two entries for whole, but no tar with these bytes at its end. */
+static void output_spoil(struct save *s) {
+    if (*s->partial) (void)unlink(s->partial);
+    for (int i = 0; !*s->partial && s->begun && i < 256; i++)
+        (void)fputs("\nconclave: this archive is not whole\n", s->out);
+}
+
+/* ---- the stream ---- */
+
+static bool on_data(void *ctx, const uint8_t *data, size_t len) {
+    struct save *s = ctx;
+    s->begun = true;
+    for (size_t n; len > 0; data += n, len -= n) {
+        const uint8_t *tar;
+        n = len < PIECE_BYTES ? len : PIECE_BYTES;
+        memcpy(s->piece + VOLUME_END_BYTES, data, n);
+        size_t tar_len = volume_reader_take(&s->reader, s->piece, n, &tar);
+        CHECK(buf_append(&s->held, tar, tar_len) == 0);
+        if (s->held.len > TAR_END_BYTES && !output_put(s, s->held.len - TAR_END_BYTES)) return false;
+    }
+    progress_show(&s->progress, s->reader.bytes);
+    return true;
+}
+
+/* Another master is asked only as long as nothing has been written. */
+static int stream_get(struct save *s, const VolumeRow *v, struct err *err) {
+    const struct options *o = &s->client.o;
+    struct buf path;
+    transfer_path(v->agent_id, v->role, v->name, &path);
+    if (s->live) (void)buf_append_str(&path, "&live=true");
+    CHECK(buf_append_byte(&path, '\0') == 0);
+    const struct request request = {
+        .method = "GET", .path = (const char *)path.data, .timeout_ms = TRANSFER_SILENCE_MS};
+    int rc = ERR_CLOSED;
+    for (size_t i = 0; i < o->master_count && !s->begun && !interrupted(); i++) {
+        rc = client_bytes(o->masters[i], &request, on_data, s, err);
+        if (rc != ERR_CLOSED && rc != ERR_TIMEOUT && rc != ERR_NO_QUORUM) break;
+    }
+    buf_done(&path);
+    progress_clear(&s->progress);
+    if (s->sys) return err_sys(err, s->sys, "cannot write %.150s", s->file);
+    if (rc && !s->begun) return rc;
+    if (volume_reader_end(&s->reader, err) == 0) return 0;
+    err->code = ERR_IO;
+    return err_wrap(err, "%.40s was not saved from %.40s", v->name, v->machine);
+}
+
+static void saved_tell(const struct save *s, const VolumeRow *v) {
+    char size[24], time[32];
+    if (s->out != stdout && s->client.o.output != OUTPUT_TABLE) print_row(&v->base);
+    fprintf(s->out == stdout || s->client.o.output != OUTPUT_TABLE ? stderr : stdout, "%s on %s: saved %s in %s%s\n",
+            v->name, v->machine, size_text(s->reader.bytes, size),
+            duration_text((int64_t)(clock_mono_ms() - s->progress.begun_ms), time),
+            s->live ? "; files that changed meanwhile may not fit together" : "");
+}
+
+static int volume_save(struct save *s) {
+    struct err *err = &s->client.err;
+    VolumeRow *v = NULL;
+    int rc = volume_find(&s->client, &s->query, &v);
+    if (rc) return rc;
+    if (!v->agent_id)
+        return err_set(err, ERR_NOT_FOUND, "the cluster has forgotten %.60s, which has %.60s; start its agent again",
+                       v->machine, v->name);
+    CHECK(volume_reader_init(&s->reader) == 0);
+    buf_init(&s->held, TAR_END_BYTES + PIECE_BYTES);
+    s->progress = (struct progress){.name = v->name, .verb = "saved", .total = v->bytes, .begun_ms = clock_mono_ms()};
+    interrupt_catch();
+    interrupt_catch_hangup();
+    rc = output_open(s, err);
+    if (rc == 0) rc = stream_get(s, v, err);
+    if (rc == 0) rc = output_finish(s, err);
+    if (rc == 0) saved_tell(s, v);
+    if (rc && s->out) output_spoil(s);
+    if (s->out && s->out != stdout) (void)fclose(s->out);
+    buf_done(&s->held);
+    volume_reader_done(&s->reader);
+    return rc && interrupted() && !s->sys ? EXIT_INTERRUPTED : rc;
+}
+
+int volume_save_main(int argc, char **argv) {
+    static struct save s;
+    const struct flag table[] = {OPTION_FLAGS(s.client.o),
+                                 VOLUME_FLAGS(s.query),
+                                 {"live", FLAG_BOOL, &s.live, 0, 0, false, "",
+                                  "also while a task writes it; a database may not open such a copy"},
+                                 {0}};
+    int rest, code;
+    if (service_client_begin(&s.client, table, argc, argv, &rest, &code)) return code;
+    s.query.name = argv[rest];
+    s.file = argv[rest + 1];
+    return service_client_end(&s.client, volume_save(&s));
+}
