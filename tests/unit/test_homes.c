@@ -381,6 +381,40 @@ static void a_moved_volume_is_used_once_the_old_directory_is_sealed(void **unuse
     assert_int_equal(move(data_on(to), from), OUTCOME_REFUSED);
 }
 
+static void removing_the_old_directory_does_not_stand_for_its_seal(void **unused) {
+    (void)unused;
+    uint32_t from = db_start(), to = other_than(from);
+    uint64_t old = moved(from, to).number;
+    assert_int_equal(RIG_DO(&rig, volume_remove, .volume = old), OUTCOME_OK);
+    rig_run(&rig, 5000);
+    assert_int_equal(runs_on(DB, 1), 0);
+    assert_int_equal(RIG_DO(&rig, agent_inventory, .agent = from, .registered = agent(from)->registered,
+                            .capabilities = CAPABILITY_KEEPS_VOLUMES, .absent = &old, .n_absent = 1),
+                     OUTCOME_OK);
+    rig_run(&rig, 1000);
+    assert_int_equal(runs_on(DB, 1), to);
+}
+
+static void two_directories_of_one_name_do_not_move_to_one_machine(void **unused) {
+    (void)unused;
+    uint32_t first = db_start(), second = other_than(first), to = other_than(second);
+    report_as(second, "data", FOUND(PLAIN), NULL, 0);
+    assert_int_equal(move(data_on(first), to), OUTCOME_OK);
+    assert_int_equal(move(data_on(second), to), OUTCOME_REFUSED);
+}
+
+static void a_copy_that_returns_leaves_its_abandoned_volume(void **unused) {
+    (void)unused;
+    uint32_t home = db_start();
+    cut_off(home);
+    assert_int_equal(RIG_DO(&rig, volume_abandon, .volume = data_on(home)->number), OUTCOME_OK);
+    assert_int_equal(rig_apply(&rig, make_returned(home)), OUTCOME_OK);
+    rig_report(&rig, state_task(rig.w.state, slot_of(DB, 1)->task), TASK_RUNNING);
+    rig_run(&rig, 20000);
+    assert_int_not_equal(runs_on(DB, 1), 0);
+    assert_int_not_equal(runs_on(DB, 1), home);
+}
+
 static void a_failed_move_leaves_the_old_home_in_use(void **unused) {
     (void)unused;
     uint32_t from = db_start(), to = other_than(from);
@@ -535,6 +569,9 @@ int main(void) {
         TEST(of_two_directories_an_operator_chooses),
         TEST(only_abandon_and_remove_start_empty),
         TEST(a_moved_volume_is_used_once_the_old_directory_is_sealed),
+        TEST(removing_the_old_directory_does_not_stand_for_its_seal),
+        TEST(two_directories_of_one_name_do_not_move_to_one_machine),
+        TEST(a_copy_that_returns_leaves_its_abandoned_volume),
         TEST(a_failed_move_leaves_the_old_home_in_use),
         TEST(volumes_of_one_copy_move_together),
         TEST(a_restore_from_before_a_move_never_starts_the_old_directory),

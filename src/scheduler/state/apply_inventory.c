@@ -95,9 +95,14 @@ struct facts { /* the fields of a volume that follow its agent's report */
     uint32_t phase, made, found;
 };
 
+/* Of a copy that is missing or replaced, the report does not tell whether it was ever put into use. */
+static bool shows_use(uint32_t condition) {
+    return condition == FOUND(KEPT) || condition == FOUND(MOVED);
+}
+
 /* Returns the phase of a directory that the state has not known. */
 static enum volume_phase phase_of(const Found *f) {
-    return f->condition == FOUND(ARRIVED) ? VOLUME_STRAY : VOLUME_KEPT;
+    return f->condition == FOUND(ARRIVED) || (f->generation && !shows_use(f->condition)) ? VOLUME_STRAY : VOLUME_KEPT;
 }
 
 /* The state takes the agent's word for which volume lies there, unless a slot relies on another one. */
@@ -105,10 +110,10 @@ static bool identity_learn(const struct volume *v, const Found *f, struct facts 
     bool same = has_mark(v, f->mark.data);
     if (same && f->generation == v->generation) return true;
     if (same ? f->generation < v->generation : v->made == VOLUME_MARKED && v->claim_count) return false;
-    if (v->phase == VOLUME_MOVING || (v->claim_count && f->condition == FOUND(ARRIVED))) return false;
+    if (v->phase == VOLUME_MOVING || (v->claim_count && phase_of(f) == VOLUME_STRAY)) return false;
     memcpy(ret->mark, f->mark.data, sizeof ret->mark);
     ret->generation = f->generation;
-    ret->phase = v->phase == VOLUME_REMOVING || v->phase == VOLUME_ASIDE ? VOLUME_ASIDE : phase_of(f);
+    ret->phase = !same && (v->phase == VOLUME_REMOVING || v->phase == VOLUME_ASIDE) ? VOLUME_ASIDE : phase_of(f);
     if (v->made == VOLUME_UNMADE || !v->claim_count) ret->made = VOLUME_MARKED;
     return true;
 }
@@ -148,7 +153,8 @@ static bool facts_differ(const struct volume *v, const struct facts *f) {
 
 /* A copy that nothing has used counts only if its source was sealed for it. */
 static bool is_confirmed(const struct volume *copy) {
-    if (copy->phase != VOLUME_STRAY) return true;
+    bool dropped = copy->phase == VOLUME_ASIDE || copy->phase == VOLUME_REMOVING; /* it may have been a stray one */
+    if (copy->phase != VOLUME_STRAY && (!dropped || shows_use(copy->found))) return true;
     for (const struct volume *v = NULL; (v = family_after(copy->family, v));)
         if (has_mark(v, copy->mark) && v->found == FOUND(MOVED) && v->move == copy->generation) return true;
     return false;
@@ -166,9 +172,7 @@ static bool is_void(const struct volume *copy) {
 static const struct volume *newest_of_mark(const struct volume *volume) {
     const struct volume *newest = NULL;
     for (const struct volume *v = NULL; (v = family_after(volume->family, v));)
-        if (has_mark(v, volume->mark) && (v->phase != VOLUME_REMOVING || v->found != FOUND(ARRIVED)) &&
-            (!newest || v->generation > newest->generation) && is_confirmed(v))
-            newest = v;
+        if (has_mark(v, volume->mark) && (!newest || v->generation > newest->generation) && is_confirmed(v)) newest = v;
     return newest;
 }
 

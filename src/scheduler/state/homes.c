@@ -198,6 +198,16 @@ bool task_volume_moves(const struct state *state, const struct task *task, uint6
     return false;
 }
 
+bool task_volume_abandoned(const struct state *state, const struct task *task, const struct version *version) {
+    const struct policy *policy = &version->policy;
+    const struct agent *agent = state_agent(state, task->agent);
+    for (uint32_t i = 0; agent && i < policy->mount_count; i++) {
+        const struct volume *v = state_volume_at(state, role_of(state, version), policy->mounts[i].name, agent->uuid);
+        if (v && !volume_current(v)) return true;
+    }
+    return false;
+}
+
 /* ---- room ---- */
 
 bool agent_has_volume_of(const struct state *state, const struct agent *agent, const struct version *version) {

@@ -66,6 +66,9 @@ bool slot_may_start_at(const struct state *state, const struct slot *slot, const
 bool slot_writes_alone(const struct state *state, const struct slot *slot);
 /* Whether one of the version's volumes is being moved away from the task's machine. The task may be NULL. */
 bool task_volume_moves(const struct state *state, const struct task *task, uint64_t version);
+/* Whether the task mounts a directory that no slot will find again, because it was abandoned while the task was
+ * starting or unreachable. */
+bool task_volume_abandoned(const struct state *state, const struct task *task, const struct version *version);
 /* Whether the agent has a volume that the version mounts. */
 bool agent_has_volume_of(const struct state *state, const struct agent *agent, const struct version *version);
 /* Takes out of `free_now` what the slots need that have their home on the agent and are between two copies. */

@@ -155,6 +155,7 @@ static bool vacate_due(const struct look *l) {
     if (state_volume_count(l->state) == 0 || l->service->job || slot->stop_ms || !lives_on(l, slot->task)) return false;
     const struct task *task = state_task(l->state, slot->task);
     if (task_volume_moves(l->state, task, slot->version)) return true;
+    if (task_volume_abandoned(l->state, task, state_version(l->state, slot->version))) return true;
     const struct home home = slot_home(l->state, slot);
     if (home.kind != HOME_AT || (home.agent && home.agent->number == task->agent)) return false;
     return home.claimed || (home.agent && home.agent->status == AGENT_ACTIVE && !task_predates_volumes(l->state, task));
