@@ -47,7 +47,12 @@
     X(GIVEN_UP_EARLY, "given-up-early", "an unreachable copy is lost before it has a replacement")                     \
     X(FIRST_TAKES_ALL, "first-takes-all", "the first machine that returns replaces the copies of the others")          \
     X(MISSED_UNTOLD, "missed-untold", "runs that were missed are not counted")                                         \
-    X(CLOCK_BELIEVED, "clock-believed", "the leader starts runs by its own clock alone")
+    X(CLOCK_BELIEVED, "clock-believed", "the leader starts runs by its own clock alone")                               \
+    X(HOME_IGNORED, "home-ignored", "a copy starts on any machine, wherever its volume is")                            \
+    X(HOME_EARLY, "home-early", "a move changes the home before the copy is whole")                                    \
+    X(SEAL_UNAWAITED, "seal-unawaited", "a moved volume is used while its old directory could still launch")           \
+    X(WRITERS_OVERLAP, "writers-overlap", "an update starts the new writer before the old one has ended")              \
+    X(LOST_WRITER_IGNORED, "lost-writer-ignored", "a writer starts beside a lost one that has come back")
 
 enum mutant {
 #define MUTANT_ENUM(name, text, bug) MUTANT_##name,

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """./dev sim: the face of conclave_sim.
 
-  --seeds A..B --voters N --mode a|b|c|d|e|all a range, in pieces, on --jobs processes; what the results file has already
+  --seeds A..B --voters N --mode a..f|all    a range, in pieces, on --jobs processes; what the results file has already
                                              for this build is not run again
   --seed N ...                               one seed; --trace, --keep LIST, --shrink go to conclave_sim
   --mutants                                  every planted bug until its first red seed, at most --seeds of them
@@ -21,7 +21,7 @@ import sys
 
 TOP = os.environ.get("CONCLAVE_TOP") or os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SIM = os.environ.get("CONCLAVE_SIM") or os.path.join(TOP, "build/dev/conclave_sim")
-MODES = {"a": "islands", "b": "mix", "c": "hammer", "d": "tasks", "e": "services"}
+MODES = {"a": "islands", "b": "mix", "c": "hammer", "d": "tasks", "e": "services", "f": "volumes"}
 SHARE_MIN, SHARE_SEEDS = 0.01, 200  # a kind of fault must strike so many, judged from so many seeds on
 INVALID_MAX = 0.05
 GATE_VALID = 10000
@@ -34,6 +34,8 @@ HUNT_SERVICES = [("e", 3, 2), ("e", 5, 1)]
 SERVICES = ["all-at-once", "drain-skipped", "delay-skipped", "withdrawn-early", "health-ignored", "deadline-ignored",
             "deadline-passes", "run-repeated", "queue-ignored", "missed-untold", "clock-believed", "given-up-early",
             "first-takes-all"]
+HUNT_VOLUMES = [("f", 3, 2), ("f", 5, 1)]
+VOLUMES = ["home-ignored", "home-early", "seal-unawaited", "writers-overlap", "lost-writer-ignored"]
 # Corrections of the guard that a seed finds soon; the others have their directed test (tests/sim/test_directed.c).
 CORRECTIONS = ["guard-a", "guard-b", "guard-d", "guard-k", "guard-l", "guard-n"]
 
@@ -259,7 +261,8 @@ def do_off(args):
 
 def hunt(mutant, seeds):
     """The first red seed within so many, or None: (how many were run, mode, voters, verdict)."""
-    plan = HUNT_TASKS if mutant in TASKS else HUNT_SERVICES if mutant in SERVICES else HUNT
+    special = ((TASKS, HUNT_TASKS), (SERVICES, HUNT_SERVICES), (VOLUMES, HUNT_VOLUMES))
+    plan = next((plan for names, plan in special if mutant in names), HUNT)
     run, parts = 0, sum(share for _, _, share in plan)
     for mode, voters, share in plan:
         part = seeds * share // parts

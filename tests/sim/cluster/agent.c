@@ -168,11 +168,29 @@ static int make_condition(void *ctx, struct buf *ret) {
 }
 
 static void on_welcome(void *ctx) {
-    engine_report_all(((struct agent_process *)ctx)->engine);
+    struct agent_process *a = ctx;
+    engine_report_all(a->engine);
+    if (a->volumes != NULL && a->incarnation != a->store.fence.incarnation) engine_report_again(a->engine);
+    a->incarnation = a->store.fence.incarnation;
 }
 
 static void on_lost(void *ctx) {
-    (void)ctx;
+    struct agent_process *a = ctx;
+    if (a->volumes != NULL) volumes_leader_lost(a->volumes);
+}
+
+static void on_level(void *ctx, uint32_t level) {
+    struct agent_process *a = ctx;
+    if (a->volumes != NULL && !a->stopping) volumes_welcome(a->volumes, level);
+}
+
+static int volumes_send(void *ctx, const Conclave__Link__Volumes *list) {
+    const struct agent_process *a = ctx;
+    return master_link_send(a->masters, LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__VOLUMES, &list->base);
+}
+
+static bool volumes_obey(void *ctx, const Conclave__Link__Fence *fence) {
+    return master_link_obeys(((struct agent_process *)ctx)->masters, fence);
 }
 
 static void on_order(void *ctx, uint16_t type, const uint8_t *payload, size_t len) {
@@ -251,10 +269,14 @@ static int parts_open(struct agent_process *a, struct machine *m, struct err *er
     if (rc != 0) return rc;
     a->net = net_open(loop);
     strays_look(a, m);
+    const struct volumes_options volumes = {
+        .hostname = a->config.hostname, .send = volumes_send, .obeys = volumes_obey, .ctx = a};
+    if (m->h->c->world->kept != NULL) a->volumes = volumes_open(&volumes);
     const struct engine_options engine = {.loop = loop,
                                           .net = a->net,
                                           .store = &a->store,
                                           .scope = &a->scope,
+                                          .volumes = a->volumes,
                                           .containment = &a->containment,
                                           .endpoint = a->config.endpoint,
                                           .tasks_max = (size_t)a->config.tasks_max,
@@ -274,6 +296,7 @@ static int parts_open(struct agent_process *a, struct machine *m, struct err *er
                                                 .make_condition = make_condition,
                                                 .on_welcome = on_welcome,
                                                 .on_lost = on_lost,
+                                                .on_level = on_level,
                                                 .on_order = on_order,
                                                 .on_writable = on_writable,
                                                 .on_fatal = on_masters_fatal,

@@ -280,7 +280,7 @@ static void offer_drop(struct client *f, unsigned i) {
 static void offers_answer(struct client *f) {
     for (unsigned i = f->offer_count; i-- > 0;) {
         if (f->w->closing ? false : f->offers[i].due_us > now_us(f)) continue;
-        if (!f->w->closing && alive(f) < TASKS_WANTED && below(f, 3) > 0)
+        if (!f->w->closing && !f->w->no_launches && alive(f) < TASKS_WANTED && below(f, 3) > 0)
             offer_accept(f, &f->offers[i]);
         else
             offer_decline(f, &f->offers[i]);

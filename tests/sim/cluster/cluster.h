@@ -60,14 +60,15 @@ struct peers;
 struct pipe;
 struct world;
 
-enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_SERVICES };
+enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_SERVICES, MODE_VOLUMES };
 
 /* X(NAME, "name in figures", modes that have it): what a seed was struck by. */
 #define IN_A 1u
 #define IN_B 2u
 #define IN_C 4u
 #define IN_E 16u
-#define IN_D (8u | IN_E) /* mode e has all faults of mode d */
+#define IN_F 32u
+#define IN_D (8u | IN_E | IN_F) /* modes e and f have all faults of mode d */
 #define STRIKES(X)                                                                                                     \
     X(ISLAND, "island", IN_A | IN_B | IN_C | IN_D)                                                                     \
     X(ONE_WAY, "one-way", IN_A | IN_B | IN_D)                                                                          \
@@ -118,7 +119,13 @@ enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_S
     X(AT_FINISH, "crash-at-finish", IN_E)                                                                              \
     X(AT_TIME_OUT, "crash-at-time-out", IN_E)                                                                          \
     X(AT_UNDO, "crash-at-undo", IN_E)                                                                                  \
-    X(AT_COMPLETE, "crash-at-complete", IN_E)
+    X(AT_COMPLETE, "crash-at-complete", IN_E)                                                                          \
+    X(MOVED, "volume-moved", IN_F)                                                                                     \
+    X(MOVE_FAILED, "move-failed", IN_F)                                                                                \
+    X(UNMOUNTED, "volume-missing", IN_F)                                                                               \
+    X(ABANDONED, "volume-abandoned", IN_F)                                                                             \
+    X(VOLUME_REMOVED, "volume-removed", IN_F)                                                                          \
+    X(RESTORE, "restore", IN_F)
 
 enum strike {
 #define STRIKE_ENUM(name, text, modes) STRIKE_##name,

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "scheduler/state/drain.h"
 #include "copies.h"
+#include "kept.h"
 
 #define REST_MS       150000u
 #define OPENING_MS    10500u
@@ -231,6 +232,7 @@ void world_harm(struct cluster *c) {
     if (nemesis_one_in(c, 2)) ambush(c);
     if (nemesis_one_in(c, 4)) operator_drains(c);
     if (c->world->copies != NULL) owner_round(c);
+    if (c->world->kept != NULL) kept_round(c);
 }
 
 /* ---- rest ---- */
@@ -288,6 +290,7 @@ void world_heal(struct cluster *c) {
     }
     operator_undrains(c);
     if (w->copies != NULL) owner_end(c);
+    if (w->kept != NULL) kept_end(c);
     if (!cluster_until(c, at_rest, REST_MS) && !c->red) not_at_rest(c);
     w->rest_us = c->now_us;
     if (!c->red && !cluster_until(c, all_free, REST_MS) && !c->red)

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "scheduler/state/command.h"
 #include "copies.h"
+#include "kept.h"
 
 #define TICKETS_MAX 48u /* commands that a host has out, unless bursts are longer */
 
@@ -177,8 +178,10 @@ static void judged_apply(void *ctx, uint64_t term, struct position at, const uin
     judge_command(h, at.index, at.n, command, len);
     if (ticket != NULL && !ours) h->tickets++;
     if (ticket != NULL) acked(h, at.index);
+    restore_apply(h, at, command, len);
     h->scheduler.apply(ctx, term, at, command, len, ours ? NULL : ticket);
     copies_judge(h, at, command, len);
+    kept_judge(h, at, command, len);
 }
 
 static void judged_entry_applied(void *ctx, uint64_t index) {

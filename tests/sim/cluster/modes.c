@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The five ways of being unkind, and a whole seed from start to verdict.
+ * The six ways of being unkind, and a whole seed from start to verdict.
  *
  *   a islands   append, cut the leader (and perhaps a follower with it) off within 0-30 ms, heal or cut again; one way
  *   b mix       islands, and everything else: crashes of one, many, all; weather on the network; disks that fail, fill
@@ -7,6 +7,7 @@
  *   c hammer    one append, then a cut at once, over and over (Raft, figure 8), with phases of traffic in between
  *   d tasks     agents and frameworks around whole masters (world.h), and all of them are struck
  *   e services  the same with services and a job, which their owner keeps changing (copies.h)
+ *   f volumes   the same with services that keep data, moves of their volumes, and restores of the masters (kept.h)
  *
  * In each of them masters crash, disks fail, clocks drift, and the membership changes: in a and c rarely, so that what
  * they are made for stays what they mostly do. */
@@ -16,6 +17,7 @@
 
 #include "../../lib/child_run.h"
 #include "../../mutants/mutant.h"
+#include "kept.h"
 
 #define RUN_MS 31000u
 
@@ -160,6 +162,7 @@ static void nemesis_run(struct cluster *c) {
             break;
         case MODE_TASKS:
         case MODE_SERVICES:
+        case MODE_VOLUMES:
             tasks_round(c);
             break;
         default:

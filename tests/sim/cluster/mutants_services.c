@@ -15,11 +15,12 @@ __typeof__(replica_clock_agreed) __real_replica_clock_agreed, __wrap_replica_clo
 
 int __wrap_spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct err *err) {
     int rc = __real_spec_read(spec, ret, err);
-    if (rc != 0) return rc;
+    if (rc != 0 || ret == NULL) return rc;
     if (MUTANT(ALL_AT_ONCE)) ret->update.parallelism = SERVICE_COUNT_MAX;
     if (MUTANT(DRAIN_SKIPPED)) ret->drain_ms = 0;
     if (MUTANT(DELAY_SKIPPED)) ret->restart.delay_ms = 0;
     if (MUTANT(RUN_REPEATED) && spec->schedule != NULL) ret->restart.condition = RESTART_ON_FAILURE;
+    if (MUTANT(WRITERS_OVERLAP)) ret->update.overlaps = ret->rollback.overlaps = true;
     return 0;
 }
 

@@ -56,7 +56,7 @@ uint64_t clock_mono_ms(void) {
 }
 
 uint64_t clock_wall_ms(void) {
-    if (shim_host != NULL && shim_host->c->cfg.mode == MODE_SERVICES) /* jobs need clocks that are set */
+    if (shim_host != NULL && shim_host->c->cfg.mode >= MODE_SERVICES) /* jobs need clocks that are set */
         return WALL_BEGIN_MS + cluster_ms(shim_host->c) + shim_host->wall_ahead_ms;
     return WALL_BEGIN_MS + (shim_host != NULL ? shim_now_us(shim_host) / MS : 0);
 }

@@ -27,6 +27,7 @@ static void the_same_seed_gives_the_same_trace(void **state) {
         assert_int_equal(a.step, b.step);
         if (a.red) fail_msg("seed %u is red with %u voters", (unsigned)number, voters);
     }
+    assert_int_equal(seed(1000, 3, MODE_VOLUMES, 0, 0).trace, seed(1000, 3, MODE_VOLUMES, 0, 0).trace);
     assert_int_not_equal(seed(1000, 3, MODE_MIX, 0, 0).trace, seed(1001, 3, MODE_MIX, 0, 0).trace);
 }
 
@@ -197,6 +198,11 @@ static void planted_bugs_are_found_by_the_invariant_that_is_meant_for_them(void 
         {MUTANT_ALL_AT_ONCE, MODE_SERVICES, "too-many"},
         {MUTANT_WITHDRAWN_EARLY, MODE_SERVICES, "gap"},
         {MUTANT_RUN_REPEATED, MODE_SERVICES, "run-twice"},
+        {MUTANT_HOME_IGNORED, MODE_VOLUMES, "data_stays"},
+        {MUTANT_HOME_EARLY, MODE_VOLUMES, "data_stays"},
+        {MUTANT_SEAL_UNAWAITED, MODE_VOLUMES, "data_stays"},
+        {MUTANT_WRITERS_OVERLAP, MODE_VOLUMES, "one_writer"},
+        {MUTANT_LOST_WRITER_IGNORED, MODE_VOLUMES, "one_writer"},
     };
     for (size_t i = 0; i < sizeof bugs / sizeof bugs[0]; i++) {
         bool found = false; /* In some seeds another invariant sees the damage first. */

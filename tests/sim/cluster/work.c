@@ -72,6 +72,10 @@ const char *work_agent_id(const struct work *w) {
     return w->agent_id;
 }
 
+const uint8_t *work_uuid(const struct work *w) {
+    return w->uuid;
+}
+
 /* ---- store.h ---- */
 
 int agent_store_open(const char *work, struct store *ret, struct err *err) {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "kept.h"
 
 struct host *world_host(struct cluster *c, const char *address) {
     size_t len = strcspn(address, ":");
@@ -94,16 +95,17 @@ void world_new(struct cluster *c) {
     CHECK(w != NULL);
     c->world = w;
     w->c = c;
-    w->machine_count = (unsigned)rng_between(&c->rng, 1, 3);
+    w->machine_count = (unsigned)rng_between(&c->rng, c->cfg.mode == MODE_VOLUMES ? 2 : 1, 3);
     w->framework_count = (unsigned)rng_between(&c->rng, 1, FRAMEWORKS_MAX);
     if (rng_below(&c->rng, 4) == 0) w->link_bytes = 600;
     if (rng_below(&c->rng, 4) == 0) w->stream_bytes = 1500;
+    if (c->cfg.mode == MODE_VOLUMES) kept_new(c);
     for (unsigned i = 0; i < w->machine_count; i++) {
         struct machine *m = &w->machines[i];
         m->h = machine_new(c, HOSTS_MAX + i, RUNS_AGENT, "a", i);
         queue_init(&m->shims);
         m->work = work_new(c);
-        CHECK(resources_parse_text(sizes[rng_below(&c->rng, c->cfg.mode == MODE_SERVICES ? 2 : 3)], &m->total, &err) ==
+        CHECK(resources_parse_text(sizes[rng_below(&c->rng, c->cfg.mode >= MODE_SERVICES ? 2 : 3)], &m->total, &err) ==
               0);
         agent_start(m);
     }

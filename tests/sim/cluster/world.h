@@ -43,9 +43,11 @@ struct world {
     struct client *frameworks[FRAMEWORKS_MAX];
     unsigned framework_count;
     struct copies *copies; /* copies.h; NULL in mode d */
+    struct keeping *kept;  /* kept.h; NULL but in mode f */
     struct fate **fates;
     size_t fate_count, fate_cap;
     bool strays;                       /* a work directory was lost: an agent may offer less than before */
+    bool no_launches;                  /* frameworks decline every offer */
     bool closing;                      /* all is healed: frameworks launch nothing more */
     uint64_t link_bytes, stream_bytes; /* what a connection holds back; 0: as much as the real one */
     uint64_t launched, told;
@@ -90,6 +92,7 @@ bool agent_idle(const struct machine *m);
 
 struct work *work_new(struct cluster *c);
 const char *work_agent_id(const struct work *w); /* "": not registered yet */
+const uint8_t *work_uuid(const struct work *w);
 /* What was not synced when the power failed may be lost. */
 void work_power_lost(struct work *w, struct cluster *c);
 

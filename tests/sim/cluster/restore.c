@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Masters that go back to a back-up. The log goes on, so that its judges need not forget anything: before the first
+ * command of one leader, every master puts the back-up in the place of its state and begins a new incarnation in it, as
+ * `snapshot restore` does. Such a seed takes no snapshots, because none may be under way at that moment. */
+#include <inttypes.h>
+
+#include "base/check.h"
+#include "kept.h"
+
+#define BACKUP_BYTES_MAX (64u << 20)
+
+void restore_backup(struct cluster *c) {
+    struct keeping *kept = c->world->kept;
+    struct host *leader = nemesis_leader(c);
+    if (leader == NULL || leader->applied == 0 || leader->applied != leader->entry_index) return;
+    struct host *before = shim_enter(leader);
+    kept->backup_index = leader->applied;
+    buf_init(&kept->backup, BACKUP_BYTES_MAX);
+    state_snapshot_begin(leader->state);
+    for (bool end = false; !end;)
+        CHECK(state_snapshot_more(leader->state, 1u << 20, &kept->backup, &end) == 0);
+    state_snapshot_end(leader->state);
+    shim_enter(before);
+}
+
+void restore_begin(struct cluster *c) {
+    c->world->kept->restore_due = true;
+    if (nemesis_leader(c) != NULL) host_crash(nemesis_leader(c));
+}
+
+static bool begins_term(struct keeping *kept, const uint8_t *command, size_t len) {
+    const struct command *decoded = NULL;
+    command_batch_clear(kept->batch);
+    CHECK(command_batch_add(kept->batch, command, len, &decoded, NULL) == 0);
+    return decoded->message->leader_started != NULL;
+}
+
+void restore_apply(struct host *h, struct position at, const uint8_t *command, size_t len) {
+    struct keeping *kept = h->c->world->kept;
+    if (kept == NULL || at.n != 0) return;
+    bool first = kept->restore_due && at.index > kept->judged.index && begins_term(kept, command, len);
+    if (first) kept->restore_index = at.index;
+    if (at.index != kept->restore_index) return;
+    struct state_loader *loader = state_loader_new();
+    CHECK(state_loader_data(loader, kept->backup.data, kept->backup.len, NULL) == 0);
+    CHECK(state_loader_end(loader, NULL) == 0);
+    state_loader_swap(loader, h->state);
+    state_begin_incarnation(h->state, state_incarnation(h->state) + 1, at.index - 1);
+    if (!first) return;
+    kept->restore_due = false;
+    h->c->struck[STRIKE_RESTORE] = true;
+    cluster_say(h->c, h, "goes back from entry %" PRIu64 " to %" PRIu64, at.index, kept->backup_index);
+    kept_judge_restore(h->c, h->state);
+}
+
+bool restore_forgot(const struct keeping *kept, uint64_t launch) {
+    return launch > kept->backup_index && launch < kept->restore_index;
+}
