@@ -48,7 +48,9 @@ class Peaks(threading.Thread):
             for agent in self.pids:
                 with contextlib.suppress(OSError, TypeError):
                     for pid in str(agent), *pathlib.Path(f"/proc/{agent}/task/{agent}/children").read_text().split():
-                        self.kb[pid] = int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[1])
+                        status = pathlib.Path(f"/proc/{pid}/status").read_text()
+                        if pid == str(agent) or "conclave-copy" in status:      # Before its exec a child shows the agent's memory.
+                            self.kb[pid] = int(re.search(r"VmHWM:\s*(\d+)", status)[1])
 
     def megabytes(self) -> float:
         self.over.set()

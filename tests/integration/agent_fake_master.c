@@ -109,6 +109,8 @@ static void hello_take(struct fake_master *m, struct link *link, const Conclave_
     welcome.agent_timeout_ms = 75000;
     char self[32], *masters[] = {self};
     (void)snprintf(self, sizeof self, "127.0.0.1:%u", m->port);
+    welcome.has_level = m->level != 0;
+    welcome.level = m->level;
     welcome.masters = masters;
     welcome.n_masters = m->names;
     send_message(link, FRAME(WELCOME), &welcome.base);
@@ -171,6 +173,7 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
     struct arena arena;
     struct err err = {0};
     ProtobufCMessage *message = NULL;
+    if (type == FRAME(VOLUMES)) return;
     const ProtobufCMessageDescriptor *descriptor = type == FRAME(HELLO)       ? &conclave__link__hello__descriptor
                                                    : type == FRAME(REPORT)    ? &conclave__link__report__descriptor
                                                    : type == FRAME(TASK_LIST) ? &conclave__link__task_list__descriptor
@@ -309,6 +312,8 @@ static void container_launch(struct fake_master *m, const char *const *ids, size
     }
     l.tasks = tasks;
     l.n_tasks = n;
+    l.volumes = &m->volume;
+    l.n_volumes = m->volume != NULL;
     assert_non_null(m->agent);
     send_message(m->agent, FRAME(LAUNCH), &l.base);
     conclave__log__resources__free_unpacked(resources, NULL);

@@ -10,6 +10,7 @@
 #include <uv.h>
 
 #include "agent/workload.h"
+#include "conclave/link.pb-c.h"
 #include "net/link.h"
 #include "net/net.h"
 
@@ -40,11 +41,13 @@ struct fake_master {
     bool for_good;     /* and that is permanent */
     uint64_t term;
     uint32_t incarnation;
-    uint8_t cluster;  /* each byte of the cluster id */
-    char leader[64];  /* told in Leader; "" for not known */
-    uint32_t ping_ms; /* told in Welcome */
-    bool mute;        /* does not ping */
-    bool names;       /* itself in its Welcome, as the cluster's one master */
+    uint8_t cluster;                   /* each byte of the cluster id */
+    char leader[64];                   /* told in Leader; "" for not known */
+    uint32_t ping_ms;                  /* told in Welcome */
+    bool mute;                         /* does not ping */
+    bool names;                        /* itself in its Welcome, as the cluster's one master */
+    uint32_t level;                    /* told in Welcome; 0: none */
+    Conclave__Link__VolumeUse *volume; /* in each Launch; NULL: none */
     /* what it saw */
     struct link *links[LINKS_MAX];
     bool watch[LINKS_MAX];

@@ -14,7 +14,7 @@
 #include "agent/last_line.h"
 #include "agent/spawn.h"
 
-#define READ_BYTES   (256u << 10)
+#define READ_BYTES   (60u << 10)
 #define SOCKET_BYTES (1 << 20)
 
 EMBED(copier_program, COPIER_PATH);

@@ -11,8 +11,6 @@
 #include "base/log.h"
 #include "wire/volume_stream.h"
 
-#define BACKLOG_BYTES (512u << 10)
-
 struct sender {
     struct queue in_all;
     struct volumes *owner;
@@ -48,9 +46,10 @@ static void on_drained(void *ctx) {
     if (s->copier) copier_pause(s->copier, false);
 }
 
+/* One chunk waits at a time. Larger buffers are slower, because the allocator maps each of them anew. */
 static void on_data(void *ctx, const uint8_t *data, size_t len) {
     struct sender *s = ctx;
-    if (http_stream_chunk(s->x, data, len) == 0 && http_stream_backlog(s->x) < BACKLOG_BYTES) return;
+    (void)http_stream_chunk(s->x, data, len); /* After an error, on_closed follows. */
     copier_pause(s->copier, true);
     http_stream_on_drained(s->x, on_drained, s);
 }
