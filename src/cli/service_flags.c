@@ -111,7 +111,7 @@ static const struct row {
     {"unset", "NAME", FOR_UPDATE, any_unset, "", "remove a key of the file format: healthcheck, environment.LANG"},
     {"image", "IMAGE", FOR_BOTH, last_set, "image", "run in this image, as in debian:12; the command may be left out"},
     {"volume,v", "FROM:TO[:ro]", FOR_BOTH, list_set, "volumes",
-     "mount a path of the machine, or a named volume, with which its copy stays"},
+     "mount a path of the machine, or a named volume, which stays on its machine, as its copy does"},
     {"count", "N", FOR_SERVICE, last_set, "deploy.replicas", "copies (1)"},
     {"cron", "ENTRY", FOR_JOB, last_set, "x-schedule.cron", "when the job runs, as in '0 3 * * *' (once, now)"},
     {"zone", "ZONE", FOR_JOB, last_set, "x-schedule.zone", "its time zone, as in Europe/Berlin (UTC)"},

@@ -1,0 +1,155 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Volumes as people meet them: in files, in single tasks and jobs, in drains, and with rights. One master, three agents."""
+import json
+import sys
+
+from rig import PATIENCE, WHERE, enter
+from claims import check, equal, run_on
+from cluster import request, wait_until
+from images import Registry
+from own_api import ask
+from secured import SecuredCluster
+
+ROWS = """
+name: {name}
+services:
+  {name}-db:
+    image: {image}
+    command: [sh, -c, "echo $$(cat /data/rows 2>/dev/null) ${{V:-1}} >/data/rows; cat /data/rows; exec sleep 999"]
+    volumes: ["{volume}:/data"]
+    stop_grace_period: 1s
+    deploy: {{update_config: {{monitor: 0s}}{deploy}}}
+volumes:
+  {volume}: {declared}
+"""
+QUICK = ("--set", "stop_grace_period=1s", "--set", "deploy.update_config.monitor=0s", "--wait", "2m")
+
+
+class Homes:
+    def __init__(self, cluster: SecuredCluster):
+        self.cluster = cluster
+        self.image = Registry(WHERE / "registry").push("app")
+
+    def _typed(self, *words, status: int = 0, secret: str = "", **variables) -> str:
+        done = self.cluster.cli(secret or self.cluster.admin, *map(str, words), timeout=PATIENCE, **variables)
+        equal(done.returncode, status, f"{words}: {done.stdout}{done.stderr}")
+        return done.stdout + done.stderr
+
+    def _says(self, part: str, *words, **more) -> None:
+        said = self._typed(*words, **more)
+        check(part in said, f"{words} does not say {part!r}: {said}")
+
+    def _volumes(self, name: str) -> list:
+        return [one for one in json.loads(self._typed("volume", "ls", "-o", "json")).get("volumes", []) if one["name"] == name]
+
+    def _home(self, name: str) -> str:
+        (current,) = (one["machine"] for one in self._volumes(name) if one["current"])
+        return current
+
+    def _runs_on(self, service: str) -> str:
+        copies = json.loads(self._typed("ps", service, "-o", "json")).get("copies", [])
+        return next((copy["host"] for copy in copies if copy["ready"]), "")
+
+    def _file(self, name: str, volume: str, declared: str = "", deploy: str = ""):
+        path = WHERE / f"{name}.yaml"
+        path.write_text(ROWS.format(name=name, image=self.image, volume=volume, declared=declared, deploy=deploy))
+        return path
+
+    def _prints(self, service: str, line: str) -> None:
+        wait_until(line, PATIENCE, lambda: self._typed("logs", service).strip().endswith(line))
+
+    def each_version_sees_all_earlier_rows(self):
+        shop = self._file("shop", "rows")
+        for version in "123":
+            self._typed("up", shop, "--wait", "2m", V=version)
+        self._prints("shop-db", "1 2 3")
+        self._says("only conclave volume rm deletes it", "down", shop)
+        self._typed("up", shop, "--wait", "2m", V="4")
+        self._prints("shop-db", "1 2 3 4")
+        (volume,) = self._volumes("rows")
+        equal((volume["state"], [user["service"] for user in volume["users"]]), ("kept", ["shop-db"]))
+        self._says("does not have the volume rows", "why", "shop-db")
+        metrics = ask(self.cluster.masters[0], "GET", "/metrics/services")[2].decode()
+        check(f'conclave_volume_trouble{{volume="rows",role="*",machine="{volume["machine"]}"' in metrics, metrics)
+
+    def single_tasks_and_jobs_go_to_the_volume(self):
+        for _ in range(3):
+            self._says("1 2 3 4", "run", "--image", self.image, "-v", "rows:/data:ro", "cat /data/rows")
+        self._says("mount it with :ro", "run", "--image", self.image, "-v", "rows:/data", "true", status=125)
+        self._typed("job", "run", "--name", "backup", "--image", self.image, "-v", "rows:/data:ro", "cat /data/rows;")
+        self._prints("backup", "1 2 3 4")
+        for count in "123":
+            self._says(count, "run", "--image", self.image, "-v", "notes:/n", "echo >>/n/lines; wc -l </n/lines")
+
+    def another_file_does_not_share_the_volume_by_accident(self):
+        self._says("give your volume another name", "up", self._file("blog", "rows"), status=1)
+        self._typed("ps", "blog-db", status=1)
+        pinned = self._file("blog", "rows", deploy=f', placement: {{constraints: ["node.hostname == {self._home("rows")}"]}}')
+        self._says("both have the same directory", "up", pinned, "--plan")
+
+    def a_cache_has_no_home(self):
+        self._says("x-keep: 'never' is neither true nor false", "up", self._file("thumbs", "small", "{x-keep: never}"), status=1)
+        thumbs = self._file("thumbs", "small", "{x-keep: false}")
+        self._typed("up", thumbs, "--wait", "2m")
+        self._says("unchanged", "up", thumbs)
+        first = self._runs_on("thumbs-db")
+        self._typed("agent", "drain", first)
+        wait_until("the copy leaves", PATIENCE, lambda: self._runs_on("thumbs-db") not in ("", first))
+        self._typed("agent", "undrain", first)
+        self._typed("down", thumbs)
+        for machine in [one["machine"] for one in self._volumes("small")]:
+            self._typed("volume", "rm", "small", "--machine", machine)
+
+    def risky_wishes_get_a_note(self):
+        self._says("a volume many of its own", "run", "--name", "many", "--count", "2", "-v", "many:/mnt", *QUICK, "sleep 999")
+        self._says("both write the volume many", "update", "many", "-d", "--set", "deploy.update_config.order=start-first")
+        self._typed("down", "many")
+        self._says("name one with --machine", "volume", "rm", "many", status=1)
+        self._says("conclave volume choose many", "run", "--name", "one", "-v", "many:/mnt", "--wait", "1s", "sleep 999", status=1)
+        chosen = self._volumes("many")[1]["machine"]
+        self._typed("volume", "choose", "many", chosen)
+        wait_until("the chosen machine", PATIENCE, lambda: self._runs_on("one") == chosen)
+        self._typed("down", "one")
+        for machine in [one["machine"] for one in self._volumes("many")]:
+            self._says("deleted", "volume", "rm", "many", "--machine", machine)
+
+    def changes_need_the_right_of_the_role(self):
+        stranger, viewer, operator = (self.cluster.user(name, right) for name, right in
+                                      (("stranger", "run other as nobody"), ("viewer", "view"), ("operator", "operate")))
+        number = self._volumes("rows")[0]["number"]
+        equal(json.loads(self._typed("volume", "ls", "-o", "json", secret=stranger)).get("volumes", []), [])
+        check("rows" not in self._typed("events", secret=stranger), "a stranger sees the events of a volume")
+        for secret, verb, status in ((stranger, "cancel", 404), (viewer, "cancel", 403), (operator, "cancel", 200),
+                                     (operator, "choose", 403), (operator, "abandon", 403)):
+            host, path = self.cluster.at(self.cluster.masters[0], secret), f"/conclave/v1/volumes/{number}/{verb}"
+            equal(request(host, "POST", path, "{}", {"Content-Type": "application/json"})[0], status, verb)
+        self._says("needs the right 'run *'", "volume", "rm", "rows", secret=operator, status=1)
+
+    def a_drain_names_the_copy_that_stays_or_takes_it_along(self):
+        home = self._home("rows")
+        self._says("stays with its volume", "agent", "drain", home, "--wait", status=1)
+        equal(self._runs_on("shop-db"), home)
+        self._says("it is drained", "restart", "shop-db", status=1)
+        self._says("it can be taken away", "agent", "drain", home, "--move-volumes", "--wait")
+        self._prints("shop-db", "1 2 3 4 4")
+        check(self._runs_on("shop-db") == self._home("rows") != home, "the copy is not with its volume")
+        self._typed("agent", "undrain", home)
+        self._says("already has a directory", "volume", "move", "rows", home, status=1)
+
+    def a_copy_waits_for_a_machine_that_was_given_up(self):
+        home = self._home("rows")
+        self._says("the volume rows", "agent", "gone", home, "--force")
+        wait_until("the reason", PATIENCE, lambda: f"waits for {home}, which has rows" in self._typed("ps", "shop-db"))
+        self._says("uses this volume", "volume", "rm", "rows", "--machine", home, status=1)
+        self._typed("volume", "abandon", "rows")
+        self._prints("shop-db", "| 4")
+
+
+def main() -> int:
+    enter("volume_homes")
+    return run_on(SecuredCluster(WHERE / "c", masters=1, agents=3), Homes)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
