@@ -415,6 +415,19 @@ static void a_copy_that_returns_leaves_its_abandoned_volume(void **unused) {
     assert_int_not_equal(runs_on(DB, 1), home);
 }
 
+static void a_stray_copy_can_be_chosen_when_its_source_is_lost(void **unused) {
+    (void)unused;
+    uint32_t from = db_start(), to = other_than(from);
+    const struct volume old = *data_on(from);
+    report_as(to, "data", FOUND(ARRIVED), &old, 7);
+    assert_int_equal(RIG_DO(&rig, volume_choose, .volume = data_on(to)->number), OUTCOME_REFUSED);
+    assert_int_equal(rig_apply(&rig, make_gone(from)), OUTCOME_OK);
+    assert_int_equal(RIG_DO(&rig, volume_choose, .volume = data_on(to)->number), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_int_equal(runs_on(DB, 1), to);
+    assert_int_equal(state_volume(rig.w.state, old.number)->phase, VOLUME_MOVED);
+}
+
 static void a_failed_move_leaves_the_old_home_in_use(void **unused) {
     (void)unused;
     uint32_t from = db_start(), to = other_than(from);
@@ -438,6 +451,17 @@ static void volumes_of_one_copy_move_together(void **unused) {
     assert_null(data_on(to));
     report_as(to, "wal", FOUND(ARRIVED), &wal, wal.move);
     assert_true(data_on(to) && named_on("wal", to) && data.move == wal.move);
+}
+
+static void a_copy_that_vanishes_before_its_companion_arrives_ends_the_move(void **unused) {
+    (void)unused;
+    put(DB, 1, "{'command':'v1','volumes':['data:/data','wal:/wal']}");
+    uint32_t from = runs_on(DB, 1), to = other_than(from);
+    const struct volume data = moved(from, to), wal = *named_on("wal", from);
+    report_as(to, "data", FOUND(MISSING), &data, data.move);
+    report_as(to, "wal", FOUND(ARRIVED), &wal, wal.move);
+    rig_run(&rig, 1000);
+    assert_int_equal(runs_on(DB, 1), from);
 }
 
 /* Each order in which the two agents may report to masters that know nothing of the move. */
@@ -572,6 +596,8 @@ int main(void) {
         TEST(removing_the_old_directory_does_not_stand_for_its_seal),
         TEST(two_directories_of_one_name_do_not_move_to_one_machine),
         TEST(a_copy_that_returns_leaves_its_abandoned_volume),
+        TEST(a_stray_copy_can_be_chosen_when_its_source_is_lost),
+        TEST(a_copy_that_vanishes_before_its_companion_arrives_ends_the_move),
         TEST(a_failed_move_leaves_the_old_home_in_use),
         TEST(volumes_of_one_copy_move_together),
         TEST(a_restore_from_before_a_move_never_starts_the_old_directory),

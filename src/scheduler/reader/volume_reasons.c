@@ -74,7 +74,8 @@ bool volume_say(const struct state *state, const struct volume *v, struct buf *r
         return false;
     case VOLUME_STRAY:
         SAY("This is the copy of a move that is not known to have been completed. It counts if the machine of the old "
-            "directory confirms that. Otherwise conclave volume rm deletes it.");
+            "directory confirms that. If that directory is lost, conclave volume choose takes this one. Otherwise "
+            "conclave volume rm deletes it.");
         return true;
     case VOLUME_ASIDE:
         SAY("No copy starts on it. conclave volume choose takes it back, and conclave volume rm deletes it.");

@@ -22,6 +22,11 @@ static bool has_mark(const struct volume *volume, const uint8_t mark[16]) {
     return memcmp(volume->mark, mark, sizeof volume->mark) == 0;
 }
 
+/* Of a copy that is missing or replaced, the report does not tell whether it was ever put into use. */
+static bool shows_use(uint32_t condition) {
+    return condition == FOUND(KEPT) || condition == FOUND(MOVED);
+}
+
 /* ---- a copy that is being fetched ---- */
 
 static bool is_transfer(const Found *f) {
@@ -30,7 +35,7 @@ static bool is_transfer(const Found *f) {
 
 /* Returns the volume that is moving to the agent, if the entry is about its copy. */
 static const struct volume *source_of(const struct state *state, const struct agent *agent, const Found *f) {
-    if (!is_transfer(f) && f->condition != FOUND(ARRIVED)) return NULL;
+    if (f->condition == FOUND(PLAIN) || shows_use(f->condition)) return NULL;
     for (const struct volume *v = NULL; (v = state_moving_after(state, v));)
         if (v->move == f->generation && has_mark(v, f->mark.data) && !strcmp(v->name, f->name) &&
             !strcmp(v->role, f->role) && memcmp(v->target, agent->uuid, sizeof v->target) == 0)
@@ -46,7 +51,7 @@ static bool move_is_whole(const struct state *state, uint64_t move) {
 
 static bool transfer_is_news(const struct state *state, const struct volume *source, const Found *f) {
     if (f->condition == FOUND(ARRIVING)) return source->arrived || f->bytes != source->copied;
-    return f->condition == FOUND(FAILED) || !source->arrived || move_is_whole(state, source->move);
+    return f->condition != FOUND(ARRIVED) || !source->arrived || move_is_whole(state, source->move);
 }
 
 /* The copy takes the place of its source, with all claims. */
@@ -75,6 +80,10 @@ static void move_complete(struct apply *a, uint64_t move, const struct agent *ta
 }
 
 static void transfer_follow(struct apply *a, const struct volume *source, const struct agent *target, const Found *f) {
+    if (f->condition == FOUND(MISSING) || f->condition == FOUND(REPLACED)) { /* while it waited for a companion */
+        move_end(a, source->move, "its copy went missing, or was replaced");
+        return;
+    }
     if (f->condition == FOUND(FAILED)) {
         char why[VOLUME_FAILURE_MAX + 1];
         snprintf(why, sizeof why, "%.64s could not take it: %.200s", target->hostname, f->error ? f->error : "");
@@ -95,11 +104,6 @@ struct facts { /* the fields of a volume that follow its agent's report */
     uint32_t phase, made, found;
 };
 
-/* Of a copy that is missing or replaced, the report does not tell whether it was ever put into use. */
-static bool shows_use(uint32_t condition) {
-    return condition == FOUND(KEPT) || condition == FOUND(MOVED);
-}
-
 /* Returns the phase of a directory that the state has not known. */
 static enum volume_phase phase_of(const Found *f) {
     return f->condition == FOUND(ARRIVED) || (f->generation && !shows_use(f->condition)) ? VOLUME_STRAY : VOLUME_KEPT;
@@ -113,7 +117,8 @@ static bool identity_learn(const struct volume *v, const Found *f, struct facts 
     if (v->phase == VOLUME_MOVING || (v->claim_count && phase_of(f) == VOLUME_STRAY)) return false;
     memcpy(ret->mark, f->mark.data, sizeof ret->mark);
     ret->generation = f->generation;
-    ret->phase = !same && (v->phase == VOLUME_REMOVING || v->phase == VOLUME_ASIDE) ? VOLUME_ASIDE : phase_of(f);
+    bool dropped = v->phase == VOLUME_REMOVING || v->phase == VOLUME_ASIDE;
+    ret->phase = dropped && !f->generation ? VOLUME_ASIDE : phase_of(f); /* what a move has brought was not dropped */
     if (v->made == VOLUME_UNMADE || !v->claim_count) ret->made = VOLUME_MARKED;
     return true;
 }
@@ -176,8 +181,7 @@ static const struct volume *newest_of_mark(const struct volume *volume) {
     return newest;
 }
 
-/* Of all directories with one mark, the newest generation is the volume, and all others are its past. */
-static void lineage_settle(struct apply *a, const struct volume *volume) {
+void lineage_settle(struct apply *a, const struct volume *volume) {
     if (volume->phase == VOLUME_STRAY && is_void(volume)) volume_phase_set(a->state, volume, VOLUME_REMOVING);
     const struct volume *newest = newest_of_mark(volume);
     if (!newest) return;

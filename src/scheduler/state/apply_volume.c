@@ -121,11 +121,26 @@ static const struct service *chooser_after(const struct state *state, const stru
     return s;
 }
 
+/* Returns the directory that a stray copy was taken from, if that still serves. */
+static const struct volume *source_in_use(const struct state *state, const struct volume *stray) {
+    for (const struct volume *v = NULL; (v = family_after(stray->family, v));) {
+        const struct agent *agent = volume_agent(state, v);
+        if (v->phase == VOLUME_KEPT && memcmp(v->mark, stray->mark, sizeof v->mark) == 0 && !volume_broken(v) &&
+            agent && agent->status == AGENT_ACTIVE)
+            return v;
+    }
+    return NULL;
+}
+
 static enum outcome_code choice_check(struct apply *a, const struct volume *volume, const char *only) {
     if (volume->phase == VOLUME_LEFT || volume->phase == VOLUME_MOVED || volume->found == FOUND(MOVED))
         return apply_refuse(a, "This directory is stale since a move, and never launches again: to use its files, "
                                "volume save and volume load them");
-    if (volume->phase == VOLUME_STRAY || volume->phase == VOLUME_REMOVING || volume->found == FOUND(MISSING))
+    const struct volume *source = volume->phase == VOLUME_STRAY ? source_in_use(a->state, volume) : NULL;
+    if (source)
+        return apply_refuse(a, "This copy may lack what %.40s has written since: use conclave volume move instead",
+                            source->machine);
+    if (volume->phase == VOLUME_REMOVING || volume->found == FOUND(MISSING))
         return apply_refuse(a, "%.60s cannot be chosen, because its state is %s: conclave volume show says what to do",
                             volume->name, volume_state_name(volume));
     for (const struct volume *v = NULL; (v = family_after(volume->family, v));)
@@ -152,7 +167,9 @@ enum outcome_code apply_volume_choose(struct apply *a, const Conclave__Log__Volu
     const struct volume *volume = state_volume(a->state, c->volume);
     if (!volume) return not_found(a);
     if (choice_check(a, volume, c->service)) return OUTCOME_REFUSED;
+    bool stray = volume->phase == VOLUME_STRAY;
     volume_phase_set(a->state, volume, VOLUME_KEPT);
+    if (stray) lineage_settle(a, volume);
     if (volume->found == FOUND(REPLACED)) volume_change(a->state, volume)->made = VOLUME_UNMARKED;
     for (const struct service *s = NULL; (s = chooser_after(a->state, volume, c->service, s));)
         service_choose(a, s, volume);

@@ -13,5 +13,7 @@
 void volume_tell(struct apply *a, const struct volume *volume);
 /* Ends a move before the home has changed. All of its volumes stay where they are, and note why. */
 void move_end(struct apply *a, uint64_t move, const char *why);
+/* Of all directories with this volume's mark, the newest generation becomes the volume, and all others its past. */
+void lineage_settle(struct apply *a, const struct volume *volume);
 
 #endif

@@ -178,10 +178,11 @@ void kept_round(struct cluster *c) {
 
 /* ---- after healing ---- */
 
-static bool has_directory(const struct keeping *kept, const struct volume *v) {
+static unsigned directories_of(const struct keeping *kept, const struct volume *v) {
+    unsigned count = 0;
     for (const struct shelf *shelf = kept->shelves; shelf != NULL; shelf = shelf->next)
-        if (!shelf_lost(shelf) && directory_lives(&shelf->directories[kept_name(v->name)], v->mark)) return true;
-    return false;
+        count += !shelf_lost(shelf) && directory_lives(&shelf->directories[kept_name(v->name)], v->mark);
+    return count;
 }
 
 /* The operator gives up only what no machine has any more, and deletes old directories. */
@@ -190,8 +191,10 @@ static void volume_mend(struct cluster *c, const struct volume *v, bool strays) 
     bool home_lost = shelf_lost(shelf_of_volume(kept, v));
     if (v->phase == VOLUME_MOVING && home_lost)
         WISH(c, volume_stay, .volume = v->number, .move = v->move, .why = "cancelled");
-    else if (volume_current(v) && !has_directory(kept, v) && (home_lost || v->made != VOLUME_UNMADE))
+    else if (volume_current(v) && directories_of(kept, v) == 0 && (home_lost || v->made != VOLUME_UNMADE))
         WISH(c, volume_abandon, .volume = v->number);
+    else if (v->phase == VOLUME_STRAY && strays && !home_lost && directories_of(kept, v) == 1)
+        WISH(c, volume_choose, .volume = v->number);
     else if (v->phase == VOLUME_MOVED || v->phase == VOLUME_ASIDE || (v->phase == VOLUME_STRAY && strays) ||
              (v->phase == VOLUME_REMOVING && home_lost))
         WISH(c, volume_remove, .volume = v->number);
@@ -204,6 +207,7 @@ static void slot_mend(struct cluster *c, const struct service *service, const st
     if (home.kind != HOME_APART) return;
     const struct agent *agent = volume_agent(state_of(c), home.volume);
     const struct volume *in_way = state_volume_at(state_of(c), "*", home.other->name, home.volume->home);
+    if (home.other->made == VOLUME_UNMADE) in_way = home.other; /* there is nothing to move */
     if (in_way != NULL && volume_current(in_way)) WISH(c, volume_abandon, .volume = in_way->number);
     if (agent != NULL) WISH(c, volume_move, .volume = home.other->number, .agent_id = agent->id);
 }
