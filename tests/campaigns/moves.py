@@ -36,14 +36,16 @@ def homes_of(db: Database) -> list:
     return [volume["machine"] for volume in volumes_of(db) if volume["current"]]
 
 
+def neighbour(db: Database) -> Host:
+    return db.world.hosts[db.world.hosts.index(db.home()) - 1]
+
+
 class Move:
     """One move, taken step by step. Steps follow each other within milliseconds, so each is held by dropping the packets that
     would end it, or by stopping a process. Each method leads from the step before to its own, and sees that it has come."""
 
     def __init__(self, db: Database):
-        self.db, self.source = db, db.home()
-        hosts = db.world.hosts
-        self.target = hosts[(hosts.index(self.source) + 1) % len(hosts)]
+        self.db, self.source, self.target = db, db.home(), neighbour(db)
         self._stopped, self._gate = [], open(db.witness.gate, "rb")
 
     def go_to(self, step: str) -> None:
@@ -146,41 +148,42 @@ def struck(victim: str, step: str, db: Database) -> None:
     conclude(db, None if victim == "restore" else move.target)
 
 
-def plain_move(db: Database) -> tuple:
-    source = db.home()
-    target = next(host for host in db.world.hosts if host is not source)
-    db.do("volume", "move", "dbdata", target.name)
-    db.settle()
-    equal(db.home().name, target.name, "the last server's host")
-    return source, target
-
-
 def restored(away: str, db: Database) -> None:
-    """The masters believe in the old home, and the new one has rows that the old one lacks."""
-    backup = db.backup()
-    old, new = plain_move(db)
-    absent = {"old": [old], "new": [new], "none": []}[away]
-    for host in absent:
-        host.plug(False)
+    """The masters believe in the old home, and the new one has rows that the old one lacks. Restored masters must all meet once,
+    so of a host only the agent is away. A server there goes on taking rows."""
+    backup, old, new = db.backup(), db.home(), neighbour(db)
+    db.do("volume", "move", "dbdata", new.name)
+    db.settle()
+    equal(db.home().name, new.name, "the last server's host")
+    absent = {"old": [old.agent], "new": [new.agent], "none": []}[away]
+    db.world.crash(*absent)
     db.world.restore(backup)
-    for host in absent:
-        until(f"{host.name} is unreachable", lambda: db.world.get("status")["agents"]["active"] == 2, PATIENCE_S)
-        time.sleep(6)
-        host.plug(True)
+    for agent in absent:
+        until(f"{agent.name} is unreachable", lambda: db.world.get("status")["agents"]["active"] == 2, PATIENCE_S)
+        time.sleep(6)       # A copy that may start has done so by now.
+        agent.start()
     db.figures["restores"] += 1
     conclude(db, new)
 
 
-def full_disk(db: Database) -> None:
-    source = db.home()
-    target = next(host for host in db.world.hosts if host is not source)
-    target.fill_disk(but_bytes=16 << 20)
-    done = db.world.conclave("volume", "move", "dbdata", target.name, timeout=PATIENCE_S)
-    db.say(done.stderr)
-    check(done.returncode == 1 and target.name in done.stderr, f"the move ended with {done.returncode}: {done.stdout}{done.stderr}")
+def full_disk(db: Database) -> Host:
+    """It fills up in the middle of the copy. Returns the host that had it."""
+    move = Move(db)
+    move.go_to("copying")
+    move.target.fill_disk(but_bytes=4 << 20)
+    move.let_go()
+    conclude(db, move.source)
+    check("disk is full" in volumes_of(db)[0]["move_failure"], f"the reason: {volumes_of(db)}")
+    move.target.free_disk()
     db.figures["full_disks"] += 1
-    conclude(db, source)
-    target.free_disk()
+    return move.target
+
+
+def full_disk_then_room(db: Database) -> None:
+    target = full_disk(db)
+    until("a second move is accepted", lambda: db.world.conclave("volume", "move", "--detach", "dbdata", target.name).returncode == 0,
+          PATIENCE_S, 1)
+    conclude(db, target)
 
 
 def drained(db: Database) -> None:
@@ -210,7 +213,7 @@ def _part(*cases, agent_timeout_s: int = 75):
 FULL = {**{victim: _part(*(partial(struck, victim, step) for step in STEPS))
            for victim in ("source", "target", "leader", "source-power", "target-power", "restore")},
         "restored-after": _part(*(partial(restored, away) for away in ("none", "new", "old")), agent_timeout_s=10),
-        "full-and-drained": _part(full_disk, lambda db: conclude(db, plain_move(db)[1]), drained)}
+        "full-and-drained": _part(full_disk_then_room, drained)}
 SHORT = {"killed": _part(partial(struck, "target", "copying"), partial(struck, "leader", "home-changed")),
          "restored": _part(partial(restored, "new"), agent_timeout_s=10),
          "full-and-drained": _part(full_disk, drained)}
