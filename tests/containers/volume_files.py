@@ -7,6 +7,7 @@ import hashlib
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -162,8 +163,8 @@ class VolumeFiles:
     def _starts(self, path: pathlib.Path, count: int) -> None:
         wait_until(f"start {count} in {path}", PATIENCE, lambda: (path / "starts").read_text().count("\n") == count)
 
-    def _says(self, service: str, words: str) -> None:
-        wait_until(f"{service} says {words}", PATIENCE, lambda: words in self.cluster.conclave("why", service).stdout)
+    def _logs(self, words: str) -> None:
+        wait_until(f"a1 logs {words}", PATIENCE, lambda: re.search(words, self.a1.log.read_text()))
 
     def _restart(self, agent) -> None:
         agent.kill()
@@ -225,24 +226,23 @@ class VolumeFiles:
         self.must("stop", "lost")
         tool("cp", "-a", path, WHERE / "copy")
         shutil.rmtree(path)
+        self._until("lost", a1="missing")
         self._fails("is missing. Put it back. `conclave volume choose lost --machine a1`", "run", "--host", "a1", "--image", self.image,
                     "-v", "lost:/v", "true")
-        self._until("lost", a1="missing")
         self.must("scale", "lost=1", "-d")
         check(not path.exists(), "it was made anew")
         path.mkdir()
         self._until("lost", a1="replaced")
         self._fails("was replaced", "run", "--host", "a1", "--image", self.image, "-v", "lost:/v", "true")
         equal(os.listdir(path), [])
-        os.rename(WHERE / "copy", WHERE / "c/copy")
-        os.rename(WHERE / "c/copy", path)
+        os.rename(WHERE / "copy", path)
         self._starts(path, 2)
 
     def a_directory_that_vanishes_unnoticed_fails_the_launch_of_its_service(self):
         path = self._path(self.a1, "lost")
         with self.points.hold("before", "spec", lambda: self.must("restart", "lost", "-d")):
             os.rename(path, WHERE / "aside")
-        self._says("lost", "conclave volume abandon lost")
+        self._logs(r"task=lost\.1\.\d+ Cannot use the volume lost on a1")
         check(not path.exists(), "it was made anew")
         path.mkdir()
         self._until("lost", a1="replaced")
@@ -292,7 +292,7 @@ class VolumeFiles:
             self.must("stop", "one")
             wait_until("no shim holds a lock", PATIENCE, lambda: not fcntl.lockf(locks, fcntl.LOCK_EX | fcntl.LOCK_NB))
             self.must("scale", "one=1", "-d")
-            wait_until("it says why it waits", PATIENCE, lambda: "TASK_STARTING Waiting for the end of another container" in self.a1.log.read_text())
+            self._logs("TASK_STARTING Waiting for the end of another container")
             self.must("stop", "one")
             self.must("scale", "one=1", "-d")
         self._starts(self._path(self.a1, "one"), 3)
