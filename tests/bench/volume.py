@@ -83,7 +83,7 @@ class Turns:
         wait_until("the trash is empty", 600, lambda: not list(agent.dir.glob("volumes/*/..?*")))
 
     def turn(self) -> None:
-        source, copy, archive = self.path(self.here), self.cluster.where / "copy", self.cluster.where / "data.tar"
+        source, copy = self.path(self.here), self.cluster.where / "copy"
         copy.mkdir()
         self.timed("tar_and_sync", lambda: subprocess.run(["sh", "-c", 'tar -cC "$0" . | tar -xC "$1" && sync -f "$1"', source, copy], check=True))
         shutil.rmtree(copy)
@@ -94,11 +94,13 @@ class Turns:
             raise CannotMeasure("the files that arrived differ")
         wait_until("the old directory is sealed", 60, lambda: "moved" in self.must("volume", "ls"))
         self.remove("data", self.here)
+        self.here, self.there = self.there, self.here
+
+    def save_and_load(self) -> None:
+        """It comes after all moves, because an agent's peak of memory is that of its whole life."""
+        archive = self.cluster.where / "data.tar"
         self.timed("save", lambda: self.must("volume", "save", "data", archive))
         self.timed("load", lambda: self.must("volume", "load", "again", archive, "--machine", self.here.name))
-        archive.unlink()
-        self.remove("again", self.here)
-        self.here, self.there = self.there, self.here
 
 
 def run(options, printer) -> int:
@@ -113,6 +115,7 @@ def run(options, printer) -> int:
         meter = Meter([node.pid for node in cluster.masters + cluster.agents])
         for _ in range(options.rounds or 3):
             turns.turn()
+        turns.save_and_load()
         other = meter.stop()
     finally:
         cluster.stop()
