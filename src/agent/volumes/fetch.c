@@ -49,7 +49,7 @@ static void attempt_end(struct fetch *f) {
 
 static void fail(struct fetch *f, const char *why) {
     size_t n = 0;
-    for (; why[n] && n < sizeof f->shown->error - 1; n++)
+    for (; n < sizeof f->shown->error - 1 && why[n]; n++)
         f->shown->error[n] = (char)(why[n] >= ' ' && why[n] <= '~' ? why[n] : '?');
     (void)snprintf(f->shown->error + n, sizeof f->shown->error - n, "%s", n ? "" : "the copying program failed");
     log_event(LOG_ERROR, "volume_not_fetched", "directory=%s %s", f->volume->place.directory, f->shown->error);
