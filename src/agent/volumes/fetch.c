@@ -77,7 +77,7 @@ static int room_check(const struct fetch *f, struct err *err) {
     if (rc) return rc;
     if (!volume_has_room(&volume->state, f->shown->mark.id))
         return err_set(err, ERR_EXISTS,
-                       "%.30s has a volume of that name already (%.60s): `conclave volume rm` deletes it",
+                       "%.30s has a volume of that name already (%.60s): `conclave volume show` lists both",
                        f->owner->options.hostname, volume->place.directory);
     if (volume_in_use(volume) || volume->load)
         return err_set(err, ERR_LOCKED, "a task or a load on %.60s uses a volume of that name: end it first",

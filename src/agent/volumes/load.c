@@ -53,10 +53,11 @@ static int room_check(struct volume *volume, struct err *err) {
     const struct volume_state *s = &volume->state;
     int rc = volume_refresh(volume, err);
     if (rc) return rc;
-    if (s->entry == ENTRY_FILLED || s->entry == ENTRY_OTHER || (s->marked && s->mark.phase != MARK_KEPT))
+    if ((s->entry == ENTRY_FILLED && !volume_stands_in(s)) || s->entry == ENTRY_OTHER ||
+        (s->marked && s->mark.phase != MARK_KEPT))
         return err_set(err, ERR_EXISTS,
-                       "it has the volume already (%.80s): delete that with `conclave volume rm`, or load under "
-                       "another name",
+                       "it has the volume already (%.80s): delete that with `conclave volume rm --machine`, or load "
+                       "under another name",
                        volume->place.directory);
     if (volume_in_use(volume)) return err_set(err, ERR_LOCKED, "a task uses the volume: end it with `conclave stop`");
     return 0;

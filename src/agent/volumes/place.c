@@ -235,6 +235,14 @@ static void beginnings_drop(const struct volume_place *p) {
 }
 
 int volume_install(const struct volume_place *p, struct volume_mark *mark, struct err *err) {
+    struct volume_state s;
+    int rc = volume_look(p, &s, err);
+    if (rc) return rc;
+    if (volume_stands_in(&s)) { /* It goes before its note does, or a crash would turn it into data. */
+        int sys = trash(p, p->directory);
+        rc = sys ? err_sys(err, sys, "removing %s", p->directory) : directory_sync(p->work_fd, p->parent, err);
+        if (rc) return rc;
+    }
     beginnings_drop(p);
     return staged_put(p, mark, err);
 }

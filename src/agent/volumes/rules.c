@@ -65,6 +65,10 @@ bool volume_has_directory(const struct volume_state *s) {
     return s->entry == ENTRY_EMPTY || s->entry == ENTRY_FILLED;
 }
 
+bool volume_stands_in(const struct volume_state *s) {
+    return s->unwritten && volume_has_directory(s);
+}
+
 bool volume_has_mark(const struct volume_state *s, const uint8_t id[16], uint64_t generation) {
     return s->marked && memcmp(s->mark.id, id, 16) == 0 && s->mark.generation == generation;
 }
@@ -106,7 +110,7 @@ bool volume_needs_seal(const struct volume_state *s, const uint8_t id[16], uint6
 }
 
 bool volume_has_room(const struct volume_state *s, const uint8_t id[16]) {
-    if (!s->marked) return s->entry == ENTRY_NONE || s->entry == ENTRY_EMPTY;
+    if (!s->marked) return s->entry == ENTRY_NONE || s->entry == ENTRY_EMPTY || volume_stands_in(s);
     return s->entry == ENTRY_NONE && (s->mark.phase == MARK_MOVED || memcmp(s->mark.id, id, 16) == 0);
 }
 
@@ -141,10 +145,7 @@ void volume_refusal(enum volume_verdict verdict, const struct volume_names *n, c
                        "put there on purpose; `conclave volume abandon %.40s` starts empty",
                        n->name, n->host, n->name);
     else
-        (void)snprintf(ret, size,
-                       "`conclave volume show %.40s` lists its copies. `conclave volume choose` takes one of them, and "
-                       "`conclave volume rm` deletes one",
-                       n->name);
+        (void)snprintf(ret, size, "`conclave volume show %.40s` says which directory counts", n->name);
 }
 
 /* ---- names ---- */

@@ -75,6 +75,8 @@ int volume_mark_decode(const uint8_t *file, size_t len, struct volume_mark *ret,
 
 bool directory_is(const struct directory_identity *found, const struct directory_identity *noted);
 bool volume_has_directory(const struct volume_state *s);
+/* Whether the directory was made for readers, and so has no files but those of an image. */
+bool volume_stands_in(const struct volume_state *s);
 bool volume_has_mark(const struct volume_state *s, const uint8_t id[16], uint64_t generation);
 /* Returns a VolumeFound.Condition, or 0 if there is neither a mark nor a directory. */
 int volume_condition(const struct volume_state *s);
