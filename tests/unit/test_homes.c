@@ -443,6 +443,31 @@ static void a_failed_move_leaves_the_old_home_in_use(void **unused) {
     assert_int_equal(data_on(from)->holders, 1);
 }
 
+static void a_failed_move_starts_the_copy_on_its_drained_machine(void **unused) {
+    for (int deadline = 0; deadline <= 1; deadline++) {
+        uint32_t from = db_start(), to = other_than(from);
+        assert_int_equal(rig_apply(&rig, make_drain(from, deadline ? 3600000 : -1)), OUTCOME_OK);
+        assert_int_equal(move(data_on(from), to), OUTCOME_OK);
+        rig_run(&rig, 1000);
+        const struct volume old = *data_on(from);
+        report_as(to, "data", FOUND(FAILED), &old, old.move);
+        rig_run(&rig, 20000);
+        assert_int_equal(runs_on(DB, 1), deadline ? 0 : from);
+        assert_true(agent(from)->drained > 0);
+        (void)tear_down(unused), (void)set_up(unused);
+    }
+}
+
+static void a_move_to_a_machine_with_readers_stops_nothing(void **unused) {
+    (void)unused;
+    uint32_t from = db_start();
+    uint64_t task = slot_of(DB, 1)->task;
+    put("reader", 6, READER);
+    assert_int_equal(move(data_on(from), other_than(from)), OUTCOME_REFUSED);
+    rig_run(&rig, 5000);
+    assert_int_equal(slot_of(DB, 1)->task, task);
+}
+
 static void volumes_of_one_copy_move_together(void **unused) {
     (void)unused;
     put(DB, 1, "{'command':'v1','volumes':['data:/data','wal:/wal']}");
@@ -599,6 +624,8 @@ int main(void) {
         TEST(a_stray_copy_can_be_chosen_when_its_source_is_lost),
         TEST(a_copy_that_vanishes_before_its_companion_arrives_ends_the_move),
         TEST(a_failed_move_leaves_the_old_home_in_use),
+        TEST(a_failed_move_starts_the_copy_on_its_drained_machine),
+        TEST(a_move_to_a_machine_with_readers_stops_nothing),
         TEST(volumes_of_one_copy_move_together),
         TEST(a_restore_from_before_a_move_never_starts_the_old_directory),
         cmocka_unit_test_setup_teardown(at_level_1_the_planner_alone_keeps_a_copy_at_home, set_up_at_level_1,

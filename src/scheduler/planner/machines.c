@@ -35,13 +35,17 @@ static bool has_foreign_volume(const struct machines *m, const struct service *s
     return false;
 }
 
-static void machine_add(struct machines *m, const struct slab_table *launching, const struct agent *agent) {
+/* `slot` is the one whose home the agent is, or NULL. */
+static void machine_add(struct machines *m, const struct slab_table *launching, const struct agent *agent,
+                        const struct slot *slot) {
     const struct planner_view *view = m->view;
     const struct service *service = state_service(view->state, m->version->service);
     const uint32_t *under_way = slab_get(launching, agent->number);
     uint32_t tasks = agent->task_count + (under_way ? *under_way : 0);
     bool ready = tasks < view->places(view->ctx, agent->number);
-    if (placement_judge(view->state, m->version, agent, ready, NULL).misfit != MISFIT_NONE) return;
+    const struct placement why = slot ? placement_of_slot(view->state, slot, agent, ready, NULL)
+                                      : placement_judge(view->state, m->version, agent, ready, NULL);
+    if (why.misfit != MISFIT_NONE) return;
     m->items[m->count++] = (struct machine){.agent = agent,
                                             .copies = service_copies_on(service, agent->number),
                                             .tasks = tasks,
@@ -49,13 +53,13 @@ static void machine_add(struct machines *m, const struct slab_table *launching, 
                                             .foreign = has_foreign_volume(m, service, agent)};
 }
 
-void machines_take_one(struct machines *m, const struct planner_view *view, const struct version *version,
+void machines_take_one(struct machines *m, const struct planner_view *view, const struct slot *slot,
                        const struct slab_table *launching, const struct agent *agent) {
     m->view = view;
-    m->version = version;
+    m->version = state_version(view->state, slot->version);
     m->count = m->rescinded = 0;
     m->looked = 1;
-    machine_add(m, launching, agent);
+    machine_add(m, launching, agent, slot);
 }
 
 void machines_collect(struct machines *m, const struct planner_view *view, const struct version *version,
@@ -69,7 +73,7 @@ void machines_collect(struct machines *m, const struct planner_view *view, const
         if (!agent || agent == first) return;
         if (!first) first = agent;
         *cursor = agent->number;
-        machine_add(m, launching, agent);
+        machine_add(m, launching, agent, NULL);
     }
 }
 

@@ -37,7 +37,7 @@ struct machines {
 void machines_collect(struct machines *m, const struct planner_view *view, const struct version *version,
                       const struct slab_table *launching, uint32_t *cursor);
 /* The same for the one machine that is a slot's home. */
-void machines_take_one(struct machines *m, const struct planner_view *view, const struct version *version,
+void machines_take_one(struct machines *m, const struct planner_view *view, const struct slot *slot,
                        const struct slab_table *launching, const struct agent *agent);
 /* Returns the machine for the slot's next copy, and what that takes of it. NULL: there is none now. */
 const struct agent *machines_choose(struct machines *m, const struct slot *slot, enum offered offered,

@@ -67,15 +67,15 @@ static const char *free_short(const struct state *state, const struct version *v
     return missing;
 }
 
-struct placement placement_judge(const struct state *state, const struct version *version, const struct agent *agent,
-                                 bool ready, const struct task *leaving) {
+static struct placement judge(const struct state *state, const struct version *version, const struct agent *agent,
+                              bool drained, bool ready, const struct task *leaving) {
     uint32_t most = version->parsed->max_per_machine;
     const char *what;
     if (agent->status != AGENT_ACTIVE) return (struct placement){MISFIT_UNREACHABLE, NULL};
     if ((what = constraint_broken(version->parsed, agent))) return (struct placement){MISFIT_CONSTRAINT, what};
     if ((what = resources_need_short(&version->policy.need, &agent->total)))
         return (struct placement){MISFIT_TOO_SMALL, what};
-    if (agent_drains(agent)) return (struct placement){MISFIT_DRAINED, NULL};
+    if (drained) return (struct placement){MISFIT_DRAINED, NULL};
     const struct obstacle obstacle = volumes_obstacle(state, version, agent);
     if (obstacle.kind == OBSTACLE_UNREPORTED) return (struct placement){MISFIT_TOO_OLD, NULL};
     if (obstacle.kind != OBSTACLE_NONE)
@@ -85,6 +85,11 @@ struct placement placement_judge(const struct state *state, const struct version
         return (struct placement){MISFIT_PER_MACHINE, NULL};
     if ((what = free_short(state, version, agent, leaving))) return (struct placement){MISFIT_FULL, what};
     return (struct placement){ready ? MISFIT_NONE : MISFIT_NOT_READY, NULL};
+}
+
+struct placement placement_judge(const struct state *state, const struct version *version, const struct agent *agent,
+                                 bool ready, const struct task *leaving) {
+    return judge(state, version, agent, agent_drains(agent), ready, leaving);
 }
 
 /* ---- homes ---- */
@@ -109,12 +114,17 @@ struct home placement_home(const struct state *state, const struct slot *slot) {
     return (struct home){.kind = HOME_AT, .agent = agent, .claimed = true};
 }
 
+struct placement placement_of_slot(const struct state *state, const struct slot *slot, const struct agent *agent,
+                                   bool ready, const struct task *leaving) {
+    bool drained = agent_drains(agent) && !slot_returns_to_drained(state, slot, agent);
+    return judge(state, state_version(state, slot->version), agent, drained, ready, leaving);
+}
+
 struct placement placement_at_home(const struct state *state, const struct slot *slot, const struct home *home,
                                    bool ready) {
     const struct task *old = state_task(state, slot->old_task);
     if (!home->agent) return (struct placement){MISFIT_UNREACHABLE, NULL};
-    return placement_judge(state, state_version(state, slot->version), home->agent, ready,
-                           old && old->agent == home->agent->number ? old : NULL);
+    return placement_of_slot(state, slot, home->agent, ready, old && old->agent == home->agent->number ? old : NULL);
 }
 
 static struct placement holders_judge(const struct state *state, const struct volume *volume, const struct agent *agent,
@@ -142,7 +152,8 @@ struct placement placement_of_volume(const struct state *state, const struct vol
     if (!agent_keeps_volumes(agent)) return (struct placement){MISFIT_TOO_OLD, NULL};
     for (uint32_t i = 0, count = volume_companions(state, volume, movers); i < count && why.misfit == MISFIT_NONE; i++)
         why = state_volume_at(state, movers[i]->role, movers[i]->name, agent->uuid) ||
-                      volume_arriving_at(state, movers[i]->role, movers[i]->name, agent)
+                      volume_arriving_at(state, movers[i]->role, movers[i]->name, agent) ||
+                      volume_task_on(state, movers[i], agent, NULL)
                   ? (struct placement){MISFIT_VOLUME, movers[i]->name}
                   : holders_judge(state, movers[i], agent, ret_service);
     return why.misfit == MISFIT_NONE && !ready ? (struct placement){MISFIT_NOT_READY, NULL} : why;

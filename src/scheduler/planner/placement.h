@@ -31,6 +31,9 @@ struct placement {
  * that would make room, or NULL. */
 struct placement placement_judge(const struct state *state, const struct version *version, const struct agent *agent,
                                  bool ready, const struct task *leaving);
+/* The same for one slot, which may return to a drained agent. */
+struct placement placement_of_slot(const struct state *state, const struct slot *slot, const struct agent *agent,
+                                   bool ready, const struct task *leaving);
 
 /* Computes what a copy of the version may take of the agent, if nothing is on offer. `ret` is initialised. */
 void placement_free(const struct state *state, const struct version *version, const struct agent *agent,

@@ -266,7 +266,7 @@ static void home_launch(struct visit *v, const struct slot *slot, const struct h
     state_counts(state, &counts);
     v->searched = 0;
     machines->kept = &v->memory->kept;
-    machines_take_one(machines, v->view, state_version(state, slot->version), &v->planner->launching, home->agent);
+    machines_take_one(machines, v->view, slot, &v->planner->launching, home->agent);
     bool fits = machines_left(machines);
     const struct agent *agent = machines_choose(machines, slot, offered_rule(v, &counts), &taken);
     if (machines->rescinded || (!agent && !v->memory->waiting_ms)) v->memory->waiting_ms = v->view->mono_ms;

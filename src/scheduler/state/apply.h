@@ -34,6 +34,8 @@ void apply_acknowledge(struct apply *a, struct task *task);
 bool apply_latest(struct apply *a, struct task *task, uint32_t latest);
 /* The agent that an operator names; or NULL and *ret_code: NOT_FOUND, or REFUSED if an operator has given it up. */
 struct agent *apply_agent_named(struct apply *a, const char *id, enum outcome_code *ret_code);
+/* A copy has returned to the agent. If that is drained, the drain begins anew, so that no task is younger than it. */
+void apply_drain_renew(struct apply *a, struct agent *agent);
 /* The agent is not being drained any more. */
 void apply_drain_end(struct apply *a, struct agent *agent);
 

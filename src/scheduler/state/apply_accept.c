@@ -7,6 +7,7 @@
 #include "scheduler/state/apply_services.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/homes.h"
 #include "scheduler/state/executors.h"
 
 /* mesos.v1.Offer.Operation.Type. What is not built is refused by its name. */
@@ -122,7 +123,8 @@ static struct verdict verdict_of(const struct accept *accept, const Conclave__Lo
         return verdict_lost(framework, MESOS_REASON_AGENT_REMOVED, "Agent has been removed");
     if (agent->status != AGENT_ACTIVE)
         return verdict_lost(framework, MESOS_REASON_AGENT_DISCONNECTED, "Agent is unreachable");
-    if (agent_drains(agent))
+    if (agent_drains(agent) &&
+        !(launch->copy_of && slot_returns_to_drained(state, state_slot(state, launch->copy_of->slot), agent)))
         return verdict_lost(framework, MESOS_REASON_INVALID_OFFERS, "Agent is being drained: it gets no new tasks");
     if (resources_from_log(launch->resources, ret_resources, NULL))
         return verdict_error("Task's resources are not valid", true);
@@ -181,6 +183,7 @@ static void task_decide(struct accept *accept, const Conclave__Log__TaskLaunch *
                                                            .mesos_reason = verdict.mesos_reason};
     if (!verdict.launch) return;
     if (launch->copy_of) copy_launched(a, launch->copy_of, task);
+    apply_drain_renew(a, agent_get(a->state, task->agent));
     effect_task(a, EFFECT_LAUNCH, task);
 }
 

@@ -30,7 +30,7 @@ enum outcome_code apply_agent_drain(struct apply *a, const Conclave__Log__AgentD
     agent_touch(a->state, agent);
     agent->keep_copies = c->keep_copies;
     agent->move_volumes |= c->move_volumes;
-    if (c->move_volumes) volumes_forget_failures(a->state, agent);
+    if (c->move_volumes || !agent_drains(agent)) volumes_forget_failures(a->state, agent);
     if (!agent_drains(agent)) {
         agent->drained = a->index;
         agent->drained_wall_ms = a->wall_ms;
@@ -55,6 +55,12 @@ enum outcome_code apply_agent_undrain(struct apply *a, const Conclave__Log__Agen
     apply_drain_end(a, agent);
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
     return OUTCOME_OK;
+}
+
+void apply_drain_renew(struct apply *a, struct agent *agent) {
+    if (!agent_drains(agent)) return;
+    agent_touch(a->state, agent);
+    agent->drained = a->index;
 }
 
 void apply_drain_end(struct apply *a, struct agent *agent) {

@@ -34,9 +34,13 @@ static enum outcome_code mover_check(struct apply *a, const struct volume *v, co
         return apply_refuse(a, "The last move of %.60s is not over: conclave volume show says what it waits for",
                             v->name);
     if (state_volume_at(a->state, v->role, v->name, target->uuid))
-        return apply_refuse(a,
-                            "%.40s already has a directory of %.40s: remove it first with conclave volume rm --machine",
-                            target->hostname, v->name);
+        return apply_refuse(
+            a, "%.30s already has a directory of %.30s: conclave volume rm %.30s --machine %.30s deletes it",
+            target->hostname, v->name, v->name, target->hostname);
+    const struct task *reader = volume_task_on(a->state, v, target, NULL);
+    if (reader)
+        return apply_refuse(a, "%.40s on %.40s mounts a volume %.30s: stop its service, or choose another machine",
+                            reader->id, target->hostname, v->name);
     if (volume_arriving_at(a->state, v->role, v->name, target))
         return apply_refuse(a, "Another directory of %.40s is being moved to %.40s: choose another machine", v->name,
                             target->hostname);

@@ -4,6 +4,7 @@
  *   AgentDrain     The agent gets no offers and no new tasks. What runs there runs on.
  *                  Copies of services move away, unless it says keep_copies: that is DEACTIVATE_AGENT of Mesos.
  *                  A copy that has its volume there stays, unless it says move_volumes.
+ *                  If the move of that volume fails, the copy starts there again.
  *   AgentEvict     The leader proposes it at the drain's deadline. It kills what still runs there. Each task
  *                  has its own grace. It is decided by the record and cluster time, so any leader goes on with it.
  *   AgentUndrain   The agent takes tasks again. A task whose kill is wanted ends all the same.

@@ -189,6 +189,17 @@ bool slot_may_start_at(const struct state *state, const struct slot *slot, const
            volumes_obstacle(state, version, agent).kind == OBSTACLE_NONE && !slot_earlier_writer(state, slot, agent);
 }
 
+bool slot_returns_to_drained(const struct state *state, const struct slot *slot, const struct agent *agent) {
+    const struct version *version = state_version(state, slot->version);
+    if (!agent->drained || agent->evict_ms || slot_home(state, slot).agent != agent) return false;
+    for (uint32_t i = 0; i < version->policy.mount_count; i++) {
+        const struct volume *v =
+            state_volume_at(state, role_of(state, version), version->policy.mounts[i].name, agent->uuid);
+        if (v && *v->failure) return true;
+    }
+    return false;
+}
+
 bool task_volume_moves(const struct state *state, const struct task *task, uint64_t version) {
     for (const struct volume *v = NULL; task && (v = state_moving_after(state, v));)
         if (policy_mount(&state_version(state, version)->policy, v->name) &&

@@ -61,6 +61,9 @@ struct obstacle volumes_obstacle(const struct state *state, const struct version
 const struct task *slot_earlier_writer(const struct state *state, const struct slot *slot, const struct agent *agent);
 /* Whether the slot's next copy may start on the agent, by all of the above. */
 bool slot_may_start_at(const struct state *state, const struct slot *slot, const struct agent *agent);
+/* Whether the slot may start on the agent although that is drained: a move has stopped it, has failed, and has left its
+ * volume there. A drain with a deadline allows nothing. */
+bool slot_returns_to_drained(const struct state *state, const struct slot *slot, const struct agent *agent);
 
 /* Whether the slot's old copy must have ended before the new one starts, because of what they write. */
 bool slot_writes_alone(const struct state *state, const struct slot *slot);

@@ -163,7 +163,11 @@ static bool task_mounts(const struct state *state, const struct task *task, cons
 }
 
 const struct task *volume_task_after(const struct state *state, const struct volume *volume, const struct task *task) {
-    const struct agent *agent = volume_agent(state, volume);
+    return volume_task_on(state, volume, volume_agent(state, volume), task);
+}
+
+const struct task *volume_task_on(const struct state *state, const struct volume *volume, const struct agent *agent,
+                                  const struct task *task) {
     if (!agent) return NULL;
     task = task ? agent_task_after(agent, task) : agent_task_first(agent);
     while (task && !task_mounts(state, task, volume))

@@ -109,6 +109,9 @@ bool volume_movable(const struct volume *volume);
 const struct volume *volume_awaits_seal(const struct state *state, const struct volume *volume);
 /* Returns the next copy or run on the volume's agent that mounts it and has not ended. NULL begins, and is the end. */
 const struct task *volume_task_after(const struct state *state, const struct volume *volume, const struct task *task);
+/* The same for what mounts the volume's name on any agent. Where that has no such volume, these are readers. */
+const struct task *volume_task_on(const struct state *state, const struct volume *volume, const struct agent *agent,
+                                  const struct task *task);
 /* Writes the volume and those that must move with it, oldest first, and returns their number. 0: they are too many. */
 uint32_t volume_companions(const struct state *state, const struct volume *volume,
                            const struct volume *ret[VOLUMES_MOVING_MAX]);
