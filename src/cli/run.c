@@ -397,6 +397,7 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
         rc = err_set(&err, ERR_INVALID, "--workdir must be an absolute path");
     if (rc == 0) rc = resources_need_read(&p.flags.resources, &r->need, &err);
     if (rc) *ret_exit = usage_error(&err);
+    if (rc == 0 && r->host) volumes_tell_elsewhere(&p.client, r->task.role, r->task.volumes, r->host);
     if (rc || r->host || !volumes_machine_for(&p.client, r->task.role, r->task.volumes, &r->host)) return rc == 0;
     (void)fail(&p.client.err);
     *ret_exit = EXIT_NO_STATUS;

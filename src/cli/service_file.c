@@ -21,7 +21,7 @@ struct project {
     struct waiting waiting;
     const char *path, *source;
     bool take_over;
-    struct compose_file file;
+    struct compose_file file, whole;        /* the services that are meant, and all of them */
     struct env_line defaults[DEFAULTS_MAX]; /* from the file .env */
     size_t default_count;
     ServiceView *before[COMPOSE_FILE_SERVICES];
@@ -127,6 +127,7 @@ static int service_plan(struct project *p, size_t i, bool plan_only) {
     else if (differs)
         rc = service_send(c, &(struct service_change){CHANGE_PUT, p->before[i], service, p->source, .dry_run = true},
                           &version);
+    if (rc == 0 && differs) rc = volumes_check_orphans(c, &p->whole, p->source, service);
     if (rc) {
         (void)err_wrap(&c->err, "%.60s: line %u: %s", basename(p->path), service->line, service->name);
         if (rc == ERR_INVALID) c->err.code = ERR_PARSE; /* the file is wrong, and not the command line */
@@ -164,6 +165,7 @@ static int project_narrow(struct project *p, char **names, int count) {
 static int project_up(struct project *p, char **names, int count, bool plan_only) {
     struct service_client *c = &p->client;
     int rc = project_read(p, false);
+    p->whole = p->file;
     if (rc == 0 && count) rc = project_narrow(p, names, count);
     for (size_t i = 0; i < p->file.count && rc == 0; i++)
         if (service_plan(p, i, plan_only)) rc = err_wrap(&c->err, "nothing was changed");

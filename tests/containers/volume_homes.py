@@ -7,7 +7,7 @@ import sys
 from rig import PATIENCE, WHERE, enter
 from claims import check, equal, run_on
 from cluster import request, wait_until
-from images import Registry
+from images import Registry, entry
 from own_api import ask
 from secured import SecuredCluster
 
@@ -29,7 +29,7 @@ QUICK = ("--set", "stop_grace_period=1s", "--set", "deploy.update_config.monitor
 class Homes:
     def __init__(self, cluster: SecuredCluster):
         self.cluster = cluster
-        self.image = Registry(WHERE / "registry").push("app")
+        self.image = Registry(WHERE / "registry").push("app", entry("seeded/file", b"of the image"))
 
     def _typed(self, *words, status: int = 0, secret: str = "", **variables) -> str:
         done = self.cluster.cli(secret or self.cluster.admin, *map(str, words), timeout=PATIENCE, **variables)
@@ -114,6 +114,53 @@ class Homes:
         for machine in [one["machine"] for one in self._volumes("many")]:
             self._says("deleted", "volume", "rm", "many", "--machine", machine)
 
+    def a_renamed_service_does_not_write_beside_its_old_self(self):
+        path = self._file("wiki", "pages")
+        self._typed("up", path, "--wait", "2m")
+        path.write_text(path.read_text().replace("wiki-db", "wiki-store"))
+        self._says("conclave down wiki-db ends it", "up", path, status=1)
+        self._typed("down", "wiki-db")
+        self._typed("up", path, "--wait", "2m", V="2")
+        self._prints("wiki-store", "1 2")
+
+    def a_version_that_leaves_its_data_says_so(self):
+        path = WHERE / "wiki.yaml"
+        kept = path.read_text()
+        for changed, note in ((kept.replace("pages", "pagse"), "does not mount the volume pages"),
+                              (kept.replace("pages: \n", "pages: {x-keep: false}\n"), "pages becomes a cache")):
+            path.write_text(changed)
+            self._says(note, "up", path, "--plan")
+        self._says("give your cache another name", "run", "--name", "thumbs", "-v", "pages:/mnt", "--set", "x-caches=pages", "true", status=1)
+        self._says("there is no volume pagse to read", "job", "run", "--name", "typo", "-v", "pagse:/mnt:ro", "true")
+        self._says("there is no volume pagse to read", "run", "--image", self.image, "-v", "pagse:/mnt:ro", "true")
+        self._typed("down", "typo", "wiki-store")
+
+    def several_writers_get_a_note(self):
+        self._typed("run", "--name", "first", "-v", "both:/mnt", *QUICK, "sleep 999")
+        self._says("first also writes a volume both", "run", "--name", "second", "-v", "both:/mnt", *QUICK, "sleep 999")
+        self._says("all write the same directory", "scale", "first=2", "-d")
+        self._typed("down", "first", "second")
+
+    def a_directory_that_only_readers_have_had_is_in_nobodys_way(self):
+        self._typed("run", "--image", self.image, "--host", "a1", "-v", "plans:/seeded", "echo written >/seeded/file")
+        wait_until("the volume", PATIENCE, lambda: self._volumes("plans"))
+        for host in "a2", "a3":
+            self._says("is not on that host", "run", "--image", self.image, "--host", host, "-v", "plans:/seeded:ro", "grep image /seeded/file")
+        self._typed("volume", "move", "plans", "a2")
+        self._typed("volume", "save", "plans", WHERE / "plans.tar")
+        self._typed("volume", "load", "plans", WHERE / "plans.tar", "--machine", "a3")
+        for host in "a2", "a3":
+            self._says("written", "run", "--image", self.image, "--host", host, "-v", "plans:/seeded:ro", "cat /seeded/file")
+
+    def a_replaced_directory_is_not_saved_by_accident(self):
+        (directory,) = WHERE.glob("c/a2*/**/volumes/%2A/plans")
+        directory.rename(WHERE / "plans")
+        directory.mkdir()
+        self._typed("volume", "rm", "plans", "--machine", "a3")
+        self._typed("run", "--image", self.image, "--host", "a2", "-v", "plans:/seeded:ro", "true", status=125)
+        wait_until("the report", PATIENCE, lambda: [one["state"] for one in self._volumes("plans") if one["current"]] == ["replaced"])
+        self._says("another directory lies in the place", "volume", "save", "plans", WHERE / "other.tar", status=1)
+
     def changes_need_the_right_of_the_role(self):
         stranger, viewer, operator = (self.cluster.user(name, right) for name, right in
                                       (("stranger", "run other as nobody"), ("viewer", "view"), ("operator", "operate")))
@@ -142,6 +189,10 @@ class Homes:
         self._says("the volume rows", "agent", "gone", home, "--force")
         wait_until("the reason", PATIENCE, lambda: f"waits for {home}, which has rows" in self._typed("ps", "shop-db"))
         self._says("uses this volume", "volume", "rm", "rows", "--machine", home, status=1)
+        (spare,) = {"a1", "a2", "a3"} - {one["machine"] for one in self._volumes("rows")}
+        self._typed("volume", "load", "rows", WHERE / "plans.tar", "--machine", spare)
+        wait_until("the advice", PATIENCE, lambda: f"conclave volume choose rows {spare}" in self._typed("why", "shop-db"))
+        self._typed("volume", "rm", "rows", "--machine", spare)
         self._typed("volume", "abandon", "rows")
         self._prints("shop-db", "| 4")
 

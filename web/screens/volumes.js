@@ -17,7 +17,7 @@ function NoVolumes({ search, kept }) {
 
 /** @type {(props: {search?: string}) => unknown} */
 export const Volumes = ({ search }) => html`
-  <${Title} text="Volumes"><${Search} label="Filter by name or machine" /><//>
+  <${Title} text="Volumes"><${Search} label="Filter volumes" /><//>
   <${Card}>
     <${Loaded} from=${useRead('volumes', { search, ...pageQuery() }, { every: 1000 })}>
       ${(/** @type {Answer} */ { volumes, left_out: more, kept }) => html`

@@ -56,8 +56,9 @@ static int several_refuse(struct service_client *c, const VolumeRow *a, const Vo
         return err_set(&c->err, ERR_EXISTS,
                        "the agents %.40s and %.40s both have a volume %.60s; name one with --machine", a->agent_id,
                        b->agent_id, a->name);
-    return err_set(&c->err, ERR_EXISTS, "%.40s and %.40s both have a volume %.60s; name one with --machine", a->machine,
-                   b->machine, a->name);
+    return err_set(&c->err, ERR_EXISTS,
+                   "several machines have a volume %.60s, among them %.40s and %.40s; name one with --machine", a->name,
+                   a->machine, b->machine);
 }
 
 int volume_find(struct service_client *c, const struct volume_query *q, VolumeRow **ret) {

@@ -61,6 +61,65 @@ struct volumes_left volumes_left_on(const struct options *o, const char *agent_i
     return left;
 }
 
+/* ---- a file ---- */
+
+/* Asks for the directories of a mount, which is SOURCE:/PATH[:MODE]. *ret is NULL if the cluster cannot have any. */
+static int mount_volumes(struct service_client *c, const char *role, const char *mount, VolumeList **ret) {
+    const struct volume_query q = {.name = arena_strndup(&c->arena, mount, strcspn(mount, ":")), .role = role};
+    CHECK(q.name);
+    int rc = volume_name_valid(q.name) ? volumes_get(c, &q, &c->arena, ret) : ERR_INCOMPATIBLE;
+    if (rc) *ret = NULL;
+    return rc == ERR_INCOMPATIBLE ? 0 : rc;
+}
+
+static bool mount_reads_only(const char *mount) {
+    const char *mode = strrchr(mount, ':');
+    return mode && !strcmp(mode, ":ro");
+}
+
+static bool is_writer(const VolumeRow *v, const char *service) {
+    for (size_t i = 0; i < v->n_users; i++)
+        if (v->users[i]->writes && v->users[i]->exists && !strcmp(v->users[i]->service, service)) return true;
+    return false;
+}
+
+static bool file_has(const struct compose_file *file, const char *service) {
+    for (size_t i = 0; i < file->count; i++)
+        if (!strcmp(file->services[i].name, service)) return true;
+    return false;
+}
+
+static int orphans_check(struct service_client *c, const struct compose_file *file, const char *source,
+                         const VolumeRow *v) {
+    for (size_t i = 0; i < v->n_users; i++) {
+        const char *name = v->users[i]->service;
+        ServiceView *view = NULL;
+        if (!v->users[i]->writes || !v->users[i]->exists || file_has(file, name)) continue;
+        int rc = service_look(c, name, &c->arena, &view);
+        if (rc) return rc;
+        const ServiceRow *row = view ? view->services[0] : NULL;
+        if (row && !row->stopped && row->source && !strcmp(row->source, source))
+            return err_set(&c->err, ERR_EXISTS,
+                           "%.30s is not in the file any more, but still writes the volume %.30s; conclave down %.30s "
+                           "ends it and keeps the volume",
+                           name, v->name, name);
+    }
+    return 0;
+}
+
+int volumes_check_orphans(struct service_client *c, const struct compose_file *file, const char *source,
+                          const struct compose_service *service) {
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && source && i < service->spec->n_volumes; i++) {
+        VolumeList *list = NULL;
+        if (!mount_reads_only(service->spec->volumes[i]))
+            rc = mount_volumes(c, service->role, service->spec->volumes[i], &list);
+        for (size_t k = 0; rc == 0 && list && k < list->n_volumes; k++)
+            if (!is_writer(list->volumes[k], service->name)) rc = orphans_check(c, file, source, list->volumes[k]);
+    }
+    return rc;
+}
+
 /* ---- a single task ---- */
 
 static const char *running_writer(const VolumeRow *v) {
@@ -71,24 +130,24 @@ static const char *running_writer(const VolumeRow *v) {
 
 /* Sets *ret to NULL if there is no such volume yet. */
 static int mount_find(struct service_client *c, const char *role, const char *mount, const VolumeRow **ret) {
-    const struct volume_query q = {.name = arena_strndup(&c->arena, mount, strcspn(mount, ":")), .role = role};
     VolumeList *list = NULL;
-    CHECK(q.name);
     *ret = NULL;
-    int rc = volume_name_valid(q.name) ? volumes_get(c, &q, &c->arena, &list) : ERR_INCOMPATIBLE;
-    if (rc) return rc == ERR_INCOMPATIBLE ? 0 : rc;
+    int rc = mount_volumes(c, role, mount, &list);
+    if (!list) return rc;
+    if (list->n_volumes == 0 && mount_reads_only(mount))
+        fprintf(stderr, "conclave: note: there is no volume %.*s to read, so it has only the image's files\n",
+                (int)strcspn(mount, ":"), mount);
     if (list->n_volumes == 0 || !list->volumes[0]->current) return 0;
     const VolumeRow *v = *ret = list->volumes[0];
-    const char *mode = strrchr(mount, ':');
     if (list->n_volumes > 1 && list->volumes[1]->current)
         return err_set(&c->err, ERR_EXISTS,
-                       "%.40s and %.40s both have a volume %.60s; name one with --host, or say by conclave volume "
-                       "choose which one counts",
-                       v->machine, list->volumes[1]->machine, v->name);
+                       "several machines have a volume %.60s, and conclave volume show lists them; name one with "
+                       "--host, or say by conclave volume choose which one counts",
+                       v->name);
     if (!v->agent_id || v->moving_to)
         return err_set(&c->err, ERR_EXISTS, "the volume %.60s cannot be used now; conclave volume show says why",
                        v->name);
-    if (running_writer(v) && !(mode && !strcmp(mode, ":ro")))
+    if (running_writer(v) && !mount_reads_only(mount))
         return err_set(&c->err, ERR_EXISTS,
                        "%.40s writes the volume %.40s: mount it with :ro, stop that service, or write beside it on "
                        "purpose with --host %.40s",
@@ -110,4 +169,16 @@ int volumes_machine_for(struct service_client *c, const char *role, struct flag_
     }
     if (first) *ret = first->agent_id;
     return 0;
+}
+
+void volumes_tell_elsewhere(struct service_client *c, const char *role, struct flag_list volumes, const char *host) {
+    for (size_t i = 0; i < volumes.count; i++) {
+        VolumeList *all = NULL, *there = NULL;
+        (void)mount_volumes(c, role ? role : "*", volumes.items[i], &all);
+        if (!all || all->n_volumes == 0 || !all->volumes[0]->current) continue;
+        const VolumeRow *v = all->volumes[0];
+        const struct volume_query q = {.name = v->name, .role = v->role, .machine = host};
+        if (volumes_get(c, &q, &c->arena, &there) == 0 && there->n_volumes == 0)
+            note_print(v, "is not on that host, where the task gets a new one; without --host it goes to the volume");
+    }
 }

@@ -141,6 +141,11 @@ static int volume_save(struct save *s) {
     if (!v->agent_id)
         return err_set(err, ERR_NOT_FOUND, "the cluster has forgotten %.60s, which has %.60s; start its agent again",
                        v->machine, v->name);
+    if (!strcmp(v->state, "replaced") && !s->query.machine)
+        return err_set(err, ERR_EXISTS,
+                       "another directory lies in the place of %.60s; conclave volume show says what to do, and "
+                       "--machine %.60s saves it all the same",
+                       v->name, v->machine);
     CHECK(volume_reader_init(&s->reader) == 0);
     buf_init(&s->held, TAR_END_BYTES + PIECE_BYTES);
     s->progress = (struct progress){.name = v->name, .verb = "saved", .total = v->bytes, .begun_ms = clock_mono_ms()};

@@ -85,6 +85,8 @@ static void propose(const struct call *call, struct change *c, const struct comm
         call_reply_text(call, err_http_status(err.code), err.text);
         return;
     }
+    if (command->type == COMMAND_service_scale)
+        volume_scale_notes(call->lead->state, command->message->service_scale, &c->notes);
     if (c->dry_run) {
         changed_reply(c, false);
         return;

@@ -27,56 +27,143 @@ static bool names_its_machine(const Conclave__Services__Spec *spec) {
     return false;
 }
 
-static const struct service *rival_of(const struct state *state, const Conclave__Log__ServicePut *put,
-                                      const struct service *known, const char *name) {
-    const char *role = put->role ? put->role : known ? service_role(state, known) : "*";
-    const char *source = put->source ? put->source : known ? known->source : "";
-    if (known && writes(wanted_of(state, known), name)) return NULL;
-    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
-        if (s != known && !s->removed && writes(wanted_of(state, s), name) && strcmp(s->source, source) != 0 &&
-            strcmp(service_role(state, s), role) == 0)
-            return s;
-    return NULL;
+static bool caches(const Conclave__Services__Spec *spec, const char *name) {
+    for (size_t i = 0; i < spec->n_caches; i++)
+        if (strcmp(spec->caches[i], name) == 0) return true;
+    return false;
+}
+
+struct wish {
+    const struct state *state;
+    const struct service *known; /* NULL: the service is new */
+    const char *role, *source;
+    uint32_t count;
+    const Conclave__Services__Spec *spec;
+    struct policy policy;
+};
+
+/* Returns the next other service of the role. NULL begins, and is the end. */
+static const struct service *neighbour_service(const struct wish *w, const struct service *s) {
+    while ((s = state_service_next(w->state, s ? s->number : 0)))
+        if (s != w->known && !s->removed && strcmp(service_role(w->state, s), w->role) == 0) break;
+    return s;
 }
 
 #define NOTE(...)                                                                                                      \
     (ret->count < VOLUME_NOTES_MAX ? (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES, __VA_ARGS__) : (void)0)
 
-static int mounts_check(const struct state *state, const Conclave__Log__ServicePut *put, const struct policy *policy,
-                        struct volume_notes *ret, struct err *err) {
-    const struct service *known = state_service_by_name(state, put->name);
-    uint32_t count = put->has_count ? put->count : known ? known->count : 1;
-    const char *written = NULL;
-    for (const struct spec_mount *mount = policy->mounts; mount < policy->mounts + policy->mount_count; mount++) {
-        const struct service *rival = mount->writes ? rival_of(state, put, known, mount->name) : NULL;
-        if (mount->writes && !written) written = mount->name;
-        if (!rival) continue;
-        if (count <= 1 && !names_its_machine(put->spec) && state_keeps_volumes(state))
+/* A cache lies where a kept volume of its name would, and its copies go anywhere. */
+static int caches_check(const struct wish *w, struct err *err) {
+    for (const struct service *s = NULL; (s = neighbour_service(w, s));) {
+        const struct version *version = state_version(w->state, s->version);
+        if (*w->source && strcmp(s->source, w->source) == 0) continue; /* a file changes one at a time */
+        for (size_t i = 0; i < w->spec->n_caches; i++)
+            if (writes(&version->policy, w->spec->caches[i]))
+                return err_set(err, ERR_EXISTS,
+                               "%.60s keeps its data in the volume %.60s: give your cache another name", s->name,
+                               w->spec->caches[i]);
+        for (size_t i = 0; i < version->parsed->n_caches; i++)
+            if (writes(&w->policy, version->parsed->caches[i]))
+                return err_set(err, ERR_EXISTS, "%.60s uses the volume %.60s as a cache: give your volume another name",
+                               s->name, version->parsed->caches[i]);
+    }
+    return 0;
+}
+
+/* Services of one file share on purpose. Those without a file may not know of each other. */
+static int writers_check(const struct wish *w, const char *name, struct volume_notes *ret, struct err *err) {
+    const struct service *beside = NULL;
+    if (w->known && writes(wanted_of(w->state, w->known), name)) return 0;
+    for (const struct service *s = NULL; (s = neighbour_service(w, s));) {
+        bool foreign = strcmp(s->source, w->source) != 0;
+        if (!writes(wanted_of(w->state, s), name) || (!foreign && *w->source)) continue;
+        if (foreign && w->count <= 1 && !names_its_machine(w->spec) && state_keeps_volumes(w->state))
             return err_set(err, ERR_EXISTS,
                            "%.30s writes the volume %.30s, and is not from this file: give your volume another name, "
                            "mount it with :ro, or share it on purpose by a constraint on node.hostname",
-                           rival->name, mount->name);
-        NOTE("%s also writes a volume %.60s, and is not from this file; on one machine both have the same directory",
-             rival->name, mount->name);
+                           s->name, name);
+        beside = s;
     }
-    if (!state_keeps_volumes(state))
+    if (beside) NOTE("%s also writes a volume %.60s; on one machine both have the same directory", beside->name, name);
+    return 0;
+}
+
+static void unwritten_note(const struct wish *w, const char *name, struct volume_notes *ret) {
+    if (*w->source || !state_keeps_volumes(w->state) || state_family(w->state, w->role, name)) return;
+    for (const struct service *s = NULL; (s = neighbour_service(w, s));)
+        if (writes(wanted_of(w->state, s), name)) return;
+    NOTE("there is no volume %.60s to read, so it has only the image's files; conclave volume ls lists them", name);
+}
+
+static void left_note(const struct wish *w, struct volume_notes *ret) {
+    const struct policy *old = wanted_of(w->state, w->known);
+    for (const struct spec_mount *mount = old->mounts; mount < old->mounts + old->mount_count; mount++) {
+        if (!mount->writes || policy_mount(&w->policy, mount->name)) continue;
+        if (caches(w->spec, mount->name))
+            NOTE("the volume %.60s becomes a cache, so a new copy may start on another machine without its files",
+                 mount->name);
+        else
+            NOTE("this version does not mount the volume %.60s; its files stay, and conclave rollback returns to them",
+                 mount->name);
+    }
+}
+
+static const char *first_written(const struct policy *policy) {
+    const struct spec_mount *mount = policy->mounts;
+    while (!mount->writes)
+        mount++;
+    return mount->name;
+}
+
+static void copies_note(const struct policy *policy, struct volume_notes *ret) {
+    NOTE("each machine has a volume %.60s of its own, and copies on one machine all write the same directory; "
+         "max_replicas_per_node: 1 prevents that",
+         first_written(policy));
+}
+
+static int wish_check(const struct wish *w, struct volume_notes *ret, struct err *err) {
+    const struct policy *policy = &w->policy;
+    int rc = w->spec->n_volumes ? caches_check(w, err) : 0;
+    if (w->known) left_note(w, ret);
+    for (uint32_t i = 0; rc == 0 && i < policy->mount_count; i++) {
+        if (policy->mounts[i].writes)
+            rc = writers_check(w, policy->mounts[i].name, ret, err);
+        else
+            unwritten_note(w, policy->mounts[i].name, ret);
+    }
+    if (rc || !policy->writes) return rc;
+    if (!state_keeps_volumes(w->state))
         NOTE("this cluster does not keep the volume %.60s until its feature level is raised; see conclave status",
-             written);
-    else if (policy->update.overlaps && !put->spec->schedule)
-        NOTE("with start-first, the old and the new copy both write the volume %.60s during an update", written);
-    if (count > 1)
-        NOTE("each machine has a volume %.60s of its own; only copies on one machine share their files", written);
+             first_written(policy));
+    else if (policy->update.overlaps && !w->spec->schedule)
+        NOTE("with start-first, the old and the new copy both write the volume %.60s during an update",
+             first_written(policy));
+    if (w->count > 1 && w->spec->max_per_machine != 1) copies_note(policy, ret);
     return 0;
 }
 
 int volume_put_check(const struct state *state, const Conclave__Log__ServicePut *put, struct volume_notes *ret,
                      struct err *err) {
-    struct policy policy;
+    const struct service *known = state_service_by_name(state, put->name);
+    struct wish w = {.state = state, .known = known, .spec = put->spec};
+    w.role = put->role ? put->role : known ? service_role(state, known) : "*";
+    w.source = put->source ? put->source : known ? known->source : "";
+    w.count = put->has_count ? put->count : known ? known->count : 1;
     ret->count = 0;
-    if (!put->spec->n_volumes || spec_read(put->spec, &policy, NULL)) return 0; /* apply says what is wrong */
-    int rc = policy.writes ? mounts_check(state, put, &policy, ret, err) : 0;
-    policy_done(&policy);
+    if (!put->spec->n_volumes && !(known && wanted_of(state, known)->writes)) return 0;
+    if (spec_read(put->spec, &w.policy, NULL)) return 0; /* apply says what is wrong */
+    int rc = wish_check(&w, ret, err);
+    policy_done(&w.policy);
     return rc;
+}
+
+void volume_scale_notes(const struct state *state, const Conclave__Log__ServiceScale *scale, struct volume_notes *ret) {
+    const struct service *service = state_service_by_name(state, scale->name);
+    const struct version *version = service ? state_version(state, service->version) : NULL;
+    ret->count = 0;
+    if (version && version->policy.writes && version->parsed->max_per_machine != 1 && service->count <= 1 &&
+        scale->count > 1)
+        copies_note(&version->policy, ret);
 }
 
 /* ---- alarms ---- */

@@ -7,7 +7,7 @@
 #include "conclave/log.pb-c.h"
 #include "scheduler/state/state.h"
 
-#define VOLUME_NOTES_MAX  2
+#define VOLUME_NOTES_MAX  4
 #define VOLUME_NOTE_BYTES 400
 
 struct volume_notes {
@@ -15,9 +15,11 @@ struct volume_notes {
     char texts[VOLUME_NOTES_MAX][VOLUME_NOTE_BYTES];
 };
 
-/* ERR_EXISTS with the ways out, if the service would be sent to a volume that another file's service writes. */
+/* ERR_EXISTS with the ways out, if the service would be sent to a volume that another file's service writes, or if one
+ * name would be both a cache and a kept volume. */
 int volume_put_check(const struct state *state, const Conclave__Log__ServicePut *put, struct volume_notes *ret,
                      struct err *err);
+void volume_scale_notes(const struct state *state, const Conclave__Log__ServiceScale *scale, struct volume_notes *ret);
 void volume_alarms(const struct state *state, struct alarms *ret);
 
 #endif

@@ -109,13 +109,27 @@ static enum home_wait obstacle_say(const struct state *state, struct obstacle ob
     return HOME_WAIT_STUCK;
 }
 
+/* Returns another directory of the name that nobody uses, such as a loaded backup; or NULL. */
+static const struct volume *spare_of(const struct state *state, const struct volume *volume) {
+    for (const struct volume *v = NULL; (v = family_after(volume->family, v));) {
+        const struct agent *agent = volume_agent(state, v);
+        if (v != volume && volume_split_from(v) && !volume_broken(v) && agent && agent->status == AGENT_ACTIVE)
+            return v;
+    }
+    return NULL;
+}
+
 static enum home_wait misfit_say(const struct state *state, const struct slot *slot, const struct home *home,
                                  struct placement why, struct buf *ret) {
     const char *name = home->volume ? home->volume->name : NULL;
+    const struct volume *spare;
     switch (why.misfit) {
     case MISFIT_UNREACHABLE:
         SAY("it %s; ", home->agent && !agent_given_up(home->agent) ? "is unreachable" : "was given up");
-        if (name)
+        if (name && (spare = spare_of(state, home->volume)))
+            SAY("if it never returns, conclave volume choose %s %.64s takes the directory there", name,
+                volume_machine(state, spare));
+        else if (name)
             SAY("if it never returns, conclave volume abandon %s starts empty elsewhere", name);
         else
             SAY("if it never returns, conclave agent gone starts empty elsewhere");

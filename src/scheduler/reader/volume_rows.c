@@ -26,11 +26,16 @@ static int user_order(const void *left, const void *right) {
     return order ? order : (a->slot > b->slot) - (a->slot < b->slot);
 }
 
+static bool is_mounted(const struct state *state, const struct claim *claim) {
+    const struct slot *slot = state_slot(state, claim->slot);
+    return slot && policy_mount(&state_version(state, slot->version)->policy, state_volume(state, claim->volume)->name);
+}
+
 /* Writers are known by their claims, and readers only while they run. */
 static size_t users_find(const struct state *state, const struct volume *volume, struct user ret[USERS_MAX]) {
     size_t count = 0;
     for (const struct claim *claim = NULL; count < USERS_MAX && (claim = volume_claim_after(volume, claim));)
-        ret[count++] = (struct user){claim->service, claim->index, .writes = true, .exists = claim->slot != 0};
+        ret[count++] = (struct user){claim->service, claim->index, .writes = true, .exists = is_mounted(state, claim)};
     for (const struct task *task = NULL; (task = volume_task_after(state, volume, task));) {
         const struct slot *slot = state_slot_of_task(state, task->number);
         const struct service *service = state_service(state, slot->service);
