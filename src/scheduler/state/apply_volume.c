@@ -129,8 +129,8 @@ static const struct service *chooser_after(const struct state *state, const stru
 static const struct volume *source_in_use(const struct state *state, const struct volume *stray) {
     for (const struct volume *v = NULL; (v = family_after(stray->family, v));) {
         const struct agent *agent = volume_agent(state, v);
-        if (v->phase == VOLUME_KEPT && memcmp(v->mark, stray->mark, sizeof v->mark) == 0 && !volume_broken(v) &&
-            agent && agent->status == AGENT_ACTIVE)
+        if (v->phase == VOLUME_KEPT && memcmp(v->mark, stray->mark, sizeof v->mark) == 0 && v->found &&
+            !volume_broken(v) && agent && agent->status == AGENT_ACTIVE)
             return v;
     }
     return NULL;
