@@ -15,9 +15,9 @@
 
 /* Whether the launch was meant for a volume that the operator, or a restore, has taken from its slot since. */
 static bool is_void(const struct keeping *kept, const struct tenant *t, enum name name) {
-    const uint8_t *mark = t->shelf->directories[name].state.mark.id;
+    const struct volume_state *s = &t->shelf->directories[name].state; /* unmarked: the launch found no record */
     for (const struct release *r = kept->releases; r < kept->releases + kept->release_count; r++)
-        if (t->launch <= r->index && memcmp(r->mark, mark, 16) == 0) return true;
+        if (t->launch <= r->index && (!s->marked || memcmp(r->mark, s->mark.id, 16) == 0)) return true;
     return t->launch <= kept->written[name][t->app][t->slot].since;
 }
 
