@@ -428,6 +428,21 @@ static void a_stray_copy_can_be_chosen_when_its_source_is_lost(void **unused) {
     assert_int_equal(state_volume(rig.w.state, old.number)->phase, VOLUME_MOVED);
 }
 
+/* Restored masters do not know that the volume has moved away and back. */
+static void a_later_copy_in_the_place_of_a_volume_counts_once_it_is_chosen(void **unused) {
+    (void)unused;
+    uint32_t home = db_start();
+    const struct volume known = *data_on(home);
+    for (int reports = 0; reports < 2; reports++) {
+        report_as(home, "data", FOUND(ARRIVED), &known, 77);
+        assert_string_equal(volume_state_name(data_on(home)), "replaced");
+    }
+    assert_int_equal(RIG_DO(&rig, volume_choose, .volume = known.number), OUTCOME_OK);
+    report_as(home, "data", FOUND(ARRIVED), &known, 77);
+    assert_string_equal(volume_state_name(data_on(home)), "kept");
+    assert_true(data_on(home)->generation == 77 && data_on(home)->holders == 1);
+}
+
 static void a_failed_move_leaves_the_old_home_in_use(void **unused) {
     (void)unused;
     uint32_t from = db_start(), to = other_than(from);
@@ -623,6 +638,7 @@ int main(void) {
         TEST(a_copy_that_returns_leaves_its_abandoned_volume),
         TEST(a_stray_copy_can_be_chosen_when_its_source_is_lost),
         TEST(a_copy_that_vanishes_before_its_companion_arrives_ends_the_move),
+        TEST(a_later_copy_in_the_place_of_a_volume_counts_once_it_is_chosen),
         TEST(a_failed_move_leaves_the_old_home_in_use),
         TEST(a_failed_move_starts_the_copy_on_its_drained_machine),
         TEST(a_move_to_a_machine_with_readers_stops_nothing),

@@ -109,17 +109,20 @@ static enum volume_phase phase_of(const Found *f) {
     return f->condition == FOUND(ARRIVED) || (f->generation && !shows_use(f->condition)) ? VOLUME_STRAY : VOLUME_KEPT;
 }
 
-/* The state takes the agent's word for which volume lies there, unless a slot relies on another one. */
+/* The state takes the agent's word for which volume lies there, unless a slot relies on another one. A later copy that
+ * nothing has used may lack data, so it takes the place of a claimed directory only by volume_choose. */
 static bool identity_learn(const struct volume *v, const Found *f, struct facts *ret) {
     bool same = has_mark(v, f->mark.data);
     if (same && f->generation == v->generation) return true;
     if (same ? f->generation < v->generation : v->made == VOLUME_MARKED && v->claim_count) return false;
-    if (v->phase == VOLUME_MOVING || (v->claim_count && phase_of(f) == VOLUME_STRAY)) return false;
+    bool chosen = same && v->phase == VOLUME_KEPT && v->found == FOUND(REPLACED) && v->made == VOLUME_UNMARKED;
+    if (v->phase == VOLUME_MOVING || (v->claim_count && phase_of(f) == VOLUME_STRAY && !chosen)) return false;
     memcpy(ret->mark, f->mark.data, sizeof ret->mark);
     ret->generation = f->generation;
     bool dropped = v->phase == VOLUME_REMOVING || v->phase == VOLUME_ASIDE;
     ret->phase = dropped && !f->generation ? VOLUME_ASIDE : phase_of(f); /* what a move has brought was not dropped */
-    if (v->made == VOLUME_UNMADE || !v->claim_count) ret->made = VOLUME_MARKED;
+    if (chosen) ret->phase = VOLUME_KEPT;
+    if (chosen || v->made == VOLUME_UNMADE || !v->claim_count) ret->made = VOLUME_MARKED;
     return true;
 }
 
@@ -139,6 +142,7 @@ static struct facts facts_learn(const struct volume *v, const Found *f) {
         return ret;
     }
     if (!identity_learn(v, f, &ret)) {
+        if (has_mark(v, f->mark.data) && v->found != FOUND(REPLACED)) ret.made = VOLUME_MARKED; /* nobody chose it */
         ret.found = FOUND(REPLACED);
         return ret;
     }

@@ -107,8 +107,10 @@ struct home slot_home(const struct state *state, const struct slot *slot) {
     struct search s = {.state = state, .service = state_service(state, slot->service)};
     const struct spec_mount *end = policy->mounts + policy->mount_count;
     s.role = service_role(state, s.service);
-    for (const struct spec_mount *mount = policy->mounts; mount < end; mount++)
-        if (claimed_volume(&s, slot, mount)) home_add(&s, claimed_volume(&s, slot, mount), true);
+    for (const struct spec_mount *mount = policy->mounts; mount < end; mount++) {
+        const struct volume *claimed = claimed_volume(&s, slot, mount);
+        if (claimed) home_add(&s, claimed, true);
+    }
     for (const struct spec_mount *mount = policy->mounts; mount < end && s.home.kind <= HOME_AT; mount++) {
         if (claimed_volume(&s, slot, mount) || lies_at_home(&s, mount)) continue;
         if (service_single(s.service))

@@ -193,7 +193,8 @@ static void volume_mend(struct cluster *c, const struct volume *v, bool strays) 
         WISH(c, volume_stay, .volume = v->number, .move = v->move, .why = "cancelled");
     else if (volume_current(v) && directories_of(kept, v) == 0 && (home_lost || v->made != VOLUME_UNMADE))
         WISH(c, volume_abandon, .volume = v->number);
-    else if (v->phase == VOLUME_STRAY && strays && !home_lost && directories_of(kept, v) == 1)
+    else if ((v->phase == VOLUME_STRAY || (v->phase == VOLUME_KEPT && v->found == FOUND(REPLACED))) && strays &&
+             !home_lost && directories_of(kept, v) == 1)
         WISH(c, volume_choose, .volume = v->number);
     else if (v->phase == VOLUME_MOVED || v->phase == VOLUME_ASIDE || (v->phase == VOLUME_STRAY && strays) ||
              (v->phase == VOLUME_REMOVING && home_lost))
