@@ -48,10 +48,10 @@ static void attempt_end(struct fetch *f) {
 }
 
 static void fail(struct fetch *f, const char *why) {
-    size_t n = 0;
-    for (; n < sizeof f->shown->error - 1 && why[n]; n++)
-        f->shown->error[n] = (char)(why[n] >= ' ' && why[n] <= '~' ? why[n] : '?');
-    (void)snprintf(f->shown->error + n, sizeof f->shown->error - n, "%s", n ? "" : "the copying program failed");
+    (void)snprintf(f->shown->error, sizeof f->shown->error, "%.*s", (int)sizeof f->shown->error - 1,
+                   *why ? why : "the copying program failed");
+    for (char *at = f->shown->error; *at; at++)
+        if (*at < ' ' || *at > '~') *at = '?';
     log_event(LOG_ERROR, "volume_not_fetched", "directory=%s %s", f->volume->place.directory, f->shown->error);
     attempt_end(f);
     volumes_tell(f->owner);

@@ -47,8 +47,8 @@ static void progress_say(struct move *m, const VolumeRow *v) {
     fprintf(stderr, "%s%s: %s of about %s copied", m->overwrites ? "\r\033[K" : "", v->name,
             size_text(v->copied_bytes, copied),
             size_text(v->bytes > v->copied_bytes ? v->bytes : v->copied_bytes, size));
-    if (now > m->copying_ms + 1000)
-        fprintf(stderr, ", %s/s", size_text(v->copied_bytes * 1000 / (now - m->copying_ms), rate));
+    uint64_t spent_ms = now - m->copying_ms;
+    if (spent_ms > 1000) fprintf(stderr, ", %s/s", size_text(v->copied_bytes * 1000 / spent_ms, rate));
     m->line_open = true;
     if (!m->overwrites) line_close(m);
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/check.h"
 #include "scheduler/reader/misfits.h"
 
 #define SAY(...) (ret ? (void)buf_printf(ret, __VA_ARGS__) : (void)0)
@@ -135,6 +136,7 @@ static enum home_wait misfit_say(const struct state *state, const struct slot *s
             SAY("if it never returns, conclave agent gone starts empty elsewhere");
         return HOME_WAIT_STUCK;
     case MISFIT_TOO_OLD:
+        CHECK(home->agent);
         if (strcmp(home->agent->version, state_leader(state)->version) == 0) {
             SAY("its agent has still to report its volumes");
             return HOME_WAIT_PASSES;
@@ -176,6 +178,7 @@ enum home_wait home_wait_say(const struct view *view, const struct slot *slot, c
         return HOME_WAIT_STUCK;
     }
     if (home->kind != HOME_AT) return HOME_WAIT_NONE;
+    CHECK(v || home->agent);
     bool ready = home->agent && (!view->soft->current || soft_agent(view->soft, home->agent->number)->offerable);
     const struct placement why = placement_at_home(state, slot, home, ready);
     const struct task *earlier = why.misfit == MISFIT_NONE ? slot_earlier_writer(state, slot, home->agent) : NULL;
