@@ -14,6 +14,7 @@
 #include "wire/json.h"
 
 #define LEADER_MS    2000                /* for an answer that needs no work */
+#define SUCCESSOR_MS 50                  /* between two looks for a leader */
 #define LONG_READ_MS 65000               /* a master answers a long list within a minute, or says why not */
 #define CONNECT_MS   3000                /* a host that is off does not even refuse: then the next master is asked */
 #define DOWNLOAD_MS  600000L             /* masters pass files on at a limited rate */
@@ -373,13 +374,23 @@ bool client_leader_first(struct options *o) {
     return found;
 }
 
+/* A follower may name a leader that has just died. Its successor is awaited for a moment. */
 int client_ask_leader(const struct options *o, const char *path, const ProtobufCMessageDescriptor *type,
                       struct arena *arena, ProtobufCMessage **ret, struct err *err) {
-    struct options leader = *o;
-    bool found = client_leader_first(&leader);
-    if (found) leader.master_count = 1;
     const struct request request = {.method = "GET", .path = path, .timeout_ms = LONG_READ_MS};
-    int rc = client_ask_message(&leader, &request, type, arena, ret, err);
+    uint64_t until_ms = clock_mono_ms() + LEADER_MS;
+    bool found, died = false;
+    int rc;
+    for (;; interrupt_sleep_ms(SUCCESSOR_MS)) {
+        struct options leader = *o;
+        bool last = clock_mono_ms() >= until_ms || interrupted();
+        found = client_leader_first(&leader);
+        if (!found && died && !last) continue;
+        if (found) leader.master_count = 1;
+        rc = client_ask_message(&leader, &request, type, arena, ret, err);
+        died = found && rc == ERR_NO_QUORUM;
+        if (!died || clock_mono_ms() >= until_ms || last) break;
+    }
     if (rc || found) return rc;
     return err_set(err, ERR_NO_QUORUM,
                    "there is no leader now, and no other master knows the whole list; conclave status shows which "

@@ -289,6 +289,27 @@ def a_replacement_waits_for_a_learner_that_is_not_ready(_: Cluster) -> None:
     check("waiting for master 4: learner 4 does not answer" in got.stderr, got.stderr)
 
 
+class Behind(Refusing):
+    """A follower that names a dead leader, then none, and then the real one."""
+
+    def do_GET(self) -> None:  # noqa: N802
+        leader = self.server.leaders.pop(0)
+        self.send_response(307 if leader else 503)
+        self.send_header("Location", f"http://{leader}/")
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+
+def a_list_outlasts_a_leader_that_has_just_died(c: Cluster) -> None:
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Behind) as follower, socket.socket() as dead:
+        dead.bind(("127.0.0.1", 0))
+        follower.leaders = [f"127.0.0.1:{dead.getsockname()[1]}", "", f"{c.leading().host}:5050"]
+        threading.Thread(target=follower.serve_forever, daemon=True).start()
+        got = c.conclave("agent", "ls", "--master", f"127.0.0.1:{follower.server_port}")
+        follower.shutdown()
+    check(got.returncode == OK and not follower.leaders, f"{got}")
+
+
 def a_start_line_leaves_nothing_to_guess(c: Cluster) -> None:
     """Where the new master is not at the usual ports, or clients know it by another name."""
     def line(*flags) -> str:
@@ -428,7 +449,7 @@ def main() -> int:
                   a_task_without_a_user_does_not_run_as_root, a_dev_cluster_refuses_what_it_cannot_do,
                   a_dev_cluster_does_not_take_another_for_its_own, a_dev_cluster_removes_only_what_it_made,
                   a_replacement_waits_for_a_learner_that_is_not_ready, a_start_line_leaves_nothing_to_guess,
-                  a_run_that_waits_says_why_and_ends_by_a_signal,
+                  a_list_outlasts_a_leader_that_has_just_died, a_run_that_waits_says_why_and_ends_by_a_signal,
                   a_run_without_an_agent_says_so, the_wrong_directory_is_not_intact,
                   output_that_is_lost_is_an_error, a_lost_disk_comes_back_on_its_host, without_a_majority_it_says_so]
         status = run([(claim.__name__, lambda claim=claim: claim(cluster)) for claim in claims])
