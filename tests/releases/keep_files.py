@@ -3,7 +3,7 @@
 """keep_files.py COMMIT: makes kept/COMMIT-files.tar.xz with the real program of that release. Run it once, when a commit is released.
 
 The archive has a master's directory (m1), an agent's (a1), a backup, an export, and in `told.json` what the release itself reads in
-them. stored_files.py is the test. Needs root."""
+them. `admin.token` opens that cluster. stored_files.py is the test. Needs root."""
 import json
 import os
 import pathlib
@@ -58,7 +58,7 @@ def files_make(cluster: SecuredCluster) -> dict:
     archive_grow(cluster)
     cluster.must("snapshot", "save", str(where / "backup"))
     cluster.must("scale", "web", "3")
-    told = {"cluster_id": cluster.cluster_id, "admin": cluster.admin, "agent_id": ask(cluster, "agent", "ls")[0]["id"]}
+    told = {"cluster_id": cluster.cluster_id, "agent_id": ask(cluster, "agent", "ls")[0]["id"]}
     for node in master, agent:
         node.kill(15)
         node.reap()
@@ -80,8 +80,10 @@ def main() -> int:
         cluster = SecuredCluster(pathlib.Path(work) / "c", masters=1, agents=1, net=NET)
         try:
             (cluster.where / "told.json").write_text(json.dumps(files_make(cluster)))
+            (cluster.where / "admin.token").write_text(cluster.admin)
+            (cluster.where / "admin.token").chmod(0o600)
             with tarfile.open(HERE / "kept" / f"{commit}-files.tar.xz", "w:xz", preset=9) as kept:
-                for name in "m1", "a1", "backup", "export", "told.json":
+                for name in "m1", "a1", "backup", "export", "admin.token", "told.json":
                     kept.add(cluster.where / name, name, filter=portable)
         finally:
             finish(cluster, 0)

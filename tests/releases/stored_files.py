@@ -64,7 +64,7 @@ class Stored:
         self._told = json.loads((self._where / "told.json").read_text())
         self._saved = self._told["readings"]["snapshot save --data-dir m1 saved"]
         # No key is kept, so the cluster gets a new CA.
-        cluster.cluster_id, cluster.admin = self._told["cluster_id"], self._told["admin"]
+        cluster.cluster_id, cluster.admin = self._told["cluster_id"], (self._where / "admin.token").read_text()
         shutil.rmtree(cluster.certificates.directory)
         cluster.certificates = Certificates(BINARY, cluster.certificates.directory, cluster.cluster_id)
         cluster.certificates.master(1), cluster.certificates.agent("a1")
