@@ -91,8 +91,9 @@ static void drain_tell(const Conclave__Admin__Agent *a, bool has_volumes) {
 struct drain {
     const struct options *o;
     bool wait;
-    uint32_t told; /* the number of tasks in the last line */
-    unsigned idle; /* looks in a row at which nothing was left but what stays */
+    uint32_t told;     /* the number of tasks in the last line */
+    bool told_volumes; /* whether it had volumes then */
+    unsigned idle;     /* looks in a row at which nothing was left but what stays */
 };
 
 /* Returns the exit status when the command is over, and -1 until then. */
@@ -102,9 +103,10 @@ static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
     d->idle = a->running == a->n_staying && !a->has_evict_in_ms && !left.moving ? d->idle + 1 : 0;
     bool stuck = !empty && d->idle > (moves ? MOVE_LOOKS + 2 * left.count : 0), over = !d->wait || empty || stuck;
     if (d->o->output != OUTPUT_TABLE && over) print_row(&a->base);
-    if (d->o->output == OUTPUT_TABLE && (d->told != a->running || (over && a->running == 0)))
+    if (d->o->output == OUTPUT_TABLE && (d->told != a->running || (a->running == 0 && d->told_volumes && !left.count)))
         drain_tell(a, left.count > 0);
     d->told = a->running;
+    d->told_volumes = left.count > 0;
     if (!over) return -1;
     if (left.count) (void)volumes_left_on(d->o, a->id, true);
     if (!d->wait || !stuck) return 0;

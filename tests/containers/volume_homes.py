@@ -59,6 +59,14 @@ class Homes:
     def _prints(self, service: str, line: str) -> None:
         wait_until(line, PATIENCE, lambda: self._typed("logs", service).strip().endswith(line))
 
+    def _remove(self, name: str) -> None:
+        """An agent's report may add or drop a directory meanwhile."""
+        def removed() -> bool:
+            for one in self._volumes(name):
+                self.cluster.cli(self.cluster.admin, "volume", "rm", name, "--machine", one["machine"], timeout=PATIENCE)
+            return not self._volumes(name)
+        wait_until(f"{name} is removed", PATIENCE, removed)
+
     def each_version_sees_all_earlier_rows(self):
         shop = self._file("shop", "rows")
         for version in "123":
@@ -98,8 +106,7 @@ class Homes:
         wait_until("the copy leaves", PATIENCE, lambda: self._runs_on("thumbs-db") not in ("", first))
         self._typed("agent", "undrain", first)
         self._typed("down", thumbs)
-        for machine in [one["machine"] for one in self._volumes("small")]:
-            self._typed("volume", "rm", "small", "--machine", machine)
+        self._remove("small")
 
     def risky_wishes_get_a_note(self):
         self._says("a volume many of its own", "run", "--name", "many", "--count", "2", "-v", "many:/mnt", *QUICK, "sleep 999")
@@ -140,6 +147,7 @@ class Homes:
         self._says("first also writes a volume both", "run", "--name", "second", "-v", "both:/mnt", *QUICK, "sleep 999")
         self._says("all write the same directory", "scale", "first=2", "-d")
         self._typed("down", "first", "second")
+        self._remove("both")
 
     def a_directory_that_only_readers_have_had_is_in_nobodys_way(self):
         self._typed("run", "--image", self.image, "--host", "a1", "-v", "plans:/seeded", "echo written >/seeded/file")
@@ -160,6 +168,7 @@ class Homes:
         self._typed("run", "--image", self.image, "--host", "a2", "-v", "plans:/seeded:ro", "true", status=125)
         wait_until("the report", PATIENCE, lambda: [one["state"] for one in self._volumes("plans") if one["current"]] == ["replaced"])
         self._says("another directory lies in the place", "volume", "save", "plans", WHERE / "other.tar", status=1)
+        self._remove("plans")
 
     def changes_need_the_right_of_the_role(self):
         stranger, viewer, operator = (self.cluster.user(name, right) for name, right in
