@@ -3,7 +3,13 @@
 """Sends generated calls to a master and two agents that were built with ASan and UBSan.
 
 Each round has a seed and a new cluster, which must then end cleanly, so that leaks are found. Finished rounds are kept below
-build/calls, and a later run of the same programs goes on behind them. Tasks are random too, so everything runs as nobody."""
+build/calls, and a later run of the same programs goes on behind them. Tasks are random too, so everything runs as nobody.
+
+Calls of the scheduler API and both operator APIs are drawn from the schemas. Half of the scheduler calls begin as valid examples. Then
+random fields are set or cleared, and some bytes are damaged. A seed fixes these choices, but not the order of concurrent calls.
+
+A round is red on a crash, a leak, a lost connection, a status 500, a refusal without a reason, or a broken invariant. At least 30 % of the
+calls must pass validation: a 2xx and no ERROR event. At least 5 % must change the state, which the test counts by applying the log."""
 import argparse
 import collections
 import hashlib

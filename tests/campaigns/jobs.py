@@ -1,5 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each due time of a job gets one run, while masters and agents die, clocks are wrong, and a back-up is restored."""
+"""Each due time of a job gets one run, while masters and agents die, clocks are wrong, and a back-up is restored.
+
+Each job is due every 30 s. The rules:
+
+  twice, early, never-due  A due time gets at most one run, not before its time, and nothing else gets any. A restore makes nothing up.
+  not-started              Each due time gets its run while only masters die, and in both nights in which Berlin changes its time.
+  not-named                The job's history has each run that did not start.
+  no-alarm, not-made-up    CLOCK stands while the leader's clock is a year ahead. Then each job's latest missed run is made up, as late."""
 import collections
 import dataclasses
 import datetime

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A database is moved between hosts. Whoever is killed at whichever step, it ends with one home and all rows."""
+"""A database is moved between hosts. Whoever is killed at whichever step, it ends with one home and all rows.
+
+A move is held at each of STEPS. There either agent or the leader is killed, or either host loses its power, and the move must finish.
+Masters are also restored at each step, after which either host may be the one home. Further cases are a restore after the move, also
+while either agent is away, a target whose disk fills up, and agent drain --move-volumes. volumes.py has the rules."""
 import contextlib
 import fcntl
 import json

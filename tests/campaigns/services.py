@@ -1,5 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""100 services of 10 copies stay up and can be found, while masters, agents, machines and the network fail."""
+"""100 services of 10 copies stay up and can be found, while masters, agents, machines and the network fail.
+
+The leader is killed 50 times, all masters 5 times and agents 20 times. Machines are lost 20 times, with their whole PID namespace,
+and there are 20 partitions. Three updates are under way meanwhile. The agent timeout is 10 s. The rules:
+
+  too-many        A service has at most its count on machines that the log calls reachable, and one more in an update.
+  left-running    A copy whose machine was called unreachable ends within 10 s of the end of the partition.
+  restarted       A copy ends only if its machine is lost or cut off, or if an update replaces it.
+  not-taken-back  Each part ends with all machines cut off past the timeout. No copy may start or end for that.
+  unanswered      Every living agent and master answers each lookup with copies, an agent right after its start too. A master may
+                  answer 503 from its start until it has caught up with a leader.
+
+Failed requests are only counted, because the copies of a lost machine are named until the agent timeout."""
 import collections
 import contextlib
 import functools

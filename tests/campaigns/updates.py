@@ -1,5 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A bad update goes back by itself and a good one goes through. No request fails, even if the leader dies at each step."""
+"""A bad update goes back by itself and a good one goes through. No request fails, even if the leader dies at each step.
+
+Five updates are bad and three are good. In the parts named -killed the masters talk through step_killer.py. A lookup by `endpoints`
+goes round the masters for up to 5 s. The rules:
+
+  failed-request, wrong-version  No lookup and no request fails, and the right version serves in the end.
+  leader-survived                The log shows that each step ended its leader's term."""
 import collections
 import functools
 import shlex

@@ -1,5 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whatever is done to a database and its hosts, no acknowledged row is lost, no second database is made, and no two servers write."""
+"""Whatever is done to a database and its hosts, no acknowledged row is lost, no second database is made, and no two servers write.
+
+KINDS has the rounds. The part `pinned` has three more, with a constraint. The rules, which moves.py shares:
+
+  rows-missing     After each round the database has every acknowledged row.
+  second-database  initdb runs once, and the client meets one system identifier. The image runs it wherever it finds no database.
+  two-writers      No server starts while a process of another one lives, on any host. All processes of a server inherit a lock on one
+                   file of the test, which is mounted into the container. So this rule asks the kernel and not Conclave.
+  stale-start      No server starts on a directory that the database has left.
+  unfinished       Each command succeeds, and after each round the database takes rows again without anybody's help.
+
+To see the first four break, let CONCLAVE_BIN name the program of release e321a4b."""
 import collections
 import concurrent.futures
 import functools

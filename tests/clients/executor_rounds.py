@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Executors on the libraries of others, through two kills of the leader and one of the agent; and mesos-go's msh."""
+"""Executors on the libraries of others, through two kills of the leader and one of the agent; and mesos-go's msh.
+
+The executor of mesos-go is its own example. No release of pymesos includes its example, so the test takes pymesos.subprocess.executor and
+a small one of ours whose tasks end at once. msh exits when its leader dies, so a successor takes its framework over, and must hear of one
+end of its task."""
 import fcntl
 import functools
 import getpass

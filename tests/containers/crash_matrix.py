@@ -10,7 +10,10 @@ Each scenario first runs undisturbed, which lists its points. Then it runs once 
   exec     the same process, just after its exec
   reboot   all of them; the start marker is lost, and the agent finds another boot id
 
-A case passes if its task has started at most once, was told one end, in order, and has left nothing behind."""
+A case passes if its task has started at most once, was told one end, in order, and has left nothing behind.
+
+No scenario reaches systemd-run, the hadoop client, the compaction of a journal or an update file, or the exit record of a nested
+container; look_inside.py kills that one's keeper and agent instead. Writes that every task passes alike are not repeated in each scenario."""
 import argparse
 import collections
 import contextlib

@@ -2,8 +2,45 @@
  * Planted bugs, for the simulator to find (./dev sim --mutants). Each is one bit. No source of the program knows of
  * them: the linker puts functions of this directory in front of the real ones.
  *
- * A mutant is worth its lines when the bug is one that somebody could write. docs/TESTING.md says which invariant
- * finds which. */
+ * A mutant is worth its lines when the bug is one that somebody could write. These rules of the simulator are
+ * meant to find them, though another may be first:
+ *
+ *   open             vote-unsynced, log-unsynced
+ *   vote-lost        vote-forgotten
+ *   store-invented   crc-off
+ *   liveness         truncate-ignored
+ *   claim            suffix-kept
+ *   store-lost       install-without-reset
+ *   diverged         snapshot-drops-last, restore-skipped, batch-half, clock-in-apply
+ *   stored           early-completion
+ *   unverified       commit-unclamped
+ *   commit-quorum    learner-commits
+ *   election-quorum  learner-votes
+ *   stale-read       read-unapplied
+ *   forgotten        bar-ignored
+ *   admitted         directory-ignored
+ *   state            resources-kept
+ *   lent-twice       offer-freed
+ *   lent             offer-kept
+ *   overcommitted    list-cut
+ *   update-lost      update-dropped
+ *   vanished         update-dropped
+ *   started-twice    journal-unsynced
+ *   too-many         all-at-once
+ *   undrained        drain-skipped
+ *   no-delay         delay-skipped
+ *   gap              withdrawn-early
+ *   sick-listed      health-ignored
+ *   unsettled        deadline-ignored
+ *   bad-kept         deadline-passes
+ *   run-twice        run-repeated
+ *   run-overlaps     queue-ignored
+ *   lost-early       given-up-early
+ *   not-awaited      first-takes-all
+ *   run-missing      missed-untold, clock-believed
+ *   run-early        clock-believed
+ *   data_stays       home-ignored, home-early, seal-unawaited
+ *   one_writer       writers-overlap, lost-writer-ignored */
 #ifndef CONCLAVE_TESTS_MUTANT_H
 #define CONCLAVE_TESTS_MUTANT_H
 

@@ -1,5 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The bugs of conclave_mutant (program.c) that ./dev campaign must find. docs/TESTING.md says which rule finds each. */
+ * The bugs of conclave_mutant (program.c) that ./dev campaign must find. Each line names the rule that does:
+ *
+ *   CONCLAVE_MUTANT=update-at-once ./dev campaign services --short                   too-many
+ *   CONCLAVE_MUTANT=dns-forgets ./dev campaign services --short                      unanswered
+ *   CONCLAVE_MUTANT=clock-trusted ./dev campaign jobs --short --part year-ahead      early
+ *   CONCLAVE_MUTANT=restore-repeats ./dev campaign jobs --short --part restore       twice
+ *   CONCLAVE_MUTANT=drain-skipped ./dev campaign updates --part good                 failed-request */
 #include "consensus/replica.h"
 #include "dns/cache.h"
 #include "program.h"

@@ -3,7 +3,12 @@
  * it must end red, with it on green. "Red" names what was observed. For most that is real damage: replicas diverge
  * (A, B, C, I), two leaders (E), a crash of the core (D, L), a stale read (N). F is starvation, J slowness, and of P
  * and Q two of three masters never have a leader. C does damage only with H off too. G and M are checks: the schedules
- * of A and H stop before damage is done. */
+ * of A and H stop before damage is done.
+ *
+ * Random seeds also find A (guard-breach), B and D (claim), K (oversized), L (snapshot-config) and N (stale-read). They
+ * do not find the others soon. C is covered by H, and I by K. E and H need a coincidence. F and J cost only time. With
+ * A off, G is what turns red. O stands behind the peers, which refuse non-members first. P and Q need an opposition of
+ * logs and terms, or a promotion that is cut in half. */
 #include "../lib/cmocka_all.h"
 #include "../mutants/mutant.h"
 

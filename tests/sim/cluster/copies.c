@@ -1,5 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What must hold of services and jobs. The rules are written here anew, from what their owner has asked for. */
+ * What must hold of services and jobs. The rules are written here anew, from what their owner has asked for.
+ *
+ * A red seed names the rule that it broke:
+ *
+ *   too-many      A slot has one process that the log has not given up. One slot has two while its copy is
+ *                 replaced.
+ *   sick-listed   Discovery names no copy that has never been healthy.
+ *   gap           An update that starts new copies first never leaves fewer in discovery.
+ *   undrained     A healthy copy is killed only when it has been out of discovery for its drain time.
+ *   no-delay      A copy that has failed waits before it is launched again.
+ *   bad-kept      A bad update goes back.
+ *   unsettled     After healing each service has exactly its copies (owner.c).
+ *   lost-early    An unreachable copy is lost only for a replacement.
+ *   not-awaited   A machine that has just returned from the same outage takes no replacement.
+ *   run-twice     A due time starts once at most.
+ *   run-early     A run does not start before its time.
+ *   run-overlaps  A run starts alone.
+ *   run-missing   A due time has a run, or the next run names it as missed. */
 #include "copies.h"
 
 #include <inttypes.h>

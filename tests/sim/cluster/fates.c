@@ -1,5 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What must hold of tasks, judged from outside: from what runs on the hosts, and from what frameworks are told. */
+ * What must hold of tasks, judged from outside: from what runs on the hosts, and from what frameworks are told.
+ *
+ * A red seed names the rule that it broke:
+ *
+ *   started-twice  No launch starts twice.
+ *   told-wrong     What a framework was told is true and stays so. Its special cases are ended-starts, revived,
+ *                  still-runs and never-ran.
+ *   overcommitted  The tasks of an agent never take more than it has (tasks.c).
+ *   invented       Nor do its tasks and offers together (world.c).
+ *   lent-twice     An offer is good.
+ *   lent           What was offered comes back (harm_agents.c).
+ *   acknowledged   No acknowledged update is shown again.
+ *   update-lost    No update is lost.
+ *   untold         Every end is reported.
+ *   vanished       No task is given up that its agent has.
+ *   left-running   In the end no task runs, and all comes to rest (no-rest in harm_agents.c). */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What must hold, judged from outside: from what hosts send, from what their disks have, from what they apply. Nothing
- * here asks the guard. docs/TESTING.md says which mutant is found by which of these. */
+ * here asks the guard.
+ *
+ * A red seed names the rule that it broke:
+ *
+ *   two-leaders      A term has one leader.
+ *   election-quorum  A leader has the durable votes of a majority of its voters.
+ *   two-votes        A node votes once in a term.
+ *   commit-diverged  A committed index has one term for ever.
+ *   commit-quorum    What a leader commits is on the disks of a majority of its voters.
+ *   claim            What a node says it has is on its disk, and is its leader's.
+ *   stored           The core counts nothing that the disk does not have.
+ *   unverified       No request commits more than it verified.
+ *   oversized        No request is larger than its bound.
+ *   term, commit     Term and commit index never go back.
+ *   twice, order     No entry is in the log twice, and entries and commands are applied in order.
+ *   forgotten        A node that has lost what it acknowledged votes again only with all of it that was committed.
+ *   admitted         A wiped directory never takes part.
+ *   diverged         An entry has the same commands and gives the same state hash everywhere, over restarts and
+ *                    snapshots.
+ *   state            The invariants of the state machine hold.
+ *   stale-read       A read sees whatever was acknowledged or read before it was asked.
+ *   snapshot-config  A snapshot has the newest committed configuration.
+ *   removed          Only a node that was removed is told so.
+ *   unavailable      The core never gives up.
+ *   damage           A spoilt directory does not start (host.c).
+ *   open             No process fails to start without a fault of its disk (host.c). Nor does one end: fatal,
+ *                    corrupt.
+ *   guard-breach     No check of the guard fails (shim.c). Nor does any other: check, abort, crash.
+ *   liveness         After healing the cluster works again (nemesis.c, harm.c). */
 #include "cluster.h"
 
 #include <inttypes.h>

@@ -1,6 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What must hold of kept volumes. A writer adds a row to each of its volumes when it starts and when it ends, and the
- * judge remembers the last one. A directory has that row only if it has all earlier ones. */
+ * judge remembers the last one. A directory has that row only if it has all earlier ones.
+ *
+ * A red seed names the rule that it broke:
+ *
+ *   data_stays  A copy starts only on a directory with all rows of its slot, and while no other directory of that
+ *               volume could launch. A move ends with one home, which has all rows. No agent deletes the only copy.
+ *               What an operator gave up is excused, and so is what a slot first wrote after the backup that is
+ *               restored.
+ *   one_writer  Two processes of a slot never write one directory, unless a restore has forgotten one of them.
+ *   unsettled   After healing every move ends, and every copy runs (kept_owner.c). */
 #include <inttypes.h>
 #include <string.h>
 

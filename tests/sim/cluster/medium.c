@@ -2,7 +2,7 @@
  * The disk of a host: disk_file.h over simulated sectors, and the shadow. The shadow sees what the replica gives to the
  * store and what the store says is durable (the linker puts __wrap_store_* in between), and after a restart it holds
  * what comes back against that: nothing that was durable may be missing or changed, and nothing may come back that was
- * never written. */
+ * never written. A red seed names store-lost, store-changed, store-hole, store-invented or vote-lost. */
 #include "cluster.h"
 
 #include <stdlib.h>

@@ -172,7 +172,7 @@ static void nemesis_run(struct cluster *c) {
     }
 }
 
-/* A seed that did not do enough proves nothing (docs/TESTING.md). */
+/* A seed that did not do enough proves nothing. */
 static bool enough(const struct cluster *c) {
     return cluster_ms(c) >= 30000 && c->leader_changes >= 3 && c->acked >= 200 && c->crashes >= 1;
 }
