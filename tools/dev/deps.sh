@@ -39,7 +39,7 @@ tools_of() {
     build) echo npm-or-pip ;;
     unit | java) echo python ;;
     integration | bench) echo python node ;;
-    lint) echo python go ;;
+    lint) echo python node go ;;
     clients) echo python node go ;;
     jepsen) echo go ;;
     esac
