@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Each rule of check_docs.py finds a planted fault, and leaves alone what only looks like one."""
+import pathlib
+import sys
+
+import pytest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
+from check_docs import faults_of
+
+README = "| page | topic |\n| --- | --- |\n| [A](docs/A.md#top), [FORMATS](docs/FORMATS.md) | all |\n"
+RELEASES = "## Released formats\n\n| 1a2b3c4 | the first |\n"
+
+
+def faults(text, page="docs/A.md"):
+    pages = {"README.md": README, "docs/A.md": "", "docs/FORMATS.md": RELEASES, page: text}
+    return faults_of(pages, [*pages, "docs/images/a b.png", "src/main.c"])
+
+
+@pytest.mark.parametrize("text", [
+    "x" * 20_000,
+    "It claims 604800000 ms, signs with ed25519, and has defaced nothing.",
+    "The id 0123456789abcdef0123456789abcdef, and the task 123e4567-e89b-12d3-a456-42661417400a.",
+    "[a](FORMATS.md#b), [b](#here), [c](../src/), ![d](images/a%20b.png), [e](https://example.org/f.md)",
+    "`[a](gone.md)`\n```\n[a](gone.md)\n```\n",
+], ids=["size", "words", "ids", "links", "code"])
+def test_a_good_page_passes(text):
+    assert faults(text) == []
+
+
+@pytest.mark.parametrize("text, fault", [
+    ("é" * 10_000 + "x", "20,001 bytes"),
+    ("\nMeasured at 1a2b3c4.", "A.md:2: 1a2b3c4 looks like a commit hash"),
+    ("`tests/releases/" + "1a" * 20 + "`", "commit hash"),
+    (RELEASES, "commit hash"),
+    ("7 ms (Aim: 10)", "names an aim"),
+    ("```\n\n```\n[a](GONE.md#b)", "A.md:4: the link leads to docs/GONE.md"),
+    ("[a]: ../sr", "leads to sr,"),
+    ('<img src="images/gone.png">', "docs/images/gone.png"),
+], ids=["size", "hash", "whole hash", "table elsewhere", "aim", "link", "reference", "picture"])
+def test_a_planted_fault_is_found(text, fault):
+    [found] = faults(text)
+    assert fault in found
+
+
+@pytest.mark.parametrize("more", ["\nSee 1a2b3c4.\n", "\n## Versions\n\n| 1a2b3c4 |\n"])
+def test_only_the_table_of_released_formats_may_have_a_hash(more):
+    [found] = faults(RELEASES + more, "docs/FORMATS.md")
+    assert "commit hash" in found
+
+
+def test_a_link_outside_the_table_does_not_list_a_page():
+    readme = README.replace("[A](docs/A.md#top), ", "") + "\nSee [A](docs/A.md).\n"
+    assert faults(readme, "README.md") == ["docs/A.md: has no row in the table of README.md"]
