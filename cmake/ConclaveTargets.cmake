@@ -1,4 +1,4 @@
-# The three ways this project makes a target. Every flag hangs on a target; nothing is set globally.
+# The ways in which this project makes a target. Every flag hangs on a target; nothing is set globally.
 include(GNUInstallDirs)
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
@@ -41,6 +41,14 @@ function(conclave_library name)
   if(CONCLAVE_TIDY)
     set_target_properties(${name} PROPERTIES C_CLANG_TIDY "clang-tidy;--quiet")
   endif()
+endfunction()
+
+# conclave_directory(NAME [EXCEPT FILE...] LIBS ...): the library of all sources in the current directory.
+function(conclave_directory name)
+  cmake_parse_arguments(ARG "" "" "EXCEPT;LIBS" ${ARGN})
+  file(GLOB sources CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" "${CMAKE_CURRENT_SOURCE_DIR}/*.c")
+  list(REMOVE_ITEM sources ${ARG_EXCEPT})
+  conclave_library(${name} SOURCES ${sources} LIBS ${ARG_LIBS})
 endfunction()
 
 # conclave_test(NAME SOURCES ... LIBS ... LABEL unit|sim|integration): one cmocka program, one ctest test.

@@ -12,11 +12,11 @@ MARK = re.compile(r"CRASH_POINT\([^;,]*,\s*$")
 # A write to a pipe or a socket keeps its result in `told`.
 NOT_A_FILE = re.compile(r"\btold = |STDERR_FILENO")
 NOT_DURABLE = {
-    "embedded.c": "write",                          # a file in memory
-    "spawn.c": "write", "tasks_scope.c": "write",   # control groups
-    "host_watch.c": "posix_spawn",                  # tries whether a process can be made, and runs no program
-    "output_trim.c": "pwrite ftruncate fallocate",  # the task's own output, which recovery does not read
-    "tree.c": "renameat",                           # inside a directory that is being removed
+    "common/embedded.c": "write",                           # a file in memory
+    "host/spawn.c": "write", "host/tasks_scope.c": "write", # control groups
+    "lifecycle/host_watch.c": "posix_spawn",                # tries whether a process can be made, and runs no program
+    "shim/output_trim.c": "pwrite ftruncate fallocate",     # the task's own output, which recovery does not read
+    "common/tree.c": "renameat",                            # inside a directory that is being removed
 }
 
 
@@ -26,7 +26,7 @@ def faults_of(name: str, text: str) -> list:
     for call in CALL.finditer(code):
         number = code.count("\n", 0, call.start())
         if not (MARK.search(code[:call.start()]) or call[1] in excused or (call[1] == "write" and NOT_A_FILE.search(code.split("\n")[number]))):
-            faults.append(f"{name}:{number + 1}: {call[1]} stands outside CRASH_POINT (src/agent/crash_point.h)")
+            faults.append(f"{name}:{number + 1}: {call[1]} stands outside CRASH_POINT (src/agent/common/crash_point.h)")
     return faults
 
 

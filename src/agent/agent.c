@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "agent/agent_private.h"
-#include "agent/nested_frames.h"
-#include "agent/network_release.h"
+#include "agent/api/nested_frames.h"
+#include "agent/lifecycle/network_release.h"
 #include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/exit_status.h"

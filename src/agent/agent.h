@@ -16,7 +16,7 @@
  *   preparer.h     images, URIs, networks and volumes; the code is in prepare/
  *   cgroup.h       limits of memory, cpu and processes; disk_limits.h has that of the disk
  *   executors.h    custom executors and task groups
- *   shim_nested.h  further commands inside a running task */
+ *   shim/nested.h  further commands inside a running task */
 #ifndef CONCLAVE_AGENT_AGENT_H
 #define CONCLAVE_AGENT_AGENT_H
 

@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "agent/container_host.h"
-#include "agent/master_link.h"
+#include "agent/host/container_host.h"
+#include "agent/link/master_link.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "net/address.h"

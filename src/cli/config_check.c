@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "agent/config.h"
-#include "agent/store.h"
+#include "agent/store/store.h"
 #include "base/check.h"
 #include "base/settings.h"
 #include "cli/client_settings.h"

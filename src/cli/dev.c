@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/cgroup_base.h"
-#include "agent/network_release.h"
+#include "agent/common/cgroup_base.h"
+#include "agent/lifecycle/network_release.h"
 #include "base/clock.h"
 #include "base/text_file.h"
 #include "base/whole_file.h"

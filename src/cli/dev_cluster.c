@@ -15,7 +15,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "agent/shim.h"
+#include "agent/shim/shim.h"
 #include "base/clock.h"
 #include "cli/client.h"
 #include "cli/status.h"

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/tree.h"
+#include "agent/common/tree.h"
 #include "base/hex.h"
 #include "base/rng.h"
 #include "net/ports.h"

@@ -2,7 +2,7 @@
  * The package runs `conclave release-networks` at its removal, after it has stopped the agent and the tasks. */
 #include <stdio.h>
 
-#include "agent/network_release.h"
+#include "agent/lifecycle/network_release.h"
 #include "base/exit_status.h"
 #include "base/settings.h"
 #include "cli/client_settings.h"

@@ -16,7 +16,7 @@
 
 #include <curl/curl.h>
 
-#include "agent/status.h"
+#include "agent/task/status.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/number.h"

@@ -149,7 +149,7 @@ class Matrix:
         equal(set(verbs) - {path.split("/")[-1] for _, path in asked}, set(), "commands without a row")
 
     def every_route_of_an_agent_has_a_row(self):
-        table = in_source("agent/api.c", r'\{"(/[^"]*)",')
+        table = in_source("agent/api/api.c", r'\{"(/[^"]*)",')
         equal(set(table) - self._covered(table, self._routes("agent", self.c.agents[0], expected.AGENT)), set(), "routes without a row")
 
     def every_call_of_the_operator_api_has_a_row(self):

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The crash matrix: processes are killed before and after every durable write and every exec (src/agent/crash_point.h).
+"""The crash matrix: processes are killed before and after every durable write and every exec (src/agent/common/crash_point.h).
 
 Each scenario first runs undisturbed, which lists its points. Then it runs once for each point and each of these victims:
 

@@ -15,7 +15,7 @@ from inside import PATIENCE, RECORDIO, Input, Terminal, call_of, printed, proces
 from scheduler_api import Stream
 from secured import SecuredCluster
 
-# The limit of file locks differs, because it marks the processes of a command (src/agent/descendants.h).
+# The limit of file locks differs, because it marks the processes of a command (src/agent/common/descendants.h).
 SELF = ("for n in cgroup ipc mnt net pid user uts; do readlink /proc/self/ns/$n; done; cat /proc/self/cgroup; grep -v locks /proc/self/limits; pwd; "
         "grep -E '^(Uid|Gid|Groups|Cap|NoNew|Seccomp|Umask|SigIgn)' /proc/self/status; ls /proc/self/fd; env | sort; echo told")
 LAUNCH, SESSION = "LAUNCH_NESTED_CONTAINER", "LAUNCH_NESTED_CONTAINER_SESSION"

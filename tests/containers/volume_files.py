@@ -92,7 +92,7 @@ def same_files(found: dict, wanted: dict) -> None:
 
 
 class Points(threading.Thread):
-    """Holds one process at a crash point (src/agent/crash_point.h), and lets all others pass."""
+    """Holds one process at a crash point (src/agent/common/crash_point.h), and lets all others pass."""
 
     def __init__(self):
         super().__init__(daemon=True)

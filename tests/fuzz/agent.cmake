@@ -1,4 +1,4 @@
 conclave_fuzzer(fuzz_agent_files SOURCES fuzz_agent_files.c LIBS conclave_agent_store)
 conclave_fuzzer(fuzz_task_container SOURCES fuzz_task_container.c LIBS conclave_wire)
-conclave_fuzzer(fuzz_nested SOURCES fuzz_nested.c LIBS conclave_agent_core conclave_operator)
+conclave_fuzzer(fuzz_nested SOURCES fuzz_nested.c LIBS conclave_agent_api)
 conclave_fuzzer(fuzz_volume_files SOURCES fuzz_volume_files.c LIBS conclave_volume_disk conclave_wire)

@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/fence.h"
-#include "agent/launch.h"
-#include "agent/launch_key.h"
-#include "agent/sealed.h"
-#include "agent/spec.h"
-#include "agent/task_dir.h"
+#include "agent/task/fence.h"
+#include "agent/task/launch.h"
+#include "agent/task/launch_key.h"
+#include "agent/common/sealed.h"
+#include "agent/common/spec.h"
+#include "agent/store/task_dir.h"
 #include "base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

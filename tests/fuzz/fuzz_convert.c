@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/launch.h"
-#include "agent/sealed.h"
+#include "agent/task/launch.h"
+#include "agent/common/sealed.h"
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "cli/convert/old_agent_files.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Calls for nested containers, from the bytes of HTTP to the frames. The first byte is the size of each read. */
-#include "agent/nested_frames.h"
+#include "agent/api/nested_frames.h"
 #include "base/check.h"
 #include "net/http_conn.h"
 #include "operator/call.h"

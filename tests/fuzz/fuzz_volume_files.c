@@ -2,7 +2,7 @@
  * A volume's mark, the name of its role's directory, and the end of its stream. The input is read as each of them. */
 #include <string.h>
 
-#include "agent/volumes/rules.h"
+#include "agent/volumes/disk/rules.h"
 #include "base/check.h"
 #include "wire/volume_stream.h"
 

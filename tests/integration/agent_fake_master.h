@@ -9,7 +9,7 @@
 #include <sys/types.h>
 #include <uv.h>
 
-#include "agent/workload.h"
+#include "agent/task/workload.h"
 #include "conclave/link.pb-c.h"
 #include "net/link.h"
 #include "net/net.h"

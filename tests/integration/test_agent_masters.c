@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/fence.h"
+#include "agent/task/fence.h"
 #include "agent_fake_master.h"
 #include "scheduler/state/obligations.h"
 

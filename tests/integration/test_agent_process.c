@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/task_dir.h"
-#include "agent/tree.h"
+#include "agent/store/task_dir.h"
+#include "agent/common/tree.h"
 #include "agent_fake_master.h"
 #include "scheduler/state/obligations.h"
 

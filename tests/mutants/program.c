@@ -9,7 +9,7 @@
 #include <sys/resource.h>
 
 #include "agent/agent_private.h"
-#include "agent/fence.h"
+#include "agent/task/fence.h"
 #include "consensus/replica.h"
 #include "mutant.h"
 #include "scheduler/state/command.h"

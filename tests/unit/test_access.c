@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "agent/permit_cache.h"
+#include "agent/link/permit_cache.h"
 #include "net/credential.h"
 #include "net/handshake_gate.h"
 #include "wire/networks.h"

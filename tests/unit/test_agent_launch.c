@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "agent/launch.h"
+#include "agent/task/launch.h"
 #include "../lib/launch_order.h"
 
 static struct err err;

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/plan.h"
-#include "agent/status.h"
+#include "agent/task/plan.h"
+#include "agent/task/status.h"
 #include "wire/json.h"
 #include "wire/protobuf.h"
 #include "../lib/resources_of.h"

@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/fence.h"
-#include "agent/launch_key.h"
-#include "agent/spec.h"
-#include "agent/supervisor.h"
-#include "agent/updates.h"
-#include "agent/workload.h"
+#include "agent/task/fence.h"
+#include "agent/task/launch_key.h"
+#include "agent/common/spec.h"
+#include "agent/task/supervisor.h"
+#include "agent/task/updates.h"
+#include "agent/task/workload.h"
 
 static struct fence fence(uint8_t cluster, uint32_t incarnation, uint64_t term) {
     struct fence f = {.set = true, .incarnation = incarnation, .term = term};

@@ -4,7 +4,7 @@
 
 #include <errno.h>
 
-#include "agent/room.h"
+#include "agent/task/room.h"
 
 #define GB (1ull << 30)
 #define MB (1ull << 20)

@@ -13,9 +13,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/systemd_scope.h"
-#include "agent/tasks_scope.h"
-#include "agent/tree.h"
+#include "agent/host/systemd_scope.h"
+#include "agent/host/tasks_scope.h"
+#include "agent/common/tree.h"
 #include "base/text_file.h"
 
 static char root[64];

@@ -20,13 +20,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/cgroup_base.h"
-#include "agent/shim.h"
-#include "agent/shim_check.h"
-#include "agent/shim_image.h"
-#include "agent/spawn.h"
-#include "agent/task_dir.h"
-#include "agent/tree.h"
+#include "agent/common/cgroup_base.h"
+#include "agent/shim/shim.h"
+#include "agent/shim/check.h"
+#include "agent/host/shim_image.h"
+#include "agent/host/spawn.h"
+#include "agent/store/task_dir.h"
+#include "agent/common/tree.h"
 
 #define WAIT_ROUNDS 1000 /* of 10 ms */
 

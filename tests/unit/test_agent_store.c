@@ -14,12 +14,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/sealed.h"
-#include "agent/store.h"
-#include "agent/strays.h"
-#include "agent/task_dir.h"
-#include "agent/task_table.h"
-#include "agent/tree.h"
+#include "agent/common/sealed.h"
+#include "agent/store/store.h"
+#include "agent/host/strays.h"
+#include "agent/store/task_dir.h"
+#include "agent/store/task_table.h"
+#include "agent/common/tree.h"
 
 static char work[64];
 static struct err err;

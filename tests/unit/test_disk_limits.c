@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/disk_limits.h"
-#include "agent/tree.h"
+#include "agent/lifecycle/disk_limits.h"
+#include "agent/common/tree.h"
 #include "../lib/resources_of.h"
 
 #define FILES 30000 /* more than one piece of work */

@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/disk_usage.h"
-#include "agent/tree.h"
+#include "agent/common/disk_usage.h"
+#include "agent/common/tree.h"
 
 #define GB (1ull << 30)
 #define MB (1ull << 20)

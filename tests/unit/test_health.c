@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/health.h"
+#include "agent/task/health.h"
 
 #define UP 1000000 /* when the task began */
 

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/host_watch.h"
-#include "agent/supervisor.h"
-#include "agent/tree.h"
+#include "agent/lifecycle/host_watch.h"
+#include "agent/task/supervisor.h"
+#include "agent/common/tree.h"
 #include "base/clock.h"
 
 static unsigned changes;

@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/output_trim.h"
-#include "agent/tree.h"
+#include "agent/shim/output_trim.h"
+#include "agent/common/tree.h"
 
 #define KEEP (64u << 10)
 

@@ -11,10 +11,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/recovery.h"
-#include "agent/strays.h"
-#include "agent/task_dir.h"
-#include "agent/tree.h"
+#include "agent/engine/recovery.h"
+#include "agent/host/strays.h"
+#include "agent/store/task_dir.h"
+#include "agent/common/tree.h"
 #include "../lib/launch_order.h"
 
 static char work[64];

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/health.h"
-#include "agent/reporter.h"
+#include "agent/task/health.h"
+#include "agent/lifecycle/reporter.h"
 
 static struct store store = {.work_fd = -1, .agent_id = "S1"};
 static struct task_table *tasks;

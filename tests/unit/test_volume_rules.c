@@ -2,8 +2,8 @@
  * What an agent may do with a named volume in each condition, and how a volume's stream ends. */
 #include "../lib/cmocka_all.h"
 
-#include "agent/launch_key.h"
-#include "agent/volumes/rules.h"
+#include "agent/task/launch_key.h"
+#include "agent/volumes/disk/rules.h"
 #include "wire/volume_stream.h"
 
 static const uint8_t OURS[16] = {1}, OTHER[16] = {2};

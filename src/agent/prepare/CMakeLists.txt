@@ -5,7 +5,7 @@ pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive)
 pkg_check_modules(MD REQUIRED IMPORTED_TARGET libmd)
 
 conclave_library(conclave_prepare_common SOURCES cache.c job.c paths.c tool.c
-  LIBS conclave_agent_files conclave_container_request PkgConfig::MD)
+  LIBS conclave_agent_common conclave_container_request PkgConfig::MD)
 
 add_executable(conclave_fetcher fetcher.c budget.c download.c extract.c)
 target_link_libraries(conclave_fetcher PRIVATE conclave_prepare_common PkgConfig::ARCHIVE PkgConfig::CURL)

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "agent/crash_point.h"
+#include "agent/common/crash_point.h"
 
 int budget_take(struct budget *b, uint64_t bytes, struct err *err) {
     if (bytes > b->max - b->used)

@@ -12,7 +12,7 @@
 #include "agent/prepare/oci_process.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/seccomp.h"
-#include "agent/preparer.h"
+#include "agent/common/preparer.h"
 
 #define SHM_BYTES (64u << 20)
 

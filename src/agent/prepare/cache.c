@@ -12,12 +12,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/crash_point.h"
-#include "agent/disk_usage.h"
+#include "agent/common/crash_point.h"
+#include "agent/common/disk_usage.h"
 #include "agent/prepare/job.h"
-#include "agent/preparer.h"
-#include "agent/sealed.h"
-#include "agent/tree.h"
+#include "agent/common/preparer.h"
+#include "agent/common/sealed.h"
+#include "agent/common/tree.h"
 #include "base/hash.h"
 #include "base/text_file.h"
 

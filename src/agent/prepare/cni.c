@@ -17,11 +17,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/crash_point.h"
-#include "agent/embedded.h"
+#include "agent/common/crash_point.h"
+#include "agent/common/embedded.h"
 #include "agent/prepare/tool.h"
-#include "agent/preparer.h"
-#include "agent/sealed.h"
+#include "agent/common/preparer.h"
+#include "agent/common/sealed.h"
 #include "base/clock.h"
 
 #define INTERFACE     "eth0"

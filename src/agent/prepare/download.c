@@ -13,7 +13,7 @@
 
 #include "agent/prepare/paths.h"
 #include "agent/prepare/tool.h"
-#include "agent/shim.h"
+#include "agent/shim/shim.h"
 
 #define STALL_SECONDS 60L
 #define REDIRECTS_MAX 10L

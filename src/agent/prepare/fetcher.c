@@ -18,14 +18,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/crash_point.h"
+#include "agent/common/crash_point.h"
 #include "agent/prepare/cache.h"
 #include "agent/prepare/download.h"
 #include "agent/prepare/extract.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/tool.h"
-#include "agent/preparer.h"
-#include "agent/shim.h"
+#include "agent/common/preparer.h"
+#include "agent/shim/shim.h"
 
 #define UNPACK_MEMORY (512u << 20)
 

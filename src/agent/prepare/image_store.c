@@ -13,11 +13,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/crash_point.h"
+#include "agent/common/crash_point.h"
 #include "agent/prepare/cache.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/tool.h"
-#include "agent/preparer.h"
+#include "agent/common/preparer.h"
 #include "base/text_file.h"
 #include "wire/container_values.h"
 

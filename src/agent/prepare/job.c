@@ -8,8 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/preparer.h"
-#include "agent/sealed.h"
+#include "agent/common/preparer.h"
+#include "agent/common/sealed.h"
 #include "base/check.h"
 
 char *text_of(const char *fmt, ...) {

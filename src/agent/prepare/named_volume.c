@@ -10,12 +10,12 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "agent/crash_point.h"
+#include "agent/common/crash_point.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/tool.h"
-#include "agent/preparer.h"
-#include "agent/tree.h"
-#include "agent/volumes/locks.h"
+#include "agent/common/preparer.h"
+#include "agent/common/tree.h"
+#include "agent/volumes/disk/locks.h"
 #include "base/text_file.h"
 
 #define WAIT_MS 20

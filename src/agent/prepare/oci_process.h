@@ -11,7 +11,7 @@
 int oci_process_make(const struct job *job, const json_t *image, const char *home, json_t **ret, struct err *err);
 /* Returns a copy of the task's process with another command and further variables. */
 json_t *oci_process_derive(const json_t *process, const Conclave__Prepare__Process *other);
-/* Returns the content of RUNTIME_TEMPLATE (agent/preparer.h). */
+/* Returns the content of RUNTIME_TEMPLATE (agent/common/preparer.h). */
 json_t *oci_process_template(const json_t *process);
 /* Gives the process a terminal, unless `tty` is NULL. */
 void oci_process_terminal(json_t *process, const Mesos__V1__TTYInfo *tty);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The preparer's program (agent/preparer.h). `conclave-prepare` gets a container ready, and `conclave-prepare release`
+ * The preparer's program (agent/common/preparer.h). `conclave-prepare` gets a container ready, and `conclave-prepare release`
  * gives back its network.
  *
  * It works with two mount namespaces. The task's view hides the work directory and the host's /tmp, and the fetcher
@@ -17,8 +17,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/crash_point.h"
-#include "agent/embedded.h"
+#include "agent/common/crash_point.h"
+#include "agent/common/embedded.h"
 #include "agent/prepare/bundle.h"
 #include "agent/prepare/cache.h"
 #include "agent/prepare/cni.h"
@@ -28,9 +28,9 @@
 #include "agent/prepare/oci_process.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/tool.h"
-#include "agent/preparer.h"
-#include "agent/sealed.h"
-#include "agent/shim.h"
+#include "agent/common/preparer.h"
+#include "agent/common/sealed.h"
+#include "agent/shim/shim.h"
 
 #define IMAGE_CONFIG_MAX (1u << 20)
 

@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/crash_point.h"
-#include "agent/last_line.h"
+#include "agent/common/crash_point.h"
+#include "agent/common/last_line.h"
 
 static _Noreturn void child_run(const struct tool *tool, int errors) {
     struct err err = {0};

@@ -1,11 +1,9 @@
-# The preparer links the first library too, so it must do without conclave_wire (../prepare/CMakeLists.txt).
-conclave_library(conclave_volume_disk SOURCES locks.c place.c rules.c LIBS conclave_agent_files conclave_container_request
-  conclave_resources)
+add_subdirectory(disk)
 
 # The copier is a program of its own, carried inside the binary, so that the agent does not load libarchive.
 pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive)
 add_executable(conclave_copier copier/main.c copier/pack.c copier/unpack.c)
-target_link_libraries(conclave_copier PRIVATE conclave_agent_files conclave_wire PkgConfig::ARCHIVE)
+target_link_libraries(conclave_copier PRIVATE conclave_agent_common conclave_wire PkgConfig::ARCHIVE)
 target_link_options(conclave_copier PRIVATE -s -Wl,--as-needed)
 if(CONCLAVE_ASAN OR CONCLAVE_TSAN)
   target_compile_definitions(conclave_copier PRIVATE CONCLAVE_SANITIZED)
@@ -14,7 +12,5 @@ set_source_files_properties(copier.c PROPERTIES
   COMPILE_DEFINITIONS "COPIER_PATH=\"${CMAKE_CURRENT_BINARY_DIR}/conclave_copier\""
   OBJECT_DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/conclave_copier")
 
-conclave_library(conclave_agent_volumes SOURCES chores.c claims.c copier.c fetch.c load.c orders.c routes.c sender.c standing.c
-  table.c volumes.c
-  LIBS conclave_volume_disk conclave_agent_store conclave_net PkgConfig::UV)
+conclave_directory(conclave_agent_volumes LIBS conclave_agent_host conclave_volume_disk conclave_agent_store conclave_net PkgConfig::UV)
 add_dependencies(conclave_agent_volumes conclave_copier)

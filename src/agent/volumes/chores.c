@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/disk_usage.h"
-#include "agent/tree.h"
+#include "agent/common/disk_usage.h"
+#include "agent/common/tree.h"
 #include "agent/volumes/volumes_private.h"
 #include "base/clock.h"
 #include "base/log.h"

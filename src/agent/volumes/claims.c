@@ -9,8 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/preparer.h"
-#include "agent/shim.h"
+#include "agent/common/preparer.h"
+#include "agent/shim/shim.h"
 #include "agent/volumes/volumes_private.h"
 #include "base/log.h"
 #include "wire/container_request.h"

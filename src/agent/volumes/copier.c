@@ -9,10 +9,10 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "agent/crash_point.h"
-#include "agent/embedded.h"
-#include "agent/last_line.h"
-#include "agent/spawn.h"
+#include "agent/common/crash_point.h"
+#include "agent/common/embedded.h"
+#include "agent/common/last_line.h"
+#include "agent/host/spawn.h"
 
 #define READ_BYTES   (60u << 10)
 #define SOCKET_BYTES (1 << 20)

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/volumes/locks.h"
+#include "agent/volumes/disk/locks.h"
 #include "agent/volumes/volumes_private.h"
 #include "base/clock.h"
 #include "base/log.h"

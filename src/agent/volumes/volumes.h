@@ -15,9 +15,9 @@
 
 #include <uv.h>
 
-#include "agent/launch.h"
-#include "agent/store.h"
-#include "agent/task_table.h"
+#include "agent/task/launch.h"
+#include "agent/store/store.h"
+#include "agent/store/task_table.h"
 #include "net/http.h"
 
 #define VOLUME_STREAM_PATH  "/volumes/stream"

@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_AGENT_VOLUMES_VOLUMES_PRIVATE_H
 #define CONCLAVE_AGENT_VOLUMES_VOLUMES_PRIVATE_H
 
-#include "agent/volumes/place.h"
+#include "agent/volumes/disk/place.h"
 #include "agent/volumes/volumes.h"
 
 #define ORDER(what) CONCLAVE__LINK__VOLUME_ORDER__WHAT__##what

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/tree.h"
+#include "agent/common/tree.h"
 #include "cli/convert/convert.h"
 #include "cli/convert/helper_run.h"
 #include "cli/convert/old_log.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/sealed.h"
+#include "agent/common/sealed.h"
 #include "base/crc32c.h"
 #include "base/number.h"
 #include "cli/convert/old_resources.h"

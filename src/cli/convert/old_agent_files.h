@@ -2,16 +2,16 @@
  * The files of an agent of 5b80e55 whose form has changed. Pure; all bytes may be anything, and errors are ERR_CORRUPT.
  *
  *   meta/fence     40 bytes: magic, version 1, cluster id, incarnation u32, term u64, CRC-32C
- *   meta/launches  as agent/journal.h, but a record has no count of tasks between its two ids
+ *   meta/launches  as agent/store/journal.h, but a record has no count of tasks between its two ids
  *   launch         a sealed conclave.old.Launch
- *   spec           as agent/spec.h, but with keys for URIs, and without the sandbox
- *   kill           as agent/task_dir.h, but the reason and the blank before it may be missing */
+ *   spec           as agent/common/spec.h, but with keys for URIs, and without the sandbox
+ *   kill           as agent/store/task_dir.h, but the reason and the blank before it may be missing */
 #ifndef CONCLAVE_CLI_CONVERT_OLD_AGENT_FILES_H
 #define CONCLAVE_CLI_CONVERT_OLD_AGENT_FILES_H
 
-#include "agent/fence.h"
-#include "agent/launch_key.h"
-#include "agent/task_dir.h"
+#include "agent/task/fence.h"
+#include "agent/task/launch_key.h"
+#include "agent/store/task_dir.h"
 
 int old_fence_decode(const uint8_t *data, size_t len, struct fence *ret, struct err *err);
 

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/sealed.h"
-#include "agent/task_dir.h"
+#include "agent/common/sealed.h"
+#include "agent/store/task_dir.h"
 #include "base/clock.h"
 #include "cli/interrupt.h"
 

@@ -5,7 +5,7 @@
 #ifndef CONCLAVE_CLI_CONVERT_OLD_SHIMS_H
 #define CONCLAVE_CLI_CONVERT_OLD_SHIMS_H
 
-#include "agent/launch_key.h"
+#include "agent/task/launch_key.h"
 
 struct old_launch {
     struct launch_key key; /* owned */

@@ -19,9 +19,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/sealed.h"
-#include "agent/store.h"
-#include "agent/tree.h"
+#include "agent/common/sealed.h"
+#include "agent/store/store.h"
+#include "agent/common/tree.h"
 #include "base/check.h"
 #include "cli/convert/convert.h"
 #include "cli/convert/helper_run.h"

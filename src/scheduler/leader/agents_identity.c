@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The certificates of agents: for which record each may speak, and their renewal on the link (agent/renewal.h). */
+ * The certificates of agents: for which record each may speak, and their renewal on the link (agent/link/renewal.h). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/disk_limits.h"
-#include "agent/host_watch.h"
+#include "agent/lifecycle/disk_limits.h"
+#include "agent/lifecycle/host_watch.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/rng.h"

@@ -10,7 +10,7 @@
 #ifndef CONCLAVE_TESTS_CLUSTER_KEPT_H
 #define CONCLAVE_TESTS_CLUSTER_KEPT_H
 
-#include "agent/volumes/rules.h"
+#include "agent/volumes/disk/rules.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/homes.h"
 #include "world.h"

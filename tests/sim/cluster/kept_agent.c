@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/container_order.h"
+#include "agent/host/container_order.h"
 #include "base/check.h"
 #include "kept.h"
 #include "wire/container_request.h"

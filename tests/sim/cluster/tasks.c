@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/runner.h"
-#include "agent/shim.h"
+#include "agent/lifecycle/runner.h"
+#include "agent/shim/shim.h"
 #include "base/check.h"
 #include "copies.h"
 #include "kept.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "../../mutants/mutant.h"
-#include "agent/removal.h"
+#include "agent/store/removal.h"
 #include "base/check.h"
 #include "world.h"
 

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "agent/volumes/copier/tar.h"
-#include "agent/volumes/place.h"
+#include "agent/volumes/disk/place.h"
 #include "wire/volume_stream.h"
 
 #define BLOCK_BYTES    (256u << 10)

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/crash_point.h"
+#include "agent/common/crash_point.h"
 #include "agent/volumes/copier/tar.h"
-#include "agent/volumes/place.h"
+#include "agent/volumes/disk/place.h"
 #include "wire/volume_stream.h"
 
 #define BLOCK_BYTES (256u << 10)

@@ -1,0 +1,1 @@
+conclave_directory(conclave_agent_api LIBS conclave_agent_link conclave_operator)

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Answers that list the agent's containers. They are written on libuv's pool, one at a time and in the order of their
+ * requests, so that reading thousands of files never delays a launch or a ping. */
+#ifndef CONCLAVE_AGENT_API_LISTINGS_H
+#define CONCLAVE_AGENT_API_LISTINGS_H
+
+#include "agent/agent_private.h"
+#include "agent/api/inventory.h"
+
+#define LISTINGS_MAX 64 /* that wait; further ones are answered 503 */
+
+struct listing {
+    /* of the caller */
+    struct operator_call call; /* of an old address only `x` is set; `message` is gone */
+    void (*begin)(struct listing *listing, const struct agent_process *a); /* on the loop; may be NULL */
+    void (*write)(struct listing *listing);                                /* then on the pool */
+    char container_id[CONTAINER_ID_TEXT], framework_id[ID_BYTES_MAX + 1], executor_id[ID_BYTES_MAX + 1]; /* "": all */
+    /* for those two functions */
+    struct inventory inventory;
+    struct operator_response response; /* of a call: it is begun */
+    struct json_writer json;           /* of an old address */
+    /* private */
+    struct agent_process *agent;
+    struct listing *next;
+    uv_work_t work;
+};
+
+/* Copies `wanted`, and answers its exchange later. */
+void listing_ask(struct agent_process *a, const struct listing *wanted);
+
+#endif

@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The calls that look inside a container: finds the task, checks the rights, and connects the call (nested_line.h). */
+#include <string.h>
+
+#include "agent/agent_private.h"
+#include "agent/store/container_launch.h"
+#include "agent/api/nested_frames.h"
+#include "agent/api/nested_line.h"
+#include "agent/task/plan.h"
+#include "agent/task/status.h"
+#include "base/log.h"
+#include "net/http_accept.h"
+#include "wire/container_request.h"
+
+#define RECORDIO "application/recordio"
+
+static bool has_id(const struct launch_key *key, const char *id) {
+    char own[CONTAINER_ID_TEXT];
+    container_id_make(key, own);
+    return !strcmp(own, id);
+}
+
+/* Returns the directory of a container, also of an ended one, or NULL. */
+static const char *directory_find(const struct task_table *tasks, const char *id) {
+    for (const struct instance *t = NULL; (t = task_table_next(tasks, t));)
+        if (has_id(&t->key, id)) return t->path;
+    for (const struct kept *k = NULL; (k = kept_next(tasks, k));)
+        if (has_id(&k->key, id)) return k->path;
+    return NULL;
+}
+
+/* The paths of a task that may mount any path were never compared with --host-paths. */
+static bool needs_host(const struct launch *launch, const struct container_request *r) {
+    for (size_t i = 0; launch->host_right && i < r->volume_n; i++)
+        if (r->volumes[i].kind == VOLUME_HOST) return true;
+    return container_needs_host(r) != NULL;
+}
+
+/* Whoever gets inside acts as the task. So the caller needs every right that launching the task would need now. */
+static bool caller_may_enter(const struct caller *caller, const struct launch *launch, struct http_exchange *x) {
+    const Mesos__V1__TaskInfo *info = launch->tasks[0].info;
+    const char *user = plan_user(info, launch->user);
+    struct container_request request;
+    (void)container_request_read(info->container, &request, NULL);
+    if (!*user || (container_counts_as_root(&request, info->command) && !caller_runs(caller, launch->role, "root")))
+        user = "root";
+    if (!caller_runs(caller, launch->role, user))
+        http_reply_format(x, 403, "Entering this task needs the right 'run %s as %s': ask an administrator",
+                          launch->role, user);
+    else if (needs_host(launch, &request) && !caller_may(caller, RIGHT_HOST))
+        http_reply_text(x, 403, "Entering this task needs the right 'host': ask an administrator");
+    else
+        return true;
+    return false;
+}
+
+/* Returns false if the call was refused, or waits for the leader. */
+static bool call_admit(struct agent_process *a, const struct http_request *request, const struct nested_call *call,
+                       const struct launch *launch) {
+    const struct launch_task *task = &launch->tasks[0];
+    const char *user = call->command ? call->command->user : NULL;
+    struct caller caller;
+    if (!permits_identify(a->permits, request, task->key.framework_id, &caller) ||
+        !caller_may_enter(&caller, launch, request->exchange))
+        return false;
+    if (user && *user && strcmp(user, plan_user(task->info, launch->user)) != 0) {
+        http_reply_text(request->exchange, 400, "A nested container runs as its task's user: leave 'command.user' out");
+        return false;
+    }
+    if (nested_launches(call->verb) || call->verb == NESTED_OUTPUT)
+        log_event(LOG_INFO, call->verb == NESTED_OUTPUT ? "task_attach" : "task_exec",
+                  "task=%s framework=%s principal=%s peer=%s", task->key.task_id, task->key.framework_id, caller.name,
+                  request->peer);
+    return true;
+}
+
+/* Older clients name the encoding of the records in Accept, and get it as the Content-Type.
+ * mesos-go sends two Accept headers, so all of them count. */
+static bool stream_negotiate(struct nested_order *o) {
+    const char *inner = http_request_header(o->request, "Message-Accept"), *outer;
+    bool framed = !http_request_header(o->request, "Accept");
+    for (size_t n = 0; (outer = http_request_header_nth(o->request, "Accept", n)); n++)
+        framed |= strcasestr(outer, RECORDIO) || strstr(outer, "/*");
+    if (!framed) {
+        bool known = !inner && http_accepts(o->request, &o->call.encoding);
+        o->stream_type = encoding_type(o->call.encoding);
+        return known;
+    }
+    const struct http_field field = {"Accept", inner};
+    o->stream_type = RECORDIO;
+    return http_accepts(&(struct http_request){.fields = &field, .field_n = inner != NULL}, &o->call.encoding);
+}
+
+static void container_enter(struct agent_process *a, const struct nested_call *call, struct nested_order *order,
+                            const struct buf *frame) {
+    const Mesos__V1__ContainerID *id = call->id;
+    const char *directory = directory_find(engine_tasks(a->engine), (id->parent ? id->parent : id)->value);
+    bool launches = nested_launches(call->verb);
+    struct launch *launch = NULL;
+    struct err err = {0};
+    if (!directory || container_launch_load(a->store.work_fd, directory, &launch, &err) != 0) {
+        http_reply_text(order->call.x, 404,
+                        "This agent has no such container: the task's status names its container_id");
+        return;
+    }
+    if (launch->fault.code) {
+        http_reply_text(order->call.x, 500, launch->fault.text);
+    } else if (call_admit(a, order->request, call, launch)) {
+        nested_place_init(&order->place, a->store.work_fd, directory, id->parent && !launches ? id->value : NULL);
+        if (launches) nested_make_room(&order->place);
+        nested_line_open(order, frame);
+    }
+    launch_free(launch);
+}
+
+void nested_handle(struct agent_process *a, const struct http_request *request, const struct operator_call *call) {
+    const struct nested_call nested = nested_call_of(call->message);
+    struct nested_order order = {
+        .loop = &a->loop, .lines_free = &a->lines_free, .request = request, .call = *call, .verb = nested.verb};
+    struct err err = {0};
+    struct buf frame;
+    buf_init(&frame, SWITCHBOARD_FRAME_MAX);
+    if (nested_request_frame(&nested, &frame, &err) != 0)
+        http_reply_text(call->x, 400, err.text);
+    else if (nested_streams(nested.verb) && !stream_negotiate(&order))
+        http_reply_text(call->x, 406,
+                        "Expecting 'Accept' to allow " RECORDIO ", and 'Message-Accept' JSON or protobuf");
+    else
+        container_enter(a, &nested, &order, &frame);
+    buf_done(&frame);
+}

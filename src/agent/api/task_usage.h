@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Measures what the processes of a task use. They are the descendants of its shim, so no control group is needed.
+ * It only reads files of the kernel, and any thread may call it. */
+#ifndef CONCLAVE_AGENT_API_TASK_USAGE_H
+#define CONCLAVE_AGENT_API_TASK_USAGE_H
+
+#include "agent/common/cgroup.h"
+
+struct task_usage {
+    uint32_t processes, threads;
+    double user_s, system_s; /* also of processes that have ended */
+    uint64_t rss_bytes;      /* anonymous memory of its control group; without one, the sum over its processes */
+    uint64_t total_bytes;    /* of its control group, with the page cache; 0: it has none */
+};
+
+struct process_list;                          /* all processes of the host at one moment */
+struct process_list *process_list_read(void); /* NULL: /proc cannot be read, or memory is short */
+void process_list_free(struct process_list *list);
+
+/* False: the shim has ended. */
+bool task_usage_measure(struct process_list *list, pid_t shim, const struct cgroup_host *groups,
+                        const char *container_id, struct task_usage *ret);
+
+#endif

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Control groups of tasks. The agent finds out once what this host permits (cgroup_host_find) and logs it. The shim
+ * makes, uses and removes the group of its task. Groups limit and count; they do not say which processes belong to a
+ * task (containment.h). Where nothing is permitted, tasks run without limits.
+ *
+ *   v1: one directory each under memory, cpu and pids, where mounted and writable
+ *   v2: one directory under the unified mount, with memory.events
+ *
+ * Memory has a hard limit: the task's mem, but at least 32 MB. Swap counts towards it in v1, and is turned off in v2.
+ * CPU is a weight, with a quota only if the task's `limits` ask for one. The limit of pids stops fork
+ * bombs: one task may have a quarter of the host's process numbers, and all tasks three quarters. */
+#ifndef CONCLAVE_AGENT_COMMON_CGROUP_H
+#define CONCLAVE_AGENT_COMMON_CGROUP_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "agent/common/spec.h"
+
+#define CGROUP_PATH_MAX 512
+
+/* What the host permits: the directories under which a task's own are made. */
+struct cgroup_host {
+    unsigned version; /* 0: nothing */
+    size_t n;
+    struct {
+        char controller[16]; /* "" for v2 */
+        char dir[CGROUP_PATH_MAX];
+        int held; /* cgroup_base.h */
+    } base[SPEC_CGROUPS_MAX];
+    uint64_t pids;    /* processes and threads that one task may have */
+    char notice[256]; /* what is missing and what follows from it; "" when all is there */
+};
+
+/* Looks at `root` ("/sys/fs/cgroup") and at the text of /proc/self/cgroup, and makes the agent's own parent directory
+ * `name` in each. The agent moves itself to a leaf if v2 refuses to enable controllers in its occupied group. */
+void cgroup_host_find(const char *root, const char *self, const char *name, struct cgroup_host *ret);
+
+/* Removes the agent's own parent directories, where no task is left in them, and releases them. */
+void cgroup_host_leave(struct cgroup_host *h);
+/* Releases the directories without removing them. The caller holds other ones instead. */
+void cgroup_host_release(struct cgroup_host *h);
+
+struct cgroup { /* of one task, in the shim; the fields are private */
+    const struct cgroup_ops *ops;
+    unsigned version;
+    size_t n;
+    struct {
+        char controller[16];
+        char dir[CGROUP_PATH_MAX];
+    } part[SPEC_CGROUPS_MAX];
+};
+
+/* v1, v2 and none behind one face. */
+struct cgroup_ops {
+    const char *name;
+    /* As fork(2). The child is in the group when the parent returns, so it must wait for the parent's go-ahead. If a
+     * group refuses the child, its limits do not apply. The caller must be single-threaded. */
+    pid_t (*fork)(const struct cgroup *c);
+    bool (*oom)(struct cgroup *c);    /* was a process killed for memory */
+    void (*remove)(struct cgroup *c); /* with the groups that the task made below */
+};
+
+/* Version 1 kills only one process for memory. Returns a descriptor that becomes readable just before that, so that the
+ * caller can end the rest. Returns -1 elsewhere: version 2 kills the whole group by itself. */
+int cgroup_oom_watch(const struct cgroup *c);
+/* Reads that descriptor, and waits a moment for the kill. Returns false if it has hit no process of this group. */
+bool cgroup_oom_take(struct cgroup *c, int watch_fd);
+
+/* Returns the most bytes that the task has used at a time, or 0 if the host does not say. */
+uint64_t cgroup_memory_peak(const struct cgroup *c);
+
+/* Returns whether a limit of processes has refused the task a fork. */
+bool cgroup_forks_refused(const struct cgroup *c);
+
+/* Removes the parent group if it is unused (cgroup_base.h). The shim calls it after removing the task's group. */
+void cgroup_leave(const struct cgroup *c);
+
+/* Removes one group with those below: a task may have made some, as a container runtime does. Waits a second at most
+ * for processes that are dying. */
+void cgroup_dir_remove(const char *dir);
+
+/* Makes the directories named in `spec` and sets the limits. What cannot be made is left out: never fails. */
+void cgroup_open(struct cgroup *c, const struct spec *spec);
+/* The same directories as far as they are there, and nothing is made or set. */
+void cgroup_find(struct cgroup *c, const struct spec *spec);
+/* Sets the limits of `spec` in those of its directories that exist. */
+void cgroup_resize(const struct spec *spec);
+/* Kills what is left in the groups of a task whose shim was no init and has died. */
+void cgroup_kill(const struct cgroup *c);
+
+#endif

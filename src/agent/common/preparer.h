@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The contract between agent, shim and preparer. The preparer (prepare/preparer.c) is a program that the shim runs
+ * before the command, if a container needs an image, URIs, volumes or a network. It is the shim's child, so it goes on
+ * while the agent restarts. The task's kill ends it with all its tools. It always uses the host's network.
+ *
+ * Its working directory is the container's. It exits with 0, or prints one line with the reason to stderr. */
+#ifndef CONCLAVE_AGENT_COMMON_PREPARER_H
+#define CONCLAVE_AGENT_COMMON_PREPARER_H
+
+#define PREPARER_FD_PROGRAM 6  /* These follow the descriptors of shim.h. */
+#define PREPARER_FD_CACHE   7  /* the directory CACHE_DIRECTORY */
+#define PREPARER_FD_LOCKS   8  /* CACHE_LOCKS; the shim keeps it open, which keeps the image in the store */
+#define PREPARER_FD_VOLUMES 10 /* the locks of named volumes (volumes/disk/locks.h), which the shim keeps open too */
+
+#define CACHE_DIRECTORY "cache" /* in the work directory */
+#define CACHE_LOCKS     "locks" /* in that */
+#define TASK_LAYER      "layer" /* beside the sandbox: what the task has changed in its image */
+
+#define ORDER_MAGIC     0x4f534e43u /* "CNSO" */
+#define ORDER_BYTES_MAX (4u << 20)
+
+/* Files in the container's directory: */
+#define PREPARER_ORDER       "order"       /* conclave.prepare.Order, sealed; by the agent */
+#define PREPARER_PROGRESS    "progress"    /* one line for people; left behind by a preparation that was cut off */
+#define PREPARER_NETWORK     "network"     /* exists from before the first CNI ADD until the last DEL has succeeded */
+#define PREPARER_WAIT        "wait"        /* by the agent: another task writes its volume; the text says which */
+#define PREPARER_ADDRESS     "address"     /* the container's IP address */
+#define PREPARER_STOP_SIGNAL "stop-signal" /* the number of the image's stop signal */
+#define RUNTIME_BUNDLE       "bundle" /* a tmpfs in the shim's namespace, with the OCI bundle and the runtime's state */
+#define RUNTIME_PID          RUNTIME_BUNDLE "/pid"
+#define RUNTIME_LOG          RUNTIME_BUNDLE "/log"
+#define RUNTIME_CONSOLE      RUNTIME_BUNDLE "/console"   /* the socket that gets the task's terminal */
+#define RUNTIME_TEMPLATE     RUNTIME_BUNDLE "/exec.json" /* the task's OCI process without `args`, with `env` last */
+
+/* Leads a runtime to the container's directory, whose real path may be too long for the address of a socket. */
+#define SHIM_DIRECTORY "/proc/1/cwd/"
+/* Every command of a runtime begins with the same words, and ends with the container's id. */
+#define RUNTIME_COMMON_ARGS 3
+
+#define RUNTIME_PID_NAMESPACE RUNTIME_BUNDLE "/pid-namespace" /* a link, by the shim (shim/init.h) */
+
+#endif

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The spec says what a shim shall run, and the exit record says how it ended.
+ * Both are sealed files (sealed.h) of text, so that the shim needs no Mesos message, no allocation per field and no
+ * library.
+ *
+ *   The spec's body is "key=value" NUL "key=value" NUL ...
+ *   The exit record's body is "KIND CODE OOM TIME TEXT" NUL.
+ *
+ * Neither file needs to survive a reboot, but an exit record that does is used. A torn one is refused, never guessed.
+ * Pure. */
+#ifndef CONCLAVE_AGENT_COMMON_SPEC_H
+#define CONCLAVE_AGENT_COMMON_SPEC_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "agent/task/workload.h"
+#include "base/buf.h"
+#include "base/err.h"
+
+#define SPEC_MAGIC       0x53534e43u /* "CNSS" */
+#define EXIT_MAGIC       0x58534e43u /* "CNSX" */
+#define SPEC_BYTES_MAX   (1u << 20)
+#define SPEC_STRINGS_MAX 2048 /* arguments, and environment variables, and groups */
+#define SPEC_RLIMITS     16
+#define SPEC_CGROUPS_MAX 4
+
+enum spec_runtime { RUNTIME_NONE, RUNTIME_CRUN, RUNTIME_RUNC };
+
+struct spec_rlimit {
+    const char *name; /* NULL: not set */
+    uint64_t soft, hard;
+};
+
+struct spec_command {
+    const char *file;                       /* what to exec, looked up in the task's PATH when it has no '/' */
+    const char *args[SPEC_STRINGS_MAX + 1]; /* the whole argv, NULL-terminated */
+    size_t arg_n;
+    const char *env[SPEC_STRINGS_MAX + 1];
+    size_t env_n;
+};
+
+struct spec { /* strings are borrowed from the decoded buffer, or from the caller for encoding */
+    struct spec_command command;
+    struct spec_command check;      /* of the task's health; its `env` comes on top of the task's; no `file`: none */
+    uint64_t check_timeout_ms;      /* 0: it may take any time */
+    struct spec_command info_check; /* the same two for TaskInfo.check */
+    uint64_t info_check_timeout_ms;
+    const char *sandbox;       /* absolute path of the directory that gets stdout, stderr and the URIs */
+    const char *working_dir;   /* of the command and its check; NULL: the sandbox */
+    int stop_signal;           /* asks the task to end; 0: SIGTERM */
+    bool prepare;              /* the preparer runs before the command (preparer.h) */
+    enum spec_runtime runtime; /* the commands are this runtime's, which applies user and working directory */
+    bool terminal;             /* stdin, stdout and stderr are a terminal */
+    uint16_t rows, columns;
+    bool own_network;
+    const char *hostname; /* NULL: the host's */
+    bool no_new_privs;
+    uint64_t caps_dropped, caps_granted;      /* from the bounding set; to a user other than root */
+    struct spec_rlimit rlimits[SPEC_RLIMITS]; /* indexed by RLIMIT_* */
+    bool switch_user;                         /* set uid, gid and groups */
+    uint32_t uid, gid;
+    uint32_t groups[64];
+    size_t group_n;
+    unsigned cgroup_version;               /* 0: none, 1, 2 */
+    const char *cgroups[SPEC_CGROUPS_MAX]; /* "controller:directory" (v1), ":directory" (v2) */
+    size_t cgroup_n;
+    uint64_t mem_bytes;    /* 0: no limit */
+    uint64_t cpu_shares;   /* 1024 a cpu; 0: leave */
+    uint64_t cpu_milli;    /* the quota; 0: none */
+    uint64_t pids;         /* 0: no limit */
+    uint64_t output_bytes; /* what stdout and stderr keep each; 0: all */
+};
+
+/* Appends the file's bytes. Returns ERR_LIMIT if they are too many. */
+int spec_encode(const struct spec *spec, struct buf *ret, struct err *err);
+/* `data` is changed and must outlive *ret, which must be all zero (the shim's untouched pages cost nothing).
+ * ERR_CORRUPT, ERR_INCOMPATIBLE (a key this shim does not know), ERR_LIMIT. */
+int spec_decode(char *data, size_t len, struct spec *ret, struct err *err);
+
+/* The file of the exit record. Returns the number of bytes written to `ret`. */
+#define EXIT_RECORD_MAX 1024
+size_t exit_record_encode(const struct exit_record *record, uint8_t ret[EXIT_RECORD_MAX]);
+int exit_record_decode(char *data, size_t len, struct exit_record *ret, struct err *err);
+
+#endif

@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/engine/container_prepare.h"
+
+#include <grp.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/host/container_order.h"
+#include "agent/task/plan.h"
+#include "agent/common/preparer.h"
+#include "agent/task/status.h"
+#include "agent/store/task_dir.h"
+#include "base/check.h"
+#include "base/hex.h"
+#include "base/rng.h"
+#include "wire/resources_use.h"
+
+#define ARENA_BYTES_MAX (8u << 20)
+
+struct preparation {
+    const struct prepare_host *on;
+    const struct launch_task *task;
+    const char *path;
+    struct workload_outcome *refusal;
+    struct arena arena;
+    struct spec spec;
+    struct plan_host host;
+    uint32_t groups[64];
+    const char *cgroups[SPEC_CGROUPS_MAX];
+    char cgroup_text[SPEC_CGROUPS_MAX][CGROUP_PATH_MAX + 128];
+    char container_id[CONTAINER_ID_TEXT];
+    char sandbox[TASK_PATH_MAX + 4096];
+    char runtime[PATH_MAX];
+    char token[33];
+};
+
+static int refuse(struct preparation *p, int code, uint32_t state, int reason, const char *text) {
+    p->refusal->state = state;
+    p->refusal->reason = reason;
+    (void)snprintf(p->refusal->text, sizeof p->refusal->text, "%s", text);
+    return code;
+}
+
+/* Who runs it, in numbers. An agent that is not root cannot change the user, and runs all tasks as its own. */
+static int user_find(const char *name, struct plan_host *host, uint32_t *groups, size_t groups_max, struct err *err) {
+    host->user = geteuid() == 0 ? name : getenv("USER");
+    if (geteuid() != 0 || strcmp(name, "root") == 0) return 0;
+    if (!*name) /* a missing user must not default to root */
+        return err_set(err, ERR_INVALID,
+                       "Nobody is named to run the task: set command.user, or user in the FrameworkInfo");
+    char text[16384];
+    struct passwd entry, *found = NULL;
+    int sys = getpwnam_r(name, &entry, text, sizeof text, &found);
+    if (!found)
+        return err_set(err, ERR_NOT_FOUND, "The user '%.100s' is not known on this agent%s%s", name, sys ? ": " : "",
+                       sys ? strerror(sys) : "");
+    gid_t list[64];
+    int n = (int)(groups_max < 64 ? groups_max : 64);
+    (void)getgrouplist(name, entry.pw_gid, list, &n); /* more than that are cut */
+    for (int i = 0; i < n && (size_t)i < groups_max; i++)
+        groups[host->group_n++] = list[i];
+    host->switch_user = true;
+    host->uid = entry.pw_uid;
+    host->gid = entry.pw_gid;
+    host->groups = groups;
+    return 0;
+}
+
+static void cgroups_name(struct preparation *p) {
+    const struct cgroup_host *host = p->on->groups;
+    p->host.cgroup_version = host->version;
+    CHECK(host->n <= SPEC_CGROUPS_MAX);
+    for (size_t i = 0; i < host->n; i++) {
+        (void)snprintf(p->cgroup_text[i], sizeof p->cgroup_text[i], "%s:%s/%s", host->base[i].controller,
+                       host->base[i].dir, p->container_id);
+        p->cgroups[i] = p->cgroup_text[i];
+    }
+    p->host.cgroups = p->cgroups;
+    p->host.cgroup_n = host->n;
+    p->host.pids = host->pids;
+}
+
+static void host_describe(struct preparation *p) {
+    const struct store *store = p->on->store;
+    char sandbox[TASK_PATH_MAX];
+    container_id_make(&p->task->key, p->container_id);
+    task_dir_sandbox(p->path, p->task->key.task_id, sandbox);
+    (void)snprintf(p->sandbox, sizeof p->sandbox, "%s/%s", store->work, sandbox);
+    p->host.agent_id = store->agent_id;
+    p->host.endpoint = p->on->endpoint;
+    p->host.sandbox = p->sandbox;
+    p->host.container_id = p->container_id;
+    cgroups_name(p);
+    if (!executor_is_custom(p->task->executor)) return;
+    uint8_t secret[16];
+    random_bytes(secret, sizeof secret);
+    hex16_text(secret, p->token);
+    p->host.token = p->token;
+}
+
+/* Leaves `ret` empty for a container that needs no preparer. */
+static int order_make(struct preparation *p, const struct launch *launch, struct buf *ret, struct err *err) {
+    const Mesos__V1__TaskInfo *info = p->task->info;
+    struct container_request request;
+    char directory[CONTAINER_PATH_MAX + 4096];
+    int rc = container_request_read(info->container, &request, err);
+    if (rc == 0) rc = container_host_check(p->on->options, p->on->containment, &request, p->runtime, err);
+    if (rc || !p->spec.prepare) return rc;
+    (void)snprintf(directory, sizeof directory, "%s/%s", p->on->store->work, p->path);
+    const struct container_order order = {.options = p->on->options,
+                                          .containment = p->on->containment,
+                                          .command = info->command,
+                                          .container = info->container,
+                                          .container_id = p->container_id,
+                                          .work = p->on->store->work,
+                                          .directory = directory,
+                                          .role = launch->role,
+                                          .parent_sandbox = p->on->executor_sandbox,
+                                          .runtime = request.image ? p->runtime : NULL,
+                                          .volumes = p->task->volumes,
+                                          .volume_n = p->task->volume_n,
+                                          .any_host_path = launch->host_right,
+                                          .disk_bytes = resources_limits(&launch->resources).disk_bytes};
+    return container_order_make(&order, &p->spec, &p->arena, ret, err);
+}
+
+static int executor_files_write(const struct preparation *p, struct err *err) {
+    char sandbox[TASK_PATH_MAX];
+    int fd = p->on->store->work_fd;
+    task_dir_sandbox(p->path, p->task->key.task_id, sandbox);
+    int rc = container_dir_text_write(fd, p->path, CONTAINER_OUTPUT, sandbox, err);
+    return rc ? rc : container_dir_text_write(fd, p->path, CONTAINER_TOKEN, p->token, err);
+}
+
+/* A custom executor's task has a directory for its launch and its updates, but nothing that a shim could run. */
+static int custom_task_prepare(struct preparation *p, const struct launch *launch) {
+    struct err err = {0};
+    int fd = p->on->store->work_fd;
+    int rc = container_dir_create(fd, p->path, launch->message, launch->message_len, &err);
+    if (rc == 0) rc = task_dir_create(fd, p->path, p->task->key.task_id, NULL, &err);
+    if (rc == 0 && p->on->executor_sandbox)
+        rc = container_dir_text_write(fd, p->path, CONTAINER_OUTPUT, p->on->executor_sandbox, &err);
+    if (rc == 0) return 0;
+    (void)container_dir_discard(fd, p->path, NULL);
+    return refuse(p, ERR_IO, TASK_FAILED, REASON_LAUNCH_FAILED, err.text);
+}
+
+static bool is_writer(const struct launch_task *task) {
+    for (size_t i = 0; i < task->volume_n; i++)
+        if (task->volumes[i]->writer) return true;
+    return false;
+}
+
+static int directory_make(struct preparation *p, const struct launch *launch) {
+    struct err err = {0};
+    struct buf spec, order;
+    int fd = p->on->store->work_fd;
+    const struct task_owner owner = {p->host.uid, p->host.gid};
+    buf_init(&spec, SPEC_BYTES_MAX * 2);
+    buf_init(&order, ORDER_BYTES_MAX);
+    int rc = order_make(p, launch, &order, &err);
+    if (rc == 0) rc = spec_encode(&p->spec, &spec, &err);
+    int code = rc ? ERR_INVALID : ERR_IO; /* what fails from here on is no fault of the task */
+    if (rc == 0) rc = container_dir_create(fd, p->path, launch->message, launch->message_len, &err);
+    if (rc == 0) rc = task_dir_create(fd, p->path, p->task->key.task_id, p->host.switch_user ? &owner : NULL, &err);
+    if (rc == 0 && order.len) rc = container_dir_write(fd, p->path, PREPARER_ORDER, &order, &err);
+    if (rc == 0 && is_writer(p->task)) rc = container_dir_text_write(fd, p->path, PREPARER_WAIT, "", &err);
+    if (rc == 0 && p->task->executor) rc = executor_files_write(p, &err);
+    if (rc == 0) rc = container_dir_spec_write(fd, p->path, &spec, &err);
+    buf_done(&spec);
+    buf_done(&order);
+    if (rc == 0) return 0;
+    (void)container_dir_discard(fd, p->path, NULL); /* an unfinished directory is of no use, and takes room */
+    return refuse(p, code, TASK_FAILED, REASON_LAUNCH_FAILED, err.text);
+}
+
+static int prepare(struct preparation *p, const struct launch *launch) {
+    struct err err = {0};
+    const Mesos__V1__TaskInfo *info = p->task->info;
+    host_describe(p);
+    p->host.role = launch->role;
+    int rc =
+        user_find(plan_user(info, launch->user), &p->host, p->groups, sizeof p->groups / sizeof p->groups[0], &err);
+    if (rc == ERR_INVALID) return refuse(p, ERR_INVALID, TASK_ERROR, REASON_TASK_INVALID, err.text);
+    if (rc) return refuse(p, ERR_INVALID, TASK_FAILED, REASON_LAUNCH_FAILED, err.text);
+    rc = plan_make(info, &p->task->key, &launch->resources, &p->host, &p->arena, &p->spec, p->refusal);
+    return rc ? rc : directory_make(p, launch);
+}
+
+int container_prepare(const struct prepare_host *host, const char *path, const struct launch *launch,
+                      struct workload_outcome *refusal) {
+    CHECK(launch->task_n == 1 && !launch->fault.code);
+    struct preparation *p = calloc(1, sizeof *p);
+    if (!p) {
+        *refusal = (struct workload_outcome){
+            .state = TASK_FAILED, .reason = REASON_LAUNCH_FAILED, .text = "The agent is out of memory"};
+        return ERR_IO;
+    }
+    p->on = host;
+    p->task = &launch->tasks[0];
+    p->path = path;
+    p->refusal = refusal;
+    arena_init(&p->arena, ARENA_BYTES_MAX);
+    int rc = executor_is_custom(p->task->info->executor) ? custom_task_prepare(p, launch) : prepare(p, launch);
+    CHECK(rc == 0 || task_state_terminal(refusal->state));
+    arena_done(&p->arena);
+    free(p);
+    return rc;
+}

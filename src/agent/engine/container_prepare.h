@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Turns a launch into a container's directory that a shim can run: user, control groups, command and files.
+ * It runs in the agent. Pulling, fetching and mounting come later, in the preparer below the shim (preparer.h). */
+#ifndef CONCLAVE_AGENT_ENGINE_CONTAINER_PREPARE_H
+#define CONCLAVE_AGENT_ENGINE_CONTAINER_PREPARE_H
+
+#include "agent/common/cgroup.h"
+#include "agent/host/container_host.h"
+#include "agent/task/launch.h"
+#include "agent/store/store.h"
+#include "agent/task/workload.h"
+
+struct prepare_host { /* borrowed */
+    const struct store *store;
+    const struct container_options *options;
+    const struct containment *containment;
+    const struct cgroup_host *groups; /* where the groups of containers are made */
+    const char *endpoint;             /* HOST:PORT for the tasks' environment */
+    const char *executor_sandbox;     /* relative to the work directory; NULL: the task has no executor */
+};
+
+/* Makes the directory `path` (container_dir_path). On failure there is none, and *refusal is the outcome of a
+ * WORKLOAD_REFUSED event. ERR_INVALID: the launch is to blame; ERR_IO: the host. */
+int container_prepare(const struct prepare_host *host, const char *path, const struct launch *launch,
+                      struct workload_outcome *refusal);
+
+#endif

@@ -1,0 +1,502 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/engine/engine.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/engine/container_prepare.h"
+#include "agent/task/health.h"
+#include "agent/lifecycle/host_watch.h"
+#include "agent/task/plan.h"
+#include "agent/engine/recovery.h"
+#include "agent/engine/retention.h"
+#include "agent/task/check.h"
+#include "agent/lifecycle/runner.h"
+#include "agent/shim/shim.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/rng.h"
+#include "scheduler/state/obligations.h"
+#include "wire/task_container.h"
+#include "wire/task_fields.h"
+
+struct engine {
+    struct engine_options options;
+    struct store *store;
+    struct task_table *tasks;
+    struct reporter *reporter;
+    struct host_watch *host;
+    struct retention *retention;
+    struct lifecycle *lifecycle;
+    struct executors *executors;
+    struct engine_stats stats;
+    uv_check_t turn_check;
+    uv_timer_t second_timer;
+    bool flush_wanted; /* at the end of this turn of the loop */
+    bool failed;       /* options.on_fatal was called */
+    bool closing;
+};
+
+static void fail(struct engine *e, const struct err *err) {
+    CHECK(err->code != 0);
+    if (e->failed) return;
+    e->failed = true;
+    e->options.on_fatal(e->options.ctx, err);
+}
+
+/* ---- what the parts call ---- */
+
+static int on_send(void *ctx, const struct instance *task, const struct update *update) {
+    const struct engine *e = ctx;
+    return e->options.send(e->options.ctx, task, update);
+}
+
+static void on_report_due(void *ctx) {
+    ((struct engine *)ctx)->flush_wanted = true;
+}
+
+static void on_host_changed(void *ctx) {
+    const struct engine *e = ctx;
+    e->options.on_room_changed(e->options.ctx);
+}
+
+static void on_removed(void *ctx) {
+    struct engine *e = ctx;
+    host_watch_removed(e->host, retention_stays(e->retention));
+    retention_sweep(e->retention, host_watch_room(e->host));
+}
+
+static void on_second(uv_timer_t *timer) {
+    struct engine *e = timer->data;
+    if (executors_exist(e->executors)) e->flush_wanted = true;
+    reporter_tick(e->reporter);
+    lifecycle_tick(e->lifecycle, host_watch_tick(e->host));
+    retention_sweep(e->retention, host_watch_room(e->host));
+}
+
+static void on_turn(uv_check_t *check) {
+    struct engine *e = check->data;
+    struct err err = {0};
+    if (!e->flush_wanted) return;
+    e->flush_wanted = false;
+    if (e->failed) return;
+    if (executors_settle(e->executors, &err) != 0 || lifecycle_flush(e->lifecycle, &err) != 0) {
+        fail(e, &err);
+        return;
+    }
+    reporter_pump(e->reporter);
+    host_watch_judge(e->host); /* --tasks-max may be reached */
+}
+
+/* ---- tasks that are over ---- */
+
+/* Adds an ended task that has no directory, and reports it. Its launch must not start. If `uuid` is NULL, the update
+ * gets a random one. */
+static struct instance *ended_add(struct engine *e, const struct launch_key *key, const struct workload_update *update,
+                                  const uint8_t *uuid) {
+    struct instance *task = task_table_add(e->tasks, key, NULL);
+    uint8_t fresh[16];
+    if (!task) return NULL; /* without memory; the leader asks again */
+    if (!uuid) random_bytes(fresh, sizeof fresh);
+    task->workload.state = WORKLOAD_ENDED;
+    task->by_agent = true;
+    reporter_add(e->reporter, task, update, uuid ? uuid : fresh);
+    return task;
+}
+
+/* The leader has not heard that this launch is over: it is reported again. */
+static void settled_report(struct engine *e, const struct journal_entry *entry, int killed_reason) {
+    CHECK(entry->settled);
+    const struct workload_update update = {.state = entry->state,
+                                           .reason = entry->state == TASK_KILLED ? killed_reason : REASON_NONE,
+                                           .text = "This launch has ended before"};
+    ended_add(e, &entry->key, &update, entry->uuid);
+}
+
+static void forget(struct engine *e, struct instance *task) {
+    const struct update *last = &task->updates.acked;
+    CHECK(updates_settled(&task->updates) && task->workload.state == WORKLOAD_ENDED && !task->watch);
+    executors_forget(e->executors, task);
+    if (journal_settle(e->store->journal, &task->key, last->state, last->uuid) != 0)
+        log_event(LOG_WARN, "journal_full", "task=%s", task->key.task_id);
+    e->flush_wanted = true;
+    if (task->path) retention_keep(e->retention, &task->key, task->path, clock_wall_ms());
+    task_table_remove(e->tasks, task);
+}
+
+/* ---- launch ---- */
+
+static void container_describe(struct instance *task, const Mesos__V1__TaskInfo *info) {
+    struct container_request request;
+    struct task_limits limits;
+    (void)container_request_read(info->container, &request, NULL);
+    (void)task_limits_read(info, &limits, NULL);
+    task->prepared = plan_prepares(info->command, &request);
+    task->has_image = request.image != NULL;
+    task->own_network = request.network != NULL;
+    task->mem_limit = limits.mem_bytes == UINT64_MAX ? 0 : limits.mem_bytes;
+}
+
+/* Fills in the task's resources, time limits, health check and display fields. Returns false if memory runs out. */
+static bool describe(struct instance *task, const struct launch_task *launched) {
+    const Mesos__V1__TaskInfo *info = launched->info;
+    char warning[WORKLOAD_TEXT_MAX];
+    task_fields_warn(info, warning, sizeof warning);
+    resources_copy(&task->resources, &launched->resources);
+    task->name = strdup(info->name);
+    task->role = strdup(launched->role ? launched->role : plan_role(info));
+    task->grace_ms = plan_grace_ms(info);
+    if (executor_is_custom(info->executor)) return task->name && task->role;
+    container_describe(task, info);
+    task->completion_ms = plan_completion_ms(info);
+    task->warning = warning[0] ? strdup(warning) : NULL;
+    task->check = task_check_new(info);
+    task->health = health_new(info, updates_health(&task->updates));
+    return task->name && task->role && (task->warning || !warning[0]);
+}
+
+static int refuse(struct workload_outcome *refusal, uint32_t state, int reason, const char *text) {
+    refusal->state = state;
+    refusal->reason = reason;
+    (void)snprintf(refusal->text, sizeof refusal->text, "%s", text);
+    return ERR_INVALID;
+}
+
+static bool volumes_claimed(const struct engine *e, struct instance *task, const struct launch_task *launched) {
+    return !e->options.volumes || volumes_claim(e->options.volumes, task, launched) == 0;
+}
+
+/* Adds the task of a prepared container to the table and to the journal. */
+static int container_add(struct engine *e, const char *path, const struct launch *launch,
+                         struct workload_outcome *refusal) {
+    const struct launch_key *key = &launch->tasks[0].key;
+    struct instance *task = task_table_add(e->tasks, key, path);
+    int rc = 0;
+    if (!task || !describe(task, &launch->tasks[0]) || !executors_add(e->executors, task, &launch->tasks[0]) ||
+        !volumes_claimed(e, task, &launch->tasks[0]))
+        rc = refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "The agent is out of memory");
+    else if (journal_start(e->store->journal, key) != 0)
+        rc = refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "The agent's journal is full");
+    if (rc == 0) {
+        if (!task->member) lifecycle_start(e->lifecycle, task);
+        e->flush_wanted = true;
+        return 0;
+    }
+    if (task) volumes_task_ended(task);
+    if (task) executors_forget(e->executors, task);
+    if (task) task_table_remove(e->tasks, task);
+    (void)container_dir_discard(e->store->work_fd, path, NULL);
+    return rc;
+}
+
+static int container_launch(struct engine *e, const struct launch *launch, struct workload_outcome *refusal) {
+    char sandbox[TASK_PATH_MAX];
+    const struct prepare_host host = {.store = e->store,
+                                      .executor_sandbox = executors_sandbox(e->executors, &launch->tasks[0], sandbox),
+                                      .options = e->options.containers,
+                                      .containment = e->options.containment,
+                                      .groups = &e->options.scope->groups,
+                                      .endpoint = e->options.endpoint};
+    char path[CONTAINER_PATH_MAX];
+    if (task_table_count(e->tasks) >= e->options.tasks_max)
+        return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED,
+                      e->options.few_files ? "The agent holds as many tasks as its limit of open files permits"
+                                           : "The agent holds as many tasks as its --tasks-max permits");
+    if (launch->fault.code) return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, launch->fault.text);
+    container_dir_path(&launch->tasks[0].key, path);
+    int rc = container_prepare(&host, path, launch, refusal);
+    if (rc == ERR_IO) host_watch_start_failed(e->host, refusal->text);
+    if (rc) return rc;
+    char why[WORKLOAD_TEXT_MAX];
+    if (!e->options.volumes || volumes_admit(e->options.volumes, &launch->tasks[0], why) == 0)
+        return container_add(e, path, launch, refusal);
+    (void)container_dir_discard(e->store->work_fd, path, NULL);
+    return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, why);
+}
+
+static void refused_report(struct engine *e, const struct launch *launch, const struct workload_outcome *refusal) {
+    struct workload_update update = {.state = refusal->state, .reason = refusal->reason};
+    (void)snprintf(update.text, sizeof update.text, "%s", refusal->text);
+    CHECK(task_state_terminal(refusal->state));
+    for (size_t i = 0; i < launch->task_n; i++) {
+        const struct launch_key *key = &launch->tasks[i].key;
+        log_event(LOG_WARN, "launch_refused", "framework=%s task=%s %s", key->framework_id, key->task_id,
+                  refusal->text);
+        struct instance *task = task_table_find(e->tasks, key) ? NULL : ended_add(e, key, &update, NULL);
+        if (task && launch->tasks[i].info) (void)executors_add(e->executors, task, &launch->tasks[i]);
+    }
+}
+
+/* True if the launch came before. Its latest update is reported again. */
+static bool known(struct engine *e, const struct launch_key *key) {
+    struct instance *task = task_table_find(e->tasks, key);
+    const struct journal_entry *entry = task ? NULL : journal_find(e->store->journal, key);
+    if (task) reporter_repeat(e->reporter, task);
+    if (entry && entry->settled) settled_report(e, entry, REASON_KILLED_DURING_LAUNCH);
+    return task || entry;
+}
+
+void engine_launch(struct engine *e, struct launch *launch) {
+    struct workload_outcome refusal = {0};
+    CHECK(launch->task_n > 0);
+    e->stats.launches++;
+    if (known(e, &launch->tasks[0].key))
+        e->stats.launches_again++;
+    else if (container_launch(e, launch, &refusal) != 0)
+        refused_report(e, launch, &refusal);
+    launch_free(launch);
+}
+
+/* ---- kill and acknowledge ---- */
+
+/* Records a kill of an unknown launch in the journal, so that the task never starts even if its LAUNCH arrives
+ * later. */
+static void unknown_kill(struct engine *e, const struct launch_key *key) {
+    const struct workload_update update = {
+        .state = TASK_KILLED, .reason = REASON_KILLED_DURING_LAUNCH, .text = "Killed before it was started"};
+    struct err err = {0};
+    uint8_t uuid[16];
+    random_bytes(uuid, sizeof uuid);
+    int rc = journal_settle(e->store->journal, key, TASK_KILLED, uuid);
+    if (rc) (void)err_set(&err, rc, "no memory for the journal");
+    if (rc || journal_sync(e->store->journal, &err) != 0)
+        fail(e, &err);
+    else
+        ended_add(e, key, &update, uuid);
+}
+
+void engine_kill(struct engine *e, const struct launch_key *key, uint64_t grace_ms) {
+    struct instance *task = task_table_find(e->tasks, key);
+    const struct journal_entry *entry = task ? NULL : journal_find(e->store->journal, key);
+    if (entry && entry->settled)
+        settled_report(e, entry, REASON_NONE);
+    else if (!task)
+        unknown_kill(e, key);
+    else if (task->workload.state == WORKLOAD_ENDED)
+        reporter_due(e->reporter, task);
+    else if (!executors_kill(e->executors, task, grace_ms))
+        lifecycle_kill(e->lifecycle, task, grace_ms);
+}
+
+void engine_ack(struct engine *e, const struct launch_key *key, const uint8_t uuid[16]) {
+    static const uint8_t everything[16];
+    struct instance *task = task_table_find(e->tasks, key);
+    const struct update *head;
+    if (!task) return;
+    if (task->workload.state == WORKLOAD_ENDED && memcmp(uuid, everything, sizeof everything) == 0) {
+        while ((head = updates_head(&task->updates)) != NULL) {
+            uint8_t each[16];
+            memcpy(each, head->uuid, sizeof each);
+            (void)reporter_ack(e->reporter, task, each);
+        }
+    } else if (!reporter_ack(e->reporter, task, uuid)) {
+        return; /* it was acknowledged before */
+    }
+    if (updates_settled(&task->updates))
+        forget(e, task);
+    else
+        reporter_due(e->reporter, task);
+}
+
+void engine_pump(struct engine *e) {
+    reporter_pump(e->reporter);
+}
+
+void engine_report_all(struct engine *e) {
+    reporter_all(e->reporter);
+}
+
+void engine_force_all(struct engine *e) {
+    for (struct instance *task = NULL; (task = task_table_next(e->tasks, task));)
+        runner_signal(task, SHIM_FORCE);
+}
+
+void engine_report_again(struct engine *e) {
+    for (struct instance *task = NULL; (task = task_table_next(e->tasks, task));)
+        if (!engine_task_busy(task)) reporter_repeat(e->reporter, task);
+}
+
+/* ---- what is known ---- */
+
+bool engine_task_busy(const struct instance *task) {
+    return updates_head(&task->updates) || !task->updates.has_acked;
+}
+
+uint32_t engine_task_state(const struct instance *task) {
+    return task->updates.latest;
+}
+
+struct hash128 engine_digest(const struct engine *e) {
+    struct hash128 sum = {0, 0};
+    for (const struct instance *t = task_table_next(e->tasks, NULL); t; t = task_table_next(e->tasks, t))
+        if (!engine_task_busy(t))
+            sum = hash128_add(sum,
+                              task_digest(t->key.framework_id, t->key.task_id, t->key.launch, t->updates.acked.state));
+    return sum;
+}
+
+struct executors *engine_executors(const struct engine *e) {
+    return e->executors;
+}
+
+const struct room *engine_room(const struct engine *e) {
+    return host_watch_room(e->host);
+}
+
+const struct task_table *engine_tasks(const struct engine *e) {
+    return e->tasks;
+}
+
+const struct engine_stats *engine_stats(const struct engine *e) {
+    return &e->stats;
+}
+
+const struct reporter_stats *engine_report_stats(const struct engine *e) {
+    return reporter_stats(e->reporter);
+}
+
+const struct lifecycle_stats *engine_task_stats(const struct engine *e) {
+    return lifecycle_stats(e->lifecycle);
+}
+
+/* ---- start and end of the process ---- */
+
+static int on_resumed(void *ctx, const char *path, const struct launch_task *launched, struct updates *updates) {
+    struct engine *e = ctx;
+    struct instance *task = task_table_add(e->tasks, &launched->key, path);
+    if (!task) return ERR_NOMEM;
+    task->updates = *updates;
+    updates_init(updates);
+    (void)describe(task, launched);           /* if memory runs out, the task runs on with fewer details */
+    (void)volumes_claimed(e, task, launched); /* without memory, its shim's locks still tell */
+    if (!executors_resume(e->executors, task, launched)) lifecycle_resume(e->lifecycle, task);
+    return 0;
+}
+
+static void on_kept(void *ctx, const struct launch_key *key, const char *path, uint64_t ended_wall_ms) {
+    retention_keep(((struct engine *)ctx)->retention, key, path, ended_wall_ms);
+}
+
+static void on_noted(void *ctx, const struct launch_key *key) {
+    struct engine *e = ctx;
+    const struct workload_update update = {.state = TASK_LOST,
+                                           .reason = REASON_AGENT_RESTARTED,
+                                           .text =
+                                               "It may have been started before its directory was lost on this host"};
+    if (!task_table_find(e->tasks, key)) ended_add(e, key, &update, NULL);
+}
+
+static int recover(struct engine *e, struct err *err) {
+    static const struct recovery_callbacks callbacks = {on_resumed, on_kept, on_noted};
+    struct recovery_counts counts;
+    int rc = recovery_run(e->store, &callbacks, e, &counts, err);
+    if (rc == 0) rc = executors_settle(e->executors, err);
+    if (rc == 0 && e->failed) rc = err_set(err, ERR_IO, "the disk failed while tasks were taken back");
+    if (rc) return rc;
+    const struct lifecycle_stats *stats = lifecycle_stats(e->lifecycle);
+    log_event(LOG_INFO, "recovered",
+              "adopted=%" PRIu64 " ended=%" PRIu64 " kept=%zu taken_back=%zu lost=%" PRIu64 " damaged=%zu rebooted=%d",
+              stats->adopted, stats->recovered_ended, counts.kept, counts.taken_back, reporter_stats(e->reporter)->lost,
+              counts.damaged, e->store->rebooted);
+    return 0;
+}
+
+static void parts_free(struct engine *e) {
+    executors_free(e->executors);
+    if (e->lifecycle) lifecycle_free(e->lifecycle);
+    if (e->retention) retention_free(e->retention);
+    host_watch_free(e->host);
+    reporter_free(e->reporter);
+    task_table_free(e->tasks);
+    free(e);
+}
+
+/* Only the last part opens libuv handles, so the others can be freed at once after a failure. */
+static int parts_open(struct engine *e, struct err *err) {
+    const struct engine_options *o = &e->options;
+    e->tasks = task_table_new();
+    if (!e->tasks) return err_set(err, ERR_NOMEM, "no memory");
+    const struct reporter_options reporter = {
+        .store = o->store, .tasks = e->tasks, .ip = o->ip, .send = on_send, .on_due = on_report_due, .ctx = e};
+    const struct host_watch_options host = {.store = o->store,
+                                            .tasks = e->tasks,
+                                            .tasks_max = o->tasks_max,
+                                            .few_files = o->few_files,
+                                            .on_changed = on_host_changed,
+                                            .ctx = e};
+    const struct retention_options retention = {.loop = o->loop,
+                                                .work_fd = o->store->work_fd,
+                                                .tasks = e->tasks,
+                                                .kept_max = o->kept_max,
+                                                .kept_age_ms = o->kept_age_ms,
+                                                .on_removed = on_removed,
+                                                .ctx = e};
+    e->reporter = reporter_new(&reporter);
+    e->host = host_watch_new(&host);
+    e->retention = retention_new(&retention);
+    if (!e->reporter || !e->host || !e->retention) return err_set(err, ERR_NOMEM, "no memory");
+    const struct lifecycle_options lifecycle = {.loop = o->loop,
+                                                .net = o->net,
+                                                .store = o->store,
+                                                .tasks = e->tasks,
+                                                .scope = o->scope,
+                                                .containment = o->containment,
+                                                .endpoint = o->endpoint,
+                                                .reporter = e->reporter,
+                                                .host = e->host};
+    int rc = lifecycle_open(&lifecycle, &e->lifecycle, err);
+    const struct executors_options executors = {.store = o->store,
+                                                .lifecycle = e->lifecycle,
+                                                .reporter = e->reporter,
+                                                .timeout_ms = o->executor_timeout_ms,
+                                                .on_due = on_report_due,
+                                                .ctx = e};
+    if (rc == 0) e->executors = executors_new(&executors);
+    return rc;
+}
+
+int engine_open(const struct engine_options *options, struct engine **ret, struct err *err) {
+    CHECK(options->loop && options->store && options->send && options->on_room_changed && options->on_fatal);
+    struct engine *e = calloc(1, sizeof *e);
+    if (!e) return err_set(err, ERR_NOMEM, "no memory");
+    e->options = *options;
+    e->store = options->store;
+    int rc = parts_open(e, err);
+    if (rc) {
+        if (e->retention) retention_close(e->retention);
+        parts_free(e);
+        return rc;
+    }
+    (void)uv_check_init(options->loop, &e->turn_check);
+    (void)uv_timer_init(options->loop, &e->second_timer);
+    e->turn_check.data = e->second_timer.data = e;
+    (void)uv_check_start(&e->turn_check, on_turn);
+    (void)uv_timer_start(&e->second_timer, on_second, 1000, 1000);
+    rc = recover(e, err);
+    if (rc)
+        engine_close(e);
+    else
+        lifecycle_tick(e->lifecycle, host_watch_tick(e->host)); /* before the first Hello */
+    *ret = e;
+    return rc;
+}
+
+void engine_close(struct engine *e) {
+    struct err err = {0};
+    CHECK(!e->closing);
+    e->closing = true;
+    if (!e->failed && journal_sync(e->store->journal, &err) != 0)
+        log_event(LOG_WARN, "journal_sync", "%s", err.text); /* settled records only: they are found again */
+    lifecycle_close(e->lifecycle);
+    retention_close(e->retention);
+    uv_close((uv_handle_t *)&e->turn_check, NULL);
+    uv_close((uv_handle_t *)&e->second_timer, NULL);
+}
+
+void engine_free(struct engine *e) {
+    CHECK(e->closing);
+    parts_free(e);
+}

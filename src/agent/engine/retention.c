@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/engine/retention.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/store/removal.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+
+#define BATCH         32
+#define KEPT_SHORT_MS 60000 /* how long a directory is kept while the disk is short */
+#define AGAIN_MIN_MS  1000  /* after a removal that failed; doubles each time */
+#define AGAIN_MAX_MS  3600000
+
+struct retention {
+    struct retention_options options;
+    bool closing;
+    uv_work_t work;
+    bool working; /* while true, the worker thread owns the fields below, except `stays` */
+    size_t n;
+    char *paths[BATCH];
+    bool again;        /* this batch tries what failed before */
+    bool failed;       /* something is left for a later one */
+    uint64_t again_ms; /* when to try; UINT64_MAX: nothing is left */
+    uint64_t wait_ms;
+    char left[ROOM_TEXT_MAX];  /* what this batch could not remove either; "": nothing */
+    char stays[ROOM_TEXT_MAX]; /* the same, of the last batch that tried */
+};
+
+struct retention *retention_new(const struct retention_options *options) {
+    CHECK(options->loop && options->tasks && options->on_removed);
+    struct retention *r = calloc(1, sizeof *r);
+    if (r) r->options = *options;
+    return r;
+}
+
+void retention_close(struct retention *r) {
+    r->closing = true;
+}
+
+void retention_free(struct retention *r) {
+    CHECK(r->closing && !r->working);
+    free(r);
+}
+
+void retention_keep(struct retention *r, const struct launch_key *key, const char *path, uint64_t ended_wall_ms) {
+    if (kept_add(r->options.tasks, key, path, ended_wall_ms) != 0)
+        log_event(LOG_WARN, "kept_directory_unlisted", "path=%s", path); /* found again at the next start */
+}
+
+const char *retention_stays(const struct retention *r) {
+    return r->stays[0] ? r->stays : NULL;
+}
+
+static void on_work(uv_work_t *work) {
+    struct retention *r = work->data;
+    struct err err = {0};
+    size_t left = r->again ? removal_again(r->options.work_fd, &err) : 0;
+    r->left[0] = '\0';
+    if (left)
+        (void)snprintf(r->left, sizeof r->left, "%zu removed sandbox%s left: %.200s", left,
+                       left == 1 ? " is" : "es are", err.text);
+    r->failed = left > 0;
+    for (size_t i = 0; i < r->n; i++) {
+        if (container_dir_remove(r->options.work_fd, r->paths[i], &err) == 0) continue;
+        log_event(LOG_WARN, "sandbox_not_removed", "%s; it is tried again", err.text);
+        r->failed = true;
+    }
+}
+
+static void again_plan(struct retention *r) {
+    if (r->again) {
+        memcpy(r->stays, r->left, sizeof r->stays);
+        r->again_ms = UINT64_MAX;
+        if (!r->failed) r->wait_ms = 0;
+    }
+    if (!r->failed || r->again_ms != UINT64_MAX) return;
+    r->wait_ms = r->wait_ms ? r->wait_ms * 2 : AGAIN_MIN_MS;
+    if (r->wait_ms > AGAIN_MAX_MS) r->wait_ms = AGAIN_MAX_MS;
+    r->again_ms = clock_mono_ms() + r->wait_ms;
+}
+
+static void on_work_done(uv_work_t *work, int status) {
+    (void)status;
+    struct retention *r = work->data;
+    CHECK(r->working && r->n <= BATCH);
+    for (size_t i = 0; i < r->n; i++)
+        free(r->paths[i]);
+    r->n = 0;
+    r->working = false;
+    again_plan(r);
+    if (!r->closing) r->options.on_removed(r->options.ctx);
+}
+
+/* While the disk is short but not full, people still have a minute to read the output of a task that has ended. */
+static bool over(const struct retention *r, const struct kept *k, const struct room *room, uint64_t now) {
+    uint64_t age_ms = now > k->ended_wall_ms ? now - k->ended_wall_ms : 0;
+    if (kept_count(r->options.tasks) > r->options.kept_max || room->lacks[ROOM_DISK]) return true;
+    return age_ms > r->options.kept_age_ms || (room->disk_short && age_ms > KEPT_SHORT_MS);
+}
+
+void retention_sweep(struct retention *r, const struct room *room) {
+    struct kept *k;
+    struct task_table *tasks = r->options.tasks;
+    uint64_t now = clock_wall_ms();
+    if (r->working) return;
+    while (r->n < BATCH && (k = kept_oldest(tasks)) != NULL && over(r, k, room, now)) {
+        r->paths[r->n] = strdup(k->path);
+        if (r->paths[r->n]) r->n++;
+        kept_drop(tasks, k);
+    }
+    r->again = clock_mono_ms() >= r->again_ms;
+    if (r->n == 0 && !r->again) return;
+    r->work.data = r;
+    r->working = uv_queue_work(r->options.loop, &r->work, on_work, on_work_done) == 0;
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The directories of ended containers: kept for people to read, bounded by number and age, removed off the loop. What
+ * could not be removed is tried again, ever less often. The first attempt also removes what a crashed agent left. */
+#ifndef CONCLAVE_AGENT_ENGINE_RETENTION_H
+#define CONCLAVE_AGENT_ENGINE_RETENTION_H
+
+#include <uv.h>
+
+#include "agent/task/room.h"
+#include "agent/store/task_table.h"
+
+struct retention; /* opaque */
+
+struct retention_options {
+    uv_loop_t *loop;
+    int work_fd;
+    struct task_table *tasks; /* borrowed; it has the list of kept directories */
+    size_t kept_max;
+    uint64_t kept_age_ms;
+    /* Some were removed, or could not be: see retention_stays, and sweep again. */
+    void (*on_removed)(void *ctx);
+    void *ctx;
+};
+
+struct retention *retention_new(const struct retention_options *options); /* NULL without memory */
+/* Lets the current batch finish and starts no other. Then run the loop until idle and call retention_free. */
+void retention_close(struct retention *r);
+void retention_free(struct retention *r);
+
+void retention_keep(struct retention *r, const struct launch_key *key, const char *path, uint64_t ended_wall_ms);
+/* Removes the oldest ones that are over the bounds, or that the disk has no room for. */
+void retention_sweep(struct retention *r, const struct room *room);
+/* What could not be removed, and why; NULL: nothing is left. */
+const char *retention_stays(const struct retention *r);
+
+#endif

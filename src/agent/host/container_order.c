@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/host/container_order.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/task/launch_key.h"
+#include "agent/common/preparer.h"
+#include "agent/common/sealed.h"
+#include "conclave/prepare.pb-c.h"
+#include "wire/protobuf.h"
+
+#define CHECK_PROCESS "check.json"
+#define INFO_PROCESS  "info-check.json"
+#define COUNT(array)  (sizeof(array) / sizeof *(array))
+
+/* Tools get these variables of the agent. */
+static const char *const inherited[] = {"http_proxy",  "https_proxy",     "ftp_proxy", "no_proxy",
+                                        "HTTP_PROXY",  "HTTPS_PROXY",     "NO_PROXY",  "SSL_CERT_FILE",
+                                        "HADOOP_HOME", "HADOOP_CONF_DIR", "JAVA_HOME"};
+
+/* Packing only reads, but the generated structs are not const. */
+static void *lend(const void *p) {
+    return (void *)(uintptr_t)p;
+}
+
+/* A failure shows in arena->error. */
+static char *join(struct arena *arena, const char *a, const char *b, const char *c) {
+    char *text = arena_alloc(arena, strlen(a) + strlen(b) + strlen(c) + 1);
+    if (text) (void)stpcpy(stpcpy(stpcpy(text, a), b), c);
+    return text;
+}
+
+static size_t tool_env_make(struct arena *arena, char *ret[COUNT(inherited) + 1]) {
+    size_t n = 0;
+    ret[n++] = container_tools_path();
+    for (size_t i = 0; i < COUNT(inherited); i++) {
+        const char *value = getenv(inherited[i]);
+        if (value) ret[n++] = join(arena, inherited[i], "=", value);
+    }
+    return n;
+}
+
+static void host_describe(const struct container_order *o, struct arena *arena, Conclave__Prepare__Order *m) {
+    char role[TASK_NAME_MAX];
+    task_id_encode(o->role, role);
+    m->container_id = lend(o->container_id);
+    m->work = lend(o->work);
+    m->directory = lend(o->directory);
+    if (o->parent_sandbox) m->parent_sandbox = join(arena, o->work, "/", o->parent_sandbox);
+    m->volumes = join(arena, o->work, "/volumes/", role);
+    m->any_host_path = o->any_host_path;
+    m->own_resolv_conf = *o->containment->resolv_conf != '\0';
+    m->host_paths = lend(o->options->host_paths);
+    m->registry_auth = lend(o->options->registry_auth);
+    m->cni_config = lend(o->options->cni_config);
+    m->cni_plugins = lend(o->options->cni_plugins);
+    m->bridge_subnet = lend(o->options->bridge_subnet);
+    m->image_store_bytes = o->options->image_store_mb << 20;
+    m->fetch_cache_bytes = o->options->fetch_cache_mb << 20;
+    m->fetch_bytes = o->disk_bytes ? o->disk_bytes : o->options->fetch_mb << 20;
+}
+
+/* A failure shows in arena->error. */
+static void writers_describe(const struct container_order *o, struct arena *arena, Conclave__Prepare__Order *m) {
+    Conclave__Prepare__Writer *writers = arena_alloc(arena, (o->volume_n + 1) * sizeof *writers);
+    m->writers = arena_alloc(arena, (o->volume_n + 1) * sizeof *m->writers);
+    for (size_t i = 0; writers && m->writers && i < o->volume_n; i++) {
+        if (!o->volumes[i]->writer) continue;
+        conclave__prepare__writer__init(&writers[i]);
+        writers[i].volume = o->volumes[i]->name;
+        writers[i].name = o->volumes[i]->writer;
+        m->writers[m->n_writers++] = &writers[i];
+    }
+}
+
+static Conclave__Prepare__Process process_of(const struct spec_command *command, const char *file) {
+    Conclave__Prepare__Process m = CONCLAVE__PREPARE__PROCESS__INIT;
+    m.file = lend(file);
+    m.program = lend(command->file);
+    m.args = lend(command->args), m.n_args = command->arg_n;
+    m.env = lend(command->env), m.n_env = command->env_n;
+    return m;
+}
+
+static void order_print(const struct container_order *o, const struct spec *spec, struct arena *arena,
+                        struct buf *ret) {
+    Conclave__Prepare__Order m = CONCLAVE__PREPARE__ORDER__INIT;
+    Conclave__Prepare__User user = CONCLAVE__PREPARE__USER__INIT;
+    Conclave__Prepare__Process check = process_of(&spec->check, CHECK_PROCESS);
+    Conclave__Prepare__Process info = process_of(&spec->info_check, INFO_PROCESS), *checks[2];
+    char *tool_env[COUNT(inherited) + 1];
+    host_describe(o, arena, &m);
+    writers_describe(o, arena, &m);
+    user.uid = spec->uid, user.gid = spec->gid;
+    user.groups = lend(spec->groups), user.n_groups = spec->group_n;
+    if (spec->switch_user || (o->runtime && o->command->user && *o->command->user)) m.user = &user;
+    m.command = lend(o->command);
+    m.container = lend(o->container);
+    m.sandbox = lend(spec->sandbox);
+    m.working_dir = lend(spec->working_dir);
+    m.env = lend(spec->command.env), m.n_env = spec->command.env_n;
+    m.cgroups = lend(spec->cgroups), m.n_cgroups = spec->cgroup_n;
+    m.checks = checks;
+    if (spec->check.file) checks[m.n_checks++] = &check;
+    if (spec->info_check.file) checks[m.n_checks++] = &info;
+    m.tool_env = tool_env, m.n_tool_env = tool_env_make(arena, tool_env);
+    if (!arena->error) (void)protobuf_print(&m.base, ret);
+}
+
+/* The runtime runs as root, so it gets nothing of the task's environment. It leaves control groups to the shim. */
+static void runtime_command(const struct container_order *o, const struct spec *spec, const char *const *words,
+                            struct arena *arena, struct spec_command *ret) {
+    ret->arg_n = ret->env_n = 0;
+    ret->file = ret->args[ret->arg_n++] = o->runtime;
+    ret->args[ret->arg_n++] = join(arena, "--root=", o->directory, "/" RUNTIME_BUNDLE "/state");
+    ret->args[ret->arg_n++] = spec->runtime == RUNTIME_CRUN ? "--cgroup-manager=disabled" : "--rootless=true";
+    while (*words)
+        ret->args[ret->arg_n++] = *words++;
+    ret->args[ret->arg_n++] = o->container_id;
+}
+
+static void exec_plan(const struct container_order *o, const struct spec *spec, const char *process,
+                      struct arena *arena, struct spec_command *command) {
+    const char *const exec[] = {"exec", join(arena, "--process=", o->directory, process), NULL};
+    if (command->file) runtime_command(o, spec, exec, arena, command);
+}
+
+static void runtime_plan(const struct container_order *o, struct spec *spec, struct arena *arena) {
+    const char *const run[] = {join(arena, "--log=", o->directory, "/" RUNTIME_LOG),
+                               "run",
+                               "--detach",
+                               join(arena, "--bundle=", o->directory, "/" RUNTIME_BUNDLE),
+                               join(arena, "--pid-file=", o->directory, "/" RUNTIME_PID),
+                               spec->terminal ? "--console-socket=" SHIM_DIRECTORY RUNTIME_CONSOLE : NULL,
+                               NULL};
+    spec->runtime = strcmp(basename(o->runtime), "crun") ? RUNTIME_RUNC : RUNTIME_CRUN;
+    runtime_command(o, spec, run, arena, &spec->command);
+    exec_plan(o, spec, "/" RUNTIME_BUNDLE "/" CHECK_PROCESS, arena, &spec->check);
+    exec_plan(o, spec, "/" RUNTIME_BUNDLE "/" INFO_PROCESS, arena, &spec->info_check);
+}
+
+int container_order_make(const struct container_order *order, struct spec *spec, struct arena *arena, struct buf *ret,
+                         struct err *err) {
+    static const uint8_t head[SEALED_HEAD];
+    (void)buf_append(ret, head, sizeof head);
+    order_print(order, spec, arena, ret);
+    if (order->runtime) runtime_plan(order, spec, arena);
+    if (ret->failed || arena->error) return err_set(err, ERR_LIMIT, "The container's description is too large");
+    sealed_close(ret->data, ret->len, ORDER_MAGIC);
+    return 0;
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Writes the order for a container's preparer (preparer.h), and puts the OCI runtime in front of an image's commands.
+ * It takes a CommandInfo and a ContainerInfo, whether they are a task's or an executor's. */
+#ifndef CONCLAVE_AGENT_HOST_CONTAINER_ORDER_H
+#define CONCLAVE_AGENT_HOST_CONTAINER_ORDER_H
+
+#include "agent/host/container_host.h"
+#include "agent/common/spec.h"
+#include "conclave/link.pb-c.h"
+#include "wire/arena.h"
+
+struct container_order { /* all borrowed; paths are absolute */
+    const struct container_options *options;
+    const struct containment *containment;
+    const Mesos__V1__CommandInfo *command;
+    const Mesos__V1__ContainerInfo *container;
+    const char *container_id, *work, *directory;
+    const char *role;           /* Named volumes belong to a role. */
+    const char *runtime;        /* the program of crun or runc; NULL: there is no image */
+    const char *parent_sandbox; /* relative to `work`; NULL: the task is in no group */
+    Conclave__Link__VolumeUse *const *volumes;
+    size_t volume_n;
+    bool any_host_path;
+    uint64_t disk_bytes; /* 0: the task asked for none */
+};
+
+/* Appends the order's file to `ret`. With an image the commands of `spec` become those of the runtime. */
+int container_order_make(const struct container_order *order, struct spec *spec, struct arena *arena, struct buf *ret,
+                         struct err *err);
+
+#endif

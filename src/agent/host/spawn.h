@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Starts a shim: the init of a PID, mount and IPC namespace of its own, where the host permits them (containment.h).
+ *
+ * The child shares the agent's memory until it turns into the shim, as posix_spawn's does, so the cost does not grow
+ * with the agent. It makes the mounts first, because in a user namespace exec drops the right to mount. */
+#ifndef CONCLAVE_AGENT_HOST_SPAWN_H
+#define CONCLAVE_AGENT_HOST_SPAWN_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <sys/types.h>
+
+#include "agent/host/containment.h"
+#include "base/err.h"
+
+#define SPAWN_GROUPS_MAX 16
+#define SPAWN_FD_MIN     16 /* descriptors passed in must be at least this; lower ones are the shim's */
+
+struct spawn_groups { /* control groups, at most one a hierarchy; in the others the child stays in its parent's */
+    bool has_v2;
+    int v2;                   /* directory of the one of version 2 */
+    int v1[SPAWN_GROUPS_MAX]; /* open cgroup.procs files */
+    size_t v1_n;
+};
+
+struct spawn {                             /* all borrowed; paths are absolute */
+    const char *work;                      /* the work directory, which is hidden from the task */
+    const char *directory;                 /* of the launch, in the work directory: the shim's working directory */
+    const char *sandbox;                   /* the same directory or one in it: what the task sees of them */
+    const char *tmp;                       /* becomes the task's /tmp and /var/tmp */
+    char *mark;                            /* its one variable (strays.h); NULL: none */
+    int program_fd;                        /* the shim's program */
+    int preparer_fd;                       /* the preparer's program; 0: the container needs no preparation */
+    bool volumes;                          /* the container has named volumes */
+    int notice_fd;                         /* becomes SHIM_FD_NOTICE */
+    int network_fd;                        /* pidfd of the process whose network the shim joins; 0: none */
+    const struct spawn_groups *groups;     /* that the shim is to live in; NULL: the agent's */
+    const struct containment *containment; /* what this host permits */
+};
+
+/* On success the shim's program runs, under *ret_pid for this process; *ret_pid_fd is its descriptor. On failure
+ * nothing runs, and the error names the step. */
+int spawn_shim(const struct spawn *spawn, pid_t *ret_pid, int *ret_pid_fd, struct err *err);
+
+/* Takes the same steps in a child that runs no program; `directory`, in `work`, stands for its sandbox. */
+int spawn_probe(const struct containment *c, const char *work, const char *directory, struct err *err);
+
+#endif

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/host/spawn_mounts.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/shim/shim.h"
+
+/* The tmpfs over the work directory is tiny, so writes fail with ENOSPC. Nobody would ever find a file there. */
+#define COVER_OPTIONS "mode=0755,size=4k,nr_inodes=8"
+
+/* Covers the host's directory with the task's own. The host's stays open as `as`: URIs are fetched from there. */
+static int tmp_cover(const char *tmp, const char *target, int as) {
+    int fd = open(target, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return errno == ENOENT ? 0 : -1; /* some hosts have no /var/tmp */
+    int rc = dup2(fd, as) < 0 || mount(tmp, target, NULL, MS_BIND, NULL) != 0 ? -1 : 0;
+    if (fd != as) (void)close(fd);
+    return rc;
+}
+
+static int shm_cover(void) {
+    if (mount("shm", "/dev/shm", "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777") == 0) return 0;
+    return errno == ENOENT ? 0 : -1; /* a host without it */
+}
+
+/* Covers the work directory with an empty one, in which only the path to the sandbox is made. */
+static int work_cover(const struct spawn *s) {
+    char path[PATH_MAX];
+    size_t directory = strlen(s->directory), len = strlen(s->sandbox);
+    const char *below =
+        s->sandbox[directory] ? s->sandbox + directory + 1 : "."; /* is still reached from where we are */
+    if (len >= sizeof path) return errno = ENAMETOOLONG, -1;
+    memcpy(path, s->sandbox, len + 1);
+    (void)umask(022); /* the task's user must get through, whatever umask the agent has */
+    if (mount("work", s->work, "tmpfs", MS_NOSUID | MS_NODEV, COVER_OPTIONS) != 0) return -1;
+    for (char *slash = path + strlen(s->work); slash; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        if (mkdir(path, 0755) != 0 && errno != EEXIST) return -1;
+        *slash = '/';
+    }
+    if (mkdir(path, 0755) != 0) return -1;
+    return mount(below, path, NULL, MS_BIND, NULL);
+}
+
+const char *spawn_mounts_make(const struct spawn *s) {
+    /* Slave mounts follow the host's unmounts, unlike private ones, and keep the task's mounts off the host. */
+    if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0) return "making the mounts slaves of the host's";
+    if (s->containment->own_proc && mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) != 0)
+        return "mounting /proc";
+    if (*s->containment->resolv_conf &&
+        mount(s->containment->resolv_conf, "/etc/resolv.conf", NULL, MS_BIND, NULL) != 0)
+        return "mounting /etc/resolv.conf";
+    if (s->containment->tmp && tmp_cover(s->tmp, "/tmp", SHIM_FD_TMP) != 0) return "mounting /tmp";
+    if (s->containment->var_tmp && tmp_cover(s->tmp, "/var/tmp", SHIM_FD_VAR_TMP) != 0) return "mounting /var/tmp";
+    if (s->containment->shm && shm_cover() != 0) return "mounting /dev/shm";
+    return work_cover(s) != 0 ? "hiding the work directory" : NULL;
+}

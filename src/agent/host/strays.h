@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Tasks that run on this host for this agent's address, but that its work directory does not know. That directory was
+ * lost, another one is given now, or the container's own directory is damaged. They get no orders any more, but take
+ * the host's resources until they end.
+ *
+ * A shim carries one variable by which it is known without its directory: STRAY_MARK "HOST:PORT RESOURCES". Agents with
+ * other addresses are other agents of this host, and their tasks are their own. */
+#ifndef CONCLAVE_AGENT_HOST_STRAYS_H
+#define CONCLAVE_AGENT_HOST_STRAYS_H
+
+#include <stddef.h>
+#include <sys/types.h>
+
+#include "agent/store/store.h"
+#include "base/buf.h"
+#include "wire/resources.h"
+
+#define STRAY_MARK "CONCLAVE_SHIM="
+
+struct strays {
+    size_t n;
+    struct resources used; /* what they take together; owned */
+    pid_t pid;             /* of the shim of one of them, */
+    char directory[512];   /* and where it was started */
+};
+
+/* Appends the variable with its NUL. */
+int stray_mark_print(const char *endpoint, const struct resources *taken, struct buf *ret);
+/* Parses the text after STRAY_MARK. Returns false if it is malformed or names another address. On success the caller
+ * owns `ret`. */
+bool stray_mark_read(const char *text, const char *endpoint, struct resources *ret);
+
+/* Looks through /proc, which takes some 20 us a process. ERR_EXISTS: `s` is a copy, because a task of it runs in
+ * another directory, or the lock of a live one was deleted. The agent must not start then, because it would treat those
+ * tasks as ended and kill them. On success strays_done frees. */
+int strays_find(const struct store *s, const char *endpoint, struct strays *ret, struct err *err);
+void strays_done(struct strays *strays);
+
+#endif

@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/lifecycle/host_watch.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "agent/task/supervisor.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+
+#define DISK_FAST_SECONDS 60 /* a disk that will be full within these is measured without pauses */
+#define DESCRIPTORS_SPARE 32 /* what a start needs at a time, and some more */
+
+struct host_watch {
+    struct host_watch_options options;
+    struct room room;
+    struct room_facts facts;
+    char kill_stays[ROOM_TEXT_MAX]; /* the facts point to it */
+};
+
+struct host_watch *host_watch_new(const struct host_watch_options *options) {
+    CHECK(options->store && options->tasks && options->tasks_max && options->on_changed);
+    struct host_watch *h = calloc(1, sizeof *h);
+    if (!h) return NULL;
+    h->options = *options;
+    h->facts.tasks_max = options->tasks_max;
+    h->facts.few_files = options->few_files;
+    return h;
+}
+
+void host_watch_free(struct host_watch *h) {
+    free(h);
+}
+
+/* Tests whether the host allows another process. The child exits at once, because its program's path is empty. */
+static int process_try(void) {
+    char *const none[] = {NULL};
+    pid_t pid;
+    int sys = posix_spawn(&pid, "", NULL, NULL, none, none);
+    return sys == EAGAIN || sys == ENOMEM ? sys : 0;
+}
+
+static int descriptors_try(int fd) {
+    int spare[DESCRIPTORS_SPARE], n = 0, sys = 0;
+    while (n < DESCRIPTORS_SPARE && (spare[n] = fcntl(fd, F_DUPFD_CLOEXEC, 0)) >= 0)
+        n++;
+    if (n < DESCRIPTORS_SPARE) sys = errno;
+    while (n > 0)
+        (void)close(spare[--n]);
+    return sys;
+}
+
+static void disk_read(struct host_watch *h) {
+    struct room_facts *f = &h->facts;
+    struct statvfs disk;
+    f->directory_errno = store_directory_check(h->options.store);
+    if (fstatvfs(h->options.store->work_fd, &disk) != 0) return;
+    f->disk_total = (uint64_t)disk.f_blocks * disk.f_frsize;
+    f->disk_free = (uint64_t)disk.f_bavail * disk.f_frsize;
+    f->inodes_total = disk.f_files;
+    f->inodes_free = disk.f_favail;
+}
+
+static int text_order(const void *a, const void *b) {
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* Finds who leaves most ended tasks unacknowledged: each takes a place. */
+static void holder_find(struct host_watch *h) {
+    size_t n = 0;
+    const char **ids = calloc(h->facts.tasks + 1, sizeof *ids);
+    for (const struct instance *t = task_table_next(h->options.tasks, NULL); ids && t;
+         t = task_table_next(h->options.tasks, t))
+        if (t->workload.state == WORKLOAD_ENDED) ids[n++] = t->key.framework_id;
+    CHECK(n <= h->facts.tasks);
+    if (n) qsort(ids, n, sizeof *ids, text_order);
+    for (size_t i = 0, first = 0; i < n; i++) {
+        if (strcmp(ids[first], ids[i]) != 0) first = i;
+        if (i - first < h->facts.held) continue;
+        h->facts.held = i - first + 1;
+        h->facts.holder = ids[i];
+    }
+    free(ids);
+}
+
+/* Names the first task that was killed long ago and has not ended. */
+static void kills_look(struct host_watch *h) {
+    const struct instance *late = NULL;
+    size_t n = 0;
+    for (const struct instance *t = task_table_next(h->options.tasks, NULL); t;
+         t = task_table_next(h->options.tasks, t))
+        if (supervisor_late(&t->workload, h->facts.now_ms) && n++ == 0) late = t;
+    h->facts.kill_stays = late ? h->kill_stays : NULL;
+    if (late)
+        (void)snprintf(h->kill_stays, sizeof h->kill_stays, "%zu killed task%s not end: %.60s, pid %u", n,
+                       n == 1 ? " does" : "s do", late->key.task_id, late->workload.pid);
+    for (char *at = h->kill_stays; late && *at; at++)
+        if ((unsigned char)*at > '~') *at = '?'; /* the leader would refuse an id that is cut inside a character */
+}
+
+void host_watch_judge(struct host_watch *h) {
+    h->facts.now_ms = clock_mono_ms();
+    h->facts.tasks = task_table_count(h->options.tasks);
+    h->facts.holder = NULL;
+    h->facts.held = 0;
+    if (room_tasks_begin(&h->room, &h->facts)) holder_find(h);
+    if (!room_judge(&h->room, &h->facts)) return;
+    for (int i = 0; i < ROOM_LACKS; i++)
+        if (h->room.lacks[i])
+            log_event(LOG_WARN, "no_room", "code=%s %s; next: %s", room_code((enum room_lack)i), h->room.texts[i],
+                      room_next((enum room_lack)i));
+    if (!room_full(&h->room)) log_event(LOG_INFO, "room_again", "tasks can be started");
+    h->options.on_changed(h->options.ctx);
+}
+
+void host_watch_start_failed(struct host_watch *h, const char *why) {
+    disk_read(h);
+    if (h->facts.directory_errno == 0) room_start_failed(&h->room, why, clock_mono_ms()); /* else the reason is known */
+    host_watch_judge(h);
+}
+
+void host_watch_start_done(struct host_watch *h) {
+    room_start_done(&h->room);
+}
+
+void host_watch_removed(struct host_watch *h, const char *stays) {
+    h->facts.sandbox_stays = stays;
+    disk_read(h);
+    host_watch_judge(h);
+}
+
+bool host_watch_tick(struct host_watch *h) {
+    uint64_t before = h->facts.disk_free;
+    disk_read(h);
+    h->facts.process_errno = process_try();
+    h->facts.descriptor_errno = descriptors_try(h->options.store->work_fd);
+    h->facts.now_ms = clock_mono_ms();
+    kills_look(h);
+    host_watch_judge(h);
+    uint64_t fallen = before > h->facts.disk_free ? before - h->facts.disk_free : 0;
+    return fallen > 0 && h->facts.disk_free / fallen < DISK_FAST_SECONDS;
+}
+
+const struct room *host_watch_room(const struct host_watch *h) {
+    return &h->room;
+}

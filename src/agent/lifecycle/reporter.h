@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Status updates on their way to the leader. The first unacknowledged update of a task is sent, and repeated ever less
+ * often until it is acknowledged. Then the next one is due. An update is written, without a sync, before it is sent.
+ * The agent's own update is sent even if that write fails. */
+#ifndef CONCLAVE_AGENT_LIFECYCLE_REPORTER_H
+#define CONCLAVE_AGENT_LIFECYCLE_REPORTER_H
+
+#include "agent/store/store.h"
+#include "agent/store/task_table.h"
+#include "mesos/v1/mesos.pb-c.h"
+
+struct reporter; /* opaque */
+
+struct reporter_options {
+    const struct store *store; /* borrowed, as all pointers here */
+    struct task_table *tasks;
+    const char *ip; /* for container_status; NULL: none */
+    /* Sends an update to the leader. 0: queued; ERR_BUSY: call reporter_pump when it can go on; ERR_CLOSED: there is no
+     * leader, call reporter_all when there is one. */
+    int (*send)(void *ctx, const struct instance *task, const struct update *update);
+    /* Something is due: call reporter_pump at the end of this turn of the loop. */
+    void (*on_due)(void *ctx);
+    void *ctx;
+};
+
+struct reporter_stats {
+    uint64_t started, finished, failed, killed, lost; /* updates made, by state */
+    uint64_t errors;                                  /* those of `failed` that are TASK_ERROR */
+    uint64_t reports, acks;
+};
+
+struct reporter *reporter_new(const struct reporter_options *options); /* NULL without memory */
+void reporter_free(struct reporter *r);
+
+/* Adds an update to the task's own and keeps it on disk, if the task has a directory. */
+void reporter_add(struct reporter *r, struct instance *task, const struct workload_update *update,
+                  const uint8_t uuid[16]);
+/* Adds an update of a custom executor. `anew` compacts the file. The errors are those of updates_add, and ERR_IO
+ * if it cannot be written. Nothing is added then. */
+int reporter_relay(struct reporter *r, struct instance *task, const Mesos__V1__TaskStatus *given, bool anew);
+/* Reports the task's current health if it has changed. The report waits until all earlier updates are acknowledged, so
+ * a flapping check cannot fill the queue. */
+void reporter_health(struct reporter *r, struct instance *task);
+/* Takes the acknowledged update off, also on disk. False: `uuid` is not that of the first one, and nothing changed. */
+bool reporter_ack(struct reporter *r, struct instance *task, const uint8_t uuid[16]);
+/* The first unacknowledged update of the task is due now. */
+void reporter_due(struct reporter *r, struct instance *task);
+/* The same; of a task without one, the last acknowledged update is sent once more. */
+void reporter_repeat(struct reporter *r, struct instance *task);
+
+/* Sends the updates that are due until the link is busy. */
+void reporter_pump(struct reporter *r);
+/* There is a new leader: the first update of every task is due. */
+void reporter_all(struct reporter *r);
+/* Each second: sends again what was not acknowledged in time. */
+void reporter_tick(struct reporter *r);
+
+const struct reporter_stats *reporter_stats(const struct reporter *r);
+
+#endif

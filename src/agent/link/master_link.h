@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The agent's two links: one to the leader, and one to another master, which says at once who leads when that changes.
+ * This module finds the leader, sends the Hello, judges fences and answers pings. It starts over when the leader is
+ * gone.
+ *
+ *   main:  IDLE -> DIALING -> ASKED -> WELCOME      the leader: orders count on this link only
+ *                               \-> REDIRECTED       a follower, or a leader that is not current yet: it sends LEADER
+ *   watch: the same with watch_only, never WELCOME
+ *
+ * A LEADER frame of a newer term, on either link, moves main to the leader that it names. A leader that is lost, or
+ * silent for 5 pings, is left at once. Then masters are tried in turn, after 0, 20, 40 .. 500 ms with jitter. A refusal
+ * that is not permanent is waited out, 0.5 s at first, 30 s at most, or until there is a newer leader. Tasks notice
+ * nothing of this. */
+#ifndef CONCLAVE_AGENT_LINK_MASTER_LINK_H
+#define CONCLAVE_AGENT_LINK_MASTER_LINK_H
+
+#include <protobuf-c/protobuf-c.h>
+
+#include "agent/store/store.h"
+#include "conclave/link.pb-c.h"
+#include "base/host_use.h"
+#include "net/address.h"
+#include "net/link.h"
+#include "net/net.h"
+#include "net/ports.h"
+
+struct master_link;
+
+struct master_link_options {
+    struct net *net;
+    struct store *store;           /* fence and agent id are read and written there */
+    const struct address *masters; /* These link addresses are borrowed until the close. */
+    size_t master_n;
+    struct tls *tls;           /* NULL: none; borrowed */
+    const char *bind_host;     /* numeric local address, or NULL; borrowed */
+    const uint8_t *cluster_id; /* 16 bytes that the agent is pinned to, or NULL; borrowed */
+    /* Appends a packed Hello. */
+    int (*make_hello)(void *ctx, bool watch_only, struct buf *ret);
+    /* Appends a packed Condition, which follows each Hello of the main link. */
+    int (*make_condition)(void *ctx, struct buf *ret);
+    /* Measures the host for each Pong. NULL: the leader is not told. */
+    bool (*measure)(struct host_meter *meter, struct host_use *ret);
+    void (*on_welcome)(void *ctx); /* a leader has us; its fence is on disk */
+    void (*on_lost)(void *ctx);    /* and not any more */
+    /* The cluster's feature level, before on_welcome and when it is raised. NULL: nobody wants to know. */
+    void (*on_level)(void *ctx, uint32_t level);
+    /* The leader says where all masters serve HTTP. NULL: nobody wants to know. */
+    void (*on_http_masters)(void *ctx, char *const *masters, size_t n);
+    /* A frame from the leader that is none of this module's. The link may be closed from inside. */
+    void (*on_order)(void *ctx, uint16_t type, const uint8_t *payload, size_t len);
+    void (*on_writable)(void *ctx);
+    /* A leader whom the agent obeys has marked it gone: the agent must kill its tasks and end. */
+    void (*on_gone)(void *ctx, const char *why);
+    /* Refused for good (`permanent`): the agent must end; its tasks are left alone. Or the disk failed. */
+    void (*on_fatal)(void *ctx, int code, const char *why);
+    void *ctx;
+};
+
+struct master_link_stats {
+    uint64_t dials, welcomes, losses, leader_frames;
+    uint64_t fence_refused;         /* welcomes and orders below our fence */
+    uint64_t other_cluster_refused; /* of another cluster */
+};
+
+int master_link_open(const struct master_link_options *options, struct master_link **ret, struct err *err);
+/* Closes both links; the memory is gone when `closed` fires. */
+void master_link_close(struct master_link *m, void (*closed)(void *ctx), void *ctx);
+
+/* True while a leader has us. */
+bool master_link_is_welcome(const struct master_link *m);
+/* "HOST:PORT" of the leader that has us, or "". */
+const char *master_link_leader(const struct master_link *m);
+/* The configuration's http_names as a leader sent them last, between commas; "" before the first Welcome. */
+const char *master_link_http_names(const struct master_link *m);
+/* Sends to the leader. ERR_CLOSED without one; ERR_BUSY, ERR_LIMIT as link_send. */
+int master_link_send(struct master_link *m, enum link_lane lane, uint16_t type, const ProtobufCMessage *message);
+/* Sends the leader, if there is one, what keeps the agent from work now. */
+void master_link_condition(struct master_link *m);
+/* Whether an order may be obeyed: it carries the fence of the last Welcome, or a higher one, which is then on disk. */
+bool master_link_obeys(struct master_link *m, const Conclave__Link__Fence *fence);
+/* Ends the leader's link and connects anew, as after an order that cannot be read. */
+void master_link_drop(struct master_link *m, const char *why);
+const struct master_link_stats *master_link_stats(const struct master_link *m);
+
+/* Returns how many bytes wait to be sent to the leader. */
+size_t master_link_backlog(const struct master_link *m);
+
+#endif

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/link/search.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/log.h"
+
+void search_begin(struct search *s, uint64_t now_ms) {
+    if (s->on) return;
+    *s = (struct search){.on = true, .since_ms = now_ms};
+}
+
+void search_end(struct search *s) {
+    s->on = false;
+}
+
+static bool row_is(const struct search_row *row, const struct address *master, enum search_cause cause,
+                   enum link_reason reason) {
+    return row->told_ms && row->cause == cause && row->reason == reason && row->master.port == master->port &&
+           strcmp(row->master.host, master->host) == 0;
+}
+
+bool search_due(struct search *s, const struct address *master, enum search_cause cause, enum link_reason reason,
+                uint64_t now_ms) {
+    struct search_row *row = s->rows;
+    if (!s->on || now_ms < s->since_ms + SEARCH_QUIET_MS) return false;
+    for (size_t i = 0; i < SEARCH_ROWS; i++) {
+        if (row_is(&s->rows[i], master, cause, reason)) {
+            row = &s->rows[i];
+            break;
+        }
+        if (s->rows[i].told_ms < row->told_ms) row = &s->rows[i];
+    }
+    if (row_is(row, master, cause, reason) && now_ms < row->told_ms + SEARCH_AGAIN_MS) return false;
+    *row = (struct search_row){.master = *master, .cause = cause, .reason = reason, .told_ms = now_ms};
+    return true;
+}
+
+static const char *closed_next(enum link_reason reason) {
+    switch (reason) {
+    case LINK_REFUSED:
+        return "start that master, or correct --masters; agents use port 5061";
+    case LINK_UNREACHABLE:
+        return "correct --masters, or the network and its names";
+    case LINK_TIMEOUT:
+        return "correct --masters, or let this host reach port 5061 there";
+    case LINK_PROTOCOL:
+    case LINK_PEER:
+        return "correct --masters: the agents' port is 5061; 5050 is for HTTP, 5060 between masters";
+    default:
+        return "look at the network between this host and that master";
+    }
+}
+
+void search_failed(struct search *s, const struct address *master, enum search_cause cause, enum link_reason reason,
+                   const struct err *err, uint64_t now_ms) {
+    char text[ADDRESS_TEXT_MAX];
+    const char *what = "it knows no leader", *next = "see conclave status: a majority of the masters must be up";
+    if (!search_due(s, master, cause, reason, now_ms)) return;
+    if (cause == SEARCH_CLOSED) {
+        const char *colon = strstr(err->text, ": "); /* the address is before it */
+        what = colon ? colon + 2 : err->text;
+        next = err->code == ERR_INCOMPATIBLE ? "give masters and agents the same version" : closed_next(reason);
+    } else if (cause == SEARCH_SILENT) {
+        what = "it does not answer";
+        next = closed_next(LINK_PEER);
+    }
+    log_event(LOG_WARN, "no_leader", "master=%s seconds=%" PRIu64 " %s: %s", address_format(master, text),
+              (now_ms - s->since_ms) / 1000, what, next);
+}

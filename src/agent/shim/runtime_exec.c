@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/shim/runtime_exec.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "agent/common/preparer.h"
+
+static void string_print(FILE *out, const char *before, const char *text) {
+    (void)fprintf(out, "%s\"", before);
+    for (const unsigned char *at = (const unsigned char *)text; *at; at++)
+        (void)fprintf(out, *at < ' ' || *at == '"' || *at == '\\' ? "\\u%04x" : "%c", *at);
+    (void)fputc('"', out);
+}
+
+/* The template ends with the "]}" of its variables. Of two variables with one name, runtimes take the later. */
+static void process_print(FILE *template, const struct spec *nested, FILE *out) {
+    const struct spec_command *c = &nested->command;
+    for (int byte; (byte = fgetc(template)) != EOF;)
+        (void)fputc(byte, out);
+    (void)fseek(out, -2, SEEK_CUR);
+    for (size_t i = 0; i < c->env_n; i++)
+        string_print(out, ",", c->env[i]);
+    string_print(out, "],\"args\":[", c->file);
+    for (size_t i = 1; i < c->arg_n; i++)
+        string_print(out, ",", c->args[i]);
+    (void)fputc(']', out);
+    if (nested->terminal)
+        (void)fprintf(out, ",\"terminal\":true,\"consoleSize\":{\"height\":%d,\"width\":%d}", nested->rows,
+                      nested->columns);
+    (void)fputc('}', out);
+}
+
+static int process_write(const char *path, const struct spec *nested) {
+    FILE *template = fopen(RUNTIME_TEMPLATE, "re");
+    if (!template) return -1;
+    FILE *out = fopen(path, "we");
+    if (out) process_print(template, nested, out);
+    (void)fclose(template);
+    return out && fclose(out) == 0 ? 0 : -1;
+}
+
+static void pair_add(struct spec_command *c, const char *first, const char *second) {
+    c->args[c->arg_n++] = first;
+    c->args[c->arg_n++] = second;
+}
+
+int runtime_exec_plan(struct runtime_exec *r, const struct spec *task, struct spec *nested) {
+    struct spec_command *c = &nested->command;
+    for (int i = 0; i < EXEC_FILES; i++)
+        (void)snprintf(r->paths[i], sizeof r->paths[i], SHIM_DIRECTORY RUNTIME_BUNDLE "/exec-%d-%d", (int)getpid(), i);
+    runtime_exec_done(r); /* A killed keeper may have had the same pid. */
+    if (process_write(r->paths[EXEC_PROCESS], nested) != 0) return -1;
+    c->file = task->command.file;
+    c->env_n = 0; /* The runtime runs as root. */
+    for (c->arg_n = 0; c->arg_n < RUNTIME_COMMON_ARGS; c->arg_n++)
+        c->args[c->arg_n] = task->command.args[c->arg_n];
+    pair_add(c, "--log", r->paths[EXEC_LOG]);
+    pair_add(c, "exec", "--detach");
+    pair_add(c, "--process", r->paths[EXEC_PROCESS]);
+    pair_add(c, "--pid-file", r->paths[EXEC_PID]);
+    if (nested->terminal) pair_add(c, "--console-socket", r->paths[EXEC_CONSOLE]);
+    c->args[c->arg_n++] = task->command.args[task->command.arg_n - 1];
+    c->args[c->arg_n] = NULL;
+    return 0;
+}
+
+void runtime_exec_done(const struct runtime_exec *r) {
+    for (int i = 0; i < EXEC_FILES; i++)
+        (void)unlink(r->paths[i]);
+}

@@ -1,0 +1,443 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/shim/shim.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "agent/common/cgroup.h"
+#include "agent/common/crash_point.h"
+#include "agent/common/descendants.h"
+#include "agent/shim/output_trim.h"
+#include "agent/common/preparer.h"
+#include "agent/shim/check.h"
+#include "agent/shim/child.h"
+#include "agent/shim/init.h"
+#include "agent/shim/nested.h"
+#include "agent/shim/prepare.h"
+#include "agent/common/spec.h"
+#include "agent/shim/terminal.h"
+#include "base/clock.h"
+
+struct shim {
+    bool init; /* of a PID namespace of its own: whatever else runs in it is of the task */
+    struct cgroup group;
+    struct shim_files files; /* the child's */
+    bool preparer_files;     /* the agent has passed the descriptors of preparer.h */
+    pid_t preparer;          /* 0: none runs */
+    int preparer_status;
+    bool runtime; /* the child is the OCI runtime, and the command's pid is not known yet */
+    struct shim_init image_init;
+    struct output_trim output;
+    int lock_fd;
+    int signal_fd;
+    int oom_fd;    /* cgroup_oom_watch */
+    int status_fd; /* read end: the child's reason for not exec'ing, or end of file when it did; -1 once read */
+    pid_t child;
+    struct shim_check check, info_check;
+    struct switchboard board;
+    struct shim_nested nested;
+    int console_fd; /* the socket to which the runtime sends the terminal */
+    bool ended;     /* the child was reaped */
+    bool stopping;  /* the task has had its stop signal, and no SIGKILL yet */
+    bool others;    /* some process of the task was left after the last reaping */
+    int wait_status;
+    struct exit_record record;
+};
+
+static char spec_bytes[SPEC_BYTES_MAX]; /* static: pages that are not touched cost nothing */
+static struct spec spec;
+
+static void record_fail(struct shim *s, const char *what, int sys) {
+    s->record.kind = EXIT_NOT_RUN;
+    s->record.code = sys;
+    (void)snprintf(s->record.text, sizeof s->record.text, "%s: %s", what, strerror(sys));
+}
+
+/* Overwrites the file that record_reserve has allocated. Truncating it first would give up that space on a full
+ * disk. */
+static int record_write(struct shim *s) {
+    uint8_t bytes[EXIT_RECORD_MAX];
+    s->record.at_ms = clock_mono_ms();
+    size_t len = exit_record_encode(&s->record, bytes);
+    int fd = open("exit.tmp", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0) return SHIM_FAILED;
+    bool ok = CRASH_POINT("exit", write(fd, bytes, len)) == (ssize_t)len &&
+              CRASH_POINT("exit", ftruncate(fd, (off_t)len)) == 0;
+    (void)close(fd);
+    return ok && CRASH_POINT("exit", rename("exit.tmp", "exit")) == 0 ? SHIM_DONE : SHIM_FAILED;
+}
+
+/* Takes the lock and reads the spec. */
+static int directory_take(struct shim *s) {
+    s->lock_fd = open("lock", O_RDWR | O_CLOEXEC);
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    if (s->lock_fd < 0 || fcntl(s->lock_fd, F_SETLK, &lock) != 0) return SHIM_NOT_MINE;
+    int fd = open("spec", O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || access("started", F_OK) == 0) return SHIM_NOT_MINE;
+    size_t len = 0;
+    ssize_t n;
+    while (len < sizeof spec_bytes && (n = read(fd, spec_bytes + len, sizeof spec_bytes - len)) > 0)
+        len += (size_t)n;
+    (void)close(fd);
+    struct err err;
+    if (spec_decode(spec_bytes, len, &spec, &err) != 0) {
+        s->record.kind = EXIT_NOT_RUN;
+        (void)snprintf(s->record.text, sizeof s->record.text, "damaged spec file: %s", err.text);
+        return record_write(s);
+    }
+    return -1; /* go on */
+}
+
+static int signals_open(void) {
+    sigset_t set;
+    (void)signal(SIGPIPE, SIG_IGN); /* an agent that died while we start is no reason to die too */
+    (void)sigemptyset(&set);
+    (void)sigaddset(&set, SIGCHLD);
+    (void)sigaddset(&set, SHIM_TERMINATE);
+    (void)sigaddset(&set, SHIM_FORCE);
+    (void)sigaddset(&set, SHIM_CHECK);
+    (void)sigaddset(&set, SHIM_INFO_CHECK);
+    (void)sigaddset(&set, SIGINT);
+    (void)sigaddset(&set, SIGHUP);
+    (void)sigprocmask(SIG_BLOCK, &set, NULL);
+    return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+}
+
+/* Allocates the exit record before the command starts, so that the task's end can be recorded on a full disk. */
+static int record_reserve(void) {
+    int fd = open("exit.tmp", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0) return -errno;
+    int sys = CRASH_POINT("room for exit", posix_fallocate(fd, 0, EXIT_RECORD_MAX));
+    (void)close(fd);
+    return -sys;
+}
+
+static unsigned long long inode_of(int fd) {
+    struct stat st;
+    return fstat(fd, &st) == 0 ? st.st_ino : 0;
+}
+
+/* The marker: from here on this launch counts as started, whatever happens. */
+static int marker_make(const char *name, const struct shim *s) {
+    int fd = open(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0) return -errno;
+    char text[96];
+    int n = snprintf(text, sizeof text, "%d %llu %llu %llu %u\n", (int)s->child, (unsigned long long)clock_mono_ms(),
+                     inode_of(s->output.files[0].fd), inode_of(s->output.files[1].fd), SHIM_CAPABILITIES);
+    ssize_t written = CRASH_POINT(name, write(fd, text, (size_t)n));
+    (void)close(fd);
+    return written == n ? 0 : -EIO;
+}
+
+/* The host's /tmp and the cache are for the preparer only. */
+static void files_release(const struct shim *s) {
+    if (s->files.tmp_fd >= 0) (void)close(s->files.tmp_fd);
+    if (s->files.var_tmp_fd >= 0) (void)close(s->files.var_tmp_fd);
+    if (s->preparer_files) (void)close_range(PREPARER_FD_PROGRAM, PREPARER_FD_CACHE, 0);
+}
+
+/* A descriptor that the agent left open for us, closed by exec; -1 if it is none of ours. */
+static int directory_fd_take(int fd) {
+    int flags = fcntl(fd, F_GETFL);
+    if (flags >= 0 && (flags & O_PATH) && fcntl(fd, F_SETFD, FD_CLOEXEC) == 0) return fd;
+    (void)close(fd);
+    return -1;
+}
+
+static void signals_take(struct shim *s);
+
+/* Runs the preparer while the child waits. Returns whether the command may run. */
+static bool prepare(struct shim *s, int host_network) {
+    int errors = memfd_create("stderr", MFD_CLOEXEC);
+    pid_t pid = errors < 0 ? -1 : shim_preparer_start(&s->files, host_network, errors);
+    if (pid < 0) {
+        record_fail(s, "starting the preparer", errno);
+        return false;
+    }
+    for (s->preparer = pid; s->preparer; signals_take(s))
+        (void)poll(&(struct pollfd){.fd = s->signal_fd, .events = POLLIN}, 1, -1);
+    if (s->preparer_status) shim_failure_note("The container's preparer", s->preparer_status, errors, &s->record);
+    if (s->ended) shim_failure_note("The task's process", s->wait_status, -1, &s->record);
+    (void)close(errors);
+    if (!spec.stop_signal) spec.stop_signal = shim_number_read(PREPARER_STOP_SIGNAL);
+    if (spec.runtime && !s->record.kind && shim_init_start(&s->image_init, s->check.title) != 0)
+        record_fail(s, "making the container's PID namespace", errno);
+    s->runtime = spec.runtime && !s->record.kind;
+    if (s->runtime && spec.terminal) s->console_fd = switchboard_listen(RUNTIME_CONSOLE, SOCK_STREAM);
+    return !s->record.kind;
+}
+
+/* A child that is gone shows at waitpid. */
+static void child_release(struct shim *s, int go_fd, int host_network) {
+    char byte;
+    (void)send(go_fd, "g", 1, 0);
+    if (spec.prepare && read(go_fd, &byte, 1) == 1 && prepare(s, host_network)) (void)send(go_fd, "g", 1, 0);
+    (void)close(go_fd);
+    if (host_network >= 0) (void)close(host_network);
+    files_release(s);
+}
+
+/* The shim keeps the slave side open too, so a command may close its terminal and open it again. */
+static bool terminal_make(struct shim *s) {
+    if (!spec.terminal || spec.runtime) return true;
+    switchboard_terminal(&s->board, terminal_open(spec.rows, spec.columns, &s->files.terminal_fd));
+    if (!s->board.terminal) record_fail(s, "making the task's terminal", errno);
+    return s->board.terminal;
+}
+
+/* Forks the child into its group, makes the marker and lets it go. Returns -1 to go on. */
+static int child_start(struct shim *s) {
+    int go[2], status[2], host_network;
+    if (shim_namespaces_make(&spec, &host_network) != 0) {
+        record_fail(s, "making the task's network and host name", errno);
+        return record_write(s);
+    }
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, go) != 0 || pipe2(status, O_CLOEXEC) != 0) {
+        record_fail(s, "pipe", errno);
+        return record_write(s);
+    }
+    if (!terminal_make(s)) return record_write(s);
+    cgroup_open(&s->group, &spec);
+    s->oom_fd = cgroup_oom_watch(&s->group);
+    output_trim_open(&s->output, spec.sandbox, spec.output_bytes, clock_mono_ms());
+    for (int i = 0; i < OUTPUT_FILES; i++)
+        s->board.logs[i] = s->output.files[i].fd;
+    s->child = s->group.ops->fork(&s->group);
+    if (s->child == 0) {
+        s->files.go_fd = go[0];
+        s->files.status_fd = status[1];
+        files_release(s);
+        (void)close(go[1]);
+        shim_child_run(&spec, &s->files);
+    }
+    if (s->child < 0) {
+        record_fail(s, "fork", errno);
+        s->group.ops->remove(&s->group);
+        return record_write(s);
+    }
+    (void)close(go[0]);
+    (void)close(status[1]);
+    int rc = record_reserve();
+    if (rc == 0) rc = marker_make("started", s);
+    if (rc != 0) {
+        (void)kill(s->child, SIGKILL);
+        (void)waitpid(s->child, NULL, 0);
+        s->group.ops->remove(&s->group);
+        if (rc == -EEXIST) return SHIM_NOT_MINE;
+        record_fail(s, "start marker and room for the exit record", -rc);
+        return record_write(s);
+    }
+    child_release(s, go[1], host_network);
+    s->status_fd = status[0];
+    return -1;
+}
+
+/* A task runs on without the socket, but then nobody can look inside. */
+static void board_open(struct shim *s) {
+    if (spec.terminal && spec.runtime) switchboard_terminal(&s->board, terminal_receive(s->console_fd));
+    s->board.launch = shim_nested_launch;
+    s->board.ctx = &s->nested;
+    s->board.listener = switchboard_listen(SWITCHBOARD_SOCKET, SOCK_SEQPACKET);
+}
+
+/* After a preparation the marker is renewed, because health checks and time limits count from the command's start. */
+static void up_tell(struct shim *s) {
+    board_open(s);
+    if (spec.prepare && marker_make("started.tmp", s) == 0)
+        (void)CRASH_POINT("started", rename("started.tmp", "started"));
+    int fd = CRASH_POINT("up", open("up", O_WRONLY | O_CREAT | O_CLOEXEC, 0600)); /* for an agent that comes later */
+    if (fd >= 0) (void)close(fd);
+    ssize_t told = write(SHIM_FD_NOTICE, "up\n", 3);
+    (void)told; /* the agent may be gone */
+    (void)close(SHIM_FD_NOTICE);
+}
+
+/* End of file without a byte means that exec closed the pipe: the command runs. */
+static void status_take(struct shim *s) {
+    char text[WORKLOAD_TEXT_MAX];
+    ssize_t n = read(s->status_fd, text, sizeof text - 1);
+    if (n < 0 && errno == EINTR) return;
+    if (n > 0) {
+        text[n] = '\0';
+        s->record.kind = EXIT_NOT_RUN;
+        (void)snprintf(s->record.text, sizeof s->record.text, "%s", text);
+    } else if (!s->ended && !s->record.kind && !spec.runtime) {
+        up_tell(s);
+    }
+    (void)close(s->status_fd);
+    s->status_fd = -1;
+}
+
+/* The runtime exits once the command runs, and the shim inherits the command. Until then nothing else is reaped, so
+ * the status of a short command is kept. */
+static void runtime_reap(struct shim *s) {
+    int status;
+    if (waitpid(s->child, &status, WNOHANG) <= 0) return;
+    s->runtime = false;
+    s->child = status == 0 ? shim_number_read(RUNTIME_PID) : 0;
+    s->ended = s->child <= 0;
+    if (s->ended)
+        shim_failure_note("The container's runtime", status, open(RUNTIME_LOG, O_RDONLY | O_CLOEXEC), &s->record);
+    else
+        up_tell(s);
+}
+
+static void children_reap(struct shim *s) {
+    int status;
+    pid_t pid;
+    if (s->runtime) runtime_reap(s);
+    if (s->runtime) return;
+    while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+        if (pid == s->preparer) s->preparer = 0, s->preparer_status = status;
+        shim_check_reaped(&s->info_check, pid, &spec, &s->group);
+        shim_check_reaped(&s->check, pid, &spec, &s->group);
+        shim_nested_reaped(&s->nested, pid);
+        if (pid != s->child || s->ended) continue;
+        s->ended = true;
+        s->wait_status = status;
+        shim_init_release(&s->image_init);
+    }
+    s->others = pid == 0;
+}
+
+/* Signals every process of the task. kill(-1) misses none in a PID namespace; outside of one it would end the host. */
+static void task_signal(const struct shim *s, int sig) {
+    if (s->init && getpid() == 1)
+        (void)kill(-1, sig);
+    else
+        descendants_signal(sig);
+}
+
+/* A sender outside our PID namespace shows as pid 0, so the task cannot forge an order. */
+static bool is_order(const struct shim *s, const struct signalfd_siginfo *info) {
+    return !s->init || (info->ssi_code == SI_USER && info->ssi_pid == 0);
+}
+
+static int stop_signal(void) {
+    return spec.stop_signal ? spec.stop_signal : SIGTERM;
+}
+
+static void signals_take(struct shim *s) {
+    struct signalfd_siginfo info;
+    while (read(s->signal_fd, &info, sizeof info) == (ssize_t)sizeof info) {
+        if (info.ssi_signo == SIGCHLD) {
+            children_reap(s);
+        } else if ((s->preparer || s->runtime) && (info.ssi_signo == SHIM_TERMINATE || info.ssi_signo == SHIM_FORCE) &&
+                   is_order(s, &info)) {
+            s->record = (struct exit_record){.kind = EXIT_NOT_RUN, .text = "Killed while its container was prepared"};
+            task_signal(s, SIGKILL);
+        } else if (info.ssi_signo == SHIM_TERMINATE && is_order(s, &info)) {
+            s->stopping = true;
+            task_signal(s, stop_signal());
+        } else if (info.ssi_signo == SHIM_FORCE && is_order(s, &info)) {
+            s->stopping = false;
+            task_signal(s, SIGKILL);
+        } else if (info.ssi_signo == SHIM_INFO_CHECK && is_order(s, &info)) {
+            shim_check_start(&s->info_check, &spec, &s->group);
+        } else if (info.ssi_signo == SHIM_CHECK && is_order(s, &info)) {
+            shim_check_start(&s->check, &spec, &s->group);
+        }
+    }
+}
+
+/* In `sh -c server` the stop signal ends the shell at once. The server must still get its grace period. */
+static bool in_grace(const struct shim *s) {
+    return s->stopping && s->others && WIFSIGNALED(s->wait_status) && WTERMSIG(s->wait_status) == stop_signal();
+}
+
+static void child_wait(struct shim *s) {
+    while (!s->ended || s->status_fd >= 0 || in_grace(s)) {
+        struct pollfd fds[3 + SWITCHBOARD_POLLS] = {{.fd = s->signal_fd, .events = POLLIN},
+                                                    {.fd = s->status_fd, .events = POLLIN},
+                                                    {.fd = s->oom_fd, .events = POLLIN}};
+        (void)poll(fds, 3 + switchboard_polls(&s->board, fds + 3), output_trim_wait_ms(&s->output, clock_mono_ms()));
+        output_trim_look(&s->output, clock_mono_ms());
+        if (s->status_fd >= 0 && fds[1].revents) status_take(s);
+        if (fds[2].revents && cgroup_oom_take(&s->group, s->oom_fd)) task_signal(s, SIGKILL);
+        if (fds[0].revents) signals_take(s);
+        switchboard_serve(&s->board, fds + 3);
+    }
+}
+
+/* Kills what the command left behind, including a health check. It waits for them without a time limit, because only
+ * then may the end be recorded. An init needs only one kill, which misses no process. */
+static void rest_end(const struct shim *s) {
+    pid_t pid;
+    if (!s->init) {
+        descendants_end();
+        return;
+    }
+    task_signal(s, SIGKILL);
+    while ((pid = waitpid(-1, NULL, 0)) > 0 || (pid < 0 && errno == EINTR)) {
+    }
+}
+
+static void end_note(struct shim *s) {
+    s->record.oom = s->group.ops->oom(&s->group);
+    if (s->record.kind == EXIT_NOT_RUN) return;
+    uint64_t peak = s->record.oom ? cgroup_memory_peak(&s->group) : 0;
+    if (peak)
+        (void)snprintf(s->record.text, sizeof s->record.text, "after using %llu MB, its memory limit was exceeded",
+                       (unsigned long long)(peak >> 20));
+    if (!s->record.oom && cgroup_forks_refused(&s->group))
+        (void)snprintf(s->record.text, sizeof s->record.text,
+                       "a fork was refused; it may have at most %llu processes and threads",
+                       (unsigned long long)spec.pids);
+    if (WIFSIGNALED(s->wait_status)) {
+        s->record.kind = EXIT_SIGNAL;
+        s->record.code = WTERMSIG(s->wait_status);
+    } else {
+        s->record.kind = EXIT_STATUS;
+        s->record.code = WEXITSTATUS(s->wait_status);
+    }
+}
+
+int shim_main(int argc, char **argv) {
+    if (argc != 3 || strcmp(argv[1], "--dir") != 0) {
+        static const char usage[] = "usage: conclave shim --dir DIR (started by the agent, one a task)\n";
+        ssize_t n = write(STDERR_FILENO, usage, sizeof usage - 1);
+        return n < 0 ? 64 : 64;
+    }
+    (void)prctl(PR_SET_NAME, "conclave-shim");
+    (void)setsid(); /* fails if the spawn made the session already */
+    struct shim s = {.init = getpid() == 1, .lock_fd = -1, .status_fd = -1, .check.title = argv[0]};
+    s.info_check = (struct shim_check){.title = argv[0], .info = true};
+    s.nested = (struct shim_nested){.task = &spec, .group = &s.group, .board = &s.board, .title = argv[0]};
+    switchboard_init(&s.board);
+    s.files.tmp_fd = directory_fd_take(SHIM_FD_TMP);
+    s.files.var_tmp_fd = directory_fd_take(SHIM_FD_VAR_TMP);
+    s.preparer_files = directory_fd_take(PREPARER_FD_CACHE) >= 0;
+    (void)close_range(s.preparer_files ? PREPARER_FD_LOCKS : PREPARER_FD_PROGRAM, SHIM_FD_NETWORK - 1, 0);
+    if (!shim_joined_network()) (void)close(SHIM_FD_NETWORK);
+    bool volumes = s.preparer_files && fcntl(PREPARER_FD_VOLUMES, F_SETFD, FD_CLOEXEC) == 0;
+    s.files.volumes_fd = volumes ? PREPARER_FD_VOLUMES : -1;
+    (void)close_range(PREPARER_FD_VOLUMES + volumes, ~0U, 0);
+    if (fcntl(SHIM_FD_NOTICE, F_SETFD, FD_CLOEXEC) < 0) (void)open("/dev/null", O_WRONLY | O_CLOEXEC);
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+    (void)umask(022);
+    int rc = directory_take(&s);
+    if (rc >= 0) return rc;
+    s.signal_fd = signals_open();
+    rc = child_start(&s);
+    if (rc >= 0) return rc;
+    child_wait(&s);
+    rest_end(&s);
+    switchboard_drain(&s.board, 0);
+    output_trim_look(&s.output, UINT64_MAX); /* what it wrote last */
+    end_note(&s);
+    s.group.ops->remove(&s.group);
+    cgroup_leave(&s.group);
+    return record_write(&s);
+}

@@ -1,0 +1,1 @@
+conclave_directory(conclave_agent_store LIBS conclave_agent_task)

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The health of one task: when it is to be checked, and what follows from a result. Pure: times are values of the
+ * host's monotonic clock.
+ *
+ *   UNKNOWN --passed--> GOOD <--passed / failed--> BAD --too many in a row--> its end is wanted
+ *      |                                           ^
+ *      +--- failed, behind the grace --------------+ */
+#ifndef CONCLAVE_AGENT_TASK_HEALTH_H
+#define CONCLAVE_AGENT_TASK_HEALTH_H
+
+#include "agent/task/workload.h"
+#include "wire/health_check.h"
+
+#define HEALTH_SPREAD_MS 10000 /* a restarted agent spreads its first checks over at most this time */
+
+struct health {
+    struct health_check check; /* its path is kept behind this struct; the command is the shim's business */
+    bool advertised;           /* it is checked at the agent's address, and not at loopback */
+    enum task_health now;
+    uint32_t failed;            /* checks in a row */
+    char why[WORKLOAD_WHY_MAX]; /* one line on why the last check failed, also used for the kill */
+};
+
+/* `told` is the health that was last reported before the agent restarted. The caller frees the result with free().
+ * Returns NULL if the task has no valid health check, or if memory runs out. */
+struct health *health_new(const Mesos__V1__TaskInfo *task, enum task_health told);
+
+/* Returns the time of the first check for a task that started at `up_ms`. `random` spreads out the checks that became
+ * due while the agent was down. It delays none by more than it is late already, so a delay of 0 means at once. */
+uint64_t health_first_ms(const struct health *h, uint64_t up_ms, uint64_t now_ms, uint32_t random);
+
+enum health_news {
+    HEALTH_NO_NEWS,
+    HEALTH_CHANGED, /* h->now has changed */
+    HEALTH_OVER     /* it has failed too often: its end is wanted. `now` may have changed too */
+};
+
+/* Takes the result of a check. `why` says how it failed; NULL: it passed. */
+enum health_news health_take(struct health *h, uint64_t up_ms, uint64_t now_ms, const char *why);
+
+#endif

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/task/launch.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "wire/protobuf.h"
+
+#define ARENA_BYTES_MAX (16u << 20)
+
+static int keys_read(struct launch *l, const Conclave__Link__Launch *m, struct err *err) {
+    const struct launch_id id = {m->launch->index, m->launch->n, m->launch->k};
+    if (m->n_tasks == 0) return err_set(err, ERR_INVALID, "a launch without tasks");
+    if (!id_valid(m->framework_id)) return err_set(err, ERR_INVALID, "a launch with a malformed framework id");
+    l->tasks = arena_alloc(&l->arena, m->n_tasks * sizeof *l->tasks);
+    if (!l->tasks) return err_set(err, l->arena.error, "a launch of %zu tasks", m->n_tasks);
+    for (size_t i = 0; i < m->n_tasks; i++) {
+        if (!record_id_valid(m->tasks[i]->task_id))
+            return err_set(err, ERR_INVALID, "a launch with a malformed task id");
+        l->tasks[l->task_n++] = (struct launch_task){.key = {m->framework_id, m->tasks[i]->task_id, id}};
+    }
+    return 0;
+}
+
+static int task_read(struct launch *l, const Conclave__Link__LaunchTask *m, struct launch_task *ret) {
+    ProtobufCMessage *info;
+    bool executor = executor_id_of(m->task_id) != NULL;
+    int rc = protobuf_parse(executor ? &mesos__v1__executor_info__descriptor : &mesos__v1__task_info__descriptor,
+                            m->info.data, m->info.len, 0, &l->arena, &info, &l->fault);
+    if (rc) return rc;
+    if (executor)
+        ret->executor = (Mesos__V1__ExecutorInfo *)info;
+    else
+        ret->group = task_group_take((Mesos__V1__TaskInfo *)info);
+    ret->info = executor ? executor_as_task(ret->executor, &l->arena) : (Mesos__V1__TaskInfo *)info;
+    if (!ret->info) return err_set(&l->fault, ERR_NOMEM, "The agent is out of memory");
+    return resources_from_log(m->resources, &ret->resources, &l->fault);
+}
+
+static int content_read(struct launch *l, const Conclave__Link__Launch *m) {
+    if (l->task_n > 1)
+        return err_set(&l->fault, ERR_INVALID, "Containers of several tasks are not supported by this agent yet");
+    for (size_t i = 0; i < m->n_volumes; i++)
+        if (m->volumes[i]->mark.len != 16)
+            return err_set(&l->fault, ERR_INVALID, "The mark of the volume %.100s is malformed", m->volumes[i]->name);
+    l->tasks[0].volumes = m->volumes;
+    l->tasks[0].volume_n = m->n_volumes;
+    int rc = task_read(l, m->tasks[0], &l->tasks[0]);
+    if (rc == 0) rc = resources_from_log(m->resources, &l->resources, &l->fault);
+    if (rc == 0 && !resources_equal(&l->resources, &l->tasks[0].resources))
+        rc = err_set(&l->fault, ERR_INVALID, "The container's resources are not those of its task");
+    return rc;
+}
+
+int launch_read(const uint8_t *message, size_t len, struct launch **ret, struct err *err) {
+    struct launch *l = calloc(1, sizeof *l);
+    ProtobufCMessage *parsed;
+    if (!l) return err_set(err, ERR_NOMEM, "no memory for a launch");
+    arena_init(&l->arena, ARENA_BYTES_MAX);
+    int rc = protobuf_parse(&conclave__link__launch__descriptor, message, len, 0, &l->arena, &parsed, err);
+    const Conclave__Link__Launch *m = (Conclave__Link__Launch *)parsed;
+    if (rc == 0) rc = keys_read(l, m, err);
+    uint8_t *copy = rc == 0 ? arena_alloc(&l->arena, len) : NULL;
+    if (rc == 0 && !copy) rc = err_set(err, ERR_LIMIT, "a launch of %zu bytes", len);
+    if (!copy) {
+        launch_free(l);
+        return rc;
+    }
+    memcpy(copy, message, len);
+    l->message = copy;
+    l->message_len = len;
+    l->order = m;
+    l->fence = m->fence;
+    l->user = m->user;
+    l->role = m->role ? m->role : "*";
+    l->host_right = m->host_right;
+    for (size_t i = 0; i < l->task_n; i++)
+        l->tasks[i].role = m->role;
+    rc = content_read(l, m);
+    CHECK((rc != 0) == (l->fault.code != 0));
+    *ret = l;
+    return 0;
+}
+
+void launch_free(struct launch *l) {
+    for (size_t i = 0; i < l->task_n; i++)
+        resources_done(&l->tasks[i].resources);
+    resources_done(&l->resources);
+    arena_done(&l->arena);
+    free(l);
+}

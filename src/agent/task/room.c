@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/task/room.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+static const struct {
+    const char *code, *next;
+} lacks[ROOM_LACKS] = {
+    [ROOM_DISK] = {"AGENT_DISK_FULL", "free space on the file system of its --work-dir"},
+    [ROOM_TASKS] = {"AGENT_TASKS_MAX",
+                    "end tasks, let frameworks acknowledge updates, or raise the limit that is named"},
+    [ROOM_PROCESSES] = {"AGENT_NO_PROCESSES", "end processes on that host, or raise its limit of processes (pids.max, "
+                                              "TasksMax, kernel.pid_max)"},
+    [ROOM_DESCRIPTORS] = {"AGENT_NO_DESCRIPTORS", "raise the agent's hard limit of open files (LimitNOFILE)"},
+    [ROOM_GONE] = {"AGENT_WORK_DIR_GONE", "move it back if it was moved; if it was deleted, restart the agent, which "
+                                          "begins anew with an empty one"},
+    [ROOM_READ_ONLY] = {"AGENT_WORK_DIR_READ_ONLY", "look into that host's kernel log for errors of the disk, mend "
+                                                    "them and mount it writable"},
+    [ROOM_STARTS] = {"AGENT_STARTS_FAIL", "read the agent's log; it tries again by itself"},
+    [ROOM_SANDBOX] = {"AGENT_SANDBOX_STAYS", "end what keeps it there; the agent tries again by itself"},
+    [ROOM_KILL] = {"AGENT_TASK_STAYS", "look at its processes on that host: a frozen control group must be thawed, a "
+                                       "disk or mount that they wait for must answer"},
+};
+
+const char *room_code(enum room_lack lack) {
+    return lacks[lack].code;
+}
+
+const char *room_next(enum room_lack lack) {
+    return lacks[lack].next;
+}
+
+static uint64_t least(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+/* Notes whether there is this lack; the text stays as it was at the beginning. */
+static bool set(struct room *r, enum room_lack lack, bool now, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+static bool set(struct room *r, enum room_lack lack, bool now, const char *fmt, ...) {
+    if (r->lacks[lack] == now) return false;
+    r->lacks[lack] = now;
+    if (now) {
+        va_list ap;
+        va_start(ap, fmt);
+        (void)vsnprintf(r->texts[lack], sizeof r->texts[lack], fmt, ap);
+        va_end(ap);
+    }
+    return true;
+}
+
+static bool disk_judge(struct room *r, const struct room_facts *f) {
+    uint64_t full = least(ROOM_DISK_FULL, f->disk_total / 20),
+             inodes_full = least(ROOM_INODES_FULL, f->inodes_total / 20);
+    unsigned times = r->lacks[ROOM_DISK] ? 2 : 1; /* it ends at twice the room that it begins at */
+    bool inodes = f->inodes_total && f->inodes_free < inodes_full * times;
+    r->disk_short = f->disk_free < least(ROOM_DISK_SHORT, f->disk_total / 10) || inodes;
+    if (inodes)
+        return set(r, ROOM_DISK, true, "%" PRIu64 " of %" PRIu64 " inodes are free for its tasks", f->inodes_free,
+                   f->inodes_total);
+    return set(r, ROOM_DISK, f->disk_free < full * times, "%" PRIu64 " of %" PRIu64 " MB are free for its tasks",
+               f->disk_free >> 20, f->disk_total >> 20);
+}
+
+static bool tasks_full(const struct room *r, const struct room_facts *f) {
+    /* A twentieth is for launches that are under way already; a tenth must be free before it goes on. */
+    size_t spare = f->tasks_max / (r->lacks[ROOM_TASKS] ? 10 : 20);
+    return f->tasks + spare >= f->tasks_max;
+}
+
+bool room_tasks_begin(const struct room *r, const struct room_facts *f) {
+    return !r->lacks[ROOM_TASKS] && tasks_full(r, f);
+}
+
+static bool tasks_judge(struct room *r, const struct room_facts *f) {
+    char held[128] = "";
+    if (f->holder)
+        (void)snprintf(held, sizeof held, "; %zu have ended, and framework %.50s has not acknowledged it", f->held,
+                       f->holder);
+    return set(r, ROOM_TASKS, tasks_full(r, f), "it holds %zu tasks, and %s %zu%s", f->tasks,
+               f->few_files ? "its limit of open files permits" : "--tasks-max is", f->tasks_max, held);
+}
+
+/* Sets or clears an alarm that does not stop offers. Its text is kept up to date. */
+static bool tell(struct room *r, enum room_lack alarm, const char *text) {
+    if (r->lacks[alarm] == (text != NULL) && (!text || strcmp(r->texts[alarm], text) == 0)) return false;
+    r->lacks[alarm] = text != NULL;
+    (void)snprintf(r->texts[alarm], ROOM_TEXT_MAX, "%s", text ? text : "");
+    return true;
+}
+
+bool room_judge(struct room *r, const struct room_facts *f) {
+    bool changed = disk_judge(r, f);
+    changed |= tasks_judge(r, f);
+    changed |=
+        set(r, ROOM_PROCESSES, f->process_errno != 0, "it cannot make a process: %s", strerror(f->process_errno));
+    changed |=
+        set(r, ROOM_DESCRIPTORS, f->descriptor_errno != 0, "it cannot open files: %s", strerror(f->descriptor_errno));
+    bool gone = f->directory_errno == ENOENT;
+    changed |= set(r, ROOM_GONE, gone, "its --work-dir was moved, deleted or covered by a mount");
+    changed |= set(r, ROOM_READ_ONLY, f->directory_errno && !gone, "it cannot write in its --work-dir: %s",
+                   strerror(f->directory_errno));
+    bool held = f->now_ms < r->hold_until_ms;
+    if (r->lacks[ROOM_STARTS] != held) {
+        r->lacks[ROOM_STARTS] = held;
+        changed = true;
+    }
+    changed |= tell(r, ROOM_SANDBOX, f->sandbox_stays);
+    changed |= tell(r, ROOM_KILL, f->kill_stays);
+    return changed;
+}
+
+bool room_full(const struct room *r) {
+    for (int i = 0; i < ROOM_SANDBOX; i++)
+        if (r->lacks[i]) return true;
+    return false;
+}
+
+void room_start_failed(struct room *r, const char *why, uint64_t now_ms) {
+    if (now_ms < r->hold_until_ms) return; /* launches that were under way when the first one failed */
+    r->hold_ms = r->hold_ms == 0 ? ROOM_HOLD_MIN_MS : least(r->hold_ms * 2, ROOM_HOLD_MAX_MS);
+    r->hold_until_ms = now_ms + r->hold_ms;
+    (void)snprintf(r->texts[ROOM_STARTS], ROOM_TEXT_MAX, "the start of a task failed: %s", why);
+}
+
+void room_start_done(struct room *r) {
+    r->hold_ms = 0;
+}

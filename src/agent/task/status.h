@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The TaskStatus that a framework will see for one update of a workload. Pure. */
+#ifndef CONCLAVE_AGENT_TASK_STATUS_H
+#define CONCLAVE_AGENT_TASK_STATUS_H
+
+#include "agent/task/launch_key.h"
+#include "agent/task/check.h"
+#include "agent/task/workload.h"
+#include "base/buf.h"
+#include "mesos/v1/mesos.pb-c.h"
+#include "wire/container_id.h"
+
+#define TASK_EXIT_LABEL "exit_status" /* of a TaskStatus: the command's exit status, unless it is 0 */
+
+/* The id of the key's container in the form of a UUID: always the same for the same container. */
+void container_id_make(const struct launch_key *key, char ret[CONTAINER_ID_TEXT]);
+
+struct status_facts {
+    const char *agent_id; /* may be "" before the first registration: then it is left out */
+    const char *ip;       /* the task's own, or else the agent's; NULL: no network_infos */
+    uint64_t wall_ms;
+    const struct task_check *check;    /* or NULL */
+    uint32_t pid;                      /* of the command; 0: not known */
+    bool by_agent;                     /* source is the agent, not the (built-in) executor: launch refused, task lost */
+    const char *executor_id;           /* NULL: it is a command task */
+    const struct launch_id *container; /* NULL: its own */
+    const Mesos__V1__TaskStatus *given; /* by a custom executor; NULL: none */
+    const int *wait_status;             /* of an executor that has ended; NULL: none */
+};
+
+/* Appends the packed message. ERR_LIMIT or ERR_NOMEM as buf_append. */
+int status_make(const struct launch_key *key, const struct workload_update *update, const uint8_t uuid[16],
+                const struct status_facts *facts, struct buf *ret);
+
+#endif

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/task/workload.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "scheduler/state/state.h"
+
+/* The transition table: 0 = the event has no meaning there, otherwise the next state + 1. */
+#define TO(state) (WORKLOAD_##state + 1)
+static const uint8_t table[WORKLOAD_STATES][WORKLOAD_EVENTS] = {
+    [WORKLOAD_ACCEPTED] = {[WORKLOAD_SPAWNED] = TO(STARTING),
+                           [WORKLOAD_PREPARE] = TO(PREPARING),
+                           [WORKLOAD_REFUSED] = TO(ENDED),
+                           [WORKLOAD_REBOOTED] = TO(ENDED),
+                           [WORKLOAD_KILL] = TO(ENDED)},
+    [WORKLOAD_STARTING] = {[WORKLOAD_UP] = TO(RUNNING),
+                           [WORKLOAD_EXITED] = TO(ENDED),
+                           [WORKLOAD_SHIM_LOST] = TO(ENDED),
+                           [WORKLOAD_REBOOTED] = TO(ENDED),
+                           [WORKLOAD_KILL] = TO(STARTING)},
+    [WORKLOAD_PREPARING] = {[WORKLOAD_UP] = TO(RUNNING),
+                            [WORKLOAD_EXITED] = TO(ENDED),
+                            [WORKLOAD_SHIM_LOST] = TO(ENDED),
+                            [WORKLOAD_REBOOTED] = TO(ENDED),
+                            [WORKLOAD_KILL] = TO(PREPARING)},
+    [WORKLOAD_RUNNING] = {[WORKLOAD_EXITED] = TO(ENDED),
+                          [WORKLOAD_SHIM_LOST] = TO(ENDED),
+                          [WORKLOAD_REBOOTED] = TO(ENDED),
+                          [WORKLOAD_KILL] = TO(RUNNING)},
+};
+
+void workload_init(struct workload *w) {
+    *w = (struct workload){.state = WORKLOAD_ACCEPTED};
+}
+
+static struct workload_update *update_add(struct workload_change *change, uint32_t state, int reason) {
+    CHECK(change->update_n < sizeof change->updates / sizeof change->updates[0]);
+    struct workload_update *u = &change->updates[change->update_n++];
+    u->state = state;
+    u->reason = reason;
+    u->exit_status = 0;
+    u->health = HEALTH_UNKNOWN;
+    u->text[0] = '\0';
+    return u;
+}
+
+static void kill_note(struct workload *w, const struct workload_outcome *o) {
+    if (w->kill == KILL_NONE) {
+        w->kill = o->cause;
+        w->kill_since_ms = o->at_ms;
+        w->kill_grace_ms = o->grace_ms;
+        (void)snprintf(w->kill_why, sizeof w->kill_why, "%s", o->why);
+        return;
+    }
+    /* A later kill may only bring the end forward: it ends at its own time plus its own grace, or as before. */
+    uint64_t end_before = w->kill_since_ms + w->kill_grace_ms;
+    uint64_t end_now = o->at_ms + o->grace_ms;
+    if (end_now >= o->at_ms && end_now < end_before)
+        w->kill_grace_ms = end_now > w->kill_since_ms ? end_now - w->kill_since_ms : 0;
+}
+
+static void exit_text(const struct exit_record *end, char *ret, size_t size) {
+    if (end->kind == EXIT_STATUS) {
+        (void)snprintf(ret, size, "Command exited with status %d", end->code);
+        return;
+    }
+    const char *name = strsignal(end->code);
+    (void)snprintf(ret, size, "Command terminated with signal %s", name ? name : "unknown");
+}
+
+/* This table maps the cause of a kill to the task's final state and reason. */
+static const struct {
+    uint32_t state;
+    int reason;
+} wanted_ends[] = {
+    [KILL_ORDER] = {TASK_KILLED, REASON_NONE},
+    [KILL_COMPLETION_TIME] = {TASK_FAILED, REASON_COMPLETION_TIME},
+    [KILL_DISK] = {TASK_FAILED, REASON_DISK_LIMIT},
+    [KILL_HEALTH] = {TASK_KILLED, REASON_HEALTH_CHECK},
+};
+
+static struct workload_update *wanted_end_add(const struct workload *w, struct workload_change *change) {
+    CHECK(w->kill > KILL_NONE && w->kill < sizeof wanted_ends / sizeof wanted_ends[0]);
+    struct workload_update *u = update_add(change, wanted_ends[w->kill].state, wanted_ends[w->kill].reason);
+    if (w->kill == KILL_HEALTH) u->health = HEALTH_BAD;
+    return u;
+}
+
+static void exit_update(struct workload *w, const struct exit_record *end, struct workload_change *ret) {
+    if (end->kind == EXIT_NOT_RUN && w->kill == KILL_DISK) {
+        (void)snprintf(wanted_end_add(w, ret)->text, WORKLOAD_TEXT_MAX, "%.200s: %s", end->text, w->kill_why);
+        return;
+    }
+    if (end->kind == EXIT_NOT_RUN) {
+        bool killed = w->kill == KILL_ORDER;
+        struct workload_update *u = update_add(ret, killed ? TASK_KILLED : TASK_FAILED,
+                                               killed ? REASON_KILLED_DURING_LAUNCH : REASON_LAUNCH_FAILED);
+        (void)snprintf(u->text, sizeof u->text, "%s", end->text);
+        if (!killed && end->code == 0) u->exit_status = 127;
+        return;
+    }
+    bool success = end->kind == EXIT_STATUS && end->code == 0;
+    if (w->state != WORKLOAD_RUNNING) (void)update_add(ret, TASK_RUNNING, REASON_NONE); /* it was up, unseen */
+    struct workload_update *u;
+    const char *why = w->kill_why;
+    if (w->kill != KILL_NONE)
+        u = wanted_end_add(w, ret);
+    else if (success)
+        u = update_add(ret, TASK_FINISHED, REASON_NONE);
+    else
+        u = update_add(ret, TASK_FAILED, end->oom ? REASON_MEMORY_LIMIT : REASON_COMMAND_FAILED);
+    if (u->reason == REASON_MEMORY_LIMIT) why = *end->text ? end->text : "memory limit exceeded";
+    if (!*why) why = end->text; /* a limit that it has met, and that need not have ended it */
+    char how[128];
+    exit_text(end, how, sizeof how);
+    (void)snprintf(u->text, sizeof u->text, "%s%s%.300s", how, *why ? ": " : "", why);
+    u->exit_status = end->kind == EXIT_SIGNAL ? 128 + end->code : end->code;
+}
+
+static void text_set(struct workload_update *u, const char *text) {
+    (void)snprintf(u->text, sizeof u->text, "%s", text);
+}
+
+static void lost_update(const struct workload *w, const struct exit_record *end, struct workload_change *ret) {
+    text_set(w->kill != KILL_NONE ? wanted_end_add(w, ret)
+                                  : update_add(ret, TASK_FAILED, end->oom ? REASON_MEMORY_LIMIT : REASON_SHIM_LOST),
+             end->text);
+}
+
+bool workload_step(struct workload *w, enum workload_event event, const struct workload_outcome *o,
+                   struct workload_change *ret) {
+    CHECK(w->state < WORKLOAD_STATES && event < WORKLOAD_EVENTS);
+    ret->update_n = 0;
+    uint8_t next = table[w->state][event];
+    if (next == 0) return false;
+    switch (event) {
+    case WORKLOAD_SPAWNED:
+    case WORKLOAD_PREPARE:
+        break;
+    case WORKLOAD_REFUSED:
+        CHECK(task_state_terminal(o->state));
+        text_set(update_add(ret, o->state, o->reason), o->text);
+        break;
+    case WORKLOAD_UP:
+        w->up_ms = o->at_ms;
+        w->pid = o->pid;
+        (void)update_add(ret, TASK_RUNNING, REASON_NONE);
+        break;
+    case WORKLOAD_EXITED:
+        exit_update(w, &o->exit, ret);
+        break;
+    case WORKLOAD_SHIM_LOST:
+        lost_update(w, &o->exit, ret);
+        break;
+    case WORKLOAD_REBOOTED:
+        text_set(update_add(ret, TASK_LOST, REASON_AGENT_RESTARTED), "The host was restarted");
+        break;
+    case WORKLOAD_KILL:
+        kill_note(w, o);
+        if (w->state == WORKLOAD_ACCEPTED)
+            text_set(update_add(ret, TASK_KILLED, REASON_KILLED_DURING_LAUNCH), "Killed before it was started");
+        break;
+    case WORKLOAD_EVENTS:
+        CHECK(false);
+    }
+    w->state = (enum workload_state)(next - 1);
+    return true;
+}
+
+const char *workload_state_name(enum workload_state state) {
+    static const char *const names[WORKLOAD_STATES] = {"accepted", "starting", "preparing", "running", "ended"};
+    CHECK(state < WORKLOAD_STATES);
+    return names[state];
+}
+
+const char *workload_event_name(enum workload_event event) {
+    static const char *const names[WORKLOAD_EVENTS] = {"spawned",   "refused",  "up",   "exited",
+                                                       "shim_lost", "rebooted", "kill", "prepare"};
+    CHECK(event < WORKLOAD_EVENTS);
+    return names[event];
+}

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * A named volume on the disk. No volume's name begins with a dot, so the other names are free:
+ *
+ *   volumes/ROLE/NAME/        the data
+ *   volumes/ROLE/.NAME/       notes about it:
+ *     mark                    sealed (rules.h); written only for a leader that keeps volumes
+ *     new/                    a directory that is being made, fetched or loaded
+ *     unowned, blank          a new directory has not got its owner yet, and not its files
+ *     unwritten               only readers have mounted it
+ *     seed.tmp/, seed/        the image's files while they are copied, and when they are whole
+ *   volumes/ROLE/..N/         what is being deleted
+ *   volumes/.locks            locks.h
+ *
+ * A directory gets its mark while it is still `new`, and is then renamed. After a crash between these steps,
+ * volume_recover finishes the second. The agent alone changes marks; a preparer looks and seeds. */
+#ifndef CONCLAVE_AGENT_VOLUMES_DISK_PLACE_H
+#define CONCLAVE_AGENT_VOLUMES_DISK_PLACE_H
+
+#include "agent/volumes/disk/rules.h"
+
+#define VOLUMES_DIRECTORY "volumes"
+#define VOLUME_PATH_BYTES 512
+#define VOLUME_STAMP      "trusted.conclave.volume"
+#define VOLUME_TRASH      ".." /* begins the name */
+#define NOTE_MARK         "mark"
+#define NOTE_NEW          "new"
+#define NOTE_UNOWNED      "unowned"
+#define NOTE_BLANK        "blank"
+#define NOTE_UNWRITTEN    "unwritten"
+#define NOTE_SEED         "seed"
+#define NOTE_SEED_TMP     "seed.tmp"
+
+struct volume_place {
+    int work_fd;                       /* borrowed */
+    char parent[VOLUME_PATH_BYTES];    /* these are relative to it */
+    char directory[VOLUME_PATH_BYTES]; /* of the data */
+    char notes[VOLUME_PATH_BYTES];
+};
+
+/* `role_directory` is the role as task_id_encode gives it. */
+void volume_place_set(struct volume_place *ret, int work_fd, const char *role_directory, const char *name);
+/* An error means that it is not known what is there. */
+int volume_look(const struct volume_place *p, struct volume_state *ret, struct err *err);
+/* These return a descriptor of a directory, or -1 with errno. They follow no link in its last part. */
+int volume_directory_open(const struct volume_place *p);
+int volume_notes_open(const struct volume_place *p);
+bool directory_is_empty(int dir_fd);
+
+/* Makes an empty directory, with a mark unless that is NULL. */
+int volume_make(const struct volume_place *p, struct volume_mark *mark, bool unwritten, struct err *err);
+/* Gives the directory this mark. */
+int volume_mark_give(const struct volume_place *p, struct volume_mark *mark, struct err *err);
+/* Writes the mark as it is, for whatever directory it names. */
+int volume_mark_write(const struct volume_place *p, const struct volume_mark *mark, struct err *err);
+void volume_note_drop(const struct volume_place *p, const char *note);
+
+/* Makes the empty directory NOTE_NEW, and returns its descriptor or an error. */
+int volume_stage(const struct volume_place *p, struct err *err);
+/* Puts that directory, whose files are on the disk, in the place of none, of an empty one, or of one that only readers
+ * have had. `mark` may be NULL. */
+int volume_install(const struct volume_place *p, struct volume_mark *mark, struct err *err);
+/* Moves the directory NOTE_NEW to the trash, if there is one. */
+void volume_unstage(const struct volume_place *p);
+/* Finishes or undoes what a crash has interrupted. */
+void volume_recover(const struct volume_place *p);
+/* Moves the entries of a whole seed into the volume, and gives it the seed's owner and mode. Without a seed it does
+ * nothing. The caller has locked the notes with flock. */
+int volume_seed_finish(int notes_fd, int directory_fd, struct err *err);
+
+/* Moves the directory and then its notes to the trash. */
+int volume_discard(const struct volume_place *p, struct err *err);
+/* The same for the notes alone. */
+void volume_notes_discard(const struct volume_place *p);
+
+#endif
