@@ -35,7 +35,7 @@ KEYS = re.compile(r"#define CONFIG_KEYS\(X\)((?:.*\\\n)*.*)")
 VERB = re.compile(r'\{"([a-z]+)", (?:"([a-z]+)"|NULL), \w+_main,')
 OPERATOR = re.compile(r'X\(\w+, ([a-z]+), ([a-z]+), "')
 OPERATOR_TIME = re.compile(r'X\(\w+, ([a-z]+), "')
-FLAG = re.compile(r'"([a-z][a-z-]*)(?:,[a-zA-Z])?", (?:FLAG_|"[^"]*", FOR_)')     # the second form: service_flags.c
+FLAG = re.compile(r'"([a-z][a-z-]*)(?:,[a-zA-Z])?", (?:FLAG_|"[^"]*", FOR_)')     # the second form: service/flags.c
 CODE = re.compile(r"```.*?```|`[^`\n]+`", re.S)
 COMMAND = re.compile(r"(?<![\w=/-])(?:build/(?:dev/)?)?conclave ([a-z]+)\b(?!@)(?: ([a-z]+)\b)?([^`\n#]*)")
 # Groups: a string or a character; a comment.

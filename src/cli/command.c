@@ -11,7 +11,7 @@
 #include "base/version.h"
 #include "cli/completion.h"
 #include "cli/manual.h"
-#include "cli/usage.h"
+#include "cli/term/usage.h"
 #include "scheduler/master_run.h"
 
 #define SUGGESTIONS_MAX 5

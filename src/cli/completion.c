@@ -7,9 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/config.h"
-#include "cli/lookup.h"
-#include "cli/service_client.h"
+#include "cli/cluster/config.h"
+#include "cli/client/lookup.h"
+#include "cli/service/client.h"
 #include "cli/volume/find.h"
 #include "scheduler/events/event.h"
 #include "services/compose_keys.h"

@@ -4,7 +4,7 @@
 #ifndef CONCLAVE_CLI_COMPLETION_H
 #define CONCLAVE_CLI_COMPLETION_H
 
-#include "cli/usage.h"
+#include "cli/term/usage.h"
 
 /* Prints what the last of words[0..count) may become; the program's name is not among them. Each line is a candidate,
  * a tab and its description. The line ":files" or ":directories" leaves the search to the shell. */

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli/command.h"
-#include "cli/usage.h"
+#include "cli/term/usage.h"
 
 static const char bash[] = "# Completion of conclave for bash. To use it: source <(conclave completion bash)\n"
                            "_conclave() {\n"

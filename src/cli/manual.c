@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/options.h"
+#include "cli/client/options.h"
 
 #define PAGE_NAME_MAX (VERB_NAME_MAX + 16)
 

@@ -4,7 +4,7 @@
 #ifndef CONCLAVE_CLI_MANUAL_H
 #define CONCLAVE_CLI_MANUAL_H
 
-#include "cli/usage.h"
+#include "cli/term/usage.h"
 
 /* Runs the command and returns its exit status. */
 int manual_run(const struct verbs *all, int argc, char **argv);

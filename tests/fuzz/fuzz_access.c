@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "cli/log_redact.h"
-#include "cli/login_file.h"
-#include "cli/user_import.h"
+#include "cli/log/redact.h"
+#include "cli/client/login_file.h"
+#include "cli/access/user_import.h"
 #include "consensus/log/entry.h"
 #include "fuzz_text.h"
 #include "net/credential.h"

@@ -9,9 +9,9 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
-#include "cli/export_file.h"
-#include "cli/log_filter.h"
-#include "cli/plan_file.h"
+#include "cli/log/export_file.h"
+#include "cli/log/filter.h"
+#include "cli/backup/plan_file.h"
 #include "consensus/log/archive.h"
 #include "scheduler/peers_parse.h"
 

@@ -13,8 +13,8 @@
 #include "cli/convert/old_agent_files.h"
 #include "cli/convert/old_log.h"
 #include "cli/convert/old_state.h"
-#include "cli/export_file.h"
-#include "cli/log_item.h"
+#include "cli/log/export_file.h"
+#include "cli/log/item.h"
 
 #define MADE_MAX (16u << 20)
 

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
-#include "cli/moment.h"
+#include "cli/log/moment.h"
 #include "fuzz_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);

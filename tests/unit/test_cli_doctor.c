@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The checks of conclave doctor, on a made-up survey of three masters. */
-#include "cli/doctor.h" /* before cmocka, which defines a macro `fail` */
+#include "cli/cluster/doctor.h" /* before cmocka, which defines a macro `fail` */
 
 #include "../lib/cmocka_all.h"
 

@@ -10,8 +10,8 @@
 
 #include "../lib/command_make.h"
 #include "base/check.h"
-#include "cli/incarnation.h"
-#include "cli/plan_file.h"
+#include "cli/backup/incarnation.h"
+#include "cli/backup/plan_file.h"
 #include "consensus/log/archive.h"
 #include "scheduler/peers_parse.h"
 #include "scheduler/state/state.h"

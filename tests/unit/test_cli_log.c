@@ -8,9 +8,9 @@
 #include "../lib/command_make.h"
 #include "../lib/store_node.h"
 #include "base/check.h"
-#include "cli/export_file.h"
-#include "cli/log_filter.h"
-#include "cli/plain.h"
+#include "cli/log/export_file.h"
+#include "cli/log/filter.h"
+#include "cli/term/plain.h"
 #include "consensus/log/entry.h"
 #include "consensus/log/log_reader.h"
 

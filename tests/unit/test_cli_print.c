@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Tables on terminals of any width. The table goes to a file in the place of stdout. */
-#include "cli/print.h" /* before cmocka, whose macro `fail` is a function's name there */
+#include "cli/term/print.h" /* before cmocka, whose macro `fail` is a function's name there */
 
 #include "../lib/cmocka_all.h"
 

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "cli/shortage.h"
+#include "cli/run/shortage.h"
 
 struct machine {
     const char *resources, *used, *offered;

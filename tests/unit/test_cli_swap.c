@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The exchange of a data directory (cli/directory_swap.h), ended at each of its renames: whatever is left is the old
+ * The exchange of a data directory (cli/backup/directory_swap.h), ended at each of its renames: whatever is left is the old
  * node, the new one, or a directory that no master takes for its own, and the exchange can go on. Linked with
  * --wrap=rename. */
 #include "../lib/cmocka_all.h"
@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "cli/directory_swap.h"
+#include "cli/backup/directory_swap.h"
 #include "consensus/log/disk_file.h"
 #include "consensus/log/identity.h"
 

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #undef fail /* the CLI has a function of this name */
-#include "cli/moment.h"
+#include "cli/log/moment.h"
 
 #define CLUSTER ((const uint8_t *)"0123456789abcdef")
 

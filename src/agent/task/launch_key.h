@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What names a task in its container. Framework and launch id name the container. No two launches of a cluster share an
- * id, not even after a restore from a backup (cli/incarnation.h). Pure. */
+ * id, not even after a restore from a backup (cli/backup/incarnation.h). Pure. */
 #ifndef CONCLAVE_AGENT_TASK_LAUNCH_KEY_H
 #define CONCLAVE_AGENT_TASK_LAUNCH_KEY_H
 

@@ -12,8 +12,8 @@
 #include "cli/convert/helper_run.h"
 #include "cli/convert/old_log.h"
 #include "cli/convert/old_state.h"
-#include "cli/print.h"
-#include "cli/snapshot_info.h"
+#include "cli/term/print.h"
+#include "cli/backup/snapshot_info.h"
 #include "consensus/log/disk_file.h"
 
 #define STATE_BYTES_MAX ((size_t)1 << 30) /* as of any back-up */

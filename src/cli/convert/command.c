@@ -9,7 +9,7 @@
 
 #include "cli/command.h"
 #include "cli/convert/convert.h"
-#include "cli/interrupt.h"
+#include "cli/term/interrupt.h"
 #include "consensus/log/identity.h"
 
 #define GRACE_S_DEFAULT 10

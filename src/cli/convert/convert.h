@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "cli/options.h"
+#include "cli/client/options.h"
 
 struct convert {
     const char *from, *to;

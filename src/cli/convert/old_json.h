@@ -4,7 +4,7 @@
 #ifndef CONCLAVE_CLI_CONVERT_OLD_JSON_H
 #define CONCLAVE_CLI_CONVERT_OLD_JSON_H
 
-#include "cli/records.h"
+#include "cli/log/records.h"
 #include "conclave/log.pb-c.h"
 #include "wire/json_write.h"
 

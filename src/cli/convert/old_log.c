@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/crc32c.h"
-#include "cli/export_file.h"
+#include "cli/log/export_file.h"
 #include "conclave/log.pb-c.h"
 #include "conclave/old_log.pb-c.h"
 #include "consensus/log/entry.h"

@@ -11,7 +11,7 @@
 #include "agent/common/sealed.h"
 #include "agent/store/task_dir.h"
 #include "base/clock.h"
-#include "cli/interrupt.h"
+#include "cli/term/interrupt.h"
 
 #define OLD_TERMINATE SIGTERM
 #define OLD_FORCE     SIGUSR1

@@ -27,8 +27,8 @@
 #include "cli/convert/helper_run.h"
 #include "cli/convert/old_agent_files.h"
 #include "cli/convert/old_shims.h"
-#include "cli/interrupt.h"
-#include "cli/print.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/print.h"
 #include "conclave/tools.pb-c.h"
 
 #define FILE_BYTES_MAX (64u << 20)

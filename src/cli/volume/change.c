@@ -5,8 +5,8 @@
 
 #include "base/clock.h"
 #include "cli/command.h"
-#include "cli/interrupt.h"
-#include "cli/print.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/print.h"
 #include "cli/volume/find.h"
 
 #define LOOK_MS    100

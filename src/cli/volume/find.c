@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "cli/lookup.h"
+#include "cli/client/lookup.h"
 #include "scheduler/state/volumes.h"
 
 #define PATH_BYTES 4096

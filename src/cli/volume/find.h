@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_CLI_VOLUME_FIND_H
 #define CONCLAVE_CLI_VOLUME_FIND_H
 
-#include "cli/service_client.h"
+#include "cli/service/client.h"
 
 #define VOLUMES_PATH "/conclave/v1/volumes"
 

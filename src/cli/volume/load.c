@@ -14,9 +14,9 @@
 #include "base/hex.h"
 #include "base/rng.h"
 #include "cli/command.h"
-#include "cli/interrupt.h"
-#include "cli/lookup.h"
-#include "cli/print.h"
+#include "cli/term/interrupt.h"
+#include "cli/client/lookup.h"
+#include "cli/term/print.h"
 #include "cli/volume/transfer.h"
 #include "wire/volume_stream.h"
 

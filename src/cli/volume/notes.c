@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "cli/plain.h"
+#include "cli/term/plain.h"
 #include "cli/volume/find.h"
 #include "scheduler/state/volumes.h"
 

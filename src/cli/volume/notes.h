@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_CLI_VOLUME_NOTES_H
 #define CONCLAVE_CLI_VOLUME_NOTES_H
 
-#include "cli/service_client.h"
+#include "cli/service/client.h"
 
 /* Says which volumes of a removed service stay. */
 void volumes_tell_kept(struct service_client *c, const char *service);

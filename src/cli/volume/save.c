@@ -15,8 +15,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "cli/command.h"
-#include "cli/interrupt.h"
-#include "cli/print.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/print.h"
 #include "cli/volume/transfer.h"
 #include "wire/volume_stream.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cli/command.h"
-#include "cli/print.h"
+#include "cli/term/print.h"
 #include "cli/volume/find.h"
 
 #define USERS_BYTES 200

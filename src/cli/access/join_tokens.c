@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/access/join_tokens.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/number.h"
+#include "cli/command.h"
+#include "cli/term/print.h"
+
+#define PATH       "/conclave/v1/join-tokens"
+#define TIMEOUT_MS 10000
+
+int join_token_create(const struct options *o, bool agent, uint64_t valid_ms, struct arena *arena,
+                      Conclave__Join__Token **ret, struct err *err) {
+    char body[96], valid[48] = "";
+    ProtobufCMessage *message = NULL;
+    if (valid_ms) (void)snprintf(valid, sizeof valid, ",\"valid_ms\":%" PRIu64, valid_ms);
+    (void)snprintf(body, sizeof body, "{\"agent\":%s%s}", agent ? "true" : "false", valid);
+    const struct request request = {.method = "POST", .path = PATH, .body = body, .timeout_ms = TIMEOUT_MS};
+    int rc = client_ask_message(o, &request, &conclave__join__token__descriptor, arena, &message, err);
+    if (rc) return rc;
+    *ret = (Conclave__Join__Token *)message;
+    if (!(*ret)->token || !(*ret)->host) return err_set(err, ERR_PARSE, "the master's answer has no token");
+    char *port = strrchr((*ret)->host, ':');
+    if (port && strtol(port + 1, NULL, 10) == MASTER_HTTP_PORT) *port = '\0';
+    return 0;
+}
+
+int join_token_create_main(int argc, char **argv) {
+    struct options o = {0};
+    bool agent = false;
+    uint64_t valid_ms = 0;
+    const struct flag table[] = {
+        OPTION_FLAGS(o),
+        {"agent", FLAG_BOOL, &agent, 0, 0, false, "", "for any number of agents, instead of one master"},
+        {"expires", FLAG_TIME, &valid_ms, 1000, 0, false, "DURATION", "how long it can be used (24h)"},
+        {0}};
+    Conclave__Join__Token *token = NULL;
+    struct arena arena;
+    struct err err;
+    char until[32];
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    if (join_token_create(&o, agent, valid_ms, &arena, &token, &err)) {
+        code = fail(&err);
+    } else if (o.output != OUTPUT_TABLE) {
+        print_row(&token->base);
+    } else {
+        fprintf(stderr, "Token %" PRIu64 " admits %s until %.16sZ. Run there, as root:\n", token->id,
+                agent ? "any number of agents" : "one master", wall_text(token->expires_wall_ms, until));
+        printf("conclave join %s %s%s\n", token->host, token->token, agent ? " --agent" : "");
+    }
+    arena_done(&arena);
+    return code;
+}
+
+static void tokens_print(const Conclave__Join__Tokens *list, enum output output) {
+    static const char *const columns[] = {"ID", "FOR", "STATE", "EXPIRES", NULL};
+    if (output != OUTPUT_TABLE) {
+        struct rows rows;
+        rows_begin(&rows, output);
+        for (size_t i = 0; i < list->n_tokens; i++)
+            rows_message(&rows, &list->tokens[i]->base);
+        rows_end(&rows);
+        return;
+    }
+    struct table *table = table_new(columns);
+    for (size_t i = 0; i < list->n_tokens; i++) {
+        const Conclave__Join__Token *token = list->tokens[i];
+        char id[24], expires[32];
+        (void)snprintf(id, sizeof id, "%" PRIu64, token->id);
+        table_row(table, (const char *[]){id, token->kind, token->state, wall_text(token->expires_wall_ms, expires)});
+    }
+    table_print_free(table);
+}
+
+/* Both requests are answered with the tokens that there are. */
+static int tokens_ask(const struct options *o, const char *method, const char *path, bool print) {
+    const struct request request = {
+        .method = method, .path = path, .headers = {"Conclave-Read: linearizable"}, .timeout_ms = TIMEOUT_MS};
+    ProtobufCMessage *message = NULL;
+    struct arena arena;
+    struct err err;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = client_ask_message(o, &request, &conclave__join__tokens__descriptor, &arena, &message, &err);
+    if (rc == 0 && print) tokens_print((const Conclave__Join__Tokens *)message, o->output);
+    arena_done(&arena);
+    return rc ? fail(&err) : 0;
+}
+
+int join_token_ls_main(int argc, char **argv) {
+    struct options o = {0};
+    const struct flag table[] = {OPTION_FLAGS(o), {0}};
+    int rest, code;
+    return options_parse(table, &o, argc, argv, &rest, &code) ? code : tokens_ask(&o, "GET", PATH, true);
+}
+
+int join_token_revoke_main(int argc, char **argv) {
+    struct options o = {0};
+    const struct flag table[] = {OPTION_FLAGS(o), {0}};
+    struct err err;
+    char path[64];
+    uint64_t id;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    if (!number_parse(argv[rest], strlen(argv[rest]), UINT64_MAX, &id)) {
+        (void)err_set(&err, ERR_INVALID, "give the token's number, as conclave join-token ls shows it");
+        return usage_error(&err);
+    }
+    (void)snprintf(path, sizeof path, PATH "?id=%" PRIu64, id);
+    code = tokens_ask(&o, "DELETE", path, o.output != OUTPUT_TABLE);
+    if (code == 0 && o.output == OUTPUT_TABLE)
+        printf("Token %" PRIu64 " is revoked. Hosts that have joined with it stay.\n", id);
+    return code;
+}

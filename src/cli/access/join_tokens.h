@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave join-token create|ls|revoke. */
+#ifndef CONCLAVE_CLI_ACCESS_JOIN_TOKENS_H
+#define CONCLAVE_CLI_ACCESS_JOIN_TOKENS_H
+
+#include "cli/client/client.h"
+#include "conclave/join.pb-c.h"
+
+/* Makes a token. A `valid_ms` of 0 is the default. The host in *ret has no port if it is the usual one. */
+int join_token_create(const struct options *o, bool agent, uint64_t valid_ms, struct arena *arena,
+                      Conclave__Join__Token **ret, struct err *err);
+
+#endif

@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave login checks a secret and keeps it for later commands. conclave logout forgets it. */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/hex.h"
+#include "cli/client/ca_fetch.h"
+#include "cli/client/client.h"
+#include "cli/command.h"
+#include "cli/client/connection.h"
+#include "cli/client/login_file.h"
+#include "cli/term/print.h"
+#include "conclave/admin.pb-c.h"
+
+/* A secret is never an argument, because every user of the host can read those. */
+static int secret_read(struct login *login, struct err *err) {
+    char line[sizeof login->token];
+    const char *text = isatty(STDIN_FILENO) ? getpass("Secret: ") : fgets(line, sizeof line, stdin);
+    if (text && sscanf(text, "%383s", login->token) == 1) return 0;
+    return err_set(err, ERR_INVALID, "no secret was given: type it, or pipe it in; conclave user add prints one");
+}
+
+static void master_add(struct options *o, const char *address) {
+    for (size_t i = 0; i < o->master_count; i++)
+        if (!strcmp(o->masters[i], address)) return;
+    if (o->master_count < MASTERS_MAX) (void)snprintf(o->masters[o->master_count++], HOST_PORT_MAX, "%s", address);
+}
+
+/* Lists all masters, so that commands go on when the one that was named is down. Behind a proxy it stays at that. */
+static void masters_list(struct options *o, struct arena *arena, char *ret, size_t size) {
+    const struct request request = {.method = "GET", .path = "/conclave/v1/status", .timeout_ms = 5000};
+    ProtobufCMessage *message = NULL;
+    struct err err;
+    if (*connection_get()->ca &&
+        client_ask_message(o, &request, &conclave__admin__status__descriptor, arena, &message, &err) == 0) {
+        const Conclave__Admin__Status *status = (const Conclave__Admin__Status *)message;
+        for (size_t i = 0; i < status->n_members; i++)
+            if (status->members[i]->http) master_add(o, status->members[i]->http);
+    }
+    for (size_t i = 0, len = 0; i < o->master_count && len < size; i++)
+        len += (size_t)snprintf(ret + len, size - len, "%s%s", i ? "," : "", o->masters[i]);
+}
+
+static int ca_by_hash(const struct options *o, const char *digits, struct err *err) {
+    char bundle[TLS_PEM_MAX];
+    uint8_t hash[16];
+    if (!hex16_parse(digits, hash))
+        return err_set(err, ERR_INVALID, "--ca-hash must be the 32 digits that conclave user add printed");
+    return ca_fetch(o->masters[0], hash, bundle, err);
+}
+
+static int log_in(struct options *o, struct arena *arena, struct err *err) {
+    const struct request request = {.method = "GET", .path = "/conclave/v1/whoami", .timeout_ms = 5000};
+    ProtobufCMessage *message = NULL;
+    struct login login;
+    int rc = secret_read(&login, err);
+    if (rc) return rc;
+    connection_set(&(struct connection){.ca = connection_get()->ca, .token = login.token});
+    rc = client_ask_message(o, &request, &conclave__admin__principal__descriptor, arena, &message, err);
+    if (rc) return rc;
+    const Conclave__Admin__Principal *self = (const Conclave__Admin__Principal *)message;
+    if (!*self->name) return err_set(err, ERR_EXISTS, "this cluster has no principals, so it needs no login");
+    masters_list(o, arena, login.masters, sizeof login.masters);
+    rc = login_save(login.masters, connection_get()->ca, login.token, err);
+    if (rc == 0 && o->output == OUTPUT_TABLE)
+        printf("You are logged in at %s as %s, with the rights: %s\n", o->masters[0], self->name, self->rights);
+    if (rc == 0 && o->output != OUTPUT_TABLE) print_row(message);
+    return rc;
+}
+
+int login_main(int argc, char **argv) {
+    struct options o = {0};
+    const char *ca_hash = NULL;
+    const struct flag table[] = {
+        OPTION_FLAGS(o),
+        {"ca-hash", FLAG_STRING, &ca_hash, 0, 64, false, "HEX", "fetch the CA that has this hash, instead of --ca"},
+        {"token", FLAG_ABSENT, .help = "other users could read it there: type the secret when asked, or pipe it in"},
+        {0}};
+    struct err err = {0};
+    struct arena arena;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    if (rest < argc) o.masters_text = argv[rest];
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = options_masters_read(&o, &err);
+    if (rc == 0 && ca_hash) rc = ca_by_hash(&o, ca_hash, &err);
+    if (rc == 0) rc = log_in(&o, &arena, &err);
+    arena_done(&arena);
+    return rc ? fail(&err) : 0;
+}
+
+int logout_main(int argc, char **argv) {
+    struct options o = {0};
+    const struct flag table[] = {OPTION_FLAGS(o), {0}};
+    struct err err = {0};
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    return login_remove(&err) ? fail(&err) : 0;
+}

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave user import reads the file that a master of Mesos takes as --credentials. */
+#ifndef CONCLAVE_CLI_ACCESS_USER_IMPORT_H
+#define CONCLAVE_CLI_ACCESS_USER_IMPORT_H
+
+#include "base/err.h"
+#include "mesos/v1/mesos.pb-c.h"
+#include "wire/arena.h"
+
+/* Reads JSON, or lines of a name and a secret, and changes the text. An error never quotes the file. Pure. */
+int credentials_file_parse(char *text, struct arena *arena, Mesos__V1__Credentials **ret, struct err *err);
+
+#endif

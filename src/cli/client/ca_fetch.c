@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/client/ca_fetch.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "cli/client/client.h"
+#include "cli/client/connection.h"
+#include "net/join_token.h"
+
+/* The file is in memory, and stays open until the process ends. */
+static int trust(const char *bundle, struct err *err) {
+    char path[32];
+    int fd = memfd_create("ca", MFD_CLOEXEC);
+    if (fd < 0 || write(fd, bundle, strlen(bundle)) != (ssize_t)strlen(bundle))
+        return err_sys(err, errno, "keeping the CA in memory");
+    (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    connection_set(&(struct connection){.ca = path});
+    return 0;
+}
+
+int ca_fetch(const char *host_port, const uint8_t hash[16], char ret_bundle[TLS_PEM_MAX], struct err *err) {
+    const struct request request = {
+        .method = "GET", .path = "/conclave/v1/ca", .timeout_ms = 10000, .unverified = true};
+    struct answer answer;
+    uint8_t found[16];
+    connection_set(&(struct connection){.https = true});
+    int rc = client_request(host_port, &request, &answer);
+    (void)snprintf(ret_bundle, TLS_PEM_MAX, "%.*s", (int)answer.body.len,
+                   answer.body.len ? (const char *)answer.body.data : "");
+    answer_done(&answer);
+    if (rc)
+        return err_set(err, ERR_NO_QUORUM, "%.160s; check the address, the firewall, and whether that master runs",
+                       answer.err.text);
+    if (answer.status != 200)
+        return err_set(err, ERR_IO,
+                       "%s gives out no CA (HTTP %d): name a master of a cluster that conclave init has made",
+                       host_port, answer.status);
+    join_hash(ret_bundle, found);
+    if (memcmp(found, hash, sizeof found) == 0) return trust(ret_bundle, err);
+    return err_set(err, ERR_FORBIDDEN,
+                   "%.60s has another CA than the expected one, so no secret was sent. It is of another cluster, its "
+                   "CA has changed, or the command is mistyped",
+                   host_port);
+}

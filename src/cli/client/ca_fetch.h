@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Gets a cluster's CA from a master that cannot be trusted yet. A hash that came by another way proves it. */
+#ifndef CONCLAVE_CLI_CLIENT_CA_FETCH_H
+#define CONCLAVE_CLI_CLIENT_CA_FETCH_H
+
+#include "net/tls_authority.h"
+
+/* Fetches the bundle, and compares its join_hash. From then on the connection (connection.h) trusts that CA, and has no
+ * credentials. ERR_FORBIDDEN: the master has another CA. */
+int ca_fetch(const char *host_port, const uint8_t hash[16], char ret_bundle[TLS_PEM_MAX], struct err *err);
+
+#endif

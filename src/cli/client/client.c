@@ -1,0 +1,407 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/client/client.h"
+
+#include <ctype.h>
+#include <curl/curl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "cli/client/connection.h"
+#include "cli/term/interrupt.h"
+#include "wire/json.h"
+
+#define LEADER_MS    2000                /* for an answer that needs no work */
+#define SUCCESSOR_MS 50                  /* between two looks for a leader */
+#define LONG_READ_MS 65000               /* a master answers a long list within a minute, or says why not */
+#define CONNECT_MS   3000                /* a host that is off does not even refuse: then the next master is asked */
+#define DOWNLOAD_MS  600000L             /* masters pass files on at a limited rate */
+#define WATCH_MS     900                 /* without an answer, until other masters are asked who leads */
+#define NO_LEADER    "No leader elected" /* as Mesos says it */
+#define LINE_BYTES   (1u << 20)
+
+void answer_done(struct answer *a) {
+    buf_done(&a->body);
+}
+
+static size_t on_body(char *data, size_t size, size_t n, void *ctx) {
+    struct answer *a = ctx;
+    return buf_append(&a->body, data, size * n) == 0 ? size * n : 0;
+}
+
+static CURL *easy_new(const char *host_port, const struct request *r, struct answer *a,
+                      struct curl_slist **ret_headers) {
+    CURL *easy = connection_open(host_port, r->path, r->anonymous);
+    if (r->unverified) {
+        curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);
+        curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);
+    }
+    *a = (struct answer){0};
+    buf_init(&a->body, CLIENT_ANSWER_MAX);
+    curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, r->download ? DOWNLOAD_MS : (long)r->timeout_ms);
+    curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, r->download ? 1L : 0L);
+    curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, (long)r->timeout_ms / 1000);
+    curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)(r->timeout_ms < CONNECT_MS ? r->timeout_ms : CONNECT_MS));
+    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
+    curl_easy_setopt(easy, CURLOPT_WRITEDATA, a);
+    curl_easy_setopt(easy, CURLOPT_PRIVATE, a);
+    curl_easy_setopt(easy, CURLOPT_FOLLOWLOCATION, r->follow ? 1L : 0L);
+    curl_easy_setopt(easy, CURLOPT_MAXREDIRS, 5L);
+    curl_easy_setopt(easy, CURLOPT_POSTREDIR, (long)CURL_REDIR_POST_ALL);
+    struct curl_slist *headers = NULL;
+    for (int i = 0; i < 4 && r->headers[i]; i++)
+        headers = curl_slist_append(headers, r->headers[i]);
+    if (r->body) {
+        headers = curl_slist_append(headers, "Content-Type: application/json");
+        curl_easy_setopt(easy, CURLOPT_POSTFIELDS, r->body);
+    }
+    if (r->bytes) {
+        curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->byte_count);
+        curl_easy_setopt(easy, CURLOPT_POSTFIELDS, r->bytes);
+    }
+    curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
+    if (strcmp(r->method, "GET") && strcmp(r->method, "POST")) curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, r->method);
+    *ret_headers = headers;
+    return easy;
+}
+
+static void easy_finish(CURL *easy, CURLcode code, const char *host_port, struct answer *a) {
+    long status = 0;
+    char *next = NULL;
+    curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_getinfo(easy, CURLINFO_REDIRECT_URL, &next);
+    curl_off_t connect = 0;
+    curl_easy_getinfo(easy, connection_get()->https ? CURLINFO_APPCONNECT_TIME_T : CURLINFO_CONNECT_TIME_T, &connect);
+    a->sent = connect > 0 && code != CURLE_COULDNT_CONNECT && code != CURLE_COULDNT_RESOLVE_HOST;
+    struct curl_header *gone, *size, *unreachable;
+    bool sized = curl_easy_header(easy, "Conclave-Size", 0, CURLH_HEADER, -1, &size) == CURLHE_OK;
+    a->size = sized ? strtoull(size->value, NULL, 10) : UINT64_MAX;
+    if (curl_easy_header(easy, "Conclave-Gone", 0, CURLH_HEADER, -1, &gone) == CURLHE_OK)
+        a->gone = strtoull(gone->value, NULL, 10);
+    if (next && (next = strstr(next, "://")))
+        (void)snprintf(a->location, sizeof a->location, "%.*s", (int)strcspn(next + 3, "/"), next + 3);
+    if (curl_easy_header(easy, "Conclave-Unreachable", 0, CURLH_HEADER, -1, &unreachable) == CURLHE_OK) {
+        a->sent = false; /* the master of the admin socket could not reach the one that was asked */
+        (void)err_set(&a->err, ERR_CLOSED, "%s: %s", host_port, unreachable->value);
+    } else if (code == CURLE_OK)
+        a->status = (int)status;
+    else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)
+        (void)err_set(&a->err, ERR_FORBIDDEN,
+                      "%s: its certificate is not trusted: give --ca FILE (/etc/conclave/ca.pem of a master), or log "
+                      "in with the --ca-hash that conclave user add prints",
+                      host_port);
+    else
+        (void)err_set(&a->err, code == CURLE_OPERATION_TIMEDOUT ? ERR_TIMEOUT : ERR_CLOSED, "%s: %s", host_port,
+                      curl_easy_strerror(code));
+}
+
+struct leader_watch {
+    struct options *masters;
+    const char *asked;
+    uint64_t next_ms;
+};
+
+static int on_watch_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t to_send, curl_off_t sent) {
+    struct leader_watch *w = ctx;
+    (void)to_get, (void)to_send, (void)sent;
+    if (got || clock_mono_ms() < w->next_ms) return 0;
+    bool replaced = client_leader_first(w->masters) && strcmp(w->masters->masters[0], w->asked) != 0;
+    w->next_ms = clock_mono_ms() + WATCH_MS;
+    return replaced;
+}
+
+int client_request(const char *host_port, const struct request *r, struct answer *ret) {
+    struct leader_watch watch = {r->watched, host_port, clock_mono_ms() + WATCH_MS};
+    struct curl_slist *headers;
+    CURL *easy = easy_new(host_port, r, ret, &headers);
+    if (r->watched) {
+        curl_easy_setopt(easy, CURLOPT_XFERINFOFUNCTION, on_watch_progress);
+        curl_easy_setopt(easy, CURLOPT_XFERINFODATA, &watch);
+        curl_easy_setopt(easy, CURLOPT_NOPROGRESS, 0L);
+    }
+    CURLcode code = curl_easy_perform(easy);
+    easy_finish(easy, code == CURLE_ABORTED_BY_CALLBACK ? CURLE_OPERATION_TIMEDOUT : code, host_port, ret);
+    curl_easy_cleanup(easy);
+    curl_slist_free_all(headers);
+    return ret->status ? 0 : ret->err.code;
+}
+
+/* Takes the answers that are there. Returns whether one of them is enough. */
+static bool answers_take(CURLM *multi, CURL **easy, const struct options *o, struct answer *ret,
+                         bool (*enough)(const struct answer *answer)) {
+    int left;
+    bool done = false;
+    for (CURLMsg *m; (m = curl_multi_info_read(multi, &left));)
+        for (size_t i = 0; i < o->master_count; i++) {
+            if (m->msg != CURLMSG_DONE || m->easy_handle != easy[i]) continue;
+            easy_finish(easy[i], m->data.result, o->masters[i], &ret[i]);
+            done = done || (enough && enough(&ret[i]));
+        }
+    return done;
+}
+
+/* Asks all masters at once, until all have answered or one answer is enough. `enough` may be NULL. The others have
+ * neither status nor error then. */
+static void request_all(const struct options *o, const struct request *r, struct answer *ret,
+                        bool (*enough)(const struct answer *answer)) {
+    CURLM *multi = curl_multi_init();
+    CURL *easy[MASTERS_MAX];
+    struct curl_slist *headers[MASTERS_MAX];
+    int running = 1;
+    CHECK(multi);
+    for (size_t i = 0; i < o->master_count; i++) {
+        easy[i] = easy_new(o->masters[i], r, &ret[i], &headers[i]);
+        curl_multi_add_handle(multi, easy[i]);
+    }
+    while (running) { /* ends, because every transfer has a timeout */
+        if (curl_multi_perform(multi, &running) != CURLM_OK || answers_take(multi, easy, o, ret, enough)) break;
+        if (running) (void)curl_multi_poll(multi, NULL, 0, 100, NULL);
+    }
+    for (size_t i = 0; i < o->master_count; i++) {
+        curl_multi_remove_handle(multi, easy[i]);
+        curl_easy_cleanup(easy[i]);
+        curl_slist_free_all(headers[i]);
+    }
+    curl_multi_cleanup(multi);
+}
+
+void client_request_all(const struct options *o, const struct request *r, struct answer *ret) {
+    request_all(o, r, ret, NULL);
+}
+
+bool client_any_answers(const struct options *o) {
+    const struct request request = {.method = "GET", .path = "/health", .timeout_ms = LEADER_MS};
+    struct answer answers[MASTERS_MAX];
+    bool any = false;
+    client_request_all(o, &request, answers);
+    for (size_t i = 0; i < o->master_count; i++) {
+        any |= answers[i].status != 0;
+        answer_done(&answers[i]);
+    }
+    return any;
+}
+
+bool answer_refused(const struct answer *a, struct err *err) {
+    const char *text = a->body.len ? (const char *)a->body.data : "";
+    if (a->err.code == ERR_FORBIDDEN) return err_set(err, ERR_FORBIDDEN, "%s", a->err.text) != 0;
+    if (a->status != 401 && a->status != 403) return false;
+    if (!*connection_get()->token && (a->status == 401 || memmem(text, a->body.len, "use https", 9)))
+        (void)err_set(
+            err, ERR_FORBIDDEN,
+            "this cluster needs credentials: run conclave login, or run this as root on a host whose master runs");
+    else if (a->status == 401 && connection_get()->by_login)
+        (void)err_set(err, ERR_FORBIDDEN,
+                      "the cluster of your conclave login refuses its secret: log in again, or run conclave logout; "
+                      "root on a master's host needs no login");
+    else
+        (void)err_set(err, ERR_FORBIDDEN, "%.*s", (int)a->body.len, text);
+    return true;
+}
+
+/* Judges what a master's answer means for the cluster. Returns 0 for success, ERR_NO_QUORUM if another master may know
+ * more, and otherwise the final error with its text. */
+static int answer_judge(const struct answer *a, const char *host_port, struct err *err) {
+    int len = (int)(a->body.len < 240 ? a->body.len : 240);
+    const char *text = len ? (const char *)a->body.data : "";
+    if (a->status >= 200 && a->status < 300) return 0;
+    if (answer_refused(a, err)) return ERR_FORBIDDEN;
+    if (a->status >= 300 && a->status < 400)
+        return err_set(err, ERR_NO_QUORUM, "%s knows no leader; conclave status shows which masters run", host_port);
+    if (a->status == 503 && len == (int)strlen("no quorum") && !strncmp(text, "no quorum", (size_t)len))
+        return err_set(err, ERR_NO_QUORUM,
+                       "%s: no leader has a majority of the masters; conclave status shows which run", host_port);
+    if (a->status == 503 && len >= (int)strlen(NO_LEADER) && !strncmp(text, NO_LEADER, strlen(NO_LEADER)))
+        return err_set(err, ERR_NO_QUORUM,
+                       "there is no leader; conclave status shows which masters run, and more than half must");
+    if (a->status == 503)
+        return err_set(err, memmem(text, (size_t)len, "unknown", 7) ? ERR_UNKNOWN_OUTCOME : ERR_NO_QUORUM, "%.*s", len,
+                       text);
+    int code = a->status == 404                       ? ERR_NOT_FOUND
+               : a->status == 409 || a->status == 412 ? ERR_EXISTS
+               : a->status == 400                     ? ERR_INVALID
+                                                      : ERR_IO;
+    if (code != ERR_IO && len) return err_set(err, code, "%.*s", len, text);
+    return err_set(err, code, "%s: HTTP %d: %.*s", host_port, a->status, len, text);
+}
+
+struct lines {
+    CURL *easy;
+    struct answer answer; /* its body is a line that is not whole yet, or the text of a refusal */
+    bool (*on_line)(void *ctx, const char *line, size_t len);
+    bool (*on_bytes)(void *ctx, const uint8_t *data, size_t len); /* instead, for a stream that has no lines */
+    void *ctx;
+    uint64_t heard_ms, silence_ms;
+};
+
+static size_t on_lines(char *data, size_t size, size_t n, void *ctx) {
+    struct lines *l = ctx;
+    struct buf *body = &l->answer.body;
+    long status = 0;
+    size_t at = 0;
+    curl_easy_getinfo(l->easy, CURLINFO_RESPONSE_CODE, &status);
+    if (status == 200 && l->on_bytes) {
+        bool taken = l->on_bytes(l->ctx, (const uint8_t *)data, size * n);
+        l->heard_ms = clock_mono_ms();
+        return taken ? size * n : 0;
+    }
+    if (n == 0 || buf_append(body, data, size * n) != 0) return 0;
+    for (const uint8_t *end; status == 200 && (end = memchr(body->data + at, '\n', body->len - at));) {
+        size_t len = (size_t)(end - body->data) - at;
+        if (!l->on_line(l->ctx, (const char *)body->data + at, len)) return 0;
+        at += len + 1;
+    }
+    buf_consume(body, at);
+    l->heard_ms = clock_mono_ms();
+    return size * n;
+}
+
+static int on_lines_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t to_send, curl_off_t sent) {
+    const struct lines *l = ctx;
+    (void)to_get, (void)got, (void)to_send, (void)sent;
+    return interrupted() || ferror(stdout) || clock_mono_ms() - l->heard_ms > l->silence_ms;
+}
+
+static int stream_read(const char *host_port, const struct request *r, struct lines l, struct err *err) {
+    struct curl_slist *headers;
+    l.heard_ms = clock_mono_ms();
+    l.silence_ms = r->timeout_ms;
+    l.easy = easy_new(host_port, r, &l.answer, &headers);
+    buf_init(&l.answer.body, LINE_BYTES);
+    curl_easy_setopt(l.easy, CURLOPT_TIMEOUT_MS, 0L);
+    curl_easy_setopt(l.easy, CURLOPT_WRITEFUNCTION, on_lines);
+    curl_easy_setopt(l.easy, CURLOPT_WRITEDATA, &l);
+    curl_easy_setopt(l.easy, CURLOPT_XFERINFOFUNCTION, on_lines_progress);
+    curl_easy_setopt(l.easy, CURLOPT_XFERINFODATA, &l);
+    curl_easy_setopt(l.easy, CURLOPT_NOPROGRESS, 0L);
+    CURLcode code = curl_easy_perform(l.easy);
+    easy_finish(l.easy, code == CURLE_ABORTED_BY_CALLBACK ? CURLE_OPERATION_TIMEDOUT : code, host_port, &l.answer);
+    int rc = l.answer.status ? answer_judge(&l.answer, host_port, err)
+                             : err_set(err, l.answer.err.code, "%s", l.answer.err.text);
+    curl_easy_cleanup(l.easy);
+    curl_slist_free_all(headers);
+    answer_done(&l.answer);
+    return rc;
+}
+
+int client_lines(const char *host_port, const struct request *r,
+                 bool (*on_line)(void *ctx, const char *line, size_t len), void *ctx, struct err *err) {
+    return stream_read(host_port, r, (struct lines){.on_line = on_line, .ctx = ctx}, err);
+}
+
+int client_bytes(const char *host_port, const struct request *r,
+                 bool (*on_bytes)(void *ctx, const uint8_t *data, size_t len), void *ctx, struct err *err) {
+    return stream_read(host_port, r, (struct lines){.on_bytes = on_bytes, .ctx = ctx}, err);
+}
+
+int client_ask(const struct options *o, const struct request *r, struct answer *ret, struct err *err) {
+    struct err distrust = {0};
+    bool changes = strcmp(r->method, "GET") != 0, answered = false;
+    (void)masters_silent(o, "", err);
+    for (size_t i = 0; i < o->master_count && err->code == ERR_NO_QUORUM; i++) {
+        int rc = client_request(o->masters[i], r, ret);
+        if (rc == 0 && answer_judge(ret, o->masters[i], err) == 0) return 0;
+        if (rc && changes && ret->sent) /* another request could make the change twice */
+            (void)err_set(err, ERR_UNKNOWN_OUTCOME, "%s; the change may have been made: check before you repeat it",
+                          ret->err.text);
+        else if (rc && !answered) /* an answer says more than the silence of another master */
+            (void)masters_silent(o, ret->err.text, err);
+        if (rc == ERR_FORBIDDEN) distrust = ret->err;
+        answered |= rc == 0;
+        answer_done(ret);
+    }
+    if (distrust.code && !answered && err->code == ERR_NO_QUORUM) *err = distrust;
+    return err->code;
+}
+
+int client_ask_message(const struct options *o, const struct request *r, const ProtobufCMessageDescriptor *type,
+                       struct arena *arena, ProtobufCMessage **ret, struct err *err) {
+    struct answer answer;
+    int rc = client_ask(o, r, &answer, err);
+    if (rc) return rc;
+    rc = answer_message(&answer, type, arena, ret, err);
+    answer_done(&answer);
+    return rc;
+}
+
+static bool names_leader(const struct answer *a) {
+    return a->status == 307 && a->location[0];
+}
+
+/* Sets *ret_answering to the place of a master that has answered, or to 0. */
+static int leader_find(const struct options *o, unsigned timeout_ms, char ret[HOST_PORT_MAX], size_t *ret_answering,
+                       struct err *err) {
+    const struct request request = {.method = "GET", .path = "/redirect", .timeout_ms = timeout_ms};
+    struct answer answers[MASTERS_MAX];
+    const char *silence = "", *leader = NULL;
+    bool answered = false;
+    *ret_answering = 0;
+    request_all(o, &request, answers, names_leader); /* any master redirects to the leader */
+    for (size_t i = 0; i < o->master_count; i++) {
+        if (names_leader(&answers[i])) leader = answers[i].location;
+        if (answers[i].err.code) silence = answers[i].err.text;
+        if (answers[i].status && !answered) *ret_answering = i;
+        answered |= answers[i].status != 0;
+    }
+    if (leader) (void)snprintf(ret, HOST_PORT_MAX, "%s", leader);
+    int rc = leader     ? 0
+             : answered ? err_set(err, ERR_NO_QUORUM, "no master leads; conclave status shows which masters run")
+                        : masters_silent(o, silence, err);
+    for (size_t i = 0; i < o->master_count; i++) {
+        if (rc && (answers[i].status || !answered) && answer_refused(&answers[i], err)) rc = ERR_FORBIDDEN;
+        answer_done(&answers[i]);
+    }
+    return rc;
+}
+
+int client_leader(const struct options *o, unsigned timeout_ms, char ret[HOST_PORT_MAX], struct err *err) {
+    size_t answering;
+    return leader_find(o, timeout_ms, ret, &answering, err);
+}
+
+bool client_leader_first(struct options *o) {
+    char first[HOST_PORT_MAX];
+    size_t at = 0, answering;
+    bool found = leader_find(o, LEADER_MS, first, &answering, NULL) == 0;
+    if (!found && answering == 0) return false;
+    if (!found) memcpy(first, o->masters[answering], sizeof first);
+    while (at < o->master_count && strcmp(o->masters[at], first) != 0)
+        at++;
+    if (at == o->master_count) at = o->master_count < MASTERS_MAX ? o->master_count++ : MASTERS_MAX - 1;
+    memmove(o->masters[1], o->masters[0], at * sizeof o->masters[0]);
+    memcpy(o->masters[0], first, sizeof first);
+    return found;
+}
+
+/* A follower may name a leader that has just died. Its successor is awaited for a moment. */
+int client_ask_leader(const struct options *o, const char *path, const ProtobufCMessageDescriptor *type,
+                      struct arena *arena, ProtobufCMessage **ret, struct err *err) {
+    const struct request request = {.method = "GET", .path = path, .timeout_ms = LONG_READ_MS};
+    uint64_t until_ms = clock_mono_ms() + LEADER_MS;
+    bool found, died = false;
+    int rc;
+    for (;; interrupt_sleep_ms(SUCCESSOR_MS)) {
+        struct options leader = *o;
+        bool last = clock_mono_ms() >= until_ms || interrupted();
+        found = client_leader_first(&leader);
+        if (!found && died && !last) continue;
+        if (found) leader.master_count = 1;
+        rc = client_ask_message(&leader, &request, type, arena, ret, err);
+        died = found && rc == ERR_NO_QUORUM;
+        if (!died || clock_mono_ms() >= until_ms || last) break;
+    }
+    if (rc || found) return rc;
+    return err_set(err, ERR_NO_QUORUM,
+                   "there is no leader now, and no other master knows the whole list; conclave status shows which "
+                   "masters run");
+}
+
+int answer_message(const struct answer *a, const ProtobufCMessageDescriptor *type, struct arena *arena,
+                   ProtobufCMessage **ret, struct err *err) {
+    if (answer_refused(a, err)) return ERR_FORBIDDEN;
+    if (a->status != 200)
+        return err_set(err, ERR_IO, "the answer has HTTP status %d, not 200: %.*s", a->status, (int)a->body.len,
+                       a->body.len ? (const char *)a->body.data : "");
+    return json_parse(type, a->body.data ? a->body.data : (const uint8_t *)"", a->body.len, arena, ret, err);
+}

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * HTTP requests of the CLI to masters and agents. Each is bounded in time and size, so that no command hangs. */
+#ifndef CONCLAVE_CLI_CLIENT_CLIENT_H
+#define CONCLAVE_CLI_CLIENT_CLIENT_H
+
+#include <protobuf-c/protobuf-c.h>
+
+#include "base/buf.h"
+#include "cli/client/options.h"
+#include "net/http.h"
+#include "wire/arena.h"
+
+#define CLIENT_ANSWER_MAX (256u << 20) /* bytes of one answer */
+
+struct answer {
+    int status; /* of HTTP; 0 when no answer came, and then `err` says why */
+    bool sent;  /* a connection was open, so the request may have been carried out although no answer came */
+    struct err err;
+    struct buf body;
+    char location[HOST_PORT_MAX]; /* where the answer redirects to, if that was not followed; else "" */
+    uint64_t gone;                /* header Conclave-Gone: bytes at the start of a task's output that were deleted */
+    uint64_t size;                /* header Conclave-Size: bytes of that whole file; UINT64_MAX without it */
+};
+
+void answer_done(struct answer *a);
+/* Whether credentials or a right are missing, or the server is not trusted. *err then says what to do. */
+bool answer_refused(const struct answer *a, struct err *err);
+
+struct request {
+    const char *method; /* "GET" */
+    const char *path;   /* "/conclave/v1/status" */
+    const char *body;   /* JSON, or NULL */
+    const void *bytes;  /* a body of another type, which `headers` must name; or NULL */
+    size_t byte_count;
+    const char *headers[4]; /* additional headers; NULL ends them */
+    unsigned timeout_ms;
+    bool unverified; /* by HTTPS, from a server whose certificate cannot be checked yet (ca_fetch.h) */
+    bool anonymous;  /* by plain HTTP without credentials, to see whether an agent answers at all */
+    bool download;   /* the time limit is that for silence */
+    bool follow;     /* follow up to 5 redirects */
+    /* Only for reads, or NULL. While no answer begins, these masters are asked who leads, and client_leader_first
+     * reorders them. The request is given up if another master leads. They must not be the options of client_ask. */
+    struct options *watched;
+};
+
+/* Sends the request to one HOST:PORT. Returns 0 when an answer of any status came. Otherwise returns the error, which
+ * is also in ret->err. */
+int client_request(const char *host_port, const struct request *request, struct answer *ret);
+/* Reads a stream from one HOST:PORT, and calls on_line for each whole line, without its newline. The request's time
+ * limit is that for silence. Returns 0 when the stream has ended. Otherwise it was refused, it broke, on_line returned
+ * false, or the command was interrupted. */
+int client_lines(const char *host_port, const struct request *request,
+                 bool (*on_line)(void *ctx, const char *line, size_t len), void *ctx, struct err *err);
+/* The same for a stream of any bytes. */
+int client_bytes(const char *host_port, const struct request *request,
+                 bool (*on_bytes)(void *ctx, const uint8_t *data, size_t len), void *ctx, struct err *err);
+/* Sends the request to all masters of the options at once, and fills ret[0..master_count). */
+void client_request_all(const struct options *o, const struct request *request, struct answer *ret);
+/* Tells whether any master of the options answers at all. */
+bool client_any_answers(const struct options *o);
+/* Asks one master after the other until one can speak for the cluster. Returns 0 with a 2xx answer in *ret. Otherwise
+ * *ret is empty, and the error is the cluster's:
+ *   ERR_INVALID, ERR_NOT_FOUND, ERR_IO   as they say
+ *   ERR_EXISTS                           the cluster is not in the state that the request expects
+ *   ERR_NO_QUORUM                        no master leads, or none answers
+ *   ERR_UNKNOWN_OUTCOME                  the change may have been made */
+int client_ask(const struct options *o, const struct request *request, struct answer *ret, struct err *err);
+/* Asks as client_ask does, and reads the answer's body as a message into the arena. */
+int client_ask_message(const struct options *o, const struct request *request, const ProtobufCMessageDescriptor *type,
+                       struct arena *arena, ProtobufCMessage **ret, struct err *err);
+
+/* Reads a message from the leader, because any other master may be behind. ERR_NO_QUORUM: no master leads. Then *ret is
+ * what some master still knows, or NULL if none answers. */
+int client_ask_leader(const struct options *o, const char *path, const ProtobufCMessageDescriptor *type,
+                      struct arena *arena, ProtobufCMessage **ret, struct err *err);
+
+/* Writes the leader's HOST:PORT, as the first master says that knows it. ERR_NO_QUORUM: none does, or none answers. */
+int client_leader(const struct options *o, unsigned timeout_ms, char ret[HOST_PORT_MAX], struct err *err);
+/* Moves the leader to the front of the options' masters, so that it is asked first. Returns false if no master knows
+ * it. Then a master that has answered comes first, because one that hangs would cost a whole time limit. */
+bool client_leader_first(struct options *o);
+
+/* Reads the body of a 200 answer as a message into the arena. ERR_IO: another status; ERR_PARSE: another body. */
+int answer_message(const struct answer *a, const ProtobufCMessageDescriptor *type, struct arena *arena,
+                   ProtobufCMessage **ret, struct err *err);
+
+#endif

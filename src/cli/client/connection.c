@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/client/connection.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "net/credential.h"
+#include "net/tls.h"
+
+static char ca[PATH_MAX], token[CREDENTIAL_NAME_BYTES + CREDENTIAL_SECRET_BYTES], admin_socket[PATH_MAX];
+static struct connection current = {.ca = ca, .token = token, .socket = admin_socket};
+
+static void text_keep(char *kept, size_t size, const char *text) {
+    if (text != kept) (void)snprintf(kept, size, "%s", text ? text : "");
+}
+
+void connection_set(const struct connection *connection) {
+    text_keep(ca, sizeof ca, connection->ca);
+    text_keep(token, sizeof token, connection->token);
+    text_keep(admin_socket, sizeof admin_socket, connection->socket);
+    current.by_login = connection->by_login;
+    current.https = !*admin_socket && (connection->https || *ca || *token);
+}
+
+const struct connection *connection_get(void) {
+    return &current;
+}
+
+bool connection_is_plain(void) {
+    return !current.https && !*admin_socket;
+}
+
+static CURLcode on_tls_context(CURL *easy, void *context, void *unused) {
+    (void)easy, (void)unused;
+    tls_demand_master(context);
+    return CURLE_OK;
+}
+
+static void https_prepare(CURL *easy) {
+    if (strchr(token, ':')) { /* NAME:SECRET, for a secret that was imported */
+        curl_easy_setopt(easy, CURLOPT_USERPWD, token);
+    } else if (*token) {
+        curl_easy_setopt(easy, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+        curl_easy_setopt(easy, CURLOPT_XOAUTH2_BEARER, token);
+    }
+    if (!*ca) return;
+    curl_easy_setopt(easy, CURLOPT_CAINFO, ca);
+    curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+    CHECK(curl_easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, on_tls_context) == CURLE_OK);
+    curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);
+    curl_easy_setopt(easy, CURLOPT_UNRESTRICTED_AUTH, 1L); /* a redirect can only lead to another master */
+}
+
+CURL *connection_open(const char *host_port, const char *path, bool anonymous) {
+    const char *scheme = current.https && !anonymous ? "https" : "http";
+    char url[8192];
+    CURL *easy = curl_easy_init();
+    CHECK(easy);
+    (void)snprintf(url, sizeof url, "%s://%s%s", scheme, host_port, path);
+    curl_easy_setopt(easy, CURLOPT_URL, url);
+    curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, scheme);
+    curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(easy, CURLOPT_PROXY, "");
+    if (anonymous) return easy;
+    if (*admin_socket) curl_easy_setopt(easy, CURLOPT_UNIX_SOCKET_PATH, admin_socket);
+    if (current.https) https_prepare(easy);
+    return easy;
+}

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * How the CLI reaches masters, and who it is there. It is the same for all requests of one command.
+ *
+ * With a CA it accepts any master of that CA, under any host name, and no agent. Without one, HTTPS is checked as a
+ * browser does, for a proxy in front of the masters. A secret is never sent without TLS. */
+#ifndef CONCLAVE_CLI_CLIENT_CONNECTION_H
+#define CONCLAVE_CLI_CLIENT_CONNECTION_H
+
+#include <curl/curl.h>
+#include <stdbool.h>
+
+struct connection {     /* NULL and "" mean none */
+    const char *ca;     /* path of a PEM file */
+    const char *token;  /* a principal's secret */
+    const char *socket; /* a master's admin socket, through which all masters are asked; it overrides the others */
+    bool by_login;      /* the token is that of conclave login */
+    bool https;         /* also without a CA and a token */
+};
+
+void connection_set(const struct connection *connection); /* copies it */
+const struct connection *connection_get(void);            /* its texts are never NULL */
+/* Whether requests go without TLS and credentials, so that agents can be asked directly. */
+bool connection_is_plain(void);
+/* Returns a handle for a request of this path, never NULL. An anonymous one is plain HTTP. */
+CURL *connection_open(const char *host_port, const char *path, bool anonymous);
+
+#endif

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave agent ls, and what conclave agent drain tells and waits for. */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cli/cluster/agent_drain.h"
+#include "cli/client/client.h"
+#include "cli/command.h"
+#include "cli/client/lookup.h"
+#include "cli/term/print.h"
+#include "cli/volume/notes.h"
+#include "conclave/admin.pb-c.h"
+
+#define DRAIN_LOOK_MS 500   /* between two looks */
+#define MOVE_LOOKS    6     /* looks without a move, and two more for each volume, after which no machine takes them */
+#define LEADERLESS_MS 60000 /* that a look may fail for want of a leader */
+
+static const char *status_text(const Conclave__Admin__Agent *a, char ret[48]) {
+    bool active = !strcmp(a->status, "active");
+    const char *drain = !a->drained ? "" : a->running ? "draining" : "drained";
+    if (active && !a->drained) return a->overcommitted ? "OVERCOMMITTED" : a->status;
+    char left[32];
+    if (active && a->running && a->has_evict_in_ms)
+        (void)snprintf(ret, 48, "draining, %.20s left", duration_text(a->evict_in_ms, left));
+    else
+        (void)snprintf(ret, 48, "%.20s%s%s", active ? "" : a->status, active || !*drain ? "" : ", ", drain);
+    return ret;
+}
+
+static void agents_print(const struct options *o, const Conclave__Admin__Agents *agents) {
+    static const char *const columns[] = {"AGENT",     "HOST",       "STATUS",  "LINK", "TASKS",       "USED",
+                                          "RESOURCES", "ATTRIBUTES", "OFFERED", "HTTP", "CONTAINMENT", NULL};
+    struct table *t = o->output == OUTPUT_TABLE ? table_new(columns) : NULL;
+    struct rows rows;
+    if (!t) rows_begin(&rows, o->output);
+    for (size_t i = 0; i < agents->n_agents; i++) {
+        const Conclave__Admin__Agent *a = agents->agents[i];
+        char tasks[16], status[48];
+        (void)snprintf(tasks, sizeof tasks, "%u", a->tasks);
+        if (!t)
+            rows_message(&rows, &a->base);
+        else
+            table_row(t, (const char *const[]){a->id, a->hostname, status_text(a, status), a->connected ? "up" : "-",
+                                               tasks, a->used, a->resources, a->attributes, a->offered, a->http,
+                                               a->containment});
+    }
+    if (t)
+        table_print_free(t);
+    else
+        rows_end(&rows);
+}
+
+int agent_ls_main(int argc, char **argv) {
+    struct options o = {0};
+    const struct flag table[] = {OPTION_FLAGS(o), {0}};
+    struct err err = {0};
+    struct arena arena;
+    ProtobufCMessage *message = NULL;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = client_ask_leader(&o, "/conclave/v1/agents", &conclave__admin__agents__descriptor, &arena, &message, &err);
+    if (rc == 0) agents_print(&o, (const Conclave__Admin__Agents *)message);
+    arena_done(&arena);
+    return rc ? fail(&err) : 0;
+}
+
+/* ---- draining ---- */
+
+static void drain_tell(const Conclave__Admin__Agent *a, bool has_volumes) {
+    char time[32];
+    if (a->running == 0) {
+        printf("%s (%s): no task runs there; %s\n", a->id, a->hostname,
+               has_volumes ? "but it still has volumes" : "it can be taken away");
+        return;
+    }
+    printf("%s (%s): gets no new tasks; %u still run%s there", a->id, a->hostname, a->running,
+           a->running == 1 ? "s" : "");
+    if (a->has_evict_in_ms) printf(", to be killed in %s", duration_text(a->evict_in_ms, time));
+    if (strcmp(a->status, "active") != 0) printf("; it is %s, so that nobody can end them", a->status);
+    printf("\n  copies of services move as in an update, and stay while they fit nowhere else; see conclave ps\n");
+    for (size_t i = 0; i < a->n_staying; i++)
+        printf("  %s %s\n", a->staying[i],
+               a->move_volumes ? "leaves when its volume is moved"
+                               : "stays with its volume; --move-volumes takes both along");
+    (void)fflush(stdout);
+}
+
+struct drain {
+    const struct options *o;
+    bool wait;
+    uint32_t told;     /* the number of tasks in the last line */
+    bool told_volumes; /* whether it had volumes then */
+    unsigned idle;     /* looks in a row at which nothing was left but what stays */
+};
+
+/* Returns the exit status when the command is over, and -1 until then. */
+static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
+    const struct volumes_left left = volumes_left_on(d->o, a->id, false);
+    bool moves = a->move_volumes && left.count, empty = a->running == 0 && !moves;
+    d->idle = a->running == a->n_staying && !a->has_evict_in_ms && !left.moving ? d->idle + 1 : 0;
+    bool stuck = !empty && d->idle > (moves ? MOVE_LOOKS + 2 * left.count : 0), over = !d->wait || empty || stuck;
+    if (d->o->output != OUTPUT_TABLE && over) print_row(&a->base);
+    if (d->o->output == OUTPUT_TABLE && (d->told != a->running || (a->running == 0 && d->told_volumes && !left.count)))
+        drain_tell(a, left.count > 0);
+    d->told = a->running;
+    d->told_volumes = left.count > 0;
+    if (!over) return -1;
+    if (left.count) (void)volumes_left_on(d->o, a->id, true);
+    if (!d->wait || !stuck) return 0;
+    fprintf(stderr, "conclave: %s does not become empty by itself: %s\n", a->id,
+            moves ? "conclave volume move NAME MACHINE says why a machine does not take a volume"
+                  : "give --move-volumes, or --within 0 to end the copies that stay with their volumes");
+    return 1;
+}
+
+int agent_drain_follow(const struct options *o, const char *id, bool wait) {
+    struct drain d = {.o = o, .wait = wait, .told = UINT32_MAX};
+    for (uint64_t known_ms = clock_mono_ms();; (void)usleep(DRAIN_LOOK_MS * 1000)) {
+        struct err err = {0};
+        struct arena arena;
+        ProtobufCMessage *row = NULL;
+        arena_init(&arena, CLIENT_ANSWER_MAX);
+        int rc = lookup(o, "agent", id, NULL, &arena, &row, &err);
+        const Conclave__Admin__Agent *a = (const Conclave__Admin__Agent *)row;
+        if (rc == 0 && !a->drained)
+            rc = err_set(&err, ERR_EXISTS, "%.60s is not drained any more: somebody else has ended that", id);
+        int code = rc == 0 ? drain_judge(&d, a) : -1;
+        arena_done(&arena);
+        if (code >= 0) return code;
+        if (rc == 0) known_ms = clock_mono_ms();
+        if (rc && (rc != ERR_NO_QUORUM || clock_mono_ms() > known_ms + LEADERLESS_MS)) return fail(&err);
+    }
+}

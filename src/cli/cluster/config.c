@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave config get|set shows and changes the configuration of the cluster, which is part of the replicated state. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/number.h"
+#include "cli/client/client.h"
+#include "cli/command.h"
+#include "cli/cluster/config.h"
+#include "cli/term/print.h"
+#include "conclave/admin.pb-c.h"
+#include "scheduler/state/config.h"
+
+/* The keys are CONFIG_KEYS, and some that are no number or have rules of their own. */
+static const struct key {
+    const char *name, *what;
+} keys[] = {
+#define KEY_ROW(number, key, kind, value, smallest, largest, what) {#key, what},
+    CONFIG_KEYS(KEY_ROW)
+#undef KEY_ROW
+        {"http_names", "further host names that the HTTP ports answer to: NAME,..."},
+    {"plain_http", "networks whose frameworks may send their secrets without TLS: 10.0.0.0/8,..."},
+    {"level", "feature level, which every master's program must know; it only grows"},
+};
+#define KEY_COUNT (sizeof keys / sizeof *keys)
+
+void config_keys_each(void (*each)(void *ctx, const char *key, const char *about), void *ctx) {
+    for (size_t i = 0; i < KEY_COUNT; i++)
+        each(ctx, keys[i].name, keys[i].what);
+}
+
+/* Finds a key; "agent-timeout-ms" is "agent_timeout_ms". Returns NULL after an error message if there is none. */
+static const char *key_find(const char *text) {
+    char name[64];
+    (void)snprintf(name, sizeof name, "%.63s", text);
+    for (char *p = name; *p; p++)
+        if (*p == '-') *p = '_';
+    for (size_t i = 0; i < KEY_COUNT; i++)
+        if (!strcmp(keys[i].name, name)) return keys[i].name;
+    fprintf(stderr, "conclave: the configuration has no key '%.60s'; its keys are", text);
+    for (size_t i = 0; i < KEY_COUNT; i++)
+        fprintf(stderr, "%s %s", i ? "," : "", keys[i].name);
+    fprintf(stderr, "\n");
+    return NULL;
+}
+
+static void key_value(const Conclave__Admin__ClusterConfig *c, const char *key, char ret[STATE_HTTP_NAMES_MAX]) {
+    uint64_t number = c->level;
+    ret[0] = '\0';
+    if (!strcmp(key, "http_names")) {
+        size_t at = 0;
+        for (size_t i = 0; i < c->n_http_names && at < STATE_HTTP_NAMES_MAX; i++)
+            at += (size_t)snprintf(ret + at, STATE_HTTP_NAMES_MAX - at, "%s%s", i ? "," : "", c->http_names[i]);
+        return;
+    }
+    if (!strcmp(key, "plain_http")) {
+        (void)snprintf(ret, STATE_HTTP_NAMES_MAX, "%s", c->plain_http ? c->plain_http : "");
+        return;
+    }
+#define KEY_VALUE(key_number, name, ...)                                                                               \
+    if (!strcmp(key, #name)) number = c->name;
+    CONFIG_KEYS(KEY_VALUE)
+#undef KEY_VALUE
+    (void)snprintf(ret, STATE_HTTP_NAMES_MAX, "%" PRIu64, number);
+}
+
+static void config_print(const Conclave__Admin__ClusterConfig *c) {
+    static const char *const columns[] = {"KEY", "VALUE", "WHAT", NULL};
+    struct table *t = table_new(columns);
+    for (size_t i = 0; i < KEY_COUNT; i++) {
+        char value[STATE_HTTP_NAMES_MAX];
+        key_value(c, keys[i].name, value);
+        table_row(t, (const char *const[]){keys[i].name, value, keys[i].what});
+    }
+    table_print_free(t);
+    if (c->changed) printf("\nlast changed at %s\n", c->changed);
+}
+
+int config_get_main(int argc, char **argv) {
+    struct options o = {0};
+    const struct flag table[] = {OPTION_FLAGS(o), {0}};
+    struct err err = {0};
+    struct arena arena;
+    ProtobufCMessage *message = NULL;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    const char *key = rest < argc ? key_find(argv[rest]) : NULL;
+    if (rest < argc && !key) return EXIT_USAGE;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    const struct request request = {.method = "GET",
+                                    .path = "/conclave/v1/config",
+                                    .headers = {"Conclave-Read: linearizable"},
+                                    .timeout_ms = 5000,
+                                    .follow = true};
+    int rc = client_ask_message(&o, &request, &conclave__admin__cluster_config__descriptor, &arena, &message, &err);
+    if (rc == 0) {
+        const Conclave__Admin__ClusterConfig *c = (const Conclave__Admin__ClusterConfig *)message;
+        char value[STATE_HTTP_NAMES_MAX];
+        if (key) key_value(c, key, value);
+        if (key)
+            printf("%s\n", value);
+        else if (o.output == OUTPUT_TABLE)
+            config_print(c);
+        else
+            print_row(message);
+    }
+    arena_done(&arena);
+    return rc ? fail(&err) : 0;
+}
+
+/* Reads a number. It may have a unit if the key ends in _ms (20s) or in _bytes (2G). */
+static bool number_read(const char *key, const char *value, uint64_t *ret) {
+    static const char units[] = "KMGT";
+    const char *end = strrchr(key, '_');
+    size_t len = strlen(value);
+    if (end && !strcmp(end, "_ms") && duration_parse(value, ret)) return true;
+    const char *unit = len && end && !strcmp(end, "_bytes") ? strchr(units, value[len - 1]) : NULL;
+    unsigned shift = unit ? 10 * (unsigned)(unit - units + 1) : 0;
+    if (!number_parse(value, unit ? len - 1 : len, UINT64_MAX >> shift, ret)) return false;
+    *ret <<= shift;
+    return true;
+}
+
+/* Writes the body that sets `key`. Returns false after an error message if the key cannot have this value. */
+static bool body_make(const char *key, const char *value, struct buf *ret) {
+    if (!strcmp(key, "http_names")) {
+        if (!config_names_sound(value)) {
+            fprintf(stderr,
+                    "conclave: http_names must be up to %d host names, separated by commas and without ports, or '' "
+                    "for none; it cannot be '%.80s'\n",
+                    CONFIG_HTTP_NAMES_MAX, value);
+            return false;
+        }
+        (void)buf_append_str(ret, "{\"http_names\":[\"");
+        for (const char *p = value; *p; p++)
+            (void)buf_append_str(ret, *p == ',' ? "\",\"" : (char[]){*p, '\0'});
+        (void)buf_append_str(ret, "\"]}");
+        return true;
+    }
+    if (!strcmp(key, "plain_http")) {
+        struct err err;
+        if (config_check(&(Conclave__Log__Config){.plain_http = (char *)value}, &err)) {
+            (void)fail(&err);
+            return false;
+        }
+        return buf_printf(ret, "{\"plain_http\":\"%s\"}", value) == 0;
+    }
+    uint64_t number;
+    if (!number_read(key, value, &number)) {
+        fprintf(stderr, "conclave: %s must be a whole number, not '%.40s'\n", key, value);
+        return false;
+    }
+    (void)buf_printf(ret, "{\"%s\":%" PRIu64 "}", key, number);
+    return true;
+}
+
+int config_set_main(int argc, char **argv) {
+    struct options o = {0};
+    const char *expected = NULL;
+    bool force = false;
+    const struct flag table[] = {
+        OPTION_FLAGS(o),
+        {"if", FLAG_STRING, &expected, 0, 40, false, "INDEX.N",
+         "change only if INDEX.N is still the last change, as config get shows"},
+        {"force", FLAG_BOOL, &force, 0, 0, false, "", "raise the level even if a master's program may not know it"},
+        {0}};
+    struct err err = {0};
+    struct answer answer;
+    struct buf path, body;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    const char *key = key_find(argv[rest]), *value = argv[rest + 1];
+    buf_init(&body, 4096);
+    if (!key || !body_make(key, value, &body)) {
+        buf_done(&body);
+        return EXIT_USAGE;
+    }
+    (void)buf_append_byte(&body, '\0');
+    buf_init(&path, 1024);
+    (void)buf_printf(&path, "/conclave/v1/config?force=%s", force ? "true" : "false");
+    if (expected) {
+        (void)buf_append_str(&path, "&if=");
+        url_component(expected, &path);
+    }
+    (void)buf_append_byte(&path, '\0');
+    const struct request request = {.method = "PUT",
+                                    .path = (const char *)path.data,
+                                    .body = (const char *)body.data,
+                                    .timeout_ms = 10000,
+                                    .follow = true};
+    int rc = client_ask(&o, &request, &answer, &err);
+    buf_done(&path);
+    buf_done(&body);
+    if (rc) return fail(&err);
+    if (o.output == OUTPUT_TABLE)
+        printf("%s is now %s\n", key, *value ? value : "empty");
+    else
+        printf("%.*s\n", (int)answer.body.len, answer.body.data ? (const char *)answer.body.data : "");
+    answer_done(&answer);
+    return 0;
+}

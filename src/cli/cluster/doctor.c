@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/cluster/doctor.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/version.h"
+#include "cli/command.h"
+#include "wire/prometheus.h"
+
+#define CLOCK_SKEW_S     1.0
+#define FSYNC_SLOW_US    100000
+#define FSYNC_SAMPLES    100 /* With fewer writes the 99th percentile is just the slowest one. */
+#define OPEN_FILES_LEAST 4096
+#define MIB              1048576.0
+
+static bool metric(const struct surveyed *node, const char *name, double *ret) {
+    return node->metrics && prometheus_get(node->metrics, name, ret);
+}
+
+static void alarms_check(const struct survey *s, struct findings *f) {
+    for (size_t i = 0; i < s->status->n_alarms; i++) {
+        const Conclave__Admin__Alarm *alarm = s->status->alarms[i];
+        findings_add(f, VERDICT_PROBLEM, alarm->next, "%s: %s", alarm->code, alarm->text);
+    }
+    findings_add(f, VERDICT_OK, NULL, "the cluster has a leader and no alarm");
+}
+
+/* ---- clocks ---- */
+
+/* A clock was read at some moment between our request and its answer. So its lead over ours lies in a range. */
+struct clock_lead {
+    double least_s, most_s;
+};
+
+static bool clock_lead_of(const struct surveyed *node, struct clock_lead *ret) {
+    double clock_s;
+    if (!metric(node, "conclave_clock_seconds", &clock_s)) return false;
+    *ret = (struct clock_lead){clock_s - (double)node->answered_wall_ms / 1000,
+                               clock_s - (double)node->asked_wall_ms / 1000};
+    return true;
+}
+
+/* The median of the masters is the reference, because our own clock may be the wrong one. */
+static bool clock_reference(const struct survey *s, struct clock_lead *ret) {
+    struct clock_lead sorted[MASTERS_MAX], lead;
+    size_t n = 0;
+    for (size_t i = 0; i < s->masters; i++) {
+        if (!clock_lead_of(&s->nodes[i], &lead)) continue;
+        size_t at = n++;
+        for (; at > 0 && sorted[at - 1].least_s > lead.least_s; at--)
+            sorted[at] = sorted[at - 1];
+        sorted[at] = lead;
+    }
+    if (n) *ret = sorted[n / 2];
+    return n > 0;
+}
+
+static void clocks_check(const struct survey *s, struct findings *f) {
+    struct clock_lead reference, lead;
+    size_t compared = 0;
+    if (!clock_reference(s, &reference)) return;
+    for (size_t i = 0; i < s->count; i++) {
+        if (!clock_lead_of(&s->nodes[i], &lead)) continue;
+        double ahead = lead.least_s - reference.most_s, behind = reference.least_s - lead.most_s;
+        compared++;
+        if (ahead > CLOCK_SKEW_S || behind > CLOCK_SKEW_S)
+            findings_add(f, VERDICT_PROBLEM, "synchronise it, for example by timedatectl set-ntp true",
+                         "the clock of %s is %.1f s %s", s->nodes[i].name, ahead > 0 ? ahead : behind,
+                         ahead > 0 ? "ahead" : "behind");
+    }
+    if (compared == 1)
+        findings_add(f, VERDICT_OK, NULL, "1 clock was read, so there is none to compare it with");
+    else
+        findings_add(f, VERDICT_OK, NULL, "%zu clocks agree within %.0f s", compared, CLOCK_SKEW_S);
+}
+
+/* ---- disks ---- */
+
+static void fsync_check(const struct survey *s, struct findings *f) {
+    uint64_t slowest_us = 0;
+    for (size_t i = 0; i < s->masters; i++) {
+        uint64_t us = s->nodes[i].member->fsync_p99_us;
+        double writes = 0;
+        if (us > slowest_us) slowest_us = us;
+        (void)metric(&s->nodes[i], "conclave_log_fsync_duration_seconds_count", &writes);
+        if (us > FSYNC_SLOW_US)
+            findings_add(f, writes >= FSYNC_SAMPLES ? VERDICT_PROBLEM : VERDICT_NOTE,
+                         "look for other work on that disk, or give the master a faster one",
+                         "one durable write in 100 takes %" PRIu64 " ms on %s, of %.0f so far", us / 1000,
+                         s->nodes[i].name, writes);
+    }
+    findings_add(f, VERDICT_OK, NULL, "99 of 100 durable writes take at most %.1f ms", (double)slowest_us / 1000);
+}
+
+static void disk_check(const struct survey *s, struct findings *f) {
+    double least = -1, free_bytes, reserve;
+    for (size_t i = 0; i < s->masters; i++) {
+        const struct surveyed *node = &s->nodes[i];
+        if (!metric(node, "conclave_disk_free_bytes", &free_bytes) ||
+            !metric(node, "conclave_disk_reserve_bytes", &reserve))
+            continue;
+        if (least < 0 || free_bytes < least) least = free_bytes;
+        if (free_bytes < 2 * reserve)
+            findings_add(f, VERDICT_PROBLEM, "make room on the disk of its data directory",
+                         "%s has %.0f MiB free, and takes no new work below %.0f", node->name, free_bytes / MIB,
+                         reserve / MIB);
+    }
+    if (least >= 0) findings_add(f, VERDICT_OK, NULL, "the fullest master has %.1f GiB free", least / MIB / 1024);
+}
+
+/* ---- ports ---- */
+
+static bool master_runs(const struct survey *s, uint64_t id) {
+    for (size_t i = 0; i < s->masters; i++)
+        if (s->nodes[i].member->id == id) return s->nodes[i].metrics != NULL;
+    return false;
+}
+
+static void master_links_check(const struct survey *s, const struct surveyed *master, struct findings *f) {
+    static const char next[] = "open that port in the firewalls between them";
+    for (size_t i = 0; i < master->status->n_members; i++) {
+        const Conclave__Admin__Member *peer = master->status->members[i];
+        if (!peer->connected && peer->peer && master_runs(s, peer->id))
+            findings_add(f, VERDICT_PROBLEM, next, "%s has no connection to master %" PRIu64 " at %s", master->name,
+                         peer->id, peer->peer);
+    }
+}
+
+/* A blocked port for agents would show only when that master leads. If all are blocked, the firewall is ours. */
+static void agent_ports_check(const struct survey *s, struct findings *f) {
+    bool any_open = false;
+    for (size_t i = 0; i < s->masters; i++)
+        any_open |= s->nodes[i].metrics && !s->nodes[i].link_closed;
+    for (size_t i = 0; i < s->masters; i++)
+        if (s->nodes[i].link_closed)
+            findings_add(f, any_open ? VERDICT_PROBLEM : VERDICT_NOTE, "check that the firewall lets agents through",
+                         "%s takes no connection from here at %s, its port for agents", s->nodes[i].name,
+                         s->nodes[i].member->link);
+}
+
+static void ports_check(const struct survey *s, struct findings *f) {
+    agent_ports_check(s, f);
+    for (size_t i = 0; i < s->count; i++) {
+        const struct surveyed *node = &s->nodes[i];
+        if (node->status) master_links_check(s, node, f);
+        if (node->metrics) continue;
+        findings_add(f, VERDICT_PROBLEM,
+                     node->member ? "start it, or open its HTTP port"
+                                  : "let the masters reach its HTTP port, or logs cannot be read",
+                     "%s was not checked: %s", node->name, node->why);
+    }
+    findings_add(f, VERDICT_OK, NULL, "all links are up; %zu masters and %zu agents answered", s->masters,
+                 s->count - s->masters);
+}
+
+/* ---- programs ---- */
+
+static bool is_other_version(const char *version) {
+    return version && version[0] && strcmp(version, conclave_version) != 0;
+}
+
+size_t doctor_other_agents(const struct survey *s, const Conclave__Admin__Agent **ret_first) {
+    size_t others = 0;
+    for (size_t i = 0; s->agents && i < s->agents->n_agents; i++) {
+        const Conclave__Admin__Agent *agent = s->agents->agents[i];
+        if (agent->connected && is_other_version(agent->version) && others++ == 0) *ret_first = agent;
+    }
+    return others;
+}
+
+void doctor_versions(const struct survey *s, struct findings *f) {
+    const Conclave__Admin__Agent *example = NULL;
+    size_t others = doctor_other_agents(s, &example);
+    for (size_t i = 0; i < s->masters; i++)
+        if (is_other_version(s->nodes[i].member->version))
+            findings_add(f, VERDICT_NOTE, NULL, "%s runs %s, and this program is %s", s->nodes[i].name,
+                         s->nodes[i].member->version, conclave_version);
+    if (example)
+        findings_add(f, VERDICT_NOTE, "conclave agent ls -o wide lists them", "%zu agents do not run %s; %s runs %s",
+                     others, conclave_version, example->hostname, example->version);
+    findings_add(f, VERDICT_OK, NULL, "all that answer run %s", conclave_version);
+}
+
+static void limits_check(const struct survey *s, struct findings *f) {
+    double least = -1, files;
+    for (size_t i = 0; i < s->count; i++) {
+        if (!metric(&s->nodes[i], "process_max_fds", &files)) continue;
+        if (least < 0 || files < least) least = files;
+        if (files < OPEN_FILES_LEAST)
+            findings_add(f, VERDICT_PROBLEM, "raise its hard limit to 65536 (LimitNOFILE=), and restart it",
+                         "%s may open only %.0f files", s->nodes[i].name, files);
+    }
+    if (least >= 0) findings_add(f, VERDICT_OK, NULL, "every process may open %.0f files or more", least);
+}
+
+const struct check doctor_checks[] = {
+    {"alarms", alarms_check}, {"clocks", clocks_check},      {"fsync", fsync_check},   {"space", disk_check},
+    {"network", ports_check}, {"versions", doctor_versions}, {"limits", limits_check}, {0},
+};
+
+int doctor_main(int argc, char **argv) {
+    return findings_main(doctor_checks, SURVEY_AGENTS_MAX, argc, argv);
+}

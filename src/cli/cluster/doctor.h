@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The checks of conclave doctor. They look for faults of hosts and network before these cause an alarm. Pure. */
+#ifndef CONCLAVE_CLI_CLUSTER_DOCTOR_H
+#define CONCLAVE_CLI_CLUSTER_DOCTOR_H
+
+#include "cli/cluster/findings.h"
+
+extern const struct check doctor_checks[];
+
+/* Notes the masters and agents that run another version than this program. */
+void doctor_versions(const struct survey *s, struct findings *f);
+/* Counts the connected agents that run another version. Sets *ret_first only if there is one. */
+size_t doctor_other_agents(const struct survey *s, const Conclave__Admin__Agent **ret_first);
+
+#endif

@@ -1,0 +1,402 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * `conclave members` shows and changes who the masters are. Each change is one request to the leader. `replace` makes
+ * several, and continues where it was interrupted when it is run again. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/number.h"
+#include "cli/client/client.h"
+#include "cli/command.h"
+#include "cli/cluster/member_start.h"
+#include "cli/term/print.h"
+#include "conclave/admin.pb-c.h"
+#include "net/address.h"
+#include "wire/json.h"
+
+#define MEMBERS_POLL_MS  200
+#define MEMBERS_TELL_MS  5000  /* between two reasons to wait */
+#define MEMBERS_RETRY_MS 15000 /* while there is no leader, or another change is in progress */
+
+static const char members_path[] = "/conclave/v1/members";
+
+struct member_options {
+    struct options o;
+    const char *peer, *http, *link;
+    uint64_t wait_s;
+    bool force;
+};
+
+/* Reads the members from the leader, or from any master if `any`. The memory is the arena's. */
+static Conclave__Admin__Members *members_get(const struct options *o, bool any, struct arena *arena, struct err *err) {
+    const struct request request = {.method = "GET", .path = members_path, .timeout_ms = 2000};
+    struct options asked = *o;
+    ProtobufCMessage *message = NULL;
+    (void)client_leader_first(&asked);
+    if (client_ask_message(&asked, &request, &conclave__admin__members__descriptor, arena, &message, err)) return NULL;
+    Conclave__Admin__Members *m = (Conclave__Admin__Members *)message;
+    if (any || (m->has_leader && m->leader == m->node)) return m;
+    (void)err_set(err, ERR_NO_QUORUM, "there is no leader now; conclave status shows which masters run");
+    return NULL;
+}
+
+static const Conclave__Admin__Member *member_find(const Conclave__Admin__Members *m, uint64_t id) {
+    for (size_t i = 0; i < m->n_members; i++)
+        if (m->members[i]->id == id) return m->members[i];
+    return NULL;
+}
+
+static const Conclave__Admin__Member *member_at(const Conclave__Admin__Members *m, const char *peer) {
+    for (size_t i = 0; i < m->n_members; i++)
+        if (m->members[i]->peer && !strcmp(m->members[i]->peer, peer)) return m->members[i];
+    return NULL;
+}
+
+/* Sends the change to the leader, and tries again for `patience_ms` while there is none. */
+static int change_post(struct member_options *p, const Conclave__Admin__MemberChange *change, unsigned patience_ms,
+                       struct arena *arena, Conclave__Admin__MemberChanged **ret, struct err *err) {
+    uint64_t until = clock_mono_ms() + patience_ms;
+    struct answer answer;
+    struct buf body;
+    buf_init(&body, 4096);
+    int rc = json_print(&change->base, 0, &body);
+    if (rc == 0) rc = buf_append_byte(&body, 0);
+    if (rc) {
+        buf_done(&body);
+        return err_set(err, rc, "the request is too large");
+    }
+    const struct request request = {
+        .method = "POST", .path = members_path, .body = (const char *)body.data, .timeout_ms = 60000, .follow = true};
+    for (;;) {
+        /* An unknown outcome is tried again too, because a change that was made is refused the second time. */
+        rc = client_ask(&p->o, &request, &answer, err);
+        if ((rc != ERR_NO_QUORUM && rc != ERR_UNKNOWN_OUTCOME) || clock_mono_ms() >= until) break;
+        (void)usleep(MEMBERS_POLL_MS * 1000);
+    }
+    buf_done(&body);
+    if (rc) return rc;
+    ProtobufCMessage *message = NULL;
+    rc = answer_message(&answer, &conclave__admin__member_changed__descriptor, arena, &message, err);
+    answer_done(&answer);
+    *ret = (Conclave__Admin__MemberChanged *)message;
+    return rc;
+}
+
+/* ---- ls ---- */
+
+static void members_table(const Conclave__Admin__Members *m) {
+    static const char *const columns[] = {"ID", "ROLE", "STATE", "BEHIND", "HEARD", "PEER", "HTTP", "AGENTS", NULL};
+    struct table *t = table_new(columns);
+    for (size_t i = 0; i < m->n_members; i++) {
+        const Conclave__Admin__Member *row = m->members[i];
+        char id[24], behind[24] = "-", heard[32] = "-";
+        (void)snprintf(id, sizeof id, "%" PRIu64, row->id);
+        if (row->has_lag_entries) (void)snprintf(behind, sizeof behind, "%" PRId64, row->lag_entries);
+        if (row->has_contact_ms && row->contact_ms >= 0) (void)duration_text(row->contact_ms, heard);
+        table_row(t, (const char *const[]){id, row->role, row->state, behind, heard, row->peer, row->http, row->link});
+    }
+    table_print_free(t);
+    if (m->change)
+        printf("\nin progress for %" PRId64 " ms: %s of master %" PRIu64 "\n", m->change_ms, m->change, m->change_id);
+}
+
+int members_ls_main(int argc, char **argv) {
+    struct options o = {0};
+    const struct flag table[] = {OPTION_FLAGS(o), {0}};
+    struct arena arena;
+    struct err err = {0};
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    Conclave__Admin__Members *m = members_get(&o, true, &arena, &err);
+    for (size_t i = 0; m && i < m->n_members; i++)
+        if (!m->members[i]->state)
+            m->members[i]->state = (char *)(m->members[i]->connected ? "follower" : "not connected");
+    if (!m) {
+        code = fail(&err);
+    } else if (o.output == OUTPUT_TABLE) {
+        members_table(m);
+    } else if (o.output == OUTPUT_JSON) {
+        print_row(&m->base);
+    } else {
+        for (size_t i = 0; i < m->n_members; i++)
+            print_row(&m->members[i]->base);
+    }
+    if (m) code = m->has_leader ? 0 : EXIT_NO_QUORUM;
+    arena_done(&arena);
+    return code;
+}
+
+/* ---- changes ---- */
+
+static void changed_print(const struct member_options *p, Conclave__Admin__MemberChanged *changed) {
+    static const char *const done[][2] = {
+        {"add", "is a learner now"},    {"promote", "is a voter now"},
+        {"demote", "is a learner now"}, {"remove", "is removed; its process ends by itself"},
+        {"replace", "is a voter now"},  {"transfer", "leads now"}};
+    if (p->o.output != OUTPUT_TABLE) {
+        print_row(&changed->base);
+        return;
+    }
+    for (size_t i = 0; i < sizeof done / sizeof *done; i++) {
+        if (strcmp(changed->verb, done[i][0]) != 0) continue;
+        if (changed->id)
+            printf("master %" PRIu64 " %s", changed->id, done[i][1]);
+        else
+            printf("another master %s", done[i][1]); /* its id is not known yet */
+    }
+    if (changed->has_removed) printf(", master %" PRIu64 " is removed", changed->removed);
+    printf("\n");
+    const struct member_start start = {.line = changed->start, .certificate = changed->certificate};
+    member_start_print(stdout, &start);
+}
+
+static bool peer_normal(const char *text, char ret[ADDRESS_TEXT_MAX], struct err *err) {
+    struct address address;
+    if (!text) return err_set(err, ERR_INVALID, "--peer is required: the HOST[:PORT] of the new master") == 0;
+    if (address_parse(text, MASTER_PEER_PORT, 0, &address, err)) return err_wrap(err, "--peer") == 0;
+    if (!strcmp(address.host, "0.0.0.0") || !strcmp(address.host, "::"))
+        return err_set(err, ERR_INVALID, "--peer must be an address at which the other masters reach the new one") == 0;
+    (void)address_format(&address, ret);
+    return true;
+}
+
+/* Completes --http and --link. A master advertises one host to clients and agents, so that of one flag is that of the
+ * other. */
+static bool advertised_normal(struct member_options *p, char text[ADDRESS_TEXT_MAX], struct err *err) {
+    struct address http, link;
+    if (p->http && address_parse(p->http, MASTER_HTTP_PORT, 0, &http, err)) return err_wrap(err, "--http") == 0;
+    if (p->link && address_parse(p->link, MASTER_LINK_PORT, 0, &link, err)) return err_wrap(err, "--link") == 0;
+    if (p->http && p->link && strcmp(http.host, link.host) != 0)
+        return err_set(err, ERR_INVALID, "--http and --link must name one host, which the master will advertise") == 0;
+    if (p->http && !p->link) {
+        http.port = MASTER_LINK_PORT;
+        p->link = address_format(&http, text);
+    } else if (p->link && !p->http) {
+        link.port = MASTER_HTTP_PORT;
+        p->http = address_format(&link, text);
+    }
+    return true;
+}
+
+static int member_add(struct member_options *p, const char *peer, struct arena *arena,
+                      Conclave__Admin__MemberChanged **ret, struct err *err) {
+    Conclave__Admin__MemberChange change = CONCLAVE__ADMIN__MEMBER_CHANGE__INIT;
+    Conclave__Admin__Members *m = members_get(&p->o, true, arena, err);
+    for (size_t i = 0; m && i < m->n_members; i++) {
+        const Conclave__Admin__Member *other = m->members[i];
+        if ((other->http && !strcmp(other->http, peer)) || (other->link && !strcmp(other->link, peer)))
+            return err_set(err, ERR_INVALID, "master %" PRIu64 " uses %s; --peer is the address of the new master",
+                           other->id, peer);
+    }
+    change.verb = (char *)"add";
+    change.peer = (char *)peer;
+    change.http = (char *)p->http;
+    change.link = (char *)p->link;
+    change.has_force = p->force;
+    change.force = p->force;
+    int rc = change_post(p, &change, MEMBERS_RETRY_MS, arena, ret, err);
+    m = rc ? NULL : members_get(&p->o, false, arena, err);
+    const Conclave__Admin__Member *added = m ? member_find(m, (*ret)->id) : NULL;
+    if (added) {
+        struct member_start start;
+        member_start_make(m, added, arena, &start);
+        (*ret)->start = start.line;
+        (*ret)->certificate = start.certificate;
+    }
+    return rc;
+}
+
+static int change_within(struct member_options *p, const char *verb, uint64_t id, unsigned patience_ms,
+                         struct arena *arena, Conclave__Admin__MemberChanged **ret, struct err *err) {
+    Conclave__Admin__MemberChange change = CONCLAVE__ADMIN__MEMBER_CHANGE__INIT;
+    change.verb = (char *)verb;
+    change.has_id = id != 0;
+    change.id = id;
+    change.has_force = p->force;
+    change.force = p->force;
+    return change_post(p, &change, patience_ms, arena, ret, err);
+}
+
+static int change_simple(struct member_options *p, const char *verb, uint64_t id, struct arena *arena,
+                         Conclave__Admin__MemberChanged **ret, struct err *err) {
+    return change_within(p, verb, id, MEMBERS_RETRY_MS, arena, ret, err);
+}
+
+/* Removes or demotes a master. If it leads, it hands the leadership over first. */
+static int member_leave(struct member_options *p, const char *verb, uint64_t id, struct arena *arena,
+                        Conclave__Admin__MemberChanged **ret, struct err *err) {
+    Conclave__Admin__Members *m = members_get(&p->o, false, arena, err);
+    int rc = 0;
+    if (m && m->leader == id && m->n_members > 1) {
+        fprintf(stderr, "conclave: master %" PRIu64 " leads, and hands the leadership over first\n", id);
+        rc = change_simple(p, "transfer", 0, arena, ret, err);
+    }
+    return rc ? rc : change_simple(p, verb, id, arena, ret, err);
+}
+
+/* Asks once whether the learner may become a voter. Returns 0 when it is one, and ERR_BUSY with the reason when a later
+ * try may succeed. Only the leader knows whether a learner answers and has caught up, so nothing is judged here. */
+static int promote_try(struct member_options *p, uint64_t id, struct err *err) {
+    struct arena arena;
+    Conclave__Admin__MemberChanged *changed = NULL;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    const Conclave__Admin__Members *m = members_get(&p->o, false, &arena, err);
+    const Conclave__Admin__Member *row = m ? member_find(m, id) : NULL;
+    int rc = m ? 0 : ERR_BUSY;
+    if (m && !row)
+        rc = err_set(err, ERR_NOT_FOUND, "master %" PRIu64 " was removed while it caught up", id);
+    else if (row && !row->connected)
+        rc = err_set(err, ERR_BUSY, "%s", row->fault ? row->fault : "it does not answer yet");
+    else if (row && strcmp(row->role, "voter") != 0 && change_within(p, "promote", id, 0, &arena, &changed, err))
+        rc = err->code == ERR_INVALID || err->code == ERR_NOT_FOUND ? err->code : ERR_BUSY;
+    arena_done(&arena);
+    return rc;
+}
+
+/* Tries until the learner is a voter, or until --wait is over. Says what it waits for when that changes. */
+static int learner_promote(struct member_options *p, uint64_t id, struct err *err) {
+    uint64_t until = clock_mono_ms() + p->wait_s * 1000, tell_ms = 0;
+    struct err why = {0}, told = {0};
+    for (;;) {
+        int rc = promote_try(p, id, &why);
+        if (rc != ERR_BUSY) {
+            if (rc) *err = why;
+            return rc;
+        }
+        if (clock_mono_ms() >= until)
+            return err_set(err, ERR_TIMEOUT,
+                           "master %" PRIu64 " was not ready within %" PRIu64
+                           " s (%.110s); the same command goes on from here",
+                           id, p->wait_s, why.text);
+        if (strcmp(why.text, told.text) != 0 && clock_mono_ms() >= tell_ms) {
+            fprintf(stderr, "conclave: waiting for master %" PRIu64 ": %s\n", id, why.text);
+            told = why;
+            tell_ms = clock_mono_ms() + MEMBERS_TELL_MS;
+        }
+        (void)usleep(MEMBERS_POLL_MS * 1000);
+    }
+}
+
+/* Tells whether an interrupted `replace` has promoted this voter. Then it is younger than the master that leaves, and
+ * the number of voters is even. Any other voter at that address is a mistake, and removing `old` would only make the
+ * cluster smaller. */
+static bool promoted_for(const Conclave__Admin__Members *m, uint64_t old, const Conclave__Admin__Member *fresh) {
+    size_t voters = 0;
+    for (size_t i = 0; i < m->n_members; i++)
+        voters += !strcmp(m->members[i]->role, "voter");
+    return fresh->id > old && voters % 2 == 0;
+}
+
+static int member_replace(struct member_options *p, uint64_t old, const char *peer, struct arena *arena,
+                          Conclave__Admin__MemberChanged **ret, struct err *err) {
+    Conclave__Admin__Members *m = members_get(&p->o, false, arena, err);
+    if (!m) return err->code;
+    const Conclave__Admin__Member *fresh = member_at(m, peer), *gone = member_find(m, old);
+    if (fresh && fresh->id == old)
+        return err_set(err, ERR_INVALID,
+                       "master %" PRIu64 " has the address %s itself; if its disk is lost, run conclave members remove "
+                       "%" PRIu64 ", then conclave members add --peer %s",
+                       old, peer, old, peer);
+    uint64_t id = fresh ? fresh->id : 0;
+    bool voter = fresh && !strcmp(fresh->role, "voter");
+    if (!gone && !(voter && id > old))
+        return err_set(err, ERR_NOT_FOUND, "there is no master %" PRIu64 "; conclave members ls shows the ids", old);
+    if (gone && voter && !promoted_for(m, old, fresh))
+        return err_set(err, ERR_INVALID,
+                       "master %" PRIu64
+                       " at %s has a vote already: a new master needs another address (conclave members "
+                       "remove %" PRIu64 " removes that one without a replacement)",
+                       id, peer, old);
+    int rc = 0;
+    struct member_start start = {0};
+    if (fresh) {
+        member_start_make(m, fresh, arena, &start);
+    } else {
+        rc = member_add(p, peer, arena, ret, err);
+        if (rc) return rc;
+        id = (*ret)->id;
+        start = (struct member_start){.line = (*ret)->start, .certificate = (*ret)->certificate};
+    }
+    if (!voter) {
+        fprintf(stderr, "conclave: master %" PRIu64 " is a learner now\n", id);
+        member_start_print(stderr, &start);
+        rc = learner_promote(p, id, err);
+    }
+    if (rc == 0 && gone) rc = member_leave(p, "remove", old, arena, ret, err);
+    if (rc) return rc;
+    Conclave__Admin__MemberChanged *out = arena_alloc(arena, sizeof *out);
+    if (!out) return err_set(err, ERR_NOMEM, "out of memory");
+    *out = (Conclave__Admin__MemberChanged)CONCLAVE__ADMIN__MEMBER_CHANGED__INIT;
+    out->verb = (char *)"replace";
+    out->id = id;
+    out->has_removed = 1;
+    out->removed = old;
+    *ret = out;
+    return 0;
+}
+
+static bool id_parse(const char *text, uint64_t *ret, struct err *err) {
+    const char *digits = text + (*text == 'm'); /* logs call master 1 "m1" */
+    if (number_parse(digits, strlen(digits), UINT64_MAX, ret) && *ret > 0) return true;
+    return err_set(err, ERR_INVALID, "'%.40s' is not a master's id; conclave members ls shows the ids", text) == 0;
+}
+
+static int change_main(int argc, char **argv, const char *verb) {
+    struct member_options p = {.wait_s = 300};
+    bool add = !strcmp(verb, "add"), replace = !strcmp(verb, "replace");
+    bool fresh = add || replace;
+    const struct flag rows[] = {
+        OPTION_FLAGS(p.o),
+        {"force", FLAG_BOOL, &p.force, 0, 0, false, "",
+         "change even if no majority of the voters would run, or if one has lost its data directory"},
+        /* Commands that add no master ignore the rest, as they did in 5b80e55. */
+        {"peer", FLAG_STRING, &p.peer, 0, 120, false, "HOST[:PORT]",
+         fresh ? "address for the other masters (port 5060)" : NULL},
+        {"http", FLAG_STRING, &p.http, 0, 120, false, "HOST:PORT",
+         fresh ? "address for frameworks; default: that of --peer or --link, port 5050" : NULL},
+        {"link", FLAG_STRING, &p.link, 0, 120, false, "HOST:PORT",
+         fresh ? "address for agents; default: that of --peer or --http, port 5061" : NULL},
+        {"wait", FLAG_U64, &p.wait_s, 1, 86400, false, "S",
+         fresh ? "seconds that a new master has to catch up in `replace` (300)" : NULL},
+        {0}};
+    char peer[ADDRESS_TEXT_MAX] = "", advertised[ADDRESS_TEXT_MAX];
+    struct arena arena;
+    struct err err = {0};
+    Conclave__Admin__MemberChanged *changed = NULL;
+    uint64_t id = 0;
+    int rest, code;
+    if (options_parse(rows, &p.o, argc, argv, &rest, &code)) return code;
+    bool good = (!fresh || (peer_normal(p.peer, peer, &err) && advertised_normal(&p, advertised, &err))) &&
+                (rest >= argc || id_parse(argv[rest], &id, &err));
+    if (!good) return usage_error(&err);
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    if (add)
+        code = member_add(&p, peer, &arena, &changed, &err);
+    else if (replace)
+        code = member_replace(&p, id, peer, &arena, &changed, &err);
+    else if (!strcmp(verb, "remove") || !strcmp(verb, "demote"))
+        code = member_leave(&p, verb, id, &arena, &changed, &err);
+    else
+        code = change_simple(&p, verb, id, &arena, &changed, &err);
+    if (code || !changed)
+        code = fail(&err);
+    else
+        changed_print(&p, changed);
+    arena_done(&arena);
+    return code;
+}
+
+#define CHANGE_MAIN(verb)                                                                                              \
+    int members_##verb##_main(int argc, char **argv) {                                                                 \
+        return change_main(argc, argv, #verb);                                                                         \
+    }
+CHANGE_MAIN(add)
+CHANGE_MAIN(promote)
+CHANGE_MAIN(demote)
+CHANGE_MAIN(remove)
+CHANGE_MAIN(transfer)
+CHANGE_MAIN(replace)

@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave NOUN VERB NAME for each row of OPERATOR_COMMANDS (scheduler/state/command.h). NAME is looked up first
+ * (lookup.h), so that the log has whole ids. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/cluster/agent_drain.h"
+#include "cli/command.h"
+#include "cli/client/lookup.h"
+#include "cli/cluster/status.h"
+#include "cli/volume/notes.h"
+#include "conclave/admin.pb-c.h"
+#include "wire/json_write.h"
+
+#define BODY_MAX  4096
+#define NOT_GIVEN UINT64_MAX
+
+struct operation { /* a row of OPERATOR_COMMANDS */
+    enum command_type command;
+    const char *field, *noun, *words;
+};
+
+static const struct {
+    enum command_type command;
+    const char *flag, *field, *help;
+} times[] = {
+#define TIME_ROW(command, name, help) {COMMAND_##command, #name, #name "_ms", help},
+    OPERATOR_TIMES(TIME_ROW)
+#undef TIME_ROW
+};
+#define TIME_COUNT (sizeof times / sizeof *times)
+
+struct given { /* by flags */
+    uint64_t times[TIME_COUNT];
+    const char *framework;
+    bool wait, force, move_volumes;
+};
+
+/* Fills the table behind the flags that all commands have. */
+static void flags_add(const struct operation *op, struct given *given, struct flag *flag) {
+    for (size_t i = 0; i < TIME_COUNT; i++) {
+        given->times[i] = NOT_GIVEN;
+        if (times[i].command == op->command)
+            *flag++ = (struct flag){times[i].flag, FLAG_TIME, &given->times[i], 0,
+                                    NOT_GIVEN - 1, false,     "DURATION",       times[i].help};
+    }
+    if (!strcmp(op->noun, "task"))
+        *flag++ = (struct flag){"framework",
+                                FLAG_STRING,
+                                &given->framework,
+                                0,
+                                255,
+                                false,
+                                "ID",
+                                "the task's framework, if several have a task of that id"};
+    if (op->command == COMMAND_agent_gone)
+        *flag++ = (struct flag){
+            "force", FLAG_BOOL, &given->force, 0, 0, false, "", "even if the agent answers and runs tasks"};
+    if (op->command != COMMAND_agent_drain) return;
+    *flag++ = (struct flag){"wait", FLAG_BOOL, &given->wait, 0, 0, false, "", "return when no task runs there"};
+    *flag = (struct flag){"move-volumes",
+                          FLAG_BOOL,
+                          &given->move_volumes,
+                          0,
+                          0,
+                          false,
+                          "",
+                          "move its volumes too, one at a time, with their copies"};
+}
+
+/* Appends the command's message in JSON. */
+static void body_print(const struct operation *op, const struct given *given, const ProtobufCMessage *row,
+                       struct buf *ret) {
+    struct json_writer w;
+    char key[24];
+    json_writer_init(&w, ret);
+    json_begin_object(&w);
+    (void)snprintf(key, sizeof key, "%s_id", op->noun);
+    json_key(&w, key), json_string(&w, lookup_text(row, "id"));
+    if (!strcmp(op->noun, "task")) json_key(&w, "framework_id"), json_string(&w, lookup_text(row, "framework"));
+    for (size_t i = 0; i < TIME_COUNT; i++)
+        if (times[i].command == op->command && given->times[i] != NOT_GIVEN)
+            json_key(&w, times[i].field), json_u64(&w, given->times[i]);
+    if (given->move_volumes) member_bool(&w, "move_volumes", true);
+    json_end_object(&w);
+    (void)buf_append_byte(ret, '\0');
+}
+
+/* A second kill sends no signal, and only a shorter grace period changes anything. */
+static const char *result_text(const struct operation *op, const struct given *given, const ProtobufCMessage *row) {
+    if (op->command != COMMAND_task_kill) return "done";
+    bool has_grace = false;
+    for (size_t i = 0; i < TIME_COUNT; i++)
+        has_grace |= given->times[i] != NOT_GIVEN;
+    return ((const Conclave__Admin__Task *)row)->kill_wanted && !has_grace
+               ? "it is being killed already; --grace 0 ends its grace period now"
+               : "it gets SIGTERM, and SIGKILL after its grace period";
+}
+
+static int command_post(const struct options *o, const struct operation *op, const struct given *given,
+                        const ProtobufCMessage *row, struct err *err) {
+    char path[128];
+    struct answer answer;
+    struct buf body;
+    buf_init(&body, BODY_MAX);
+    body_print(op, given, row, &body);
+    (void)snprintf(path, sizeof path, "/conclave/v1/commands/%s", op->field);
+    const struct request request = {
+        .method = "POST", .path = path, .body = (const char *)body.data, .timeout_ms = 10000, .follow = true};
+    int rc = body.failed ? err_set(err, ERR_INVALID, "the id is too long") : client_ask(o, &request, &answer, err);
+    buf_done(&body);
+    if (rc) return rc;
+    if (op->command == COMMAND_agent_drain) {
+        /* agent_drain_follow tells more */
+    } else if (o->output == OUTPUT_TABLE) {
+        printf("%s %s: %s\n", op->words, lookup_text(row, "id"), result_text(op, given, row));
+    } else {
+        printf("%.*s\n", (int)answer.body.len, answer.body.data ? (const char *)answer.body.data : "");
+    }
+    answer_done(&answer);
+    return 0;
+}
+
+/* The link of a host that has just lost power still counts as connected, so the agent is asked itself. */
+static bool agent_answers(const Conclave__Admin__Agent *agent) {
+    const struct request request = {.method = "GET", .path = "/health", .anonymous = true, .timeout_ms = 3000};
+    struct answer answer;
+    if (!agent->connected) return false;
+    bool answers = client_request(agent->http, &request, &answer) == 0;
+    answer_done(&answer);
+    return answers;
+}
+
+/* Refuses what is probably a mistake. The beginning of an id is not enough, or a kill of db-1 could hit db-10.
+ * The whole name of a service or job stands for its only task. */
+static int target_check(const struct operation *op, const struct given *given, const char *typed,
+                        const ProtobufCMessage *row, struct err *err) {
+    const Conclave__Admin__Agent *agent = strcmp(op->noun, "agent") ? NULL : (const Conclave__Admin__Agent *)row;
+    const char *id = lookup_text(row, "id"), *name = agent                      ? agent->hostname
+                                                     : strcmp(op->noun, "task") ? lookup_text(row, "name")
+                                                                                : lookup_text(row, "service");
+    size_t len = strlen(typed);
+    if (!strncmp(id, typed, len) && id[len] && strcmp(name, typed) != 0 && !(agent && lookup_has_name(agent, typed)))
+        return err_set(err, ERR_NOT_FOUND, "there is no %s %.60s; if you mean %.100s, give that whole id", op->noun,
+                       typed, id);
+    if (op->command == COMMAND_task_kill && task_state_ended(lookup_text(row, "state")))
+        return err_set(err, ERR_NOT_FOUND,
+                       "task %.80s has ended already; it is listed until its framework acknowledges that", id);
+    if (agent && op->command == COMMAND_agent_gone && !given->force && agent->running && agent_answers(agent))
+        return err_set(err, ERR_EXISTS,
+                       "%.40s answers and runs tasks, which would be killed without grace; end them first with "
+                       "conclave agent drain %.40s --within 0 --wait, or give --force",
+                       typed, typed);
+    return 0;
+}
+
+static bool gives_agent_up(const struct operation *op) {
+    return op->command == COMMAND_agent_gone || op->command == COMMAND_agent_forget ||
+           op->command == COMMAND_agent_revoke;
+}
+
+static int operate(const struct operation *op, int argc, char **argv) {
+    struct options o = {0};
+    struct given given = {0};
+    struct flag table[FLAGS_MAX] = {OPTION_FLAGS(o)};
+    struct err err = {0};
+    struct arena arena;
+    ProtobufCMessage *row = NULL;
+    int rest, code, common = 0;
+    while (table[common].name)
+        common++;
+    flags_add(op, &given, table + common);
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    for (; rest < argc; rest++) {
+        int rc = lookup(&o, op->noun, argv[rest], given.framework, &arena, &row, &err);
+        if (rc == 0) rc = target_check(op, &given, argv[rest], row, &err);
+        if (rc == 0 && gives_agent_up(op)) volumes_tell_stranded(&o, lookup_text(row, "id"));
+        if (rc == 0) rc = command_post(&o, op, &given, row, &err);
+        if (rc) code = fail(&err);
+        if (rc == 0 && given.force)
+            fprintf(stderr,
+                    "conclave: note: an agent that reaches the leader kills its tasks. Otherwise they run on: reboot "
+                    "that host, or kill -9 its processes 'conclave shim'\n");
+        if (rc == 0 && op->command == COMMAND_agent_revoke)
+            fprintf(stderr, "conclave: note: an agent that is connected kills its tasks. Otherwise they run on until "
+                            "you end them on that host. It can join as a new agent while it knows a valid token: see "
+                            "conclave join-token ls\n");
+        if (rc == 0 && op->command == COMMAND_agent_drain)
+            code = agent_drain_follow(&o, lookup_text(row, "id"), given.wait);
+    }
+    arena_done(&arena);
+    return code;
+}
+
+#define OPERATOR_MAIN(field, noun, verb, ...)                                                                          \
+    int noun##_##verb##_main(int argc, char **argv) {                                                                  \
+        static const struct operation op = {COMMAND_##field, #field, #noun, #noun " " #verb};                          \
+        return operate(&op, argc, argv);                                                                               \
+    }
+OPERATOR_COMMANDS(OPERATOR_MAIN)

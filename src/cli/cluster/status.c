@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/cluster/status.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/client/client.h"
+#include "cli/command.h"
+#include "cli/term/print.h"
+#include "conclave/catalog.pb-c.h"
+#include "wire/cluster_view.h"
+#include "scheduler/state/state.h"
+
+_Static_assert(MASTERS_MAX <= VIEWS_MAX, "each master has a view");
+
+/* Reads one master's status, or notes that it accepts no more connections. */
+static int view_take(struct views *v, const char *http, const struct answer *answer, struct arena *arena,
+                     struct err *err) {
+    static const char full[] = "too many connections";
+    ProtobufCMessage *message = NULL;
+    const struct buf *body = &answer->body;
+    if (answer->status == 503 && body->len >= sizeof full - 1 && !memcmp(body->data, full, sizeof full - 1)) {
+        v->full[v->n_full++] = http;
+        return err_set(err, ERR_BUSY, "%s accepts no more connections: find who keeps them open", http);
+    }
+    if (answer->status == 404)
+        return err_set(err, ERR_NOT_FOUND, "%s answers, but it is no master; masters usually listen at port %d", http,
+                       MASTER_HTTP_PORT);
+    int rc = answer_message(answer, &conclave__admin__status__descriptor, arena, &message, err);
+    if (rc == 0) v->items[v->count++] = (Conclave__Admin__Status *)message;
+    return rc;
+}
+
+static bool is_asked(const struct options *o, const char *http) {
+    for (size_t i = 0; i < o->master_count; i++)
+        if (!strcmp(o->masters[i], http)) return true;
+    return false;
+}
+
+/* Asks members that are not in the options, because they joined after --master was written. */
+static void others_ask(const struct options *o, struct views *v, const Conclave__Admin__Status *best,
+                       const struct request *request, struct arena *arena) {
+    for (size_t i = 0; i < best->n_members && v->count < MASTERS_MAX; i++) {
+        const char *http = best->members[i]->http;
+        struct answer answer;
+        struct err err;
+        if (!http || is_asked(o, http)) continue;
+        if (client_request(http, request, &answer) == 0 && v->n_full < MASTERS_MAX)
+            (void)view_take(v, http, &answer, arena, &err);
+        answer_done(&answer);
+    }
+}
+
+Conclave__Admin__Status *status_gather(const struct options *o, unsigned timeout_ms, struct arena *arena,
+                                       struct err *err) {
+    struct answer answers[MASTERS_MAX];
+    struct views v = {.count = 0};
+    const struct request request = {.method = "GET", .path = "/conclave/v1/status", .timeout_ms = timeout_ms};
+    client_request_all(o, &request, answers);
+    (void)masters_silent(o, "", err);
+    for (size_t i = 0; i < o->master_count; i++) {
+        if (answers[i].status || answers[i].err.code == ERR_FORBIDDEN)
+            (void)view_take(&v, o->masters[i], &answers[i], arena, err);
+        answer_done(&answers[i]);
+    }
+    Conclave__Admin__Status *best = views_best(&v);
+    if (!best) return NULL;
+    others_ask(o, &v, best, &request, arena);
+    return views_merge(&v, arena);
+}
+
+int status_exit(const Conclave__Admin__Status *s) {
+    return !strcmp(s->health, "healthy") ? 0 : !strcmp(s->health, "degraded") ? EXIT_DEGRADED : EXIT_NO_QUORUM;
+}
+
+static void number_cell(char cell[32], bool has, int64_t value) {
+    if (has)
+        (void)snprintf(cell, 32, "%" PRId64, value);
+    else
+        (void)snprintf(cell, 32, "-");
+}
+
+static void status_print_members(const Conclave__Admin__Status *s) {
+    static const char *const columns[] = {"MASTER",  "HTTP",      "ROLE",     "STATE",   "LAG",
+                                          "CONTACT", "FSYNC P99", "SNAPSHOT", "VERSION", NULL};
+    struct table *t = table_new(columns);
+    for (size_t i = 0; i < s->n_members; i++) {
+        const Conclave__Admin__Member *m = s->members[i];
+        char id[32], lag[32], contact[32], fsync[32], snapshot[32];
+        number_cell(id, true, (int64_t)m->id);
+        number_cell(lag, m->has_lag_entries, m->lag_entries);
+        number_cell(snapshot, m->has_snapshot_index, (int64_t)m->snapshot_index);
+        (void)duration_text(m->has_contact_ms ? m->contact_ms : -1, contact);
+        if (m->has_fsync_p99_us)
+            (void)snprintf(fsync, sizeof fsync, "%.2f ms", (double)m->fsync_p99_us / 1000);
+        else
+            (void)snprintf(fsync, sizeof fsync, "-");
+        table_row(t, (const char *const[]){id, m->http ? m->http : m->peer, m->role, m->state, lag, contact, fsync,
+                                           snapshot, m->version});
+    }
+    table_print_free(t);
+}
+
+bool task_state_ended(const char *state) {
+    for (uint32_t s = 0; s < 14; s++)
+        if (!strcmp(task_state_name(s), state)) return task_state_terminal(s);
+    return false;
+}
+
+/* Prints how many tasks are in each live state, or how many have ended in each terminal one since the cluster began. */
+static void status_print_tasks(const Conclave__Admin__Status *s, bool ended, const char *before) {
+    for (size_t i = 0; i < s->n_tasks; i++) {
+        if (task_state_ended(s->tasks[i]->key) != ended) continue;
+        printf("%s%" PRIu64 " %s", before, s->tasks[i]->value, s->tasks[i]->key);
+        before = ", ";
+    }
+}
+
+/* A lost task keeps its record until its machine returns, and an ended one until its framework acknowledges that. */
+static void status_print_unsettled(const Conclave__Admin__Status *s) {
+    uint64_t told = 0;
+    for (size_t i = 0; i < s->n_tasks; i++)
+        if (!task_state_ended(s->tasks[i]->key)) told += s->tasks[i]->value;
+    if (told < s->tasks_live)
+        printf("%s %" PRIu64 " lost or ended but still tracked", told ? "," : ":", s->tasks_live - told);
+}
+
+/* The view of a master that says that it leads is preferred, so any other view names the leader only by hearsay. */
+static bool leader_answered(const Conclave__Admin__Status *s) {
+    return s->leader && s->leader->id == s->node;
+}
+
+/* Asks the leader what is drained or in trouble. Without an answer, only the counts are shown. */
+static void status_print_work(const Conclave__Admin__Status *s, struct arena *arena) {
+    const struct request request = {.method = "GET", .path = "/conclave/v1/overview?limit=3", .timeout_ms = 1500};
+    ProtobufCMessage *message = NULL;
+    if (status_exit(s) != EXIT_NO_QUORUM && leader_answered(s) && s->leader->http) {
+        struct answer answer;
+        struct err err;
+        if (client_request(s->leader->http, &request, &answer) == 0)
+            (void)answer_message(&answer, &conclave__catalog__overview__descriptor, arena, &message, &err);
+        answer_done(&answer);
+    }
+    const Conclave__Catalog__Overview *all = (const Conclave__Catalog__Overview *)message;
+    if (s->agents) {
+        printf("agents      %u active (%" PRIu64 " connected", s->agents->active, s->agents_back);
+        if (all && all->machines && all->machines->drained) printf(", %" PRIu64 " drained", all->machines->drained);
+        printf("), %u unreachable, %u gone\n", s->agents->unreachable, s->agents->gone);
+    }
+    if (!s->services) return;
+    printf("services    %" PRIu64 ", jobs included", s->services);
+    if (all && all->services_troubled) printf("; %" PRIu64 " IN TROUBLE", all->services_troubled);
+    printf(": conclave ps lists them\n");
+    for (size_t i = 0; all && i < all->n_services && all->services[i]->trouble; i++)
+        print_line_end((size_t)printf("            %s: ", all->services[i]->name), all->services[i]->reason);
+}
+
+static void status_print_ca(const Conclave__Admin__Status *s) {
+    size_t given = 0, keys = 0;
+    for (size_t i = 0; i < s->n_members; i++) {
+        given += s->members[i]->has_ca_key != 0;
+        keys += s->members[i]->ca_key != 0;
+    }
+    if (given) printf("CA          its key is on %zu of %zu masters\n", keys, s->n_members);
+}
+
+static void status_print(const Conclave__Admin__Status *s, struct arena *arena) {
+    char since[32];
+    if (status_exit(s) == EXIT_NO_QUORUM)
+        printf(
+            "health      %s: nothing is decided, and tasks run on\n"
+            "            a master that restarted applies its log only under a leader, so counts may be far too low\n",
+            s->health);
+    else
+        printf("health      %s: %u more master%s may die\n", s->health, s->tolerance, s->tolerance == 1 ? "" : "s");
+    if (s->leader && s->leader->id)
+        printf("leader      master %" PRIu64 " (%s), term %" PRIu64 ", for %s\n", s->leader->id,
+               s->leader->http ? s->leader->http : "?", s->term, duration_text(s->leader->since_ms, since));
+    else
+        printf("leader      none, term %" PRIu64 "\n", s->term);
+    if (s->leader && s->leader->id && !leader_answered(s))
+        printf("            it did not answer as the leader, so another may lead by now\n");
+    printf("log         committed %" PRIu64 ", applied %" PRIu64 "\n", s->commit, s->applied);
+    status_print_ca(s);
+    status_print_work(s, arena);
+    printf("frameworks  %" PRIu64 " connected\ntasks       %" PRIu64 " live", s->frameworks, s->tasks_live);
+    status_print_tasks(s, false, ": ");
+    status_print_unsettled(s);
+    status_print_tasks(s, true, "; ended so far: ");
+    printf("\n\n");
+    status_print_members(s);
+    for (size_t i = 0; i < s->n_notes; i++)
+        printf("%snote: %s\n", i ? "" : "\n", s->notes[i]);
+    for (size_t i = 0; i < s->n_alarms; i++)
+        printf("%s%s: %s\n  next: %s\n", i ? "" : "\n", s->alarms[i]->code, s->alarms[i]->text, s->alarms[i]->next);
+}
+
+int status_main(int argc, char **argv) {
+    struct options o = {0};
+    const struct flag table[] = {OPTION_FLAGS(o), {0}};
+    struct arena arena;
+    struct err err = {0};
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    Conclave__Admin__Status *s = status_gather(&o, 1500, &arena, &err);
+    if (!s) {
+        code = fail(&err);
+    } else {
+        if (o.output == OUTPUT_TABLE)
+            status_print(s, &arena);
+        else
+            print_row(&s->base);
+        code = status_exit(s);
+    }
+    arena_done(&arena);
+    return code == 1 && err.code != ERR_FORBIDDEN ? EXIT_NO_QUORUM : code;
+}

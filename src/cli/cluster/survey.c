@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/cluster/survey.h"
+
+#include <inttypes.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cli/client/client.h"
+#include "cli/client/connection.h"
+#include "cli/cluster/status.h"
+#include "net/address.h"
+
+#define ANSWER_MS         3000
+#define SILENT_AGENTS_MAX 3 /* After that many, the agents are probably behind a firewall, and no more are asked. */
+
+static void metrics_ask(struct surveyed *node, const char *master, const char *path, struct arena *arena) {
+    const struct request request = {.method = "GET", .path = path, .timeout_ms = ANSWER_MS};
+    struct answer answer;
+    node->asked_wall_ms = clock_wall_ms();
+    int rc = client_request(master, &request, &answer);
+    node->answered_wall_ms = clock_wall_ms();
+    if (rc == 0 && (answer.status != 200 || answer.body.len == 0))
+        rc = err_set(&answer.err, ERR_IO, "status %d: %.*s", answer.status, (int)answer.body.len,
+                     answer.body.len ? (char *)answer.body.data : "");
+    if (rc == 0)
+        node->metrics = arena_strndup(arena, (const char *)answer.body.data, answer.body.len);
+    else
+        node->why = arena_strndup(arena, answer.err.text, strlen(answer.err.text));
+    if (!node->metrics && !node->why) node->why = "its answer is too long";
+    answer_done(&answer);
+}
+
+static const void *message_ask(const char *http, const char *path, const ProtobufCMessageDescriptor *type,
+                               struct arena *arena) {
+    const struct request request = {.method = "GET", .path = path, .timeout_ms = ANSWER_MS};
+    ProtobufCMessage *message = NULL;
+    struct answer answer;
+    struct err err;
+    int rc = client_request(http, &request, &answer);
+    if (rc == 0) rc = answer_message(&answer, type, arena, &message, &err);
+    answer_done(&answer);
+    return rc == 0 ? message : NULL;
+}
+
+static bool port_accepts(const char *host_port) {
+    const struct timeval limit = {.tv_sec = ANSWER_MS / 1000}; /* connect obeys SO_SNDTIMEO */
+    struct addrinfo *found;
+    struct address address;
+    char port[8];
+    bool accepts = false;
+    if (address_parse(host_port, 0, 0, &address, NULL)) return false;
+    (void)snprintf(port, sizeof port, "%u", address.port);
+    if (getaddrinfo(address.host, port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found)) return false;
+    for (const struct addrinfo *one = found; one && !accepts; one = one->ai_next) {
+        int fd = socket(one->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        if (fd < 0) continue;
+        (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
+        accepts = connect(fd, one->ai_addr, one->ai_addrlen) == 0;
+        (void)close(fd);
+    }
+    freeaddrinfo(found);
+    return accepts;
+}
+
+static void masters_ask(struct survey *s) {
+    for (size_t i = 0; i < s->status->n_members && s->count < MASTERS_MAX; i++) {
+        struct surveyed *node = &s->nodes[s->count++];
+        node->member = s->status->members[i];
+        node->http = node->member->http;
+        (void)snprintf(node->name, sizeof node->name, "master %" PRIu64, node->member->id);
+        if (node->http)
+            metrics_ask(node, node->http, "/metrics", &s->arena);
+        else
+            node->why = "its HTTP address is not known";
+        if (!node->metrics) continue;
+        node->status = message_ask(node->http, "/conclave/v1/status", &conclave__admin__status__descriptor, &s->arena);
+        node->link_closed = node->member->link && !port_accepts(node->member->link);
+    }
+    s->masters = s->count;
+}
+
+static void agents_ask(struct survey *s, size_t most) {
+    unsigned silent = 0;
+    if (!s->status->leader || !s->status->leader->http) return;
+    s->agents = message_ask(s->status->leader->http, "/conclave/v1/agents?limit=100000",
+                            &conclave__admin__agents__descriptor, &s->arena);
+    for (size_t i = 0; s->agents && i < s->agents->n_agents; i++) {
+        const Conclave__Admin__Agent *agent = s->agents->agents[i];
+        if (s->count - s->masters == most || silent == SILENT_AGENTS_MAX) return;
+        if (!agent->connected) continue;
+        struct surveyed *node = &s->nodes[s->count++];
+        node->http = agent->http;
+        (void)snprintf(node->name, sizeof node->name, "agent %.80s", agent->hostname);
+        char path[300];
+        (void)snprintf(path, sizeof path, "/metrics?agent=%.255s", agent->id);
+        metrics_ask(node, s->status->leader->http, path, &s->arena);
+        silent += !node->metrics;
+    }
+}
+
+/* Without the right to view the whole cluster, every host would look unreachable. */
+static bool right_missing(const struct options *o, struct err *err) {
+    const struct request request = {.method = "GET", .path = "/conclave/v1/members", .timeout_ms = ANSWER_MS};
+    struct answer answer;
+    int rc = client_ask(o, &request, &answer, err);
+    if (rc == 0) answer_done(&answer);
+    return rc == ERR_FORBIDDEN;
+}
+
+int survey_take(const struct options *o, size_t agents_max, struct survey *ret, struct err *err) {
+    memset(ret, 0, sizeof *ret);
+    arena_init(&ret->arena, CLIENT_ANSWER_MAX);
+    ret->status = status_gather(o, ANSWER_MS, &ret->arena, err);
+    if (!ret->status) return err->code ? err->code : ERR_NO_QUORUM;
+    if (*connection_get()->token && right_missing(o, err)) return ERR_FORBIDDEN;
+    masters_ask(ret);
+    agents_ask(ret, agents_max < SURVEY_AGENTS_MAX ? agents_max : SURVEY_AGENTS_MAX);
+    return 0;
+}
+
+void survey_done(struct survey *s) {
+    arena_done(&s->arena);
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Asks every master and some agents about themselves, for conclave doctor, upgrade check and bundle. */
+#ifndef CONCLAVE_CLI_CLUSTER_SURVEY_H
+#define CONCLAVE_CLI_CLUSTER_SURVEY_H
+
+#include "cli/client/options.h"
+#include "conclave/admin.pb-c.h"
+#include "wire/arena.h"
+
+#define SURVEY_AGENTS_MAX 100
+
+/* One master or agent. */
+struct surveyed {
+    char name[96];                         /* "master 2", "agent node7" */
+    const char *http;                      /* HOST:PORT */
+    const Conclave__Admin__Member *member; /* NULL for an agent */
+    const Conclave__Admin__Status *status; /* a master's own view; NULL if it gave none */
+    const char *metrics;                   /* the text of /metrics; NULL if it gave none, and then `why` is set */
+    const char *why;
+    bool link_closed; /* a master answers, but its port for agents takes no connection from here */
+    uint64_t asked_wall_ms, answered_wall_ms; /* by our clock, around the request for the metrics */
+};
+
+struct survey {
+    struct arena arena;
+    const Conclave__Admin__Status *status; /* of the cluster, as conclave status shows it */
+    const Conclave__Admin__Agents *agents; /* all of them, as the leader knows them; NULL without a leader */
+    struct surveyed nodes[MASTERS_MAX + SURVEY_AGENTS_MAX]; /* the masters come first */
+    size_t masters, count;
+};
+
+/* Asks at most `agents_max` of the connected agents. Fails only if no master answers. Call survey_done either way. */
+int survey_take(const struct options *o, size_t agents_max, struct survey *ret, struct err *err);
+void survey_done(struct survey *s);
+
+#endif

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave upgrade check tells whether the cluster can move to the program that runs the command, and what is next. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/version.h"
+#include "cli/command.h"
+#include "cli/cluster/doctor.h"
+#include "scheduler/state/level.h"
+
+/* A restart does no harm to volumes, and an upgrade is how they come to be kept. So their alarms do not stop it. */
+static void alarms_check(const struct survey *s, struct findings *f) {
+    for (size_t i = 0; i < s->status->n_alarms; i++) {
+        const Conclave__Admin__Alarm *alarm = s->status->alarms[i];
+        bool harmless = !strcmp(alarm->code, "VOLUME_NOT_KEPT") || !strcmp(alarm->code, "VOLUME_SPLIT") ||
+                        !strcmp(alarm->code, "VOLUME_AGENT_TOO_OLD");
+        findings_add(f, harmless ? VERDICT_NOTE : VERDICT_PROBLEM, alarm->next, "%s: %s", alarm->code, alarm->text);
+    }
+    findings_add(f, VERDICT_OK, NULL, "the cluster has a leader and no alarm");
+}
+
+static void quorum_check(const struct survey *s, struct findings *f) {
+    unsigned voters = 0;
+    for (size_t i = 0; i < s->masters; i++)
+        voters += !strcmp(s->nodes[i].member->role, "voter");
+    if (s->status->tolerance > 0)
+        findings_add(f, VERDICT_OK, NULL, "a majority remains while one master restarts");
+    else if (voters < 3)
+        findings_add(f, VERDICT_NOTE, NULL,
+                     "with fewer than 3 voters, nothing is scheduled while one restarts; tasks run on");
+    else
+        findings_add(f, VERDICT_PROBLEM, "bring the other masters back first",
+                     "restarting a master now would cost the majority");
+}
+
+static void level_check(const struct survey *s, struct findings *f) {
+    if (s->status->level > level_max())
+        findings_add(f, VERDICT_PROBLEM, "install a newer version; the level cannot be lowered",
+                     "the cluster is at feature level %u, and this program knows only %u", s->status->level,
+                     level_max());
+    findings_add(f, VERDICT_OK, NULL, "this program can apply the cluster's feature level %u", s->status->level);
+}
+
+/* Returns a master that runs another program. The leader comes last, so that it changes only once. */
+static const struct surveyed *master_to_restart(const struct survey *s) {
+    const struct surveyed *found = NULL;
+    for (size_t i = 0; i < s->masters; i++) {
+        const Conclave__Admin__Member *m = s->nodes[i].member;
+        bool same = m->version && !strcmp(m->version, conclave_version) && m->program_level == level_max();
+        if (!same && (!found || !strcmp(found->member->state, "leader"))) found = &s->nodes[i];
+    }
+    return found;
+}
+
+static void step_check(const struct survey *s, struct findings *f) {
+    const struct surveyed *master = master_to_restart(s);
+    const Conclave__Admin__Agent *agent;
+    char command[64];
+    (void)snprintf(command, sizeof command, "conclave config set level %u", level_max());
+    if (f->problems)
+        findings_add(f, VERDICT_NOTE, NULL, "solve the problems above before you restart anything");
+    else if (master)
+        findings_add(f, VERDICT_NOTE, "install this version there, then: systemctl restart conclave-master",
+                     "%s (%s) is next", master->name, master->http ? master->http : "?");
+    else if (doctor_other_agents(s, &agent))
+        findings_add(f, VERDICT_NOTE, "install this version there, then: systemctl restart conclave-agent",
+                     "agent %s is next; its tasks run on", agent->hostname);
+    else if (s->status->level < level_max())
+        findings_add(f, VERDICT_NOTE, command,
+                     "the feature level can be raised; older versions cannot return after that");
+    findings_add(f, VERDICT_OK, NULL, "nothing is left to upgrade: all run %s", conclave_version);
+}
+
+int upgrade_check_main(int argc, char **argv) {
+    static const struct check checks[] = {{"alarms", alarms_check}, {"quorum", quorum_check},
+                                          {"level", level_check},   {"versions", doctor_versions},
+                                          {"step", step_check},     {0}};
+    return findings_main(checks, 0, argc, argv);
+}

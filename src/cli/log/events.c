@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave events tells what happened, one sentence an event. Ids are the same at every master. So when a master dies,
+ * the command goes on at the next one and shows each event once. Masters keep only recent events. Older ones
+ * are found by replaying the archive and the log. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "cli/client/client.h"
+#include "cli/command.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/print.h"
+#include "cli/log/replay.h"
+#include "conclave/tools.pb-c.h"
+#include "net/http.h"
+#include "scheduler/events/query.h"
+#include "wire/json.h"
+
+#define SILENCE_MS   7000 /* a master sends a line every 2 s */
+#define RETRY_MS     200
+#define TARGET_BYTES 8192
+#define LINE_BYTES   (1u << 20)
+
+struct events {
+    struct options o;
+    struct buf filter;        /* as a query, with a terminator */
+    struct event_query query; /* the same, parsed */
+    const char *from;         /* a moment, or NULL */
+    uint64_t count;
+    bool follow;
+    struct rows rows;
+    char position[EVENT_ID_BYTES]; /* everything up to here was shown; "": the last `count` events are wanted */
+    bool has_incarnation;
+    uint32_t incarnation;
+    bool answered, ended, any;
+    bool leaderless;   /* that was said, and no event has come since */
+    unsigned failures; /* masters in a row that sent no stream */
+};
+
+static void event_print(struct events *e, const Conclave__Tools__EventLine *event, const char *json, size_t len) {
+    char wall[32];
+    e->any = true;
+    e->leaderless = false;
+    if (e->o.output != OUTPUT_TABLE) {
+        rows_text(&e->rows, json, len);
+        return;
+    }
+    bool warns = event->level && !strcmp(event->level, "warning");
+    printf("%.19sZ  %-12s %c ", wall_text(event->time_ms, wall), e->position, warns ? '!' : ' ');
+    print_plain(event->text ? event->text : event->type);
+    (void)putchar('\n');
+}
+
+static void leaderless_note(struct events *e) {
+    (void)fflush(stdout);
+    if (!e->leaderless)
+        fprintf(stderr, "conclave: note: this master knows no leader, so it gets no new events; see conclave status\n");
+    e->leaderless = true;
+}
+
+/* Returns false to leave this master. */
+static bool line_take(struct events *e, Conclave__Tools__EventLine *line, const char *json, size_t len) {
+    const char *position = line->id ? line->id : line->position;
+    bool reset = !strcmp(line->type, "reset");
+    struct event_id id;
+    if (!position || !event_id_parse(position, UINT32_MAX, &id)) return !position;
+    (void)event_id_text(id, e->position);
+    if (line->has_incarnation && (reset || !e->has_incarnation)) {
+        e->has_incarnation = true;
+        e->incarnation = line->incarnation;
+    }
+    e->answered = true;
+    e->failures = 0;
+    e->ended = !strcmp(line->type, "end");
+    if (line->id) event_print(e, line, json, len);
+    if (e->follow) (void)fflush(stdout);
+    if (reset && line->text) {
+        text_plain(line->text);
+        fprintf(stderr, "conclave: note: %s\n", line->text);
+    }
+    if (strcmp(line->type, "heartbeat") != 0 || line->leader != 0) return true;
+    leaderless_note(e);
+    return false; /* a master without a leader may be cut off */
+}
+
+static bool on_line(void *ctx, const char *json, size_t len) {
+    struct arena arena;
+    ProtobufCMessage *line = NULL;
+    arena_init(&arena, LINE_BYTES);
+    bool go_on =
+        json_parse(&conclave__tools__event_line__descriptor, (const uint8_t *)json, len, &arena, &line, NULL) == 0 &&
+        line_take(ctx, (Conclave__Tools__EventLine *)line, json, len);
+    arena_done(&arena);
+    return go_on;
+}
+
+static int master_read(struct events *e, const char *master, struct err *err) {
+    char target[TARGET_BYTES], begin[EVENT_ID_BYTES + 32];
+    if (!*e->position)
+        (void)snprintf(begin, sizeof begin, "last=%" PRIu64, e->count);
+    else if (!e->has_incarnation)
+        (void)snprintf(begin, sizeof begin, "after=%s", e->position);
+    else
+        (void)snprintf(begin, sizeof begin, "after=%s&incarnation=%" PRIu32, e->position, e->incarnation);
+    (void)snprintf(target, sizeof target, "/conclave/v1/events?%s&%s", begin, (const char *)e->filter.data);
+    const struct request request = {.method = "GET", .path = target, .timeout_ms = SILENCE_MS};
+    return client_lines(master, &request, on_line, e, err);
+}
+
+static int masters_read(struct events *e, struct err *err) {
+    struct err why = {0};
+    bool led = client_leader_first(&e->o);
+    size_t masters = e->o.master_count;
+    for (size_t i = 0; i < masters || (masters > 0 && e->follow && e->answered); i++) {
+        int rc = master_read(e, e->o.masters[i % masters], &why);
+        if (e->ended && !led) leaderless_note(e);
+        if (e->ended || interrupted() || ferror(stdout)) return 0;
+        if (rc == ERR_INVALID || rc == ERR_FORBIDDEN) return err_set(err, rc, "%s", why.text);
+        if (e->failures++ == masters) fprintf(stderr, "conclave: note: no master answers; waiting for one\n");
+        if (e->answered) interrupt_sleep_ms(RETRY_MS);
+    }
+    return masters_silent(&e->o, why.text, err);
+}
+
+static void on_replayed(void *ctx, const struct cluster_event *event) {
+    struct events *e = ctx;
+    struct buf line;
+    if (!event_query_match(&e->query, event)) return;
+    buf_init(&line, LINE_BYTES);
+    event_write(event, &line);
+    if (!line.failed) (void)on_line(e, (const char *)line.data, line.len - 1);
+    buf_done(&line);
+}
+
+static int history_read(struct events *e, struct err *err) {
+    struct event_watch watch = {.on_event = on_replayed, .ctx = e};
+    struct log_source *source = NULL;
+    struct replay replay = {0};
+    struct moment from;
+    if (*e->position) return err_set(err, ERR_INVALID, "--after cannot be used with --from, --data-dir or --export");
+    if (e->follow && (e->o.data_dir || e->o.export_file))
+        return err_set(err, ERR_INVALID, "--follow cannot be used with --data-dir or --export");
+    if (e->from && moment_parse(e->from, clock_wall_ms(), &from, err) != 0) return err_wrap(err, "--from");
+    int rc = log_source_open_history(&e->o, &source, err);
+    if (rc) return rc;
+    const struct log_position end = {.index = log_source_range(source)->last, .whole = true};
+    rc = replay_before(source, e->from ? &from : NULL, &replay, err);
+    replay.watch = &watch;
+    if (rc == 0) rc = replay_to(&replay, &end, NULL, NULL, err);
+    if (rc == 0) rc = log_source_damage(source, err);
+    (void)event_id_text(event_id_behind(end.index), e->position);
+    replay_done(&replay);
+    log_source_close(source);
+    return rc == 0 && e->follow ? masters_read(e, err) : rc;
+}
+
+static void filter_add(struct buf *filter, const char *name, const char *value) {
+    if (!value) return;
+    (void)buf_printf(filter, "&%s=", name);
+    url_component(value, filter);
+}
+
+int events_main(int argc, char **argv) {
+    struct events e = {.count = 20};
+    const char *task = NULL, *service = NULL, *agent = NULL, *framework = NULL, *type = NULL, *after = NULL;
+    bool warnings = false;
+    const struct flag table[] = {
+        OPTION_FLAGS(e.o),
+        {"follow,f", FLAG_BOOL, &e.follow, 0, 0, false, NULL, "wait for new events and show them"},
+        {"count,n", FLAG_U64, &e.count, 0, EVENT_LAST_MAX, false, "N", "begin with the last N events (20)"},
+        {"after", FLAG_STRING, &after, 0, 64, false, "ID", "begin behind this event"},
+        {"from", FLAG_STRING, &e.from, 0, 64, false, "MOMENT", "show all since INDEX, a time in UTC, or an age: 3d"},
+        LOG_SOURCE_FLAGS(e.o),
+        {"service", FLAG_STRING, &service, 0, 255, false, "SERVICE", "only events of this service and its copies"},
+        {"task", FLAG_STRING, &task, 0, 255, false, "TASK", "only events of the task with this id"},
+        {"agent", FLAG_STRING, &agent, 0, 255, false, "AGENT", "only events on this agent (id or host name)"},
+        {"framework", FLAG_STRING, &framework, 0, 255, false, "FRAMEWORK", "only events of the framework with this id"},
+        {"type", FLAG_STRING, &type, 0, 64, false, "TYPE", "only types that begin so: task_failed, agent, leader"},
+        {"warnings", FLAG_BOOL, &warnings, 0, 0, false, NULL, "only warnings"},
+        {0}};
+    struct err err = {0};
+    int rest, code;
+    if (options_parse(table, &e.o, argc, argv, &rest, &code)) return code;
+    if (rest < argc) *(strchr(argv[rest], '.') ? &task : &service) = argv[rest];
+    buf_init(&e.filter, TARGET_BYTES / 2);
+    (void)buf_printf(&e.filter, "follow=%d&level=%s", e.follow, warnings ? "warning" : "info");
+    filter_add(&e.filter, "service", service);
+    filter_add(&e.filter, "task", task);
+    filter_add(&e.filter, "agent", agent);
+    filter_add(&e.filter, "framework", framework);
+    filter_add(&e.filter, "type", type);
+    int rc = buf_append_byte(&e.filter, 0)
+                 ? err_set(&err, ERR_NOMEM, "out of memory")
+                 : event_query_parse((const char *)e.filter.data, http_query_get, &e.query, &err);
+    if (rc == 0 && after && !event_id_parse(after, UINT32_MAX, &e.query.after))
+        rc = err_set(&err, ERR_INVALID, "--after: '%.40s' is not the id of an event, such as 812.0.0", after);
+    if (rc == 0) {
+        if (after) (void)event_id_text(e.query.after, e.position);
+        interrupt_catch();
+        if (e.o.output != OUTPUT_TABLE) rows_begin(&e.rows, e.o.output);
+        rc = e.from || e.o.data_dir || e.o.export_file ? history_read(&e, &err) : masters_read(&e, &err);
+        if (e.o.output != OUTPUT_TABLE) rows_end(&e.rows);
+    }
+    buf_done(&e.filter);
+    if (rc == 0 && service && !e.any && !e.follow && e.o.output == OUTPUT_TABLE)
+        fprintf(
+            stderr,
+            "conclave: no event names that service; conclave ps lists the names, and --from 7d looks further back\n");
+    if (interrupted() && !e.follow) return EXIT_INTERRUPTED;
+    return rc ? fail(&err) : 0;
+}

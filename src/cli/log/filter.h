@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Selects commands of the log by position, type, task, framework and agent. All log commands share this filter. Pure.
+ *
+ * A framework or agent is named by its id or by "#N", because commands contain only its number. An id that the cluster
+ * made ends with that number. For an id that a framework brought along, lookup.h finds the number in the state. */
+#ifndef CONCLAVE_CLI_LOG_FILTER_H
+#define CONCLAVE_CLI_LOG_FILTER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/err.h"
+#include "cli/log/item.h"
+
+/* A position as people write it: INDEX.N is one command, INDEX alone is all of that entry. */
+struct log_position {
+    uint64_t index;
+    uint32_t n; /* 0 when `whole` */
+    bool whole;
+};
+/* Reads "12" or "12.3". ERR_INVALID: another text, index 0, or a number that is too large. */
+int log_position_parse(const char *text, struct log_position *ret, struct err *err);
+/* Tell whether command INDEX.N is before or after the position. A command in a whole entry is neither. */
+bool log_position_before(uint64_t index, uint32_t n, const struct log_position *p);
+bool log_position_after(uint64_t index, uint32_t n, const struct log_position *p);
+
+struct log_filter {
+    const char *from_text, *to_text, *types, *task, *framework, *agent,
+        *principal; /* values of the flags; NULL selects all */
+    struct log_position from, to;
+    bool redact;                             /* an export leaves secrets out (redact.h) */
+    bool recent;                             /* the archive is read only if --from or --to is given */
+    uint32_t framework_number, agent_number; /* 0 when not known */
+};
+
+/* Rows for a table of flags. */
+#define LOG_FILTER_FLAGS(f)                                                                                            \
+    {"from", FLAG_STRING, &(f).from_text, 0, 64, false, "MOMENT", "begin at INDEX[.N], a time in UTC, or an age: 3d"}, \
+        {"to", FLAG_STRING, &(f).to_text, 0, 64, false, "MOMENT", "end with this moment, which is included"},          \
+        {"type", FLAG_STRING, &(f).types, 0, 1000, false, "LIST", "only these types: task_report,accept,..."},         \
+        {"principal", FLAG_STRING, &(f).principal, 1, 64, false, "NAME", "only commands that this principal gave"},    \
+        {"task", FLAG_STRING, &(f).task, 0, 255, false, "ID", "only commands about this task"},                        \
+        {"framework", FLAG_STRING, &(f).framework, 0,                                                                  \
+         255,         false,       "ID",           "only commands about this framework (id or #N)"},                   \
+    {                                                                                                                  \
+        "agent", FLAG_STRING, &(f).agent, 0, 255, false, "ID", "only commands about this agent (id or #N)"             \
+    }
+
+/* Reads the values of the flags. ERR_INVALID names the flag that is wrong. */
+int log_filter_resolve(struct log_filter *f, struct err *err);
+bool log_filter_match(const struct log_filter *f, const struct log_item *item);
+
+/* Returns the number in an id that a cluster made: "1a2b3c4d-1-0007" is framework 7, "1a2b3c4d-1-S3" is agent 3, and
+ * "#7" is either. Returns 0 for any other id. */
+uint32_t log_id_number(const char *id, bool agent);
+
+#endif

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave log grep finds commands by their JSON, as conclave log show prints it. */
+#include <regex.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/command.h"
+#include "cli/term/interrupt.h"
+#include "cli/log/lookup.h"
+#include "cli/log/rows.h"
+#include "cli/log/source.h"
+
+#define LINE_MAX_BYTES (64u << 20)
+
+struct grep {
+    struct log_rows rows;
+    const char *text;
+    bool is_regex, ignore_case;
+    regex_t regex;
+    struct buf line;
+    uint64_t left;
+};
+
+static bool on_item(void *ctx, const struct log_item *item) {
+    struct grep *g = ctx;
+    buf_clear(&g->line);
+    if (log_item_text(item, &g->line) || buf_append_byte(&g->line, '\0')) return true;
+    const char *line = (const char *)g->line.data;
+    bool match = g->is_regex      ? regexec(&g->regex, line, 0, NULL, 0) == 0
+                 : g->ignore_case ? strcasestr(line, g->text) != NULL
+                                  : strstr(line, g->text) != NULL;
+    if (!match) return true;
+    log_rows_item(&g->rows, item);
+    return --g->left > 0;
+}
+
+int log_grep_main(int argc, char **argv) {
+    struct options o = {0};
+    struct log_filter filter = {0};
+    struct grep g = {.left = UINT64_MAX};
+    const struct flag table[] = {
+        OPTION_FLAGS(o),
+        LOG_SOURCE_FLAGS(o),
+        LOG_FILTER_FLAGS(filter),
+        {"regex", FLAG_BOOL, &g.is_regex, 0, 0, false, NULL, "PATTERN is an extended regular expression"},
+        {"ignore-case", FLAG_BOOL, &g.ignore_case, 0, 0, false, NULL,
+         "ignore the difference between upper and lower case"},
+        {"limit", FLAG_U64, &g.left, 1, UINT64_MAX, false, "N", "show at most N rows"},
+        {0}};
+    struct err err = {0};
+    struct log_source *source = NULL;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    g.text = argv[rest];
+    int flags = REG_EXTENDED | REG_NOSUB | (g.ignore_case ? REG_ICASE : 0);
+    if (g.is_regex && regcomp(&g.regex, g.text, flags) != 0) {
+        fprintf(stderr, "conclave: '%.80s' is not an extended regular expression\n", g.text);
+        return EXIT_USAGE;
+    }
+    interrupt_catch();
+    int rc = log_open(&o, &filter, &source, &err);
+    if (rc == 0) {
+        buf_init(&g.line, LINE_MAX_BYTES);
+        log_rows_begin(&g.rows, o.output, true);
+        rc = log_source_walk(source, &filter, on_item, &g, &err);
+        log_rows_end(&g.rows);
+        buf_done(&g.line);
+        log_source_close(source);
+    }
+    if (g.is_regex) regfree(&g.regex);
+    if (rc) return fail(&err);
+    if (interrupted()) return EXIT_INTERRUPTED;
+    return g.rows.shown ? 0 : 1;
+}

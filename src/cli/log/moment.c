@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/log/moment.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/number.h"
+#include "cli/term/print.h"
+
+#define PROBE_ENTRIES 4 /* that are asked for at a time; few entries have no command */
+
+/* ---- reading ---- */
+
+/* Takes one of the characters `marks`, if there are any, and so many digits. False: nothing was taken. */
+static bool field_take(const char **text, const char *marks, size_t digits, uint64_t max, int *ret) {
+    const char *at = *text;
+    uint64_t value;
+    if (*marks && (!*at || !strchr(marks, *at))) return false;
+    if (*marks) at++;
+    if (strnlen(at, digits) < digits || !number_parse(at, digits, max, &value)) return false;
+    *ret = (int)value;
+    *text = at + digits;
+    return true;
+}
+
+static bool offset_parse(const char *text, int *ret_seconds) {
+    int sign = *text == '-' ? -1 : 1, hours, minutes;
+    if (!*text || !strcmp(text, "Z")) return true;
+    if (!field_take(&text, "+-", 2, 23, &hours) || !field_take(&text, ":", 2, 59, &minutes)) return false;
+    *ret_seconds = sign * (hours * 3600 + minutes * 60);
+    return !*text;
+}
+
+static bool date_parse(const char *text, uint64_t *ret_ms) {
+    int year, month, ms = 0, offset = 0;
+    struct tm t = {0};
+    if (!field_take(&text, "", 4, 9999, &year) || !field_take(&text, "-", 2, 12, &month) ||
+        !field_take(&text, "-", 2, 31, &t.tm_mday))
+        return false;
+    if (*text) {
+        if (!field_take(&text, "T ", 2, 23, &t.tm_hour) || !field_take(&text, ":", 2, 59, &t.tm_min)) return false;
+        if (field_take(&text, ":", 2, 59, &t.tm_sec)) (void)field_take(&text, ".", 3, 999, &ms);
+        if (!offset_parse(text, &offset)) return false;
+    }
+    t.tm_year = year - 1900;
+    t.tm_mon = month - 1;
+    time_t seconds = timegm(&t) - offset;
+    if (seconds < 0 || t.tm_mon != month - 1) return false; /* timegm moves 30 February into March */
+    *ret_ms = (uint64_t)seconds * 1000 + (uint64_t)ms;
+    return true;
+}
+
+int moment_parse(const char *text, uint64_t now_wall_ms, struct moment *ret, struct err *err) {
+    uint64_t ago_ms;
+    *ret = (struct moment){.is_time = true, .wall_ms = UINT64_MAX};
+    if (!strcmp(text, "now") || date_parse(text, &ret->wall_ms)) return 0;
+    if (duration_parse(text, &ago_ms) && ago_ms > 0) {
+        ret->wall_ms = ago_ms < now_wall_ms ? now_wall_ms - ago_ms : 0;
+        return 0;
+    }
+    ret->is_time = false;
+    if (log_position_parse(text, &ret->position, NULL) == 0) return 0;
+    return err_set(err, ERR_INVALID,
+                   "'%.40s' is not a position: give INDEX or INDEX.N, a time in UTC such as 2026-12-18T10:30, an age "
+                   "such as 3d, or now",
+                   text);
+}
+
+/* ---- looking up ---- */
+
+static bool on_probed(void *ctx, const struct log_item *item) {
+    if (item->command) *(uint64_t *)ctx = item->command->wall_ms;
+    return !item->command;
+}
+
+/* Finds the time of the first command in entry `index` or behind it; UINT64_MAX if there is none. */
+static int time_at(struct log_source *source, uint64_t index, uint64_t *ret_ms, struct err *err) {
+    int rc = 0;
+    *ret_ms = UINT64_MAX;
+    for (; rc == 0 && *ret_ms == UINT64_MAX && index <= log_source_range(source)->last; index += PROBE_ENTRIES) {
+        const struct log_filter filter = {.from = {.index = index, .whole = true},
+                                          .to = {.index = index + PROBE_ENTRIES - 1, .whole = true}};
+        rc = log_source_walk(source, &filter, on_probed, ret_ms, err);
+    }
+    return rc;
+}
+
+/* Bisects for the first entry at or after `wall_ms`, and tells the time of that entry. */
+static int bisect(struct log_source *source, uint64_t wall_ms, uint64_t *ret_index, uint64_t *ret_ms, struct err *err) {
+    uint64_t low = log_source_range(source)->first, high = log_source_range(source)->last + 1;
+    *ret_ms = UINT64_MAX;
+    while (wall_ms != UINT64_MAX && low < high) {
+        uint64_t middle = low + (high - low) / 2, found_ms;
+        int rc = time_at(source, middle, &found_ms, err);
+        if (rc) return rc;
+        if (found_ms < wall_ms) {
+            low = middle + 1;
+        } else {
+            high = middle;
+            *ret_ms = found_ms;
+        }
+    }
+    *ret_index = high;
+    return 0;
+}
+
+int moment_find_begin(struct log_source *source, struct moment *m, struct err *err) {
+    uint64_t found_ms, first = log_source_range(source)->first;
+    char wall[32];
+    if (!m->is_time) return 0;
+    m->position.whole = true;
+    int rc = bisect(source, m->wall_ms, &m->position.index, &found_ms, err);
+    if (rc == 0 && m->position.index == first && first > 1 && found_ms != UINT64_MAX)
+        fprintf(stderr, "conclave: note: the history that is kept begins at %s\n", wall_text(found_ms, wall));
+    return rc;
+}
+
+int moment_find_end(struct log_source *source, struct moment *m, struct err *err) {
+    uint64_t behind = 0, found_ms;
+    char wanted[32], begins[32];
+    if (!m->is_time) return 0;
+    bool now = m->wall_ms == UINT64_MAX;
+    int rc = bisect(source, now ? UINT64_MAX : m->wall_ms + 1, &behind, &found_ms, err);
+    if (rc == 0 && behind > log_source_range(source)->last) rc = log_source_damage(source, err);
+    if (rc) return rc;
+    if (behind == 1) behind = 2; /* before the cluster began: entry 1 leaves the state empty */
+    if (!now && behind <= log_source_range(source)->first)
+        return err_set(err, ERR_NOT_FOUND, "nothing is kept of %s: the history begins at %s",
+                       wall_text(m->wall_ms, wanted),
+                       found_ms == UINT64_MAX ? "the last snapshot" : wall_text(found_ms, begins));
+    m->position = (struct log_position){.index = behind - 1, .whole = true};
+    return 0;
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Shows records of the state as JSON, as one line, or as the differences between two of them. Everything follows from
+ * the tables of scheduler/state/records.h, so that a new field needs no change here. Pure. */
+#ifndef CONCLAVE_CLI_LOG_RECORDS_H
+#define CONCLAVE_CLI_LOG_RECORDS_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "scheduler/state/state.h"
+
+struct record {
+    enum record_kind kind;
+    uint64_t number;
+    const uint8_t *data; /* borrowed; NULL when there is no record */
+    size_t len;
+};
+
+/* Reads "task" or "tasks". ERR_NOT_FOUND: no kind has that name. */
+int record_kind_parse(const char *text, enum record_kind *ret);
+
+/* Appends the id of an agent, framework or task, or "" for another record, with a terminator. */
+void record_id(const struct record *record, struct buf *ret);
+/* Appends {"kind":"task","number":7,"record":{...}}. Mesos messages, which the state keeps as bytes, follow as JSON. */
+int record_json(const struct state *state, const struct record *record, struct buf *ret);
+/* Appends the most important fields in one line, for a table. */
+int record_summary(const struct record *record, struct buf *ret);
+
+/* Calls cb for each field that differs. One of the records may be missing. `before` or `after` is NULL where the record
+ * or an optional field is missing. Messages appear as length and checksum. Texts are borrowed. */
+typedef void (*record_change_cb)(void *ctx, const char *field, const char *before, const char *after);
+void record_diff(const struct record *before, const struct record *after, record_change_cb cb, void *ctx);
+
+#endif

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave state diff shows what changed between two positions of the log, record by record. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "cli/command.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/print.h"
+#include "cli/log/record_changes.h"
+#include "cli/log/records.h"
+#include "cli/log/replay.h"
+#include "cli/log/service_labels.h"
+#include "conclave/tools.pb-c.h"
+
+#define TEXT_MAX     (1u << 20)        /* bytes of an id */
+#define RECORDS_MAX  ((size_t)4 << 30) /* bytes of all records of a state */
+#define NEAR_ENTRIES 100000
+
+/* All records of a state, in order. Each has its kind (1 byte), number (8), length (8) and bytes. */
+struct records {
+    struct buf bytes;
+    size_t at;
+};
+
+static bool on_record(void *ctx, enum record_kind kind, uint64_t number, const uint8_t *data, size_t len) {
+    struct records *r = ctx;
+    (void)buf_append_byte(&r->bytes, (uint8_t)kind);
+    (void)buf_append_u64(&r->bytes, number);
+    (void)buf_append_u64(&r->bytes, len);
+    return buf_append(&r->bytes, data, len) == 0;
+}
+
+/* Returns the next record, or one of kind 0 at the end. */
+static struct record records_peek(const struct records *r) {
+    if (!r->bytes.data || r->at == r->bytes.len) return (struct record){0};
+    const uint8_t *p = r->bytes.data + r->at;
+    return (struct record){(enum record_kind)p[0], load_u64(p + 1), p + 17, (size_t)load_u64(p + 9)};
+}
+
+static void records_skip(struct records *r, const struct record *record) {
+    r->at += 17 + record->len;
+}
+
+/* ---- output ---- */
+
+struct diff {
+    enum output output;
+    struct rows rows;
+    uint64_t changes;
+    struct service_labels labels;
+};
+
+static void table_change(const Conclave__Tools__StateChange *c) {
+    printf("%c %s #%" PRIu64 " ", *c->change == 'a' ? '+' : *c->change == 'r' ? '-' : '~', c->kind, c->number);
+    if (c->id) print_plain(c->id);
+    (void)putchar('\n');
+    for (size_t i = 0; i < c->n_fields; i++) {
+        const Conclave__Tools__FieldChange *f = c->fields[i];
+        printf("    %s: ", f->field);
+        if (*c->change == 'c') {
+            print_plain(f->before ? f->before : "(unset)");
+            (void)fputs(" -> ", stdout);
+        }
+        print_plain(*c->change == 'r' ? (f->before ? f->before : "") : f->after ? f->after : "(unset)");
+        (void)putchar('\n');
+    }
+}
+
+/* Prints one record that differs. `before` has no bytes if it was added, and `after` has none if it was removed. */
+static void change_print(struct diff *d, const struct record *before, const struct record *after) {
+    const struct record *one = after->data ? after : before;
+    struct record_changes changes;
+    struct buf id;
+    buf_init(&id, TEXT_MAX);
+    record_id(one, &id);
+    record_changes_init(&changes);
+    record_diff(before, after, on_record_change, &changes);
+    service_labels_apply(&d->labels, one->kind, &changes);
+    Conclave__Tools__StateChange c = CONCLAVE__TOOLS__STATE_CHANGE__INIT;
+    c.kind = (char *)(uintptr_t)record_kind_name(one->kind);
+    c.number = one->number;
+    c.id = id.data && *id.data ? (char *)id.data : (char *)service_labels_id(&d->labels, one);
+    c.change = (char *)(uintptr_t)(!before->data ? "added" : !after->data ? "removed" : "changed");
+    c.fields = changes.rows;
+    c.n_fields = changes.n;
+    d->changes++;
+    if (d->output == OUTPUT_TABLE)
+        table_change(&c);
+    else
+        rows_message(&d->rows, &c.base);
+    record_changes_done(&changes);
+    buf_done(&id);
+}
+
+static int compare(const struct record *a, const struct record *b) {
+    if (!a->kind) return 1;
+    if (!b->kind) return -1;
+    if (a->kind != b->kind) return a->kind < b->kind ? -1 : 1;
+    return a->number < b->number ? -1 : a->number > b->number;
+}
+
+static void diff_print(struct diff *d, struct records *before, struct records *after) {
+    const struct record none = {0};
+    while (!interrupted()) {
+        struct record a = records_peek(before), b = records_peek(after);
+        if (!a.kind && !b.kind) break;
+        int order = compare(&a, &b);
+        if (order < 0)
+            change_print(d, &a, &none);
+        else if (order > 0)
+            change_print(d, &none, &b);
+        else if (a.data && b.data && (a.len != b.len || memcmp(a.data, b.data, a.len) != 0))
+            change_print(d, &a, &b);
+        if (order <= 0) records_skip(before, &a);
+        if (order >= 0) records_skip(after, &b);
+    }
+}
+
+/* ---- the command ---- */
+
+static int order_check(const struct log_position *a, const struct log_position *b, struct err *err) {
+    if (a->index > b->index || (a->index == b->index && !b->whole && (a->whole || a->n > b->n)))
+        return err_set(err, ERR_INVALID, "the first position is after the second");
+    return 0;
+}
+
+static int states_take(const struct options *o, struct moment at[2], struct records records[2],
+                       struct service_labels *labels, struct err *err) {
+    const struct log_position *from = &at[0].position, *to = &at[1].position;
+    struct log_source *source = NULL;
+    struct replay replay = {0};
+    int rc = log_source_open_history(o, &source, err);
+    if (rc == 0) rc = moment_find_end(source, &at[0], err);
+    if (rc == 0) rc = moment_find_end(source, &at[1], err);
+    if (rc == 0) rc = order_check(from, to, err);
+    if (rc == 0) rc = replay_at(source, from, &replay, err);
+    if (rc == 0) state_records(replay.state, on_record, &records[0]);
+    if (rc == 0) service_labels_add(labels, replay.state);
+    if (rc == 0 && from->whole && to->index - from->index <= NEAR_ENTRIES) {
+        rc = replay_to(&replay, to, NULL, NULL, err);
+    } else if (rc == 0) { /* the rest of an entry cannot be applied, and a later snapshot may be a shorter way */
+        replay_done(&replay);
+        rc = replay_at(source, to, &replay, err);
+    }
+    if (rc == 0) state_records(replay.state, on_record, &records[1]);
+    if (rc == 0) service_labels_add(labels, replay.state);
+    if (rc == 0 && (records[0].bytes.failed || records[1].bytes.failed))
+        rc = err_set(err, ERR_LIMIT, "the state is too large to be compared");
+    replay_done(&replay);
+    log_source_close(source);
+    return rc;
+}
+
+static int positions_parse(char *const *operands, int n, struct moment at[2], struct err *err) {
+    if (n != 2) return err_set(err, ERR_INVALID, "two positions are needed: conclave state diff A B");
+    int rc = moment_parse(operands[0], clock_wall_ms(), &at[0], err);
+    if (rc == 0) rc = moment_parse(operands[1], clock_wall_ms(), &at[1], err);
+    return rc || at[0].is_time || at[1].is_time ? rc : order_check(&at[0].position, &at[1].position, err);
+}
+
+/* Takes "--index A --index B" as "A B". Returns the new argc. */
+static int indexes_to_operands(int argc, char **argv) {
+    int n = 0;
+    for (int i = 0; i < argc; i++) {
+        if (!strcmp(argv[i], "--index") && i + 1 < argc) continue;
+        argv[n++] = !strncmp(argv[i], "--index=", 8) ? argv[i] + 8 : argv[i];
+    }
+    return n;
+}
+
+int state_diff_main(int argc, char **argv) {
+    struct options o = {0};
+    const struct flag table[] = {OPTION_FLAGS(o), LOG_SOURCE_FLAGS(o), {0}};
+    struct err err = {0};
+    struct moment at[2] = {0};
+    struct records records[2] = {0};
+    int rest, code;
+    argc = indexes_to_operands(argc, argv);
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    interrupt_catch();
+    buf_init(&records[0].bytes, RECORDS_MAX);
+    buf_init(&records[1].bytes, RECORDS_MAX);
+    int rc = positions_parse(argv + rest, argc - rest, at, &err);
+    struct diff diff = {.output = o.output};
+    service_labels_init(&diff.labels);
+    if (rc == 0) rc = states_take(&o, at, records, &diff.labels, &err);
+    if (rc == 0) {
+        if (o.output != OUTPUT_TABLE) rows_begin(&diff.rows, o.output);
+        diff_print(&diff, &records[0], &records[1]);
+        if (o.output != OUTPUT_TABLE) rows_end(&diff.rows);
+        if (o.output == OUTPUT_TABLE && diff.changes == 0) printf("no difference\n");
+    }
+    service_labels_done(&diff.labels);
+    buf_done(&records[0].bytes);
+    buf_done(&records[1].bytes);
+    if (interrupted()) return EXIT_INTERRUPTED;
+    return rc ? fail(&err) : 0;
+}

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave state show rebuilds the state at a position of the log and lists its records. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "cli/command.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/print.h"
+#include "cli/log/records.h"
+#include "cli/log/replay.h"
+
+#define RECORD_TEXT_MAX (64u << 20)
+
+struct show {
+    enum output output;
+    struct rows rows;
+    const struct state *state;
+    enum record_kind kind; /* 0 for any */
+    const char *id;        /* NULL for any */
+    uint64_t shown;
+};
+
+static bool wanted(const struct show *s, const struct record *record, const char *id) {
+    char text[32];
+    (void)snprintf(text, sizeof text, "#%" PRIu64, record->number);
+    return !s->id || !strcmp(id, s->id) || !strcmp(text, s->id);
+}
+
+static void table_record(const struct record *record, const char *id) {
+    struct buf line;
+    buf_init(&line, 2 * RECORD_TEXT_MAX);
+    (void)buf_printf(&line, "%s  ", *id ? id : "-");
+    (void)record_summary(record, &line);
+    (void)buf_append_byte(&line, '\0');
+    int used = printf("%-10s #%-9" PRIu64 " ", record_kind_name(record->kind), record->number);
+    print_line_end((size_t)used, line.failed ? id : (const char *)line.data);
+    buf_done(&line);
+}
+
+static bool on_record(void *ctx, enum record_kind kind, uint64_t number, const uint8_t *data, size_t len) {
+    struct show *s = ctx;
+    const struct record record = {kind, number, data, len};
+    struct buf id, line;
+    if (interrupted()) return false;
+    if (s->kind && kind != s->kind) return true;
+    buf_init(&id, RECORD_TEXT_MAX);
+    buf_init(&line, RECORD_TEXT_MAX);
+    record_id(&record, &id);
+    if (wanted(s, &record, (const char *)id.data)) {
+        s->shown++;
+        if (s->output == OUTPUT_TABLE && !s->id)
+            table_record(&record, (const char *)id.data);
+        else if (record_json(s->state, &record, &line) == 0)
+            rows_text(&s->rows, (const char *)line.data, line.len);
+    }
+    buf_done(&line);
+    buf_done(&id);
+    return true;
+}
+
+static void show_head(const struct replay *r) {
+    char hash[33];
+    struct state_counts c;
+    hash128_hex(state_hash(r->state), hash);
+    state_counts(r->state, &c);
+    printf("state after entry %" PRIu64 " (term %" PRIu64 "), hash %s\n", r->index, r->term, hash);
+    printf("agents: %" PRIu32 " active, %" PRIu32 " unreachable, %" PRIu32 " gone; frameworks: %" PRIu32
+           " connected, %" PRIu32 " disconnected\ntasks: %" PRIu64 " live, %" PRIu64 " completed\n\n",
+           c.agents_active, c.agents_unreachable, c.agents_gone, c.frameworks_connected, c.frameworks_disconnected,
+           c.tasks_live, c.tasks_completed);
+}
+
+static int show_state(const struct options *o, struct moment *at, struct show *s, struct err *err) {
+    struct log_source *source = NULL;
+    struct replay replay = {0};
+    int rc = at ? log_source_open_history(o, &source, err) : log_source_open(o, &source, err);
+    if (rc == 0 && at) rc = moment_find_end(source, at, err);
+    if (rc == 0) rc = replay_at(source, at ? &at->position : NULL, &replay, err);
+    if (rc == 0) {
+        if (o->output == OUTPUT_TABLE && !s->id) show_head(&replay);
+        rows_begin(&s->rows, o->output == OUTPUT_TABLE ? OUTPUT_JSONL : o->output);
+        s->state = replay.state;
+        state_records(replay.state, on_record, s);
+        rows_end(&s->rows);
+        if (s->id && s->shown == 0)
+            rc = err_set(err, ERR_NOT_FOUND, "no %s %.80s in the state after entry %" PRIu64, record_kind_name(s->kind),
+                         s->id, replay.index);
+    }
+    replay_done(&replay);
+    log_source_close(source);
+    return rc;
+}
+
+int state_show_main(int argc, char **argv) {
+    struct options o = {0};
+    const char *index = NULL;
+    const struct flag table[] = {
+        OPTION_FLAGS(o),
+        LOG_SOURCE_FLAGS(o),
+        {"index", FLAG_STRING, &index, 0, 64, false, "MOMENT", "INDEX[.N], a time in UTC, or an age: 3d; default: now"},
+        {0}};
+    struct err err = {0};
+    struct moment at;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    struct show show = {.output = o.output};
+    int rc = index ? moment_parse(index, clock_wall_ms(), &at, &err) : 0;
+    if (rc == 0 && rest < argc && record_kind_parse(argv[rest], &show.kind))
+        rc = err_set(&err, ERR_INVALID, "'%.40s' is not a kind of record; conclave state show --help lists the kinds",
+                     argv[rest]);
+    if (rest + 1 < argc) show.id = argv[rest + 1];
+    interrupt_catch();
+    if (rc == 0) rc = show_state(&o, index ? &at : NULL, &show, &err);
+    if (interrupted()) return EXIT_INTERRUPTED;
+    return rc ? fail(&err) : 0;
+}

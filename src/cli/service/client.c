@@ -1,0 +1,290 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/client.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/nearest.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/plain.h"
+
+#define ANSWER_MS 10000
+#define LEADER_MS 30000 /* without a leader, until a command gives up */
+#define NOTE_MS   2000  /* without a leader, until a command says so */
+#define RETRY_MS  200
+
+int service_client_begin(struct service_client *c, const struct flag *table, int argc, char **argv, int *ret_rest,
+                         int *ret_exit) {
+    arena_init(&c->arena, CLIENT_ANSWER_MAX);
+    return options_parse(table, &c->o, argc, argv, ret_rest, ret_exit);
+}
+
+int service_client_end(struct service_client *c, int rc) {
+    arena_done(&c->arena);
+    text_plain(c->err.text);
+    if (rc == ERR_NO_QUORUM && c->answered && !c->sent && !c->shows_only)
+        (void)err_wrap(&c->err, "nothing was changed (see conclave status)");
+    if (rc) return rc > 0 ? rc : fail(&c->err);
+    if (c->stale) fprintf(stderr, "conclave: no master leads, so this may be out of date; see conclave status\n");
+    return c->stale ? EXIT_NO_QUORUM : 0;
+}
+
+void service_say(const struct service_client *c, const char *fmt, ...) {
+    FILE *out = c->o.output == OUTPUT_TABLE ? stdout : stderr;
+    char *line;
+    va_list ap;
+    va_start(ap, fmt);
+    int len = vasprintf(&line, fmt, ap);
+    va_end(ap);
+    CHECK(len >= 0);
+    text_plain(line);
+    fprintf(out, "%s\n", line);
+    (void)fflush(out);
+    free(line);
+}
+
+void service_say_lines(const struct service_client *c, const struct buf *text) {
+    for (size_t begin = 0, end = 0; end < text->len; end++) {
+        if (text->data[end] != '\n') continue;
+        service_say(c, "  %.*s", (int)(end - begin), (const char *)text->data + begin);
+        begin = end + 1;
+    }
+}
+
+/* ---- requests ---- */
+
+/* Repeats a request until a leader answers. Sets *ret_unsure if an earlier attempt may have been carried out. */
+static int ask(struct service_client *c, struct request request, struct answer *ret, bool *ret_unsure) {
+    uint64_t begin = clock_mono_ms();
+    request.timeout_ms = ANSWER_MS;
+    bool led = c->answered || client_leader_first(&c->o);
+    c->answered = led || client_any_answers(&c->o);
+    if (c->answered && c->o.masters_by == MASTERS_BY_DEV)
+        c->o.masters_by = MASTERS_BY_HOST; /* errors must not deny it */
+    for (bool noted = false;; interrupt_sleep_ms(RETRY_MS)) {
+        if (c->stale) request.headers[0] = NULL;
+        struct options asked = c->o;
+        if (!led && c->answered) asked.master_count = 1; /* the others know no leader either, or they hang */
+        int rc = client_ask(&asked, &request, ret, &c->err);
+        uint64_t waited = clock_mono_ms() - begin;
+        if (waited >= NOTE_MS) led = client_leader_first(&c->o); /* a master that hangs is not asked first again */
+        *ret_unsure |= rc == ERR_UNKNOWN_OUTCOME;
+        if (rc != ERR_NO_QUORUM && rc != ERR_UNKNOWN_OUTCOME) return rc;
+        if (!c->answered || waited >= LEADER_MS || interrupted()) return rc;
+        if (waited < NOTE_MS || noted) continue;
+        if (!c->shows_only) fprintf(stderr, "conclave: still waiting: %s\n", c->err.text);
+        c->stale = c->shows_only;
+        noted = true;
+    }
+}
+
+int service_get(struct service_client *c, const char *path, const ProtobufCMessageDescriptor *type, struct arena *arena,
+                ProtobufCMessage **ret) {
+    const struct request request = {
+        .method = "GET", .path = path, .headers = {"Conclave-Read: linearizable"}, .watched = &c->o};
+    struct answer answer;
+    bool unsure = false;
+    int rc = ask(c, request, &answer, &unsure);
+    if (rc) return rc;
+    rc = answer_message(&answer, type, arena, ret, &c->err);
+    answer_done(&answer);
+    return rc;
+}
+
+int service_post(struct service_client *c, const struct request *request, const ProtobufCMessageDescriptor *type,
+                 ProtobufCMessage **ret, bool *ret_unsure) {
+    struct answer answer;
+    int rc = ask(c, *request, &answer, ret_unsure);
+    if (rc) return rc;
+    rc = answer_message(&answer, type, &c->arena, ret, &c->err);
+    answer_done(&answer);
+    return rc;
+}
+
+void service_each(const struct options *o, bool jobs, void (*each)(void *ctx, const char *name, const char *status),
+                  void *ctx) {
+    ProtobufCMessage *message = NULL;
+    struct arena arena;
+    struct err err;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    (void)client_ask_leader(o, jobs ? SERVICES_PATH "?kind=job" : SERVICES_PATH,
+                            &conclave__catalog__services__descriptor, &arena, &message, &err);
+    const ServiceView *all = (const ServiceView *)message;
+    for (size_t i = 0; all && i < all->n_services; i++)
+        each(ctx, all->services[i]->name, all->services[i]->status);
+    arena_done(&arena);
+}
+
+/* ---- one service ---- */
+
+bool service_copy_ended(const CopyRow *copy) {
+    return copy->task && copy->n_ends && !strcmp(copy->task, copy->ends[0]->task);
+}
+
+const VersionRow *service_version(const ServiceView *view, uint64_t version) {
+    for (size_t i = 0; i < view->n_versions; i++)
+        if (view->versions[i]->version == version) return view->versions[i];
+    return NULL;
+}
+
+int service_look(struct service_client *c, const char *name, struct arena *arena, ServiceView **ret) {
+    ProtobufCMessage *message = NULL;
+    char path[200];
+    (void)snprintf(path, sizeof path, SERVICES_PATH "/%.100s?limit=%d", name, SERVICE_ROWS_MAX);
+    int rc = service_name_check(name, &c->err);
+    if (rc == 0) rc = service_get(c, path, &conclave__catalog__services__descriptor, arena, &message);
+    ServiceView *view = *ret = (ServiceView *)message;
+    if (view && (view->n_services != 1 || !service_version(view, view->services[0]->version)))
+        return err_set(&c->err, ERR_PARSE, "the master's answer about %s is not complete", name);
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+int service_need(struct service_client *c, const char *name, ServiceView **ret) {
+    ProtobufCMessage *message = NULL;
+    const char *meant = NULL;
+    unsigned best = NEAREST_FAR;
+    int rc = service_look(c, name, &c->arena, ret);
+    if (rc || *ret) return rc;
+    (void)service_get(c, SERVICES_PATH, &conclave__catalog__services__descriptor, &c->arena, &message);
+    const ServiceView *all = (const ServiceView *)message;
+    for (size_t i = 0; all && i < all->n_services; i++) {
+        const char *other = all->services[i]->name;
+        unsigned distance = nearest_distance(name, strlen(name), other, strlen(other));
+        if (distance < best) best = distance, meant = other;
+    }
+    if (meant) return err_set(&c->err, ERR_NOT_FOUND, "there is no service or job %s; did you mean %s?", name, meant);
+    return err_set(&c->err, ERR_NOT_FOUND, "there is no service or job %s; conclave ps lists them", name);
+}
+
+int service_need_of(struct service_client *c, const char *copy, ServiceView **ret) {
+    char name[2 * SERVICE_NAME_MAX];
+    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(copy, "."), copy);
+    return service_need(c, name, ret);
+}
+
+struct compose_service service_wanted(const ServiceView *view) {
+    const ServiceRow *s = view->services[0];
+    const VersionRow *version = service_version(view, s->version);
+    CHECK(version);
+    return (struct compose_service){s->name, s->role, !s->job, s->count, .spec = version->stored};
+}
+
+const char *service_json(struct service_client *c, const struct compose_service *service) {
+    struct json_writer w;
+    struct buf json;
+    buf_init(&json, CLIENT_ANSWER_MAX);
+    json_writer_init(&w, &json);
+    compose_print(&w, service);
+    const char *text = arena_strndup(&c->arena, (const char *)json.data, json.len);
+    CHECK(text && !json.failed);
+    buf_done(&json);
+    return text;
+}
+
+/* ---- changes ---- */
+
+static uint64_t revision_of(const ServiceView *view) {
+    return view ? view->services[0]->revision : 0;
+}
+
+static const char *change_name(const struct service_change *change) {
+    return change->put ? change->put->name : change->before->services[0]->name;
+}
+
+static int change_send(struct service_client *c, const struct service_change *change, uint64_t *ret_version,
+                       bool *ret_unsure) {
+    static const char *const routes[][2] = {
+        [CHANGE_PUT] = {"PUT", ""},
+        [CHANGE_SCALE] = {"POST", "/scale"},
+        [CHANGE_RESTART] = {"POST", "/restart"},
+        [CHANGE_ROLLBACK] = {"POST", "/rollback"},
+        [CHANGE_STOP] = {"POST", "/stop"},
+        [CHANGE_RUN] = {"POST", "/run"},
+        [CHANGE_REMOVE] = {"DELETE", ""},
+    };
+    char body[64] = "{}";
+    struct buf path;
+    ProtobufCMessage *changed = NULL;
+    buf_init(&path, CLIENT_ANSWER_MAX);
+    (void)buf_printf(&path, SERVICES_PATH "/%s%s?if_revision=%" PRIu64 "%s", change_name(change),
+                     routes[change->kind][1], revision_of(change->before), change->dry_run ? "&dry_run=1" : "");
+    if (change->source) {
+        (void)buf_append_str(&path, "&source=");
+        url_component(change->source, &path);
+    }
+    CHECK(buf_append_byte(&path, '\0') == 0);
+    if (change->kind == CHANGE_SCALE || change->number)
+        (void)snprintf(body, sizeof body, "{\"%s\":%" PRIu64 "}", change->kind == CHANGE_SCALE ? "count" : "version",
+                       change->number);
+    const struct request request = {.method = routes[change->kind][0],
+                                    .path = (const char *)path.data,
+                                    .body = change->put ? service_json(c, change->put) : body};
+    int rc = service_post(c, &request, &conclave__catalog__changed__descriptor, &changed, ret_unsure);
+    buf_done(&path);
+    c->sent |= !change->dry_run && (rc == 0 || *ret_unsure);
+    if (rc) return rc;
+    const Conclave__Catalog__Changed *answer = (const Conclave__Catalog__Changed *)changed;
+    *ret_version = answer->version;
+    for (size_t i = 0; i < answer->n_notes && !change->checked; i++) {
+        text_plain(answer->notes[i]);
+        fprintf(stderr, "conclave: note: %s: %s\n", change_name(change), answer->notes[i]);
+    }
+    return 0;
+}
+
+static bool version_has(struct service_client *c, const VersionRow *version, Conclave__Services__Spec *spec) {
+    return !strcmp(service_json(c, &(struct compose_service){.spec = version->stored}),
+                   service_json(c, &(struct compose_service){.spec = spec}));
+}
+
+/* Tells whether a later revision of the service shows the change. A new version may have been rolled back since. */
+static bool change_shows(struct service_client *c, const struct service_change *change, const ServiceView *now,
+                         uint64_t *ret_version) {
+    if (!now) return change->kind == CHANGE_REMOVE;
+    const ServiceRow *s = now->services[0];
+    const ServiceView *before = change->before;
+    const VersionRow *added = service_version(now, before ? before->versions[0]->version + 1 : 1);
+    const VersionRow *version = added ? added : service_version(now, s->version);
+    CHECK(version && (before || change->put));
+    *ret_version = version->version;
+    if (change->put)
+        return version_has(c, version, change->put->spec) && !s->stopped &&
+               (!change->put->has_count || change->put->count == s->count);
+    switch (change->kind) {
+    case CHANGE_SCALE:
+        return s->count == change->number && !s->stopped;
+    case CHANGE_RESTART:
+        return !s->stopped && (added || before->services[0]->stopped);
+    case CHANGE_ROLLBACK:
+        return change->number ? s->version == change->number : !added && s->version != before->services[0]->version;
+    case CHANGE_STOP:
+        return s->stopped;
+    case CHANGE_RUN:
+        return now->n_copies && (!before->n_copies || now->copies[0]->slot > before->copies[0]->slot);
+    default:
+        return !strcmp(s->status, "removing");
+    }
+}
+
+int service_send(struct service_client *c, const struct service_change *change, uint64_t *ret_version) {
+    const char *name = change_name(change);
+    bool unsure = false;
+    int rc = change_send(c, change, ret_version, &unsure);
+    if (rc == ERR_EXISTS || rc == ERR_NOT_FOUND) {
+        const struct err refusal = c->err;
+        ServiceView *now = NULL;
+        rc = service_look(c, name, &c->arena, &now);
+        if (rc == 0 && revision_of(now) == revision_of(change->before))
+            return err_set(&c->err, refusal.code, "%s", refusal.text);
+        if (rc == 0 && !(unsure && change_shows(c, change, now, ret_version)))
+            return err_set(&c->err, ERR_EXISTS, "%s has changed meanwhile; see conclave ps %s, and then try again",
+                           name, name);
+    }
+    if (rc == ERR_NO_QUORUM && unsure)
+        return err_set(&c->err, ERR_NO_QUORUM,
+                       "no master leads, and the change may have been made; see conclave ps %s before you repeat it",
+                       name);
+    return rc;
+}

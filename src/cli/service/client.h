@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Reads and changes services over HTTP, also while the leader changes. Reads are linearizable. A change names the
+ * revision that it expects, so it can be sent again when its answer is lost, and is still made only once. */
+#ifndef CONCLAVE_CLI_SERVICE_CLIENT_H
+#define CONCLAVE_CLI_SERVICE_CLIENT_H
+
+#include "cli/client/client.h"
+#include "conclave/catalog.pb-c.h"
+#include "services/compose.h"
+
+#define SERVICES_PATH    "/conclave/v1/services"
+#define SERVICE_ROWS_MAX 10000 /* services or slots that one command reads */
+
+typedef Conclave__Catalog__Service ServiceRow;
+typedef Conclave__Catalog__Copy CopyRow;
+typedef Conclave__Catalog__Version VersionRow;
+typedef Conclave__Catalog__Services ServiceView; /* of one service: services[0], with its copies and versions */
+
+struct service_client {
+    struct options o;
+    bool shows_only;    /* without a quorum, what one master knows will do */
+    bool show_values;   /* differences include the values of variables */
+    bool stale;         /* that has happened */
+    bool answered;      /* so the cluster exists, and is worth waiting for */
+    bool sent;          /* a change was made, or may have been */
+    struct arena arena; /* for what lives as long as the command */
+    struct err err;     /* of each function that takes a client */
+};
+
+#define SHOW_VALUES_FLAG(c)                                                                                            \
+    { "show-values", FLAG_BOOL, &(c).show_values, 0, 0, false, "", "print the values of environment variables" }
+
+/* Reads the flags as options_parse does, and prepares the client. */
+int service_client_begin(struct service_client *c, const struct flag *table, int argc, char **argv, int *ret_rest,
+                         int *ret_exit);
+/* Frees the client and returns the exit status. A negative `rc` is an error, which is printed. A positive one is the
+ * exit status of a failure that was explained already. */
+int service_client_end(struct service_client *c, int rc);
+/* Prints a line for people. It goes to stderr if stdout is for JSON. */
+void service_say(const struct service_client *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Prints each line of a text in the same way, indented. */
+void service_say_lines(const struct service_client *c, const struct buf *text);
+
+int service_get(struct service_client *c, const char *path, const ProtobufCMessageDescriptor *type, struct arena *arena,
+                ProtobufCMessage **ret);
+/* Sends a change that may be repeated, and reads its answer into the client's arena. *ret_unsure: an
+ * earlier attempt may have been carried out. */
+int service_post(struct service_client *c, const struct request *request, const ProtobufCMessageDescriptor *type,
+                 ProtobufCMessage **ret, bool *ret_unsure);
+/* Sets *ret to NULL if there is no such service. */
+int service_look(struct service_client *c, const char *name, struct arena *arena, ServiceView **ret);
+/* Reads a service into the client's arena. ERR_NOT_FOUND names the one that may be meant. */
+int service_need(struct service_client *c, const char *name, ServiceView **ret);
+/* The same, but a copy such as web.2 names its service too. */
+int service_need_of(struct service_client *c, const char *copy, ServiceView **ret);
+/* Calls `each` for all services or for the jobs. It asks once, and says nothing if that fails. */
+void service_each(const struct options *o, bool jobs, void (*each)(void *ctx, const char *name, const char *status),
+                  void *ctx);
+/* Tells whether the row shows the slot's last task, because the slot has no copy now. */
+bool service_copy_ended(const CopyRow *copy);
+/* Returns NULL if the version is not kept. */
+const VersionRow *service_version(const ServiceView *view, uint64_t version);
+/* Returns what is wanted of the service now. It borrows from the view. */
+struct compose_service service_wanted(const ServiceView *view);
+/* Returns the service as JSON in the client's arena. */
+const char *service_json(struct service_client *c, const struct compose_service *service);
+
+enum change_kind { CHANGE_PUT, CHANGE_SCALE, CHANGE_RESTART, CHANGE_ROLLBACK, CHANGE_STOP, CHANGE_RUN, CHANGE_REMOVE };
+
+struct service_change {
+    enum change_kind kind;
+    const ServiceView *before;         /* NULL: there is no such service yet */
+    const struct compose_service *put; /* of CHANGE_PUT */
+    const char *source;                /* names the file that `put` comes from, or NULL */
+    bool dry_run;                      /* the masters only check `put` */
+    bool checked;                      /* they have, so their notes were printed */
+    uint64_t number;                   /* the count of CHANGE_SCALE; the version of CHANGE_ROLLBACK, or 0 */
+};
+/* Returns the version that is wanted after the change. ERR_EXISTS: it was refused, or somebody else came first. */
+int service_send(struct service_client *c, const struct service_change *change, uint64_t *ret_version);
+
+#endif

@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/flags.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "wire/utf8.h"
+
+#define FOR_BOTH (FOR_SERVICE | FOR_JOB)
+
+struct setting {
+    struct compose_service *service;
+    struct arena *arena;
+    struct err *err;
+};
+
+static int one_set(const struct setting *s, const char *key, const char *value) {
+    return compose_set(s->service, key, &value, value != NULL, s->arena, s->err);
+}
+
+/* ---- how flags become keys ---- */
+
+static int last_set(const struct setting *s, const char *key, const struct flag_list *given) {
+    return one_set(s, key, given->items[given->count - 1]);
+}
+
+/* A number alone means seconds, as it does for conclave run. */
+static int seconds_set(const struct setting *s, const char *key, const struct flag_list *given) {
+    const char *text = given->items[given->count - 1];
+    char seconds[64];
+    (void)snprintf(seconds, sizeof seconds, "%.60ss", text);
+    return one_set(s, key, text[strspn(text, "0123456789")] ? text : seconds);
+}
+
+static int list_set(const struct setting *s, const char *key, const struct flag_list *given) {
+    return compose_set(s->service, key, given->items, given->count, s->arena, s->err);
+}
+
+/* A name alone passes the caller's variable on. */
+static int variables_set(const struct setting *s, const char *key, const struct flag_list *given) {
+    int rc = 0;
+    for (size_t i = 0; i < given->count && rc == 0; i++) {
+        const char *item = given->items[i], *own = strchr(item, '=') ? NULL : getenv(item);
+        char *pair = NULL;
+        CHECK(!own || asprintf(&pair, "%s=%s", item, own) >= 0);
+        rc = one_set(s, key, pair ? pair : item);
+        free(pair);
+    }
+    return rc;
+}
+
+/* A port without a name gets the same one as a port that the command implies. */
+static int ports_set(const struct setting *s, const char *key, const struct flag_list *given) {
+    struct flag_list named = *given;
+    char names[SPEC_PORTS_MAX][32];
+    if (given->count > SPEC_PORTS_MAX)
+        return err_set(s->err, ERR_INVALID, "a copy has at most %d ports", SPEC_PORTS_MAX);
+    for (size_t i = 0; i < named.count; i++) {
+        (void)snprintf(names[i], sizeof names[i], COMPOSE_PORT_NAME, i);
+        if (!named.items[i] || !*named.items[i]) named.items[i] = names[i];
+    }
+    return list_set(s, key, &named);
+}
+
+static int restart_set(const struct setting *s, const char *key, const struct flag_list *given) {
+    const char *text = given->items[given->count - 1];
+    if (!*text) return one_set(s, key, s->service->spec->schedule ? "on-failure" : "any");
+    return one_set(s, "restart", text);
+}
+
+/* A health check replaces one of another kind. */
+static int health_set(const struct setting *s, const char *key, const struct flag_list *given) {
+    int rc = one_set(s, "healthcheck.test", NULL);
+    if (rc == 0) rc = one_set(s, "healthcheck.x-http", NULL);
+    if (rc == 0) rc = one_set(s, "healthcheck.x-tcp", NULL);
+    return rc ? rc : last_set(s, key, given);
+}
+
+static int any_set(const struct setting *s, const char *key, const struct flag_list *given) {
+    int rc = 0;
+    for (size_t i = 0; i < given->count && rc == 0; i++) {
+        const char *item = given->items[i], *value = strchr(item, '=');
+        if (!value) return err_set(s->err, ERR_INVALID, "'%.60s' is not KEY=VALUE", item);
+        key = arena_strndup(s->arena, item, (size_t)(value - item));
+        CHECK(key);
+        rc = one_set(s, key, value + 1);
+        if (rc) (void)err_wrap(s->err, "%.60s", key);
+    }
+    return rc;
+}
+
+static int any_unset(const struct setting *s, const char *key, const struct flag_list *given) {
+    int rc = 0;
+    for (size_t i = 0; i < given->count && rc == 0; i++)
+        rc = one_set(s, key = given->items[i], NULL);
+    if (rc && isupper((unsigned char)*key))
+        return err_set(s->err, ERR_INVALID, "%.60s is no key; the variable of that name is environment.%.60s", key,
+                       key);
+    return rc ? err_wrap(s->err, "%.60s", key) : 0;
+}
+
+/* They take effect in this order. */
+static const struct row {
+    const char *flag, *value;
+    unsigned uses;
+    int (*set)(const struct setting *s, const char *key, const struct flag_list *given);
+    const char *key, *help;
+} rows[] = {
+    {"unset", "NAME", FOR_UPDATE, any_unset, "", "remove a key of the file format: healthcheck, environment.LANG"},
+    {"image", "IMAGE", FOR_BOTH, last_set, "image", "run in this image, as in debian:12; the command may be left out"},
+    {"volume,v", "FROM:TO[:ro]", FOR_BOTH, list_set, "volumes",
+     "mount a path of the machine, or a named volume, which stays on its machine, as its copy does"},
+    {"count", "N", FOR_SERVICE, last_set, "deploy.replicas", "copies (1)"},
+    {"cron", "ENTRY", FOR_JOB, last_set, "x-schedule.cron", "when the job runs, as in '0 3 * * *' (once, now)"},
+    {"zone", "ZONE", FOR_JOB, last_set, "x-schedule.zone", "its time zone, as in Europe/Berlin (UTC)"},
+    {"overlap", "skip|queue|replace", FOR_JOB, last_set, "x-schedule.overlap", "if its last run has not ended (skip)"},
+    {"timeout", "DURATION", FOR_JOB, seconds_set, "x-schedule.timeout", "kill a run that takes longer (no limit)"},
+    {"keep", "N", FOR_JOB, last_set, "x-schedule.keep", "runs in its history (10)"},
+    {"port,p", "[NAME]", FOR_SERVICE, ports_set, RESOURCES_PORTS_KEY,
+     "a port, such as http; the command finds its number in $PORT"},
+    {"restart", "[WHEN]", FOR_BOTH, restart_set, "deploy.restart_policy.condition",
+     "any (as services do), on-failure, on-failure:TIMES, or none (as jobs do)"},
+    {"env,e", "KEY=VALUE", FOR_BOTH, variables_set, "environment", "a variable; may be repeated"},
+    {"label", "KEY=VALUE", FOR_BOTH, list_set, "labels", "a label; may be repeated"},
+    {"user,u", "USER", FOR_BOTH, last_set, "user", "who runs the command (you)"},
+    {"workdir,w", "PATH", FOR_BOTH, last_set, "working_dir", "where it runs (an empty directory of its own)"},
+    {"role", "ROLE", FOR_BOTH, last_set, "x-role", "whose share of the cluster it uses (*)"},
+    {"constraint", "RULE", FOR_BOTH, list_set, "deploy.placement.constraints",
+     "as in 'node.attributes.rack != r9'; may be repeated"},
+    {"max-per-machine", "N", FOR_SERVICE, last_set, "deploy.placement.max_replicas_per_node", "copies on one machine"},
+    {"health-cmd", "LINE", FOR_SERVICE, health_set, "healthcheck.test",
+     "a copy is healthy while this command succeeds"},
+    {"health-http", "PATH", FOR_SERVICE, health_set, "healthcheck.x-http", "or while it answers this path on $PORT"},
+    {"health-interval", "DURATION", FOR_SERVICE, last_set, "healthcheck.interval", "between two checks"},
+    {"drain", "DURATION", FOR_SERVICE, last_set, "x-drain", "for clients to leave a copy before it is stopped (10s)"},
+    {"set", "KEY=VALUE", FOR_BOTH, any_set, "", "any key of the file format: deploy.update_config.parallelism=2"},
+};
+#define ROW_COUNT (sizeof rows / sizeof *rows)
+_Static_assert(ROW_COUNT <= SERVICE_FLAGS_MAX, "each row needs a list of values");
+
+void service_flags_add(struct service_flags *flags, unsigned uses, struct flag table[FLAGS_MAX]) {
+    const struct flag common[] = {RESOURCES_FLAGS(flags->resources),
+                                  {"replicas", FLAG_ABSENT, .help = "the flag is called --count"},
+                                  {"memory", FLAG_ABSENT, .help = "the flag is called --mem"},
+                                  {0}};
+    size_t n = 0;
+    while (table[n].name)
+        n++;
+    CHECK(n + ROW_COUNT + sizeof common / sizeof *common <= FLAGS_MAX);
+    for (size_t i = 0; i < ROW_COUNT; i++)
+        if (rows[i].uses & uses)
+            table[n++] = (struct flag){rows[i].flag,    FLAG_LIST, &flags->values[i], 0,
+                                       SPEC_PACKED_MAX, false,     rows[i].value,     rows[i].help};
+    memcpy(table + n, common, sizeof common);
+}
+
+const char *service_flags_first(const struct service_flags *flags) {
+    for (size_t i = 0; i < ROW_COUNT; i++)
+        if (flags->values[i].count) return rows[i].flag;
+    return NULL;
+}
+
+struct flag_list service_flags_take(struct service_flags *flags, const char *flag) {
+    struct flag_list taken = {.count = 0};
+    for (size_t i = 0; i < ROW_COUNT; i++) {
+        if (strcmp(rows[i].flag, flag) != 0) continue;
+        taken = flags->values[i];
+        flags->values[i].count = 0;
+    }
+    return taken;
+}
+
+/* ---- the command ---- */
+
+/* Whether this is no command but what container engines are given: "docker.io/library/nginx", "nginx:1.25". */
+static bool looks_like_image(const char *word) {
+    size_t first = strcspn(word, "/");
+    bool name = isalnum((unsigned char)*word) &&
+                word[strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:@")] == '\0';
+    return name && (strchr(word, ':') || (word[first] == '/' && memchr(word, '.', first)));
+}
+
+static bool image_given(const struct service_flags *flags) {
+    for (size_t i = 0; i < ROW_COUNT; i++)
+        if (flags->values[i].count && !strcmp(rows[i].flag, "image")) return true;
+    return false;
+}
+
+/* The output of a task is a file, so that it needs no process to collect it. A shell empties a file that > opens. */
+static void emptying_tell(const char *word) {
+    for (const char *at = word; (at = strchr(at, '>')); at += strspn(at, ">")) {
+        const char *target = at + 1 + strspn(at + 1, " ");
+        if (strncmp(target, "/dev/stdout", 11) != 0 && strncmp(target, "/dev/stderr", 11) != 0) continue;
+        fprintf(stderr, "conclave: note: >%.11s erases what the task has written there before; write >>%.11s\n", target,
+                target);
+        return;
+    }
+}
+
+int service_flags_check(const struct service_flags *flags, struct err *err) {
+    if (!flags->word_count) return 0;
+    const char *first = flags->words[0];
+    for (size_t i = 0; i < flags->word_count; i++)
+        if (!utf8_text_valid((const uint8_t *)flags->words[i], strlen(flags->words[i])))
+            return err_set(err, ERR_INVALID, "the command is no UTF-8 text");
+    if (!*first) return err_set(err, ERR_INVALID, "the command is empty");
+    if (looks_like_image(first) && !image_given(flags))
+        return err_set(err, ERR_INVALID, "%.80s names an image: put --image before it", first);
+    if (flags->word_count > 1 && flags->words[1][0] == '-' && *first != '/' && strpbrk(first, " \t\n"))
+        return err_set(err, ERR_INVALID,
+                       "'%.60s' is a line for the shell, and '%.40s' follows it: put flags before the command", first,
+                       flags->words[1]);
+    for (size_t i = 0; i < flags->word_count; i++)
+        emptying_tell(flags->words[i]);
+    return 0;
+}
+
+/* ---- all of it ---- */
+
+static int resources_set(const struct setting *s, const struct resources_asked *asked) {
+    Conclave__Services__Spec *spec = s->service->spec;
+    uint64_t count = 0;
+    int rc = resources_compose_flags(&spec->resources, asked, s->arena, &count, s->err);
+    if (rc || !count) return rc;
+    struct flag_list ports = {.count = count};
+    for (size_t i = 0; i < spec->n_port_names && i < SPEC_PORTS_MAX; i++)
+        ports.items[i] = spec->port_names[i];
+    return ports_set(s, RESOURCES_PORTS_KEY, &ports);
+}
+
+static int flag_blame(const struct row *row, const char *why, struct err *err) {
+    char text[sizeof err->text];
+    (void)snprintf(text, sizeof text, "%s", why); /* it is a part of the error's text */
+    return err_set(err, ERR_INVALID, "--%.*s: %s", (int)strcspn(row->flag, ","), row->flag, text);
+}
+
+int service_flags_apply(const struct service_flags *flags, struct compose_service *service, struct arena *arena,
+                        struct err *err) {
+    const struct setting s = {service, arena, err};
+    int rc = service_flags_check(flags, err);
+    for (size_t i = 0; i < ROW_COUNT && rc == 0; i++)
+        if (flags->values[i].count && rows[i].set(&s, rows[i].key, &flags->values[i]))
+            return flag_blame(&rows[i], err->text, err);
+    if (rc == 0) rc = resources_set(&s, &flags->resources);
+    if (rc == 0 && flags->word_count)
+        rc = compose_set(service, "command", (const char *const *)flags->words, flags->word_count, arena, err);
+    if (rc == 0) rc = compose_finish(service, arena, err);
+    if (rc == 0) return 0;
+    for (size_t i = 0; i < ROW_COUNT; i++) {
+        size_t len = strlen(rows[i].key);
+        if (flags->values[i].count && !strncmp(err->text, rows[i].key, len) && !strncmp(err->text + len, ": ", 2))
+            return flag_blame(&rows[i], err->text + len + 2, err);
+    }
+    return err->code = ERR_INVALID;
+}

@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave scale, restart, rollback and stop each make one change to a service, and wait for its effect. */
+#include <inttypes.h>
+
+#include "base/number.h"
+#include "cli/command.h"
+#include "cli/service/names.h"
+#include "cli/service/wait.h"
+
+/* Reads "web 5", or "web=5" as Swarm has it. The first operand is the name afterwards. */
+static int count_read(char **operands, int count, uint64_t *ret, struct err *err) {
+    char *text = operands[count - 1];
+    if (count == 1) (void)strsep(&text, "=");
+    if (!text) return err_set(err, ERR_INVALID, "COUNT is missing");
+    if (number_parse(text, strlen(text), SERVICE_COUNT_MAX, ret)) return 0;
+    return err_set(err, ERR_INVALID, "'%.40s' is not a number of copies from 0 to %d", text, SERVICE_COUNT_MAX);
+}
+
+static void rollback_tell(const struct service_client *c, const ServiceView *before, uint64_t version) {
+    const VersionRow *to = service_version(before, version);
+    struct buf changes;
+    if (!to) return;
+    buf_init(&changes, COMPOSE_FILE_MAX);
+    service_say(c, "%s: rollback", before->services[0]->name);
+    (void)compose_diff(&(struct compose_service){.spec = service_wanted(before).spec},
+                       &(struct compose_service){.spec = to->stored}, c->show_values, &changes);
+    service_say_lines(c, &changes);
+    if (!before->services[0]->job)
+        service_say(c, "  the count stays %u, because it is no part of a version; conclave scale changes it",
+                    before->services[0]->count);
+    buf_done(&changes);
+}
+
+static int operate(enum change_kind kind, int argc, char **argv) {
+    struct service_client c = {0};
+    struct service_change change = {.kind = kind};
+    struct waiting waiting = {0};
+    const struct flag to = {"to", FLAG_U64, &change.number, 1, 0, false, "VERSION", "as conclave history lists it"};
+    const struct flag table[] = {OPTION_FLAGS(c.o),
+                                 WAITING_FLAGS(waiting),
+                                 kind == CHANGE_ROLLBACK ? to : (struct flag){0},
+                                 SHOW_VALUES_FLAG(c),
+                                 {0}};
+    ServiceView *before[COMPOSE_FILE_SERVICES] = {0};
+    struct awaited awaited[COMPOSE_FILE_SERVICES];
+    struct service_names names = {.count = 0};
+    int rest, code;
+    if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
+    if (kind == CHANGE_SCALE && count_read(argv + rest, argc - rest, &change.number, &c.err))
+        return usage_error(&c.err);
+    int rc = service_names_find(&c, argv + rest, kind == CHANGE_SCALE ? 1 : argc - rest, &names);
+    for (size_t i = 0; i < names.count && rc == 0; i++) {
+        rc = service_need(&c, names.items[i], &before[i]);
+        if (rc == 0) rc = service_source_check(&c, before[i], names.source, "name the services that you mean");
+    }
+    if (rc && names.count > 1) rc = err_wrap(&c.err, "nothing was changed");
+    for (size_t i = 0; i < names.count && rc == 0; i++) {
+        awaited[i] = (struct awaited){.name = names.items[i]};
+        change.before = before[i];
+        rc = service_send(&c, &change, &awaited[i].version);
+        if (rc == 0 && kind == CHANGE_ROLLBACK) rollback_tell(&c, before[i], awaited[i].version);
+        if (rc == 0 && kind == CHANGE_STOP && awaited[i].version != before[i]->services[0]->version)
+            service_say(&c, "%s: the update is given up; version %" PRIu64 " is current again", names.items[i],
+                        awaited[i].version);
+        if (rc == 0 && kind == CHANGE_STOP && before[i]->services[0]->job && before[i]->services[0]->running)
+            service_say(&c, "%s: its current run is killed, and queued ones are cancelled", names.items[i]);
+        if (rc == 0 && kind == CHANGE_SCALE && !strcmp(before[i]->services[0]->phase, "paused"))
+            waiting.detach = true; /* the failed update is not this command's result */
+        if (kind == CHANGE_STOP || (kind == CHANGE_ROLLBACK && before[i]->services[0]->stopped)) awaited[i].version = 0;
+    }
+    return service_client_end(&c, rc ? rc : service_wait(&c, &waiting, awaited, names.count));
+}
+
+int scale_main(int argc, char **argv) {
+    return operate(CHANGE_SCALE, argc, argv);
+}
+
+int restart_main(int argc, char **argv) {
+    return operate(CHANGE_RESTART, argc, argv);
+}
+
+int rollback_main(int argc, char **argv) {
+    return operate(CHANGE_ROLLBACK, argc, argv);
+}
+
+int stop_main(int argc, char **argv) {
+    return operate(CHANGE_STOP, argc, argv);
+}

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/put.h"
+
+#include "base/rng.h"
+#include "cli/command.h"
+#include "cli/term/print.h"
+
+bool service_compare(const struct service_client *c, struct compose_service *service, const ServiceView *before,
+                     struct buf *ret) {
+    if (!before) {
+        if (!service->spec->user && !service->spec->image) service->spec->user = (char *)options_user();
+        return compose_diff(NULL, service, c->show_values, ret) > 0;
+    }
+    const struct compose_service old = service_wanted(before);
+    if (!service->spec->user && !service->spec->image)
+        service->spec->user = old.spec->image ? (char *)options_user() : old.spec->user;
+    if (!service->role) service->role = old.role;
+    if (!service->has_count && !service->spec->schedule) service->has_count = old.has_count, service->count = old.count;
+    return compose_diff(&old, service, c->show_values, ret) > 0;
+}
+
+static int put_and_wait(struct service_put *p, const struct compose_service *service, const ServiceView *before) {
+    struct awaited awaited = {.name = service->name};
+    int rc = service_send(&p->client, &(struct service_change){CHANGE_PUT, before, .put = service}, &awaited.version);
+    if (rc) return rc;
+    if (p->name || p->client.o.output != OUTPUT_TABLE) return service_wait(&p->client, &p->waiting, &awaited, 1);
+    printf("%s\n", service->name); /* alone on stdout, for scripts */
+    fprintf(stderr, "conclave: conclave logs %s -f shows its output, and conclave down %s ends it\n", service->name,
+            service->name);
+    return 0;
+}
+
+/* The same command may be repeated, but a name that happens to be taken does not replace a service. */
+static int taken_check(struct service_client *c, struct compose_service *service, const ServiceView *before) {
+    struct buf changes;
+    if (before && !strcmp(before->services[0]->status, "removing"))
+        return err_set(&c->err, ERR_EXISTS, "%s is being removed; try again when its copies have ended", service->name);
+    buf_init(&changes, COMPOSE_FILE_MAX);
+    bool differs = service_compare(c, service, before, &changes) && before;
+    if (differs) service_say(c, "%s would change:", service->name);
+    if (differs) service_say_lines(c, &changes);
+    buf_done(&changes);
+    if (differs)
+        return err_set(&c->err, ERR_EXISTS,
+                       "%s exists already; conclave update changes it, and conclave down removes it", service->name);
+    if (before && service->spec->schedule && !service->spec->schedule->cron)
+        return err_set(&c->err, ERR_EXISTS, "%s exists already; conclave job run %s runs it again", service->name,
+                       service->name);
+    return 0;
+}
+
+int service_make(struct service_put *p, bool job) {
+    struct service_client *c = &p->client;
+    Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
+    Conclave__Services__Schedule schedule = CONCLAVE__SERVICES__SCHEDULE__INIT;
+    ServiceView *before = NULL;
+    char generated[16];
+    uint32_t random;
+    random_bytes(&random, sizeof random);
+    (void)snprintf(generated, sizeof generated, "run-%08x", random);
+    struct compose_service service = {.name = p->name ? p->name : generated, .spec = &spec};
+    if (job) spec.schedule = &schedule;
+    int rc = service_name_check(service.name, &c->err);
+    if (rc == 0) rc = service_flags_apply(&p->flags, &service, &c->arena, &c->err);
+    if (rc == 0 && schedule.cron && !p->name) rc = err_set(&c->err, ERR_INVALID, "--cron needs --name");
+    if (rc) return usage_error(&c->err);
+    rc = service_look(c, service.name, &c->arena, &before);
+    if (rc == 0) rc = taken_check(c, &service, before);
+    return rc ? rc : put_and_wait(p, &service, before);
+}
+
+/* ---- job run ---- */
+
+static bool flags_given(const struct service_flags *flags) {
+    return service_flags_first(flags) || resources_asked_any(&flags->resources);
+}
+
+static int job_trigger(struct service_put *p, const char *name) {
+    struct service_client *c = &p->client;
+    ServiceView *view = NULL;
+    uint64_t version;
+    if (flags_given(&p->flags) || p->name || p->flags.word_count > 1)
+        return err_set(&c->err, ERR_INVALID,
+                       "a new job needs --name before its command, and conclave update changes one that exists");
+    int rc = service_need(c, name, &view);
+    if (rc == 0) rc = service_send(c, &(struct service_change){CHANGE_RUN, .before = view}, &version);
+    if (rc == 0) rc = service_need(c, name, &view);
+    if (rc || !view->n_copies || !view->copies[0]->run) return rc;
+    const Conclave__Catalog__Run *run = view->copies[0]->run;
+    if (c->o.output != OUTPUT_TABLE) print_row(&view->copies[0]->base);
+    if (!strcmp(run->result, "skipped"))
+        return err_set(&c->err, ERR_BUSY, "%s: the run was skipped, because an earlier one has not ended", name);
+    service_say(c, "%s: run %s is accepted; conclave logs %s -f shows its output", name, run->label, name);
+    return 0;
+}
+
+int job_run_main(int argc, char **argv) {
+    static struct service_put p;
+    struct flag table[FLAGS_MAX] = {
+        OPTION_FLAGS(p.client.o),
+        {"name", FLAG_STRING, &p.name, 0, 0, false, "NAME", "of a new job"},
+    };
+    int rest, code;
+    service_flags_add(&p.flags, FOR_JOB, table);
+    /* Flags may follow the name of a job, although none follow a command. So such a name is moved to the end. */
+    char *job = argc > 2 && argv[2][0] == '-' && service_name_check(argv[1], NULL) == 0 ? argv[1] : NULL;
+    if (job) memmove(argv + 1, argv + 2, (size_t)(argc - 2) * sizeof *argv);
+    if (job) argv[argc - 1] = job;
+    if (service_client_begin(&p.client, table, argc, argv, &rest, &code)) return code;
+    p.flags.words = argv + rest;
+    p.flags.word_count = (size_t)(argc - rest);
+    if (p.name && !p.flags.word_count && !flags_given(&p.flags)) {
+        (void)err_set(&p.client.err, ERR_INVALID,
+                      "a new job needs a command; conclave job run %.64s runs the job of that name now", p.name);
+        return usage_error(&p.client.err);
+    }
+    if (!p.name && p.flags.word_count == 1 && service_name_check(argv[rest], NULL) == 0) job = argv[rest];
+    return service_client_end(&p.client, job ? job_trigger(&p, job) : service_make(&p, true));
+}
+
+/* ---- update ---- */
+
+static int update(struct service_put *p) {
+    struct service_client *c = &p->client;
+    ServiceView *before = NULL;
+    struct buf changes;
+    if (!p->flags.word_count && !flags_given(&p->flags)) {
+        (void)err_set(&c->err, ERR_INVALID, "give a new command, or flags for what is to change");
+        return usage_error(&c->err);
+    }
+    int rc = service_need(c, p->name, &before);
+    if (rc) return rc;
+    struct compose_service service = service_wanted(before);
+    const char *json = service_json(c, &service);
+    rc = compose_body_read(json, strlen(json), &c->arena, &service, &c->err); /* makes a copy that flags may change */
+    if (rc) return rc;
+    service.name = p->name;
+    if (service_flags_apply(&p->flags, &service, &c->arena, &c->err)) return usage_error(&c->err);
+    buf_init(&changes, COMPOSE_FILE_MAX);
+    service_say(c, "%s: %s", p->name, service_compare(c, &service, before, &changes) ? "update" : "unchanged");
+    service_say_lines(c, &changes);
+    buf_done(&changes);
+    return put_and_wait(p, &service, before);
+}
+
+int update_main(int argc, char **argv) {
+    static struct service_put p;
+    struct flag table[FLAGS_MAX] = {
+        OPTION_FLAGS(p.client.o),
+        WAITING_FLAGS(p.waiting),
+        SHOW_VALUES_FLAG(p.client),
+        {"command", FLAG_ABSENT, .help = "the new command stands at the end: conclave update web 'COMMAND'"},
+        {"force", FLAG_ABSENT, .help = "conclave restart replaces the copies without a change"},
+        {"env-rm", FLAG_ABSENT, .help = "--unset environment.NAME removes a variable"},
+    };
+    int rest, code;
+    service_flags_add(&p.flags, FOR_SERVICE | FOR_JOB | FOR_UPDATE, table);
+    if (service_client_begin(&p.client, table, argc, argv, &rest, &code)) return code;
+    p.name = argv[rest];
+    p.flags.words = argv + rest + 1;
+    p.flags.word_count = (size_t)(argc - rest - 1);
+    return service_client_end(&p.client, update(&p));
+}

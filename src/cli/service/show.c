@@ -1,0 +1,396 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/show.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "cli/command.h"
+#include "cli/term/print.h"
+#include "cli/service/logs.h"
+#include "wire/resources_need.h"
+
+#define CELL_BYTES    400
+#define WAITING_SHOWN 5
+#define PROBE_MS      300
+
+const char *service_time_text(uint64_t wall_ms, char ret[32]) {
+    char *fraction = strrchr(wall_text(wall_ms, ret), '.');
+    if (fraction) memcpy(fraction, "Z", 2);
+    return ret;
+}
+
+/* Formats one cell of a table. The text lives until the end of the block. */
+#define CELL(...) cell((char[CELL_BYTES]){0}, __VA_ARGS__)
+static const char *cell(char *ret, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static const char *cell(char *ret, const char *fmt, ...) {
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(ret, CELL_BYTES, fmt, ap);
+    va_end(ap);
+    return ret;
+}
+
+bool service_health_tell(const struct service_client *c, const ServiceView *view) {
+    const ServiceRow *s = view->services[0];
+    const Conclave__Services__Health *health = service_wanted(view).spec->health;
+    for (size_t i = 0; health && health->http && i < view->n_copies; i++) {
+        const CopyRow *copy = view->copies[i];
+        if (copy->version != s->version || strcmp(copy->status, "starting") != 0 || !copy->address || !copy->n_ports)
+            continue;
+        const struct request request = {
+            .method = "GET", .path = health->http, .anonymous = true, .timeout_ms = PROBE_MS};
+        bool brackets = strchr(copy->address, ':') && *copy->address != '[';
+        const char *at = CELL(brackets ? "[%.255s]:%u" : "%.255s:%u", copy->address, RESOURCES_PORTS_OF(copy)[0]->port);
+        struct answer answer;
+        bool fails = client_request(at, &request, &answer) == 0 && answer.status >= 400;
+        if (fails)
+            service_say(c, "%s: its health check will fail while http://%s%s answers with status %d", copy->task, at,
+                        health->http, answer.status);
+        answer_done(&answer);
+        return fails;
+    }
+    return false;
+}
+
+/* ---- tables ---- */
+
+/* Reasons stand below the table, where a narrow terminal does not cut them. */
+static void reasons_print(const struct service_client *c, const ServiceView *view) {
+    bool first = true;
+    for (size_t i = 0; i < view->n_services; i++) {
+        if (!*view->services[i]->reason) continue;
+        if (first) (void)putchar('\n');
+        first = false;
+        service_say(c, "%s: %s", view->services[i]->name, view->services[i]->reason);
+    }
+}
+
+static void services_print(const ServiceView *view) {
+    struct table *t = table_new((const char *const[]){"NAME", "UP", "STATUS", "VERSION", "COMMAND", NULL});
+    for (size_t i = 0; i < view->n_services; i++) {
+        const ServiceRow *s = view->services[i];
+        table_row(t, (const char *const[]){s->name, s->job ? "job" : CELL("%u/%u", s->ready, s->count), s->status,
+                                           CELL("%" PRIu64, s->version), s->command});
+    }
+    table_print_free(t);
+}
+
+static void jobs_print(const ServiceView *view) {
+    struct table *t =
+        table_new((const char *const[]){"NAME", "STATUS", "LAST", "NEXT", "CRON", "ZONE", "COMMAND", NULL});
+    for (size_t i = 0; i < view->n_services; i++) {
+        const ServiceRow *s = view->services[i];
+        char next[32];
+        table_row(t, (const char *const[]){s->name, s->status, s->last_run ? s->last_run->result : NULL,
+                                           s->next_due_wall_ms ? service_time_text(s->next_due_wall_ms, next) : NULL,
+                                           s->cron, s->zone || !s->cron ? s->zone : "UTC", s->command});
+    }
+    table_print_free(t);
+}
+
+static const char *address_text(const CopyRow *copy, char ret[CELL_BYTES]) {
+    if (!copy->address || !copy->n_ports || service_copy_ended(copy)) return NULL;
+    bool brackets = strchr(copy->address, ':') && *copy->address != '[';
+    int len = snprintf(ret, CELL_BYTES, brackets ? "[%.255s]" : "%.255s", copy->address);
+    for (size_t i = 0; i < copy->n_ports && len < CELL_BYTES; i++)
+        len += snprintf(ret + len, CELL_BYTES - (size_t)len, "%c%u", i ? ',' : ':', RESOURCES_PORTS_OF(copy)[i]->port);
+    return ret;
+}
+
+static uint64_t attempt_of(const char *task) {
+    const char *dot = task ? strrchr(task, '.') : NULL;
+    return dot ? strtoull(dot + 1, NULL, 10) : 0;
+}
+
+/* The last end of a slot may have been replaced long ago, by the copy that an update replaces now. */
+static bool replaces_lost(const CopyRow *copy) {
+    const Conclave__Catalog__End *end = copy->n_ends ? copy->ends[0] : NULL;
+    return end && (!strcmp(end->state, "TASK_LOST") || !strcmp(end->state, "TASK_UNREACHABLE")) &&
+           attempt_of(copy->task) == attempt_of(end->task) + 1;
+}
+
+static const char *note_text(const CopyRow *copy, char ret[CELL_BYTES]) {
+    const char *end = copy->n_ends ? copy->ends[0]->message : "";
+    if (copy->next_try_ms) return cell(ret, "next try in %" PRIu64 " s; %s", (copy->next_try_ms + 999) / 1000, end);
+    if (!strcmp(copy->status, "unreachable")) return "its machine is unreachable; it may still run";
+    if (copy->silent) return "its machine is silent";
+    if (copy->run && !strcmp(copy->run->result, "cancelled"))
+        return "by a later run, stop, a drain or task kill; conclave events says which";
+    if (copy->old) return "being replaced";
+    for (size_t i = service_copy_ended(copy); copy->run && i < copy->n_ends; i++)
+        if (!strcmp(copy->ends[i]->state, "TASK_LOST"))
+            return cell(ret, "may have run twice; %s: %s", copy->ends[i]->task, copy->ends[i]->message);
+    if (service_copy_ended(copy)) return end;
+    if (replaces_lost(copy)) return cell(ret, "replaces %s, which was lost", copy->ends[0]->task);
+    return copy->failures ? cell(ret, "restart %u; %s", copy->failures, end) : NULL;
+}
+
+void service_copies_print(const ServiceView *view) {
+    size_t waiting = 0;
+    if (!view->n_copies) return;
+    struct table *t =
+        table_new((const char *const[]){"COPY", "STATUS", "VERSION", "AGE", "ADDRESS", "MACHINE", "NOTE", NULL});
+    for (size_t i = 0; i < view->n_copies; i++) {
+        const CopyRow *copy = view->copies[i];
+        char age[32], address[CELL_BYTES], note[CELL_BYTES];
+        if (!strcmp(copy->status, "waiting")) { /* the task in its row is an earlier one */
+            if (waiting++ < WAITING_SHOWN)
+                table_row(t, (const char *const[]){CELL("%s.%" PRIu64, copy->service, copy->slot), copy->status,
+                                                   CELL("%" PRIu64, copy->version), NULL, NULL, NULL,
+                                                   "has no machine yet"});
+            continue;
+        }
+        table_row(t, (const char *const[]){copy->task ? copy->task : CELL("%s.%" PRIu64, copy->service, copy->slot),
+                                           copy->healthy && !strcmp(copy->status, "running") ? "healthy" : copy->status,
+                                           CELL("%" PRIu64, copy->version),
+                                           copy->started_wall_ms ? age_text(copy->started_wall_ms, age) : NULL,
+                                           address_text(copy, address), copy->host, note_text(copy, note)});
+    }
+    table_print_free(t);
+    if (waiting > WAITING_SHOWN) printf("%zu more copies wait for a machine\n", waiting - WAITING_SHOWN);
+}
+
+static void runs_print(const ServiceView *view) {
+    struct table *t = table_new((const char *const[]){"RUN", "RESULT", "TOOK", "MACHINE", "NOTE", "DUE", "TASK", NULL});
+    for (size_t i = 0; i < view->n_copies && view->copies[i]->run; i++) {
+        const CopyRow *copy = view->copies[i];
+        const Conclave__Catalog__Run *run = copy->run;
+        int64_t ms =
+            service_copy_ended(copy) ? (int64_t)(copy->ends[0]->ended_wall_ms - copy->ends[0]->started_wall_ms) : -1;
+        char due[32], took[32], note[CELL_BYTES];
+        (void)duration_text(ms, took);
+        table_row(t, (const char *const[]){
+                         run->label, CELL("%s%s", run->result, run->late ? " (late)" : ""), took, copy->host,
+                         strcmp(run->result, "skipped") ? note_text(copy, note) : "an earlier run had not ended",
+                         service_time_text(run->due_wall_ms, due), copy->task});
+        if (!run->missed) continue;
+        (void)service_time_text(run->missed_from_wall_ms, due);
+        table_row(t, (const char *const[]){NULL, "missed", NULL, NULL, CELL("%" PRIu64 " from %s on", run->missed, due),
+                                           due, NULL});
+    }
+    table_print_free(t);
+    const ServiceRow *job = view->services[0];
+    char from[32], until[32];
+    if (job->unknown_from_wall_ms)
+        printf("The cluster was restored: runs due from %s to %s are not known, and are not made up.\n",
+               service_time_text(job->unknown_from_wall_ms, from),
+               service_time_text(job->unknown_until_wall_ms, until));
+}
+
+/* ---- ps and job ls ---- */
+
+static void left_out_tell(const ServiceView *view) {
+    if (view->slots_left_out)
+        fprintf(stderr, "conclave: %" PRIu64 " more copies are not shown; conclave task ls lists those that run\n",
+                view->slots_left_out);
+}
+
+static int list_show(struct service_client *c, bool jobs) {
+    ProtobufCMessage *message = NULL;
+    bool table = c->o.output == OUTPUT_TABLE;
+    const char *path = CELL(SERVICES_PATH "?limit=%d%s", SERVICE_ROWS_MAX,
+                            jobs    ? "&kind=job"
+                            : table ? ""
+                                    : "&copies=1");
+    int rc = service_get(c, path, &conclave__catalog__services__descriptor, &c->arena, &message);
+    if (rc) return rc;
+    const ServiceView *view = (const ServiceView *)message;
+    if (table) {
+        (jobs ? jobs_print : services_print)(view);
+        reasons_print(c, view);
+        if (!view->n_services && !jobs)
+            fprintf(stderr, "conclave: there are no services; conclave run --name makes one, and conclave task ls "
+                            "lists the tasks of frameworks\n");
+    } else if (jobs) {
+        struct rows rows;
+        rows_begin(&rows, c->o.output);
+        for (size_t i = 0; i < view->n_services; i++)
+            rows_message(&rows, &view->services[i]->base);
+        rows_end(&rows);
+    } else {
+        print_row(message);
+        left_out_tell(view);
+    }
+    return 0;
+}
+
+static int ps_show(struct service_client *c, ServiceView *view) {
+    if (!view) return list_show(c, false);
+    bool job = view->services[0]->job;
+    if (c->o.output == OUTPUT_TABLE) {
+        (job ? jobs_print : services_print)(view);
+        if (view->n_copies) (void)putchar('\n');
+        if (view->n_copies) (job ? runs_print : service_copies_print)(view);
+        reasons_print(c, view);
+        (void)service_health_tell(c, view);
+    } else {
+        view->n_versions = 0;
+        print_row(&view->base);
+    }
+    left_out_tell(view);
+    return 0;
+}
+
+static int jobs_show(struct service_client *c, ServiceView *view) {
+    (void)view;
+    return list_show(c, true);
+}
+
+/* ---- history ---- */
+
+static int runs_show(struct service_client *c, ServiceView *view) {
+    const char *name = view->services[0]->name;
+    struct rows rows;
+    if (!view->services[0]->job)
+        return err_set(&c->err, ERR_NOT_FOUND, "%s is not a job; conclave history %s shows its versions", name, name);
+    if (c->o.output == OUTPUT_TABLE) {
+        runs_print(view);
+        return 0;
+    }
+    rows_begin(&rows, c->o.output);
+    for (size_t i = 0; i < view->n_copies; i++)
+        rows_message(&rows, &view->copies[i]->base);
+    rows_end(&rows);
+    return 0;
+}
+
+static void version_print(const struct service_client *c, const ServiceView *view, size_t i) {
+    const VersionRow *v = view->versions[i], *base = service_version(view, v->from);
+    struct buf changes;
+    char when[32];
+    service_say(c, "version %" PRIu64 "  %s%s%s%s%s", v->version, service_time_text(v->created_wall_ms, when),
+                base ? CELL("  from %" PRIu64, base->version) : "", v->wanted ? "  current" : "",
+                v->failure ? "  failed: " : "", v->failure ? v->failure : "");
+    buf_init(&changes, COMPOSE_FILE_MAX);
+    const struct compose_service before = {.spec = base ? base->stored : NULL}, after = {.spec = v->stored};
+    if (!compose_diff(base ? &before : NULL, &after, c->show_values, &changes) && base)
+        service_say(c, "  the same as version %" PRIu64, base->version);
+    service_say_lines(c, &changes);
+    buf_done(&changes);
+}
+
+static int history_show(struct service_client *c, ServiceView *view) {
+    if (c->o.output != OUTPUT_TABLE) {
+        print_row(&view->base);
+        return 0;
+    }
+    for (size_t i = 0; i < view->n_versions; i++)
+        version_print(c, view, i);
+    if (!view->versions[0]->wanted)
+        service_say(c, "It was rolled back to version %" PRIu64 "; conclave events %s tells when.",
+                    view->services[0]->version, view->services[0]->name);
+    if (view->services[0]->job) (void)putchar('\n');
+    if (view->services[0]->job) runs_print(view);
+    return 0;
+}
+
+static int inspect_show(struct service_client *c, ServiceView *view) {
+    const struct compose_service service = service_wanted(view);
+    struct buf file;
+    if (service_version(view, view->services[0]->version)->environment_hidden)
+        (void)fprintf(stderr, "conclave: the environment of %s is left out, because you may only view the service\n",
+                      service.name);
+    if (c->o.output != OUTPUT_TABLE) {
+        printf("%s\n", service_json(c, &service));
+        return 0;
+    }
+    buf_init(&file, COMPOSE_FILE_MAX);
+    int rc = compose_file_print(&service, &file);
+    if (rc == 0) (void)fwrite(file.data, 1, file.len, stdout);
+    buf_done(&file);
+    return rc ? err_set(&c->err, rc, "%s is too large to print", service.name) : 0;
+}
+
+/* Runs a command without flags of its own. `show` gets the service that the operand names, or NULL. */
+static int show_main(int (*show)(struct service_client *c, ServiceView *view), int argc, char **argv) {
+    struct service_client c = {.shows_only = true};
+    const struct flag table[] = {
+        OPTION_FLAGS(c.o),
+        {"all,a", FLAG_ABSENT, .help = "what is stopped is shown too; conclave task ls -a lists ended tasks"},
+        show == history_show ? (struct flag)SHOW_VALUES_FLAG(c) : (struct flag){0},
+        {0}};
+    ServiceView *view = NULL;
+    int rest, code;
+    if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
+    int rc = rest < argc ? service_need_of(&c, argv[rest], &view) : 0;
+    CHECK(rc || view || show == ps_show || show == jobs_show);
+    return service_client_end(&c, rc ? rc : show(&c, view));
+}
+
+int ps_main(int argc, char **argv) {
+    return show_main(ps_show, argc, argv);
+}
+
+int inspect_main(int argc, char **argv) {
+    return show_main(inspect_show, argc, argv);
+}
+
+int history_main(int argc, char **argv) {
+    return show_main(history_show, argc, argv);
+}
+
+int job_ls_main(int argc, char **argv) {
+    return show_main(jobs_show, argc, argv);
+}
+
+int job_history_main(int argc, char **argv) {
+    return show_main(runs_show, argc, argv);
+}
+
+/* ---- why ---- */
+
+static void why_print(struct service_client *c, const ServiceView *view, const Conclave__Catalog__Why *why) {
+    const ServiceRow *s = view->services[0];
+    service_say(c, "%s is %s%s", s->name, s->status,
+                s->job ? "" : CELL("; %u of %u copies are up", s->ready, s->count));
+    char next[32];
+    if (s->last_run) service_say(c, "The last run, %s: %s.", s->last_run->label, s->last_run->result);
+    if (s->next_due_wall_ms) service_say(c, "The next run is at %s.", service_time_text(s->next_due_wall_ms, next));
+    if (*s->reason) service_say(c, "%s", s->reason);
+    (void)service_health_tell(c, view);
+    service_last_output(c, s, s->reason_task, stdout);
+    (void)putchar('\n');
+    struct table *t = table_new((const char *const[]){"MACHINE", "COPIES", "ROOM FOR ONE MORE", NULL});
+    for (size_t i = 0; i < why->n_machines; i++) {
+        const Conclave__Catalog__Machine *m = why->machines[i];
+        table_row(t, (const char *const[]){m->host, CELL("%u", m->copies),
+                                           strcmp(m->kind, "fits") ? CELL("no: %s", m->text) : "yes"});
+    }
+    print_wide(); /* the reasons are what was asked for */
+    table_print_free(t);
+    if (!why->left_out) return;
+    printf("\n%" PRIu64 " more machines are not shown. Of all machines:\n  %u have room\n", why->left_out, why->fit);
+    for (size_t i = 0; i < why->n_misfits; i++)
+        service_say(c, "  %u are like %s: %s", why->misfits[i]->machines, why->misfits[i]->example,
+                    why->misfits[i]->text);
+}
+
+int why_main(int argc, char **argv) {
+    struct service_client c = {.shows_only = true};
+    const char *machine = NULL;
+    uint64_t limit = 20, offset = 0;
+    const struct flag table[] = {
+        OPTION_FLAGS(c.o),
+        {"machine", FLAG_STRING, &machine, 1, 255, false, "AGENT", "show only this machine, by its host name or id"},
+        {"limit", FLAG_U64, &limit, 1, SERVICE_ROWS_MAX, false, "N", "show at most N machines (20)"},
+        {"offset", FLAG_U64, &offset, 0, UINT32_MAX, false, "N", "skip the first N machines"},
+        {0}};
+    ProtobufCMessage *why = NULL;
+    ServiceView *view = NULL;
+    struct buf path;
+    int rest, code;
+    if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
+    int rc = service_need_of(&c, argv[rest], &view);
+    if (rc) return service_client_end(&c, rc);
+    buf_init(&path, 4096);
+    (void)buf_printf(&path, SERVICES_PATH "/%s/why?limit=%" PRIu64 "&offset=%" PRIu64 "%s", view->services[0]->name,
+                     limit, offset, machine ? "&machine=" : "");
+    url_component(machine ? machine : "", &path);
+    CHECK(buf_append_byte(&path, '\0') == 0);
+    rc = service_get(&c, (const char *)path.data, &conclave__catalog__why__descriptor, &c.arena, &why);
+    buf_done(&path);
+    if (rc == 0 && c.o.output == OUTPUT_TABLE) why_print(&c, view, (const Conclave__Catalog__Why *)why);
+    if (rc == 0 && c.o.output != OUTPUT_TABLE) print_row(why);
+    return service_client_end(&c, rc);
+}

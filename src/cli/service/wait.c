@@ -1,0 +1,287 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/wait.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/crc32c.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/print.h"
+#include "cli/service/logs.h"
+#include "cli/service/show.h"
+
+#define WAIT_MS         10000
+#define LOOK_MS         200
+#define STEADY_MS       1000 /* the same copies must run for so long, because one that exits at once also runs first */
+#define STEADY_AGAIN_MS 3000 /* the same after a copy has failed */
+#define EXPLAIN_MS      1000
+#define COPIES_SHOWN    20
+
+enum outcome { GOES_ON, SUCCEEDED, FAILED };
+
+struct watch {
+    struct service_client *c;
+    const struct waiting *how;
+    struct awaited awaited;
+    enum outcome outcome;
+    uint64_t since_ms;  /* the time limit counts from here */
+    uint64_t steady_ms; /* since when all copies are ready and have this checksum of their ids; 0: they are not */
+    uint32_t checksum;
+    uint64_t probed_ms; /* when a copy was last asked for its health */
+    bool update_failed, health_told;
+    char said[400];
+};
+
+static bool time_over(const struct watch *w, uint64_t more_ms) {
+    return clock_mono_ms() - w->since_ms >= (w->how->ms ? w->how->ms : WAIT_MS + more_ms);
+}
+
+/* Prints a line of progress, unless it is the same as the last one. */
+static void progress_say(struct watch *w, const char *text) {
+    if (!strncmp(w->said, text, sizeof w->said - 1)) return;
+    (void)snprintf(w->said, sizeof w->said, "%s", text);
+    service_say(w->c, "%s: %s", w->awaited.name, text);
+}
+
+static enum outcome give_up(const struct watch *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static enum outcome give_up(const struct watch *w, const char *fmt, ...) {
+    char text[1000];
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    text_plain(text);
+    fprintf(stderr, "conclave: %s: %s\n", w->awaited.name, text);
+    return FAILED;
+}
+
+/* ---- copies that are to end ---- */
+
+static enum outcome end_judge(struct watch *w, const ServiceView *view) {
+    if (!view || !strcmp(view->services[0]->status, "stopped")) {
+        service_say(w->c, "%s: %s", w->awaited.name, view ? "stopped; conclave restart starts it again" : "removed");
+        return SUCCEEDED;
+    }
+    if (!view->services[0]->stopped) return give_up(w, "somebody has started it again");
+    struct policy policy;
+    uint64_t grace_ms = 0;
+    if (spec_read(service_wanted(view).spec, &policy, &w->c->err) == 0) {
+        grace_ms = policy.stop_grace_ms;
+        policy_done(&policy);
+    }
+    char text[sizeof w->said], grace[32];
+    (void)snprintf(text, sizeof text,
+                   "waiting up to %s for its copies to end; conclave task kill --grace 0 COPY ends one now",
+                   duration_text((int64_t)grace_ms, grace));
+    if (clock_mono_ms() - w->since_ms >= EXPLAIN_MS) progress_say(w, text);
+    if (!time_over(w, grace_ms)) return GOES_ON;
+    return give_up(w, "some copies have not ended yet; conclave ps %s shows them", w->awaited.name);
+}
+
+/* ---- updates ---- */
+
+/* Says what the replacement waits for, because a copy takes many seconds. Returns "" if none is under way. */
+static const char *step_text(const ServiceView *view) {
+    const ServiceRow *s = view->services[0];
+    for (size_t i = 0; i < view->n_copies; i++)
+        if (view->copies[i]->old && !strcmp(view->copies[i]->status, "stopping")) return "draining an old copy";
+    if (s->n_misfits || (s->trouble && strstr(s->reason, " waits for "))) return s->reason;
+    if (!s->deployment->replacing) return "";
+    for (size_t i = 0; i < view->n_copies; i++) {
+        const CopyRow *copy = view->copies[i];
+        if (copy->old || copy->version != s->version) continue;
+        if (!strcmp(copy->status, "unhealthy")) return "a new copy fails its health check";
+        if (!strcmp(copy->status, "starting") && service_wanted(view).spec->health)
+            return "a new copy has not passed its health check yet";
+    }
+    return strcmp(s->phase, "updating") ? "watching that a copy stays up" : "watching a new copy";
+}
+
+/* Returns the last end of a copy that holds a rollback up. */
+static const Conclave__Catalog__End *rollback_obstacle(const ServiceView *view) {
+    const ServiceRow *s = view->services[0];
+    for (size_t i = 0; i < view->n_copies && !strcmp(s->phase, "rolling-back"); i++) {
+        const CopyRow *copy = view->copies[i];
+        if (copy->version == s->version && service_copy_ended(copy) &&
+            (copy->failures > 1 || !strcmp(copy->status, "failed")))
+            return copy->ends[0];
+    }
+    return NULL;
+}
+
+/* Returns the message with which a task has ended, or NULL. `task` may be NULL. */
+static const char *end_message(const ServiceView *view, const char *task) {
+    for (size_t i = 0; task && i < view->n_copies; i++)
+        for (size_t k = 0; k < view->copies[i]->n_ends; k++)
+            if (!strcmp(view->copies[i]->ends[k]->task, task)) return view->copies[i]->ends[k]->message;
+    return NULL;
+}
+
+static enum outcome update_judge(struct watch *w, const ServiceView *view) {
+    const ServiceRow *s = view->services[0];
+    const VersionRow *ours = service_version(view, w->awaited.version);
+    bool paused = !strcmp(s->phase, "paused");
+    char text[sizeof w->said];
+    if (!w->update_failed && (paused || s->version != w->awaited.version)) {
+        if (!paused && !(ours && ours->failure))
+            return give_up(w, "somebody has asked for version %" PRIu64 " meanwhile", s->version);
+        w->update_failed = true;
+        const char *failure = ours && ours->failure ? ours->failure : s->reason;
+        const char *with_cause = strstr(s->reason, failure);
+        /* After the rollback, the reason may be about another trouble. */
+        const char *end = with_cause || !ours ? NULL : end_message(view, ours->failed_task);
+        (void)give_up(w, "version %" PRIu64 " has failed: %s%s%s", w->awaited.version,
+                      with_cause ? with_cause : failure, end && *end ? ": " : "", end ? end : "");
+        service_last_output(w->c, s, ours ? ours->failed_task : NULL, stderr);
+    }
+    if (paused) return give_up(w, "the update is paused; go on with conclave update or conclave rollback");
+    if (!s->deployment)
+        return give_up(w, "rolled back to version %" PRIu64 "; %u of %u copies are up", s->version, s->ready, s->count);
+    const Conclave__Catalog__End *end = rollback_obstacle(view);
+    if (end) {
+        (void)give_up(w, "version %" PRIu64 " does not stay up: %s: %s", s->version, end->task, end->message);
+        service_last_output(w->c, s, end->task, stderr);
+        return give_up(w,
+                       "the rollback waits for that copy; conclave rollback %s --to VERSION or conclave update ends it",
+                       s->name);
+    }
+    if (s->deployment->stuck) {
+        (void)give_up(w, "%s", s->reason);
+        return give_up(w, "the masters keep trying; conclave rollback %s --to VERSION or conclave update ends that",
+                       s->name);
+    }
+    (void)snprintf(text, sizeof text, "%s version %" PRIu64 ": %u of %u copies done%s%s",
+                   strcmp(s->phase, "updating") ? "rolling back to" : "updating to", s->version, s->deployment->done,
+                   s->count, *step_text(view) ? "; " : "", step_text(view));
+    progress_say(w, text);
+    if (!w->how->ms) w->since_ms = clock_mono_ms(); /* each step of an update has a deadline at the masters */
+    return time_over(w, 0) ? give_up(w, "the update goes on; conclave ps %s shows it", s->name) : GOES_ON;
+}
+
+/* ---- copies that are to run ---- */
+
+struct tally {
+    uint32_t checksum, finished;
+    bool has_failed, gave_up;
+};
+
+static struct tally copies_tally(const ServiceView *view) {
+    struct tally t = {0};
+    for (size_t i = 0; i < view->n_copies; i++) {
+        const CopyRow *copy = view->copies[i];
+        if (copy->slot > view->services[0]->count) continue;
+        if (copy->ready && copy->task) t.checksum = crc32c(t.checksum, copy->task, strlen(copy->task));
+        t.finished += !strcmp(copy->status, "finished");
+        t.gave_up |= !strcmp(copy->status, "failed");
+        t.has_failed |= copy->failures > 0;
+    }
+    return t;
+}
+
+static enum outcome start_give_up(const struct watch *w, const ServiceView *view, const struct tally *t) {
+    const ServiceRow *s = view->services[0];
+    (void)give_up(w, "%u of %u copies are up: %s", s->ready, s->count, *s->reason ? s->reason : "it is still starting");
+    service_last_output(w->c, s, s->reason_task, stderr);
+    if (t->has_failed && s->count > 1 && !service_wanted(view).spec->n_port_names)
+        (void)give_up(w, "if it is a server, let it listen on $PORT, and put the command in single quotes");
+    return give_up(w, "%s; conclave why %s says more, and conclave down %s removes it",
+                   t->gave_up ? "its restart policy allows no more attempts" : "the masters keep trying", s->name,
+                   s->name);
+}
+
+static enum outcome start_judge(struct watch *w, const ServiceView *view) {
+    const ServiceRow *s = view->services[0];
+    const struct tally t = copies_tally(view);
+    uint64_t now = clock_mono_ms();
+    bool all = s->ready + t.finished >= s->count;
+    if (all && w->steady_ms && w->checksum == t.checksum) {
+        if (now - w->steady_ms < (t.has_failed ? STEADY_AGAIN_MS : STEADY_MS)) return GOES_ON;
+        service_say(w->c, "%s: %u of %u copies %s (version %" PRIu64 ")", s->name, t.finished ? t.finished : s->count,
+                    s->count, t.finished ? "have finished" : "are up", s->version);
+        return SUCCEEDED;
+    }
+    bool may_settle = all && !w->steady_ms;
+    w->steady_ms = all ? now : 0;
+    w->checksum = t.checksum;
+    if (!t.gave_up && (may_settle || !time_over(w, 0))) {
+        if (!all && *s->reason && !*w->said && now - w->since_ms >= EXPLAIN_MS) progress_say(w, s->reason);
+        return GOES_ON;
+    }
+    return start_give_up(w, view, &t);
+}
+
+static enum outcome job_judge(const struct watch *w, const ServiceView *view) {
+    const ServiceRow *job = view->services[0];
+    const Conclave__Services__Restart *restart = service_wanted(view).spec->restart;
+    char when[32];
+    if (!job->cron)
+        service_say(w->c, "%s: it runs once; conclave logs %s -f shows its output", job->name, job->name);
+    else if (job->next_due_wall_ms)
+        service_say(w->c, "%s: the next run is at %s", job->name, service_time_text(job->next_due_wall_ms, when));
+    else
+        return time_over(w, 0) ? give_up(w, "the leader has not planned its next run; see conclave status") : GOES_ON;
+    if (restart && restart->condition && strcmp(restart->condition, "none") != 0)
+        service_say(w->c, "%s: a run whose machine is unreachable is repeated elsewhere, so its work may be done twice",
+                    job->name);
+    return SUCCEEDED;
+}
+
+static enum outcome judge(struct watch *w, const ServiceView *view) {
+    if (w->awaited.absent) {
+        service_say(w->c, "%s: it does not exist, so there is nothing to remove", w->awaited.name);
+        return SUCCEEDED;
+    }
+    if (w->how->detach) {
+        service_say(w->c, "%s: accepted; conclave ps shows the progress", w->awaited.name);
+        return SUCCEEDED;
+    }
+    if (!w->awaited.version) return end_judge(w, view);
+    if (!view || view->services[0]->stopped) return give_up(w, "it is stopped or removed");
+    const ServiceRow *s = view->services[0];
+    if (s->job) return job_judge(w, view);
+    return s->deployment || s->version != w->awaited.version ? update_judge(w, view) : start_judge(w, view);
+}
+
+static int watch_look(struct watch *w, bool alone) {
+    struct arena arena;
+    ServiceView *view = NULL;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = service_look(w->c, w->awaited.name, &arena, &view);
+    if (rc == 0) w->outcome = judge(w, view);
+    if (rc == 0 && view && w->outcome == GOES_ON && !w->health_told && clock_mono_ms() - w->probed_ms >= EXPLAIN_MS) {
+        w->health_told = service_health_tell(w->c, view);
+        w->probed_ms = clock_mono_ms();
+    }
+    if (w->outcome != GOES_ON && w->c->o.output != OUTPUT_TABLE) {
+        if (view) print_row(&view->services[0]->base);
+        if (!view) printf("{\"name\":\"%s\",\"status\":\"removed\"}\n", w->awaited.name);
+    } else if (w->outcome == SUCCEEDED && view && w->steady_ms && alone && view->n_copies <= COPIES_SHOWN) {
+        service_copies_print(view);
+    }
+    arena_done(&arena);
+    return rc;
+}
+
+int service_wait(struct service_client *c, const struct waiting *how, const struct awaited *services, size_t count) {
+    struct watch *watches = calloc(count + 1, sizeof *watches);
+    size_t open = count, failed = 0;
+    int rc = 0;
+    CHECK(watches);
+    interrupt_catch();
+    for (size_t i = 0; i < count; i++)
+        watches[i] = (struct watch){c, how, services[i], .since_ms = clock_mono_ms()};
+    while (open && rc == 0 && !interrupted()) {
+        for (size_t i = 0; i < count && rc == 0; i++) {
+            if (watches[i].outcome != GOES_ON) continue;
+            rc = watch_look(&watches[i], count == 1);
+            open -= watches[i].outcome != GOES_ON;
+            failed += watches[i].outcome == FAILED;
+        }
+        if (open) interrupt_sleep_ms(LOOK_MS);
+    }
+    free(watches);
+    if (open) fprintf(stderr, "conclave: the change is accepted and goes on; conclave ps shows the progress\n");
+    return open && interrupted() ? EXIT_INTERRUPTED : rc ? rc : failed > 0;
+}

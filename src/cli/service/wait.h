@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Follows a service after a change, and says how that ends. The masters carry the change out whether or not anybody
+ * waits, so Ctrl-C ends only the waiting. */
+#ifndef CONCLAVE_CLI_SERVICE_WAIT_H
+#define CONCLAVE_CLI_SERVICE_WAIT_H
+
+#include "cli/service/client.h"
+
+struct waiting {
+    bool detach;
+    uint64_t ms; /* 0: not given */
+};
+
+#define WAITING_FLAGS(w)                                                                                               \
+    {"detach,d", FLAG_BOOL, &(w).detach, 0, 0, false, "", "return at once"}, {                                         \
+        "wait", FLAG_TIME, &(w).ms, 1, SPEC_TIME_MAX_MS, false, "DURATION",                                            \
+            "for the copies (10s); an update is followed to its end"                                                   \
+    }
+
+struct awaited {
+    const char *name;
+    uint64_t version; /* that is to run; 0: the copies are to end */
+    bool absent;      /* it did not exist when the command began */
+};
+
+/* Waits for all services at once. Returns 0, an error, or 1 after saying why one of them is not as it should be. */
+int service_wait(struct service_client *c, const struct waiting *how, const struct awaited *services, size_t count);
+
+#endif

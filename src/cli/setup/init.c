@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave init begins a cluster of one master on this host. It also starts a data directory that was restored. */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/hex.h"
+#include "base/owner.h"
+#include "base/rng.h"
+#include "cli/command.h"
+#include "cli/access/join_tokens.h"
+#include "cli/setup/this_host.h"
+#include "cli/access/user.h"
+#include "net/tls_cert.h"
+
+#define CA_DAYS      3650
+#define FIRST_USER   "admin"
+#define MORE_MASTERS 2
+
+/* A host that was set up before keeps its cluster. It never begins a second one under the same id. */
+static int cluster_choose(struct this_host *h, struct err *err) {
+    const struct settings *s = &h->settings;
+    uint8_t id[16];
+    if (!h->node && *h->cluster_id &&
+        (settings_get(s, "master", "join", NULL) || settings_get(s, "agent", "masters", NULL)))
+        return err_set(err, ERR_EXISTS,
+                       "this host belongs to cluster %s, but has no master's data. Use conclave join, restore a "
+                       "back-up, or see Remove Conclave from a host in OPERATING.md",
+                       h->cluster_id);
+    if (strcmp(settings_get(s, "master", "tls-ca", HOST_MASTER_CA), HOST_MASTER_CA) != 0)
+        return err_set(err, ERR_EXISTS,
+                       "this master has a CA of your own, which conclave init would replace. Start it with systemctl "
+                       "enable --now conclave-master");
+    if (h->open && settings_get(s, "master", "tls-ca", NULL))
+        return err_set(err, ERR_EXISTS, "this host has a cluster with TLS, which --open does not change");
+    h->open = h->open || !strcmp(settings_get(s, "master", "open", ""), "true");
+    if (!h->node) h->node = 1;
+    if (*h->cluster_id) return 0;
+    random_bytes(id, sizeof id);
+    hex16_text(id, h->cluster_id);
+    return 0;
+}
+
+/* A new CA would cut a master off from the others, and would overwrite a key that is still in use. */
+static int ca_make(const struct this_host *h, bool begins, struct err *err) {
+    const struct tls_cert_request request = {.dir = HOST_MASTER_DIR, .days = CA_DAYS, .replace = true};
+    struct owner owner;
+    if (access(HOST_MASTER_CA, F_OK) == 0) return 0;
+    if (!begins && (h->has_peers || access(HOST_MASTER_CERT, F_OK) == 0))
+        return err_set(err, ERR_NOT_FOUND, HOST_CA_LOST);
+    if (!begins)
+        fprintf(stderr, "conclave: note: " HOST_MASTER_DIR
+                        " has no CA. A new one is made, so all other hosts must join again\n");
+    owner_become(HOST_MASTER_DIR, &owner);
+    int rc = tls_cert_ca(&request, err);
+    owner_leave(&owner);
+    return rc;
+}
+
+/* Leaves the secret empty if the cluster has users already. */
+static int first_user_make(const struct options *o, struct arena *arena, char ret_secret[CREDENTIAL_SECRET_BYTES],
+                           struct err *err) {
+    const struct request request = {.method = "GET", .path = "/conclave/v1/users", .timeout_ms = 10000};
+    ProtobufCMessage *message = NULL;
+    int rc = client_ask_message(o, &request, &conclave__admin__principals__descriptor, arena, &message, err);
+    if (rc || ((const Conclave__Admin__Principals *)message)->n_principals) return rc;
+    return user_create(o, FIRST_USER, "person", "admin", ret_secret, err);
+}
+
+static void user_print(const struct this_host *h, const char *secret) {
+    char address[ADDRESS_TEXT_MAX];
+    (void)this_host_endpoint(h, "http-port", MASTER_HTTP_PORT, address);
+    printf("\nRoot on a master's host needs no login. The web page, https://%s, and\n`conclave login` need the CA "
+           "in " HOST_PUBLIC_CA " and a user's secret.\n",
+           address);
+    if (*secret)
+        printf("The secret of the user " FIRST_USER " is shown only now:\n  %s\n", secret);
+    else
+        printf("`conclave user ls` lists the users, and `conclave user token NAME` makes a new secret.\n");
+}
+
+static int joins_print(const struct options *o, struct arena *arena, struct err *err) {
+    Conclave__Join__Token *tokens[MORE_MASTERS];
+    for (int i = 0; i < MORE_MASTERS; i++) {
+        int rc = join_token_create(o, false, 0, arena, &tokens[i], err);
+        if (rc) return rc;
+    }
+    printf("\nThree masters survive the loss of one. Within 24 hours, run one of these lines\non each of two more "
+           "hosts, as root. It installs the package and joins:\n");
+    for (int i = 0; i < MORE_MASTERS; i++)
+        printf("  CONCLAVE_JOIN='%s %s' apt-get install -y --reinstall ./conclave.deb\n", tokens[i]->host,
+               tokens[i]->token);
+    printf("Where the package is installed already, this does the same:\n");
+    for (int i = 0; i < MORE_MASTERS; i++)
+        printf("  conclave join %s %s\n", tokens[i]->host, tokens[i]->token);
+    return 0;
+}
+
+static int master_begin(struct this_host *h, struct err *err) {
+    int rc = this_host_open(h, NULL, err);
+    bool begins = h->node == 0;
+    if (rc == 0) rc = cluster_choose(h, err);
+    if (rc == 0 && !h->open) rc = ca_make(h, begins, err);
+    return rc ? rc : this_host_master(h, begins, err);
+}
+
+static int init(struct this_host *h, struct arena *arena, struct err *err) {
+    char secret[CREDENTIAL_SECRET_BYTES] = "", link[ADDRESS_TEXT_MAX];
+    Conclave__Admin__Members *members = NULL;
+    struct options o = {0};
+    int rc = master_begin(h, err);
+    if (rc == 0) rc = this_host_connect(h, &o, err);
+    if (rc == 0 && !h->open) rc = first_user_make(&o, arena, secret, err);
+    if (rc == 0 && !h->no_agent)
+        rc = this_host_agent(h, this_host_endpoint(h, "link-port", MASTER_LINK_PORT, link), true, err);
+    if (rc == 0) rc = this_host_members(&o, arena, &members, err);
+    if (rc) return rc;
+    this_host_print(h, true);
+    if (!h->open) user_print(h, secret);
+    if (members->n_members == 1) rc = joins_print(&o, arena, err);
+    if (rc == 0) printf("\nFor further hosts: conclave join-token create --agent\n");
+    return rc;
+}
+
+int init_main(int argc, char **argv) {
+    static struct this_host host;
+    const struct flag table[] = {THIS_HOST_FLAGS(host),
+                                 {"open", FLAG_BOOL, &host.open, 0, 0, false, "",
+                                  "without TLS and users: whoever reaches port 5050 is root on every agent"},
+                                 {0}};
+    struct err err = {0};
+    struct arena arena;
+    int rest, rc = usage_parse(table, argc, argv, &rest, &err);
+    if (rc) return rc == FLAGS_HELP ? 0 : usage_error(&err);
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    rc = init(&host, &arena, &err);
+    arena_done(&arena);
+    return rc ? fail(&err) : 0;
+}

@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave join HOST TOKEN adds this host to a cluster. The other side is scheduler/api/api_join.c. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/hex.h"
+#include "base/owner.h"
+#include "base/whole_file.h"
+#include "cli/client/ca_fetch.h"
+#include "cli/command.h"
+#include "cli/setup/this_host.h"
+#include "conclave/join.pb-c.h"
+#include "net/tls_cert.h"
+#include "wire/json.h"
+
+#define ASK_MS   30000
+#define VOTE_MS  10000
+#define PAUSE_US 200000
+
+struct join {
+    struct this_host host;
+    bool agent; /* the flag */
+    char token[2 * JOIN_TOKEN_BYTES];
+    struct join_token_parts parts;
+    struct address master;
+    char master_text[ADDRESS_TEXT_MAX];
+    char bundle[TLS_PEM_MAX];
+    char links[MASTERS_MAX * ADDRESS_TEXT_MAX];
+    struct arena arena;
+};
+
+/* Every user of the host can read a command line, so the token is wiped there before anything else happens. */
+static int operands_take(struct join *j, char *host, char *token, struct err *err) {
+    (void)snprintf(j->token, sizeof j->token, "%s", token);
+    memset(token, 'x', strlen(token));
+    if (strstr(host, "cvj_")) return err_set(err, ERR_INVALID, "the host comes first, and then the token");
+    if (!strcmp(j->token, "-") && fgets(j->token, sizeof j->token, stdin)) j->token[strcspn(j->token, " \r\n")] = '\0';
+    if (!join_token_parse(j->token, &j->parts))
+        return err_set(err, ERR_INVALID, "that is not a whole join token; conclave join-token create prints one");
+    if (j->agent && !j->parts.agent)
+        return err_set(err, ERR_INVALID,
+                       "this token is for a master; conclave join-token create --agent prints one for agents");
+    if (j->host.no_agent && j->parts.agent)
+        return err_set(err, ERR_INVALID, "this token is for agents: leave out --no-agent");
+    j->host.open = j->parts.open;
+    int rc = address_parse(host, MASTER_HTTP_PORT, ADDRESS_URL, &j->master, err);
+    if (rc == 0) (void)address_format(&j->master, j->master_text);
+    return rc;
+}
+
+/* ERR_BUSY: it may work in a moment. */
+static int post(struct join *j, const char *body, ProtobufCMessage **ret, struct err *err) {
+    const struct request request = {
+        .method = "POST", .path = "/conclave/v1/join", .body = body, .timeout_ms = 15000, .follow = true};
+    struct answer answer;
+    int rc = client_request(j->master_text, &request, &answer);
+    if (rc)
+        rc = err_set(err, ERR_BUSY, "%.160s; check this host's clock, and whether it reaches all masters",
+                     answer.err.text);
+    else if (answer.status == 200)
+        rc = answer_message(&answer, &conclave__join__answer__descriptor, &j->arena, ret, err);
+    else
+        rc = err_set(err, answer.status == 503 ? ERR_BUSY : ERR_FORBIDDEN, "%.*s", (int)answer.body.len,
+                     answer.body.len ? (const char *)answer.body.data : "");
+    answer_done(&answer);
+    return rc;
+}
+
+/* The request may be repeated, because the cluster knows this host by its secret. */
+static int post_patiently(struct join *j, const char *body, ProtobufCMessage **ret, struct err *err) {
+    uint64_t end_ms = clock_mono_ms() + ASK_MS;
+    int rc = post(j, body, ret, err);
+    if (rc == ERR_BUSY) fprintf(stderr, "conclave: %s; trying again for %d s\n", err->text, ASK_MS / 1000);
+    while (rc == ERR_BUSY && clock_mono_ms() < end_ms) {
+        (void)usleep(PAUSE_US);
+        rc = post(j, body, ret, err);
+    }
+    return rc;
+}
+
+static int ask(struct join *j, Conclave__Join__Request request, const Conclave__Join__Answer **ret, struct err *err) {
+    ProtobufCMessage *message = NULL;
+    struct buf body;
+    uint8_t id[16];
+    request.token = j->token;
+    request.host_secret = j->host.secret;
+    request.cluster_id = *j->host.cluster_id ? j->host.cluster_id : NULL;
+    buf_init(&body, TLS_PEM_MAX);
+    (void)json_print(&request.base, 0, &body);
+    int rc = buf_append_byte(&body, '\0') ? err_set(err, ERR_NOMEM, "out of memory")
+                                          : post_patiently(j, (const char *)body.data, &message, err);
+    buf_done(&body);
+    if (rc) return rc;
+    const Conclave__Join__Answer *answer = (const Conclave__Join__Answer *)message;
+    if (!hex16_parse(answer->cluster_id, id) ||
+        (!j->host.open && !(j->parts.agent ? answer->certificate : answer->ca_key)))
+        return err_set(err, ERR_PARSE, "the master's answer is not complete");
+    hex16_text(id, j->host.cluster_id);
+    for (size_t i = 0, len = 0; i < answer->n_links && len < sizeof j->links; i++)
+        len += (size_t)snprintf(j->links + len, sizeof j->links - len, "%s%s", i ? "," : "", answer->links[i]);
+    *ret = answer;
+    return 0;
+}
+
+static int join_as_agent(struct join *j, struct err *err) {
+    Conclave__Join__Request request = CONCLAVE__JOIN__REQUEST__INIT;
+    const Conclave__Join__Answer *answer = NULL;
+    struct tls_key_pair pair;
+    int rc = tls_key_pair_make(&pair, err);
+    request.public_key = pair.public_key;
+    if (rc == 0) rc = ask(j, request, &answer, err);
+    if (rc == 0 && !j->host.open) rc = whole_file_write(HOST_AGENT_CA, 0644, j->bundle, err);
+    if (rc == 0 && !j->host.open) rc = tls_cert_store(HOST_AGENT_CERT, answer->certificate, &pair, err);
+    if (rc == 0) rc = this_host_agent(&j->host, j->links, false, err);
+    if (rc == 0) this_host_print(&j->host, false);
+    return rc;
+}
+
+static int member_become(struct join *j, struct err *err) {
+    char peer[ADDRESS_TEXT_MAX], http[ADDRESS_TEXT_MAX], link[ADDRESS_TEXT_MAX];
+    Conclave__Join__Request request = CONCLAVE__JOIN__REQUEST__INIT;
+    const Conclave__Join__Answer *answer = NULL;
+    struct owner owner;
+    request.peer = this_host_endpoint(&j->host, NULL, MASTER_PEER_PORT, peer);
+    request.http = this_host_endpoint(&j->host, "http-port", MASTER_HTTP_PORT, http);
+    request.link = this_host_endpoint(&j->host, "link-port", MASTER_LINK_PORT, link);
+    int rc = ask(j, request, &answer, err);
+    if (rc == 0) j->host.node = answer->node;
+    if (rc || j->host.open) return rc;
+    owner_become(HOST_MASTER_DIR, &owner);
+    rc = whole_file_write(HOST_CA_KEY, 0600, answer->ca_key, err);
+    if (rc == 0) rc = whole_file_write(HOST_MASTER_CA, 0644, j->bundle, err);
+    owner_leave(&owner);
+    return rc;
+}
+
+/* A host with a master's data goes on as that master, and leaves the token unused. */
+static int member_resume(struct join *j, struct err *err) {
+    char own[TLS_PEM_MAX] = "";
+    (void)whole_file_read(HOST_MASTER_CA, own, sizeof own, NULL);
+    if (!*own && *j->bundle && !settings_get(&j->host.settings, "master", "open", NULL))
+        return err_set(err, ERR_NOT_FOUND, HOST_CA_LOST);
+    if (strncmp(own, j->bundle, sizeof own) != 0)
+        return err_set(err, ERR_EXISTS,
+                       "this host is a master of another cluster, %s: see Remove Conclave from a host in OPERATING.md",
+                       j->host.cluster_id);
+    fprintf(stderr,
+            "conclave: note: this host has the data of master %" PRIu64
+            ", and goes on as that one. If that was removed or lost, stop it and empty its data directory first\n",
+            j->host.node);
+    (void)this_host_endpoint(&j->host, "link-port", MASTER_LINK_PORT, j->links);
+    return 0;
+}
+
+/* Waits for the promotions that are due, and says what came of them. */
+static int vote_await(struct join *j, struct err *err) {
+    struct options o = {0};
+    uint64_t end_ms = clock_mono_ms() + VOTE_MS;
+    size_t voters = 0;
+    bool votes = false;
+    int rc = this_host_connect(&j->host, &o, err);
+    for (Conclave__Admin__Members *all; rc == 0 && (rc = this_host_members(&o, &j->arena, &all, err)) == 0;) {
+        voters = 0;
+        for (size_t i = 0; i < all->n_members; i++) {
+            bool voter = !strcmp(all->members[i]->role, "voter");
+            voters += voter;
+            if (all->members[i]->id == j->host.node) votes = voter;
+        }
+        if (all->n_members - voters <= voters % 2 || clock_mono_ms() > end_ms) break;
+        (void)usleep(PAUSE_US);
+    }
+    if (rc) return rc;
+    if (votes)
+        printf("%zu masters vote, so the cluster survives the loss of %zu.\n", voters, (voters - 1) / 2);
+    else
+        printf("It gets its vote when one more master joins or a voter is removed, because the\nnumber of voters stays "
+               "odd.\n");
+    return 0;
+}
+
+static int join_as_master(struct join *j, struct err *err) {
+    int rc = j->host.node ? member_resume(j, err) : member_become(j, err);
+    if (rc == 0) rc = this_host_master(&j->host, false, err);
+    if (rc == 0 && !j->host.no_agent) rc = this_host_agent(&j->host, j->links, true, err);
+    if (rc) return rc;
+    this_host_print(&j->host, true);
+    return vote_await(j, err);
+}
+
+int join_main(int argc, char **argv) {
+    static struct join j;
+    const struct flag table[] = {
+        {"agent", FLAG_BOOL, &j.agent, 0, 0, false, "", "run an agent alone; it needs a token for agents"},
+        THIS_HOST_FLAGS(j.host),
+        {0}};
+    struct err err = {0};
+    int rest, rc = usage_parse(table, argc, argv, &rest, &err);
+    if (rc == 0) rc = operands_take(&j, argv[rest], argv[rest + 1], &err);
+    if (rc) return rc == FLAGS_HELP ? 0 : usage_error(&err);
+    arena_init(&j.arena, CLIENT_ANSWER_MAX);
+    rc = this_host_open(&j.host, &j.master, &err);
+    if (rc == 0 && !j.host.open) rc = ca_fetch(j.master_text, j.parts.ca_hash, j.bundle, &err);
+    if (rc == 0) rc = j.parts.agent ? join_as_agent(&j, &err) : join_as_master(&j, &err);
+    arena_done(&j.arena);
+    return rc ? fail(&err) : 0;
+}

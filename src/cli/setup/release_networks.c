@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The package runs `conclave release-networks` at its removal, after it has stopped the agent and the tasks. */
+#include <stdio.h>
+
+#include "agent/lifecycle/network_release.h"
+#include "base/exit_status.h"
+#include "base/settings.h"
+#include "cli/client/settings.h"
+#include "cli/command.h"
+
+int release_networks_main(int argc, char **argv) {
+    static struct settings file;
+    struct err err = {0};
+    (void)argv;
+    if (argc > 1) {
+        fprintf(stderr, "conclave: release-networks takes no arguments; it reads work-dir from %s\n",
+                client_settings_path());
+        return EXIT_USAGE;
+    }
+    int rc = settings_read(client_settings_path(), &file, &err);
+    if (rc && rc != ERR_NOT_FOUND) {
+        fprintf(stderr, "conclave: %s\n", err.text);
+        return 1;
+    }
+    const char *work = settings_get(&file, "agent", "work-dir", NULL);
+    return !work || network_release_all(work) ? 0 : 1;
+}

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What conclave init and conclave join do to the host that they run on: its keys, its configuration file, its units.
+ * Each step can be repeated, so a command that was interrupted goes on when it is given again. */
+#ifndef CONCLAVE_CLI_SETUP_THIS_HOST_H
+#define CONCLAVE_CLI_SETUP_THIS_HOST_H
+
+#include "base/settings.h"
+#include "cli/client/client.h"
+#include "conclave/admin.pb-c.h"
+#include "net/address.h"
+#include "net/join_token.h"
+
+#define MASTER_USER      "conclave"
+#define HOST_TLS_DIR     "/var/lib/conclave-tls"
+#define HOST_MASTER_DIR  HOST_TLS_DIR "/master"
+#define HOST_AGENT_DIR   HOST_TLS_DIR "/agent"
+#define HOST_MASTER_CA   HOST_MASTER_DIR "/ca.pem"
+#define HOST_MASTER_CERT HOST_MASTER_DIR "/master.pem"
+#define HOST_CA_KEY      HOST_MASTER_DIR "/ca.key"
+#define HOST_AGENT_CA    HOST_AGENT_DIR "/ca.pem"
+#define HOST_AGENT_CERT  HOST_AGENT_DIR "/agent.pem"
+#define HOST_PUBLIC_CA   "/etc/conclave/ca.pem"
+
+#define HOST_CA_LOST                                                                                                   \
+    "this master has lost its CA. Copy ca.pem and ca.key from another master or the back-up into " HOST_MASTER_DIR     \
+    ", and give this command again"
+
+struct this_host {
+    const char *advertise; /* flags, like the next two */
+    bool no_agent, open;
+    struct settings settings;
+    struct address address; /* where the others reach it */
+    char secret[JOIN_SECRET_BYTES];
+    char cluster_id[33]; /* "": it belongs to no cluster yet */
+    uint64_t node;       /* of its master; at first that of its data directory, or 0 if that is empty */
+    bool has_peers;      /* that directory has met other masters */
+};
+
+#define THIS_HOST_FLAGS(h)                                                                                             \
+    {"advertise", FLAG_STRING, &(h).advertise, 1,                                                                      \
+     100,         false,       "HOST",         "the address or name at which the other hosts reach this one"},         \
+    {                                                                                                                  \
+        "no-agent", FLAG_BOOL, &(h).no_agent, 0, 0, false, "", "run a master alone, so that no task runs on this host" \
+    }
+
+/* Locks the host until the process ends, and reads what it has. Its address is the one that leads to `towards`, which
+ * may be NULL. */
+int this_host_open(struct this_host *h, const struct address *towards, struct err *err);
+/* Writes HOST:PORT of its master. `key` is the setting that can change the port, or NULL. */
+char *this_host_endpoint(const struct this_host *h, const char *key, uint16_t usual, char ret[ADDRESS_TEXT_MAX]);
+
+/* Sets up and starts the master, whose CA must be in place. Only with `begins` does it begin a cluster. */
+int this_host_master(struct this_host *h, bool begins, struct err *err);
+/* Sets up and starts the agent. With `sign`, the CA of this host's master makes its certificate. */
+int this_host_agent(struct this_host *h, const char *masters, bool sign, struct err *err);
+/* Points the options at this host's master, which runs. */
+int this_host_connect(const struct this_host *h, struct options *o, struct err *err);
+/* Asks that master who the members are. */
+int this_host_members(const struct options *o, struct arena *arena, Conclave__Admin__Members **ret, struct err *err);
+/* Says what the host is now. */
+void this_host_print(const struct this_host *h, bool master);
+
+#endif

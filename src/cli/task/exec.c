@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave task exec runs a command inside a task, and task attach joins the task's own terminal. */
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/command.h"
+#include "cli/task/exec_session.h"
+#include "cli/client/lookup.h"
+
+#define LEADER_MS 3000
+
+/* The session goes through the leader, unless the user has named a single master. */
+static int enter(const struct options *o, const Conclave__Admin__Task *task, struct exec_wish wish, struct err *err) {
+    char leader[HOST_PORT_MAX];
+    struct buf path;
+    if (o->master_count > 1 && client_leader(o, LEADER_MS, leader, err)) return err->code;
+    buf_init(&path, 4096);
+    (void)buf_append_str(&path, "/conclave/v1/exec?task=");
+    url_component(task->id, &path);
+    (void)buf_append_str(&path, "&framework=");
+    url_component(task->framework, &path);
+    (void)buf_append_byte(&path, '\0');
+    wish.master = o->master_count > 1 ? leader : o->masters[0];
+    wish.path = (const char *)path.data;
+    int rc = path.failed ? err_set(err, ERR_INVALID, "the id is too long") : exec_session_run(&wish, err);
+    buf_done(&path);
+    return rc;
+}
+
+static int find_and_enter(const struct options *o, const char *name, const char *framework, struct exec_wish wish) {
+    struct err err = {0};
+    struct arena arena;
+    ProtobufCMessage *task = NULL;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = lookup(o, "task", name, framework, &arena, &task, &err);
+    if (rc == 0) rc = enter(o, (const Conclave__Admin__Task *)task, wish, &err);
+    arena_done(&arena);
+    return rc < 0 ? fail(&err) : rc;
+}
+
+int task_exec_main(int argc, char **argv) {
+    struct options o = {0};
+    struct flag_list env = {0};
+    struct exec_wish wish = {.env = &env};
+    struct err err = {0};
+    const char *framework = NULL;
+    char *shell[] = {(char[]){"sh"}, NULL, NULL, NULL};
+    char line_flag[] = "-c";
+    bool no_terminal = false, interactive = false;
+    const struct flag table[] = {
+        OPTION_FLAGS(o),
+        {"env,e", FLAG_LIST, &env, 0, 0, false, "NAME=VALUE", "set a variable on top of the task's"},
+        {"tty,t", FLAG_BOOL, &wish.terminal, 0, 0, false, "", "use a terminal; default: if stdin and stdout are one"},
+        {"no-tty,T", FLAG_BOOL, &no_terminal, 0, 0, false, "", "use no terminal"},
+        {"interactive,i", FLAG_BOOL, &interactive, 0, 0, false, "", "pass stdin on, which is the default"},
+        {"no-stdin,n", FLAG_BOOL, &wish.no_stdin, 0, 0, false, "", "give the command an empty input"},
+        {"framework", FLAG_STRING, &framework, 0, 255, false, "ID",
+         "the task's framework, if several have a task of that id"},
+        {"user,u", FLAG_ABSENT, .help = "the command always runs as the task's user"},
+        {0}};
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    for (size_t i = 0; i < env.count; i++)
+        if (!strchr(env.items[i], '='))
+            (void)err_set(&err, ERR_INVALID, "--env: '%.60s' is not NAME=VALUE", env.items[i]);
+    if (err.code) return usage_error(&err);
+    bool is_line = rest + 2 == argc && strpbrk(argv[rest + 1], " \t\n");
+    if (is_line) shell[1] = line_flag, shell[2] = argv[rest + 1];
+    wish.argv = rest + 1 < argc && !is_line ? argv + rest + 1 : shell;
+    wish.terminal =
+        !no_terminal && (wish.terminal || (!wish.no_stdin && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)));
+    return find_and_enter(&o, argv[rest], framework, wish);
+}
+
+int task_attach_main(int argc, char **argv) {
+    struct options o = {0};
+    struct exec_wish wish = {.terminal = true};
+    const char *framework = NULL;
+    const struct flag table[] = {OPTION_FLAGS(o),
+                                 {"no-stdin,n", FLAG_BOOL, &wish.no_stdin, 0, 0, false, "", "only watch"},
+                                 {"framework", FLAG_STRING, &framework, 0, 255, false, "ID",
+                                  "the task's framework, if several have a task of that id"},
+                                 {0}};
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    return find_and_enter(&o, argv[rest], framework, wish);
+}

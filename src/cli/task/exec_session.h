@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Connects stdin, stdout, stderr and signals of the command line with a command in a task, through one master.
+ * The output is one long answer. The input is a series of short calls, one at a time. */
+#ifndef CONCLAVE_CLI_TASK_EXEC_SESSION_H
+#define CONCLAVE_CLI_TASK_EXEC_SESSION_H
+
+#include "base/err.h"
+#include "base/flags.h"
+
+struct exec_wish {
+    const char *master, *path;
+    char **argv;                 /* the command to start, ended by NULL; NULL: attach to the task's own terminal */
+    const struct flag_list *env; /* NAME=VALUE each */
+    bool terminal, no_stdin;
+};
+
+/* Returns the command's exit status as a shell would, 0 after detaching, or an error. */
+int exec_session_run(const struct exec_wish *wish, struct err *err);
+
+#endif

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/task/logs.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "cli/client/client.h"
+#include "cli/command.h"
+#include "cli/client/connection.h"
+#include "cli/term/interrupt.h"
+#include "cli/client/lookup.h"
+#include "cli/term/plain.h"
+#include "cli/cluster/status.h"
+#include "conclave/admin.pb-c.h"
+
+#define LIMIT_ALL "10000000" /* the newest task of an id is the last one of the list */
+#define COPY_MS   200        /* between looks for new output, with --follow */
+#define STATE_MS  1000       /* between looks whether the task has ended */
+#define LEADER_MS 3000
+#define SILENT_MS 30000 /* without an answer of its agent, until it gives up */
+
+/* Uses the download endpoint, because /files/read answers text only. ERR_BUSY: the file begins anew. */
+static int download(const char *server, const char *framework_id, const char *task_id, const char *file,
+                    struct output_copy *at, FILE *out, struct err *err) {
+    struct buf path;
+    struct answer answer;
+    if (!server || !*server)
+        return err_set(err, ERR_NOT_FOUND, "the task's agent is not known any more, so its output cannot be read");
+    bool direct = connection_is_plain();
+    buf_init(&path, 8192);
+    (void)buf_append_str(&path,
+                         direct ? "/files/download?path=/frameworks/" : "/conclave/v1/files/download?framework=");
+    url_component(framework_id, &path);
+    (void)buf_append_str(&path, direct ? "/executors/" : "&task=");
+    url_component(task_id, &path);
+    (void)buf_printf(&path, "%s%s&offset=%" PRIu64, direct ? "/runs/latest/" : "&path=", file, at->offset);
+    (void)buf_append_byte(&path, '\0');
+    const struct request request = {.method = "GET", .path = (char *)path.data, .timeout_ms = 10000, .download = true};
+    int rc = path.failed ? ERR_LIMIT : client_request(server, &request, &answer);
+    buf_done(&path);
+    if (rc == ERR_LIMIT) return err_set(err, ERR_INVALID, "the id of the task or framework is too long");
+    at->missing = answer.status == 404;
+    if (rc) {
+        (void)err_set(err, rc, "the task's agent does not answer (%.150s); conclave agent ls shows its state",
+                      answer.err.text);
+    } else if (answer.status == 404) {
+        rc = 0;
+    } else if (answer_refused(&answer, err)) {
+        rc = ERR_FORBIDDEN;
+    } else if (answer.status != 200) {
+        rc = err_set(err, ERR_IO, "%s: HTTP %d: %.*s", server, answer.status, (int)answer.body.len,
+                     answer.body.len ? (const char *)answer.body.data : "");
+    } else if (answer.size < at->offset) {
+        (void)fprintf(stderr,
+                      "conclave: note: the task's %s was emptied, so lines may be missing; >/dev/%s does that, and "
+                      ">>/dev/%s does not\n",
+                      file, file, file);
+        at->offset = 0;
+        rc = ERR_BUSY;
+    } else {
+        if (answer.gone > at->offset) {
+            (void)fprintf(stderr, "conclave: note: the agent has deleted %" PRIu64 " bytes of older %s\n",
+                          answer.gone - at->offset, file);
+            at->offset = answer.gone;
+            at->skipped = true;
+        }
+        (void)fwrite(answer.body.data, 1, answer.body.len, out);
+        (void)fflush(out);
+        at->offset += answer.body.len;
+    }
+    answer_done(&answer);
+    return rc;
+}
+
+/* With credentials the file comes through `master`, so that no agent ever sees the secret. */
+int task_logs_copy(const char *master, const char *agent_http, const char *framework_id, const char *task_id,
+                   const char *file, struct output_copy *at, FILE *out, struct err *err) {
+    const char *server = connection_is_plain() ? agent_http : master;
+    int rc = download(server, framework_id, task_id, file, at, out, err);
+    return rc == ERR_BUSY ? download(server, framework_id, task_id, file, at, out, err) : rc;
+}
+
+/* Finds the newest task of that id, or the one whose id begins so. `framework` may be NULL. */
+static int task_lookup(const struct options *o, const char *task_id, const char *framework, struct arena *arena,
+                       Conclave__Admin__Task **ret, struct err *err) {
+    struct buf path;
+    ProtobufCMessage *message = NULL;
+    buf_init(&path, 4096);
+    (void)buf_append_str(&path, "/conclave/v1/tasks?limit=" LIMIT_ALL "&task=");
+    url_component(task_id, &path);
+    if (framework) {
+        (void)buf_append_str(&path, "&framework=");
+        url_component(framework, &path);
+    }
+    (void)buf_append_byte(&path, '\0');
+    int rc = path.failed
+                 ? err_set(err, ERR_INVALID, "the id is too long")
+                 : client_ask_leader(o, (char *)path.data, &conclave__admin__tasks__descriptor, arena, &message, err);
+    buf_done(&path);
+    CHECK(message || rc);
+    if (!message) return rc;
+    Conclave__Admin__Tasks *tasks = (Conclave__Admin__Tasks *)message;
+    if (rc && tasks->n_tasks == 0) return rc;
+    message = tasks->n_tasks ? &tasks->tasks[tasks->n_tasks - 1]->base : NULL;
+    rc = message ? 0 : lookup_among_all(o, "task", task_id, framework, arena, &message, err);
+    if (rc == ERR_NOT_FOUND)
+        return err_set(err, ERR_NOT_FOUND, "there is no task %.80s; conclave task ls --all lists all tasks", task_id);
+    *ret = (Conclave__Admin__Task *)message;
+    return rc;
+}
+
+struct following {
+    const struct options *o;
+    const Conclave__Admin__Task *task;
+    char master[HOST_PORT_MAX]; /* through which the file comes; "": none is chosen */
+    const char *file;
+    struct output_copy at;
+};
+
+/* Tells whether the task has ended, as far as a leader can be asked. */
+static bool has_ended(const struct following *f) {
+    struct arena arena;
+    struct err err;
+    Conclave__Admin__Task *now = NULL;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    bool ended = task_lookup(f->o, f->task->id, f->task->framework, &arena, &now, &err) == 0 &&
+                 (now->completed || task_state_ended(now->state));
+    arena_done(&arena);
+    return ended;
+}
+
+static int copy(struct following *f, struct err *err) {
+    int rc = *f->master || connection_is_plain() ? 0 : client_leader(f->o, LEADER_MS, f->master, err);
+    if (rc == 0)
+        rc = task_logs_copy(f->master, f->task->agent_http, f->task->framework, f->task->id, f->file, &f->at, stdout,
+                            err);
+    if (rc) *f->master = '\0';
+    return rc;
+}
+
+/* Copies until the task has ended or a signal comes. */
+static int follow(struct following *f, struct err *err) {
+    uint64_t state_ms = 0, answered_ms = clock_mono_ms();
+    bool ended = false;
+    for (;;) {
+        uint64_t now = clock_mono_ms();
+        int rc = copy(f, err);
+        if (rc == 0) answered_ms = now;
+        if (interrupted() || (rc == 0 && ended)) return 0;
+        if (rc == ERR_FORBIDDEN || (rc && now > answered_ms + SILENT_MS)) return rc;
+        if (!ended && now >= state_ms) { /* what it wrote until then is copied once more */
+            ended = has_ended(f);
+            state_ms = now + STATE_MS;
+        }
+        if (!ended) interrupt_sleep_ms(COPY_MS);
+    }
+}
+
+/* Says where else to look when there was nothing to show. */
+static void nothing_tell(const struct following *f) {
+    char message[256];
+    (void)snprintf(message, sizeof message, "%s", f->task->message ? f->task->message : "");
+    text_plain(message);
+    fprintf(stderr, "conclave: note: nothing is in its %s%s; it is %s%s%s\n", f->file,
+            strcmp(f->file, "stdout") ? "" : " (--stderr shows the other stream)", f->task->state, *message ? ": " : "",
+            message);
+}
+
+int task_logs_main(int argc, char **argv) {
+    struct options o = {0};
+    const char *framework = NULL;
+    bool error_stream = false, following = false;
+    const struct flag table[] = {
+        OPTION_FLAGS(o),
+        {"follow,f", FLAG_BOOL, &following, 0, 0, false, "", "go on with what it writes, until it has ended"},
+        {"stderr", FLAG_BOOL, &error_stream, 0, 0, false, "", "show stderr instead of stdout"},
+        {"framework", FLAG_STRING, &framework, 0, 255, false, "ID",
+         "the task's framework, if several have a task of that id"},
+        {"tail,n", FLAG_ABSENT, .help = "pipe the output into tail; conclave logs SERVICE has this flag"},
+        {"previous", FLAG_ABSENT, .help = "conclave logs SERVICE --previous shows the earlier copies of a service"},
+        {0}};
+    struct err err = {0};
+    struct arena arena;
+    Conclave__Admin__Task *task = NULL;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = task_lookup(&o, argv[rest], framework, &arena, &task, &err);
+    struct following f = {.o = &o, .task = task, .file = error_stream ? "stderr" : "stdout"};
+    if (following) interrupt_catch();
+    if (rc == 0) rc = following ? follow(&f, &err) : copy(&f, &err);
+    if (rc == 0 && !following && f.at.offset == 0) nothing_tell(&f);
+    arena_done(&arena);
+    return rc ? fail(&err) : 0;
+}

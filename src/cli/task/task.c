@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave task ls, task show and task stats print what the cluster knows of tasks. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "cli/client/client.h"
+#include "cli/command.h"
+#include "cli/client/lookup.h"
+#include "cli/term/plain.h"
+#include "cli/term/print.h"
+#include "cli/cluster/status.h"
+#include "conclave/admin.pb-c.h"
+#include "mesos/v1/mesos.pb-c.h"
+
+int task_ls_main(int argc, char **argv) {
+    struct options o = {0};
+    const char *framework = NULL;
+    uint64_t limit = 1000;
+    bool all = false;
+    const struct flag table[] = {
+        OPTION_FLAGS(o),
+        {"framework", FLAG_STRING, &framework, 0, 255, false, "ID", "show only tasks of this framework"},
+        {"all,a", FLAG_BOOL, &all, 0, 0, false, "", "show completed tasks too"},
+        {"limit", FLAG_U64, &limit, 1, 10000000, false, "N", "show at most N tasks (1000)"},
+        {0}};
+    static const char *const columns[] = {"TASK",      "STATE",     "FOR",    "HOST",  "NAME", "AGENT",
+                                          "RESOURCES", "FRAMEWORK", "LAUNCH", "SINCE", NULL};
+    struct err err = {0};
+    struct arena arena;
+    ProtobufCMessage *message = NULL;
+    struct buf path;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    buf_init(&path, 4096);
+    (void)buf_printf(&path, "/conclave/v1/tasks?limit=%" PRIu64 "%s", limit, all ? "" : "&live=1");
+    if (framework) {
+        (void)buf_append_str(&path, "&framework=");
+        url_component(framework, &path);
+    }
+    (void)buf_append_byte(&path, '\0');
+    int rc = client_ask_leader(&o, (char *)path.data, &conclave__admin__tasks__descriptor, &arena, &message, &err);
+    buf_done(&path);
+    if (rc == 0) {
+        const Conclave__Admin__Tasks *tasks = (const Conclave__Admin__Tasks *)message;
+        struct table *t = o.output == OUTPUT_TABLE ? table_new(columns) : NULL;
+        struct rows rows;
+        if (!t) rows_begin(&rows, o.output);
+        for (size_t i = 0; i < tasks->n_tasks; i++) {
+            const Conclave__Admin__Task *row = tasks->tasks[i];
+            char since[32], age[32], state[64];
+            (void)snprintf(state, sizeof state, "%s%s", row->state,
+                           row->kill_wanted && !task_state_ended(row->state) ? " killing"
+                           : !row->has_healthy                               ? ""
+                           : row->healthy                                    ? " healthy"
+                                                                             : " unhealthy");
+            if (!t)
+                rows_message(&rows, &row->base);
+            else
+                table_row(t, (const char *const[]){row->id, state, age_text(row->changed_wall_ms, age), row->host,
+                                                   row->name, row->agent, row->resources, row->framework, row->launch,
+                                                   wall_text(row->changed_wall_ms, since)});
+        }
+        if (t)
+            table_print_free(t);
+        else
+            rows_end(&rows);
+        if (o.output == OUTPUT_TABLE && !all && tasks->n_tasks == 0 && print_width())
+            printf("No task runs; --all shows those that have ended.\n");
+        if (tasks->left_out)
+            fprintf(stderr, "conclave: %" PRIu64 " more tasks are not shown; --limit %" PRIu64 " shows all\n",
+                    tasks->left_out, tasks->left_out + tasks->n_tasks);
+    }
+    arena_done(&arena);
+    return rc ? fail(&err) : 0;
+}
+
+static void task_print(const Conclave__Admin__Task *t) {
+    char since[32];
+    const char *const lines[][2] = {{"task", t->id},
+                                    {"name", t->name},
+                                    {"state", t->state},
+                                    {"since", wall_text(t->changed_wall_ms, since)},
+                                    {"message", t->message},
+                                    {"host", t->host},
+                                    {"resources", t->resources},
+                                    {"service", t->service},
+                                    {"framework", t->framework}};
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        if (!lines[i][1] || !*lines[i][1]) continue;
+        printf("%-10s ", lines[i][0]);
+        print_plain(lines[i][1]);
+        (void)putchar('\n');
+    }
+}
+
+static int show(const struct options *o, const Conclave__Admin__Task *task, struct arena *arena, struct err *err) {
+    (void)arena, (void)err;
+    if (o->output == OUTPUT_TABLE)
+        task_print(task);
+    else
+        print_row(&task->base);
+    return 0;
+}
+
+static void bytes_print(const char *name, uint64_t used, uint64_t asked) {
+    printf("%-10s %.1f MB", name, (double)used / (1 << 20));
+    if (asked) printf(", asked for %" PRIu64 " MB", asked >> 20);
+    (void)putchar('\n');
+}
+
+static int stats(const struct options *o, const Conclave__Admin__Task *task, struct arena *arena, struct err *err) {
+    ProtobufCMessage *message = NULL;
+    struct buf path;
+    buf_init(&path, 4096);
+    (void)buf_append_str(&path, "/conclave/v1/stats?task=");
+    url_component(task->id, &path);
+    (void)buf_append_str(&path, "&framework=");
+    url_component(task->framework, &path);
+    int rc = buf_append_byte(&path, '\0')
+                 ? err_set(err, ERR_INVALID, "the id of the task is too long")
+                 : client_ask_leader(o, (char *)path.data, &mesos__v1__resource_statistics__descriptor, arena, &message,
+                                     err);
+    buf_done(&path);
+    if (rc) return rc;
+    const Mesos__V1__ResourceStatistics *s = (const Mesos__V1__ResourceStatistics *)message;
+    if (!s || !s->has_processes)
+        return err_set(err, ERR_NOT_FOUND, "the task has no running container; conclave task show tells its state");
+    if (o->output != OUTPUT_TABLE) {
+        print_row(message);
+        return 0;
+    }
+    printf("processes  %u\nthreads    %u\ncpu        %.2f s user, %.2f s system\n", s->processes, s->threads,
+           s->cpus_user_time_secs, s->cpus_system_time_secs);
+    bytes_print("memory", s->mem_rss_bytes, s->mem_limit_bytes);
+    if (s->has_disk_used_bytes) bytes_print("sandbox", s->disk_used_bytes, s->disk_limit_bytes);
+    return 0;
+}
+
+/* Finds the task of the command line, and has `print` show it. */
+static int one_task_main(int argc, char **argv,
+                         int (*print)(const struct options *, const Conclave__Admin__Task *, struct arena *,
+                                      struct err *)) {
+    struct options o = {0};
+    const char *framework = NULL;
+    const struct flag table[] = {OPTION_FLAGS(o),
+                                 {"framework", FLAG_STRING, &framework, 0, 255, false, "ID",
+                                  "the task's framework, if several have a task of that id"},
+                                 {0}};
+    struct err err = {0};
+    struct arena arena;
+    ProtobufCMessage *task = NULL;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = lookup_among_all(&o, "task", argv[rest], framework, &arena, &task, &err);
+    if (rc == 0) rc = print(&o, (const Conclave__Admin__Task *)task, &arena, &err);
+    arena_done(&arena);
+    return rc ? fail(&err) : 0;
+}
+
+int task_show_main(int argc, char **argv) {
+    return one_task_main(argc, argv, show);
+}
+
+int task_stats_main(int argc, char **argv) {
+    return one_task_main(argc, argv, stats);
+}

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Makes text harmless for a terminal, because names and messages come from frameworks and tasks. Pure. */
+#ifndef CONCLAVE_CLI_TERM_PLAIN_H
+#define CONCLAVE_CLI_TERM_PLAIN_H
+
+#include <stddef.h>
+
+/* Replaces by '?', in place, all control characters, marks that change the direction of writing, and broken UTF-8. The
+ * text does not become longer. */
+void text_plain(char *text);
+/* Writes the text to stdout after the same replacement. */
+void print_plain(const char *text);
+
+/* Returns how many letters a text has after text_plain. */
+size_t text_letters(const char *text);
+/* Writes at most `width` letters of it to stdout; ".." is at the end of a text that was cut. Returns how many. */
+size_t print_cut(const char *text, size_t width);
+
+#endif

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Prints tables for people and JSON for machines. Cells of tables are made harmless for a terminal (plain.h).
+ *
+ * A table's columns stand in the order of their importance. On a terminal the last ones are left out if they do not
+ * fit, and the last one that is shown may be cut, which ".." tells. So it is if COLUMNS is set, too. A pipe and
+ * `-o wide` get all of it. */
+#ifndef CONCLAVE_CLI_TERM_PRINT_H
+#define CONCLAVE_CLI_TERM_PRINT_H
+
+#include <protobuf-c/protobuf-c.h>
+
+#include "cli/client/options.h"
+#include "cli/term/plain.h"
+
+/* Returns how many letters fit into a line, or 0 if there is no limit. */
+size_t print_width(void);
+/* From now on there is no limit. */
+void print_wide(void);
+
+/* Ends a line that has `used` letters already with a text, made harmless and cut to what is left, and a newline. */
+void print_line_end(size_t used, const char *text);
+
+struct table;
+/* `columns` ends with NULL: at most 16. The names are borrowed. */
+struct table *table_new(const char *const *columns);
+/* Adds one row with a cell for each column. A cell that is NULL prints as "-". */
+void table_row(struct table *t, const char *const *cells);
+void table_print_free(struct table *t);
+
+/* Prints one message as a line of JSON. */
+void print_row(const ProtobufCMessage *message);
+
+/* Prints rows of JSON: one array for OUTPUT_JSON, one row a line for OUTPUT_JSONL. */
+struct rows {
+    enum output output;
+    bool any;
+};
+void rows_begin(struct rows *r, enum output output);
+void rows_message(struct rows *r, const ProtobufCMessage *message);
+void rows_text(struct rows *r, const char *json, size_t len); /* a row that is JSON already */
+void rows_end(struct rows *r);
+
+/* Writes a duration as people read it: "950 ms", "42 s", "5 min", "3 h", "2 d", or "-" if it is negative. */
+const char *duration_text(int64_t ms, char ret[32]);
+/* Writes how long ago that was: "7 s", and from ten seconds on as duration_text does. */
+const char *age_text(uint64_t since_wall_ms, char ret[32]);
+/* Writes a time in UTC: "2026-01-02T03:04:05.678Z". */
+const char *wall_text(uint64_t wall_ms, char ret[32]);
+
+#endif

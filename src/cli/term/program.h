@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Runs other programs of this host. */
+#ifndef CONCLAVE_CLI_TERM_PROGRAM_H
+#define CONCLAVE_CLI_TERM_PROGRAM_H
+
+#include <stdbool.h>
+
+/* Runs a program with `output` as its standard output. `words` ends with NULL. Returns whether it succeeded. */
+bool program_run(const char *const *words, int output);
+
+#endif
