@@ -3,7 +3,8 @@ file(GLOB CONCLAVE_CORE_SOURCES CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOUR
      "${CMAKE_CURRENT_SOURCE_DIR}/state/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/allocator/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/planner/*.c")
 file(GLOB CONCLAVE_SCHEDULER_SOURCES CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
-     "${CMAKE_CURRENT_SOURCE_DIR}/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/leader/*.c"
+     "${CMAKE_CURRENT_SOURCE_DIR}/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/node/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/agents/*.c"
+     "${CMAKE_CURRENT_SOURCE_DIR}/frameworks/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/offers/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/events/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/reader/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/api/*.c")
 
 # The pure core: no clock, randomness, I/O or writable global (tools/lint looks for them in its objects).

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A master applies the commands that its replica hands out, and a leader does what follows from them. Commands are
- * proposed by leader/leader.h.
+ * proposed by node/leader.h.
  *
  * A term of leadership goes like this:
  *   first_command              the replica wants the term's first command, leader_started
@@ -26,9 +26,9 @@
 #include "scheduler/api/subscribers.h"
 #include "scheduler/events/watch.h"
 #include "scheduler/api/series.h"
-#include "scheduler/leader/exposure.h"
-#include "scheduler/leader/frameworks.h"
-#include "scheduler/leader/members.h"
+#include "scheduler/node/exposure.h"
+#include "scheduler/frameworks/frameworks.h"
+#include "scheduler/node/members.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
 

@@ -3,11 +3,11 @@
  * them, and applies those that are committed. Then it sends the resulting events and offers to frameworks, and orders
  * to agents.
  *
- *   api/ ------------\                        /---- leader/sessions.c  events to frameworks
- *   leader/agents.c --+--> leader_propose --> state_apply --+---- leader/agents.c    orders to agents
- *   timers ----------/      (the log)                        \--- leader/offers.c    who is offered what
+ *   api/ ------------\                        /---- frameworks/sessions.c  events to frameworks
+ *   agents/agents.c --+--> leader_propose --> state_apply --+---- agents/agents.c    orders to agents
+ *   timers ----------/      (the log)                        \--- offers/offers.c    who is offered what
  *
- * Only the leader acts, and only once its own first command is applied (leader/leader.h). All soft state (streams,
+ * Only the leader acts, and only once its own first command is applied (node/leader.h). All soft state (streams,
  * offers, filters, links' welcomes) belongs to one term and is dropped with it; everything that matters is in the
  * state. Everything runs on one thread, the loop's.
  *
@@ -17,8 +17,8 @@
 
 #include <uv.h>
 
-#include "scheduler/leader/leader.h"
-#include "scheduler/leader/shares.h"
+#include "scheduler/node/leader.h"
+#include "scheduler/node/shares.h"
 
 #define MASTER_TICK_MS 50 /* the owner calls master_tick this often */
 

@@ -17,7 +17,7 @@
 #include "net/tls_cert.h"
 #include "operator/files.h"
 #include "scheduler/api/webui.h"
-#include "scheduler/leader/exposure.h"
+#include "scheduler/node/exposure.h"
 #include "scheduler/master_run.h"
 #include "scheduler/peers_parse.h"
 #include "scheduler/state/level.h"

@@ -18,7 +18,7 @@
 #include "consensus/log/crash_mark.h"
 #include "net/host_file.h"
 #include "net/zookeeper_server.h"
-#include "scheduler/leader/leader_node.h"
+#include "scheduler/node/leader_node.h"
 #include "scheduler/master.h"
 
 #define RUN_MAGIC       0x4d52554eu

@@ -4,7 +4,7 @@
 #define CONCLAVE_SCHEDULER_MASTER_RUN_H
 
 #include "base/log.h"
-#include "scheduler/leader/leader.h"
+#include "scheduler/node/leader.h"
 
 /* Opens a master and runs it until SIGTERM, SIGINT or a fatal fault; returns the exit status. */
 int master_run(const struct master_config *config);

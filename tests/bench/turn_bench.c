@@ -12,8 +12,8 @@
 #include "command_make.h"
 #include "fake_stream.h"
 #include "scheduler/allocator/offer_round.h"
-#include "scheduler/leader/frameworks.h"
-#include "scheduler/leader/sessions.h"
+#include "scheduler/frameworks/frameworks.h"
+#include "scheduler/frameworks/sessions.h"
 #include "wire/json.h"
 #include "wire/protobuf.h"
 

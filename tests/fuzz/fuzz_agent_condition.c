@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/leader/agent_condition.h"
+#include "scheduler/agents/agent_condition.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,8 +4,8 @@
 
 #include "base/check.h"
 #include "fuzz_text.h"
-#include "scheduler/leader/offer_rules.h"
-#include "scheduler/leader/validate.h"
+#include "scheduler/offers/offer_rules.h"
+#include "scheduler/frameworks/validate.h"
 #include "wire/json.h"
 #include "wire/pattern.h"
 #include "wire/protobuf.h"

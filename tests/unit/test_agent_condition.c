@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "conclave/link.pb-c.h"
-#include "scheduler/leader/agent_condition.h"
+#include "scheduler/agents/agent_condition.h"
 
 static uint8_t wire[65536];
 

@@ -9,12 +9,12 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "conclave/link.pb-c.h"
-#include "scheduler/leader/agents.h"
+#include "scheduler/agents/agents.h"
 #include "state_world.h"
 
 #define AGENTS       1100
 #define TURN_MAX     200 /* links that a turn serves: agents.c */
-#define PROPOSED_MAX 500 /* commands that a tick proposes: agents_absent.c */
+#define PROPOSED_MAX 500 /* commands that a tick proposes: agents/absent.c */
 
 /* ---- links and log ---- */
 

@@ -2,7 +2,7 @@
 #include "../lib/cmocka_all.h"
 
 #include "../lib/resources_of.h"
-#include "scheduler/leader/capacity.h"
+#include "scheduler/node/capacity.h"
 #include "state_world.h"
 
 static void agents_are_summed_in_pieces(void **unused) {

@@ -4,7 +4,7 @@
 
 #include "base/rng.h"
 #include "planner_rig.h"
-#include "scheduler/leader/volume_orders.h"
+#include "scheduler/agents/volume_orders.h"
 #include "scheduler/planner/copy_launch.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/state/service_steps.h"

@@ -2,7 +2,7 @@
  * How old what a member lacks is. */
 #include "../lib/cmocka_all.h"
 
-#include "scheduler/leader/lag.h"
+#include "scheduler/node/lag.h"
 
 static void who_has_everything_lacks_nothing(void **state) {
     static struct lag lag;

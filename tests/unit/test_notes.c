@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/err.h"
-#include "scheduler/leader/notes.h"
+#include "scheduler/frameworks/notes.h"
 
 static void same_text(const char *a, const char *b) {
     assert_true((a == NULL) == (b == NULL));

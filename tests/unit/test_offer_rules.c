@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The bounds of offer rules. tests/conformance checks what they mean. */
 #include "../lib/cmocka_all.h"
-#include "scheduler/leader/offer_rules.h"
+#include "scheduler/offers/offer_rules.h"
 #include "wire/json.h"
 #include "wire/pattern.h"
 

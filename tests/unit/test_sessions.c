@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "fake_stream.h"
-#include "scheduler/leader/sessions.h"
+#include "scheduler/frameworks/sessions.h"
 #include "state_world.h"
 
 #define FRAMEWORKS      4

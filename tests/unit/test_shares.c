@@ -2,7 +2,7 @@
  * At any limit the shares of a master's descriptors together are no more than it. */
 #include "../lib/cmocka_all.h"
 
-#include "scheduler/leader/shares.h"
+#include "scheduler/node/shares.h"
 
 static void the_shares_never_exceed_the_limit(void **state) {
     (void)state;

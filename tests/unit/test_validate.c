@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "mesos/v1/scheduler.pb-c.h"
-#include "scheduler/leader/agents_hello.h"
-#include "scheduler/leader/validate.h"
+#include "scheduler/agents/hello.h"
+#include "scheduler/frameworks/validate.h"
 #include "wire/json.h"
 
 static struct arena arena;

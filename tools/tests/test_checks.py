@@ -54,7 +54,7 @@ class Includes(unittest.TestCase):
     def test_uv_and_shells_stay_out_of_pure_files(self):
         self.assertIn("uv.h", self.faults("src/scheduler/state/state.c", "#include <uv.h>\n")[0])
         self.assertEqual(self.faults("src/scheduler/master.c", "#include <uv.h>\n"), [])
-        self.assertIn("not pure", self.faults("src/scheduler/leader/lag.c", '#include "scheduler/leader/leader.h"\n')[0])
+        self.assertIn("not pure", self.faults("src/scheduler/node/lag.c", '#include "scheduler/node/leader.h"\n')[0])
 
     def test_a_room_does_not_look_up(self):
         self.assertEqual(self.faults("src/scheduler/api/x.c", '#include "scheduler/state/state.h"\n'), [])

@@ -3,7 +3,7 @@
  * Only tools read it. A master starts without it, and any of its files may be deleted at any time.
  *
  * The archive copies entries and keeps no segments, because a segment pads each write, holds truncated entries, and is
- * recycled. So the write-ahead log knows nothing of the archive. scheduler/leader/archiver.h fills it on every master.
+ * recycled. So the write-ahead log knows nothing of the archive. scheduler/node/archiver.h fills it on every master.
  *
  * log_archive.c has names and bytes (docs/FORMATS.md), log_archive_keep.c decides what stays. Functions that take a
  * path block, and run on any thread. */

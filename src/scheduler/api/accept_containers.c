@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "scheduler/api/run_rights.h"
-#include "scheduler/leader/events.h"
-#include "scheduler/leader/validate.h"
+#include "scheduler/frameworks/events.h"
+#include "scheduler/frameworks/validate.h"
 #include "scheduler/state/executors.h"
 #include "wire/executor_info.h"
 #include "wire/task_view.h"

@@ -7,7 +7,7 @@
 #define CONCLAVE_SCHEDULER_API_ACCESS_H
 
 #include "scheduler/api/call.h"
-#include "scheduler/leader/authenticate.h"
+#include "scheduler/node/authenticate.h"
 
 /* Whether this master knows enough to let anybody in. After its start its state may be of any age. */
 bool access_ready(const struct master_parts *parts);

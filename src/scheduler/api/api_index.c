@@ -8,8 +8,8 @@
 
 #include "scheduler/api/access.h"
 #include "scheduler/api/webui.h"
-#include "scheduler/leader/agents.h"
-#include "scheduler/leader/offers.h"
+#include "scheduler/agents/agents.h"
+#include "scheduler/offers/offers.h"
 
 static void index_cluster(const struct master_parts *parts, struct buf *page) {
     const struct leader *lead = parts->lead;

@@ -8,7 +8,7 @@
 #include "conclave/join.pb-c.h"
 #include "net/join_token.h"
 #include "scheduler/api/handlers.h"
-#include "scheduler/leader/events.h"
+#include "scheduler/frameworks/events.h"
 #include "scheduler/state/join_tokens.h"
 #include "wire/json.h"
 

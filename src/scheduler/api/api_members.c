@@ -18,8 +18,8 @@
 #include "base/check.h"
 #include "conclave/admin.pb-c.h"
 #include "net/ports.h"
-#include "scheduler/leader/events.h"
-#include "scheduler/leader/members.h"
+#include "scheduler/frameworks/events.h"
+#include "scheduler/node/members.h"
 #include "wire/json.h"
 
 /* A change under way. */

@@ -9,7 +9,7 @@
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/metrics.h"
 #include "scheduler/api/subscribers.h"
-#include "scheduler/leader/events.h"
+#include "scheduler/frameworks/events.h"
 #include "scheduler/state/drain.h"
 
 #define GRACE_S_MAX (INT64_MAX / 1000000000 - 1) /* what a DurationInfo can say */

@@ -10,7 +10,7 @@
 
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/relay.h"
-#include "scheduler/leader/events.h"
+#include "scheduler/frameworks/events.h"
 #include "wire/nested_call.h"
 #include "wire/protobuf.h"
 

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "scheduler/leader/validate.h"
+#include "scheduler/frameworks/validate.h"
 #include "wire/json.h"
 #include "wire/protobuf.h"
 

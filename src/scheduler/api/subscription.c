@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "scheduler/api/run_rights.h"
-#include "scheduler/leader/members.h"
-#include "scheduler/leader/validate.h"
+#include "scheduler/node/members.h"
+#include "scheduler/frameworks/validate.h"
 #include "wire/protobuf.h"
 
 struct subscription {

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "scheduler/leader/events.h"
+#include "scheduler/frameworks/events.h"
 #include "scheduler/reader/legacy.h"
 #include "scheduler/reader/machines.h"
 #include "scheduler/reader/operator_rows.h"

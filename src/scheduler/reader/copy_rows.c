@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "scheduler/leader/events.h"
+#include "scheduler/frameworks/events.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_need.h"
 

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "scheduler/leader/events.h"
+#include "scheduler/frameworks/events.h"
 #include "wire/mesos_version.h"
 
 void legacy_task_record(struct json_writer *w, const struct view *view, const struct task *task) {

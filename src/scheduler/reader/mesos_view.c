@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "scheduler/leader/events.h"
+#include "scheduler/frameworks/events.h"
 #include "scheduler/state/drain.h"
 #include "wire/protobuf.h"
 #include "wire/task_view.h"

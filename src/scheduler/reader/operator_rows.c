@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "mesos/v1/master.pb-c.h"
-#include "scheduler/leader/events.h"
+#include "scheduler/frameworks/events.h"
 #include "scheduler/reader/mesos_view.h"
 #include "scheduler/reader/role_rows.h"
 #include "wire/mesos_version.h"

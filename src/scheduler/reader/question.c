@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "scheduler/leader/events.h"
+#include "scheduler/frameworks/events.h"
 
 #define SHORT_ROWS   100   /* written; a row of an agent or task has some 650 bytes */
 #define SHORT_PASSED 20000 /* looked at, and mostly left out */

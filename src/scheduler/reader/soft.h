@@ -4,11 +4,11 @@
 #ifndef CONCLAVE_SCHEDULER_READER_SOFT_H
 #define CONCLAVE_SCHEDULER_READER_SOFT_H
 
-#include "scheduler/leader/agents.h"
-#include "scheduler/leader/leader.h"
-#include "scheduler/leader/members.h"
-#include "scheduler/leader/offers.h"
-#include "scheduler/leader/sessions.h"
+#include "scheduler/agents/agents.h"
+#include "scheduler/node/leader.h"
+#include "scheduler/node/members.h"
+#include "scheduler/offers/offers.h"
+#include "scheduler/frameworks/sessions.h"
 
 #define SOFT_CONTAINMENTS 16 /* different ones that are remembered */
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/reader/view.h"
 
-#include "scheduler/leader/events.h"
+#include "scheduler/frameworks/events.h"
 
 bool view_goes_on(const struct view *view, const struct json_writer *w) {
     return view_has_room(view, w->out);

@@ -181,7 +181,7 @@
     X(17, removed_seq, U64)         /* place in the order of removals; 0: not removed */                               \
     X(18, sweep_next, U64)          /* its removal has not touched its tasks from this number */                       \
     X(19, sweep_last, U64)          /* to this one yet (framework_sweep does); 0: none are left */                     \
-    X(20, constraints, CONSTRAINTS) /* for readers; the leader has them compiled (leader/offer_rules.h) */
+    X(20, constraints, CONSTRAINTS) /* for readers; the leader has them compiled (offers/offer_rules.h) */
 
 /* The numbers 3 to 5 are kept for its weight, its quota and whether somebody configured it. The role above it follows
  * from its name. */

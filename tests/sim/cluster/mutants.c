@@ -6,8 +6,8 @@
 
 #include "../../mutants/mutant.h"
 #include "base/check.h"
-#include "scheduler/leader/agents_private.h"
-#include "scheduler/leader/offers.h"
+#include "scheduler/agents/private.h"
+#include "scheduler/offers/offers.h"
 #include "world.h"
 
 /* ---- OFFER_FREED, OFFER_KEPT: what an ACCEPT holds ---- */

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What time does to agents. The leader measures their silence, from the beginning of its term at the earliest, and
+ * proposes what follows. apply checks it again:
+ *
+ *   active, and without a link for agent_timeout_ms    AgentUnreachable
+ *   unreachable, though its link is open               AgentReturned: it came while the mark was on its way
+ *   marked for agent_forget_ms of cluster time         AgentExpire, until the record is gone
+ *   drained, and the time of its tasks is over         AgentEvict */
+#include <stdlib.h>
+
+#include "scheduler/agents/private.h"
+#include "scheduler/state/drain.h"
+#include "scheduler/state/obligations.h"
+
+#define LOOK_MS     250   /* between two looks at all agents: no time limit is shorter than a second */
+#define LOOKS_MAX   10000 /* agents that one tick looks at; the next one goes on */
+#define CHANGES_MAX 500   /* commands that it proposes */
+
+struct absence { /* its command is in the log */
+    struct agents *a;
+    uint32_t agent;
+};
+
+static void absence_done(void *ctx, int status, const struct outcome *outcome) {
+    const struct absence *absence = ctx;
+    struct agent_soft *soft = slab_get(&absence->a->soft, absence->agent);
+    (void)status;
+    (void)outcome;
+    if (soft) soft->proposing = false; /* the agent may have been forgotten by this very command */
+    free(ctx);
+}
+
+static void absence_propose(struct agents *a, uint32_t agent, const struct command *command) {
+    struct absence *absence = malloc(sizeof *absence);
+    if (!absence) return; /* the next look tries it again */
+    *absence = (struct absence){.a = a, .agent = agent};
+    agents_soft(a, agent)->proposing = leader_propose(a->lead, NULL, command, absence_done, absence) == 0;
+    if (!agents_soft(a, agent)->proposing) free(absence);
+}
+
+/* Returns whether it has proposed something. */
+static bool absence_look(struct agents *a, const struct agent *agent, uint64_t now_ms) {
+    const struct agent_soft *soft = agents_soft(a, agent->number);
+    uint64_t since = soft->away_since_ms > a->soft_since_ms ? soft->away_since_ms : a->soft_since_ms;
+    if (soft->proposing) return false;
+    if (agent_evict_due(agent, leader_cluster_ms(a->lead))) {
+        absence_propose(a, agent->number, COMMAND(agent_evict, .agent = agent->number, .evict_ms = agent->evict_ms));
+    } else if (agent_gone_due(agent)) {
+        absence_propose(a, agent->number,
+                        COMMAND(agent_gone, .agent_id = agent->id, .has_drained = 1, .drained = agent->drained));
+    } else if (agent->status == AGENT_ACTIVE) {
+        if (soft->here || now_ms < since + state_config(a->lead->state)->agent_timeout_ms) return false;
+        absence_propose(a, agent->number, COMMAND(agent_unreachable, .agent = agent->number, .since = agent->since));
+    } else if (soft->here) {
+        if (agent->status != AGENT_UNREACHABLE_STATUS) return false;
+        absence_propose(a, agent->number, COMMAND(agent_returned, .agent = agent->number));
+    } else {
+        if (leader_cluster_ms(a->lead) < agent_forget_at(a->lead->state, agent) || !agent_forget_helps(agent))
+            return false;
+        absence_propose(a, agent->number, COMMAND(agent_expire, .agent = agent->number, .since = agent->since));
+    }
+    return true;
+}
+
+void agents_absent_tick(struct agents *a, uint64_t now_ms) {
+    unsigned changes = 0;
+    if (a->absent_next == 0 && now_ms < a->absent_look_ms + LOOK_MS) return;
+    if (a->absent_next == 0) a->absent_look_ms = now_ms;
+    for (unsigned looks = 0; looks < LOOKS_MAX && changes < CHANGES_MAX; looks++) {
+        const struct agent *agent = state_agent_next(a->lead->state, a->absent_next);
+        a->absent_next = agent ? agent->number : 0;
+        if (!agent) return;
+        changes += absence_look(a, agent, now_ms);
+    }
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The condition that an agent reports of itself (link.proto, Condition), checked and bounded. Operators see its texts
+ * on their terminals, so everything but printable ASCII is replaced. */
+#ifndef CONCLAVE_SCHEDULER_AGENTS_AGENT_CONDITION_H
+#define CONCLAVE_SCHEDULER_AGENTS_AGENT_CONDITION_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/err.h"
+
+#define CONDITION_ALARMS_MAX 8
+#define CONDITION_CODE_MAX   40
+
+struct agent_condition {
+    bool offers_nothing;
+    uint32_t tasks_max; /* tasks that it can hold; 0: not known */
+    size_t n;
+    struct {
+        char code[CONDITION_CODE_MAX + 1]; /* capital letters, digits, '_' */
+        char text[160], next[160];
+    } alarms[CONDITION_ALARMS_MAX];
+};
+
+/* ERR_PARSE; ERR_LIMIT: too many alarms; ERR_INVALID: a malformed code. */
+int agent_condition_decode(const uint8_t *payload, size_t len, struct agent_condition *ret, struct err *err);
+
+/* Copies as much as fits. Bytes that are not printable ASCII become '?'. */
+void printable_copy(char *ret, size_t size, const char *text);
+
+#endif

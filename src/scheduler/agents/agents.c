@@ -1,0 +1,448 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The links of agents: their frames, terms and time. See private.h. */
+#include "scheduler/agents/private.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/rng.h"
+#include "scheduler/agents/hello.h"
+#include "scheduler/node/shares.h"
+#include "scheduler/frameworks/validate.h"
+#include "wire/arena.h"
+#include "wire/protobuf.h"
+#include "wire/report.h"
+
+#define AGENTS_TURN_WORK 200 /* links that are served in one turn of the loop */
+
+void agents_forgotten(struct agents *a, uint32_t agent) {
+    struct agent_link *l = agents_link_here(a, agent);
+    if (l) agents_here_end(a, l);
+    if (slab_get(&a->soft, agent)) slab_drop(&a->soft, agent);
+    if (l && l->link) link_close(l->link); /* its next Hello registers it again */
+}
+
+/* ---- frames ---- */
+
+static void frame_hello(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                        struct arena *arena) {
+    ProtobufCMessage *message = NULL;
+    struct err err = {0};
+    if (l->state == LINK_REGISTERING || l->state == LINK_WELCOME) {
+        agents_refuse(a, l, "a second Hello on one link", false);
+        return;
+    }
+    if (protobuf_parse(&conclave__link__hello__descriptor, payload, len, 0, arena, &message, &err)) {
+        agents_refuse(a, l, err.text, false);
+        return;
+    }
+    const Conclave__Link__Hello *hello = (const Conclave__Link__Hello *)message;
+    if (hello_protocol_check(hello, &err)) {
+        agents_refuse(a, l, err.text, false); /* until one of the two is upgraded */
+        return;
+    }
+    if (validate_hello(hello, &err) || hello_cluster_check(a->lead, hello, &err)) {
+        agents_refuse(a, l, err.text, true);
+        return;
+    }
+    l->watch_only = hello->watch_only;
+    buf_clear(&l->hello);
+    if (buf_append(&l->hello, payload, len)) {
+        agents_refuse(a, l, "the Hello is too large", false);
+        return;
+    }
+    link_established(l->link);
+    agents_hello_serve(a, l, false);
+}
+
+struct report_waiting { /* somebody wants to know when this report is committed */
+    struct agent_link *l;
+    struct report_waiting *next; /* while it is spare */
+    uint8_t uuid[16];
+};
+
+static struct report_waiting *waiting_new(struct agents *a) {
+    struct report_waiting *w = a->spare_waiting;
+    if (!w) return malloc(sizeof *w);
+    a->spare_waiting = w->next;
+    a->spare_count--;
+    return w;
+}
+
+static void waiting_free(struct agents *a, struct report_waiting *w) {
+    if (!w || a->spare_count == AGENTS_SPARE_WAITING) {
+        free(w);
+        return;
+    }
+    w->next = a->spare_waiting;
+    a->spare_waiting = w;
+    a->spare_count++;
+}
+
+static void report_done(void *ctx, int status, const struct outcome *outcome) {
+    struct report_waiting *w = ctx;
+    struct agent_link *l = w->l;
+    CHECK_MAGIC(l, AGENT_LINK_MAGIC);
+    struct agents *a = l->owner;
+    (void)outcome;
+    l->uses--;
+    if (l->link && status == 0) {
+        uint8_t committed[REPORT_COMMITTED_BYTES];
+        report_committed_encode(w->uuid, committed);
+        if (link_send(l->link, LINK_BULK, FRAME(COMMITTED), committed, sizeof committed, NULL, 0) == ERR_BUSY)
+            link_close_overflow(l->link); /* as agents_send */
+    }
+    agents_link_drop(l);
+    waiting_free(a, w);
+}
+
+static void frame_report(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                         struct arena *arena) {
+    ProtobufCMessage *message = NULL;
+    struct report_room room;
+    struct err err = {0};
+    const Conclave__Link__Report *r = report_decode(&room, payload, len);
+    if (!r && protobuf_parse(&conclave__link__report__descriptor, payload, len, 0, arena, &message, &err)) {
+        agents_refuse(a, l, err.text, false);
+        return;
+    }
+    if (!r) r = (const Conclave__Link__Report *)message;
+    if (r->uuid.len != 16 || r->status.len > STATE_TASK_BYTES_MAX) {
+        agents_refuse(a, l, "a report with a bad uuid or an oversized status", false);
+        return;
+    }
+    const struct command *command =
+        COMMAND(task_report, .agent = l->agent, .framework_id = r->framework_id, .task_id = r->task_id,
+                .launch = r->launch, .state = r->state, .latest_state = r->latest_state, .uuid = r->uuid,
+                .status = r->status, .has_healthy = r->has_healthy, .healthy = r->healthy);
+    struct report_waiting *w = r->want_committed ? waiting_new(a) : NULL;
+    if (w) {
+        w->l = l;
+        memcpy(w->uuid, r->uuid.data, 16);
+    }
+    int rc = leader_propose(a->lead, NULL, command, w ? report_done : NULL, w); /* refused: the agent sends it again */
+    if (rc)
+        waiting_free(a, w);
+    else if (w)
+        l->uses++;
+}
+
+static void frame_message(struct agents *a, const struct agent_link *l, const uint8_t *payload, size_t len,
+                          struct arena *arena) {
+    const Conclave__Link__ExecutorMessage *m =
+        protobuf_load(&conclave__link__executor_message__descriptor, payload, len, arena);
+    if (m && a->message_take) a->message_take(a->message_ctx, l->agent, m);
+}
+
+void agents_on_message(struct agents *a, agents_message_take take, void *ctx) {
+    a->message_take = take;
+    a->message_ctx = ctx;
+}
+
+static void frame_pong(struct agent_link *l, const uint8_t *payload, size_t len, struct arena *arena) {
+    ProtobufCMessage *message = NULL;
+    if (protobuf_parse(&conclave__link__pong__descriptor, payload, len, 0, arena, &message, NULL)) return;
+    uint64_t sent_ms = ((Conclave__Link__Pong *)message)->sent_ms;
+    if (sent_ms <= l->last_ping_ms) l->answered_ms = sent_ms; /* it echoes what we sent */
+    const Conclave__Link__HostUse *use = ((Conclave__Link__Pong *)message)->use;
+    if (use)
+        agents_use_set(l->owner, l, (struct host_use){use->cpu_milli, use->processors, use->mem_used_mb, use->mem_mb});
+}
+
+/* A bad list ends the link, and a new Hello follows. Else the agent would wait in the merge for ever. */
+static void frame_task_list(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                            struct arena *arena) {
+    ProtobufCMessage *message = NULL;
+    struct err err = {0};
+    if (!l->merging) return; /* not asked for */
+    if (protobuf_parse(&conclave__link__task_list__descriptor, payload, len, 0, arena, &message, &err)) {
+        agents_refuse(a, l, err.text, false);
+        return;
+    }
+    bool more = ((Conclave__Link__TaskList *)message)->more;
+    /* Parts of one list are concatenated: repeated fields of one message may simply follow each other. */
+    if (buf_append(&l->list, payload, len)) {
+        agents_refuse(a, l, "the task list is too long", false);
+        return;
+    }
+    if (more) return;
+    struct arena whole;
+    arena_init(&whole, AGENTS_LIST_ARENA_MAX);
+    if (protobuf_parse(&conclave__link__task_list__descriptor, l->list.data, l->list.len, 0, &whole, &message, &err)) {
+        agents_refuse(a, l, err.text, false);
+    } else {
+        const Conclave__Link__TaskList *list = (const Conclave__Link__TaskList *)message;
+        if (list->n_tasks <= AGENTS_LIST_MAX)
+            agents_merge(a, l, list->tasks, list->n_tasks);
+        else
+            agents_refuse(a, l, "the task list is too long", false);
+    }
+    arena_done(&whole);
+    buf_done(&l->list); /* it may be large, and is rare */
+}
+
+static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t *payload, size_t len) {
+    struct agent_link *l = ctx;
+    CHECK_MAGIC(l, AGENT_LINK_MAGIC);
+    struct agents *a = l->owner;
+    struct arena arena;
+    (void)link;
+    l->last_in_ms = clock_mono_ms();
+    arena_init(&arena, AGENTS_ARENA_MAX);
+    bool ours = l->state == LINK_WELCOME && a->lead->current && l->term == a->lead->term;
+    if (type == FRAME(HELLO))
+        frame_hello(a, l, payload, len, &arena);
+    else if (type == FRAME(CONDITION) && l->state != LINK_NEW)
+        agents_condition_take(a, l, payload, len);
+    else if (type == FRAME(REPORT) && ours)
+        frame_report(a, l, payload, len, &arena);
+    else if (type == FRAME(TASK_LIST) && ours)
+        frame_task_list(a, l, payload, len, &arena);
+    else if (type == FRAME(EXECUTOR_MESSAGE) && ours)
+        frame_message(a, l, payload, len, &arena);
+    else if (type == FRAME(VOLUMES) && ours)
+        agents_volumes_take(a, l, payload, len);
+    else if (type == FRAME(LOOKUP) && ours)
+        agents_lookup_take(a, l, payload, len, &arena);
+    else if (type == FRAME(CERTIFICATE_HELD) && ours)
+        agents_certificate_take(a, l, payload, len, &arena);
+    else if (type == FRAME(PERMIT_WANTED) && ours)
+        agents_permit_take(a, l, payload, len, &arena);
+    else if (type == FRAME(PONG) && l->state != LINK_NEW)
+        frame_pong(l, payload, len, &arena);
+    else if (l->state == LINK_NEW)
+        agents_refuse(a, l, "the first frame must be a Hello", false);
+    arena_done(&arena);
+}
+
+static void on_close(void *ctx, struct link *link, enum link_reason reason, const struct err *err) {
+    struct agent_link *l = ctx;
+    CHECK_MAGIC(l, AGENT_LINK_MAGIC);
+    struct agents *a = l->owner;
+    (void)link;
+    l->link = NULL;
+    queue_remove(&l->on_list);
+    queue_remove(&l->on_due);
+    a->link_count--;
+    buf_done(&l->list);
+    if (agents_link_here(a, l->agent) == l) {
+        agents_here_end(a, l);
+        log_event(LOG_INFO, "agent_away", "agent=%" PRIu32 " reason=%s why=%s", l->agent, link_reason_name(reason),
+                  err ? err->text : "");
+        if (a->lead->current) a->lead->listener.on_agent_away(a->lead->listener.ctx, l->agent);
+    }
+    agents_link_drop(l);
+}
+
+/* The agent tries again and may find room then. Its tasks run on meanwhile. */
+static void refuse_full(struct agents *a, struct link *link) {
+    Conclave__Link__Refused refused = CONCLAVE__LINK__REFUSED__INIT;
+    uint64_t now = clock_mono_ms();
+    refused.reason = (char *)"this master has no room for more agents: raise its limit on open files (LimitNOFILE=)";
+    (void)agents_send(a, link, LINK_CONTROL, FRAME(REFUSED), &refused.base);
+    if (now >= a->full_logged_ms + 1000) {
+        a->full_logged_ms = now;
+        log_event(LOG_WARN, "agent_refused", "links=%" PRIu32 " why=\"%s\"", a->link_count, refused.reason);
+    }
+    link_close(link);
+}
+
+static void on_accept(void *ctx, struct link *link) {
+    struct agents *a = ctx;
+    static const struct link_callbacks callbacks = {.on_frame = on_frame, .on_close = on_close};
+    if (a->link_count >= a->links_max) {
+        refuse_full(a, link);
+        return;
+    }
+    struct agent_link *l = calloc(1, sizeof *l);
+    if (!l) {
+        link_close(link);
+        return;
+    }
+    l->magic = AGENT_LINK_MAGIC;
+    l->owner = a;
+    l->link = link;
+    l->last_in_ms = clock_mono_ms();
+    buf_init(&l->hello, 2u << 20);
+    buf_init(&l->list, 32u << 20);
+    buf_init(&l->volumes.report, COMMAND_BYTES_MAX);
+    queue_push(&a->links, &l->on_list);
+    queue_init(&l->on_due);
+    a->link_count++;
+    link_set_context(link, &callbacks, l);
+}
+
+/* ---- what links are due ---- */
+
+static void all_due(struct agents *a, enum due due) {
+    for (struct queue *q = a->links.next; q != &a->links; q = q->next)
+        agents_link_due(a, QUEUE_ENTRY(q, struct agent_link, on_list), due);
+}
+
+static void link_serve(struct agents *a, struct agent_link *l) {
+    unsigned due = l->due;
+    l->due = 0;
+    if ((due & DUE_HELLO) && l->state == LINK_WAITING) agents_hello_serve(a, l, false);
+    if ((due & DUE_LEADER) && (l->state == LINK_STANDBY || l->state == LINK_WAITING)) agents_send_leader(a, l);
+    if (l->state != LINK_WELCOME || !a->lead->current || l->term != a->lead->term) return;
+    if (due & DUE_MEMBERS) agents_send_members(a, l);
+    if (due & DUE_NAMES) agents_send_names(a, l);
+    if ((due & DUE_VOLUMES) || ((due & DUE_PING) && l->volumes.again)) agents_volumes_serve(a, l);
+    if (due & DUE_PING) agents_volumes_drain(a, l);
+    if (due & DUE_PING) agents_certificate_remind(a, l);
+    if (due & DUE_PING) agents_ping(a, l, clock_mono_ms());
+}
+
+/* An agent with many tasks costs more: their digest is compared with the log. So does one with many volumes. */
+static int work_of(const struct agents *a, const struct agent_link *l) {
+    const struct agent *agent = l->agent ? state_agent(a->lead->state, l->agent) : NULL;
+    return 1 + (agent ? (int)(agent->task_count / 50) : 0) + (int)(l->volumes.report.len / 2048);
+}
+
+static void on_turn(uv_timer_t *timer) {
+    struct agents *a = timer->data;
+    a->turn_planned = false;
+    for (int work = AGENTS_TURN_WORK; work > 0 && !queue_empty(&a->due);) {
+        struct agent_link *l = QUEUE_ENTRY(a->due.next, struct agent_link, on_due);
+        CHECK_MAGIC(l, AGENT_LINK_MAGIC);
+        queue_remove(&l->on_due);
+        link_serve(a, l);
+        work -= work_of(a, l);
+    }
+    if (queue_empty(&a->due) || a->turn_planned) return;
+    a->turn_planned = true;
+    CHECK(uv_timer_start(&a->turn, on_turn, 1, 0) == 0); /* 0 would be this turn of the loop again */
+}
+
+/* ---- terms and time ---- */
+
+void agents_leader_changed(struct agents *a) {
+    for (struct queue *q = a->links.next; q != &a->links; q = q->next) {
+        struct agent_link *l = QUEUE_ENTRY(q, struct agent_link, on_list);
+        if (l->state == LINK_WELCOME && (!a->lead->current || l->term != a->lead->term)) {
+            agents_here_end(a, l);
+            l->state = LINK_STANDBY;
+        }
+        /* The Hello that waited is outdated: the agent sends a new one when this master leads. */
+        if (l->state == LINK_WAITING && a->lead->role != REPLICA_LEADER) l->state = LINK_STANDBY;
+    }
+    all_due(a, DUE_LEADER);
+}
+
+void agents_members_changed(struct agents *a) {
+    all_due(a, DUE_MEMBERS);
+}
+
+void agents_names_changed(struct agents *a) {
+    all_due(a, DUE_NAMES);
+}
+
+void agents_volumes_changed(struct agents *a, uint32_t agent) {
+    struct agent_link *l = agents_link_of(a, agent);
+    if (l) agents_link_due(a, l, DUE_VOLUMES);
+}
+
+void agents_current(struct agents *a) {
+    a->volumes_known = false;
+    random_bytes(a->volume_secret, sizeof a->volume_secret);
+    slab_done(&a->soft);
+    memset(a->twins, 0, sizeof a->twins);
+    a->here_count = 0;
+    a->use_sum = (struct host_use){0};
+    a->absent_next = 0;
+    a->soft_since_ms = clock_mono_ms();
+    all_due(a, DUE_HELLO);
+}
+
+static void tick_link(struct agents *a, struct agent_link *l, uint64_t now_ms) {
+    if (l->state != LINK_WELCOME || !l->link || now_ms < l->last_ping_ms + AGENTS_PING_MS) return;
+    if (now_ms > l->last_in_ms + AGENTS_SILENT_PINGS * AGENTS_PING_MS && l->last_ping_ms > l->last_in_ms)
+        link_close(l->link);
+    else
+        agents_link_due(a, l, DUE_PING);
+}
+
+void agents_tick(struct agents *a, uint64_t now_ms) {
+    if (!a->lead->current) return;
+    for (struct queue *q = a->links.next, *next; q != &a->links; q = next) {
+        next = q->next;
+        tick_link(a, QUEUE_ENTRY(q, struct agent_link, on_list), now_ms);
+    }
+    agents_absent_tick(a, now_ms);
+    agents_moves_watch(a, now_ms);
+}
+
+void agents_gone(struct agents *a, uint32_t agent) {
+    struct agent_link *l = agents_link_of(a, agent);
+    if (l && l->link) agents_refuse_gone(a, l);
+}
+
+/* ---- life ---- */
+
+static void on_failed(void *ctx, const struct address *from, const struct err *err) {
+    struct agents *a = ctx;
+    uint64_t now = clock_mono_ms();
+    (void)from;                          /* the text has it */
+    if (err->code == ERR_CLOSED) return; /* it just went */
+    if (a->failure_logged_ms && now < a->failure_logged_ms + 1000) return;
+    a->failure_logged_ms = now;
+    log_event(LOG_WARN, "agent_refused", "why=\"%s\"", err->text);
+}
+
+int agents_new(struct leader *lead, const struct agents_options *given, struct agents **ret, struct err *err) {
+    struct agents *a = calloc(1, sizeof *a);
+    if (!a) return err_set(err, ERR_NOMEM, "out of memory");
+    a->lead = lead;
+    a->issuer = given->issuer;
+    a->links_max = given->links_max;
+    queue_init(&a->links);
+    queue_init(&a->due);
+    slab_init(&a->soft, sizeof(struct agent_soft));
+    buf_init(&a->out, 4u << 20);
+    struct link_server_options options;
+    link_server_options_default(&options);
+    options.links_max = given->links_max + shares_refused_at_once(given->links_max);
+    options.link.frame_bytes_max_new = 1u << 20; /* a Hello lists the busy tasks */
+    options.link.tls = given->tls;
+    options.link.tls_peer.role = TLS_AGENT;
+    options.on_failed = on_failed;
+    int rc = link_server_open(given->net, given->listen, &options, on_accept, a, &a->server, err);
+    if (rc) {
+        free(a);
+        return err_wrap(err, "agents' link");
+    }
+    CHECK(uv_timer_init(given->loop, &a->turn) == 0);
+    a->turn.data = a;
+    a->on_turn = on_turn;
+    uv_unref((uv_handle_t *)&a->turn);
+    *ret = a;
+    return 0;
+}
+
+static void agents_closed(void *ctx) {
+    struct agents *a = ctx;
+    void (*closed)(void *) = a->closed;
+    void *closed_ctx = a->closed_ctx;
+    buf_done(&a->out);
+    while (a->spare_waiting)
+        free(waiting_new(a));
+    slab_done(&a->soft);
+    free(a);
+    closed(closed_ctx);
+}
+
+static void on_turn_closed(uv_handle_t *handle) {
+    struct agents *a = handle->data;
+    link_server_close(a->server, agents_closed, a);
+}
+
+void agents_close(struct agents *a, void (*closed)(void *ctx), void *ctx) {
+    a->closed = closed;
+    a->closed_ctx = ctx;
+    a->turn_planned = true; /* no turn from here on */
+    uv_close((uv_handle_t *)&a->turn, on_turn_closed);
+}

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The masters' side of the agents' link (proto/conclave/link.proto).
+ *
+ * Every master accepts agents. A follower answers a Hello with the leader's address. It keeps the link as a standby, so
+ * that the agent hears of a new leader at once. The leader registers or recognises the agent and answers Welcome with
+ * its fence. Then it merges the agent's tasks with the log (obligations.h), and sends orders on that link only. A Hello
+ * that arrives before the leader is current waits on its link. */
+#ifndef CONCLAVE_SCHEDULER_AGENTS_AGENTS_H
+#define CONCLAVE_SCHEDULER_AGENTS_AGENTS_H
+
+#include <uv.h>
+
+#include "base/alarms.h"
+#include "base/host_use.h"
+#include "conclave/link.pb-c.h"
+#include "net/link.h"
+#include "net/net.h"
+#include "scheduler/node/issuer.h"
+#include "scheduler/node/leader.h"
+
+#define AGENTS_PING_MS 1000
+
+struct agents; /* opaque */
+
+struct agents_options {
+    const struct issuer *issuer; /* may be NULL */
+    uv_loop_t *loop;
+    struct net *net;
+    struct tls *tls; /* NULL: none */
+    const struct address *listen;
+    unsigned links_max;
+};
+
+int agents_new(struct leader *lead, const struct agents_options *options, struct agents **ret, struct err *err);
+/* Closes the server and every link. closed(ctx) is called once, later. */
+void agents_close(struct agents *a, void (*closed)(void *ctx), void *ctx);
+
+/* The role, the term or the leader changed. Links of an old term lose their welcome, and every agent hears who
+ * leads. */
+void agents_leader_changed(struct agents *a);
+/* The members have changed: every welcomed agent gets the new list. */
+void agents_members_changed(struct agents *a);
+/* The configuration's http_names or feature level may have changed: welcomed agents that know others get them. */
+void agents_names_changed(struct agents *a);
+/* The agent may need other orders for its volumes. */
+void agents_volumes_changed(struct agents *a, uint32_t agent);
+/* Whether a reachable agent may have volumes that the state lacks: after a restore, or when the level was raised. */
+bool agents_volumes_unknown(struct agents *a);
+/* This master is current now: it serves the Hellos that waited. */
+void agents_current(struct agents *a);
+/* Pings agents, closes silent links, and marks agents that stay away. */
+void agents_tick(struct agents *a, uint64_t now_ms);
+
+/* Each sends one order. Without a welcomed link it is dropped: the state still owes it, and the next Hello settles
+ * that. */
+void agents_send_launch(struct agents *a, const struct task *task);
+void agents_send_kill(struct agents *a, const struct task *task);
+void agents_send_ack(struct agents *a, uint32_t agent, const char *framework_id, const char *task_id,
+                     struct launch_id launch, const uint8_t uuid[16]);
+/* The operator marked the agent gone: it is refused, and its link ends. */
+void agents_gone(struct agents *a, uint32_t agent);
+
+/* The state has forgotten the agent: everything else about it is freed, and its link ends. It may come back. */
+void agents_forgotten(struct agents *a, uint32_t agent);
+
+/* Whether the agent was welcomed in this term and its link is open. */
+bool agents_here(const struct agents *a, uint32_t agent);
+/* Whether its resources may be offered: it is here, and says that it can start tasks. */
+bool agents_offerable(struct agents *a, uint32_t agent);
+/* How many tasks it can hold, with ended ones that nobody has acknowledged. 0: not known. */
+uint32_t agents_tasks_max(struct agents *a, uint32_t agent);
+/* What contains the tasks of an agent (link.proto, Hello). NULL: not known. */
+const char *agents_containment(const struct agents *a, uint32_t agent);
+/* What an agent has measured on its host, and the sum over all that are here. */
+struct host_use agents_use(const struct agents *a, uint32_t agent);
+struct host_use agents_use_sum(const struct agents *a);
+uint32_t agents_here_count(const struct agents *a);
+uint32_t agents_links_count(const struct agents *a);
+/* Adds the alarms about agents; only a current leader has any. Their codes are valid until the next frame of an
+ * agent. */
+void agents_alarms(struct agents *a, struct alarms *ret);
+
+/* Drops the message if the agent is away or its link is behind, so that messages never crowd out orders. */
+void agents_send_message(struct agents *a, uint32_t agent, const Conclave__Link__ExecutorMessage *message);
+typedef void (*agents_message_take)(void *ctx, uint32_t agent, const Conclave__Link__ExecutorMessage *message);
+/* Sets who gets the messages of executors. */
+void agents_on_message(struct agents *a, agents_message_take take, void *ctx);
+
+#endif

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/agents/hello.h"
+
+#include <string.h>
+
+#include "base/hex.h"
+
+static bool same_resources(const Conclave__Log__Resources *reported, const struct resources *known) {
+    struct resources now;
+    if (resources_from_log(reported, &now, NULL)) return false;
+    bool same = resources_equal(&now, known);
+    resources_done(&now);
+    return same;
+}
+
+bool hello_is_known(const struct agent *agent, const Conclave__Link__Hello *h, const char *certificate) {
+    bool same = !strcmp(agent->certificate, certificate) && !h->n_volumes;
+#define TEXT_COMPARE(name) same = same && !strcmp(agent->name, h->name ? h->name : "");
+    AGENT_TOLD(TEXT_COMPARE)
+#undef TEXT_COMPARE
+    return same && agent->info.len == h->info.len &&
+           (h->info.len == 0 || !memcmp(agent->info.data, h->info.data, h->info.len)) &&
+           same_resources(h->resources, &agent->total);
+}
+
+static int cluster_check(const uint8_t ours[16], const ProtobufCBinaryData *theirs, struct err *err) {
+    char here[33], there[33];
+    if (theirs->len != 16) return err_set(err, ERR_INVALID, "a cluster id must have 16 bytes");
+    if (memcmp(theirs->data, ours, 16) == 0) return 0;
+    hex16_text(ours, here);
+    hex16_text(theirs->data, there);
+    return err_set(
+        err, ERR_FORBIDDEN,
+        "this master is of cluster %s, the agent obeys %s: correct the agent's --masters, or its --cluster-id "
+        "and --work-dir",
+        here, there);
+}
+
+int hello_protocol_check(const Conclave__Link__Hello *h, struct err *err) {
+    uint32_t theirs = h->has_protocol ? h->protocol : 1;
+    if (theirs == CONCLAVE__LINK__PROTOCOL__CURRENT) return 0;
+    return err_set(err, ERR_INCOMPATIBLE,
+                   "the agent speaks protocol %u, this master (" CONCLAVE_VERSION ") protocol %d: start both in one "
+                   "version",
+                   theirs, CONCLAVE__LINK__PROTOCOL__CURRENT);
+}
+
+int hello_cluster_check(const struct leader *lead, const Conclave__Link__Hello *h, struct err *err) {
+    int rc = h->has_cluster_id ? cluster_check(lead->config->replica.cluster_id, &h->cluster_id, err) : 0;
+    if (rc == 0 && h->fence) rc = cluster_check(lead->config->replica.cluster_id, &h->fence->cluster_id, err);
+    return rc;
+}

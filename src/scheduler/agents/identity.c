@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The certificates of agents: for which record each may speak, and their renewal on the link (agent/link/renewal.h). */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "scheduler/agents/private.h"
+#include "scheduler/state/agent_identity.h"
+#include "wire/protobuf.h"
+
+#define SIGN_EVERY_MS 20 /* on average, so that a new CA for all agents leaves the thread time for other work */
+#define SIGN_BURST_MS 80
+#define LINK_EVERY_MS 500   /* between two certificates for one link */
+#define IMPOSTOR_MS   90000 /* a refused agent retries within 30 s, so after this time it has gone */
+
+bool agents_identity_fits(struct agents *a, struct agent_link *l, const struct agent *agent) {
+    const struct tls_identity *identity = link_identity(l->link);
+    char certificate[TLS_URI_MAX];
+    if (!identity) return true;
+    (void)tls_identity_format(identity, certificate);
+    if (agent && !agent_identity_fits(agent, certificate)) {
+        a->impostor = (struct impostor){.agent = agent->number, .last_ms = clock_mono_ms()};
+        memcpy(a->impostor.name, identity->name, sizeof identity->name);
+        (void)snprintf(a->impostor.from, sizeof a->impostor.from, "%.47s", link_peer(l->link)->host);
+        agents_refuse(a, l, AGENT_IDENTITY_OTHER, false);
+        return false;
+    }
+    if (!agent_identity_revoked(a->lead->state, agent, certificate)) return true;
+    agents_refuse(a, l, AGENT_IDENTITY_REVOKED, true);
+    return false;
+}
+
+static bool may_sign(struct agents *a, struct agent_link *l) {
+    uint64_t now_ms = clock_mono_ms();
+    if (a->signing_paid_ms < now_ms) a->signing_paid_ms = now_ms;
+    if (a->signing_paid_ms > now_ms + SIGN_BURST_MS || now_ms < l->signed_ms + LINK_EVERY_MS) return false;
+    a->signing_paid_ms += SIGN_EVERY_MS;
+    l->signed_ms = now_ms;
+    return true;
+}
+
+/* The new certificate has exactly the names of the old one, so an agent cannot gain any. */
+static int renew(const struct agents *a, const struct tls_identity *identity,
+                 const Conclave__Link__CertificateHeld *held, char ret[TLS_PEM_MAX], struct err *err) {
+    struct tls_cert_info old;
+    char uri[TLS_URI_MAX];
+    if (!held->certificate || strlen(held->certificate) >= TLS_PEM_MAX ||
+        !tls_authority_signed(a->issuer->ca, held->certificate) || tls_cert_describe(held->certificate, &old) ||
+        strcmp(old.identity, tls_identity_format(identity, uri)) != 0)
+        return err_set(err, ERR_FORBIDDEN,
+                       "its certificate is not of this CA, or not its own: run conclave join there again");
+    const struct tls_subject subject = {
+        .identity = *identity, .hosts = old.hosts, .validity.seconds = a->lead->config->certificate_s};
+    return tls_authority_sign(a->issuer->ca, &subject, held->public_key, ret, err);
+}
+
+void agents_certificate_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                             struct arena *arena) {
+    const struct tls_identity *identity = link_identity(l->link);
+    ProtobufCMessage *message = NULL;
+    char certificate[TLS_PEM_MAX];
+    struct err err;
+    if (!identity || !*identity->name || !a->issuer ||
+        protobuf_parse(&conclave__link__certificate_held__descriptor, payload, len, 0, arena, &message, NULL))
+        return;
+    const Conclave__Link__CertificateHeld *held = (const Conclave__Link__CertificateHeld *)message;
+    l->trust = held->trust;
+    if (!held->public_key || !a->issuer->ca || !may_sign(a, l)) return; /* it asks again */
+    if (renew(a, identity, held, certificate, &err)) {
+        agents_refuse(a, l, err.text, false);
+        return;
+    }
+    Conclave__Link__CertificateNew answer = CONCLAVE__LINK__CERTIFICATE_NEW__INIT;
+    answer.certificate = certificate;
+    answer.bundle = a->issuer->ca->bundle;
+    answer.public_key = held->public_key;
+    log_event(LOG_INFO, "certificate_signed", "name=%s", identity->name);
+    (void)agents_send(a, l->link, LINK_BULK, FRAME(CERTIFICATE_NEW), &answer.base);
+}
+
+static bool is_behind(const struct agents *a, const struct agent_link *l) {
+    return l->state == LINK_WELCOME && l->trust && a->issuer->ca && l->trust != a->issuer->ca->trust;
+}
+
+void agents_certificate_remind(struct agents *a, struct agent_link *l) {
+    Conclave__Link__CertificateNew reminder = CONCLAVE__LINK__CERTIFICATE_NEW__INIT;
+    if (is_behind(a, l)) (void)agents_send(a, l->link, LINK_BULK, FRAME(CERTIFICATE_NEW), &reminder.base);
+}
+
+void agents_identity_alarms(const struct agents *a, struct alarms *ret) {
+    const struct impostor *other = &a->impostor;
+    const struct agent *agent = other->last_ms ? state_agent(a->lead->state, other->agent) : NULL;
+    if (agent && clock_mono_ms() < other->last_ms + IMPOSTOR_MS)
+        alarms_add(ret, "AGENT_IMPOSTOR", 0,
+                   "if that key was stolen: conclave agent revoke; else give that host its old certificate or an empty "
+                   "--work-dir",
+                   "%s was refused: it claims to be agent %.50s, with the certificate of %s", other->from, agent->id,
+                   *other->name ? other->name : "all agents");
+    uint32_t behind = 0;
+    for (const struct queue *q = a->links.next; q != &a->links; q = q->next)
+        behind += is_behind(a, QUEUE_ENTRY(q, struct agent_link, on_list));
+    if (behind)
+        alarms_add(ret, "CA_CHANGING", 0,
+                   "wait before the next step; an agent that cannot follow logs certificate_not_renewed",
+                   "%" PRIu32 " agents have not followed the change of the CA yet", behind);
+}

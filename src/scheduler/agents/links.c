@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The table of agents and their links. All other files of the agents' side use it, and it uses none of them. */
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "scheduler/agents/private.h"
+
+struct agent_soft *agents_soft(struct agents *a, uint32_t number) {
+    struct agent_soft *soft = slab_get(&a->soft, number);
+    return soft ? soft : slab_put(&a->soft, number);
+}
+
+struct agent_link *agents_link_here(const struct agents *a, uint32_t agent) {
+    const struct agent_soft *soft = slab_get(&a->soft, agent);
+    return soft ? soft->here : NULL;
+}
+
+struct agent_link *agents_link_of(struct agents *a, uint32_t agent) {
+    return a->lead->current ? agents_link_here(a, agent) : NULL;
+}
+
+void agents_here_set(struct agents *a, struct agent_link *l) {
+    struct agent_soft *soft = agents_soft(a, l->agent);
+    CHECK(!soft->here);
+    soft->here = l;
+    soft->away_since_ms = 0;
+    a->here_count++;
+}
+
+void agents_use_set(struct agents *a, const struct agent_link *l, struct host_use use) {
+    if (agents_link_here(a, l->agent) != l) return;
+    struct host_use *old = &agents_soft(a, l->agent)->use;
+    a->use_sum.cpu_milli += use.cpu_milli - old->cpu_milli;
+    a->use_sum.processors += use.processors - old->processors;
+    a->use_sum.mem_used_mb += use.mem_used_mb - old->mem_used_mb;
+    a->use_sum.mem_mb += use.mem_mb - old->mem_mb;
+    *old = use;
+}
+
+struct host_use agents_use(const struct agents *a, uint32_t agent) {
+    const struct agent_soft *soft = slab_get(&a->soft, agent);
+    return soft ? soft->use : (struct host_use){0};
+}
+
+struct host_use agents_use_sum(const struct agents *a) {
+    return a->use_sum;
+}
+
+void agents_here_end(struct agents *a, struct agent_link *l) {
+    if (agents_link_here(a, l->agent) != l) return;
+    struct agent_soft *soft = agents_soft(a, l->agent);
+    agents_use_set(a, l, (struct host_use){0});
+    soft->here = NULL;
+    soft->away_since_ms = clock_mono_ms();
+    soft->asked_ms = 0;
+    a->here_count--;
+}
+
+bool agents_here(const struct agents *a, uint32_t agent) {
+    return agents_link_here(a, agent) != NULL;
+}
+
+const char *agents_containment(const struct agents *a, uint32_t agent) {
+    const struct agent_link *l = agents_link_here(a, agent);
+    return l && *l->containment ? l->containment : NULL;
+}
+
+uint32_t agents_here_count(const struct agents *a) {
+    return a->here_count;
+}
+
+uint32_t agents_links_count(const struct agents *a) {
+    return a->link_count;
+}
+
+void agents_link_due(struct agents *a, struct agent_link *l, enum due due) {
+    if (!l->link) return;
+    l->due |= due;
+    if (queue_empty(&l->on_due)) queue_push(&a->due, &l->on_due);
+    if (a->turn_planned) return;
+    a->turn_planned = true;
+    CHECK(uv_timer_start(&a->turn, a->on_turn, 0, 0) == 0);
+}
+
+void agents_link_drop(struct agent_link *l) {
+    if (l->link || l->uses) return;
+    buf_done(&l->volumes.report);
+    buf_done(&l->hello);
+    free(l->condition);
+    l->magic = 0;
+    free(l);
+}

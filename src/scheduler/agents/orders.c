@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Messages to agents: refusals, the leader's address, orders. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "scheduler/agents/private.h"
+#include "scheduler/node/authenticate.h"
+#include "scheduler/agents/volume_orders.h"
+#include "scheduler/state/obligations.h"
+#include "scheduler/state/services.h"
+#include "wire/executor_info.h"
+#include "wire/protobuf.h"
+
+#define FRAMEWORK_INFO_SENT_MAX 4096       /* bytes; every launch carries it */
+#define LAUNCH_BACKLOG_MAX      (4u << 20) /* bytes: half of the lane */
+
+int agents_send(struct agents *a, struct link *link, enum link_lane lane, uint16_t type,
+                const ProtobufCMessage *message) {
+    buf_clear(&a->out);
+    int rc = protobuf_print(message, &a->out);
+    if (rc == 0) rc = link_send(link, lane, type, a->out.data, a->out.len, NULL, 0);
+    if (rc == ERR_BUSY) link_close_overflow(link); /* the agent does not read: its next Hello settles what it missed */
+    return rc;
+}
+
+Conclave__Link__Fence agents_fence(const struct leader *lead) {
+    Conclave__Link__Fence fence = CONCLAVE__LINK__FENCE__INIT;
+    fence.cluster_id.data = (uint8_t *)lead->config->replica.cluster_id;
+    fence.cluster_id.len = sizeof lead->config->replica.cluster_id;
+    fence.incarnation = state_incarnation(lead->state);
+    fence.term = lead->term;
+    fence.has_began_ms = 1;
+    fence.began_ms = state_began_ms(lead->state);
+    return fence;
+}
+
+Conclave__Log__LaunchId agents_launch_id(struct launch_id id) {
+    Conclave__Log__LaunchId message = CONCLAVE__LOG__LAUNCH_ID__INIT;
+    message.index = id.index;
+    message.n = id.n;
+    message.k = id.k;
+    return message;
+}
+
+static void refuse(struct agents *a, struct agent_link *l, Conclave__Link__Refused *refused) {
+    log_event(LOG_WARN, "agent_refused", "agent=%" PRIu32 " why=%s", l->agent, refused->reason);
+    (void)agents_send(a, l->link, LINK_CONTROL, FRAME(REFUSED), &refused->base);
+    link_close(l->link);
+}
+
+void agents_refuse(struct agents *a, struct agent_link *l, const char *why, bool permanent) {
+    Conclave__Link__Refused refused = CONCLAVE__LINK__REFUSED__INIT;
+    refused.reason = (char *)why;
+    refused.permanent = permanent;
+    refuse(a, l, &refused);
+}
+
+void agents_refuse_gone(struct agents *a, struct agent_link *l) {
+    Conclave__Link__Refused refused = CONCLAVE__LINK__REFUSED__INIT;
+    Conclave__Link__Fence fence = agents_fence(a->lead);
+    refused.reason = (char *)"the agent was marked gone by the operator";
+    refused.permanent = true;
+    refused.gone = &fence;
+    refuse(a, l, &refused);
+}
+
+void agents_refuse_for(struct agents *a, struct agent_link *l, const char *why, uint32_t wait_ms) {
+    Conclave__Link__Refused refused = CONCLAVE__LINK__REFUSED__INIT;
+    refused.reason = (char *)why;
+    refused.has_wait_ms = 1;
+    refused.wait_ms = wait_ms;
+    refuse(a, l, &refused);
+}
+
+void agents_ping(struct agents *a, struct agent_link *l, uint64_t now_ms) {
+    Conclave__Link__Ping ping = CONCLAVE__LINK__PING__INIT;
+    ping.sent_ms = l->last_ping_ms = now_ms;
+    (void)agents_send(a, l->link, LINK_CONTROL, FRAME(PING), &ping.base);
+}
+
+void agents_send_leader(struct agents *a, struct agent_link *l) {
+    Conclave__Link__Leader leader = CONCLAVE__LINK__LEADER__INIT;
+    const char *address = NULL;
+    leader.term = a->lead->term;
+    if (leader_known(a->lead, NULL, &address)) leader.link = (char *)address;
+    (void)agents_send(a, l->link, LINK_CONTROL, FRAME(LEADER), &leader.base);
+}
+
+/* Tells whether the task's owner may mount every path of a host. */
+static bool has_host_right(const struct leader *lead, const struct framework *f, const struct task *task) {
+    const struct slot *slot = state_slot_of_task(lead->state, task->number);
+    const struct principal *owner = state_principal(lead->state, f->principal);
+    struct caller caller;
+    if (!access_checked(lead) || strchr(f->principal, ':')) return true; /* local:USER, of the admin socket */
+    if (slot) { /* The right was checked when that version was put. */
+        const struct version *v =
+            state_version(lead->state, task->number == slot->task ? slot->version : slot->old_version);
+        return v && (task->number == slot->task || task->number == slot->old_task) && v->parsed->host;
+    }
+    caller_init(&caller, f->principal, owner ? owner->rights : "");
+    return caller_may(&caller, RIGHT_HOST);
+}
+
+void agents_list_ask(struct agents *a, struct agent_link *l) {
+    Conclave__Link__TaskListWanted wanted = CONCLAVE__LINK__TASK_LIST_WANTED__INIT;
+    l->merging = true;
+    (void)agents_send(a, l->link, LINK_BULK, FRAME(TASK_LIST_WANTED), &wanted.base);
+}
+
+void agents_send_launch(struct agents *a, const struct task *task) {
+    struct agent_link *l = agents_link_of(a, task->agent);
+    const struct framework *f = state_framework(a->lead->state, task->framework);
+    if (!l || l->merging || !f || obligation_of_task(a->lead->state, task) != OWES_LAUNCH) return;
+    struct volume_uses uses;
+    volume_uses_make(a->lead->state, task, &uses);
+    /* The agent was downgraded after the launch was committed. It would start the task without the check. */
+    if (uses.count && !(l->capabilities & CAPABILITY_KEEPS_VOLUMES)) return;
+    Conclave__Link__Fence fence = agents_fence(a->lead);
+    Conclave__Log__LaunchId id = agents_launch_id(task->launch);
+    struct resources taken = task_resources(task);
+    Conclave__Log__Resources *resources = resources_to_log(&taken, NULL);
+    struct bytes info = task->is_executor ? task_view(task) : task_info(task);
+    resources_done(&taken);
+    CHECK(resources);
+    Conclave__Link__Launch launch = CONCLAVE__LINK__LAUNCH__INIT;
+    Conclave__Link__LaunchTask launched = CONCLAVE__LINK__LAUNCH_TASK__INIT, *tasks[] = {&launched};
+    launch.fence = &fence;
+    launch.launch = &id;
+    launch.framework_id = f->id;
+    launch.resources = launched.resources = resources; /* a command task has a container of its own */
+    launch.tasks = tasks;
+    launch.n_tasks = 1;
+    launched.task_id = task->id;
+    launched.info.data = info.data;
+    launched.info.len = info.len;
+    launch.user = f->user;
+    launch.volumes = uses.list;
+    launch.n_volumes = uses.count;
+    launch.role = state_role(a->lead->state, task_role(task))->name;
+    launch.framework_name = f->name;
+    launch.has_framework_info = f->info.len > 0 && (f->info.len <= FRAMEWORK_INFO_SENT_MAX || task->is_executor);
+    launch.framework_info = (ProtobufCBinaryData){.len = f->info.len, .data = f->info.data};
+    launch.has_host_right = launch.host_right = has_host_right(a->lead, f, task);
+    (void)agents_send(a, l->link, LINK_BULK, FRAME(LAUNCH), &launch.base);
+    conclave__log__resources__free_unpacked(resources, NULL);
+    /* The agent answers when it has read all this. The merge then sends the launches that were held back. */
+    if (link_backlog(l->link) > LAUNCH_BACKLOG_MAX) agents_list_ask(a, l);
+}
+
+void agents_kill_on(struct agents *a, struct agent_link *l, const char *framework_id, const char *task_id,
+                    struct launch_id launch, uint64_t grace_ms) {
+    Conclave__Link__Fence fence = agents_fence(a->lead);
+    Conclave__Log__LaunchId id = agents_launch_id(launch);
+    Conclave__Link__Kill kill = CONCLAVE__LINK__KILL__INIT;
+    kill.fence = &fence;
+    kill.launch = &id;
+    kill.framework_id = (char *)framework_id;
+    kill.task_id = (char *)task_id;
+    kill.has_grace_ms = grace_ms != STATE_GRACE_DEFAULT;
+    kill.grace_ms = grace_ms;
+    const struct agent *agent = state_agent(a->lead->state, l->agent);
+    kill.has_max_grace_ms = agent && (agent->has_max_grace || agent->evicted); /* It tells the agent of a drain. */
+    kill.max_grace_ms = agent && agent->has_max_grace ? agent->max_grace_ms : UINT64_MAX;
+    (void)agents_send(a, l->link, LINK_BULK, FRAME(KILL), &kill.base);
+}
+
+void agents_send_kill(struct agents *a, const struct task *task) {
+    struct agent_link *l = agents_link_of(a, task->agent);
+    const struct framework *f = state_framework(a->lead->state, task->framework);
+    if (!l || l->merging || !f || obligation_of_task(a->lead->state, task) != OWES_KILL) return;
+    agents_kill_on(a, l, f->id, task->id, task->launch, task_kill_grace_ms(task));
+}
+
+void agents_ack_on(struct agents *a, struct agent_link *l, const char *framework_id, const char *task_id,
+                   struct launch_id launch, const uint8_t uuid[16]) {
+    Conclave__Link__Fence fence = agents_fence(a->lead);
+    Conclave__Log__LaunchId id = agents_launch_id(launch);
+    Conclave__Link__Ack ack = CONCLAVE__LINK__ACK__INIT;
+    ack.fence = &fence;
+    ack.framework_id = (char *)framework_id;
+    ack.task_id = (char *)task_id;
+    ack.launch = &id;
+    ack.uuid.data = (uint8_t *)uuid;
+    ack.uuid.len = 16;
+    (void)agents_send(a, l->link, LINK_BULK, FRAME(ACK), &ack.base);
+}
+
+void agents_send_ack(struct agents *a, uint32_t agent, const char *framework_id, const char *task_id,
+                     struct launch_id launch, const uint8_t uuid[16]) {
+    struct agent_link *l = agents_link_of(a, agent);
+    if (l) agents_ack_on(a, l, framework_id, task_id, launch, uuid);
+}
+
+void agents_send_message(struct agents *a, uint32_t agent, const Conclave__Link__ExecutorMessage *message) {
+    struct agent_link *l = agents_link_of(a, agent);
+    if (l && link_backlog(l->link) <= EXECUTOR_MESSAGE_MAX)
+        (void)agents_send(a, l->link, LINK_BULK, FRAME(EXECUTOR_MESSAGE), &message->base);
+}

@@ -1,0 +1,280 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the files of the agents' side share. A file calls only those below it:
+ *
+ *   agents.c            links, their frames, time
+ *   welcome.c    a Hello until its agent is welcome and its tasks are merged
+ *   alarms.c     what operators should know
+ *   fence.c      agents that have obeyed newer masters than these
+ *   twins.c      two processes that claim to be one agent
+ *   identity.c   the names in agents' certificates, and their renewal
+ *   condition.c  what an agent lacks
+ *   lookup.c     where the copies of a service are, for DNS
+ *   permit.c     whether an agent may answer an HTTP request
+ *   volumes.c    what an agent reports of its volumes, and what it is told to do with them
+ *   absent.c     what time does to agents: those that stay away, and drained ones
+ *   orders.c     refusals, orders, who leads
+ *   links.c      which agent is on which link
+ *
+ * Each connection has one struct agent_link:
+ *
+ *   accepted -> (Hello) -> waiting      until this master is current
+ *                       -> standby      a follower answered with the leader's address
+ *                       -> registering  AgentRegister is in the log
+ *                       -> welcome      the agent's one link in this term; orders go here
+ *
+ * A newer Hello of the same agent replaces its older link. */
+#ifndef CONCLAVE_SCHEDULER_AGENTS_PRIVATE_H
+#define CONCLAVE_SCHEDULER_AGENTS_PRIVATE_H
+
+#include "base/slab.h"
+#include "conclave/link.pb-c.h"
+#include "scheduler/agents/agents.h"
+#include "wire/arena.h"
+
+#define AGENT_LINK_MAGIC      0x41474c4bu
+#define AGENTS_ARENA_MAX      (16u << 20)
+#define AGENTS_LIST_MAX       100000 /* tasks in one complete list */
+#define AGENTS_LIST_ARENA_MAX (128u << 20)
+#define AGENTS_SILENT_PINGS   5
+#define AGENTS_SPARE_WAITING  4096
+#define AGENTS_OUTSIDERS_MAX  64
+#define AGENTS_LOOKUP_CURSORS 1024
+#define AGENTS_TWINS_MAX      16
+#define AGENTS_TWIN_MS        90000 /* a twin that is silent for so long has gone: it retries within 30 s */
+
+#define FRAME(name) CONCLAVE__LINK__FRAME_TYPE__##name
+
+enum link_state { LINK_NEW, LINK_WAITING, LINK_STANDBY, LINK_REGISTERING, LINK_WELCOME };
+
+/* What must be sent on a link. With many links that takes several turns of the loop (agents.c). */
+enum due {
+    DUE_HELLO = 1,   /* an answer to the Hello that waits */
+    DUE_LEADER = 2,  /* who leads */
+    DUE_MEMBERS = 4, /* who the masters are */
+    DUE_NAMES = 8,   /* the configuration's http_names */
+    DUE_PING = 16,
+    DUE_VOLUMES = 32 /* what follows from its volumes: agents_volumes_serve */
+};
+
+struct link_volumes {  /* of volumes.c, for one Welcome */
+    struct buf report; /* its last VOLUMES frame */
+    bool reported;     /* there is one */
+    bool proposing;    /* an AgentInventory is under way */
+    bool again;        /* they are to be served once more */
+    uint64_t orders;   /* hash of the last VOLUME_ORDERS; 0: none were sent */
+    uint64_t drained;  /* the volume that a drain has last tried to move */
+    uint32_t target;   /* the agent at which its search for a machine has ended */
+};
+
+struct agent_link {
+    uint32_t magic;
+    struct agents *owner;
+    struct link *link; /* NULL once it has closed */
+    enum link_state state;
+    unsigned uses; /* proposals that will come back to us */
+    bool watch_only;
+    bool merging;   /* its complete list is awaited: no launch or kill goes out before that is merged */
+    uint32_t agent; /* number; 0 until known */
+    uint64_t term;  /* of its welcome */
+    uint64_t last_in_ms, last_ping_ms;
+    uint64_t names_sent;   /* hash of the http_names and the feature level in its last Welcome */
+    uint64_t capabilities; /* of its Hello */
+    struct link_volumes volumes;
+    struct agent_condition *condition; /* what it said last (condition.c); NULL: nothing */
+    uint64_t condition_ms;             /* when it became full, or got room again */
+    uint64_t answered_ms;              /* when we sent the last ping that it answered */
+    uint64_t process;                  /* random number of the agent's process; 0: not known */
+    uint64_t trust;                    /* of its last CertificateHeld; 0: it does not renew its certificate */
+    uint64_t signed_ms;                /* when it last asked for a certificate */
+    char containment[48];              /* of its Hello; "" if it said none */
+    struct buf hello;                  /* its Hello, kept while it waits */
+    struct buf list;                   /* TASK_LIST frames gathered so far */
+    struct queue on_list;
+    unsigned due;        /* enum due bits */
+    struct queue on_due; /* of owner->due, while there are any */
+};
+
+/* What the leader of this term knows of an agent besides the log. It is dropped with the agent's record. */
+struct agent_soft {
+    struct agent_link *here; /* welcome in this term */
+    uint64_t away_since_ms;  /* monotonic: without a link since; 0 while here */
+    uint64_t asked_ms;       /* when the process here was pinged because another one wants its place; 0: none does */
+    struct host_use use;     /* while it is here */
+    bool proposing;          /* one of the commands of absent.c is in the log */
+};
+
+/* An agent that has obeyed newer masters than these. */
+struct outsider {
+    uint8_t uuid[16];
+    char host[64];
+    uint32_t incarnation;       /* the highest that it has obeyed */
+    bool told;                  /* it was refused with the reason */
+    uint64_t begun_ms, last_ms; /* monotonic: its first and its last try; last_ms 0: a free place */
+};
+
+/* A process that was refused because another one has its agent's work directory and answers. */
+struct twin {
+    uint32_t agent; /* 0: a free place */
+    char host[64], http[64];
+    uint64_t begun_ms, last_ms; /* monotonic: its first and its last try */
+};
+
+/* The last Hello that was refused because its certificate is another agent's. */
+struct impostor {
+    uint32_t agent;
+    char name[TLS_NAME_MAX + 1], from[48];
+    uint64_t last_ms; /* monotonic; 0: there was none */
+};
+
+struct agents {
+    struct leader *lead;
+    struct link_server *server;
+    agents_message_take message_take;
+    void *message_ctx;
+    unsigned links_max;
+    struct queue links, due; /* struct agent_link: all, and those that are due something */
+    uv_timer_t turn;
+    uv_timer_cb on_turn; /* serves the links that are due something */
+    bool turn_planned;
+    uint32_t link_count;
+    uint64_t full_logged_ms; /* of a link that was refused for want of room, at most one line a second */
+    struct slab_table soft;  /* struct agent_soft by the agent's number */
+    uint32_t here_count;
+    struct host_use use_sum;
+    struct outsider outsiders[AGENTS_OUTSIDERS_MAX]; /* the newest */
+    struct twin twins[AGENTS_TWINS_MAX];             /* the newest */
+    uint64_t absent_look_ms;                         /* when the last look for absent agents began */
+    uint32_t absent_next;                            /* it goes on behind this agent; 0: it is over */
+    uint64_t soft_since_ms;                          /* this term's watch over absent agents began */
+    const struct issuer *issuer;
+    uint64_t signing_paid_ms; /* when the certificates signed so far are within their rate again */
+    struct impostor impostor;
+    bool volumes_known;        /* in this term, every agent has reported them that can */
+    uint8_t volume_secret[16]; /* from which the tokens of this term's moves follow */
+    uint64_t move_ended_ms;    /* when a VolumeStay was last proposed */
+    struct buf out;
+    struct report_waiting *spare_waiting; /* kept for re-use */
+    unsigned spare_count;
+    uint64_t failure_logged_ms; /* of a handshake, at most one line a second */
+    uint64_t lookups_paid_us;   /* when the time that lookups have taken is within their share again */
+    uint64_t lookup_cursors[AGENTS_LOOKUP_CURSORS]; /* by service: the slot at which its last answer was full */
+    void (*closed)(void *ctx);
+    void *closed_ctx;
+};
+
+/* ---- links.c ---- */
+
+/* Returns the record of an agent, and makes it when there is none yet. */
+struct agent_soft *agents_soft(struct agents *a, uint32_t number);
+/* Returns the agent's welcomed link in this term, or NULL. */
+struct agent_link *agents_link_here(const struct agents *a, uint32_t agent);
+/* The same, but NULL while we are not current. */
+struct agent_link *agents_link_of(struct agents *a, uint32_t agent);
+/* Makes the link its agent's one in this term, or ends that. */
+void agents_here_set(struct agents *a, struct agent_link *l);
+void agents_here_end(struct agents *a, struct agent_link *l);
+/* Notes what the agent has measured, if this is its link. */
+void agents_use_set(struct agents *a, const struct agent_link *l, struct host_use use);
+/* Notes what must be sent on the link, and plans the turn that does it. */
+void agents_link_due(struct agents *a, struct agent_link *l, enum due due);
+/* Frees the link once its connection is closed and no proposal of it is under way. */
+void agents_link_drop(struct agent_link *l);
+
+/* ---- absent.c ---- */
+
+/* Proposes what is due: to mark agents unreachable that have no link, to take them back, to forget them, or to end the
+ * tasks of drained ones. */
+void agents_absent_tick(struct agents *a, uint64_t now_ms);
+
+/* ---- welcome.c ---- */
+
+/* Answers the Hello in l->hello as far as is possible now. `registered`: the log has just taken it over. Then a
+ * difference to the record is apply's doing (sorted ports, for example), and no reason to register the agent again. */
+void agents_hello_serve(struct agents *a, struct agent_link *l, bool registered);
+/* Sends the list of masters. */
+void agents_send_members(struct agents *a, struct agent_link *l);
+/* Sends the configuration's http_names and feature level, if the agent knows others. */
+void agents_send_names(struct agents *a, struct agent_link *l);
+/* Follows the verdicts of obligations.h on the agent's complete list of `n` tasks, which are borrowed. */
+void agents_merge(struct agents *a, struct agent_link *l, Conclave__Link__TaskKey *const *keys, size_t n);
+
+/* ---- condition.c ---- */
+
+/* A CONDITION frame, in any state of the link behind its Hello. */
+void agents_condition_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len);
+/* Adds the alarms that agents report of themselves. */
+void agents_condition_alarms(struct agents *a, struct alarms *ret);
+
+/* ---- volumes.c ---- */
+
+/* Keeps a VOLUMES frame for agents_volumes_serve. */
+void agents_volumes_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len);
+/* Proposes what is news in the agent's report, and sends its orders if they have changed. */
+void agents_volumes_serve(struct agents *a, struct agent_link *l);
+/* Begins the next move of a drain that takes its volumes along. */
+void agents_volumes_drain(struct agents *a, struct agent_link *l);
+/* Ends the moves that cannot be completed. */
+void agents_moves_watch(struct agents *a, uint64_t now_ms);
+
+/* ---- lookup.c ---- */
+
+/* Answers a LOOKUP frame, unless lookups have used up their share of the thread. */
+void agents_lookup_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                        struct arena *arena);
+
+/* ---- permit.c ---- */
+
+void agents_permit_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                        struct arena *arena);
+
+/* ---- fence.c ---- */
+
+/* Whether the agent may obey these masters. If not, the link was closed, or refused with the reason. */
+bool agents_fence_fits(struct agents *a, struct agent_link *l, const Conclave__Link__Hello *hello);
+void agents_fence_alarms(const struct agents *a, struct alarms *ret);
+
+/* ---- identity.c ---- */
+
+/* Whether the link's certificate may speak for the agent, which is NULL for a new one. If not, the link was refused. */
+bool agents_identity_fits(struct agents *a, struct agent_link *l, const struct agent *agent);
+/* Takes a CERTIFICATE_HELD frame, and signs the key in it if there is one. */
+void agents_certificate_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                             struct arena *arena);
+/* Tells the agent to renew its certificate, if the CA has changed since it was made. */
+void agents_certificate_remind(struct agents *a, struct agent_link *l);
+void agents_identity_alarms(const struct agents *a, struct alarms *ret);
+
+/* ---- twins.c ---- */
+
+/* Whether the process that sent this Hello may be the agent. If not, the link was refused. */
+bool agents_place_free(struct agents *a, struct agent_link *l, const struct agent *agent,
+                       const Conclave__Link__Hello *hello);
+void agents_twins_alarms(const struct agents *a, struct alarms *ret);
+
+/* ---- orders.c ---- */
+
+/* Returns what link_send does. It closes a link whose queue is full: the next Hello settles what was missed. */
+int agents_send(struct agents *a, struct link *link, enum link_lane lane, uint16_t type,
+                const ProtobufCMessage *message);
+/* Sends the reason and closes the link. `permanent`: the agent must not try again. */
+void agents_refuse(struct agents *a, struct agent_link *l, const char *why, bool permanent);
+/* The same for an agent that was marked gone. It kills its tasks, because frameworks were told of their end. */
+void agents_refuse_gone(struct agents *a, struct agent_link *l);
+/* The same for a passing reason: the agent tries again after `wait_ms`. */
+void agents_refuse_for(struct agents *a, struct agent_link *l, const char *why, uint32_t wait_ms);
+/* Pings one agent now. */
+void agents_ping(struct agents *a, struct agent_link *l, uint64_t now_ms);
+/* Sends the term and the leader's address, if one is known. */
+void agents_send_leader(struct agents *a, struct agent_link *l);
+/* The fence's cluster id is borrowed from the configuration. */
+Conclave__Link__Fence agents_fence(const struct leader *lead);
+Conclave__Log__LaunchId agents_launch_id(struct launch_id id);
+/* Asks for the agent's task list. Launches and kills wait until it is merged. */
+void agents_list_ask(struct agents *a, struct agent_link *l);
+/* The same orders on a given link, also for tasks that the state does not have. */
+void agents_kill_on(struct agents *a, struct agent_link *l, const char *framework_id, const char *task_id,
+                    struct launch_id launch, uint64_t grace_ms);
+void agents_ack_on(struct agents *a, struct agent_link *l, const char *framework_id, const char *task_id,
+                   struct launch_id launch, const uint8_t uuid[16]);
+
+#endif

@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/agents/volume_orders.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hex.h"
+#include "net/credential.h"
+#include "scheduler/state/homes.h"
+#include "scheduler/state/service_steps.h"
+
+#define TOKEN_BYTES 16
+
+#define EXPECT(name) CONCLAVE__LINK__VOLUME_USE__EXPECT__##name
+#define ORDER(name)  CONCLAVE__LINK__VOLUME_ORDER__WHAT__##name
+
+_Static_assert(CAPABILITY_KEEPS_VOLUMES == CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES,
+               "the state keeps the link's bits");
+_Static_assert(AGENT_VOLUMES_MAX == CONCLAVE__LINK__VOLUMES__LIMIT__VOLUMES_MAX, "one frame lists an agent's volumes");
+
+static Conclave__Link__VolumeUse__Expect expect_of(const struct volume *volume) {
+    return volume->made == VOLUME_MARKED     ? EXPECT(MARK)
+           : volume->made == VOLUME_UNMARKED ? EXPECT(DIRECTORY)
+                                             : EXPECT(ANY);
+}
+
+static ProtobufCBinaryData mark_of(const struct volume *volume) {
+    return (ProtobufCBinaryData){sizeof volume->mark, (uint8_t *)(uintptr_t)volume->mark};
+}
+
+/* ---- a launch ---- */
+
+void volume_uses_make(const struct state *state, const struct task *task, struct volume_uses *ret) {
+    const struct slot *slot = task->in_slot ? state_slot_of_task(state, task->number) : NULL;
+    ret->count = 0;
+    if (!slot || task_predates_volumes(state, task) || (task->number != slot->task && task->number != slot->old_task))
+        return;
+    const struct policy *policy =
+        &state_version(state, task->number == slot->task ? slot->version : slot->old_version)->policy;
+    const struct service *service = state_service(state, slot->service);
+    const struct agent *agent = state_agent(state, task->agent);
+    for (uint32_t i = 0; i < policy->mount_count; i++) {
+        const struct spec_mount *mount = &policy->mounts[i];
+        const struct volume *volume = state_volume_at(state, service_role(state, service), mount->name, agent->uuid);
+        if (!volume) continue;
+        Conclave__Link__VolumeUse *use = ret->list[ret->count] = &ret->items[ret->count];
+        ret->count++;
+        conclave__link__volume_use__init(use);
+        use->name = mount->name;
+        use->mark = mark_of(volume);
+        use->generation = volume->generation;
+        use->expect = expect_of(volume);
+        if (!mount->writes || service_rollout(state, service)->overlaps) continue;
+        (void)snprintf(ret->writer, sizeof ret->writer, "%s.%" PRIu64, service->name, claim_index(service, slot));
+        use->writer = ret->writer;
+    }
+}
+
+/* ---- standing orders ---- */
+
+/* A copy is made only of a volume that no task of the state can still write. */
+static bool is_at_rest(const struct state *state, const struct volume *volume) {
+    return !volume_task_after(state, volume, NULL) && !volume_move_hopeless(state, volume);
+}
+
+/* Returns 0 if nothing is wanted of the volume's own agent. */
+static Conclave__Link__VolumeOrder__What wanted_at_home(const struct state *state, const struct volume *v) {
+    switch ((enum volume_phase)v->phase) {
+    case VOLUME_KEPT:
+        if (v->found == FOUND(ARRIVED)) return volume_awaits_seal(state, v) ? 0 : ORDER(KEEP);
+        return v->made == VOLUME_UNMARKED && (v->claim_count || v->found == FOUND(REPLACED)) ? ORDER(KEEP) : 0;
+    case VOLUME_MOVING:
+        return is_at_rest(state, v) ? ORDER(SERVE) : 0;
+    case VOLUME_LEFT:
+    case VOLUME_MOVED:
+        return v->found == FOUND(MOVED) ? 0 : ORDER(SEAL);
+    case VOLUME_ASIDE:
+        return v->found == FOUND(MISSING) ? ORDER(FORGET) : 0;
+    case VOLUME_REMOVING:
+        return ORDER(REMOVE);
+    case VOLUME_STRAY:
+        break;
+    }
+    return 0;
+}
+
+static ProtobufCBinaryData token_of(const struct volume *volume, const uint8_t secret[16], struct arena *arena) {
+    uint8_t *token = arena_alloc(arena, TOKEN_BYTES);
+    char name[48], text[33];
+    (void)snprintf(name, sizeof name, "%" PRIu64 ".%" PRIu64, volume->number, volume->move);
+    hex16_text(secret, text);
+    if (token) credential_hash(name, text, token);
+    return (ProtobufCBinaryData){TOKEN_BYTES, token};
+}
+
+static void order_add(const struct state *state, const struct volume *volume, Conclave__Link__VolumeOrder__What what,
+                      const uint8_t secret[16], struct arena *arena, Conclave__Link__VolumeOrders *ret) {
+    Conclave__Link__VolumeOrder *order = arena_alloc(arena, sizeof *order);
+    if (!order) return;
+    conclave__link__volume_order__init(order);
+    ret->orders[ret->n_orders++] = order;
+    order->what = what;
+    order->role = volume->role;
+    order->name = volume->name;
+    order->mark = mark_of(volume);
+    order->generation = volume->generation;
+    order->has_expect = what == ORDER(KEEP) || what == ORDER(SERVE);
+    order->expect = expect_of(volume);
+    order->has_token = what == ORDER(SERVE) || what == ORDER(FETCH);
+    order->has_move = order->has_token || what == ORDER(SEAL);
+    order->move = volume->move;
+    if (order->has_token) order->token = token_of(volume, secret, arena);
+    if (what != ORDER(FETCH)) return;
+    const struct agent *source = volume_agent(state, volume);
+    order->source = source->http;
+    order->source_certificate = *source->certificate ? source->certificate : NULL;
+}
+
+bool volume_orders_make(const struct state *state, const struct agent *agent, const uint8_t secret[16],
+                        struct arena *arena, Conclave__Link__VolumeOrders *ret) {
+    const struct volume_list *own = state_volumes_of(state, agent);
+    ret->n_orders = 0;
+    ret->orders =
+        arena_alloc(arena, ((own ? own->count : 0) + VOLUMES_MOVING_MAX) * sizeof(Conclave__Link__VolumeOrder *));
+    if (!ret->orders) return false;
+    for (const struct volume *v = NULL; (v = neighbour_after(own, v));) {
+        Conclave__Link__VolumeOrder__What what = wanted_at_home(state, v);
+        if (what) order_add(state, v, what, secret, arena, ret);
+    }
+    for (const struct volume *v = NULL; (v = state_moving_after(state, v));)
+        if (memcmp(v->target, agent->uuid, sizeof v->target) == 0 && is_at_rest(state, v))
+            order_add(state, v, ORDER(FETCH), secret, arena, ret);
+    return !arena->error;
+}
+
+/* A move waits for a home that is only unreachable, because its copies could run nowhere else either. */
+const char *volume_move_hopeless(const struct state *state, const struct volume *volume) {
+    const struct agent *home = volume_agent(state, volume), *target = state_agent_by_uuid(state, volume->target);
+    if (!target || target->status != AGENT_ACTIVE) return "the other machine became unreachable";
+    if (!home || agent_given_up(home)) return "its machine was given up";
+    return volume_broken(volume) ? "its directory is missing, or was replaced" : NULL;
+}

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What agents must be told of volumes. It all follows from the state, so a new leader goes on with any move. */
+#ifndef CONCLAVE_SCHEDULER_AGENTS_VOLUME_ORDERS_H
+#define CONCLAVE_SCHEDULER_AGENTS_VOLUME_ORDERS_H
+
+#include "conclave/link.pb-c.h"
+#include "scheduler/state/volumes.h"
+#include "wire/arena.h"
+#include "wire/container_request.h"
+
+struct volume_uses { /* borrows from the state */
+    size_t count;
+    Conclave__Link__VolumeUse *list[CONTAINER_LIST_MAX], items[CONTAINER_LIST_MAX];
+    char writer[SERVICE_NAME_MAX + 22];
+};
+
+/* Makes Launch.volumes. It is empty for a task that is no copy or run, or was launched below feature level 2. */
+void volume_uses_make(const struct state *state, const struct task *task, struct volume_uses *ret);
+
+/* Fills in `orders` of the message, from the arena and the state. Tokens follow from `secret`. False: no memory. */
+bool volume_orders_make(const struct state *state, const struct agent *agent, const uint8_t secret[16],
+                        struct arena *arena, Conclave__Link__VolumeOrders *ret);
+
+/* Returns why the volume's move cannot be completed (static text), or NULL. */
+const char *volume_move_hopeless(const struct state *state, const struct volume *volume);
+
+#endif

@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Keeps the state and an agent's disk in step. The agent reports all of its volumes, and the leader proposes what is
+ * news. The leader sends all that it wants of them, and the agent does what is not done yet. Both lists replace the
+ * ones before, so nothing is lost with a link or a leader. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "scheduler/agents/private.h"
+#include "scheduler/agents/volume_orders.h"
+#include "scheduler/planner/placement.h"
+#include "scheduler/state/inventory.h"
+#include "wire/protobuf.h"
+
+#define TARGETS_MAX  256 /* machines that a drain judges at a time */
+#define END_AGAIN_MS 500
+
+/* ---- reports ---- */
+
+void agents_volumes_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len) {
+    buf_clear(&l->volumes.report);
+    l->volumes.reported = buf_append(&l->volumes.report, payload, len) == 0;
+    if (l->volumes.reported)
+        agents_volumes_serve(a, l); /* now, so that it is in the log before the task reports that follow it */
+    else
+        agents_refuse(a, l, "the list of volumes is too long", false);
+}
+
+static void inventory_done(void *ctx, int status, const struct outcome *outcome) {
+    struct agent_link *l = ctx;
+    CHECK_MAGIC(l, AGENT_LINK_MAGIC);
+    l->uses--;
+    l->volumes.proposing = false;
+    l->volumes.again = true; /* with the next ping at the latest */
+    if (status == 0 && outcome->code == OUTCOME_OK) agents_link_due(l->owner, l, DUE_VOLUMES);
+    agents_link_drop(l);
+}
+
+static int number_order(const void *a, const void *b) {
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
+}
+
+/* Leaves only the news in `report`, and writes the volumes whose absence is news. Returns their number. */
+static size_t news_find(const struct state *state, const struct agent *agent, Conclave__Link__Volumes *report,
+                        uint64_t ret_absent[AGENT_VOLUMES_MAX]) {
+    uint64_t listed[AGENT_VOLUMES_MAX];
+    size_t listed_count = 0, news = 0, absent = 0;
+    for (size_t i = 0; i < report->n_volumes; i++) {
+        Conclave__Log__VolumeFound *found = report->volumes[i];
+        if (!found_valid(found)) continue;
+        const struct volume *volume = state_volume_at(state, found->role, found->name, agent->uuid);
+        if (volume) listed[listed_count++] = volume->number;
+        if (found_is_news(state, agent, found)) report->volumes[news++] = found;
+    }
+    report->n_volumes = news;
+    qsort(listed, listed_count, sizeof *listed, number_order);
+    const struct volume_list *known = report->incomplete ? NULL : state_volumes_of(state, agent);
+    for (const struct volume *v = NULL; absent < AGENT_VOLUMES_MAX && (v = neighbour_after(known, v));)
+        if (absence_is_news(v) && !bsearch(&v->number, listed, listed_count, sizeof *listed, number_order))
+            ret_absent[absent++] = v->number;
+    return absent;
+}
+
+/* True: the state has all that the agent has reported. */
+static bool report_follow(struct agents *a, struct agent_link *l, const struct agent *agent, struct arena *arena) {
+    ProtobufCMessage *message = NULL;
+    uint64_t absent[AGENT_VOLUMES_MAX];
+    int rc = protobuf_parse(&conclave__link__volumes__descriptor, l->volumes.report.data, l->volumes.report.len, 0,
+                            arena, &message, NULL);
+    Conclave__Link__Volumes *report = (Conclave__Link__Volumes *)message;
+    if (rc || report->n_volumes > AGENT_VOLUMES_MAX) {
+        l->volumes.reported = false;
+        agents_refuse(a, l, "the list of volumes is not valid", false);
+        return false;
+    }
+    size_t absent_count = news_find(a->lead->state, agent, report, absent);
+    if (!report->n_volumes && !absent_count && agent->capabilities == l->capabilities) return true;
+    for (size_t i = 0; i < report->n_volumes; i++)
+        report->volumes[i]->base.n_unknown_fields = 0; /* of a newer agent; the log takes none */
+    const struct command *command = COMMAND(agent_inventory, .agent = agent->number, .registered = agent->registered,
+                                            .capabilities = l->capabilities, .found = report->volumes,
+                                            .n_found = report->n_volumes, .absent = absent, .n_absent = absent_count);
+    l->volumes.proposing = leader_propose(a->lead, NULL, command, inventory_done, l) == 0;
+    l->volumes.again = !l->volumes.proposing;
+    l->uses += l->volumes.proposing;
+    return false;
+}
+
+/* ---- orders ---- */
+
+static void orders_send(struct agents *a, struct agent_link *l, const struct agent *agent, struct arena *arena) {
+    Conclave__Link__VolumeOrders orders = CONCLAVE__LINK__VOLUME_ORDERS__INIT;
+    Conclave__Link__Fence fence = agents_fence(a->lead);
+    orders.fence = &fence;
+    buf_clear(&a->out);
+    if (!volume_orders_make(a->lead->state, agent, a->volume_secret, arena, &orders) ||
+        protobuf_print(&orders.base, &a->out)) {
+        l->volumes.again = true;
+        return;
+    }
+    uint64_t hash = orders.n_orders ? hash64_of(a->out.data, a->out.len) | 1 : 0;
+    if (hash == l->volumes.orders) return;
+    l->volumes.orders = hash;
+    (void)agents_send(a, l->link, LINK_BULK, FRAME(VOLUME_ORDERS), &orders.base);
+}
+
+/* Orders wait for the news, because a restored state may want something of a volume that is no longer there. */
+void agents_volumes_serve(struct agents *a, struct agent_link *l) {
+    const struct agent *agent = state_agent(a->lead->state, l->agent);
+    struct arena arena;
+    if (!agent || !l->link || !l->volumes.reported || l->volumes.proposing || !state_keeps_volumes(a->lead->state))
+        return;
+    l->volumes.again = false;
+    arena_init(&arena, AGENTS_ARENA_MAX);
+    if (report_follow(a, l, agent, &arena)) orders_send(a, l, agent, &arena);
+    arena_done(&arena);
+}
+
+bool agents_volumes_unknown(struct agents *a) {
+    const struct state *state = a->lead->state;
+    if (a->volumes_known || !state_keeps_volumes(state)) return false;
+    for (const struct agent *agent = NULL; (agent = state_agent_next(state, agent ? agent->number : 0));) {
+        if (agent->status != AGENT_ACTIVE || agent_keeps_volumes(agent)) continue;
+        const struct agent_link *l = agents_link_here(a, agent->number);
+        if (!l || (l->capabilities & CAPABILITY_KEEPS_VOLUMES)) return true;
+    }
+    a->volumes_known = true;
+    return false;
+}
+
+/* ---- moves ---- */
+
+static void link_wake(struct agents *a, const struct agent *agent) {
+    struct agent_link *l = agent ? agents_link_of(a, agent->number) : NULL;
+    if (l) agents_link_due(a, l, DUE_VOLUMES);
+}
+
+/* The end of a copy has no effect that names its volumes, so the agents of a move are served at every tick. */
+void agents_moves_watch(struct agents *a, uint64_t now_ms) {
+    const struct state *state = a->lead->state;
+    for (const struct volume *v = NULL; (v = state_moving_after(state, v));) {
+        const char *why = volume_move_hopeless(state, v);
+        link_wake(a, volume_agent(state, v));
+        link_wake(a, state_agent_by_uuid(state, v->target));
+        if (!why || now_ms < a->move_ended_ms + END_AGAIN_MS) continue;
+        a->move_ended_ms = now_ms;
+        (void)leader_propose(
+            a->lead, NULL, COMMAND(volume_stay, .volume = v->number, .move = v->move, .why = (char *)why), NULL, NULL);
+    }
+}
+
+/* Returns the volume whose turn it is, or NULL. One moves at a time, so that only one service is down. */
+static const struct volume *drained_volume(const struct state *state, const struct agent *agent, uint64_t last) {
+    const struct volume *first = NULL, *next = NULL;
+    for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(state, agent), v));) {
+        if (v->phase == VOLUME_MOVING) return NULL;
+        if (!volume_movable(v) || *v->failure) continue;
+        if (!first) first = v;
+        if (!next && v->number > last) next = v;
+    }
+    return next ? next : first;
+}
+
+/* Of the next machines that fit, the one with the fewest volumes. */
+static const struct agent *target_choose(struct agents *a, struct agent_link *l, const struct volume *volume) {
+    const struct state *state = a->lead->state;
+    const struct agent *best = NULL;
+    uint32_t fewest = UINT32_MAX;
+    for (unsigned n = 0; n < TARGETS_MAX; n++) {
+        const struct agent *agent = state_agent_next(state, l->volumes.target);
+        const struct service *misfit;
+        l->volumes.target = agent ? agent->number : 0;
+        if (!agent) break;
+        const struct volume_list *there = state_volumes_of(state, agent);
+        if ((there ? there->count : 0) >= fewest ||
+            placement_of_volume(state, volume, agent, agents_offerable(a, agent->number), &misfit).misfit !=
+                MISFIT_NONE)
+            continue;
+        best = agent;
+        fewest = there ? there->count : 0;
+    }
+    return best;
+}
+
+void agents_volumes_drain(struct agents *a, struct agent_link *l) {
+    const struct agent *agent = state_agent(a->lead->state, l->agent);
+    const struct volume *volume =
+        agent && agent->move_volumes ? drained_volume(a->lead->state, agent, l->volumes.drained) : NULL;
+    if (!volume) return;
+    const struct agent *target = target_choose(a, l, volume);
+    if (target || l->volumes.target == 0) l->volumes.drained = volume->number; /* else the search goes on */
+    if (target)
+        (void)leader_propose(a->lead, NULL, COMMAND(volume_move, .volume = volume->number, .agent_id = target->id),
+                             NULL, NULL);
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Messages of the Mesos v1 scheduler API, built from the state: statuses, offers, MasterInfo. Their memory is the
+ * arena's or borrowed from the state, so a message must be encoded before the next apply. */
+#ifndef CONCLAVE_SCHEDULER_FRAMEWORKS_EVENTS_H
+#define CONCLAVE_SCHEDULER_FRAMEWORKS_EVENTS_H
+
+#include "mesos/v1/scheduler.pb-c.h"
+#include "scheduler/allocator/offer_book.h"
+#include "scheduler/node/leader.h"
+#include "wire/arena.h"
+
+/* A zeroed message from the arena after `init`; NULL when the arena refuses. */
+#define ARENA_MESSAGE(arena, type, ...) ((type *)arena_message((arena), sizeof(type), &(type)__VA_ARGS__))
+void *arena_message(struct arena *arena, size_t size, const void *init);
+
+/* The TaskStatus of a task as a framework sees it now. With `reconciliation`: source MASTER, reason RECONCILIATION, no
+ * uuid, no data or message. NULL when the arena refuses. */
+Mesos__V1__TaskStatus *event_status(const struct state *state, const struct task *task, bool reconciliation,
+                                    struct arena *arena);
+/* The same for an UPDATE event. It also shows what only masters know: that a kill is under way, and why. */
+Mesos__V1__TaskStatus *event_update(const struct state *state, const struct task *task, bool reconciliation,
+                                    struct arena *arena);
+/* REASON_AGENT_DRAINING if a drain kills the task, else MESOS_REASON_NONE. */
+int event_kill_reason(const struct state *state, const struct task *task);
+/* Completes a TASK_UNREACHABLE, and leaves other statuses alone. */
+void event_add_unreachable_time(const struct leader *lead, Mesos__V1__TaskStatus *status, struct arena *arena);
+/* The id and address of a task's container, as its agent would report them. */
+Mesos__V1__ContainerStatus *event_container(const struct state *state, const struct task *task, struct arena *arena);
+/* A master-generated status. */
+Mesos__V1__TaskStatus *event_status_generated(const char *task_id, const char *agent_id, uint32_t state, int reason,
+                                              const char *message, struct arena *arena);
+/* Adds the task's executor and agent to such a status, and its container to a TASK_RUNNING. */
+void event_add_task(const struct state *state, const struct task *task, Mesos__V1__TaskStatus *status,
+                    struct arena *arena);
+/* Describes the leader. Any master may ask while leader_known. */
+Mesos__V1__MasterInfo *event_master_info(const struct leader *lead, struct arena *arena);
+Mesos__V1__Offer *event_offer(const struct leader *lead, const struct offer *offer, struct arena *arena);
+/* The same from any copy of the state. `master` is the text of leader_master_id. */
+Mesos__V1__Offer *event_offer_of(const struct state *state, const char *master, const struct offer *offer,
+                                 struct arena *arena);
+/* {"value": text} messages. */
+Mesos__V1__TaskID *event_task_id(const char *value, struct arena *arena);
+Mesos__V1__AgentID *event_agent_id(const char *value, struct arena *arena);
+Mesos__V1__FrameworkID *event_framework_id(const char *value, struct arena *arena);
+
+/* "host:port" split; host is copied to ret (size 256); port 0 if there is none. */
+uint16_t address_split(const char *text, char ret_host[256]);
+/* IPv4 of a host as MasterInfo.ip wants it; 0 when it is none. */
+uint32_t address_ip(const char *host);
+
+/* Returns how the executor ended, encoded as by waitpid; or -1 if that is not known. */
+int event_wait_status(const struct state *state, const struct task *executor);
+
+#endif

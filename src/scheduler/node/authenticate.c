@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/node/authenticate.h"
+
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "scheduler/node/exposure.h"
+
+bool refusal_set(struct refusal *ret, int status, const char *fmt, ...) {
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(ret->why, sizeof ret->why, fmt, ap);
+    va_end(ap);
+    ret->status = status;
+    return false;
+}
+
+bool access_checked(const struct leader *lead) {
+    return state_access_on(lead->state) || (lead->config->exposed && !exposure_is_open(lead));
+}
+
+const struct principal *principal_of(const struct state *state, const struct credential *credential) {
+    const struct principal *p = state_principal(state, credential->name);
+    if (!p) return NULL;
+    if (credential_has_hash(credential, p->secret_hash))
+        return !p->expires_wall_ms || clock_wall_ms() < p->expires_wall_ms ? p : NULL;
+    return credential_has_hash(credential, p->old_secret_hash) && clock_wall_ms() < p->old_expires_wall_ms ? p : NULL;
+}
+
+static bool transport_allowed(const struct state *state, const struct evidence *e) {
+    struct address peer;
+    if (e->secure || e->loopback) return true;
+    return e->mesos_api && e->credential.scheme != CREDENTIAL_BEARER &&
+           address_parse(e->peer, 1, ADDRESS_NUMERIC, &peer, NULL) == 0 &&
+           networks_contain(state_config(state)->plain_http, peer.host);
+}
+
+bool authenticate(const struct leader *lead, const struct evidence *e, struct caller *ret,
+                  struct refusal *ret_refusal) {
+    if (!access_checked(lead)) {
+        *ret = caller_unchecked;
+        return true;
+    }
+    caller_init(ret, "", "");
+    if (!state_config(lead->state)->set)
+        return refusal_set(ret_refusal, 503,
+                           "This master has no state yet: ask another one, or run conclave status as root on its host");
+    if (!state_access_on(lead->state))
+        return refusal_set(ret_refusal, 401,
+                           "This cluster is not open, and has no users yet: run conclave user add NAME admin as root "
+                           "on a master's host");
+    if (!transport_allowed(lead->state, e))
+        return refusal_set(ret_refusal, 403,
+                           "Plain HTTP is not answered here: use https on the same port. For frameworks without TLS "
+                           "there is the configuration key plain_http");
+    if (e->credential.scheme == CREDENTIAL_NONE)
+        return refusal_set(
+            ret_refusal, 401,
+            "This cluster needs credentials: run conclave login, or send the header 'Authorization: Bearer SECRET'");
+    const struct principal *p = principal_of(lead->state, &e->credential);
+    if (!p)
+        return refusal_set(ret_refusal, 401,
+                           "The secret is wrong, has expired or was revoked: an administrator makes a new one with "
+                           "conclave user token NAME");
+    caller_init(ret, p->name, p->rights);
+    return true;
+}
+
+bool caller_require(const struct caller *caller, enum right right, struct refusal *ret_refusal) {
+    return caller_may(caller, right) ||
+           refusal_set(
+               ret_refusal, 403,
+               "The principal '%s' needs the right '%s' for this: an administrator gives it with conclave user grant",
+               caller->name, right_name(right));
+}

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/node/issuer.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "net/tls_cert.h"
+
+#define LOOK_MS 2000
+
+static void hosts_write(const struct master_config *c, const char *http_names, char ret[TLS_HOSTS_MAX]) {
+    struct address own = {.host = "localhost"}, machine;
+    struct sockaddr_storage numeric;
+    char name[ADDRESS_HOST_MAX + 1] = "";
+    (void)address_parse(c->http_advertise, 0, 0, &own, NULL);
+    /* An IPv6 address gets the spelling in which tls_cert_describe returns it. */
+    if (address_to_sockaddr(&own, &numeric, NULL) == 0) address_from_sockaddr((struct sockaddr *)&numeric, &own);
+    (void)gethostname(name, sizeof name - 1);
+    bool named = address_parse(name, 1, 0, &machine, NULL) == 0;
+    (void)snprintf(ret, TLS_HOSTS_MAX, "%s,localhost,127.0.0.1%s%s%s%s", own.host, named ? "," : "",
+                   named ? machine.host : "", *http_names ? "," : "", http_names);
+}
+
+static bool certificate_serves(const struct tls_authority *ca, const char *path, const struct tls_subject *wanted,
+                               bool hosts_known) {
+    struct tls_cert_info have;
+    char identity[TLS_URI_MAX];
+    return tls_cert_info(path, &have, NULL) == 0 && !tls_cert_due(&have) &&
+           tls_trust(ca->bundle, have.issuer) == ca->trust &&
+           !strcmp(have.identity, tls_identity_format(&wanted->identity, identity)) &&
+           (!hosts_known || !strcmp(have.hosts, wanted->hosts));
+}
+
+static int ca_read(struct issuer *issuer, const struct master_config *c, bool *ret_changed, struct err *err) {
+    struct tls_authority *ca;
+    int rc = tls_authority_open(c->tls.ca, c->ca_key, &ca, err);
+    if (rc) return rc;
+    *ret_changed = issuer->ca && issuer->ca->trust != ca->trust;
+    tls_authority_close(issuer->ca);
+    issuer->ca = ca;
+    return 0;
+}
+
+static int look(struct issuer *issuer, const struct master_config *c, const char *http_names, bool now,
+                bool *ret_changed, struct err *err) {
+    char hosts[TLS_HOSTS_MAX];
+    struct tls_subject self = {.identity = {.role = TLS_MASTER, .node = c->replica.node_id},
+                               .hosts = hosts,
+                               .validity.seconds = c->certificate_s};
+    memcpy(self.identity.cluster_id, c->replica.cluster_id, sizeof self.identity.cluster_id);
+    hosts_write(c, http_names ? http_names : "", hosts);
+    int rc = ca_read(issuer, c, ret_changed, err);
+    if (rc || (!now && certificate_serves(issuer->ca, c->tls.cert, &self, http_names != NULL))) return rc;
+    rc = tls_cert_issue(issuer->ca, &self, c->tls.cert, err);
+    if (rc) return rc;
+    log_event(LOG_INFO, "certificate_renewed", "file=%s hosts=%s", c->tls.cert, hosts);
+    *ret_changed = true;
+    return 0;
+}
+
+int issuer_open(struct issuer *issuer, const struct master_config *config, struct err *err) {
+    bool changed;
+    struct err failure;
+    if (!config->ca_key || look(issuer, config, NULL, false, &changed, &failure) == 0) return 0;
+    /* A full disk or a lost key must not keep a master from starting with the certificate that it has. */
+    return access(config->tls.cert, F_OK) == 0 ? 0 : err_set(err, failure.code, "%s", failure.text);
+}
+
+void issuer_done(struct issuer *issuer) {
+    tls_authority_close(issuer->ca);
+    issuer->ca = NULL;
+}
+
+bool issuer_tick(struct issuer *issuer, const struct master_config *config, const char *http_names, uint64_t now_ms,
+                 bool now) {
+    struct err err = {0};
+    bool changed = false;
+    if (!config->ca_key || (!now && now_ms < issuer->looked_ms + LOOK_MS)) return false;
+    issuer->looked_ms = now_ms;
+    if (look(issuer, config, http_names, now, &changed, &err) && strcmp(err.text, issuer->failure.text) != 0)
+        log_event(LOG_ERROR, "certificate_not_renewed", "%s", err.text);
+    issuer->failure = err;
+    return changed;
+}
+
+void issuer_alarms(const struct issuer *issuer, struct alarms *ret) {
+    if (issuer->failure.code)
+        alarms_add(ret, "RENEWAL_FAILS", 0, "repair that file; ca.pem and ca.key can be copied from another master",
+                   "its certificate cannot be renewed: %.180s", issuer->failure.text);
+}

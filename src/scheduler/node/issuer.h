@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * A master that has the key of the cluster's CA (--tls-ca-key). It makes and renews its own certificate, and as leader
+ * it signs those of agents. It reads the CA again every few seconds, so that can be replaced in service. */
+#ifndef CONCLAVE_SCHEDULER_NODE_ISSUER_H
+#define CONCLAVE_SCHEDULER_NODE_ISSUER_H
+
+#include "net/tls_authority.h"
+#include "scheduler/node/leader.h"
+
+#define ISSUER_NO_KEY                                                                                                  \
+    "The leader lacks the CA's key (--tls-ca-key), so no host can join: see With a CA of your own in OPERATING.md"
+
+struct issuer {               /* begins as all zero */
+    struct tls_authority *ca; /* NULL: this master has no key */
+    uint64_t looked_ms;
+    struct err failure; /* of the last look; code 0: none */
+};
+
+/* Reads the CA, and makes this master's certificate if it is missing, due, or of another identity. */
+int issuer_open(struct issuer *issuer, const struct master_config *config, struct err *err);
+void issuer_done(struct issuer *issuer);
+/* The same while the master runs. `http_names` go into the certificate; NULL: they are not known yet. `now` makes a new
+ * key and certificate at once. Returns true if the TLS files have changed. */
+bool issuer_tick(struct issuer *issuer, const struct master_config *config, const char *http_names, uint64_t now_ms,
+                 bool now);
+void issuer_alarms(const struct issuer *issuer, struct alarms *ret);
+
+#endif

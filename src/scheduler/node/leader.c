@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/node/leader.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/rng.h"
+#include "base/version.h"
+#include "scheduler/state/bounds.h"
+#include "scheduler/state/level.h"
+#include "scheduler/state/service_steps.h"
+
+#define SPARE_TICKETS_MAX 4096 /* kept for re-use */
+
+struct ticket {
+    proposal_done done;
+    void *ctx;
+    struct ticket *next; /* while it is spare */
+};
+
+struct leader_private {
+    uint64_t elected_mono_ms;               /* when this term's leadership began */
+    uint64_t cluster_base_ms, mono_base_ms; /* cluster time and monotonic time when this master became current */
+    uint64_t request_ids;
+    uint64_t first_id;  /* request_id of the first command that was packed last: random, not 0 */
+    struct buf scratch; /* packed commands */
+    struct ticket *spare_tickets;
+    unsigned spare_count;
+};
+
+int leader_init(struct leader *lead, const struct master_config *config) {
+    *lead = (struct leader){.config = config, .first_commit_ms = -1, .own = calloc(1, sizeof *lead->own)};
+    if (!lead->own) return ERR_NOMEM;
+    launches_init(&lead->launches);
+    buf_init(&lead->own->scratch, REPLICA_COMMAND_MAX);
+    return 0;
+}
+
+void leader_done(struct leader *lead) {
+    struct leader_private *own = lead->own;
+    while (own->spare_tickets) {
+        struct ticket *ticket = own->spare_tickets;
+        own->spare_tickets = ticket->next;
+        free(ticket);
+    }
+    buf_done(&own->scratch);
+    free(own);
+    lead->own = NULL;
+}
+
+/* ---- proposing ---- */
+
+static struct ticket *ticket_new(struct leader *lead, proposal_done done, void *ctx) {
+    struct ticket *ticket = lead->own->spare_tickets;
+    if (ticket) {
+        lead->own->spare_tickets = ticket->next;
+        lead->own->spare_count--;
+    } else {
+        ticket = malloc(sizeof *ticket);
+    }
+    if (ticket) *ticket = (struct ticket){.done = done, .ctx = ctx};
+    return ticket;
+}
+
+static void ticket_free(struct leader *lead, struct ticket *ticket) {
+    if (!ticket || lead->own->spare_count == SPARE_TICKETS_MAX) {
+        free(ticket);
+        return;
+    }
+    ticket->next = lead->own->spare_tickets;
+    lead->own->spare_tickets = ticket;
+    lead->own->spare_count++;
+}
+
+static void envelope_fill(struct leader *lead, const struct command *command, const char *principal,
+                          uint64_t cluster_ms) {
+    Conclave__Log__Command *envelope = command->message;
+    envelope->cluster_ms = cluster_ms;
+    envelope->wall_ms = clock_wall_ms();
+    envelope->principal = (char *)principal;
+    envelope->has_request_id = 1;
+    envelope->request_id = ++lead->own->request_ids;
+}
+
+/* Whether the command makes the state, and so the snapshots, grow. All other commands must pass when disks or memory
+ * are short, because they are needed to end tasks. */
+static bool command_grows(const struct state *state, const struct command *command) {
+    const Conclave__Log__FrameworkSubscribe *c = command->message->framework_subscribe;
+    const Conclave__Log__ServiceStep *steps = command->message->service_step;
+    if (steps) return steps->n_steps == 1 && strcmp(steps->steps[0]->what, step_name(STEP_grow)) == 0;
+    if (!c)
+        return command->type == COMMAND_accept || command->type == COMMAND_service_put ||
+               command->type == COMMAND_service_restart || command->type == COMMAND_job_run ||
+               command->type == COMMAND_job_trigger;
+    return growth_of_subscribe(c->framework_id ? state_framework_by_id(state, c->framework_id) : NULL, c) > 0;
+}
+
+/* A master loads a state while it has another. Two states, each at BOUNDS_MEMORY times its bytes, may take six eighths
+ * of the memory (shares.h). */
+static uint64_t memory_needed(const struct leader *lead) {
+    struct state_counts counts;
+    state_counts(lead->state, &counts);
+    return 2 * BOUNDS_MEMORY * counts.bytes * 8 / 6;
+}
+
+static int growth_check(const struct leader *lead) {
+    if (!replica_may_grow(lead->replica)) return ERR_FULL;
+    return memory_needed(lead) > replica_memory(lead->replica) ? ERR_MEMORY : 0;
+}
+
+void leader_alarms(const struct leader *lead, struct alarms *ret) {
+    uint64_t needed = memory_needed(lead), memory = replica_memory(lead->replica);
+    if (lead->current && needed > memory)
+        alarms_add(ret, "MEMORY_SHORT", 0,
+                   "end frameworks or tasks, or give each master more memory; service resumes by itself",
+                   "the state wants masters with %" PRIu64 " MiB of memory, a majority has %" PRIu64
+                   ": no new frameworks and tasks are taken",
+                   needed >> 20, memory >> 20);
+    struct state_counts counts;
+    state_counts(lead->state, &counts);
+    uint64_t bound = state_config(lead->state)->state_bytes;
+    if (lead->current && counts.bytes > bound / 10 * 9)
+        alarms_add(ret, "STATE_FULL", 0, "end frameworks or tasks, or raise the bound: conclave config set state_bytes",
+                   "the state takes %" PRIu64 " of %" PRIu64 " MiB; at that bound new frameworks and tasks are refused",
+                   counts.bytes >> 20, bound >> 20);
+}
+
+/* Whether the cluster's feature level allows it; if not, lead->refusal says why. */
+static int level_check(struct leader *lead, const struct command *command) {
+    if (command->type == COMMAND_task_report || command->type == COMMAND_task_acknowledge) return 0; /* level.c */
+    struct level_need need;
+    struct err err = {0};
+    uint32_t level = state_config(lead->state)->level;
+    if (level_of(command->message, &need, &err)) { /* above what this program itself knows */
+        (void)snprintf(lead->refusal, sizeof lead->refusal, "%.199s", err.text);
+        return ERR_LEVEL;
+    }
+    if (need.level <= level) return 0;
+    level_refusal(&need, level, lead->refusal, sizeof lead->refusal);
+    return ERR_LEVEL;
+}
+
+int leader_propose(struct leader *lead, const char *principal, const struct command *command, proposal_done done,
+                   void *ctx) {
+    if (!lead->current) return ERR_NOT_LEADER;
+    int rc = command_grows(lead->state, command) ? growth_check(lead) : 0;
+    if (rc == 0) rc = level_check(lead, command);
+    if (rc) return rc;
+    envelope_fill(lead, command, principal, leader_cluster_ms(lead));
+    buf_clear(&lead->own->scratch);
+    rc = command_encode(command, &lead->own->scratch);
+    if (rc) return rc;
+    struct ticket *ticket = NULL;
+    if (done) {
+        ticket = ticket_new(lead, done, ctx);
+        if (!ticket) return ERR_BUSY;
+    }
+    rc = replica_propose(lead->replica, lead->own->scratch.data, lead->own->scratch.len, ticket);
+    if (rc)
+        ticket_free(lead, ticket);
+    else
+        lead->proposals++;
+    return rc;
+}
+
+void leader_proposed(struct leader *lead, struct ticket *ticket, int status, const struct outcome *outcome) {
+    if (status) lead->proposals_dropped++;
+    ticket->done(ticket->ctx, status, outcome);
+    ticket_free(lead, ticket);
+}
+
+void leader_first_command(struct leader *lead, uint64_t term, struct buf *ret) {
+    const struct master_config *c = lead->config;
+    Conclave__Log__Config seed = CONCLAVE__LOG__CONFIG__INIT;
+    seed.has_framework_reregister_timeout_ms = seed.has_agent_timeout_ms = seed.has_history_tasks = seed.has_level = 1;
+    seed.level = c->level ? (uint32_t)c->level : level_max();
+    seed.framework_reregister_timeout_ms = c->framework_reregister_timeout_ms;
+    seed.agent_timeout_ms = c->agent_timeout_ms;
+    seed.history_tasks = (uint32_t)c->history_tasks;
+    seed.has_history_bytes = lead->history_bytes != 0;
+    seed.history_bytes = lead->history_bytes;
+    seed.has_open = c->open;
+    seed.open = c->open;
+    const struct command *command =
+        COMMAND(leader_started, .term = term, .node = c->replica.node_id, .http = (char *)c->http_advertise,
+                .link = (char *)c->link_advertise, .version = (char *)conclave_version,
+                .cause = lead->replica ? (char *)replica_election_cause(lead->replica) : NULL,
+                .cluster_id = {sizeof c->replica.cluster_id, (uint8_t *)c->replica.cluster_id},
+                .seed = state_config(lead->state)->set ? NULL : &seed);
+    /* apply takes the larger of this time and the state's */
+    envelope_fill(lead, command, NULL, state_cluster_ms(lead->state));
+    random_bytes(&lead->own->first_id, sizeof lead->own->first_id);
+    lead->own->first_id |= 1;
+    command->message->request_id = lead->own->first_id;
+    CHECK(command_encode(command, ret) == 0);
+}
+
+bool leader_is_first_command(const struct leader *lead, const struct command *command) {
+    return command->type == COMMAND_leader_started && command->message->request_id == lead->own->first_id;
+}
+
+/* ---- who leads, and since when ---- */
+
+bool leader_step_down(struct leader *lead) {
+    if (!lead->current) return false;
+    lead->current = false;
+    return true;
+}
+
+bool leader_role_changed(struct leader *lead, enum replica_role role, uint64_t term, uint64_t leader_id) {
+    bool led = lead->role == REPLICA_LEADER && lead->term == term;
+    bool lost = (role != REPLICA_LEADER || lead->term != term) && leader_step_down(lead);
+    lead->role = role;
+    lead->term = term;
+    lead->leader_id = leader_id;
+    if (role == REPLICA_LEADER && !led) {
+        lead->own->elected_mono_ms = clock_mono_ms();
+        lead->first_commit_ms = -1;
+    }
+    return lost;
+}
+
+void leader_become_current(struct leader *lead) {
+    lead->current = true;
+    lead->own->cluster_base_ms = state_cluster_ms(lead->state);
+    lead->own->mono_base_ms = clock_mono_ms();
+    lead->first_commit_ms = (int64_t)(lead->own->mono_base_ms - lead->own->elected_mono_ms);
+}
+
+uint64_t leader_current_for_ms(const struct leader *lead) {
+    return clock_mono_ms() - lead->own->mono_base_ms;
+}
+
+uint64_t leader_cluster_ms(const struct leader *lead) {
+    uint64_t now = lead->own->cluster_base_ms + leader_current_for_ms(lead), state = state_cluster_ms(lead->state);
+    return now > state ? now : state;
+}
+
+bool leader_known(const struct leader *lead, const char **ret_http, const char **ret_link) {
+    const struct leader_record *leader = state_leader(lead->state);
+    if (lead->leader_id == 0 || leader->index == 0 || leader->node != lead->leader_id || leader->term != lead->term)
+        return false;
+    if (lead->leader_id == lead->config->replica.node_id && !lead->current) return false;
+    if (ret_http) *ret_http = leader->http;
+    if (ret_link) *ret_link = leader->link;
+    return true;
+}
+
+void leader_master_id(const struct leader *lead, char *ret, size_t size) {
+    (void)snprintf(ret, size, "%s-%" PRIu32 "-%" PRIu64, state_cluster_name(lead->state),
+                   state_incarnation(lead->state), lead->term);
+}
