@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The lint of format versions finds a number that differs between docs/FORMATS.md and the source."""
+
+import pathlib
+import sys
+
+import pytest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
+from check_formats import DEFINITIONS, faults_of, read_page, read_source
+
+PAGE, SOURCE = read_page(), read_source()
+
+
+def test_page_and_source_agree():
+    assert faults_of(PAGE, SOURCE) == []
+
+
+@pytest.mark.parametrize("name", DEFINITIONS)
+def test_a_wrong_number_in_the_page_is_named(name):
+    [fault] = faults_of(PAGE.replace(f"| {name} | ", f"| {name} | 9", 1), SOURCE)
+    assert f"'{name}' is" in fault
+
+
+def test_a_raised_constant_is_named():
+    [fault] = faults_of(PAGE, SOURCE.replace("#define STATE_HASH_KIND ", "#define STATE_HASH_KIND 9"))
+    assert "'the hash of a state' is 9" in fault
+
+
+def test_a_renamed_constant_does_not_pass_unchecked():
+    [fault] = faults_of(PAGE, SOURCE.replace("WORK_VERSION", "DIRECTORY_VERSION"))
+    assert "0 definitions" in fault
+
+
+def test_rows_are_neither_lost_nor_unchecked():
+    unknown, missing = faults_of(PAGE.replace("| an export | ", "| a dump | ", 1), SOURCE)
+    assert "'a dump' is new" in unknown
+    assert "lacks the row 'an export'" in missing
