@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Every field that a TaskInfo can have is decided, once, in the table and in docs/API.md; and what is warned of. */
+ * Every field that a TaskInfo can have is decided once, in the table and in docs/TASKINFO.md; and what is warned of. */
 #include "../lib/cmocka_all.h"
 
 #include <stdio.h>
@@ -59,7 +59,7 @@ static void every_field_is_decided_once(void **state) {
         type_decided(&types[i]);
 }
 
-/* The list of docs/API.md has the path of each field in backquotes, behind its rule. */
+/* The list of docs/TASKINFO.md has the path of each field in backquotes, behind its rule. */
 static void path_documented(const char *text, const char *path, enum task_field_rule rule) {
     static const char *const names[] = {"- **honoured**", "- **refused**", "- **run with a warning**"};
     char quoted[200];
@@ -69,7 +69,7 @@ static void path_documented(const char *text, const char *path, enum task_field_
     const char *next = item ? strstr(item + 1, "\n- **") : NULL;
     const char *at = item ? strstr(item, quoted) : NULL;
     if (next && next < end) end = next;
-    if (!at || at > end) fail_msg("docs/API.md does not have %s in %s", quoted, names[rule]);
+    if (!at || at > end) fail_msg("docs/TASKINFO.md does not have %s in %s", quoted, names[rule]);
 }
 
 static void type_documented(const char *text, const struct task_field_type *type, const char *before, bool warned) {
@@ -90,7 +90,7 @@ static void type_documented(const char *text, const struct task_field_type *type
 static void the_documentation_has_the_same_table(void **state) {
     (void)state;
     static char text[256 << 10];
-    FILE *file = fopen(CONCLAVE_API_MD, "r");
+    FILE *file = fopen(CONCLAVE_TASKINFO_MD, "r");
     assert_non_null(file);
     size_t len = fread(text, 1, sizeof text - 1, file);
     (void)fclose(file);

@@ -9,5 +9,5 @@ conclave_test(test_wire_roundtrip SOURCES test_wire_roundtrip.c wire_random.c LI
 conclave_test(test_wire_prometheus SOURCES test_wire_prometheus.c LIBS conclave_wire)
 conclave_test(test_wire_recordio SOURCES test_wire_recordio.c LIBS conclave_wire)
 conclave_test(test_task_fields SOURCES test_task_fields.c LIBS conclave_wire)
-target_compile_definitions(test_task_fields PRIVATE "CONCLAVE_API_MD=\"${PROJECT_SOURCE_DIR}/docs/API.md\"")
+target_compile_definitions(test_task_fields PRIVATE "CONCLAVE_TASKINFO_MD=\"${PROJECT_SOURCE_DIR}/docs/TASKINFO.md\"")
 conclave_test(test_health_check SOURCES test_health_check.c LIBS conclave_wire)

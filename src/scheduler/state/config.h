@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The configuration record: what apply depends on besides the rest of the state. Pure.
  *
- * CONFIG_KEYS in records.h has its keys, except for level, http_names and plain_http. docs/TOUR.md says how to add one.
+ * CONFIG_KEYS in records.h has its keys, except for level, http_names and plain_http. docs/RECIPES.md has the steps.
  * ConfigSet changes the record, and flags only seed it when a cluster begins. It keeps the position of its last change,
  * which makes it a linearizable register with compare-and-set. */
 #ifndef CONCLAVE_SCHEDULER_CONFIG_H
