@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alerts for Prometheus, to be named under rule_files. docs/OPERATING.md, "Watch it", has the scrape configuration; the names of
-# its two jobs are used here.
+# Alerts for Prometheus, to be named under rule_files. docs/MONITORING.md, "Set up Prometheus", has the scrape configuration;
+# the names of its jobs are used here.
 groups:
   - name: conclave
     rules:
@@ -21,7 +21,7 @@ groups:
         for: 1m
         annotations:
           summary: "{{ $labels.instance }} has the alarm {{ $labels.code }}."
-          next: conclave status says what to do; docs/OPERATING.md explains the code
+          next: conclave status says what to do; docs/ALARMS.md explains the code
       - alert: ConclaveAgentsUnreachable
         expr: conclave_agents{status="unreachable"} > 0 and on (instance) conclave_leader == 1
         for: 5m
@@ -49,7 +49,7 @@ groups:
         expr: conclave_tls_expires_seconds < 30 * 86400 or conclave_agent_tls_expires_seconds < 30 * 86400
         annotations:
           summary: "The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}."
-          next: docs/OPERATING.md, "Rotate keys and secrets"
+          next: docs/CERTIFICATES.md, "Rotate keys and secrets"
       - alert: ConclaveServiceInTrouble
         expr: max by (service) (conclave_service_trouble) > 0
         for: 5m

@@ -73,8 +73,8 @@ def on_terminal(line: str, columns: int) -> list:
     return text.decode().replace("\r", "").splitlines()
 
 
-def the_diff_of_the_readme_works_after_one_task(_: Cluster) -> None:
-    line = re.search(r"conclave state diff \d+ \d+", (TOP / "README.md").read_text(encoding="utf-8"))[0]
+def the_diff_of_the_manual_works_after_one_task(_: Cluster) -> None:
+    line = re.search(r"conclave state diff \d+ \d+", (TOP / "docs/DEV-CLUSTER.md").read_text(encoding="utf-8"))[0]
     got = typed(f"conclave run true && {line}")
     check(got.returncode == OK and got.stdout, f"{got}")
 
@@ -236,7 +236,7 @@ def main() -> int:
     try:
         cluster.start()
         cluster.ready()
-        claims = [the_diff_of_the_readme_works_after_one_task,
+        claims = [the_diff_of_the_manual_works_after_one_task,
                   a_command_runs_as_under_ssh_srun_and_docker, a_timeout_is_told, an_image_is_not_taken_for_a_command, who_waits_is_told_why,
                   wrong_words_name_the_right_ones, help_is_where_people_look, output_is_followed_until_the_end, tables_fit_a_terminal,
                   the_commands_of_a_host_find_its_cluster, who_is_gone_is_not_asked,

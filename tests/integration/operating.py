@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The first day of an operator who has docs/OPERATING.md and the package. Hosts with a real systemd get a cluster with TLS; masters are
-added, replaced, repaired, upgraded, lost by majority and all together, and brought back. Every command of the document is typed as it
+"""The first day of an operator who has the operator's pages and the package. Hosts with a real systemd get a cluster with TLS; masters are
+added, replaced, repaired, upgraded, lost by majority and all together, and brought back. Every command of the pages is typed as it
 stands (operating_manual.py), and no other; what the test does itself is to break things, and to look. Needs root."""
 import concurrent.futures
 import json
@@ -14,10 +14,12 @@ import sys
 import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "releases" / "5b80e55"))
 from claims import check, equal, need_root, run  # noqa: E402
 from cluster import TOP, Endpoint, request, wait_until  # noqa: E402
 from enclosed import enclose  # noqa: E402
 from framework import Framework  # noqa: E402
+from kept_files import unpack  # noqa: E402
 from operating_manual import Manual, Operator  # noqa: E402
 from promtool import promtool  # noqa: E402
 from scheduler_api import NotSubscribed  # noqa: E402
@@ -45,7 +47,7 @@ class Day:
     def __init__(self, root: str):
         self._hosts = {address: SystemdHost(WHERE, root, f"host{address[-1]}", address=address) for address in (ONE, TWO, THREE, FOUR)}
         self._machine = SystemdHost(WHERE, root, "machine", address="10.0.0.9")
-        self._manual = Manual(TOP / "docs/OPERATING.md", (TOP / "docs/UPGRADING.md", "A rolling upgrade"))
+        self._manual = Manual()
         self._operator = Operator(self._manual, self._machine, self._hosts, WHERE / "screen")
         self._operator.screen.touch()
         self._follow, self._tasks, self._secret = self._operator.follow, {}, ""
@@ -166,7 +168,7 @@ class Day:
         for address in self._operator.masters:
             self._lost_disk(address)
         self._hosts[ONE].do("rm", "-r", "/var/lib/conclave-tls/master")
-        self._follow("Restore a cluster from a back-up")
+        self._follow("Restore a cluster from a backup")
         self._well(agents=3)
 
     def _unreachable(self, agents: int) -> None:
@@ -206,7 +208,7 @@ class Day:
         check("hello from host" in self._follow("Work from your machine"), "the first task has said nothing")
         self._secret = self._hosts[ONE].do("conclave", "user", "add", "test", "admin").strip()
         self._well(agents=3)
-        self._follow("Operating")
+        self._follow("Check the cluster")
 
     def add_an_agent_and_change_its_settings(self) -> None:
         self._follow("Add an agent", HOST=FOUR)
@@ -219,7 +221,7 @@ class Day:
     def watch_it(self) -> None:
         """Prometheus takes its files, and finds everybody that they name."""
         self._machine.do("sh", "-c", "mkdir /etc/prometheus && useradd prometheus")     # as its package does
-        self._follow("Watch it")
+        self._follow("Set up Prometheus")
         file = self._machine.path("/etc/prometheus/prometheus.yml")
         check("rules found" in promtool("its configuration", "config", str(file)), "it has no alerts")
         targets, secret = set(re.findall(r'"([\d.]+:\d+)"', file.read_text(encoding="utf-8"))), file.with_name("secret").read_text().strip()
@@ -255,7 +257,7 @@ class Day:
         self._follow("Give the cluster a name")
         self._follow("Change the configuration")
         changed = json.loads(request(self._at(ONE), "GET", "/conclave/v1/config")[2])["changed"]
-        self._follow("Look into the log and the state", **{"4711.2": changed, "4711": changed.split(".")[0], "4800": self._status()["applied"]})
+        self._follow("Read the log and the state", **{"4711.2": changed, "4711": changed.split(".")[0], "4800": self._status()["applied"]})
 
     def have_another_master_lead(self) -> None:
         follower = next(number for number in self._operator.masters.values() if int(number) != self._status()["node"])
@@ -354,8 +356,10 @@ class Day:
 
     def type_the_commands_in_sentences(self) -> None:
         position = f"{self._status()['applied']}.0"
-        for command in self._manual.in_sentences_only():
-            self._operator.type(ONE, command, **{"DIR": MASTER, "INDEX.N": position})
+        process = self._operator.type(ONE, "sleep 600 & echo $!").strip()
+        for command in self._manual.in_sentences_only(self._operator.type(ONE, "conclave --help")):
+            self._operator.type(ONE, command, **{"DIR": MASTER, "INDEX.N": position, "P": process})
+        del self._operator.words["P"]
 
     def no_secret_is_in_a_journal_the_data_or_a_back_up(self) -> None:
         secrets = {*self._keys(), self._secret, *re.findall(r"cv[jt]_\w{32,}", self._operator.screen.read_text(errors="replace"))}
@@ -368,6 +372,15 @@ class Day:
     def lock_a_host_out(self) -> None:
         self._follow("Lock a host out", HOST=TWO)
         wait_until("its agent has ended", 30, lambda: self._hosts[TWO].run("systemctl", "is-failed", "conclave-agent").returncode == 0)
+
+    def let_somebody_in_and_take_it_away(self) -> None:
+        self._follow("Let somebody in")
+        self._hosts[ONE].do("sh", "-c", "mkdir /etc/mesos && echo 'spark a-secret-of-more-than-20-characters' >/etc/mesos/credentials")
+        self._follow("Change and take away")
+        users = self._hosts[ONE].do("conclave", "user", "ls")
+        check("spark" in users and "bob" not in users, users)
+        self._follow("Who did what")
+        check("bob" in self._operator.type(ONE, "conclave task history cart.1.1; conclave audit"), "nothing names bob")
 
     def remove_everything(self) -> None:
         for address in self._operator.masters:
@@ -385,6 +398,16 @@ class Day:
         for address, status in (ONE, 200), (TWO, 403):
             equal(self._hosts[address].do("conclave", "run", "echo it runs"), "it runs\n")
             equal(request(address, "GET", "/state")[0], status, f"a stranger at {address}")
+
+    def convert_the_first_release(self) -> None:
+        """A script stands for the old program, and gives the backup that the real one wrote. `./dev campaign convert` runs the real one."""
+        host = self._hosts[ONE]
+        shutil.copytree(unpack(WHERE / "old"), host.path("/root/old"), symlinks=True)
+        host.path("/usr/local/bin/conclave-old").write_text('#!/bin/sh\n[ "$1 $2" = "snapshot save" ] && cp /root/old/backup "$3"\n')
+        host.path("/usr/local/bin/conclave-old").chmod(0o755)
+        self._follow("From the first release", HOST=ONE, **{"NEW-DATA-DIR": "new-data", "WORK-DIR": "old/a1", "NEW-WORK-DIR": "new-work"})
+        host.do("conclave", "log", "verify", "--data-dir", "/root/new-data")
+        check(any(host.path("/root/new-work").rglob("stdout")), "the new work directory has no sandbox")
 
     def everything_was_typed(self) -> None:
         equal(self._manual.never_typed(), [], "blocks that nobody has typed")

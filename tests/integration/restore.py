@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Masters as OPERATING.md recommends them: a service with a user of its own, each data directory a file system of its own, below a
+"""Masters as INSTALL.md sets them up: a service with a user of its own, each data directory a file system of its own, below a
 directory that the user may not write. Their disks are not mounted, then two are lost, then all; and the agents find the right masters
 again, with the same tasks. Needs root: for mounts, and to be another user."""
 import json

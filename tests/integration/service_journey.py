@@ -22,6 +22,7 @@ from claims import check, equal, need_root, run  # noqa: E402
 from cluster import BINARY, TOP, wait_until  # noqa: E402
 from enclosed import enclose  # noqa: E402
 from framework import Framework  # noqa: E402
+from operating_manual import Readme  # noqa: E402
 
 WHERE = TOP / "build" / "service-journey-run"
 ERROR, NO_QUORUM, USAGE = 1, 3, 64
@@ -70,6 +71,15 @@ def pages(name: str = "web") -> list:
         return None
     return [wait_until(f"{address} answers", 60, lambda address=address: fetch(address), 0.1)
             for address in re.findall(r"127\.0\.0\.2\d:\d+", typed(f"conclave ps {name}"))]
+
+
+def the_first_screen_of_the_readme_is_typed_as_it_stands() -> None:
+    readme = Readme()
+    equal(readme.others, [], "commands of the README that no test types")
+    (WHERE / "build").symlink_to(WHERE)
+    typed("conclave dev up")        # stands for ./dev up, which CI types in a bare Debian
+    for line, printed in readme.session:
+        typed(line, *printed)
 
 
 def the_service_of_the_readme_has_three_copies_that_answer() -> None:
@@ -512,7 +522,8 @@ def main() -> int:
     shutil.rmtree(WHERE, ignore_errors=True)
     WHERE.mkdir(parents=True)
     (WHERE / "conclave").symlink_to(pathlib.Path(BINARY).resolve())
-    claims = [the_service_of_the_readme_has_three_copies_that_answer, mistakes_are_explained_and_change_nothing,
+    claims = [the_first_screen_of_the_readme_is_typed_as_it_stands,
+              the_service_of_the_readme_has_three_copies_that_answer, mistakes_are_explained_and_change_nothing,
               an_update_goes_on_when_the_leader_is_killed, logs_follow_the_copies_that_scaling_adds, a_broken_update_goes_back_and_says_why,
               a_rollback_brings_the_old_page_back, what_does_not_come_up_says_why, jobs_run_by_the_clock_and_on_demand,
               logs_pass_over_a_short_silence_and_go_on_right_after_a_long_one,

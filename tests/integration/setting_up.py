@@ -15,7 +15,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, equal, need_root, run  # noqa: E402
 from cluster import TOP, request, wait_until  # noqa: E402
 from enclosed import enclose  # noqa: E402
-from operating_manual import ENVIRONMENT, TOKEN  # noqa: E402
+from operating_manual import ENVIRONMENT, TOKEN, Readme  # noqa: E402
 from systemd_host import SystemdHost, bridge, debian_root, package  # noqa: E402
 
 WHERE = TOP / "build" / "setting-up-run"
@@ -57,7 +57,7 @@ class SettingUp:
             sh(host, f"systemctl stop {UNITS}; systemctl stop 'conclave-tasks-*'; rm -rf /var/lib/conclave* /etc/conclave/*")
 
     def the_commands_of_readme_give_a_service(self) -> None:
-        lines, printed, begun = re.findall(r"^host(\d)# (.*)", (TOP / "README.md").read_text(encoding="utf-8"), re.M), "", time.monotonic()
+        lines, printed, begun = Readme().on_hosts, "", time.monotonic()
         for number, line in lines:
             if "TOKEN" in line:
                 line = line.replace("TOKEN", TOKEN.findall(printed)[int(number) - 2])

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/OPERATING.md as a test reads it, and the operator who types what it says, as it stands and nothing else.
+"""The README and the operator's pages as a test reads them, and the operator who types what they say, as it stands and nothing else.
+
+The operator's pages are those of the group "Operate" in the README's table, so a new page is typed from its first day.
 
 The first line of a block of commands says where they are typed; that of a file says which it is, and on which host:
 
@@ -14,11 +16,14 @@ import re
 import subprocess
 import time
 
+from cluster import TOP
 from systemd_host import SystemdHost
 
 PLACE = re.compile(r"# (?:(?P<path>/\S+) )?on (?P<place>your machine|(?:each )?HOST|\d[\d.]+\d)(?P<each>, for each HOST)?")
-PROGRAMS = ("conclave", "systemctl", "journalctl", "ssh", "scp", "ss", "rm")
-ELSEWHERE = ("conclave dev", "conclave shim")       # of trials on one machine; of agents, not of people
+REFERENCES = ("METRICS.md", "SETTINGS.md", "RESULTS.md")        # generated or measured; they have no procedures
+FENCE = re.compile(r"^( *)```\w*\n(.*?)^ *```$", re.M | re.S)
+COMMAND = re.compile(r"(?:[A-Z_]+=\S+ )*(?!view )[a-z./][\w./-]* (?!= )")        # not the right `view ROLE`, nor `key = value`
+BEGINS = r"(?:^|\| |^until |^ssh \S+ )"       # what may stand before a command in a line
 STANDS_FOR = re.compile(r"(?<![\w-])[A-Z][A-Z\d]*(?![\w-])(?:\.[A-Z]|,?\.\.\.)?")        # HOST, INDEX.N, NAME,...
 PRINTED = {"HEX32": r"^([0-9a-f]{32})$", "ID": r"^This host, \S+ is master (\d+)", "NUMBER": r"^Token (\d+) admits"}
 TOKEN = re.compile(r"^ *conclave join \S+ (cvj_\w+)", re.M)
@@ -42,29 +47,72 @@ class Block:
         self.lines = [re.sub(r" +# .*", "", line) for line in rest.replace("\\\n", "").split("\n") if line.strip()]
 
 
+def _read(page: str) -> str:
+    return (TOP / page).read_text(encoding="utf-8")
+
+
+def _in_sentences(text: str) -> set:
+    """Everything between two back-ticks that reads like a program with arguments."""
+    text = FENCE.sub("", text)
+    indented = re.search(r"\n\n {4,}\S.*", text)
+    if indented:
+        raise AssertionError(f"no test types a block without back-ticks: {indented[0].strip()}")
+    return set(filter(COMMAND.match, (" ".join(span.split()) for span in re.findall(r"`([^`]+)`", text))))
+
+
+def _ci_types(command: str) -> bool:
+    """A command of ./dev builds the program, so CI types it instead: by itself, or in a bare Debian."""
+    scripts = _read(".ci/run") + _read("tools/dev/bare.sh")
+    return command.startswith("./dev ") and bool(re.search(rf"^ *(?:timeout|in_root) \d+ '?{re.escape(command)}(?:'$| \|\|)", scripts, re.M))
+
+
+class Readme:
+    """Its commands. service_journey.py types `session`, setting_up.py types `on_hosts`, and nobody types `others`."""
+
+    def __init__(self):
+        text = _read("README.md")
+        self.session, self.on_hosts, others = [], [], sorted(_in_sentences(text))
+        for _, block in FENCE.findall(text):
+            printed = others        # the lines below a command of the session are what it prints
+            for line in (re.sub(r" +# .*", "", line) for line in block.splitlines()):
+                if at := re.fullmatch(r"host(\d)# (.*)", line):
+                    self.on_hosts.append((at[1], at[2]))
+                    printed = others
+                elif line.startswith("$ ./dev "):
+                    others.append(line[2:])
+                    printed = others
+                elif line.startswith("$ "):
+                    printed = []
+                    self.session.append((line[2:], printed))
+                else:
+                    printed.append(line)
+        self.others = [command for command in others if not _ci_types(command)]
+
+
 class Manual:
-    def __init__(self, file: pathlib.Path, *elsewhere: tuple):
-        """`elsewhere` are further sections, each as (file, title)."""
-        self.text, self.sections = file.read_text(encoding="utf-8"), {}
-        for other, title in elsewhere:
-            self.text += "\n" + re.search(rf"^## {title}\n.*?(?=^## |\Z)", other.read_text(encoding="utf-8"), re.M | re.S)[0]
+    def __init__(self):
+        group = re.search(r"^\| \*\*Operate\*\*.*\n((?:\| \[.*\n)+)", _read("README.md"), re.M)[1]
+        self.text = "\n".join(_read(f"docs/{page}") for page in re.findall(r"\(docs/(.+?)\)", group) if page not in REFERENCES)
+        self.sections = {}
         for part in re.split(r"^(?=#+ .*\n\n)", self.text, flags=re.M):
             title = part.partition("\n")[0].lstrip("# ")
-            found = re.findall(r"^( *)```\n(.*?)^ *```$", part, re.M | re.S)
-            blocks = [Block(title, re.sub(f"^{indent}", "", text, flags=re.M).rstrip("\n")) for indent, text in found]
+            blocks = [Block(title, re.sub(f"^{indent}", "", text, flags=re.M).rstrip("\n")) for indent, text in FENCE.findall(part)]
             if blocks:
-                self.sections[title] = blocks
+                self.sections.setdefault(title, []).extend(blocks)
 
     def never_typed(self) -> list:
         return [f"{block.title}: {block.text}" for blocks in self.sections.values() for block in blocks if not block.typed]
 
-    def in_sentences_only(self) -> list:
-        """The commands that the text names between two back-ticks, and that no block has."""
-        text = re.sub(r"^ *```\n.*?^ *```$", "", self.text, flags=re.M | re.S)
-        spans = {" ".join(span.split()) for span in re.findall(r"`([^`]+)`", text)}
+    def in_sentences_only(self, usage: str) -> list:
+        """The commands that the text has between two back-ticks, and that no block has. `usage` is what `conclave --help` prints.
+        Without the program's name, as in `members add`, the text only names a command, and its help is asked for."""
         typed = "\n".join(line for blocks in self.sections.values() for block in blocks for line in block.lines)
-        return sorted(span for span in spans if span.split()[0] in PROGRAMS and " " in span and not span.startswith(ELSEWHERE)
-                      and not re.search(r"\S+".join(map(re.escape, STANDS_FOR.split(span))), typed))
+        known, commands = set(re.findall(r"^  (\S+(?: \S+)?)  ", usage, re.M)), set()
+        for span in _in_sentences(self.text):
+            if not _ci_types(span) and not re.search(BEGINS + r"\S+".join(map(re.escape, STANDS_FOR.split(span))), typed, re.M):
+                named = [name for name in (" ".join(span.split()[:2]), span.split()[0]) if name in known]
+                commands.add(f"conclave {named[0]} --help" if named else span)
+        return sorted(commands)
 
 
 class Typed:

@@ -64,9 +64,9 @@ exec unshare --cgroup sh -euc '
 
 
 def debian_root() -> str:
-    """The directory of a root with systemd, and with the libraries that docs/OPERATING.md tells to install for the program. Call it before
+    """The directory of a root with systemd, and with the libraries that docs/INSTALL.md tells to install for the program. Call it before
     the test is enclosed: the first time it needs the network."""
-    libraries = re.search(r"apt-get install --yes (.+)", (TOP / "docs/OPERATING.md").read_text(encoding="utf-8").replace("\\\n", ""))[1].split()
+    libraries = re.search(r"apt-get install --yes (.+)", (TOP / "docs/INSTALL.md").read_text(encoding="utf-8").replace("\\\n", ""))[1].split()
     made = subprocess.run(["bash", str(TOP / "tools/dev/root.sh"), *SYSTEM, *libraries], stdout=subprocess.PIPE, text=True, check=True,
                           env={**os.environ, "CONCLAVE_TOP": str(TOP)})
     return made.stdout.strip()

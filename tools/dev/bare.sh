@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # ./dev bare [--up-only] [--keep]: proves the two commands on a machine that has nothing. Makes a Debian bookworm root
-# with debootstrap (variant minbase), clones HEAD into it at an unusual path, and runs `./dev up` there, then
-# `./dev test unit clients`. Needs root (or sudo), because of chroot and mounts; all of it is undone at the end.
+# with debootstrap (variant minbase), clones HEAD into it at an unusual path, and runs `./dev up` and `./dev package`
+# there, then `./dev test unit clients`. Needs root (or sudo), because of chroot and mounts; all is undone at the end.
 #
 # The mirror is the one this machine's apt uses for bookworm. A network that needs proxies, private certificates or
 # registry settings needs them in there too: what this machine has of them is carried in, and nothing else is.
@@ -131,6 +131,7 @@ printf 'GET / HTTP/1.0\r\nHost: 127.0.0.11\r\nAccept: text/html\r\n\r\n' >&3
 timeout 20 grep -q /page/main.js <&3 || die "the master serves no web page: $(cat "$root$inside/build/page/fetch.log")"
 exec 3>&-
 in_root 60 'build/conclave dev down'
+in_root 300 './dev package'
 if [ -z "$up_only" ]; then
     SECONDS=0
     in_root 2400 './dev test unit clients'

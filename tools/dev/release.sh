@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# tools/dev/release.sh COMMIT: prints the path of the program of a released commit (docs/UPGRADING.md lists them). The
+# tools/dev/release.sh COMMIT: prints the path of the program of a released commit (docs/FORMATS.md lists them). The
 # first call builds it from this repository's history, which takes about a minute; after that it is kept in
 # build/releases/COMMIT.
 set -euo pipefail
