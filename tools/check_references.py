@@ -8,8 +8,10 @@
  - a name_like_this that no source has; a member ("struct peers_config: on_hello, log_end") that the struct does not have
  - a `conclave` command or flag that the program lacks
  - a term of docs/GLOSSARY.md that its file does not mention
- - an alarm or a key of the configuration that docs/OPERATING.md does not explain, and "words" of the program there that
-   it never says
+ - an alarm that docs/ALARMS.md does not explain, a key of the configuration that docs/SETTINGS.md does not, and "words"
+   of the program in docs/TROUBLESHOOTING.md that it never says
+ - a page that the README's table does not list
+ - a page, or a heading of one, that is not there although a message, a man page, an alert or a unit file points to it
  - numbers of papers outside the project, like I-07"""
 import posixpath
 import re
@@ -28,7 +30,14 @@ DEFINITION = re.compile(r"^(?:func (?:\([^)]*\) )?(\w+)\(|\s*def (\w+)\(|(?!#|ty
 FILE = re.compile(r"(?<![\w.\-/*$}>])((?:[\w\-]+/)*[\w\-]+\.(?:c|h|py|proto|md|go|cmake|txt))\b(?![\w(*]|\.\w)")
 LINK = re.compile(r"\]\(([\w./-]*)#([\w-]+)\)")
 IDENTIFIER = re.compile(r"`([a-z]+(?:_[a-z0-9]+)+)(?:\(\))?`")
-OPERATING = "docs/OPERATING.md"
+ALARMS = "docs/ALARMS.md"
+SETTINGS = "docs/SETTINGS.md"
+TROUBLESHOOTING = "docs/TROUBLESHOOTING.md"
+PAGE = r"(?P<page>[A-Z][A-Z-]+\.md)"
+# The forms of a pointer: the page alone; see A heading in PAGE.md; PAGE.md, "A heading".
+POINTERS = [re.compile(rf"(?<![\w-]){PAGE}"), re.compile(rf"\b[Ss]ee +(?P<heading>[A-Z][^.:;\"]*?) +in +{PAGE}"),
+            re.compile(rf"""{PAGE}, +\\?["'](?P<heading>[A-Z][^"'\\]*)""")]
+POINTING = ("src/", "web/", "packaging/", "proto/", "java/", "docs/alerts.yml", "docs/dashboard.json")
 GLOSSARY = "docs/GLOSSARY.md"
 ALARM = re.compile(r'\balarms?_add\([^"();]*"([A-Z_]+)"|\{"(AGENT_[A-Z_]+)",|\.code = "([A-Z_]+)"')
 KEYS = re.compile(r"#define CONFIG_KEYS\(X\)((?:.*\\\n)*.*)")
@@ -111,10 +120,32 @@ def file_faults(path: str, text: str, files: set) -> list:
             for at, name in found if name not in files and not re.search("[A-Z]{4}", name)]  # fuzz_NAME.c is none
 
 
+def anchor(heading: str) -> str:
+    return re.sub(r"[^\w -]", "", heading).strip().lower().replace(" ", "-")
+
+
 def anchors(text: str) -> set:
     """What links into a document may name: its headings, as they are written in an address."""
     headings = re.findall(r"^#+ +(.+)$", re.sub(r"^ *```.*?^ *```$", "", text, flags=re.M | re.S), re.M)
-    return {re.sub(r"[^\w -]", "", heading).strip().lower().replace(" ", "-") for heading in headings}
+    return set(map(anchor, headings))
+
+
+def pointer_faults(path: str, text: str, documents: dict) -> list:
+    """Pages and headings that a text outside the documents names. Strings that stand side by side count as one."""
+    joined = re.sub(r'"\s*\\?\n\s*"', lambda at: " " * len(at[0]), text)
+    faults = []
+    for at in (at for pointer in POINTERS for at in pointer.finditer(flat(joined))):
+        page, heading = f"docs/{at['page']}", " ".join(at.groupdict().get("heading", "").split())
+        if not heading and page not in documents and at["page"] != "README.md":
+            faults.append(f"{path}:{line(text, at.start())}: there is no page {page}")
+        if heading and anchor(heading) not in documents.get(page, ()):
+            faults.append(f'{path}:{line(text, at.start())}: {page} has no heading "{heading}"')
+    return faults
+
+
+def table_faults(readme: str, documents: dict) -> list:
+    listed = re.findall(r"^\| \[[^]]+\]\((docs/[\w-]+\.md)\)", readme, re.M)
+    return [f"README.md: the table of pages lacks {page}" for page in documents if page.startswith("docs/") and page not in listed]
 
 
 def link_faults(path: str, text: str, documents: dict) -> list:
@@ -179,7 +210,7 @@ def quotation_faults(text: str, said: str) -> list:
     for quoted in (" ".join(at.split()) for at in QUOTATION.findall(text)):
         parts = [re.escape(part) for part in PLACE.split(quoted)]
         if not re.search(".{1,60}?".join(parts), said):
-            faults.append(f'{OPERATING}: the program does not say "{quoted}"')
+            faults.append(f'{TROUBLESHOOTING}: the program does not say "{quoted}"')
     return faults
 
 
@@ -217,7 +248,9 @@ def main() -> int:
     defined = set().union(*(definitions(text) for name, text in texts.items() if name.endswith((".c", ".py", ".go"))))
     invariants = parse(texts[DOCUMENT])
     faults = document_faults(invariants, defined)
-    faults += [f"{OPERATING}: does not explain {name}" for name in sorted(to_explain(texts)) if f"`{name}`" not in texts[OPERATING]]
+    for name in sorted(to_explain(texts)):
+        page = ALARMS if name.isupper() else SETTINGS
+        faults += [f"{page}: does not explain {name}"] if f"`{name}`" not in texts.get(page, "") else []
     verbs = set(VERB.findall(texts["src/cli/command.c"]) + OPERATOR.findall(texts["src/scheduler/state/command.h"]))
     flags = {flag for name, text in texts.items() if name.startswith("src/") for flag in FLAG.findall(text)} | {"help", "version"}
     flags |= set(OPERATOR_TIME.findall(texts["src/scheduler/state/command.h"]))
@@ -227,8 +260,12 @@ def main() -> int:
     every = own.union(*map(words_of, code))
     structs = {key: members for text in program.values() for key, members in structs_of(text).items()}
     faults += glossary_faults(texts[GLOSSARY], texts)
-    faults += quotation_faults(texts[OPERATING], "\n".join(map(strings_of, program.values())))
+    faults += quotation_faults(texts[TROUBLESHOOTING], "\n".join(map(strings_of, program.values())))
     documents = {name: anchors(text) for name, text in texts.items() if name.endswith(".md")}
+    faults += table_faults(texts["README.md"], documents)
+    for name in paths:
+        if (name in texts or name.startswith(POINTING)) and not name.endswith(".md") and name not in ABOUT_THIS:
+            faults += pointer_faults(name, texts.get(name) or (TOP / name).read_text(errors="replace"), documents)
     for name, text in texts.items():
         faults += link_faults(name, text, documents) if name.endswith(".md") else []
         if name.endswith((".c", ".h", ".proto")):

@@ -153,6 +153,15 @@ class References(unittest.TestCase):
                                    ("README.md", "[a](docs/A.md#two--x)", 0), ("README.md", "[a](docs/B.md#two--x)", 1)):
             self.assertEqual(len(check_references.link_faults(path, text, documents)), faults, text)
 
+    def test_a_message_points_to_a_page_and_its_heading(self):
+        documents = {"docs/A-B.md": {"lock-a-host-out"}, "docs/CD.md": set()}
+        for text, faults in (('"see Lock a host out in A-B.md"', 0), ('"see Lock a host "\n  "out in A-B.md"', 0), ("doc/CD.md, README.md", 0),
+                             ("docs/A-B.md, 'Lock a host out'", 0), ('"see Lock a host out in CD.md"', 1), ('docs/A-B.md, "Lock"', 1),
+                             ("/* docs/CD.md,\n * 'Lock a host out' */", 1), ("file:/usr/share/doc/conclave/GONE.md", 1)):
+            self.assertEqual(len(check_references.pointer_faults("src/x.c", text, documents)), faults, text)
+        self.assertEqual(check_references.table_faults("| [A-B](docs/A-B.md) | locks |\nSee [CD](docs/CD.md).", documents),
+                         ["README.md: the table of pages lacks docs/CD.md"])
+
     def test_a_comment_names_only_what_there_is(self):
         words = check_references.words_of('/* gone_a */ int here_b = f("there_c"); // gone_d\nint TASK_GONE;')
         self.assertEqual(words, {"int", "here_b", "f", "there_c", "TASK_GONE"})
