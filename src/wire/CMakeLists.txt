@@ -4,7 +4,7 @@ conclave_library(conclave_pattern SOURCES pattern.c LIBS conclave_base PkgConfig
 # These stand alone: the pure core links them without the other codecs.
 conclave_library(conclave_resources
   SOURCES canonical.c canonical_message.c names.c nested_call.c networks.c rights.c resources.c resources_bytes.c resources_lists.c resources_need.c
-          resources_put.c resources_text.c resources_use.c
+          resources_put.c resources_text.c resources_use.c task_state.c
   LIBS conclave_base conclave_proto)
 conclave_library(conclave_container_request SOURCES container_request.c container_values.c docker_parameters.c resources_task.c task_container.c uri.c
   LIBS conclave_base conclave_proto m)

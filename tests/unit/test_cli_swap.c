@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The exchange of a data directory (cli/backup/directory_swap.h), ended at each of its renames: whatever is left is the old
- * node, the new one, or a directory that no master takes for its own, and the exchange can go on. Linked with
+ * The exchange of a data directory (cli/backup/directory_swap.h), ended at each of its renames: whatever is left is
+ * the old node, the new one, or a directory that no master takes for its own, and the exchange can go on. Linked with
  * --wrap=rename. */
 #include "../lib/cmocka_all.h"
 

@@ -19,9 +19,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/rng.h"
-#include "scheduler/state/obligations.h"
 #include "wire/task_container.h"
 #include "wire/task_fields.h"
+#include "wire/task_state.h"
 
 struct engine {
     struct engine_options options;

@@ -6,8 +6,8 @@
 #include "agent/store/container_launch.h"
 #include "agent/engine/executors_private.h"
 #include "agent/task/status.h"
-#include "scheduler/state/model.h"
 #include "wire/protobuf.h"
+#include "wire/task_state.h"
 
 #define STATUS_BYTES_MAX   (60u << 10) /* The agent adds to it, and the masters take 64 KiB. */
 #define UNACKNOWLEDGED_MAX 10000

@@ -156,7 +156,7 @@ static struct workload_update end_of_tasks(const struct executor *x) {
     const struct update *last = u->count ? &u->items[u->count - 1] : &u->acked;
     struct workload_update end = {.state = last->state, .reason = REASON_SHIM_LOST};
     struct arena arena;
-    arena_init(&arena, STATE_TASK_BYTES_MAX);
+    arena_init(&arena, TASK_BYTES_MAX);
     const Mesos__V1__TaskStatus *s =
         protobuf_load(&mesos__v1__task_status__descriptor, last->status, last->len, &arena);
     bool timed_out = x->kill_reason != REASON_NONE;

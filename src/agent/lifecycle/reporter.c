@@ -19,7 +19,7 @@
 #define RESEND_FIRST_MS   5000
 #define RESEND_MAX_MS     60000
 #define PROGRESS_PAUSE_MS 5000
-#define STATUS_BYTES_MAX  STATE_TASK_BYTES_MAX
+#define STATUS_BYTES_MAX  TASK_BYTES_MAX
 
 struct reporter {
     struct reporter_options options;

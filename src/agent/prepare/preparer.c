@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The preparer's program (agent/common/preparer.h). `conclave-prepare` gets a container ready, and `conclave-prepare release`
- * gives back its network.
+ * The preparer's program (agent/common/preparer.h). `conclave-prepare` gets a container ready, and
+ * `conclave-prepare release` gives back its network.
  *
  * It works with two mount namespaces. The task's view hides the work directory and the host's /tmp, and the fetcher
  * runs there. The host's view has those covers removed, and images and volumes are opened there. The shim ends up with

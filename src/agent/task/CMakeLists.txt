@@ -1,1 +1,1 @@
-conclave_directory(conclave_agent_task LIBS conclave_agent_common conclave_core conclave_wire)
+conclave_directory(conclave_agent_task LIBS conclave_agent_common conclave_wire)

@@ -10,8 +10,8 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "scheduler/state/state.h"
 #include "wire/names.h"
+#include "wire/task_state.h"
 
 struct launch_key { /* strings are borrowed or owned, as the holder says */
     const char *framework_id;

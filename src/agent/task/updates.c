@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "scheduler/state/state.h"
+#include "wire/task_state.h"
 
 void updates_init(struct updates *u) {
     *u = (struct updates){.latest = TASK_STAGING};

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/state.h"
+#include "wire/task_state.h"
 
 /* The transition table: 0 = the event has no meaning there, otherwise the next state + 1. */
 #define TO(state) (WORKLOAD_##state + 1)

@@ -7,7 +7,6 @@
 #include "base/check.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/state/drain.h"
-#include "scheduler/state/model.h"
 #include "wire/protobuf.h"
 
 #define INFO_ARENA_BYTES (4u << 20)

@@ -79,8 +79,9 @@
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
- * POST /conclave/v1/commands/FIELD (api/api_operate.c), `conclave NOUN VERB NAME` (cli/cluster/operate.c) and random tests. The
- * message names what the command is about by its id, such as agent_id; a task needs its framework_id besides. */
+ * POST /conclave/v1/commands/FIELD (api/api_operate.c), `conclave NOUN VERB NAME` (cli/cluster/operate.c) and random
+ * tests. The message names what the command is about by its id, such as agent_id; a task needs its framework_id
+ * besides. */
 #define OPERATOR_COMMANDS(X)                                                                                           \
     X(agent_drain, agent, drain, "give an agent no new tasks, so that it can be taken away")                           \
     X(agent_undrain, agent, undrain, "give a drained agent tasks again")                                               \

@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/state/obligations.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/model.h"
 
 enum obligation obligation_of_task(const struct state *state, const struct task *task) {
     if (task->completed || task_state_terminal(task->latest_state)) return OWES_NOTHING;
@@ -14,22 +11,6 @@ enum obligation obligation_of_task(const struct state *state, const struct task 
     if (agent->status != AGENT_ACTIVE) return OWES_NOTHING;
     if (task_kill_wanted(state, task)) return OWES_KILL;
     return task->confirmed ? OWES_NOTHING : OWES_LAUNCH;
-}
-
-struct hash128 task_digest(const char *framework_id, const char *task_id, struct launch_id launch, uint32_t state) {
-    char text[2 * (STATE_ID_MAX + 1) + 80];
-    size_t framework_len = strnlen(framework_id, STATE_ID_MAX), task_len = strnlen(task_id, STATE_ID_MAX);
-    size_t len = 0;
-    memcpy(text, framework_id, framework_len);
-    len += framework_len;
-    text[len++] = '\0';
-    memcpy(text + len, task_id, task_len);
-    len += task_len;
-    text[len++] = '\0';
-    int tail = snprintf(text + len, sizeof text - len, "%" PRIu64 ".%" PRIu32 ".%" PRIu32 "%c%" PRIu32, launch.index,
-                        launch.n, launch.k, '\0', state);
-    CHECK(tail > 0 && (size_t)tail < sizeof text - len);
-    return hash128_of(text, len + (size_t)tail);
 }
 
 struct hash128 obligation_digest(const struct state *state, const struct agent *agent, const uint64_t *skip,

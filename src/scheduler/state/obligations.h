@@ -29,8 +29,6 @@ enum obligation obligation_of_task(const struct state *state, const struct task 
  * are not among `skip` (task numbers, ascending). */
 struct hash128 obligation_digest(const struct state *state, const struct agent *agent, const uint64_t *skip,
                                  size_t skip_count);
-/* One task's share of that digest; also used by the agent. */
-struct hash128 task_digest(const char *framework_id, const char *task_id, struct launch_id launch, uint32_t state);
 
 /* Merge of an agent's complete list with the log. Calls `cb` for each row and task that needs an action. Rows come
  * first, in the order of the list, and `task` is NULL unless the verdict is SEND_KILL. Tasks that no row names follow

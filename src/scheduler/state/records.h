@@ -3,7 +3,8 @@
  *
  * A row defines the member of the C struct, the field's bytes in a snapshot, and its part in the state hash. It also
  * defines what `conclave state show`, `state diff` and `task history` print. So a new field is one row here, and its
- * meaning in apply. What a kind is, in memory and in bytes, stands in record.c; how people see it in src/cli/log/records.c.
+ * meaning in apply. What a kind is, in memory and in bytes, stands in record.c; how people see it in
+ * src/cli/log/records.c.
  *
  * The bytes of a record are a protobuf message in one canonical form: the fields in the order of their rows, and none
  * that is 0 or empty. A number is never used again. A field of a later feature level stays 0 below that level. */

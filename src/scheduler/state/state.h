@@ -25,32 +25,13 @@
 #include "wire/names.h"
 #include "wire/networks.h"
 #include "wire/resources.h"
+#include "wire/task_state.h"
 
 /* The newest feature level of this source; level_max() says what the program that is running can apply. Everything that
  * changes what apply does, and every new field of a snapshot record, is behind a level (level.h). */
 #define STATE_LEVEL_MAX 2
 /* Raise this whenever state_hash would give the same state a different hash. */
 #define STATE_HASH_KIND 4
-
-/* mesos.v1.TaskState, the numbers of the wire. */
-enum task_state {
-    TASK_STARTING = 0,
-    TASK_RUNNING = 1,
-    TASK_FINISHED = 2,
-    TASK_FAILED = 3,
-    TASK_KILLED = 4,
-    TASK_LOST = 5,
-    TASK_STAGING = 6,
-    TASK_ERROR = 7,
-    TASK_KILLING = 8,
-    TASK_DROPPED = 9,
-    TASK_UNREACHABLE = 10,
-    TASK_GONE = 11,
-    TASK_GONE_BY_OPERATOR = 12,
-    TASK_UNKNOWN = 13
-};
-bool task_state_terminal(uint32_t state);    /* FINISHED FAILED KILLED LOST ERROR DROPPED GONE GONE_BY_OPERATOR */
-const char *task_state_name(uint32_t state); /* "TASK_RUNNING"; "TASK_UNKNOWN" for what is none */
 
 /* mesos.v1 FrameworkInfo.Capability.Type as bits of framework.capabilities */
 enum {
@@ -90,18 +71,18 @@ enum mesos_reason {
 #define STATE_INFO_MAX       1048576  /* bytes of FrameworkInfo, AgentInfo */
 #define STATE_TEXT_MAX       4096     /* bytes of a name, user, principal, address, version */
 #define STATE_ID_MAX         ID_BYTES_MAX
-#define STATE_TASK_BYTES_MAX 65536 /* TaskInfo + view */
-#define STATE_SWEEP_TASKS    500   /* tasks of a removed framework that one command deals with */
-#define STATE_SWEEP_PLACES   4000  /* tasks of any framework that it scans to find them */
-#define STATE_MEMBERS_MAX    32    /* masters that were added and not removed */
+#define STATE_TASK_BYTES_MAX TASK_BYTES_MAX
+#define STATE_SWEEP_TASKS    500  /* tasks of a removed framework that one command deals with */
+#define STATE_SWEEP_PLACES   4000 /* tasks of any framework that it scans to find them */
+#define STATE_MEMBERS_MAX    32   /* masters that were added and not removed */
 #define STATE_MEMBER_ID_MAX  (UINT64_C(1) << 60)
 #define STATE_ADDRESS_MAX    127        /* bytes of a master's address */
 #define STATE_GRACE_DEFAULT  UINT64_MAX /* kill_grace_ms: the task's own */
 
-struct launch_id { /* position of the ACCEPT and ordinal in it; index 0: none */
-    uint64_t index;
-    uint32_t n, k;
-};
+/* Returns a + b, but stays at UINT64_MAX, so that a deadline of any length never wraps. */
+static inline uint64_t time_add(uint64_t a, uint64_t b) {
+    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
+}
 
 struct bytes { /* owned by the record */
     uint8_t *data;

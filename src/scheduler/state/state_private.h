@@ -14,7 +14,6 @@
 #include "base/slab.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/join_tokens.h"
-#include "scheduler/state/model.h"
 #include "scheduler/state/pool.h"
 #include "scheduler/state/principals.h"
 #include "scheduler/state/services.h"

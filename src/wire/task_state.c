@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "scheduler/state/model.h"
+#include "wire/task_state.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
-#include "base/err.h"
-#include "scheduler/state/state.h"
+#include "base/check.h"
+#include "wire/names.h"
 
 static const struct {
     const char *name;
@@ -38,6 +40,18 @@ bool task_state_reportable(uint32_t state) {
     return state < TASK_STATES && task_states[state].reportable;
 }
 
-uint64_t time_add(uint64_t a, uint64_t b) {
-    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
+struct hash128 task_digest(const char *framework_id, const char *task_id, struct launch_id launch, uint32_t state) {
+    char text[2 * (ID_BYTES_MAX + 1) + 80];
+    size_t framework_len = strnlen(framework_id, ID_BYTES_MAX), task_len = strnlen(task_id, ID_BYTES_MAX);
+    size_t len = 0;
+    memcpy(text, framework_id, framework_len);
+    len += framework_len;
+    text[len++] = '\0';
+    memcpy(text + len, task_id, task_len);
+    len += task_len;
+    text[len++] = '\0';
+    int tail = snprintf(text + len, sizeof text - len, "%" PRIu64 ".%" PRIu32 ".%" PRIu32 "%c%" PRIu32, launch.index,
+                        launch.n, launch.k, '\0', state);
+    CHECK(tail > 0 && (size_t)tail < sizeof text - len);
+    return hash128_of(text, len + (size_t)tail);
 }
