@@ -35,6 +35,7 @@ class Rules:
     def __init__(self) -> None:
         self.directories, self.only, self.made, self.shared = {}, {}, {}, {}
         self.shell_patterns, self.pure_patterns, self.core_patterns = [], [], []
+        self.private = []  # (header, member, owners)
         for line in (TOP / "tools/include-rules.txt").read_text().splitlines():
             word, _, rest = line.partition(" ")
             name, _, values = rest.partition(":")
@@ -42,6 +43,9 @@ class Rules:
                 continue
             if word in ("directory", "only", "made", "shared"):
                 {"directory": self.directories, "only": self.only, "made": self.made, "shared": self.shared}[word][name] = values.split()
+            elif word == "private":
+                header, *members = name.split()
+                self.private += [(header, member, values.split()) for member in members]
             elif word in ("shell", "pure", "core"):
                 {"shell": self.shell_patterns, "pure": self.pure_patterns, "core": self.core_patterns}[word].append(rest)
             else:

@@ -57,9 +57,9 @@ static void tick_cb(uv_timer_t *timer) {
 
 /* Runs the loop until the task was measured. */
 static void measured_await(uv_loop_t *loop, const struct instance *task) {
-    for (int i = 0; i < 30000 && task->measured_ms == 0; i++)
+    for (int i = 0; i < 30000 && task->metering.measured_ms == 0; i++)
         (void)uv_run(loop, UV_RUN_ONCE);
-    assert_true(task->measured_ms);
+    assert_true(task->metering.measured_ms);
 }
 
 static void a_sandbox_with_many_files_keeps_no_other_from_its_turn(void **state) {
@@ -82,11 +82,11 @@ static void a_sandbox_with_many_files_keeps_no_other_from_its_turn(void **state)
     const struct instance *many = task_add("many"), *few = task_add("few");
     disk_limits_tick(limits, false);
     measured_await(&loop, few);
-    assert_int_equal(many->measured_ms, 0);
+    assert_int_equal(many->metering.measured_ms, 0);
     assert_null(over);
     disk_limits_tick(limits, true); /* no pauses */
     measured_await(&loop, many);
-    assert_null(many->walk);
+    assert_null(many->metering.walk);
     disk_limits_close(limits);
     uv_close((uv_handle_t *)&timer, NULL);
     (void)uv_run(&loop, UV_RUN_DEFAULT);

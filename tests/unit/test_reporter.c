@@ -109,14 +109,14 @@ static void acknowledge(void) {
 }
 
 static void health(enum task_health now) {
-    task->health->now = now;
+    task->checking.health->now = now;
     reporter_health(reporter, task);
 }
 
 static void of_a_tasks_health_only_the_latest_is_told(void **state) {
     (void)state;
-    task->health = calloc(1, sizeof *task->health); /* the task's: it is freed with it */
-    assert_non_null(task->health);
+    task->checking.health = calloc(1, sizeof *task->checking.health); /* the task's: it is freed with it */
+    assert_non_null(task->checking.health);
     health(HEALTH_GOOD); /* its start was not reported yet */
     assert_null(updates_head(&task->updates));
     update(TASK_RUNNING, running);

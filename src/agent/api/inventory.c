@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/lifecycle/disk_limits.h"
 #include "agent/store/container_launch.h"
 #include "base/clock.h"
 #include "wire/protobuf.h"
@@ -50,8 +51,7 @@ bool inventory_take(struct inventory *ret, const struct store *store, const stru
         row->state = t->updates.latest;
         row->limits = resources_limits(&t->resources);
         if (t->parent) row->parent = t->parent->launch;
-        row->disk_measured = t->measured_ms != 0;
-        row->disk_used = t->disk_used;
+        row->disk_measured = disk_limits_used(t, &row->disk_used);
     }
     for (const struct kept *k = NULL; (k = kept_next(tasks, k));)
         row_add(ret, &k->key, k->path, STAGE_COMPLETED)->state = TASK_UNKNOWN;

@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/task/health.h"
 #include "agent/api/listings.h"
+#include "agent/lifecycle/checkups.h"
+#include "agent/lifecycle/disk_limits.h"
+#include "agent/task/health.h"
 #include "wire/legacy_json.h"
 
 /* ---- what Conclave adds to /state ---- */
@@ -19,6 +21,8 @@ static void sandbox_write(struct json_writer *w, const char *work, const char *c
 
 static void workload_write(struct json_writer *w, const struct agent_process *a, const struct instance *t) {
     char container[CONTAINER_ID_TEXT], launch[64];
+    const struct health *health = checkups_health(t);
+    uint64_t disk_used;
     container_id_make(&t->key, container);
     (void)snprintf(launch, sizeof launch, "%" PRIu64 ".%u.%u", t->key.launch.index, t->key.launch.n, t->key.launch.k);
     json_begin_object(w);
@@ -39,15 +43,15 @@ static void workload_write(struct json_writer *w, const struct agent_process *a,
         json_key(w, "pid");
         json_u64(w, t->workload.pid);
     }
-    if (t->health && t->health->now != HEALTH_UNKNOWN) {
+    if (health && health->now != HEALTH_UNKNOWN) {
         json_key(w, "healthy");
-        json_bool(w, t->health->now == HEALTH_GOOD);
+        json_bool(w, health->now == HEALTH_GOOD);
     }
     if (t->path) sandbox_write(w, a->store.work, t->path, t->key.task_id);
     legacy_resources(w, "resources", &t->resources);
-    if (t->measured_ms) {
+    if (disk_limits_used(t, &disk_used)) {
         json_key(w, "disk_used_bytes");
-        json_u64(w, t->disk_used);
+        json_u64(w, disk_used);
     }
     json_end_object(w);
 }

@@ -7,14 +7,13 @@
 #include <string.h>
 
 #include "agent/engine/container_prepare.h"
-#include "agent/task/health.h"
-#include "agent/lifecycle/host_watch.h"
-#include "agent/task/plan.h"
 #include "agent/engine/recovery.h"
 #include "agent/engine/retention.h"
-#include "agent/task/check.h"
+#include "agent/lifecycle/checkups.h"
+#include "agent/lifecycle/host_watch.h"
 #include "agent/lifecycle/runner.h"
 #include "agent/shim/shim.h"
+#include "agent/task/plan.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -118,7 +117,7 @@ static void settled_report(struct engine *e, const struct journal_entry *entry, 
 
 static void forget(struct engine *e, struct instance *task) {
     const struct update *last = &task->updates.acked;
-    CHECK(updates_settled(&task->updates) && task->workload.state == WORKLOAD_ENDED && !task->watch);
+    CHECK(updates_settled(&task->updates) && task->workload.state == WORKLOAD_ENDED && !runner_watches(task));
     executors_forget(e->executors, task);
     if (journal_settle(e->store->journal, &task->key, last->state, last->uuid) != 0)
         log_event(LOG_WARN, "journal_full", "task=%s", task->key.task_id);
@@ -153,8 +152,7 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     container_describe(task, info);
     task->completion_ms = plan_completion_ms(info);
     task->warning = warning[0] ? strdup(warning) : NULL;
-    task->check = task_check_new(info);
-    task->health = health_new(info, updates_health(&task->updates));
+    checkups_describe(task, info);
     return task->name && task->role && (task->warning || !warning[0]);
 }
 
@@ -181,7 +179,7 @@ static int container_add(struct engine *e, const char *path, const struct launch
     else if (journal_start(e->store->journal, key) != 0)
         rc = refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "The agent's journal is full");
     if (rc == 0) {
-        if (!task->member) lifecycle_start(e->lifecycle, task);
+        if (!executors_has_member(task)) lifecycle_start(e->lifecycle, task);
         e->flush_wanted = true;
         return 0;
     }

@@ -33,7 +33,7 @@ static int spec_resize(int work_fd, const char *path, struct resources_limits li
     return rc;
 }
 
-#define TASKS_DISK "tasks-disk" /* file with instance.tasks_disk */
+#define TASKS_DISK "tasks-disk" /* file with the bytes for lifecycle_grow_disk */
 
 static int disk_resize(const struct executor *x, uint64_t bytes, struct err *err) {
     int work_fd = x->all->options.store->work_fd;

@@ -5,8 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/engine/executors_private.h"
 #include "agent/common/preparer.h"
+#include "agent/engine/executors_private.h"
+#include "agent/lifecycle/runner.h"
 #include "agent/task/supervisor.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -101,6 +102,10 @@ bool executors_add(struct executors *all, struct instance *task, const struct la
     return true;
 }
 
+bool executors_has_member(const struct instance *task) {
+    return task->member != NULL;
+}
+
 static void update_remember(void *member, const struct update *update) {
     member_remember(member, update->uuid);
 }
@@ -180,8 +185,7 @@ static void executor_end(struct executor *x) {
         member_end(x->all, m, missed ? TASK_LOST : end.state, end.reason, end.text);
     }
     members_release(&x->members);
-    queue_remove(&x->instance->in_send); /* FAILURE follows the updates of the tasks. */
-    reporter_due(x->all->options.reporter, x->instance);
+    reporter_due_last(x->all->options.reporter, x->instance); /* FAILURE follows the updates of the tasks. */
 }
 
 void executors_forget(struct executors *all, struct instance *task) {
@@ -301,7 +305,7 @@ static int executor_settle(struct executor *x, struct err *err) {
         return 0;
     }
     if (x->resize_due && x->instance->custom_executor) executor_resize(x);
-    if (w->kill == KILL_NONE) return x->up && x->instance->watch ? members_deliver(x, err) : 0;
+    if (w->kill == KILL_NONE) return x->up && runner_watches(x->instance) ? members_deliver(x, err) : 0;
     if (!x->shutdown_sent) executor_event_bare(x, "SHUTDOWN");
     x->shutdown_sent = true;
     return 0;

@@ -28,6 +28,8 @@ void executors_free(struct executors *all);
 
 /* Takes note of an executor or of its task, and ignores a command task. Returns false if memory runs out. */
 bool executors_add(struct executors *all, struct instance *task, const struct launch_task *launched);
+/* Returns true if an executor has the task. Then that executor decides when it starts. */
+bool executors_has_member(const struct instance *task);
 /* Recovery calls this instead of executors_add.
  * The result is true for a custom executor's task, which has no shim to adopt. */
 bool executors_resume(struct executors *all, struct instance *task, const struct launch_task *launched);

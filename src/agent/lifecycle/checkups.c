@@ -92,7 +92,7 @@ static void on_due(uv_timer_t *timer) {
 static void check_end(struct checkup *u, const char *why) {
     struct checkups *c = u->owner;
     struct instance *task = u->task;
-    struct health *h = task->health;
+    struct health *h = task->checking.health;
     uint64_t now = clock_mono_ms();
     young_leave(u);
     (void)uv_timer_start(&u->timer, on_due, h->check.interval_ms, 0);
@@ -111,7 +111,7 @@ static void check_void(struct checkup *u) {
 static void info_end(struct checkup *u, int result) {
     struct checkups *c = u->owner;
     check_void(u);
-    task_check_take(u->task->check, result);
+    task_check_take(u->task->checking.check, result);
     c->options.on_changed(c->options.ctx, u->task);
     line_move(c);
 }
@@ -191,8 +191,8 @@ static void check_begin(struct checkup *u) {
         const struct probe_target target = {.port = check->port,
                                             .ipv6 = check->ipv6,
                                             .process_fd = u->task->own_network ? runner_shim_fd(u->task) : 0,
-                                            .ip = !u->info && u->task->health->advertised && !u->task->own_network &&
-                                                          *c->advertised.host
+                                            .ip = !u->info && u->task->checking.health->advertised &&
+                                                          !u->task->own_network && *c->advertised.host
                                                       ? c->advertised.host
                                                       : NULL,
                                             .path = check->kind == HEALTH_CHECK_HTTP ? check->path : NULL,
@@ -204,6 +204,26 @@ static void check_begin(struct checkup *u) {
 }
 
 /* ---- tasks ---- */
+
+void checkups_describe(struct instance *task, const Mesos__V1__TaskInfo *info) {
+    task->checking.check = task_check_new(info);
+    task->checking.health = health_new(info, updates_health(&task->updates));
+}
+
+const struct health *checkups_health(const struct instance *task) {
+    return task->checking.health;
+}
+
+const struct task_check *checkups_check(const struct instance *task) {
+    return task->checking.check;
+}
+
+bool checkups_take_news(struct instance *task) {
+    struct task_check *check = task->checking.check;
+    if (!check || !check->untold) return false;
+    check->untold = false;
+    return true;
+}
 
 static void checkup_add(struct checkups *c, struct instance *task, bool info) {
     struct checkup *u = calloc(1, sizeof *u);
@@ -218,7 +238,7 @@ static void checkup_add(struct checkups *c, struct instance *task, bool info) {
     u->owner = c;
     u->task = task;
     u->info = info;
-    u->check = info ? &task->check->check : &task->health->check;
+    u->check = info ? &task->checking.check->check : &task->checking.health->check;
     queue_init(&u->in_queue);
     (void)uv_timer_init(net_loop(c->options.net), &u->timer);
     u->timer.data = u;
@@ -226,13 +246,13 @@ static void checkup_add(struct checkups *c, struct instance *task, bool info) {
     (void)uv_timer_start(&u->timer, on_due,
                          health_first_ms(&(struct health){.check = *u->check}, task->workload.up_ms, now, random) - now,
                          0);
-    *(info ? &task->info_checkup : &task->checkup) = u;
+    *(info ? &task->checking.info_checkup : &task->checking.checkup) = u;
 }
 
 void checkups_add(struct checkups *c, struct instance *task) {
     if (task->workload.state != WORKLOAD_RUNNING || task->workload.kill != KILL_NONE) return;
-    if (task->health && !task->checkup) checkup_add(c, task, false);
-    if (task->check && !task->info_checkup) checkup_add(c, task, true);
+    if (task->checking.health && !task->checking.checkup) checkup_add(c, task, false);
+    if (task->checking.check && !task->checking.info_checkup) checkup_add(c, task, true);
 }
 
 static void on_closed(uv_handle_t *handle) {
@@ -253,9 +273,9 @@ static void checkup_remove(const struct checkups *c, struct checkup *u) {
 }
 
 void checkups_remove(struct checkups *c, struct instance *task) {
-    checkup_remove(c, task->checkup);
-    checkup_remove(c, task->info_checkup);
-    task->checkup = task->info_checkup = NULL;
+    checkup_remove(c, task->checking.checkup);
+    checkup_remove(c, task->checking.info_checkup);
+    task->checking.checkup = task->checking.info_checkup = NULL;
 }
 
 struct checkups *checkups_new(const struct checkups_options *options) {

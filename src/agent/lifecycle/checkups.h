@@ -9,6 +9,8 @@
 #define CONCLAVE_AGENT_LIFECYCLE_CHECKUPS_H
 
 #include "agent/store/task_table.h"
+#include "agent/task/check.h"
+#include "agent/task/health.h"
 #include "net/net.h"
 
 #define CHECKUPS_AT_ONCE  64
@@ -32,9 +34,18 @@ struct checkups *checkups_new(const struct checkups_options *options); /* NULL w
 void checkups_close(struct checkups *c);
 void checkups_free(struct checkups *c);
 
+/* Reads the task's health check and its check from its launch. A resumed task must have its updates already. */
+void checkups_describe(struct instance *task, const Mesos__V1__TaskInfo *info);
 /* The task's command runs: it is checked from now on, if it asks for that. */
 void checkups_add(struct checkups *c, struct instance *task);
 /* Stops checking a task that is being killed or has ended. Does nothing if the task is not being checked. */
 void checkups_remove(struct checkups *c, struct instance *task);
+
+/* Returns the result of the task's health check, or NULL if it has none. */
+const struct health *checkups_health(const struct instance *task);
+/* Returns the result of its TaskInfo.check, or NULL if it has none. */
+const struct task_check *checkups_check(const struct instance *task);
+/* Returns true once for each new result of that check. The caller must report it. */
+bool checkups_take_news(struct instance *task);
 
 #endif

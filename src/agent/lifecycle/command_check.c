@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/lifecycle/runner.h"
-#include "agent/shim/shim.h"
-#include "agent/shim/check.h"
 #include "agent/common/spec.h"
+#include "agent/lifecycle/runner.h"
+#include "agent/shim/check.h"
+#include "agent/shim/shim.h"
 #include "base/check.h"
 
 struct command_check {
@@ -54,7 +54,7 @@ static int fifo_open(int work_fd, const struct instance *task, bool info, struct
 int command_check_start(uv_loop_t *loop, int work_fd, struct instance *task, bool info,
                         void (*done)(void *ctx, const struct exit_record *record), void *ctx,
                         struct command_check **ret, struct err *err) {
-    CHECK(task->path && task->watch);
+    CHECK(task->path && runner_watches(task));
     struct command_check *c = calloc(1, sizeof *c);
     if (!c) return err_set(err, ERR_NOMEM, "no memory");
     int fd = fifo_open(work_fd, task, info, err);

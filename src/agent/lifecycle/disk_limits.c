@@ -18,7 +18,7 @@
 struct disk_limits {
     struct disk_limits_options options;
     struct disk_scan *scan;  /* NULL: it could not be opened, and nobody's disk is measured */
-    struct queue to_measure; /* instance.in_measure, as the next */
+    struct queue to_measure; /* instance.metering.in_measure, as the next */
     struct queue half_measured;
     size_t half_n;              /* in half_measured */
     bool measures_half;         /* the running walk came from half_measured */
@@ -27,30 +27,32 @@ struct disk_limits {
 
 /* In bytes; 0: it asked for none, and is not measured. */
 static uint64_t disk_asked(const struct instance *task) {
-    return resources_limits(&task->resources).disk_bytes + task->tasks_disk;
+    return resources_limits(&task->resources).disk_bytes + task->metering.tasks_disk;
 }
 
 static void measure_later(struct disk_limits *d, struct instance *task) {
-    CHECK(queue_empty(&task->in_measure) && !task->walk);
-    task->measured_ms = clock_mono_ms();
-    queue_push(&d->to_measure, &task->in_measure);
+    CHECK(queue_empty(&task->metering.in_measure) && !task->metering.walk);
+    task->metering.measured_ms = clock_mono_ms();
+    queue_push(&d->to_measure, &task->metering.in_measure);
 }
 
 /* NULL: nobody's turn has come. */
 static struct instance *measure_choose(struct disk_limits *d) {
     struct instance *fresh = NULL, *half = NULL;
-    if (!queue_empty(&d->to_measure)) fresh = QUEUE_ENTRY(d->to_measure.next, struct instance, in_measure);
-    if (!queue_empty(&d->half_measured)) half = QUEUE_ENTRY(d->half_measured.next, struct instance, in_measure);
-    if (fresh && clock_mono_ms() < fresh->measured_ms + MEASURE_PAUSE_MS) fresh = NULL; /* as are all behind it */
+    if (!queue_empty(&d->to_measure)) fresh = QUEUE_ENTRY(d->to_measure.next, struct instance, metering.in_measure);
+    if (!queue_empty(&d->half_measured))
+        half = QUEUE_ENTRY(d->half_measured.next, struct instance, metering.in_measure);
+    if (fresh && clock_mono_ms() < fresh->metering.measured_ms + MEASURE_PAUSE_MS)
+        fresh = NULL; /* as are all behind it */
     if (!fresh || !half) d->fresh_us = d->half_us = 0;
     return fresh && (!half || d->fresh_us <= d->half_us) ? fresh : half;
 }
 
 static struct disk_walk *walk_take(struct disk_limits *d, struct instance *task) {
-    struct disk_walk *walk = task->walk;
+    struct disk_walk *walk = task->metering.walk;
     if (walk) {
         CHECK(d->half_n > 0);
-        task->walk = NULL;
+        task->metering.walk = NULL;
         d->half_n--;
         return walk;
     }
@@ -71,9 +73,9 @@ static void measure_next(struct disk_limits *d) {
     if (!d->scan || disk_scan_busy(d->scan)) return;
     struct instance *task = measure_choose(d);
     if (!task) return;
-    queue_remove(&task->in_measure);
+    queue_remove(&task->metering.in_measure);
     CHECK(task->path && task->workload.state != WORKLOAD_ENDED);
-    d->measures_half = task->walk != NULL;
+    d->measures_half = task->metering.walk != NULL;
     struct disk_walk *walk = walk_take(d, task);
     if (walk && disk_scan_begin(d->scan, &task->key, walk) == 0) return;
     disk_walk_free(walk);
@@ -86,16 +88,16 @@ static void on_measured(void *ctx, const struct launch_key *key, struct disk_wal
     uint64_t bytes = disk_walk_bytes(walk);
     *(whole && !d->measures_half ? &d->fresh_us : &d->half_us) += us;
     if (task && task->workload.state != WORKLOAD_ENDED) {
-        CHECK(!task->walk); /* the scan had it */
+        CHECK(!task->metering.walk); /* the scan had it */
         if (!whole && d->half_n < WALKS_MAX) {
-            task->walk = walk;
+            task->metering.walk = walk;
             walk = NULL;
             d->half_n++;
-            queue_push(&d->half_measured, &task->in_measure);
+            queue_push(&d->half_measured, &task->metering.in_measure);
         } else {
             measure_later(d, task);
         }
-        if (whole || bytes > task->disk_used) task->disk_used = bytes;
+        if (whole || bytes > task->metering.disk_used) task->metering.disk_used = bytes;
         if (task->workload.kill == KILL_NONE && bytes > disk_asked(task)) {
             log_event(LOG_WARN, "task_over_disk", "task=%s bytes=%" PRIu64 " asked=%" PRIu64, task->key.task_id, bytes,
                       disk_asked(task));
@@ -107,13 +109,25 @@ static void on_measured(void *ctx, const struct launch_key *key, struct disk_wal
 }
 
 void disk_limits_add(struct disk_limits *d, struct instance *task) {
-    if (disk_asked(task) > 0 && queue_empty(&task->in_measure)) queue_push(&d->to_measure, &task->in_measure);
+    if (disk_asked(task) > 0 && queue_empty(&task->metering.in_measure))
+        queue_push(&d->to_measure, &task->metering.in_measure);
 }
 
 void disk_limits_remove(struct disk_limits *d, struct instance *task) {
-    queue_remove(&task->in_measure);
-    if (task->walk) disk_walk_free(walk_take(d, task));
+    queue_remove(&task->metering.in_measure);
+    if (task->metering.walk) disk_walk_free(walk_take(d, task));
     CHECK(d->half_n <= WALKS_MAX);
+}
+
+bool disk_limits_grow(struct instance *executor, uint64_t bytes) {
+    bool unlimited = disk_asked(executor) == 0;
+    if (bytes > executor->metering.tasks_disk) executor->metering.tasks_disk = bytes;
+    return unlimited;
+}
+
+bool disk_limits_used(const struct instance *task, uint64_t *ret_bytes) {
+    *ret_bytes = task->metering.disk_used;
+    return task->metering.measured_ms != 0;
 }
 
 void disk_limits_tick(struct disk_limits *d, bool hurry) {

@@ -31,6 +31,11 @@ void disk_limits_free(struct disk_limits *d);
 void disk_limits_add(struct disk_limits *d, struct instance *task);
 /* The task has ended. */
 void disk_limits_remove(struct disk_limits *d, struct instance *task);
+/* Lets an executor take so many bytes more than its own disk. The limit never shrinks. Returns true if the executor had
+ * no limit before, so that disk_limits_add has passed it over. */
+bool disk_limits_grow(struct instance *executor, uint64_t bytes);
+/* Tells how many bytes the sandbox took when it was last measured. Returns false if it never was. */
+bool disk_limits_used(const struct instance *task, uint64_t *ret_bytes);
 /* The caller ticks each second. `hurry` says that the disk will be full soon, so the scan stops limiting its CPU use.
  * A sandbox is still measured at most once a second. */
 void disk_limits_tick(struct disk_limits *d, bool hurry);

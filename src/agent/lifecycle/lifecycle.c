@@ -30,8 +30,8 @@ struct lifecycle {
     struct disk_limits *limits;
     struct checkups *checkups;
     struct network_release *networks;
-    struct queue to_start; /* instance.in_start */
-    struct queue due;      /* instance.in_due */
+    struct queue to_start; /* instance.supervising.in_start */
+    struct queue due;      /* instance.supervising.in_due */
     uv_timer_t due_timer;
     struct lifecycle_stats stats;
 };
@@ -59,8 +59,9 @@ static void on_event(struct lifecycle *l, struct instance *task, enum workload_e
         CHECK(change.update_n > 0 && task_state_terminal(change.updates[change.update_n - 1].state));
         disk_limits_remove(l->limits, task);
         checkups_remove(l->checkups, task);
-        queue_remove(&task->in_start);
-        queue_remove(&task->in_due);
+        network_release_cancel(task);
+        queue_remove(&task->supervising.in_start);
+        queue_remove(&task->supervising.in_due);
         return;
     }
     if (event == WORKLOAD_UP) checkups_add(l->checkups, task);
@@ -118,7 +119,7 @@ static void on_health_changed(void *ctx, struct instance *task) {
 static void on_health_over(void *ctx, struct instance *task) {
     struct workload_outcome kill = {
         .cause = KILL_HEALTH, .at_ms = clock_mono_ms(), .grace_ms = supervisor_grace(UINT64_MAX, task->grace_ms)};
-    memcpy(kill.why, task->health->why, sizeof kill.why);
+    memcpy(kill.why, checkups_health(task)->why, sizeof kill.why);
     end(ctx, task, &kill);
 }
 
@@ -167,9 +168,9 @@ static void supervise(struct lifecycle *l, struct instance *task) {
         }
         break;
     }
-    queue_remove(&task->in_due);
+    queue_remove(&task->supervising.in_due);
     if (wake == UINT64_MAX) return;
-    queue_push(&l->due, &task->in_due);
+    queue_push(&l->due, &task->supervising.in_due);
     due_at(l, wake);
 }
 
@@ -183,16 +184,14 @@ static void on_due(uv_timer_t *timer) {
         queue_push(&now, item);
     }
     while (!queue_empty(&now)) {
-        struct instance *task = QUEUE_ENTRY(now.next, struct instance, in_due);
-        queue_remove(&task->in_due);
+        struct instance *task = QUEUE_ENTRY(now.next, struct instance, supervising.in_due);
+        queue_remove(&task->supervising.in_due);
         supervise(l, task);
     }
 }
 
 void lifecycle_grow_disk(struct lifecycle *l, struct instance *executor, uint64_t bytes) {
-    bool measured = executor->tasks_disk || resources_limits(&executor->resources).disk_bytes;
-    if (bytes > executor->tasks_disk) executor->tasks_disk = bytes;
-    if (!measured && executor->watch) disk_limits_add(l->limits, executor);
+    if (disk_limits_grow(executor, bytes) && runner_watches(executor)) disk_limits_add(l->limits, executor);
 }
 
 void lifecycle_tick(struct lifecycle *l, bool hurry) {
@@ -202,9 +201,9 @@ void lifecycle_tick(struct lifecycle *l, bool hurry) {
 /* ---- starts ---- */
 
 void lifecycle_start(struct lifecycle *l, struct instance *task) {
-    CHECK(task->workload.state == WORKLOAD_ACCEPTED && queue_empty(&task->in_start));
+    CHECK(task->workload.state == WORKLOAD_ACCEPTED && queue_empty(&task->supervising.in_start));
     task->ordered_us = clock_mono_us();
-    queue_push(&l->to_start, &task->in_start);
+    queue_push(&l->to_start, &task->supervising.in_start);
 }
 
 static void spawn(struct lifecycle *l, struct instance *task) {
@@ -234,8 +233,8 @@ int lifecycle_flush(struct lifecycle *l, struct err *err) {
     CHECK(journal_pending(journal) == 0);
     l->stats.flushes++;
     while (!queue_empty(&l->to_start)) {
-        struct instance *task = QUEUE_ENTRY(l->to_start.next, struct instance, in_start);
-        queue_remove(&task->in_start);
+        struct instance *task = QUEUE_ENTRY(l->to_start.next, struct instance, supervising.in_start);
+        queue_remove(&task->supervising.in_start);
         spawn(l, task);
     }
     return 0;
@@ -267,7 +266,7 @@ static void end_take(void *ctx, struct instance *task) {
         on_event(l, task, WORKLOAD_REBOOTED, &outcome);
         return;
     }
-    if (rc || record->kind == EXIT_SHIM_LOST) lost_shim_settle(work_fd, task, task->shim_signal, record);
+    if (rc || record->kind == EXIT_SHIM_LOST) lost_shim_settle(work_fd, task, task->supervising.shim_signal, record);
     if (record->kind == EXIT_NOT_RUN && record->code) host_watch_start_failed(l->options.host, record->text);
     on_event(l, task, record->kind == EXIT_SHIM_LOST ? WORKLOAD_SHIM_LOST : WORKLOAD_EXITED, &outcome);
     CHECK(task->workload.state == WORKLOAD_ENDED);
@@ -275,7 +274,7 @@ static void end_take(void *ctx, struct instance *task) {
 
 /* `signal` is as in runner.h. */
 static void shim_gone(struct lifecycle *l, struct instance *task, int signal) {
-    task->shim_signal = signal;
+    task->supervising.shim_signal = signal;
     checkups_remove(l->checkups, task);
     if (!network_release_begin(l->networks, task)) end_take(l, task);
 }

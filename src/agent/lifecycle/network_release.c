@@ -33,7 +33,7 @@ struct network_release {
     void (*done)(void *ctx, struct instance *task);
     void *ctx;
     bool closing;
-    struct queue waiting; /* instance.in_start, which is unused once the shim was spawned */
+    struct queue waiting; /* instance.in_release */
     struct slot slots[AT_ONCE];
 };
 
@@ -47,8 +47,8 @@ static bool is_owed(const struct network_release *r, const struct instance *task
 static void slots_fill(struct network_release *r) {
     for (struct slot *s = r->slots; s < r->slots + AT_ONCE && !queue_empty(&r->waiting); s++) {
         if (s->task) continue;
-        *s = (struct slot){.owner = r, .task = QUEUE_ENTRY(r->waiting.next, struct instance, in_start)};
-        queue_remove(&s->task->in_start);
+        *s = (struct slot){.owner = r, .task = QUEUE_ENTRY(r->waiting.next, struct instance, in_release)};
+        queue_remove(&s->task->in_release);
         slot_run(s);
     }
 }
@@ -105,9 +105,13 @@ static void slot_run(struct slot *s) {
 
 bool network_release_begin(struct network_release *r, struct instance *task) {
     if (!task->prepared || !is_owed(r, task)) return false;
-    queue_push(&r->waiting, &task->in_start);
+    queue_push(&r->waiting, &task->in_release);
     slots_fill(r);
     return true;
+}
+
+void network_release_cancel(struct instance *task) {
+    queue_remove(&task->in_release);
 }
 
 struct network_release *network_release_new(uv_loop_t *loop, const struct store *store,

@@ -20,6 +20,8 @@ void network_release_close(struct network_release *r);
 
 /* Returns false if the task has nothing to give back. */
 bool network_release_begin(struct network_release *r, struct instance *task);
+/* Drops a release that still waits for its turn. Does nothing if the task has none. */
+void network_release_cancel(struct instance *task);
 
 /* Releases the networks of a work directory whose agent has stopped for good, and whose tasks were killed. It blocks,
  * and waits some seconds for shims that are still ending. Returns false if a network may remain. */

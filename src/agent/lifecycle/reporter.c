@@ -6,9 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/common/preparer.h"
+#include "agent/lifecycle/checkups.h"
 #include "agent/task/health.h"
 #include "agent/task/plan.h"
-#include "agent/common/preparer.h"
 #include "agent/task/status.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -23,7 +24,7 @@
 
 struct reporter {
     struct reporter_options options;
-    struct queue due; /* instance.in_send */
+    struct queue due; /* instance.delivering.in_send */
     struct reporter_stats stats;
 };
 
@@ -98,7 +99,7 @@ static int status_of(const struct reporter *r, const struct instance *task, cons
     const struct status_facts facts = {.agent_id = r->options.store->agent_id,
                                        .ip = address_of(r, task, address, sizeof address),
                                        .wall_ms = clock_wall_ms(),
-                                       .check = task->check,
+                                       .check = checkups_check(task),
                                        .pid = task->workload.pid,
                                        .by_agent = task->by_agent,
                                        .executor_id = parent ? parent->executor_id : NULL,
@@ -163,7 +164,7 @@ void reporter_add(struct reporter *r, struct instance *task, const struct worklo
 }
 
 static void health_report(struct reporter *r, struct instance *task) {
-    const struct health *h = task->health;
+    const struct health *h = checkups_health(task);
     uint8_t uuid[16];
     if (!h || h->now == HEALTH_UNKNOWN || h->now == updates_health(&task->updates)) return;
     if (updates_head(&task->updates) || task->updates.latest != TASK_RUNNING) return;
@@ -176,11 +177,9 @@ static void health_report(struct reporter *r, struct instance *task) {
 void reporter_health(struct reporter *r, struct instance *task) {
     uint8_t uuid[16];
     health_report(r, task);
-    if (!task->check || !task->check->untold || updates_head(&task->updates) || task->updates.latest != TASK_RUNNING)
-        return;
+    if (updates_head(&task->updates) || task->updates.latest != TASK_RUNNING || !checkups_take_news(task)) return;
     const struct workload_update update = {
         .state = TASK_RUNNING, .reason = REASON_CHECK, .health = updates_health(&task->updates)};
-    task->check->untold = false;
     random_bytes(uuid, sizeof uuid);
     reporter_add(r, task, &update, uuid);
 }
@@ -189,7 +188,7 @@ bool reporter_ack(struct reporter *r, struct instance *task, const uint8_t uuid[
     struct err err = {0};
     if (!updates_ack(&task->updates, uuid)) return false;
     r->stats.acks++;
-    task->sends = 0;
+    task->delivering.sends = 0;
     /* An acknowledgement that is not kept costs one more report after a restart. */
     if (task->path && task_dir_update_ack(r->options.store->work_fd, task->path, task->key.task_id, uuid, &err) != 0)
         log_event(LOG_WARN, "ack_not_kept", "task=%s %s", task->key.task_id, err.text);
@@ -198,8 +197,14 @@ bool reporter_ack(struct reporter *r, struct instance *task, const uint8_t uuid[
 }
 
 void reporter_due(struct reporter *r, struct instance *task) {
-    if (updates_head(&task->updates) && queue_empty(&task->in_send)) queue_push(&r->due, &task->in_send);
+    if (updates_head(&task->updates) && queue_empty(&task->delivering.in_send))
+        queue_push(&r->due, &task->delivering.in_send);
     r->options.on_due(r->options.ctx);
+}
+
+void reporter_due_last(struct reporter *r, struct instance *task) {
+    queue_remove(&task->delivering.in_send);
+    reporter_due(r, task);
 }
 
 void reporter_repeat(struct reporter *r, struct instance *task) {
@@ -211,12 +216,12 @@ void reporter_repeat(struct reporter *r, struct instance *task) {
 
 void reporter_pump(struct reporter *r) {
     while (!queue_empty(&r->due)) {
-        struct instance *task = QUEUE_ENTRY(r->due.next, struct instance, in_send);
+        struct instance *task = QUEUE_ENTRY(r->due.next, struct instance, delivering.in_send);
         const struct update *head = updates_head(&task->updates);
         if (head && r->options.send(r->options.ctx, task, head) != 0) return;
-        queue_remove(&task->in_send);
-        task->sent_ms = clock_mono_ms();
-        task->sends++;
+        queue_remove(&task->delivering.in_send);
+        task->delivering.sent_ms = clock_mono_ms();
+        task->delivering.sends++;
         if (head) r->stats.reports++;
     }
 }
@@ -224,7 +229,7 @@ void reporter_pump(struct reporter *r) {
 void reporter_all(struct reporter *r) {
     const struct task_table *tasks = r->options.tasks;
     for (struct instance *t = task_table_next(tasks, NULL); t; t = task_table_next(tasks, t)) {
-        t->sends = 0;
+        t->delivering.sends = 0;
         reporter_due(r, t);
     }
     reporter_pump(r);
@@ -235,16 +240,16 @@ static void progress_report(struct reporter *r, struct instance *task, uint64_t 
     struct workload_update update = {.state = TASK_STARTING, .reason = REASON_NONE};
     uint8_t uuid[16];
     if (updates_head(&task->updates) || now < task->ordered_us / 1000 + 500 ||
-        now < task->progress_ms + PROGRESS_PAUSE_MS)
+        now < task->delivering.progress_ms + PROGRESS_PAUSE_MS)
         return;
     (void)container_dir_text(r->options.store->work_fd, task->path, PREPARER_PROGRESS, update.text, sizeof update.text);
     size_t len = strlen(update.text);
     while (len && strchr(" \n", update.text[len - 1]))
         update.text[--len] = '\0';
     uint64_t hash = hash64_of(update.text, len);
-    if (len == 0 || hash == task->progress_hash) return;
-    task->progress_hash = hash;
-    task->progress_ms = now;
+    if (len == 0 || hash == task->delivering.progress_hash) return;
+    task->delivering.progress_hash = hash;
+    task->delivering.progress_ms = now;
     random_bytes(uuid, sizeof uuid);
     reporter_add(r, task, &update, uuid);
 }
@@ -254,9 +259,10 @@ void reporter_tick(struct reporter *r) {
     uint64_t now = clock_mono_ms();
     for (struct instance *t = task_table_next(tasks, NULL); t; t = task_table_next(tasks, t)) {
         if (t->workload.state == WORKLOAD_PREPARING) progress_report(r, t, now);
-        if (t->sends == 0 || !updates_head(&t->updates)) continue;
-        uint64_t wait = t->sends < 5 ? (uint64_t)RESEND_FIRST_MS << (t->sends - 1) : RESEND_MAX_MS;
-        if (now - t->sent_ms >= (wait < RESEND_MAX_MS ? wait : RESEND_MAX_MS)) reporter_due(r, t);
+        if (t->delivering.sends == 0 || !updates_head(&t->updates)) continue;
+        uint64_t wait =
+            t->delivering.sends < 5 ? (uint64_t)RESEND_FIRST_MS << (t->delivering.sends - 1) : RESEND_MAX_MS;
+        if (now - t->delivering.sent_ms >= (wait < RESEND_MAX_MS ? wait : RESEND_MAX_MS)) reporter_due(r, t);
     }
     reporter_pump(r);
 }

@@ -45,7 +45,9 @@ void reporter_health(struct reporter *r, struct instance *task);
 bool reporter_ack(struct reporter *r, struct instance *task, const uint8_t uuid[16]);
 /* The first unacknowledged update of the task is due now. */
 void reporter_due(struct reporter *r, struct instance *task);
-/* The same; of a task without one, the last acknowledged update is sent once more. */
+/* The same, but it goes behind all others that are due, also if it was due before them. */
+void reporter_due_last(struct reporter *r, struct instance *task);
+/* As reporter_due; of a task without one, the last acknowledged update is sent once more. */
 void reporter_repeat(struct reporter *r, struct instance *task);
 
 /* Sends the updates that are due until the link is busy. */

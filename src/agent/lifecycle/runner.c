@@ -10,11 +10,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/lifecycle/holder.h"
-#include "agent/shim/shim.h"
 #include "agent/host/shim_image.h"
 #include "agent/host/spawn.h"
 #include "agent/host/strays.h"
+#include "agent/lifecycle/holder.h"
+#include "agent/shim/shim.h"
+#include "agent/volumes/volumes.h"
 #include "base/check.h"
 
 #define WATCH_MAGIC 0x57415443u
@@ -179,7 +180,7 @@ static int watch_begin(struct runner *r, struct instance *task, pid_t pid, int p
     }
     w->task = task;
     task->watch = w;
-    if (task->claim) holder_note(r->work_fd, task->path, pid);
+    if (volumes_task_claims(task)) holder_note(r->work_fd, task->path, pid);
     queue_push(&r->watches, &w->in_runner);
     if (w->notice_fd < 0 && !uv_is_active((uv_handle_t *)&r->up_timer))
         (void)uv_timer_start(&r->up_timer, on_up_timer, UP_POLL_MS, UP_POLL_MS);
@@ -224,7 +225,7 @@ static int shim_start(struct runner *r, const struct instance *task, int notice_
                                 .mark = marked ? (char *)mark.data : NULL,
                                 .program_fd = r->program_fd,
                                 .preparer_fd = task->prepared ? r->preparer_fd : 0,
-                                .volumes = task->claim != NULL,
+                                .volumes = volumes_task_claims(task),
                                 .notice_fd = fd,
                                 .network_fd = task->network_of ? runner_shim_fd(task->network_of) : 0,
                                 .groups = &r->scope->shims,
@@ -259,7 +260,7 @@ int runner_spawn(struct runner *r, struct instance *task, struct err *err) {
 
 static pid_t shim_find(const struct runner *r, const struct instance *task) {
     pid_t pid = container_dir_shim(r->work_fd, task->path);
-    return pid == 0 && task->claim ? holder_find(r->work_fd, task->path) : pid;
+    return pid == 0 && volumes_task_claims(task) ? holder_find(r->work_fd, task->path) : pid;
 }
 
 int runner_adopt(struct runner *r, struct instance *task, bool up, struct err *err) {

@@ -17,7 +17,7 @@ struct runner;
 struct runner_callbacks {
     /* The command was exec'd. At most once a watch, before on_gone. */
     void (*on_up)(void *ctx, struct instance *task);
-    /* The shim is gone; task->watch is NULL already. Its directory says what happened. `signal` ended the shim; 0:
+    /* The shim is gone; runner_watches is false now. Its directory says what happened. `signal` ended the shim; 0:
      * none, or not known. */
     void (*on_gone)(void *ctx, struct instance *task, int signal);
 };
@@ -44,5 +44,10 @@ void runner_end(struct instance *task);
 int runner_shim_fd(const struct instance *task);
 /* Translates the command's pid `inner` from the shim's namespace to the host's. Returns 0 if it is not known. */
 uint32_t runner_command_pid(const struct instance *task, uint32_t inner);
+
+/* Returns true from the spawn or adoption of the task's shim until it is gone. */
+static inline bool runner_watches(const struct instance *task) {
+    return task->watch != NULL;
+}
 
 #endif

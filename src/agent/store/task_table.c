@@ -30,7 +30,7 @@ struct task_table *task_table_new(void) {
 void task_table_free(struct task_table *t) {
     if (!t) return;
     while (!queue_empty(&t->all))
-        task_table_remove(t, QUEUE_ENTRY(t->all.next, struct instance, in_all));
+        task_table_remove(t, QUEUE_ENTRY(t->all.next, struct instance, in_table));
     while (!queue_empty(&t->kept))
         kept_drop(t, QUEUE_ENTRY(t->kept.next, struct kept, in_age));
     free(t);
@@ -48,11 +48,12 @@ struct instance *task_table_add(struct task_table *t, const struct launch_key *k
     task->grace_ms = UINT64_MAX;
     workload_init(&task->workload);
     updates_init(&task->updates);
-    queue_init(&task->in_due);
-    queue_init(&task->in_start);
-    queue_init(&task->in_send);
-    queue_init(&task->in_measure);
-    queue_push(&t->all, &task->in_all);
+    queue_init(&task->supervising.in_due);
+    queue_init(&task->supervising.in_start);
+    queue_init(&task->delivering.in_send);
+    queue_init(&task->metering.in_measure);
+    queue_init(&task->in_release);
+    queue_push(&t->all, &task->in_table);
     queue_push(&t->buckets[launch_key_hash(key) % BUCKETS], &task->in_bucket);
     t->count++;
     return task;
@@ -61,11 +62,12 @@ struct instance *task_table_add(struct task_table *t, const struct launch_key *k
 void task_table_remove(struct task_table *t, struct instance *task) {
     CHECK(!task->watch);
     queue_remove(&task->in_bucket);
-    queue_remove(&task->in_all);
-    queue_remove(&task->in_due);
-    queue_remove(&task->in_start);
-    queue_remove(&task->in_send);
-    queue_remove(&task->in_measure);
+    queue_remove(&task->in_table);
+    queue_remove(&task->supervising.in_due);
+    queue_remove(&task->supervising.in_start);
+    queue_remove(&task->delivering.in_send);
+    queue_remove(&task->metering.in_measure);
+    queue_remove(&task->in_release);
     launch_key_done(&task->key);
     updates_done(&task->updates);
     resources_done(&task->resources);
@@ -73,8 +75,8 @@ void task_table_remove(struct task_table *t, struct instance *task) {
     free(task->name);
     free(task->role);
     free(task->warning);
-    free(task->health);
-    free(task->check);
+    free(task->checking.health);
+    free(task->checking.check);
     free(task->parent);
     free(task);
     t->count--;
@@ -90,8 +92,8 @@ struct instance *task_table_find(const struct task_table *t, const struct launch
 }
 
 struct instance *task_table_next(const struct task_table *t, const struct instance *after) {
-    struct queue *next = after ? after->in_all.next : t->all.next;
-    return next == &t->all ? NULL : QUEUE_ENTRY(next, struct instance, in_all);
+    struct queue *next = after ? after->in_table.next : t->all.next;
+    return next == &t->all ? NULL : QUEUE_ENTRY(next, struct instance, in_table);
 }
 
 size_t task_table_count(const struct task_table *t) {

@@ -15,11 +15,13 @@
 #include "base/queue.h"
 #include "wire/resources.h"
 
-struct checkup;      /* checkups.c */
-struct disk_walk;    /* disk_usage.h */
-struct health;       /* health.h */
-struct volume_claim; /* volumes/claims.c */
-struct watch;        /* runner.c */
+struct checkup;
+struct disk_walk;
+struct health;
+struct member;
+struct task_check;
+struct volume_claim;
+struct watch;
 
 /* What a task knows of its executor, also after that has ended. */
 struct task_parent {
@@ -29,48 +31,69 @@ struct task_parent {
     char address[64];        /* of the executor's own network; "": it has none */
 };
 
+/* The next four structs each belong to one module of lifecycle/. They are embedded in the task to save allocations. */
+
+struct task_supervising {  /* lifecycle.c */
+    struct queue in_start; /* The task waits for the journal before its shim is spawned. */
+    struct queue in_due;   /* The task has a deadline: a step of its kill, or its completion time. */
+    int shim_signal;       /* The signal that killed its shim. 0 if none did, or if that is unknown. */
+};
+
+struct task_delivering {                 /* reporter.c */
+    struct queue in_send;                /* The first unacknowledged update is sent as soon as the link takes it. */
+    uint64_t sent_ms;                    /* When that update was last sent. */
+    unsigned sends;                      /* How often it was sent to this leader. */
+    uint64_t progress_ms, progress_hash; /* The time and the text of the last TASK_STARTING. */
+};
+
+struct task_metering {       /* disk_limits.c */
+    struct queue in_measure; /* The sandbox waits for its turn. */
+    struct disk_walk *walk;  /* A measurement that is half done, or NULL. It is owned. */
+    uint64_t measured_ms;    /* When the sandbox was last measured. 0 if it never was. */
+    uint64_t disk_used;      /* The bytes that were found then. */
+    uint64_t tasks_disk;     /* The bytes that a custom executor's tasks add to its own limit. */
+};
+
+struct task_checking {        /* checkups.c */
+    struct health *health;    /* TaskInfo.health_check and its result, or NULL. It is freed with the task. */
+    struct task_check *check; /* The same for TaskInfo.check. */
+    struct checkup *checkup, *info_checkup; /* They run those two while the task's command runs. */
+};
+
 struct instance {
-    struct queue in_bucket, in_all;
-    struct queue in_due;     /* has something to do at a time: kill, completion time; empty otherwise */
-    struct queue in_start;   /* waits for the journal before its shim is spawned; empty otherwise */
-    struct queue in_send;    /* its head shall be sent as soon as the link takes it; empty otherwise */
-    struct queue in_measure; /* it asked for disk, so its sandbox is measured; empty otherwise */
-    struct launch_key key;   /* owned */
-    char *path;              /* of its container's directory, relative to the work directory; NULL: it has none */
-    char *name;              /* owned */
-    char *role;              /* owned */
-    char *warning;           /* owned; for TASK_RUNNING: what the task runs without; NULL: nothing */
+    /* What the launch says. Every module may read these members. */
+    struct launch_key key; /* owned */
+    char *path;            /* of its container's directory, relative to the work directory; NULL: it has none */
+    char *name;            /* owned */
+    char *role;            /* owned */
+    char *warning;         /* owned; for TASK_RUNNING: what the task runs without; NULL: nothing */
     struct resources resources;
+    uint64_t grace_ms;      /* the task's own kill grace; UINT64_MAX: none */
+    uint64_t completion_ms; /* 0: no limit */
+    uint64_t mem_limit;     /* bytes, from TaskInfo.limits; 0: its resources are its limit */
+    bool prepared;          /* its container needs the preparer */
+    bool has_image, own_network;
+    bool custom_executor;       /* It gets SHUTDOWN instead of SIGTERM. */
+    struct task_parent *parent; /* owned; NULL: it belongs to no executor */
+
+    /* How far the task has come. Every module may read these too. */
     struct workload workload;
     struct updates updates;
-    uint64_t grace_ms;                   /* the task's own kill grace; UINT64_MAX: none */
-    uint64_t completion_ms;              /* 0: no limit */
-    uint64_t disk_used;                  /* bytes of its sandbox when it was last measured */
-    uint64_t measured_ms;                /* 0: never */
-    struct disk_walk *walk;              /* half done; owned by disk_limits.c; NULL: none rests */
-    uint64_t sent_ms;                    /* when the head was last sent; 0: never */
-    unsigned sends;                      /* how often it was sent since it became the head */
-    uint64_t ordered_us;                 /* when its LAUNCH arrived; 0 if that was before a restart */
-    uint64_t mem_limit;                  /* bytes, from TaskInfo.limits; 0: its resources are its limit */
-    uint64_t progress_ms, progress_hash; /* of the last TASK_STARTING */
-    int shim_signal;                     /* that killed its shim; 0: none, or not known */
-    bool prepared;                       /* its container needs the preparer */
-    bool has_image, own_network;
-    bool by_agent;           /* its end was decided here, not by its command */
-    struct watch *watch;     /* owned by the runner while there is a shim */
-    struct health *health;   /* owned; NULL: nothing checks it */
-    struct checkup *checkup; /* owned by checkups.c while it is checked */
-
-    struct volume_claim *claim; /* on its named volumes, until it has ended; NULL: it has none */
-
-    struct task_check *check;     /* owned; NULL: it has no TaskInfo.check */
-    struct checkup *info_checkup; /* as `checkup`, for that */
-
-    struct task_parent *parent;  /* owned; NULL: it belongs to no executor */
-    struct member *member;       /* owned by executors.c, while it is a live task of an executor */
+    uint64_t ordered_us;         /* when its LAUNCH arrived; 0 if that was before a restart */
     struct instance *network_of; /* until it is spawned: the executor whose network it joins; NULL: none */
-    bool custom_executor;        /* It gets SHUTDOWN instead of SIGTERM. */
-    uint64_t tasks_disk;         /* bytes that a custom executor's tasks add to its own disk */
+    bool by_agent;               /* its end was decided here, not by its command */
+
+    /* Each of the rest is private to one module, and other modules use its functions. Lint holds them to that
+     * (tools/include-rules.txt). The table only initializes and frees them. */
+    struct queue in_bucket, in_table;
+    struct task_supervising supervising;
+    struct task_delivering delivering;
+    struct task_metering metering;
+    struct task_checking checking;
+    struct queue in_release;    /* The task waits until its network can be released. */
+    struct watch *watch;        /* The runner's watch of the shim, or NULL if there is no shim. */
+    struct volume_claim *claim; /* The claim on named volumes until the task ends, or NULL. */
+    struct member *member;      /* The task's place in its executor, or NULL. */
 };
 
 struct kept { /* the directory of an ended, forgotten task */

@@ -65,6 +65,10 @@ void volumes_archive_handle(struct volumes *v, const struct http_request *reques
 int volumes_admit(struct volumes *v, const struct launch_task *launched, char ret_why[WORKLOAD_TEXT_MAX]);
 /* Counts the task as a user until it ends, also one of an earlier agent. ERR_NOMEM. */
 int volumes_claim(struct volumes *v, struct instance *task, const struct launch_task *launched);
+/* Returns true from that claim until the task has ended. */
+static inline bool volumes_task_claims(const struct instance *task) {
+    return task->claim != NULL;
+}
 /* Its shim is watched. A writer may go on from now, as soon as those before it have ended. */
 void volumes_task_watched(struct instance *task);
 /* Its command runs. */

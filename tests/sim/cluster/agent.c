@@ -91,6 +91,11 @@ void disk_limits_remove(struct disk_limits *d, struct instance *task) {
     (void)d, (void)task;
 }
 
+bool disk_limits_grow(struct instance *executor, uint64_t bytes) {
+    (void)executor, (void)bytes;
+    return false;
+}
+
 void disk_limits_tick(struct disk_limits *d, bool hurry) {
     (void)d, (void)hurry;
 }
