@@ -2,7 +2,10 @@
 """The price of TLS and of access control: the CPU time of all three masters for one command, with 1,000 in flight.
 
 Three clusters take turns. Reports come over agents' links, as in the commit bench. Calls are ACKNOWLEDGEs on 1,000 HTTP connections, each
-with its credentials. The client encrypts before and decrypts after the measurement, so it is equally fast for all clusters."""
+with its credentials. The client encrypts before and decrypts after the measurement, so it is equally fast for all clusters.
+
+TLS costs calls more than reports: each call and each answer is a TLS record of its own, while reports share records. Single rounds differ
+by up to half, so the figures are medians."""
 import base64
 import concurrent.futures
 import contextlib

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume: measures Conclave beside etcd on this machine's disk; see docs/CAMPAIGNS.md.
+"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|nomad|headline: measures Conclave beside etcd and Nomad on this machine's disk; see docs/CAMPAIGNS.md.
 
-Exit 0: measured (aims are judged by the reader). Exit 1: could not run, or a correctness counter is not 0.
+Exit 0: measured. Exit 1: could not run, or a correctness counter is not 0.
 """
 import argparse
 import contextlib
@@ -22,17 +22,19 @@ PEERS = ("conclave", "etcd")
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench", description=__doc__.split("\n", 1)[0])
-    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start", "page", "access", "volume"))
+    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start", "page", "access", "volume", "nomad", "headline"))
     parser.add_argument("--json", action="store_true", help="JSON Lines on stdout")
-    parser.add_argument("--rounds", type=int, help="failover: kills (100); commit: turns (3); access: turns (7); handover: hand-overs (50); start: tasks each (200); volume: turns (3)")
-    parser.add_argument("--freezes", type=int, help="failover: SIGSTOPs (20)")
-    parser.add_argument("--seconds", type=int, help="commit: length of one load (10); snapshot: of each of two (30); reads: the same (300)")
+    parser.add_argument("--rounds", type=int, help="failover: kills (100); commit: turns (3); access: turns (7); handover: hand-overs (50); start: tasks each (200); volume, nomad, headline: turns (3)")
+    parser.add_argument("--freezes", type=int, help="failover: SIGSTOPs (20); headline: the same (9)")
+    parser.add_argument("--seconds", type=int, help="commit: length of one load (10); headline: the same (5); snapshot: of each of two (30); reads: the same (300)")
     parser.add_argument("--tasks", type=int, help="snapshot: in the state (1,000,000); reads: the same (100,000); soak: in all (10,000,000); start: alive on one agent (1,000)")
     parser.add_argument("--mib", type=int, help="catchup: of log that a master has missed (1,024); volume: of files (1,024)")
     parser.add_argument("--rate", type=int, help="snapshot: reports a second (20,000); reads: the same (300); catchup: the same (5,000)")
     parser.add_argument("--agents", type=int, help="reads: registered (60,000)")
     parser.add_argument("--snapshot-mb", type=int, help="snapshot: log between two snapshots (64)")
     parser.add_argument("--standing", type=int, default=commit.STANDING_TASKS, help="commit: tasks standing in the state")
+    parser.add_argument("--copies", type=int, default=150, help="nomad, headline: of the service (150, for which Nomad needs about 8 GB)")
+    parser.add_argument("--nomad", type=os.path.abspath, metavar="BINARY", help="nomad, headline: this program, instead of one that micromamba fetches")
     parser.add_argument("--only", choices=PEERS, help="measure one cluster alone")
     parser.add_argument("--dir", type=os.path.abspath, default=str(TOP / "build" / "bench"), help="where the data goes: a directory on a disk")
     parser.add_argument("--against", type=os.path.abspath, metavar="BINARY", help="start: another program, whose agent starts tasks in turns with ours")
@@ -42,11 +44,9 @@ def arguments() -> argparse.Namespace:
     for name, least in (("rounds", 1), ("freezes", 0), ("seconds", 1), ("tasks", 1), ("rate", 1), ("mib", 1), ("snapshot_mb", 1), ("agents", 1)):
         if getattr(options, name) is not None and getattr(options, name) < least:
             parser.error(f"--{name} is at least {least}")
+    if options.bench == "headline" and (options.json or options.tls):
+        parser.error("headline prints rows of a table, and has neither --json nor --tls")
     return options
-
-
-# Snapshots have a bench of their own: the commit bench measures commits between two of them, and says so in its figures.
-COMMIT_SNAPSHOT_MB = 16384
 
 
 def make_peer(name: str, where: str, **options):
@@ -82,7 +82,7 @@ def run_failover(options: argparse.Namespace, names: list, printer: Printer) -> 
 
 def run_commit(options: argparse.Namespace, names: list, printer: Printer) -> int:
     with contextlib.ExitStack() as stack:
-        peers = [stack.enter_context(make_peer(name, options.dir, snapshot_mb=COMMIT_SNAPSHOT_MB, tls=options.tls)) for name in names]
+        peers = [stack.enter_context(make_peer(name, options.dir, snapshot_mb=commit.SNAPSHOT_MB, tls=options.tls)) for name in names]
         for peer in peers:
             talk(f"{peer.name}: filling {options.standing} standing tasks")
             peer.fill(options.standing)
@@ -131,6 +131,16 @@ def run_volume(options: argparse.Namespace, _names: list, printer: Printer) -> i
     return volume.run(options, printer)
 
 
+def run_nomad(options: argparse.Namespace, _names: list, printer: Printer) -> int:
+    import copies     # needs our own cluster
+    return copies.run(options, printer)
+
+
+def run_headline(options: argparse.Namespace, _names: list, _printer: Printer) -> int:
+    import headline     # needs our own cluster
+    return headline.run(options, make_peer)
+
+
 def main() -> int:
     # So that the clusters are ended when the bench is.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
@@ -141,7 +151,7 @@ def main() -> int:
         names = [options.only] if options.only else list(PEERS)
         return {"failover": run_failover, "commit": run_commit, "snapshot": run_snapshot, "reads": run_reads, "catchup": run_endurance,
                 "soak": run_endurance, "handover": run_handover, "start": run_start, "page": run_page, "access": run_access,
-                "volume": run_volume}[options.bench](options, names, printer)
+                "volume": run_volume, "nomad": run_nomad, "headline": run_headline}[options.bench](options, names, printer)
     except (CannotMeasure, TimeoutError) as error:
         talk(f"./dev bench: {error}")
         return 1

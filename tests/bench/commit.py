@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The commit bench: transitions a second and the latency of one, Conclave and etcd in turn, over the same loads."""
+"""The commit bench: transitions a second and the latency of one, Conclave and etcd in turn, over the same loads.
+
+A transition is a task's status report in Conclave and a put of 256 bytes in etcd; both are durable on a majority before they are answered.
+With one in flight, the durable write binds both. With 1,000 the processors do, which the members share with the load. Conclave's load
+reports at most 100,000 tasks a turn, so such a turn may end before its seconds are over. With --tls, etcd still has none."""
 import statistics
 
 from figures import percentile, talk
@@ -7,14 +11,16 @@ from machine import Meter, wait_for_quiet
 
 LOADS = ((1, 1), (10, 10), (10, 100))       # connections x requests in flight on each
 STANDING_TASKS = 100_000
+# Snapshots have a bench of their own: this one measures commits between two of them.
+SNAPSHOT_MB = 16384
 
 
-def measure(peers: list, turns: int, seconds: int) -> dict:
+def measure(peers: list, turns: int, seconds: int, loads=LOADS) -> dict:
     """{(peer name, in flight): {'per_s': [...], 'p50_ms': [...], 'syncs': [...], 'cpu_us': [...], 'other_cpu': [...]}}, one value a turn.
     The clusters take turns, so that a slow minute of the machine hits both."""
     rows = {}
     for turn in range(turns):
-        for connections, depth in LOADS:
+        for connections, depth in loads:
             for peer in peers:
                 wait_for_quiet(peer.pids())
                 meter = Meter(peer.pids())

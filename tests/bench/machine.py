@@ -57,14 +57,15 @@ def _own_seconds() -> float:
 
 
 class Meter:
-    """From its making to stop(): how many CPUs work used that is neither the cluster's nor this bench's."""
+    """From its making to stop(): how many CPUs work used that is neither the cluster's nor this bench's.
+    For a cluster that starts processes meanwhile, `pids` is a function that lists them."""
 
-    def __init__(self, pids: list = ()):
-        self._pids = list(pids)
-        self._begin = (time.monotonic(), _busy_seconds(), _own_seconds(), cpu_seconds(self._pids))
+    def __init__(self, pids=()):
+        self._pids = pids if callable(pids) else lambda fixed=tuple(pids): fixed
+        self._begin = (time.monotonic(), _busy_seconds(), _own_seconds(), cpu_seconds(self._pids()))
 
     def stop(self) -> float:
-        now = (time.monotonic(), _busy_seconds(), _own_seconds(), cpu_seconds(self._pids))
+        now = (time.monotonic(), _busy_seconds(), _own_seconds(), cpu_seconds(self._pids()))
         elapsed, busy, own, cluster = (after - before for after, before in zip(now, self._begin))
         # A member that ended takes its CPU time out of sight; that never makes other work negative.
         return max(0.0, busy - own - max(0.0, cluster)) / max(elapsed, 1e-3)

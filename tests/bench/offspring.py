@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The processes that descend from this one, also those whose parents have ended: their memory, and their end."""
+import collections
+import contextlib
+import ctypes
+import os
+import pathlib
+import signal
+import time
+
+PR_SET_CHILD_SUBREAPER = 36
+GONE = (FileNotFoundError, ProcessLookupError)
+
+
+def adopt() -> None:
+    """From now on, a descendant that loses its parent becomes a child of this process."""
+    if ctypes.CDLL(None, use_errno=True).prctl(PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1), 0, 0, 0):
+        raise OSError(ctypes.get_errno(), "cannot adopt orphans")
+
+
+def _read(pid: int, name: str) -> str:
+    """A file of a process in /proc. It is empty if the process has ended."""
+    try:
+        return pathlib.Path(f"/proc/{pid}/{name}").read_text(errors="replace")
+    except GONE:
+        return ""
+
+
+def pids() -> list[int]:
+    children = collections.defaultdict(list)
+    for pid in (int(name) for name in os.listdir("/proc") if name.isdigit()):
+        if stat := _read(pid, "stat"):
+            children[int(stat.rpartition(")")[2].split()[1])].append(pid)
+    found = children.pop(os.getpid(), [])
+    for pid in found:  # The list grows by the children of those in it.
+        found += children.pop(pid, [])
+    return found
+
+
+def running(command: list[str]) -> set[int]:
+    """The descendants that run exactly this command line."""
+    return {pid for pid in pids() if _read(pid, "cmdline").split("\0")[:-1] == command}
+
+
+def pss_bytes(pid: int) -> int:
+    """The proportional set size: a page that N processes share counts 1/N for each."""
+    lines = _read(pid, "smaps_rollup").splitlines()
+    return sum(int(line.split()[1]) * 1024 for line in lines if line.startswith("Pss:"))
+
+
+def end(timeout_s: float = 60) -> None:
+    deadline = time.monotonic() + timeout_s
+    while left := pids():
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"{len(left)} processes did not end within {timeout_s} s")
+        for pid in left:
+            with contextlib.suppress(*GONE, ChildProcessError):
+                os.kill(pid, signal.SIGKILL)
+                os.waitpid(pid, os.WNOHANG)
+        time.sleep(0.05)
