@@ -245,6 +245,7 @@ def main() -> int:
     files = endings(paths) | set(re.findall(r"#include <(.+?)>", "\n".join(code)))
     stems = {path.split("/")[-1].split(".")[0] for path in paths}
     words = stems.union(*(re.findall(r"\w+", text) for text in code))
+    words |= set(re.findall(r"^- `(\w+)` \(", texts.get("docs/METRICS.md", ""), re.M))  # The program puts these names together.
     defined = set().union(*(definitions(text) for name, text in texts.items() if name.endswith((".c", ".py", ".go"))))
     invariants = parse(texts[DOCUMENT])
     faults = document_faults(invariants, defined)

@@ -11,8 +11,9 @@ cat <<'TEXT'
   ./dev deps [SET...]         install packages and nothing else; sets: build unit lint integration clients java jepsen bench releases bare (all)
   ./dev build [PRESET...]     build a preset into build/PRESET: dev release asan tsan coverage fuzz tidy (release)
   ./dev package               build the Debian package, build/conclave.deb
-  ./dev lint [--all]          formatter, clang-tidy, cppcheck and our own checks of the source
+  ./dev lint [--all]          formatter, clang-tidy, cppcheck, the linters of other languages, and our own checks
   ./dev format                rewrite the C sources with clang-format
+  ./dev docs                  write docs/SETTINGS.md and docs/METRICS.md from the program
   ./dev fuzz [SECONDS]        build the fuzz targets and run each for SECONDS (60)
   ./dev flaky AREA [PATTERN]  repeat the programs of unit, asan or integration on crowded cores, to find rare failures (--help)
   ./dev calls [ARG...]        1,000,000 generated calls against a master and agents under ASan and UBSan; resumable
@@ -24,6 +25,7 @@ cat <<'TEXT'
   ./dev frameworks NAME       spark, singularity, cassandra, hadoop, flink or toil: a job through two killed leaders (--help)
   ./dev containers NAME       crash_matrix (resumable), or figures: the start of images and the cost of hostile tasks
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page, volume; on this machine's disk
+  ./dev bench nomad           start, memory and failover beside Nomad; headline: the README's five figures, in about six minutes
   ./dev bare [--up-only]      the two commands again, in a bare Debian bookworm made by debootstrap
   ./dev clean                 remove build/
 
