@@ -1,5 +1,5 @@
-# One library from every source of this directory and those in it.
-file(GLOB_RECURSE CONCLAVE_CLI_SOURCES CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" "${CMAKE_CURRENT_SOURCE_DIR}/*.c")
-conclave_library(conclave_cli
-  SOURCES ${CONCLAVE_CLI_SOURCES}
-  LIBS conclave_base conclave_proto conclave_wire conclave_net conclave_consensus conclave_scheduler conclave_agent PkgConfig::CURL)
+# From the bottom up: each directory uses only those before it.
+foreach(directory term client log backup convert service volume cluster access setup dev task run)
+  add_subdirectory(${directory})
+endforeach()
+conclave_directory(conclave_cli LIBS conclave_cli_run conclave_cli_dev conclave_cli_setup conclave_cli_volume conclave_cli_convert)

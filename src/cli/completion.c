@@ -10,7 +10,7 @@
 #include "cli/cluster/config.h"
 #include "cli/client/lookup.h"
 #include "cli/service/client.h"
-#include "cli/volume/find.h"
+#include "cli/service/volume_find.h"
 #include "scheduler/events/event.h"
 #include "services/compose_keys.h"
 

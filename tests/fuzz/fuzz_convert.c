@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "cli/convert/old_agent_files.h"
-#include "cli/convert/old_log.h"
+#include "cli/log/old_log.h"
 #include "cli/convert/old_state.h"
 #include "cli/log/export_file.h"
 #include "cli/log/item.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/number.h"
-#include "cli/command.h"
+#include "cli/access/commands.h"
 #include "cli/term/print.h"
 
 #define PATH       "/conclave/v1/join-tokens"

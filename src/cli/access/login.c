@@ -6,7 +6,7 @@
 #include "base/hex.h"
 #include "cli/client/ca_fetch.h"
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/access/commands.h"
 #include "cli/client/connection.h"
 #include "cli/client/login_file.h"
 #include "cli/term/print.h"

@@ -5,7 +5,7 @@
 
 #include "base/hex.h"
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/access/commands.h"
 #include "net/join_token.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/principals.h"

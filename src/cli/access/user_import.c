@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/whole_file.h"
-#include "cli/command.h"
+#include "cli/access/commands.h"
 #include "cli/access/user.h"
 #include "scheduler/state/principals.h"
 #include "wire/json.h"

@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/access/commands.h"
 #include "cli/term/print.h"
 #include "cli/access/user.h"
 #include "conclave/admin.pb-c.h"

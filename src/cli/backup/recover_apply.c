@@ -12,7 +12,7 @@
 
 #include "base/check.h"
 #include "base/hex.h"
-#include "cli/command.h"
+#include "cli/backup/commands.h"
 #include "cli/backup/directory_swap.h"
 #include "cli/backup/incarnation.h"
 #include "cli/backup/plan_file.h"

@@ -11,7 +11,7 @@
 
 #include "base/clock.h"
 #include "base/hex.h"
-#include "cli/command.h"
+#include "cli/backup/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/backup/incarnation.h"
 #include "cli/backup/plan_file.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/command.h"
+#include "cli/backup/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
 #include "cli/log/replay.h"

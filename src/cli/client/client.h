@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * HTTP requests of the CLI to masters and agents. Each is bounded in time and size, so that no command hangs. */
+ * The directory cli/client finds a cluster and asks it. This header has the HTTP requests to masters and agents. Each
+ * is bounded in time and size, so that no command hangs. */
 #ifndef CONCLAVE_CLI_CLIENT_CLIENT_H
 #define CONCLAVE_CLI_CLIENT_CLIENT_H
 

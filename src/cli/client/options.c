@@ -9,7 +9,7 @@
 
 #include "cli/client/settings.h"
 #include "cli/client/connection.h"
-#include "cli/dev/dev.h"
+#include "cli/client/dev_file.h"
 #include "cli/client/login_file.h"
 #include "cli/term/print.h"
 #include "net/host_file.h"

@@ -9,14 +9,11 @@
 #include "base/err.h"
 #include "base/exit_status.h"
 #include "base/flags.h"
+#include "cli/term/print.h"
 #include "cli/term/usage.h"
 #include "net/ports.h"
 
-#define HOST_PORT_MAX   128           /* bytes of HOST:PORT with its terminator */
-#define DEV_MASTERS     3             /* masters of conclave dev */
-#define DEV_MASTER_HOST "127.0.0.1%u" /* their hosts, by their ids 1 to 3 */
-
-enum output { OUTPUT_TABLE, OUTPUT_JSON, OUTPUT_JSONL };
+#define HOST_PORT_MAX 128 /* bytes of HOST:PORT with its terminator */
 
 /* Who names the masters to ask. The first one that does is believed. */
 enum masters_by {

@@ -7,10 +7,10 @@
 #include "base/clock.h"
 #include "cli/cluster/agent_drain.h"
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/cluster/commands.h"
 #include "cli/client/lookup.h"
 #include "cli/term/print.h"
-#include "cli/volume/notes.h"
+#include "cli/service/volume_notes.h"
 #include "conclave/admin.pb-c.h"
 
 #define DRAIN_LOOK_MS 500   /* between two looks */

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/cluster/commands.h"
 #include "cli/cluster/doctor.h"
 #include "cli/term/print.h"
 #include "cli/term/program.h"

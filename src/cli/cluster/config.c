@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/number.h"
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/cluster/commands.h"
 #include "cli/cluster/config.h"
 #include "cli/term/print.h"
 #include "conclave/admin.pb-c.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/version.h"
-#include "cli/command.h"
+#include "cli/cluster/commands.h"
 #include "wire/prometheus.h"
 
 #define CLOCK_SKEW_S     1.0

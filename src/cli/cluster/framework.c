@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/cluster/commands.h"
 #include "cli/term/print.h"
 #include "conclave/admin.pb-c.h"
 

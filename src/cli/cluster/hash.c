@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/cluster/commands.h"
 #include "cli/term/print.h"
 #include "conclave/admin.pb-c.h"
 #include "wire/cluster_view.h"

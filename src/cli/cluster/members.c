@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/number.h"
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/cluster/commands.h"
 #include "cli/cluster/member_start.h"
 #include "cli/term/print.h"
 #include "conclave/admin.pb-c.h"

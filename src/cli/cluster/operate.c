@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "cli/cluster/agent_drain.h"
-#include "cli/command.h"
+#include "cli/cluster/commands.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/status.h"
-#include "cli/volume/notes.h"
+#include "cli/service/volume_notes.h"
 #include "conclave/admin.pb-c.h"
 #include "wire/json_write.h"
 

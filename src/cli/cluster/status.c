@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/cluster/commands.h"
 #include "cli/term/print.h"
 #include "conclave/catalog.pb-c.h"
 #include "wire/cluster_view.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/version.h"
-#include "cli/command.h"
+#include "cli/cluster/commands.h"
 #include "cli/cluster/doctor.h"
 #include "scheduler/state/level.h"
 

@@ -10,7 +10,7 @@
 #include "agent/common/tree.h"
 #include "cli/convert/convert.h"
 #include "cli/convert/helper_run.h"
-#include "cli/convert/old_log.h"
+#include "cli/log/old_log.h"
 #include "cli/convert/old_state.h"
 #include "cli/term/print.h"
 #include "cli/backup/snapshot_info.h"

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/command.h"
+#include "cli/convert/commands.h"
 #include "cli/convert/convert.h"
 #include "cli/term/interrupt.h"
 #include "consensus/log/identity.h"

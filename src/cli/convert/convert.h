@@ -6,7 +6,7 @@
  *   a data directory     backup.c     the old program makes a back-up of it first, so that its apply need not be kept
  *   a work directory     work_dir.c   with old_agent_files.h and old_shims.h
  *
- * Logs are not converted, but shown as they are (old_log.h). */
+ * Logs are not converted, but shown as they are (log/old_log.h). */
 #ifndef CONCLAVE_CLI_CONVERT_CONVERT_H
 #define CONCLAVE_CLI_CONVERT_CONVERT_H
 

@@ -7,7 +7,7 @@
 #include "agent/common/sealed.h"
 #include "base/crc32c.h"
 #include "base/number.h"
-#include "cli/convert/old_resources.h"
+#include "cli/log/old_resources.h"
 #include "conclave/link.pb-c.h"
 #include "wire/protobuf.h"
 

@@ -8,8 +8,9 @@
 
 #include "base/map.h"
 #include "base/slab.h"
-#include "cli/convert/old_resources.h"
 #include "cli/convert/record_writer.h"
+#include "cli/log/old_json.h"
+#include "cli/log/old_resources.h"
 #include "conclave/old_state.pb-c.h"
 #include "scheduler/state/snapshot.h"
 #include "scheduler/state/state.h"

@@ -11,9 +11,6 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-/* The field `flags` of a task. */
-enum old_task_flag { OLD_CONFIRMED = 1, OLD_HOLDS = 2, OLD_KILL_WANTED = 4, OLD_UNACKED = 8, OLD_FLAGS = 15 };
-
 bool old_state_is(const uint8_t *data, size_t len);
 
 /* Appends the bytes that state_restore takes. Only the form of each record is checked here; state_restore judges what

@@ -18,7 +18,7 @@
 #include "base/text_file.h"
 #include "base/whole_file.h"
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/dev/commands.h"
 #include "cli/client/connection.h"
 #include "cli/term/print.h"
 #include "cli/cluster/status.h"

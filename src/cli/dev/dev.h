@@ -2,9 +2,8 @@
  * A cluster on this machine, for development. It has 3 masters on 127.0.0.11 to 13 and 3 agents on 127.0.0.21 to 23,
  * uses the standard ports, and needs no root. Everything is in one directory, which has nothing else at first:
  *
- *   DIR/cluster       the cluster's id, and for each process its name, pid and start time. The start time tells whether
- *                     the pid is still ours, so that no other process is ever signalled. The file also marks the
- *                     directory as a dev cluster's: without it nothing is removed there.
+ *   DIR/cluster       the cluster's id and its processes (client/dev_file.h). The file also marks the directory as a
+ *                     dev cluster's: without it nothing is removed there.
  *   DIR/tls           a certificate authority and a certificate for each node, unless the cluster has no TLS
  *   DIR/m1 m2 m3      data directories of the masters, each with a log m1.log beside it
  *   DIR/a1 a2 a3      work directories of the agents, likewise
@@ -18,43 +17,12 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "cli/client/dev_file.h"
 #include "cli/client/options.h"
 #include "conclave/admin.pb-c.h"
 
-#define DEV_AGENTS  3
-#define DEV_NODES   (DEV_MASTERS + DEV_AGENTS)
 #define DEV_WAIT_MS 30000
 
-enum dev_state { DEV_DOWN, DEV_RUNNING, DEV_PAUSED };
-
-struct dev_node {
-    bool master;
-    unsigned id;  /* 1 to 3 */
-    char name[8]; /* "m1", "a2" */
-    char host[32];
-    char dir[512];
-    pid_t pid;           /* 0 when it was never started or is known to have ended */
-    uint64_t start_time; /* field 22 of /proc/PID/stat */
-};
-
-struct dev_cluster {
-    char dir[400];
-    char cluster_id[33];
-    char resources[128];              /* of each agent */
-    bool fresh;                       /* nothing was written to the directory yet */
-    bool tls;                         /* its links use TLS */
-    struct dev_node nodes[DEV_NODES]; /* masters first */
-};
-
-/* Reads DIR/cluster. Without that file the cluster is new and gets an id. ERR_CORRUPT: it is not such a file. */
-int dev_load(const char *dir, struct dev_cluster *ret, struct err *err);
-/* Reads the state letter and the start time of a process. Returns false if it does not exist. */
-bool dev_process_look(pid_t pid, char *ret_state, uint64_t *ret_start);
-/* Writes the directory that is used without --dir. */
-void dev_default_dir(char *ret, size_t size);
-/* Tells whether that directory has a cluster, and none of its masters runs. */
-bool dev_is_down(void);
-int dev_save(const struct dev_cluster *c, struct err *err);
 /* Returns ERR_EXISTS if a new cluster's directory has files already, because those are somebody else's. */
 int dev_directory_free(const struct dev_cluster *c, struct err *err);
 /* Removes what the cluster made, DIR/cluster last, so that a removal that failed can be repeated. The directory goes
@@ -67,8 +35,6 @@ struct dev_tls_paths {
     char ca[500], cert[500], key[500];
 };
 void dev_tls_paths(const struct dev_cluster *c, const struct dev_node *node, struct dev_tls_paths *ret);
-/* Looks whether the process that was started still runs. Another process with its pid does not count. */
-enum dev_state dev_node_state(const struct dev_node *node);
 /* Writes HOST:PORT of the node's HTTP server. */
 void dev_node_http(const struct dev_node *node, char ret[HOST_PORT_MAX]);
 /* Returns ERR_BUSY if another process listens on an address of a node that is down. The text names both. */
@@ -85,8 +51,6 @@ int dev_node_signal(const struct dev_node *node, int signal, struct err *err);
 /* Ends all tasks whose shims run in the cluster's directory, and returns how many there were. `by_force` kills the
  * shims themselves, which helps when one does not obey. */
 unsigned dev_end_tasks(const struct dev_cluster *c, bool by_force);
-/* Returns NULL if no node has that name. */
-struct dev_node *dev_node_find(struct dev_cluster *c, const char *name);
 /* Returns the master with this id, or the first one if there is none. */
 const struct dev_node *dev_master(const struct dev_cluster *c, uint64_t id);
 /* Waits until a leader is ready and `agents` agents are connected to it. */

@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
 #include "cli/log/replay.h"

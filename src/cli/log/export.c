@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/rng.h"
-#include "cli/command.h"
+#include "cli/log/commands.h"
 #include "cli/log/export_file.h"
 #include "cli/term/interrupt.h"
 #include "cli/log/lookup.h"

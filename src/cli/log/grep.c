@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/command.h"
+#include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/log/lookup.h"
 #include "cli/log/rows.h"

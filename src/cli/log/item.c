@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/convert/old_json.h"
+#include "cli/log/old_json.h"
 #include "consensus/log/entry.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "scheduler/state/command.h"

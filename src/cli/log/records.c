@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/crc32c.h"
-#include "cli/convert/old_json.h"
+#include "cli/log/old_json.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "wire/arena.h"
 #include "wire/canonical.h"

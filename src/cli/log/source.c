@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "cli/client/client.h"
-#include "cli/convert/old_log.h"
+#include "cli/log/old_log.h"
 #include "cli/log/export_file.h"
 #include "cli/term/interrupt.h"
 #include "conclave/admin.pb-c.h"

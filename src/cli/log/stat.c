@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "cli/command.h"
+#include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/log/lookup.h"
 #include "cli/log/source.h"

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "cli/command.h"
+#include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
 #include "cli/log/record_changes.h"

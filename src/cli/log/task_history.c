@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "cli/command.h"
+#include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/client/lookup.h"
 #include "cli/term/print.h"

@@ -7,11 +7,11 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "cli/command.h"
+#include "cli/service/commands.h"
 #include "cli/term/plain.h"
 #include "cli/service/names.h"
 #include "cli/service/put.h"
-#include "cli/volume/notes.h"
+#include "cli/service/volume_notes.h"
 #include "services/compose_variables.h"
 
 #define DEFAULTS_MAX 1024

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/number.h"
-#include "cli/command.h"
+#include "cli/service/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/plain.h"
 #include "cli/service/names.h"

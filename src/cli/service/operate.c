@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/number.h"
-#include "cli/command.h"
+#include "cli/service/commands.h"
 #include "cli/service/names.h"
 #include "cli/service/wait.h"
 

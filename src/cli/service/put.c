@@ -2,7 +2,7 @@
 #include "cli/service/put.h"
 
 #include "base/rng.h"
-#include "cli/command.h"
+#include "cli/service/commands.h"
 #include "cli/term/print.h"
 
 bool service_compare(const struct service_client *c, struct compose_service *service, const ServiceView *before,

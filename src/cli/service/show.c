@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "cli/command.h"
+#include "cli/service/commands.h"
 #include "cli/term/print.h"
 #include "cli/service/logs.h"
 #include "wire/resources_need.h"

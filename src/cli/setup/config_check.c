@@ -14,7 +14,7 @@
 #include "base/check.h"
 #include "base/settings.h"
 #include "cli/client/settings.h"
-#include "cli/command.h"
+#include "cli/setup/commands.h"
 #include "cli/client/options.h"
 #include "cli/setup/this_host.h"
 #include "consensus/log/disk_file.h"

@@ -7,7 +7,7 @@
 #include "base/hex.h"
 #include "base/owner.h"
 #include "base/rng.h"
-#include "cli/command.h"
+#include "cli/setup/commands.h"
 #include "cli/access/join_tokens.h"
 #include "cli/setup/this_host.h"
 #include "cli/access/user.h"

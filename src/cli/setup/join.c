@@ -10,7 +10,7 @@
 #include "base/owner.h"
 #include "base/whole_file.h"
 #include "cli/client/ca_fetch.h"
-#include "cli/command.h"
+#include "cli/setup/commands.h"
 #include "cli/setup/this_host.h"
 #include "conclave/join.pb-c.h"
 #include "net/tls_cert.h"

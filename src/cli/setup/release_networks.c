@@ -6,7 +6,7 @@
 #include "base/exit_status.h"
 #include "base/settings.h"
 #include "cli/client/settings.h"
-#include "cli/command.h"
+#include "cli/setup/commands.h"
 
 int release_networks_main(int argc, char **argv) {
     static struct settings file;

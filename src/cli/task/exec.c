@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/command.h"
+#include "cli/task/commands.h"
 #include "cli/task/exec_session.h"
 #include "cli/client/lookup.h"
 

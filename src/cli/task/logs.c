@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/task/commands.h"
 #include "cli/client/connection.h"
 #include "cli/term/interrupt.h"
 #include "cli/client/lookup.h"

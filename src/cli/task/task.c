@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "cli/client/client.h"
-#include "cli/command.h"
+#include "cli/task/commands.h"
 #include "cli/client/lookup.h"
 #include "cli/term/plain.h"
 #include "cli/term/print.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Prints tables for people and JSON for machines. Cells of tables are made harmless for a terminal (plain.h).
+ * The directory cli/term deals with the terminal and with other programs, and knows no cluster. This header prints
+ * tables for people and JSON for machines. Cells of tables are made harmless for a terminal (plain.h).
  *
  * A table's columns stand in the order of their importance. On a terminal the last ones are left out if they do not
  * fit, and the last one that is shown may be cut, which ".." tells. So it is if COLUMNS is set, too. A pipe and
@@ -8,9 +9,11 @@
 #define CONCLAVE_CLI_TERM_PRINT_H
 
 #include <protobuf-c/protobuf-c.h>
+#include <stdbool.h>
 
-#include "cli/client/options.h"
 #include "cli/term/plain.h"
+
+enum output { OUTPUT_TABLE, OUTPUT_JSON, OUTPUT_JSONL };
 
 /* Returns how many letters fit into a line, or 0 if there is no limit. */
 size_t print_width(void);

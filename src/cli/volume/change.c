@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "cli/command.h"
+#include "cli/volume/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
-#include "cli/volume/find.h"
+#include "cli/service/volume_find.h"
 
 #define LOOK_MS    100
 #define REMOVAL_MS 30000 /* then the command leaves the removal to the agent */

@@ -13,7 +13,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/rng.h"
-#include "cli/command.h"
+#include "cli/volume/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/client/lookup.h"
 #include "cli/term/print.h"

@@ -5,11 +5,11 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "cli/command.h"
+#include "cli/volume/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/client/lookup.h"
 #include "cli/term/print.h"
-#include "cli/volume/find.h"
+#include "cli/service/volume_find.h"
 
 #define LOOK_MS     50
 #define PROGRESS_MS 2000 /* between two lines of progress, unless a terminal can overwrite them */

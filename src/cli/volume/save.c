@@ -14,7 +14,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "cli/command.h"
+#include "cli/volume/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
 #include "cli/volume/transfer.h"

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/command.h"
+#include "cli/volume/commands.h"
 #include "cli/term/print.h"
-#include "cli/volume/find.h"
+#include "cli/service/volume_find.h"
 
 #define USERS_BYTES 200
 

@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_CLI_VOLUME_TRANSFER_H
 #define CONCLAVE_CLI_VOLUME_TRANSFER_H
 
-#include "cli/volume/find.h"
+#include "cli/service/volume_find.h"
 
 #define TRANSFER_SILENCE_MS 150000 /* longer than a master waits for the agent, so that its reason arrives */
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/convert/old_log.h"
+#include "cli/log/old_log.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/volume/find.h"
+#include "cli/service/volume_find.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The commands for volumes, and what they share: asking for volumes, and finding the one that a person names. */
-#ifndef CONCLAVE_CLI_VOLUME_FIND_H
-#define CONCLAVE_CLI_VOLUME_FIND_H
+ * Asks for volumes, finds the one that a person names, and sends changes of it. */
+#ifndef CONCLAVE_CLI_SERVICE_VOLUME_FIND_H
+#define CONCLAVE_CLI_SERVICE_VOLUME_FIND_H
 
 #include "cli/service/client.h"
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/convert/old_json.h"
+#include "cli/log/old_json.h"
 
-#include "cli/convert/old_resources.h"
-#include "cli/convert/old_state.h"
+#include "cli/log/old_resources.h"
 #include "scheduler/state/command.h"
 #include "wire/json.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Recognises a log of 5b80e55, so that `conclave log` can show its commands in their own schema
  * (proto/conclave/old_log.proto). They are never applied. Segments, entries and exports still have the same form. */
-#ifndef CONCLAVE_CLI_CONVERT_OLD_LOG_H
-#define CONCLAVE_CLI_CONVERT_OLD_LOG_H
+#ifndef CONCLAVE_CLI_LOG_OLD_LOG_H
+#define CONCLAVE_CLI_LOG_OLD_LOG_H
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The resources of 5b80e55, which had a field for each of five kinds, to and from the named sets of today. The names
  * come from its schema, conclave.old.Resources. Pure. */
-#ifndef CONCLAVE_CLI_CONVERT_OLD_RESOURCES_H
-#define CONCLAVE_CLI_CONVERT_OLD_RESOURCES_H
+#ifndef CONCLAVE_CLI_LOG_OLD_RESOURCES_H
+#define CONCLAVE_CLI_LOG_OLD_RESOURCES_H
 
 #include "conclave/old_log.pb-c.h"
 #include "wire/names.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/convert/old_resources.h"
+#include "cli/log/old_resources.h"
 
 #include <string.h>
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/volume/notes.h"
+#include "cli/service/volume_notes.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "cli/term/plain.h"
-#include "cli/volume/find.h"
+#include "cli/service/volume_find.h"
 #include "scheduler/state/volumes.h"
 
 #define TOLD_MAX 20

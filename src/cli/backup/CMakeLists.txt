@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_backup LIBS conclave_cli_log)

@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_client LIBS conclave_cli_term conclave_net PkgConfig::CURL)

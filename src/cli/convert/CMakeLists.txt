@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_convert LIBS conclave_cli_backup conclave_agent_store)

@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_dev LIBS conclave_cli_cluster conclave_cli_access conclave_agent_lifecycle)

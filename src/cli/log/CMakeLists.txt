@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_log LIBS conclave_cli_client conclave_scheduler)

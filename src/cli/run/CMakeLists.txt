@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_run LIBS conclave_cli_task conclave_agent_task)

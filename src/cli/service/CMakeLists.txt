@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_service LIBS conclave_cli_client conclave_services conclave_core)

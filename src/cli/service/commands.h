@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The directory cli/service has the commands for services and jobs, and the client that they share with those for
+ * volumes. */
+#ifndef CONCLAVE_CLI_SERVICE_COMMANDS_H
+#define CONCLAVE_CLI_SERVICE_COMMANDS_H
+
+int up_main(int argc, char **argv);
+int down_main(int argc, char **argv);
+int ps_main(int argc, char **argv);
+int inspect_main(int argc, char **argv);
+int why_main(int argc, char **argv);
+int logs_main(int argc, char **argv);
+int scale_main(int argc, char **argv);
+int update_main(int argc, char **argv);
+int rollback_main(int argc, char **argv);
+int restart_main(int argc, char **argv);
+int stop_main(int argc, char **argv);
+int history_main(int argc, char **argv);
+int job_run_main(int argc, char **argv);
+int job_ls_main(int argc, char **argv);
+int job_history_main(int argc, char **argv);
+
+#endif

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The directory cli/setup has the commands that change or check the installation on this host. */
+#ifndef CONCLAVE_CLI_SETUP_COMMANDS_H
+#define CONCLAVE_CLI_SETUP_COMMANDS_H
+
+int init_main(int argc, char **argv);
+int join_main(int argc, char **argv);
+int config_check_main(int argc, char **argv);
+int release_networks_main(int argc, char **argv);
+
+#endif

@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_task LIBS conclave_cli_cluster)

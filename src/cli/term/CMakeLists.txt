@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_term LIBS conclave_wire conclave_base)
