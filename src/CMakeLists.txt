@@ -19,6 +19,7 @@ target_link_libraries(conclave PRIVATE conclave_cli)
 set_target_properties(conclave PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 install(TARGETS conclave RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/" DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(CODE "
   set(program \"$<TARGET_FILE:conclave>\")
   set(scratch \"${PROJECT_BINARY_DIR}/install-help\")

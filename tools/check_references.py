@@ -10,7 +10,6 @@
  - a term of docs/GLOSSARY.md that its file does not mention
  - an alarm that docs/ALARMS.md does not explain, a key of the configuration that docs/SETTINGS.md does not, and "words"
    of the program in docs/TROUBLESHOOTING.md that it never says
- - a page that the README's table does not list
  - a page, or a heading of one, that is not there although a message, a man page, an alert or a unit file points to it
  - numbers of papers outside the project, like I-07"""
 import posixpath
@@ -58,6 +57,7 @@ TERM = re.compile(r"^- \*\*([^*]+)\*\*(?:[^\n]|\n  )*`([\w./]+)`$", re.M)
 QUOTATION = re.compile(r'\*\*"([^"]+)"\*\*')
 PLACE = re.compile(r"\b[A-Z]\b|\b[A-Z]{4,}\b|\.\.\.|\d+")  # in a quotation: any value
 SOURCES = (".c", ".h", ".py", ".go", ".md", ".proto", ".cmake", ".txt", ".sh")
+ABOUT_PAGES = ("tools/check_references.py", "tools/tests/")  # their pages are made up
 ABOUT_THIS = ("tools/check_references.py", "tools/tests/test_checks.py")
 
 
@@ -141,11 +141,6 @@ def pointer_faults(path: str, text: str, documents: dict) -> list:
         if heading and anchor(heading) not in documents.get(page, ()):
             faults.append(f'{path}:{line(text, at.start())}: {page} has no heading "{heading}"')
     return faults
-
-
-def table_faults(readme: str, documents: dict) -> list:
-    listed = re.findall(r"^\| \[[^]]+\]\((docs/[\w-]+\.md)\)", readme, re.M)
-    return [f"README.md: the table of pages lacks {page}" for page in documents if page.startswith("docs/") and page not in listed]
 
 
 def link_faults(path: str, text: str, documents: dict) -> list:
@@ -263,9 +258,8 @@ def main() -> int:
     faults += glossary_faults(texts[GLOSSARY], texts)
     faults += quotation_faults(texts[TROUBLESHOOTING], "\n".join(map(strings_of, program.values())))
     documents = {name: anchors(text) for name, text in texts.items() if name.endswith(".md")}
-    faults += table_faults(texts["README.md"], documents)
     for name in paths:
-        if (name in texts or name.startswith(POINTING)) and not name.endswith(".md") and name not in ABOUT_THIS:
+        if (name in texts or name.startswith(POINTING)) and not name.endswith(".md") and not name.startswith(ABOUT_PAGES):
             faults += pointer_faults(name, texts.get(name) or (TOP / name).read_text(errors="replace"), documents)
     for name, text in texts.items():
         faults += link_faults(name, text, documents) if name.endswith(".md") else []

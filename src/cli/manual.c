@@ -29,7 +29,8 @@ static const char surroundings[] =
     ".SH FILES\n"
     ".TP\n.I /run/conclave\nMasters and agents name their cluster here, so that commands on their host find it.\n"
     ".SH EXIT STATUS\n" USAGE_EXIT_TEXT "\n"
-    ".SH SEE ALSO\nOPERATING.md, in share/doc/conclave, explains every alarm and every procedure.\n";
+    ".SH SEE ALSO\nThe manual is in share/doc/conclave. There, INSTALL.md and OPERATING.md have the procedures,\n"
+    "ALARMS.md explains every alarm, and TROUBLESHOOTING.md the errors.\n";
 
 struct page {
     FILE *out;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Services in the form that people write: a strict subset of Compose (docs/SERVICES.md). Files and the HTTP API have
+ * Services in the form that people write: a strict subset of Compose (docs/COMPOSE.md). Files and the HTTP API have
  * the same schema. Keys that Compose lacks begin with x-. No I/O: variables and files come through callbacks.
  *
  * The readers return ERR_PARSE, or ERR_LIMIT and ERR_NOMEM, with a text such as "line 7: deploy.replicas: ...". What

@@ -74,6 +74,7 @@ class SettingUp:
 
     def the_package_has_its_parts_and_restarts_nothing(self) -> None:
         sh(self._one, "cd /usr/share; ls man/man1/conclave-init.1.gz bash-completion/completions/conclave zsh/vendor-completions/_conclave")
+        sh(self._one, "cd /usr/share/doc/conclave; ls copyright LICENSE README.md INSTALL.md TROUBLESHOOTING.md alerts.yml")
         pids = sh(self._one, f"systemctl show --value --property=MainPID {UNITS}")
         equal(sh(self._one, f"stat -c %U /proc/{pids.split()[0]}"), "conclave\n", "the master's user")
         sh(self._one, "apt-get install -y --reinstall ./conclave.deb && conclave config check", says="was not restarted")

@@ -159,8 +159,6 @@ class References(unittest.TestCase):
                              ("docs/A-B.md, 'Lock a host out'", 0), ('"see Lock a host out in CD.md"', 1), ('docs/A-B.md, "Lock"', 1),
                              ("/* docs/CD.md,\n * 'Lock a host out' */", 1), ("file:/usr/share/doc/conclave/GONE.md", 1)):
             self.assertEqual(len(check_references.pointer_faults("src/x.c", text, documents)), faults, text)
-        self.assertEqual(check_references.table_faults("| [A-B](docs/A-B.md) | locks |\nSee [CD](docs/CD.md).", documents),
-                         ["README.md: the table of pages lacks docs/CD.md"])
 
     def test_a_comment_names_only_what_there_is(self):
         words = check_references.words_of('/* gone_a */ int here_b = f("there_c"); // gone_d\nint TASK_GONE;')

@@ -75,7 +75,7 @@ static int master_check(char *path, struct err *err) {
     if (c.replica.reinstall)
         return err_set(
             err, ERR_INVALID,
-            "reinstall: remove this key, because it is for one start. See Reinstall a master in OPERATING.md");
+            "reinstall: remove this key, because it is for one start. See Reinstall a master in RECOVERY.md");
     struct tls_identity self = {.role = TLS_MASTER, .node = c.replica.node_id};
     memcpy(self.cluster_id, c.replica.cluster_id, sizeof self.cluster_id);
     rc = c.ca_key ? tls_authority_open(c.tls.ca, c.ca_key, &ca, err) : certificate_check(&c.tls, &self, err);

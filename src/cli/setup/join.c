@@ -145,7 +145,7 @@ static int member_resume(struct join *j, struct err *err) {
         return err_set(err, ERR_NOT_FOUND, HOST_CA_LOST);
     if (strncmp(own, j->bundle, sizeof own) != 0)
         return err_set(err, ERR_EXISTS,
-                       "this host is a master of another cluster, %s: see Remove Conclave from a host in OPERATING.md",
+                       "this host is a master of another cluster, %s: see Remove Conclave from a host in INSTALL.md",
                        j->host.cluster_id);
     fprintf(stderr,
             "conclave: note: this host has the data of master %" PRIu64

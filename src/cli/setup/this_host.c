@@ -36,9 +36,8 @@
 static int host_lock(struct err *err) {
     if (geteuid() != 0) return err_set(err, ERR_FORBIDDEN, "this command sets up system services: run it as root");
     if (access("/run/systemd/system", F_OK) != 0)
-        return err_set(
-            err, ERR_NOT_FOUND,
-            "this host does not run systemd: see Without the package in OPERATING.md, or try conclave dev up");
+        return err_set(err, ERR_NOT_FOUND,
+                       "this host does not run systemd: see Without the package in INSTALL.md, or try conclave dev up");
     int fd = getpwnam(MASTER_USER) ? open(SETTINGS_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
     if (fd < 0)
         return err_set(
@@ -162,7 +161,7 @@ static int address_take(struct this_host *h, const char *known, const struct add
     if (h->node && known && strcmp(known, h->address.host) != 0)
         return err_set(
             err, ERR_EXISTS,
-            "this master has the address %.100s, which cannot change: see Remove Conclave from a host in OPERATING.md",
+            "this master has the address %.100s, which cannot change: see Remove Conclave from a host in INSTALL.md",
             known);
     if (own_address_lacks(&h->address))
         fprintf(stderr, "conclave: note: no interface here has the address %s, so it must be forwarded to this host\n",

@@ -11,7 +11,7 @@
 /* What the operator of a reinstalled node without a leader should do. */
 #define LEADERLESS_NEXT                                                                                                \
     "start the other masters: a majority must be there without this one. If they are lost, or there never was "        \
-    "another, it waits for ever: docs/OPERATING.md, 'The last copy is damaged'"
+    "another, it waits for ever: docs/RECOVERY.md, 'The last copy is damaged'"
 #define LOG_MS 10000u /* between two lines about what we wait for */
 
 /* ---- opening ---- */

@@ -42,6 +42,6 @@ void data_directory_alarms(const struct data_directory *d, struct alarms *ret) {
     if (!data_directory_gone(d)) return;
     alarms_add(
         ret, "DATA_DIRECTORY_GONE", d->gone_ms,
-        "do not restart it: `conclave snapshot save FILE` now, then docs/OPERATING.md, 'A data directory was deleted'",
+        "do not restart it: `conclave snapshot save FILE` now, then docs/RECOVERY.md, 'A data directory was deleted'",
         "%s: this master goes on from memory and ends at its next snapshot or log file", d->why);
 }

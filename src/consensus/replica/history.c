@@ -144,7 +144,7 @@ bool history_replaced(const struct history *h) {
 void history_alarms(const struct history *h, struct alarms *ret) {
     if (!history_replaced(h)) return;
     alarms_add(ret, "HISTORY_REPLACED", h->replaced.since_ms,
-               "decide which history counts (docs/OPERATING.md, 'A directory was put back'); --reinstall gives up this "
+               "decide which history counts (docs/RECOVERY.md, 'A directory was put back'); --reinstall gives up this "
                "one",
                "entries %" PRIu64 " to %" PRIu64 ", applied here, are not in the log of master %" PRIu64
                " (term %" PRIu64 "): acknowledged work is lost, this master keeps it and takes no part any more",

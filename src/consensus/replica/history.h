@@ -7,7 +7,7 @@
  *    than we know it did is refused before it votes or is asked for a vote.
  *  - Would a message of the leader take back what was applied here? Then the message is not taken in, and this node
  *    takes no part from then on. It keeps all that it has: an operator decides which history counts
- *    (docs/OPERATING.md). */
+ *    (docs/RECOVERY.md). */
 #ifndef CONCLAVE_CONSENSUS_HISTORY_H
 #define CONCLAVE_CONSENSUS_HISTORY_H
 

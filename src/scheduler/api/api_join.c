@@ -217,7 +217,7 @@ static int joiner_read(const struct call *call, struct joiner *ret, struct err *
     hex16_text(ret->identity.cluster_id, cluster);
     if (ret->asked->cluster_id && strcmp(ret->asked->cluster_id, cluster) != 0)
         return err_set(err, ERR_EXISTS,
-                       "This host belongs to another cluster than %s: see Remove Conclave from a host in OPERATING.md",
+                       "This host belongs to another cluster than %s: see Remove Conclave from a host in INSTALL.md",
                        cluster);
     return 0;
 }
