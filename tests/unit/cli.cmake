@@ -4,6 +4,7 @@ conclave_test(test_cli_incarnation SOURCES test_cli_incarnation.c LIBS conclave_
 conclave_test(test_cli_swap SOURCES test_cli_swap.c LIBS conclave_cli)
 target_link_options(test_cli_swap PRIVATE -Wl,--wrap=rename)
 conclave_test(test_cli_print SOURCES test_cli_print.c LIBS conclave_cli)
+conclave_test(test_cli_leader_wait SOURCES test_cli_leader_wait.c LIBS conclave_cli_client)
 conclave_test(test_cli_shortage SOURCES test_cli_shortage.c LIBS conclave_cli)
 conclave_test(test_log_archive SOURCES test_log_archive.c LIBS conclave_cli)
 conclave_test(test_cli_doctor SOURCES test_cli_doctor.c LIBS conclave_cli)

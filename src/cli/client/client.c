@@ -295,7 +295,7 @@ int client_bytes(const char *host_port, const struct request *r,
     return stream_read(host_port, r, (struct lines){.on_bytes = on_bytes, .ctx = ctx}, err);
 }
 
-int client_ask(const struct options *o, const struct request *r, struct answer *ret, struct err *err) {
+static int masters_ask(const struct options *o, const struct request *r, struct answer *ret, struct err *err) {
     struct err distrust = {0};
     bool changes = strcmp(r->method, "GET") != 0, answered = false;
     (void)masters_silent(o, "", err);
@@ -313,6 +313,22 @@ int client_ask(const struct options *o, const struct request *r, struct answer *
     }
     if (distrust.code && !answered && err->code == ERR_NO_QUORUM) *err = distrust;
     return err->code;
+}
+
+struct question {
+    const struct options *o;
+    const struct request *request;
+    struct answer *answer;
+};
+
+static int question_attempt(void *ctx, struct err *err) {
+    const struct question *q = ctx;
+    return masters_ask(q->o, q->request, q->answer, err);
+}
+
+int client_ask(const struct options *o, const struct request *r, struct answer *ret, struct err *err) {
+    if (!r->wait) return masters_ask(o, r, ret, err);
+    return leader_wait_run(r->wait, question_attempt, &(struct question){o, r, ret}, err);
 }
 
 int client_ask_message(const struct options *o, const struct request *r, const ProtobufCMessageDescriptor *type,
@@ -374,24 +390,37 @@ bool client_leader_first(struct options *o) {
     return found;
 }
 
-/* A follower may name a leader that has just died. Its successor is awaited for a moment. */
+struct leader_read {
+    const struct options *o;
+    struct request request;
+    const ProtobufCMessageDescriptor *type;
+    struct arena *arena;
+    ProtobufCMessage **message;
+    struct options asked; /* the leader alone if it was found, and otherwise all masters */
+    bool found;           /* The last attempt has found a leader. */
+    bool died;            /* A leader was found, but did not answer as one. */
+};
+
+/* A follower may name a leader that has just died. Only then is a successor worth waiting for. */
+static int leader_read_attempt(void *ctx, struct err *err) {
+    struct leader_read *r = ctx;
+    r->asked = *r->o;
+    r->found = client_leader_first(&r->asked);
+    if (!r->found) return r->died ? ERR_NO_QUORUM : 0;
+    r->asked.master_count = 1;
+    int rc = client_ask_message(&r->asked, &r->request, r->type, r->arena, r->message, err);
+    r->died = rc == ERR_NO_QUORUM;
+    return rc;
+}
+
 int client_ask_leader(const struct options *o, const char *path, const ProtobufCMessageDescriptor *type,
                       struct arena *arena, ProtobufCMessage **ret, struct err *err) {
     const struct request request = {.method = "GET", .path = path, .timeout_ms = LONG_READ_MS};
-    uint64_t until_ms = clock_mono_ms() + LEADER_MS;
-    bool found, died = false;
-    int rc;
-    for (;; interrupt_sleep_ms(SUCCESSOR_MS)) {
-        struct options leader = *o;
-        bool last = clock_mono_ms() >= until_ms || interrupted();
-        found = client_leader_first(&leader);
-        if (!found && died && !last) continue;
-        if (found) leader.master_count = 1;
-        rc = client_ask_message(&leader, &request, type, arena, ret, err);
-        died = found && rc == ERR_NO_QUORUM;
-        if (!died || clock_mono_ms() >= until_ms || last) break;
-    }
-    if (rc || found) return rc;
+    struct leader_read read = {.o = o, .request = request, .type = type, .arena = arena, .message = ret};
+    struct leader_wait wait = {.limit_ms = LEADER_MS, .pause_ms = SUCCESSOR_MS};
+    int rc = leader_wait_run(&wait, leader_read_attempt, &read, err);
+    if (!read.found) rc = client_ask_message(&read.asked, &request, type, arena, ret, err);
+    if (rc || read.found) return rc;
     return err_set(err, ERR_NO_QUORUM,
                    "there is no leader now, and no other master knows the whole list; conclave status shows which "
                    "masters run");

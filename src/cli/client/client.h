@@ -7,6 +7,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "base/buf.h"
+#include "cli/client/leader_wait.h"
 #include "cli/client/options.h"
 #include "net/http.h"
 #include "wire/arena.h"
@@ -42,6 +43,9 @@ struct request {
     /* Only for reads, or NULL. While no answer begins, these masters are asked who leads, and client_leader_first
      * reorders them. The request is given up if another master leads. They must not be the options of client_ask. */
     struct options *watched;
+    /* How client_ask waits for a leader, or NULL if it does not. Each attempt reads the request and the options anew, so
+     * `on_pause` may change them. */
+    struct leader_wait *wait;
 };
 
 /* Sends the request to one HOST:PORT. Returns 0 when an answer of any status came. Otherwise returns the error, which

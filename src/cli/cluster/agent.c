@@ -4,7 +4,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "cli/cluster/agent_drain.h"
 #include "cli/client/client.h"
 #include "cli/cluster/commands.h"
@@ -90,6 +89,8 @@ static void drain_tell(const Conclave__Admin__Agent *a, bool has_volumes) {
 
 struct drain {
     const struct options *o;
+    const char *id;
+    int code; /* the exit status, or -1 while the command goes on */
     bool wait;
     uint32_t told;     /* the number of tasks in the last line */
     bool told_volumes; /* whether it had volumes then */
@@ -116,21 +117,27 @@ static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
     return 1;
 }
 
+static int drain_look(void *ctx, struct err *err) {
+    struct drain *d = ctx;
+    struct arena arena;
+    ProtobufCMessage *row = NULL;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = lookup(d->o, "agent", d->id, NULL, &arena, &row, err);
+    const Conclave__Admin__Agent *a = (const Conclave__Admin__Agent *)row;
+    if (rc == 0 && !a->drained)
+        rc = err_set(err, ERR_EXISTS, "%.60s is not drained any more: somebody else has ended that", d->id);
+    if (rc == 0) d->code = drain_judge(d, a);
+    arena_done(&arena);
+    return rc;
+}
+
 int agent_drain_follow(const struct options *o, const char *id, bool wait) {
-    struct drain d = {.o = o, .wait = wait, .told = UINT32_MAX};
-    for (uint64_t known_ms = clock_mono_ms();; (void)usleep(DRAIN_LOOK_MS * 1000)) {
-        struct err err = {0};
-        struct arena arena;
-        ProtobufCMessage *row = NULL;
-        arena_init(&arena, CLIENT_ANSWER_MAX);
-        int rc = lookup(o, "agent", id, NULL, &arena, &row, &err);
-        const Conclave__Admin__Agent *a = (const Conclave__Admin__Agent *)row;
-        if (rc == 0 && !a->drained)
-            rc = err_set(&err, ERR_EXISTS, "%.60s is not drained any more: somebody else has ended that", id);
-        int code = rc == 0 ? drain_judge(&d, a) : -1;
-        arena_done(&arena);
-        if (code >= 0) return code;
-        if (rc == 0) known_ms = clock_mono_ms();
-        if (rc && (rc != ERR_NO_QUORUM || clock_mono_ms() > known_ms + LEADERLESS_MS)) return fail(&err);
+    struct drain d = {.o = o, .id = id, .code = -1, .wait = wait, .told = UINT32_MAX};
+    struct leader_wait patience = {.limit_ms = LEADERLESS_MS, .pause_ms = DRAIN_LOOK_MS};
+    struct err err = {0};
+    while (leader_wait_run(&patience, drain_look, &d, &err) == 0) {
+        if (d.code >= 0) return d.code;
+        (void)usleep(DRAIN_LOOK_MS * 1000);
     }
+    return fail(&err);
 }

@@ -58,8 +58,9 @@ static const Conclave__Admin__Member *member_at(const Conclave__Admin__Members *
 /* Sends the change to the leader, and tries again for `patience_ms` while there is none. */
 static int change_post(struct member_options *p, const Conclave__Admin__MemberChange *change, unsigned patience_ms,
                        struct arena *arena, Conclave__Admin__MemberChanged **ret, struct err *err) {
-    uint64_t until = clock_mono_ms() + patience_ms;
-    struct answer answer;
+    /* An unknown outcome is tried again too, because a change that was made is refused the second time. */
+    struct leader_wait wait = {.limit_ms = patience_ms, .repeatable = true};
+    ProtobufCMessage *message = NULL;
     struct buf body;
     buf_init(&body, 4096);
     int rc = json_print(&change->base, 0, &body);
@@ -68,21 +69,17 @@ static int change_post(struct member_options *p, const Conclave__Admin__MemberCh
         buf_done(&body);
         return err_set(err, rc, "the request is too large");
     }
-    const struct request request = {
-        .method = "POST", .path = members_path, .body = (const char *)body.data, .timeout_ms = 60000, .follow = true};
-    for (;;) {
-        /* An unknown outcome is tried again too, because a change that was made is refused the second time. */
-        rc = client_ask(&p->o, &request, &answer, err);
-        if ((rc != ERR_NO_QUORUM && rc != ERR_UNKNOWN_OUTCOME) || clock_mono_ms() >= until) break;
-        (void)usleep(MEMBERS_POLL_MS * 1000);
-    }
+    const struct request request = {.method = "POST",
+                                    .path = members_path,
+                                    .body = (const char *)body.data,
+                                    .timeout_ms = 60000,
+                                    .follow = true,
+                                    .wait = &wait};
+    rc = client_ask_message(&p->o, &request, &conclave__admin__member_changed__descriptor, arena, &message, err);
     buf_done(&body);
     if (rc) return rc;
-    ProtobufCMessage *message = NULL;
-    rc = answer_message(&answer, &conclave__admin__member_changed__descriptor, arena, &message, err);
-    answer_done(&answer);
     *ret = (Conclave__Admin__MemberChanged *)message;
-    return rc;
+    return 0;
 }
 
 /* ---- ls ---- */

@@ -452,25 +452,37 @@ static bool run_in_vain(const struct run *r) {
     return !r->launched && r->o.masters_by == MASTERS_BY_DEV && dev_is_down() && !client_any_answers(&r->o);
 }
 
+/* Finds the leader, unless the run is over. ERR_CLOSED: waiting for one is useless. */
+static int leader_look(void *ctx, struct err *err) {
+    struct run *r = ctx;
+    run_watch(r);
+    int rc = run_over(r) ? 0 : client_leader(&r->o, RUN_ASK_MS, r->task.leader, err);
+    return rc == ERR_NO_QUORUM && run_in_vain(r) ? ERR_CLOSED : rc;
+}
+
+static void on_leaderless(void *ctx, const struct err *why) {
+    struct run *r = ctx;
+    (void)snprintf(r->why, sizeof r->why, "%s", why->text);
+    run_explain(r);
+}
+
 /* Subscribes, again and again, until the task has ended or nobody leads for too long. */
 static int run_loop(struct run *r) {
-    uint64_t no_leader_until = clock_mono_ms() + RUN_LEADER_MS;
-    for (run_watch(r); !run_over(r); run_watch(r)) {
-        struct err err = {0};
-        if (client_leader(&r->o, RUN_ASK_MS, r->task.leader, &err) == 0) {
-            stream_read(r);
-            no_leader_until = clock_mono_ms() + RUN_LEADER_MS;
-        } else if (err.code == ERR_FORBIDDEN || run_in_vain(r)) {
-            (void)fail(&err);
-            return EXIT_NO_STATUS;
-        } else if (r->stop == RUN_SIGNAL || interrupted() || clock_mono_ms() > no_leader_until) {
-            run_watch(r);
-            return run_leaderless(r);
-        } else {
-            (void)snprintf(r->why, sizeof r->why, "%s", err.text);
-        }
+    struct leader_wait wait = {.limit_ms = RUN_LEADER_MS, .on_pause = on_leaderless, .ctx = r};
+    struct err err = {0};
+    int rc;
+    while ((rc = leader_wait_run(&wait, leader_look, r, &err)) == 0 && !run_over(r)) {
+        stream_read(r);
         run_explain(r);
         if (!run_over(r)) (void)usleep(RUN_RETRY_MS * 1000);
+    }
+    if (rc == ERR_NO_QUORUM) {
+        run_watch(r);
+        return run_leaderless(r);
+    }
+    if (rc) {
+        (void)fail(&err);
+        return EXIT_NO_STATUS;
     }
     output_copy(r);
     return run_end(r);

@@ -7,13 +7,11 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/nearest.h"
-#include "cli/term/interrupt.h"
 #include "cli/term/plain.h"
 
 #define ANSWER_MS 10000
 #define LEADER_MS 30000 /* without a leader, until a command gives up */
 #define NOTE_MS   2000  /* without a leader, until a command says so */
-#define RETRY_MS  200
 
 int service_client_begin(struct service_client *c, const struct flag *table, int argc, char **argv, int *ret_rest,
                          int *ret_exit) {
@@ -55,29 +53,46 @@ void service_say_lines(const struct service_client *c, const struct buf *text) {
 
 /* ---- requests ---- */
 
+struct asking {
+    struct service_client *c;
+    struct request request;
+    struct options masters; /* those that the next attempt asks */
+    uint64_t begin_ms;      /* before the search for a leader, which takes long if masters hang */
+    bool noted;
+};
+
+static void attempt_prepare(struct asking *a, bool led) {
+    if (a->c->stale) a->request.headers[0] = NULL;
+    a->masters = a->c->o;
+    if (!led && a->c->answered) a->masters.master_count = 1; /* the others know no leader either, or they hang */
+}
+
+static void on_leaderless(void *ctx, const struct err *why) {
+    struct asking *a = ctx;
+    if (clock_mono_ms() - a->begin_ms < NOTE_MS) return;
+    bool led = client_leader_first(&a->c->o); /* a master that hangs is not asked first again */
+    if (!a->noted && !a->c->shows_only) fprintf(stderr, "conclave: still waiting: %s\n", why->text);
+    a->c->stale = a->c->shows_only;
+    a->noted = true;
+    attempt_prepare(a, led);
+}
+
 /* Repeats a request until a leader answers. Sets *ret_unsure if an earlier attempt may have been carried out. */
 static int ask(struct service_client *c, struct request request, struct answer *ret, bool *ret_unsure) {
-    uint64_t begin = clock_mono_ms();
-    request.timeout_ms = ANSWER_MS;
+    struct asking a = {.c = c, .request = request, .begin_ms = clock_mono_ms()};
     bool led = c->answered || client_leader_first(&c->o);
     c->answered = led || client_any_answers(&c->o);
     if (c->answered && c->o.masters_by == MASTERS_BY_DEV)
         c->o.masters_by = MASTERS_BY_HOST; /* errors must not deny it */
-    for (bool noted = false;; interrupt_sleep_ms(RETRY_MS)) {
-        if (c->stale) request.headers[0] = NULL;
-        struct options asked = c->o;
-        if (!led && c->answered) asked.master_count = 1; /* the others know no leader either, or they hang */
-        int rc = client_ask(&asked, &request, ret, &c->err);
-        uint64_t waited = clock_mono_ms() - begin;
-        if (waited >= NOTE_MS) led = client_leader_first(&c->o); /* a master that hangs is not asked first again */
-        *ret_unsure |= rc == ERR_UNKNOWN_OUTCOME;
-        if (rc != ERR_NO_QUORUM && rc != ERR_UNKNOWN_OUTCOME) return rc;
-        if (!c->answered || waited >= LEADER_MS || interrupted()) return rc;
-        if (waited < NOTE_MS || noted) continue;
-        if (!c->shows_only) fprintf(stderr, "conclave: still waiting: %s\n", c->err.text);
-        c->stale = c->shows_only;
-        noted = true;
-    }
+    struct leader_wait wait = {
+        .limit_ms = c->answered ? LEADER_MS : 0, .repeatable = true, .on_pause = on_leaderless, .ctx = &a};
+    a.request.timeout_ms = ANSWER_MS;
+    a.request.wait = &wait;
+    attempt_prepare(&a, led);
+    int rc = client_ask(&a.masters, &a.request, ret, &c->err);
+    if (clock_mono_ms() - a.begin_ms >= NOTE_MS) (void)client_leader_first(&c->o); /* for the next request */
+    *ret_unsure |= wait.unsure;
+    return rc;
 }
 
 int service_get(struct service_client *c, const char *path, const ProtobufCMessageDescriptor *type, struct arena *arena,

@@ -51,33 +51,44 @@ static int operands_take(struct join *j, char *host, char *token, struct err *er
     return rc;
 }
 
-/* ERR_BUSY: it may work in a moment. */
-static int post(struct join *j, const char *body, ProtobufCMessage **ret, struct err *err) {
+struct posting {
+    struct join *j;
+    const char *body;
+    ProtobufCMessage **message;
+    bool noted;
+};
+
+/* ERR_NO_QUORUM: it may work in a moment. */
+static int post(void *ctx, struct err *err) {
+    const struct posting *p = ctx;
     const struct request request = {
-        .method = "POST", .path = "/conclave/v1/join", .body = body, .timeout_ms = 15000, .follow = true};
+        .method = "POST", .path = "/conclave/v1/join", .body = p->body, .timeout_ms = 15000, .follow = true};
     struct answer answer;
-    int rc = client_request(j->master_text, &request, &answer);
+    int rc = client_request(p->j->master_text, &request, &answer);
     if (rc)
-        rc = err_set(err, ERR_BUSY, "%.160s; check this host's clock, and whether it reaches all masters",
+        rc = err_set(err, ERR_NO_QUORUM, "%.160s; check this host's clock, and whether it reaches all masters",
                      answer.err.text);
     else if (answer.status == 200)
-        rc = answer_message(&answer, &conclave__join__answer__descriptor, &j->arena, ret, err);
+        rc = answer_message(&answer, &conclave__join__answer__descriptor, &p->j->arena, p->message, err);
     else
-        rc = err_set(err, answer.status == 503 ? ERR_BUSY : ERR_FORBIDDEN, "%.*s", (int)answer.body.len,
+        rc = err_set(err, answer.status == 503 ? ERR_NO_QUORUM : ERR_FORBIDDEN, "%.*s", (int)answer.body.len,
                      answer.body.len ? (const char *)answer.body.data : "");
     answer_done(&answer);
     return rc;
 }
 
-/* The request may be repeated, because the cluster knows this host by its secret. */
+static void on_leaderless(void *ctx, const struct err *why) {
+    struct posting *p = ctx;
+    if (!p->noted) fprintf(stderr, "conclave: %s; trying again for %d s\n", why->text, ASK_MS / 1000);
+    p->noted = true;
+}
+
+/* The request may be repeated, because the cluster knows this host by its secret. ERR_BUSY: it was tried in vain. */
 static int post_patiently(struct join *j, const char *body, ProtobufCMessage **ret, struct err *err) {
-    uint64_t end_ms = clock_mono_ms() + ASK_MS;
-    int rc = post(j, body, ret, err);
-    if (rc == ERR_BUSY) fprintf(stderr, "conclave: %s; trying again for %d s\n", err->text, ASK_MS / 1000);
-    while (rc == ERR_BUSY && clock_mono_ms() < end_ms) {
-        (void)usleep(PAUSE_US);
-        rc = post(j, body, ret, err);
-    }
+    struct posting p = {.j = j, .body = body, .message = ret};
+    struct leader_wait wait = {.limit_ms = ASK_MS, .on_pause = on_leaderless, .ctx = &p};
+    int rc = leader_wait_run(&wait, post, &p, err);
+    if (rc == ERR_NO_QUORUM) rc = err->code = ERR_BUSY;
     return rc;
 }
 
