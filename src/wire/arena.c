@@ -107,3 +107,9 @@ char *arena_strndup(struct arena *a, const char *text, size_t len) {
     copy[len] = '\0';
     return copy;
 }
+
+void *arena_message(struct arena *arena, size_t size, const void *init) {
+    void *message = arena_alloc(arena, size);
+    if (message) memcpy(message, init, size);
+    return message;
+}

@@ -29,4 +29,9 @@ void *arena_alloc(struct arena *a, size_t size);
 void *arena_grow(struct arena *a, void *old, size_t old_size, size_t new_size);
 /* A NUL-terminated copy of `len` bytes. */
 char *arena_strndup(struct arena *a, const char *text, size_t len);
+
+/* A zeroed message from the arena after `init`; NULL when the arena refuses. */
+#define ARENA_MESSAGE(arena, type, ...) ((type *)arena_message((arena), sizeof(type), &(type)__VA_ARGS__))
+void *arena_message(struct arena *arena, size_t size, const void *init);
+
 #endif

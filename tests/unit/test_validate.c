@@ -152,16 +152,16 @@ static void a_framework_has_a_sound_timeout_and_bounded_texts(void **state) {
 
 static void a_framework_and_an_agent_say_64_kib_of_themselves_at_most(void **state) {
     (void)state;
-    static char text[VALIDATE_INFO_BYTES_MAX + 2];
+    static char text[LEADER_INFO_BYTES_MAX + 2];
     struct err err = {0};
     Mesos__V1__FrameworkInfo info = MESOS__V1__FRAMEWORK_INFO__INIT;
     Mesos__V1__Scheduler__Call__Subscribe subscribe = MESOS__V1__SCHEDULER__CALL__SUBSCRIBE__INIT;
     subscribe.framework_info = &info;
     info.name = info.user = (char[]){"x"};
     info.principal = text;
-    memset(text, 'p', VALIDATE_INFO_BYTES_MAX - 100);
+    memset(text, 'p', LEADER_INFO_BYTES_MAX - 100);
     assert_int_equal(validate_framework(&subscribe, &err), 0);
-    memset(text, 'p', VALIDATE_INFO_BYTES_MAX);
+    memset(text, 'p', LEADER_INFO_BYTES_MAX);
     assert_int_equal(validate_framework(&subscribe, &err), ERR_INVALID);
     assert_said(err.text, "shorten its labels");
 
@@ -170,7 +170,7 @@ static void a_framework_and_an_agent_say_64_kib_of_themselves_at_most(void **sta
     hello.uuid = (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)text};
     hello.hostname = hello.http = hello.version = (char[]){"x"};
     hello.resources = &resources;
-    hello.info = (ProtobufCBinaryData){.len = VALIDATE_INFO_BYTES_MAX, .data = (uint8_t *)text};
+    hello.info = (ProtobufCBinaryData){.len = LEADER_INFO_BYTES_MAX, .data = (uint8_t *)text};
     assert_int_equal(validate_hello(&hello, &err), 0);
     hello.info.len++;
     assert_int_equal(validate_hello(&hello, &err), ERR_INVALID);

@@ -12,7 +12,6 @@
 #include "base/rng.h"
 #include "scheduler/agents/hello.h"
 #include "scheduler/node/shares.h"
-#include "scheduler/frameworks/validate.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
 #include "wire/report.h"

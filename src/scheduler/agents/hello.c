@@ -5,6 +5,26 @@
 
 #include "base/hex.h"
 
+#define HOST_BYTES_MAX 300 /* of a host's name with a port, a version, a boot id */
+
+int validate_hello(const Conclave__Link__Hello *hello, struct err *err) {
+#define HELLO_TEXT(name) hello->name,
+    const char *const texts[] = {AGENT_TOLD(HELLO_TEXT)};
+#undef HELLO_TEXT
+    if (hello->uuid.len != 16) return err_set(err, ERR_INVALID, "the agent's uuid must have 16 bytes");
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+        if (texts[i] && strlen(texts[i]) > HOST_BYTES_MAX)
+            return err_set(err, ERR_INVALID,
+                           "'%.40s...' in the agent's Hello is too long: shorten its host name or address", texts[i]);
+    if (hello->info.len > LEADER_INFO_BYTES_MAX)
+        return err_set(err, ERR_INVALID, "AgentInfo has %zu bytes, more than %d: shorten --attributes", hello->info.len,
+                       LEADER_INFO_BYTES_MAX);
+    if (protobuf_c_message_get_packed_size(&hello->resources->base) > LEADER_INFO_BYTES_MAX)
+        return err_set(err, ERR_INVALID, "the agent's resources have more than %d bytes: name fewer ranges and items",
+                       LEADER_INFO_BYTES_MAX);
+    return 0;
+}
+
 static bool same_resources(const Conclave__Log__Resources *reported, const struct resources *known) {
     struct resources now;
     if (resources_from_log(reported, &now, NULL)) return false;

@@ -6,6 +6,8 @@
 #include "conclave/link.pb-c.h"
 #include "scheduler/node/leader.h"
 
+/* What an agent reports of itself. ERR_INVALID: the text is the reason of the refusal. */
+int validate_hello(const Conclave__Link__Hello *hello, struct err *err);
 /* Whether the agent's record equals the Hello, so that nothing must be committed. `certificate` is the identity in the
  * one of its link, "" for none. */
 bool hello_is_known(const struct agent *agent, const Conclave__Link__Hello *hello, const char *certificate);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/frameworks/events.h"
 
-#include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,15 +10,8 @@
 #include "scheduler/state/executors.h"
 #include "wire/container_id.h"
 #include "wire/executor_info.h"
-#include "wire/mesos_version.h"
 #include "wire/protobuf.h"
 #include "wire/resources_mesos.h"
-
-void *arena_message(struct arena *arena, size_t size, const void *init) {
-    void *message = arena_alloc(arena, size);
-    if (message) memcpy(message, init, size);
-    return message;
-}
 
 /* The three id messages have one shape. */
 #define EVENT_ID(Type, name, INIT)                                                                                     \
@@ -36,52 +28,6 @@ static Mesos__V1__ExecutorID *event_executor_id(const char *value, struct arena 
     Mesos__V1__ExecutorID *id = ARENA_MESSAGE(arena, Mesos__V1__ExecutorID, MESOS__V1__EXECUTOR_ID__INIT);
     if (id) id->value = (char *)value;
     return id;
-}
-
-uint16_t address_split(const char *text, char ret_host[256]) {
-    const char *colon = strrchr(text, ':');
-    size_t n = colon ? (size_t)(colon - text) : strlen(text);
-    if (n >= 256) n = 255;
-    memcpy(ret_host, text, n);
-    ret_host[n] = '\0';
-    if (n > 1 && ret_host[0] == '[' && ret_host[n - 1] == ']') {
-        memmove(ret_host, ret_host + 1, n - 2);
-        ret_host[n - 2] = '\0';
-    }
-    return colon ? (uint16_t)strtoul(colon + 1, NULL, 10) : 0;
-}
-
-uint32_t address_ip(const char *host) {
-    struct in_addr in;
-    return inet_pton(AF_INET, host, &in) == 1 ? in.s_addr
-                                              : 0; /* network byte order read as an integer: what Mesos sends */
-}
-
-static Mesos__V1__Address *event_address(const char *host, uint16_t port, struct arena *arena) {
-    Mesos__V1__Address *a = ARENA_MESSAGE(arena, Mesos__V1__Address, MESOS__V1__ADDRESS__INIT);
-    if (!a) return NULL;
-    a->hostname = (char *)host;
-    if (address_ip(host)) a->ip = (char *)host;
-    a->port = port;
-    return a;
-}
-
-Mesos__V1__MasterInfo *event_master_info(const struct leader *lead, struct arena *arena) {
-    Mesos__V1__MasterInfo *info = ARENA_MESSAGE(arena, Mesos__V1__MasterInfo, MESOS__V1__MASTER_INFO__INIT);
-    char *host = arena_alloc(arena, 256), *id = arena_alloc(arena, 96), *pid = arena_alloc(arena, 300);
-    if (!info || !host || !id || !pid) return NULL;
-    const char *http = state_leader(lead->state)->http;
-    uint16_t port = address_split(http, host);
-    leader_master_id(lead, id, 96);
-    (void)snprintf(pid, 300, "master@%s", http);
-    info->id = id;
-    info->ip = address_ip(host);
-    info->port = port;
-    info->pid = pid;
-    info->hostname = host;
-    info->version = (char *)MESOS_VERSION;
-    info->address = event_address(host, port, arena);
-    return info->address ? info : NULL;
 }
 
 static const char *task_agent_id(const struct state *state, const struct task *task) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Messages of the Mesos v1 scheduler API, built from the state: statuses, offers, MasterInfo. Their memory is the
+ * Messages of the Mesos v1 scheduler API, built from the state: statuses and offers. Their memory is the
  * arena's or borrowed from the state, so a message must be encoded before the next apply. */
 #ifndef CONCLAVE_SCHEDULER_FRAMEWORKS_EVENTS_H
 #define CONCLAVE_SCHEDULER_FRAMEWORKS_EVENTS_H
@@ -7,11 +7,8 @@
 #include "mesos/v1/scheduler.pb-c.h"
 #include "scheduler/allocator/offer_book.h"
 #include "scheduler/node/leader.h"
+#include "scheduler/node/master_info.h"
 #include "wire/arena.h"
-
-/* A zeroed message from the arena after `init`; NULL when the arena refuses. */
-#define ARENA_MESSAGE(arena, type, ...) ((type *)arena_message((arena), sizeof(type), &(type)__VA_ARGS__))
-void *arena_message(struct arena *arena, size_t size, const void *init);
 
 /* The TaskStatus of a task as a framework sees it now. With `reconciliation`: source MASTER, reason RECONCILIATION, no
  * uuid, no data or message. NULL when the arena refuses. */
@@ -32,8 +29,6 @@ Mesos__V1__TaskStatus *event_status_generated(const char *task_id, const char *a
 /* Adds the task's executor and agent to such a status, and its container to a TASK_RUNNING. */
 void event_add_task(const struct state *state, const struct task *task, Mesos__V1__TaskStatus *status,
                     struct arena *arena);
-/* Describes the leader. Any master may ask while leader_known. */
-Mesos__V1__MasterInfo *event_master_info(const struct leader *lead, struct arena *arena);
 Mesos__V1__Offer *event_offer(const struct leader *lead, const struct offer *offer, struct arena *arena);
 /* The same from any copy of the state. `master` is the text of leader_master_id. */
 Mesos__V1__Offer *event_offer_of(const struct state *state, const char *master, const struct offer *offer,
@@ -42,11 +37,6 @@ Mesos__V1__Offer *event_offer_of(const struct state *state, const char *master, 
 Mesos__V1__TaskID *event_task_id(const char *value, struct arena *arena);
 Mesos__V1__AgentID *event_agent_id(const char *value, struct arena *arena);
 Mesos__V1__FrameworkID *event_framework_id(const char *value, struct arena *arena);
-
-/* "host:port" split; host is copied to ret (size 256); port 0 if there is none. */
-uint16_t address_split(const char *text, char ret_host[256]);
-/* IPv4 of a host as MasterInfo.ip wants it; 0 when it is none. */
-uint32_t address_ip(const char *host);
 
 /* Returns how the executor ended, encoded as by waitpid; or -1 if that is not known. */
 int event_wait_status(const struct state *state, const struct task *executor);

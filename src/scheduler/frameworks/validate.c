@@ -4,6 +4,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "scheduler/node/leader.h"
 #include "scheduler/state/state.h"
 #include "wire/check_info.h"
 #include "wire/container_request.h"
@@ -124,9 +125,9 @@ size_t validate_roles_of(const Mesos__V1__FrameworkInfo *info, char *const **ret
 int validate_framework(const Mesos__V1__Scheduler__Call__Subscribe *subscribe, struct err *err) {
     const Mesos__V1__FrameworkInfo *info = subscribe->framework_info;
     size_t bytes = protobuf_c_message_get_packed_size(&info->base);
-    if (bytes > VALIDATE_INFO_BYTES_MAX)
+    if (bytes > LEADER_INFO_BYTES_MAX)
         return err_set(err, ERR_INVALID, "FrameworkInfo has %zu bytes, more than %d: shorten its labels", bytes,
-                       VALIDATE_INFO_BYTES_MAX);
+                       LEADER_INFO_BYTES_MAX);
     if (subscribe->n_suppressed_roles > STATE_ROLES_MAX)
         return err_set(err, ERR_INVALID, "more than %d suppressed roles", STATE_ROLES_MAX);
     if (strlen(info->name) > 1024 || strlen(info->user) > STATE_ID_MAX)
@@ -146,24 +147,6 @@ int validate_framework(const Mesos__V1__Scheduler__Call__Subscribe *subscribe, s
         if (!among(roles, count, role))
             return err_set(err, ERR_INVALID, "suppressed role '%.80s' is not among the framework's roles", role);
     }
-    return 0;
-}
-
-int validate_hello(const Conclave__Link__Hello *hello, struct err *err) {
-#define HELLO_TEXT(name) hello->name,
-    const char *const texts[] = {AGENT_TOLD(HELLO_TEXT)};
-#undef HELLO_TEXT
-    if (hello->uuid.len != 16) return err_set(err, ERR_INVALID, "the agent's uuid must have 16 bytes");
-    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
-        if (texts[i] && strlen(texts[i]) > VALIDATE_HOST_BYTES_MAX)
-            return err_set(err, ERR_INVALID,
-                           "'%.40s...' in the agent's Hello is too long: shorten its host name or address", texts[i]);
-    if (hello->info.len > VALIDATE_INFO_BYTES_MAX)
-        return err_set(err, ERR_INVALID, "AgentInfo has %zu bytes, more than %d: shorten --attributes", hello->info.len,
-                       VALIDATE_INFO_BYTES_MAX);
-    if (protobuf_c_message_get_packed_size(&hello->resources->base) > VALIDATE_INFO_BYTES_MAX)
-        return err_set(err, ERR_INVALID, "the agent's resources have more than %d bytes: name fewer ranges and items",
-                       VALIDATE_INFO_BYTES_MAX);
     return 0;
 }
 

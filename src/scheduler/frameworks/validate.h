@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The rules of calls and Hellos that need no state. Clients see the texts in 400 answers, ERROR events or TASK_ERROR
+ * The rules of calls that need no state. Clients see the texts in 400 answers, ERROR events or TASK_ERROR
  * updates. Pure. */
 #ifndef CONCLAVE_SCHEDULER_FRAMEWORKS_VALIDATE_H
 #define CONCLAVE_SCHEDULER_FRAMEWORKS_VALIDATE_H
@@ -8,16 +8,11 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "conclave/link.pb-c.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "wire/resources.h"
 
 #define VALIDATE_REFUSE_MS_DEFAULT 5000
 #define VALIDATE_REFUSE_MS_MAX     (365ull * 86400 * 1000)
-/* Of a FrameworkInfo or an AgentInfo. Every master keeps each of them in its memory, its log and its snapshots, and all
- * frameworks and agents are listed in one answer. */
-#define VALIDATE_INFO_BYTES_MAX 65536
-#define VALIDATE_HOST_BYTES_MAX 300 /* of a host's name with a port, a version, a boot id */
 
 /* Required sub-messages and ids of a call by its type: ERR_INVALID with the text for the 400. */
 int validate_call(const Mesos__V1__Scheduler__Call *call, struct err *err);
@@ -25,8 +20,6 @@ int validate_call(const Mesos__V1__Scheduler__Call *call, struct err *err);
 int validate_framework(const Mesos__V1__Scheduler__Call__Subscribe *subscribe, struct err *err);
 /* Returns how many roles a valid FrameworkInfo subscribes to, and their names. With none, *ret has "*". */
 size_t validate_roles_of(const Mesos__V1__FrameworkInfo *info, char *const **ret);
-/* What an agent reports of itself. ERR_INVALID: the text is the reason of the refusal. */
-int validate_hello(const Conclave__Link__Hello *hello, struct err *err);
 /* failover_timeout in milliseconds, after validate_framework. */
 uint64_t validate_failover_ms(const Mesos__V1__FrameworkInfo *info);
 /* One task of a LAUNCH: ERR_INVALID with the text of its TASK_ERROR, else its resources (owned by the caller). */

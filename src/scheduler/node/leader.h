@@ -19,6 +19,10 @@
 #include "scheduler/state/command.h"
 #include "scheduler/state/state.h"
 
+/* Of a FrameworkInfo or an AgentInfo. Every master keeps each of them in its memory, its log and its snapshots, and all
+ * frameworks and agents are listed in one answer. */
+#define LEADER_INFO_BYTES_MAX 65536
+
 struct ticket;
 
 struct master_config { /* of the process, for its life */

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "scheduler/frameworks/events.h"
+#include "scheduler/node/master_info.h"
 #include "wire/json.h"
 
 static int info_print(const struct leader *lead, struct buf *ret) {
