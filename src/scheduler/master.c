@@ -22,10 +22,7 @@
 #include "base/version.h"
 #include "scheduler/api/access.h"
 #include "scheduler/api/api.h"
-#include "scheduler/api/event_streams.h"
-#include "scheduler/api/subscribers.h"
 #include "scheduler/events/watch.h"
-#include "scheduler/api/series.h"
 #include "scheduler/node/exposure.h"
 #include "scheduler/frameworks/frameworks.h"
 #include "scheduler/node/members.h"
@@ -64,7 +61,7 @@ static void master_first_command(void *ctx, uint64_t term, struct buf *ret) {
 
 /* Streams, offers and filters belong to the term that has ended. */
 static void master_term_ended(struct master *m) {
-    subscribers_end(m->parts.subscribers);
+    api_term_ended(m->api);
     sessions_reset(m->parts.sessions);
     offers_reset(m->parts.offers);
     planning_reset(m->parts.planning);
@@ -370,9 +367,8 @@ void master_tick(struct master *m, uint64_t now_ms) {
     archiver_tick(&p->archiver, now_ms);
     capacity_tick(&p->capacity, m->lead.state, CAPACITY_PIECE);
     freshness_tick(&p->freshness, &m->lead, now_ms);
-    api_review_streams(m->api, now_ms);
+    api_tick(m->api, now_ms);
     master_check_exposure(m);
-    if (p->series) series_tick(p->series, now_ms);
     if (m->stopping) master_stop_step(m, now_ms);
     if (!m->lead.current) return;
     sessions_tick(p->sessions, now_ms);
@@ -486,8 +482,7 @@ int master_open(const struct master_config *config, const struct master_process 
     m->lead.state = state_new();
     m->admitted = command_batch_new();
     p->net = net_open(loop);
-    p->series = series_new(p);
-    if (!m->lead.state || !p->net || !p->series) return err_set(err, ERR_NOMEM, "out of memory");
+    if (!m->lead.state || !p->net) return err_set(err, ERR_NOMEM, "out of memory");
     int rc = open_tls(m, err);
     if (rc == 0) rc = open_parts(m, err);
     if (rc == 0) rc = open_replica(m, err);
@@ -519,8 +514,6 @@ void master_close(struct master *m, void (*closed)(void *ctx), void *ctx) {
     m->closed_ctx = ctx;
     if (leader_step_down(&m->lead)) master_term_ended(m);
     api_stop(m->api);
-    series_free(m->parts.series);
-    m->parts.series = NULL;
     reader_close(m->parts.reader);
     sessions_close(m->parts.sessions);
     planning_close(m->parts.planning);
@@ -529,6 +522,7 @@ void master_close(struct master *m, void (*closed)(void *ctx), void *ctx) {
 }
 
 void master_free(struct master *m) {
+    api_free(m->api);
     sessions_free(m->parts.sessions);
     planning_free(m->parts.planning);
     zones_free(m->parts.zones);

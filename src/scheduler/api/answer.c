@@ -68,7 +68,7 @@ static void on_idle(uv_idle_t *idle);
 /* The kernel has taken all that was sent: the next piece is sent in its turn. */
 static void on_drained(void *ctx) {
     struct long_read *read = ctx;
-    struct answers *a = read->call.answers;
+    struct answers *a = read->call.modules->answers;
     queue_push(&a->ready, &read->on_list);
     (void)uv_idle_start(&a->idle, on_idle);
 }

@@ -10,10 +10,14 @@
 #include "base/log.h"
 #include "net/http_guard.h"
 #include "scheduler/api/answer.h"
+#include "scheduler/api/api_diff.h"
+#include "scheduler/api/api_masters.h"
 #include "scheduler/api/call_parse.h"
 #include "scheduler/api/event_streams.h"
+#include "scheduler/api/file_reads.h"
 #include "scheduler/api/relay.h"
 #include "scheduler/api/routes.h"
+#include "scheduler/api/series.h"
 #include "scheduler/api/subscribers.h"
 #include "scheduler/api/webui.h"
 
@@ -35,7 +39,8 @@ struct api {
     struct master_parts *parts;
     struct leader *lead; /* of `parts` */
     struct http_server *server;
-    struct answers *answers;
+    struct api_modules modules;
+    struct file_source log_files;
     struct queue held;
     unsigned held_count;
     bool stopped; /* the parts of the master are closing */
@@ -102,7 +107,7 @@ static void request_answer(struct api *api, const struct http_request *r, const 
                         .index = how.index,
                         .stale = how.stale,
                         .server = api->server,
-                        .answers = api->answers};
+                        .modules = &api->modules};
     arena_init(&arena, CALL_ANSWER_MAX);
     if (how.member)
         relay_local(&call, how.member);
@@ -213,11 +218,11 @@ static void guard_fill(void *ctx, struct http_guard_ours *ret) {
 
 static void request_refuse(struct api *api, const struct http_request *r, const struct route *route,
                            const struct refusal *refusal) {
-    api->parts->requests_refused += refusal->status != 503;
+    api->parts->tallies.requests_refused += refusal->status != 503;
     if (refusal->status != 503 && clock_mono_ms() >= api->refusal_log_due_ms) {
         api->refusal_log_due_ms = clock_mono_ms() + REFUSAL_LOG_MS;
         log_event(LOG_WARN, "request_refused", "status=%d peer=%s route=%s principal=%s total=%" PRIu64,
-                  refusal->status, r->peer, route->path, access_caller(r)->name, api->parts->requests_refused);
+                  refusal->status, r->peer, route->path, access_caller(r)->name, api->parts->tallies.requests_refused);
     }
     credential_refuse(r, refusal->status, refusal->why);
 }
@@ -267,7 +272,8 @@ static void on_request(void *ctx, const struct http_request *r) {
         request_hold(api, r);
 }
 
-void api_review_streams(struct api *api, uint64_t now_ms) {
+void api_tick(struct api *api, uint64_t now_ms) {
+    if (api->modules.series) series_tick(api->modules.series, now_ms);
     if (freshness_holds(&api->parts->freshness, api->lead, now_ms)) api->leader_heard_ms = now_ms;
     if (now_ms < api->review_due_ms) return;
     api->review_due_ms = now_ms + REVIEW_MS;
@@ -297,15 +303,41 @@ void api_retry_held(struct api *api, uint64_t now_ms) {
 
 /* ---- life ---- */
 
+/* Makes the modules that need no server. */
+static bool modules_open(struct api *api) {
+    struct api_modules *m = &api->modules;
+    uv_loop_t *loop = api->parts->loop;
+    api->log_files = (struct file_source){.loop = loop, .log_dir = "/master"};
+    *m = (struct api_modules){.diffs = diffs_new(),
+                              .file_reads = file_reads_new(),
+                              .log_files = &api->log_files,
+                              .large_calls = large_calls_new(loop),
+                              .relays = relays_new(),
+                              .series = series_new(api->parts),
+                              .surveys = surveys_new()};
+    return m->diffs && m->file_reads && m->large_calls && m->relays && m->series && m->surveys &&
+           answers_new(loop, &m->answers) == 0;
+}
+
+void api_free(struct api *api) {
+    const struct api_modules *m = &api->modules;
+    diffs_free(m->diffs);
+    file_reads_free(m->file_reads);
+    large_calls_free(m->large_calls);
+    relays_free(m->relays);
+    if (m->series) series_free(m->series);
+    surveys_free(m->surveys);
+    free(api);
+}
+
 int api_open(struct master_parts *parts, struct api **ret, struct err *err) {
     struct api *api = calloc(1, sizeof *api);
     if (!api) return err_set(err, ERR_NOMEM, "out of memory");
     api->parts = parts;
     api->lead = parts->lead;
     queue_init(&api->held);
-    call_parse_init(parts);
-    if (answers_new(parts->loop, &api->answers)) {
-        free(api);
+    if (!modules_open(api)) {
+        api_free(api);
         return err_set(err, ERR_NOMEM, "out of memory");
     }
     struct http_limits limits;
@@ -318,24 +350,29 @@ int api_open(struct master_parts *parts, struct api **ret, struct err *err) {
     limits.stream_timeout_ms = SESSIONS_STALLED_MS;
     int rc = http_server_open(parts->net, &api->lead->config->http_listen, &limits, on_request, api, &api->server, err);
     if (rc) {
-        answers_close(api->answers);
-        free(api);
+        answers_close(api->modules.answers);
+        api_free(api);
         return err_wrap(err, "HTTP");
     }
     if (parts->tls) http_server_use_tls(api->server, parts->tls);
     CHECK(uv_timer_init(parts->loop, &api->again) == 0);
     api->again.data = api;
     uv_unref((uv_handle_t *)&api->again);
-    parts->event_streams = event_streams_new(parts, api->server);
-    parts->subscribers = subscribers_new(parts);
-    parts->files = (struct file_source){.loop = parts->loop, .log_dir = "/master"};
+    api->modules.event_streams = event_streams_new(parts, api->server);
+    api->modules.subscribers = subscribers_new(parts);
     *ret = api;
     return 0;
 }
 
 void api_stop(struct api *api) {
     api->stopped = true;
-    event_streams_stop(api->parts->event_streams);
+    event_streams_stop(api->modules.event_streams);
+    series_free(api->modules.series);
+    api->modules.series = NULL;
+}
+
+void api_term_ended(struct api *api) {
+    subscribers_end(api->modules.subscribers);
 }
 
 int api_listen_local(struct api *api, const char *path, struct err *err) {
@@ -344,17 +381,14 @@ int api_listen_local(struct api *api, const char *path, struct err *err) {
 
 static void on_timer_closed(uv_handle_t *handle) {
     struct api *api = handle->data;
-    void (*closed)(void *) = api->closed;
-    void *ctx = api->closed_ctx;
-    free(api);
-    closed(ctx);
+    api->closed(api->closed_ctx);
 }
 
 static void on_server_closed(void *ctx) {
     struct api *api = ctx;
-    answers_close(api->answers);
-    event_streams_close(api->parts->event_streams);
-    subscribers_close(api->parts->subscribers);
+    answers_close(api->modules.answers);
+    event_streams_close(api->modules.event_streams);
+    subscribers_close(api->modules.subscribers);
     uv_close((uv_handle_t *)&api->again, on_timer_closed);
 }
 

@@ -29,9 +29,13 @@ int api_open(struct master_parts *parts, struct api **ret, struct err *err);
 /* Ends the event streams, and answers every new request with 503. Call it before the parts close. */
 void api_stop(struct api *api);
 void api_close(struct api *api, void (*closed)(void *ctx), void *ctx);
+/* Call it when the loop has ended, because work on libuv's pool may end after api_close. */
+void api_free(struct api *api);
 int api_listen_local(struct api *api, const char *path, struct err *err);
-/* Cuts the streams of those who may no longer read them. Call it at every tick. */
-void api_review_streams(struct api *api, uint64_t now_ms);
+/* Ends the streams that belong to a term of leadership. */
+void api_term_ended(struct api *api);
+/* Samples the figures of the charts, and cuts the streams of those who may no longer read them. */
+void api_tick(struct api *api, uint64_t now_ms);
 /* Serves or refuses held requests, after a change of leader and at every tick. */
 void api_retry_held(struct api *api, uint64_t now_ms);
 

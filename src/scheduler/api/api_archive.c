@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "scheduler/api/file_reads.h"
 #include "scheduler/api/handlers.h"
 #include "wire/json_write.h"
 
@@ -16,7 +17,7 @@
 
 struct archive_read {
     uv_work_t work;
-    unsigned *reads; /* under way */
+    struct file_reads *reads;
     struct http_exchange *x;
     const char *data_dir;
     uint64_t led_since_ms;
@@ -68,7 +69,7 @@ static void read_done(uv_work_t *work, int status) {
     struct archive_read *r = work->data;
     const struct http_field type = {"Content-Type", *r->file.name ? "application/octet-stream" : "application/json"};
     (void)status; /* nobody cancels it */
-    (*r->reads)--;
+    file_read_end(r->reads);
     if (r->status)
         http_reply_text(r->x, err_http_status(r->status), r->err.text);
     else
@@ -78,7 +79,7 @@ static void read_done(uv_work_t *work, int status) {
 }
 
 void admin_archive(struct call *call) {
-    struct archive_read wanted = {.reads = &call->parts->file_reads,
+    struct archive_read wanted = {.reads = call->modules->file_reads,
                                   .x = call->x,
                                   .data_dir = call->lead->config->replica.data_dir,
                                   .led_since_ms = state_leader(call->lead->state)->wall_ms};
@@ -89,7 +90,7 @@ void admin_archive(struct call *call) {
         call_reply_text(call, 400, "file: give a name from GET /conclave/v1/archive, and an offset in that file");
         return;
     }
-    struct archive_read *r = *wanted.reads < FILE_READS_MAX ? malloc(sizeof *r) : NULL;
+    struct archive_read *r = file_reads_full(wanted.reads) ? NULL : malloc(sizeof *r);
     if (!r) {
         reply_unavailable(call->x, "Too many files are being read");
         return;
@@ -97,6 +98,6 @@ void admin_archive(struct call *call) {
     *r = wanted;
     r->work.data = r;
     buf_init(&r->body, LIST_BYTES);
-    (*r->reads)++;
+    file_read_begin(r->reads);
     CHECK(uv_queue_work(call->parts->loop, &r->work, read_work, read_done) == 0);
 }

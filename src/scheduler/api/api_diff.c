@@ -3,6 +3,8 @@
  *
  * Rebuilding two old states takes much time and memory. So `conclave state diff` does it in a child process, which the
  * kernel ends first when memory is short. One runs at a time, for at most a minute, and its output has a bound. */
+#include "scheduler/api/api_diff.h"
+
 #include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -33,6 +35,10 @@
 #define SPARE_BYTES   (64u << 20)
 #define YEAR_10000_MS UINT64_C(253402300800000)
 
+struct diffs {
+    bool running;
+};
+
 struct comparison {
     struct call call; /* x is NULL once it is answered or its client is gone */
     char from[MOMENT_BYTES], to[MOMENT_BYTES];
@@ -42,6 +48,14 @@ struct comparison {
     struct buf output;
     uv_timer_t timer;
 };
+
+struct diffs *diffs_new(void) {
+    return calloc(1, sizeof(struct diffs));
+}
+
+void diffs_free(struct diffs *diffs) {
+    free(diffs);
+}
 
 static void changes_reply(const struct comparison *c, bool more) {
     struct buf body;
@@ -99,7 +113,7 @@ static void on_timer(uv_timer_t *timer) {
     if (n > 0) (void)buf_append(&c->output, piece, (size_t)n);
     if (n == 0 && waitpid(c->pid, &status, WNOHANG) != 0) {
         if (c->call.x) end_reply(c, status);
-        c->call.parts->comparing = false;
+        c->call.modules->diffs->running = false;
         (void)close(c->fd);
         buf_done(&c->output);
         uv_close((uv_handle_t *)timer, on_timer_closed);
@@ -167,7 +181,7 @@ void admin_diff(struct call *call) {
     if (!moment_read(call, "from", "from_wall_ms", wanted.from) || !moment_read(call, "to", "to_wall_ms", wanted.to) ||
         !call_query_u64(call, "limit", &wanted.limit))
         return;
-    if (call->parts->comparing) {
+    if (call->modules->diffs->running) {
         reply_unavailable(call->x, "Another comparison runs at this master: try again");
         return;
     }
@@ -180,7 +194,7 @@ void admin_diff(struct call *call) {
         return;
     }
     *c = wanted;
-    call->parts->comparing = true;
+    call->modules->diffs->running = true;
     buf_init(&c->output, OUTPUT_BYTES);
     CHECK(uv_timer_init(call->parts->loop, &c->timer) == 0);
     c->timer.data = c;

@@ -15,6 +15,7 @@
 #include "conclave/tools.pb-c.h"
 #include "consensus/log/archive.h"
 #include "consensus/log/disk_file.h"
+#include "scheduler/api/file_reads.h"
 #include "scheduler/api/handlers.h"
 #include "wire/json.h"
 
@@ -71,7 +72,7 @@ void admin_read(struct call *call) {
 struct file_read {
     uv_work_t work;
     const struct leader *lead;
-    unsigned *reads; /* under way */
+    struct file_reads *reads;
     struct http_exchange *x;
     const char *dir;
     bool list;
@@ -143,7 +144,7 @@ static void file_done(uv_work_t *work, int status) {
     struct file_read *f = work->data;
     const struct http_field type = {"Content-Type", "application/octet-stream"};
     (void)status; /* nobody cancels it */
-    (*f->reads)--;
+    file_read_end(f->reads);
     if (f->status == ERR_NOT_FOUND)
         http_reply_text(f->x, 404, "No such snapshot here (any more)");
     else if (f->status)
@@ -157,8 +158,8 @@ static void file_done(uv_work_t *work, int status) {
 }
 
 static void file_queue(struct call *call, const struct file_read *wanted) {
-    unsigned *reads = &call->parts->file_reads;
-    struct file_read *f = *reads < FILE_READS_MAX ? malloc(sizeof *f) : NULL;
+    struct file_reads *reads = call->modules->file_reads;
+    struct file_read *f = file_reads_full(reads) ? NULL : malloc(sizeof *f);
     if (!f) {
         reply_unavailable(call->x, "Too many snapshots are being read");
         return;
@@ -170,7 +171,7 @@ static void file_queue(struct call *call, const struct file_read *wanted) {
     f->dir = call->lead->config->replica.data_dir;
     f->kept = kept_snapshot_share(&call->parts->kept);
     f->work.data = f;
-    (*reads)++;
+    file_read_begin(reads);
     if (uv_queue_work(call->parts->loop, &f->work, file_work, file_done)) file_done(&f->work, 0);
 }
 

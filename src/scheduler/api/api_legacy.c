@@ -41,15 +41,15 @@ void api_maintenance_schedule(struct call *call) {
 }
 
 void api_files_read(struct call *call) {
-    files_read(&call->parts->files, call->request);
+    files_read(call->modules->log_files, call->request);
 }
 
 void api_files_browse(struct call *call) {
-    files_browse(&call->parts->files, call->request);
+    files_browse(call->modules->log_files, call->request);
 }
 
 void api_files_download(struct call *call) {
-    files_download(&call->parts->files, call->request);
+    files_download(call->modules->log_files, call->request);
 }
 
 static void real_paths_write(struct json_writer *w) {

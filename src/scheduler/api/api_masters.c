@@ -3,6 +3,8 @@
  *
  * It asks all members in three rounds: for their status, their newest hash, and their hash at the newest common
  * position. A member that fails one round is left out of the next. Requests that arrive meanwhile share the result. */
+#include "scheduler/api/api_masters.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,14 +22,19 @@
 enum round { ROUND_STATUS, ROUND_NEWEST, ROUND_COMMON, ROUNDS };
 
 struct asked {
-    struct canvass *canvass;
+    struct survey *survey;
     struct http_client *client; /* NULL: nothing is under way */
     struct err err;
     Conclave__Admin__MemberHash row;
 };
 
-struct canvass {
+struct surveys {
+    struct survey *current; /* NULL: none is under way */
+};
+
+struct survey {
     struct master_parts *parts;
+    struct surveys *owner;
     struct queue waiters;
     struct arena arena;
     struct member_view members[REPLICA_MEMBERS_MAX];
@@ -40,20 +47,28 @@ struct canvass {
 
 struct waiter {
     struct queue on_list;
-    struct canvass *canvass;
+    struct survey *survey;
     struct http_exchange *x;
     bool sees_alarms;
 };
 
-static void canvass_free(struct canvass *c) {
+struct surveys *surveys_new(void) {
+    return calloc(1, sizeof(struct surveys));
+}
+
+void surveys_free(struct surveys *surveys) {
+    free(surveys);
+}
+
+static void survey_free(struct survey *c) {
     for (unsigned i = 0; i < c->count; i++)
         if (c->asked[i].client) http_client_stop(c->asked[i].client);
-    c->parts->canvass = NULL;
+    c->owner->current = NULL;
     arena_done(&c->arena);
     free(c);
 }
 
-static void result_write(struct canvass *c, const Conclave__Admin__Status *status, struct buf *ret) {
+static void result_write(struct survey *c, const Conclave__Admin__Status *status, struct buf *ret) {
     Conclave__Admin__HashReport report = CONCLAVE__ADMIN__HASH_REPORT__INIT;
     Conclave__Admin__MemberHash *rows[REPLICA_MEMBERS_MAX];
     struct json_writer w;
@@ -75,7 +90,7 @@ static void result_write(struct canvass *c, const Conclave__Admin__Status *statu
     json_end_object(&w);
 }
 
-static void canvass_finish(struct canvass *c) {
+static void survey_finish(struct survey *c) {
     Conclave__Admin__Status *status = views_merge(&c->views, &c->arena);
     struct buf body, without_alarms;
     buf_init(&body, ANSWER_BYTES);
@@ -96,7 +111,7 @@ static void canvass_finish(struct canvass *c) {
     }
     buf_done(&body);
     buf_done(&without_alarms);
-    canvass_free(c);
+    survey_free(c);
 }
 
 /* Anything may listen at a member's address, and views_merge relies on these fields. */
@@ -107,7 +122,7 @@ static bool status_usable(const Conclave__Admin__Status *s, uint64_t id) {
 }
 
 static int answer_take(struct asked *a, const struct http_client_answer *answer) {
-    struct canvass *c = a->canvass;
+    struct survey *c = a->survey;
     ProtobufCMessage *message = NULL;
     if (answer->status != 200)
         return err_set(&a->err, ERR_IO, "%.*s", (int)answer->body_len, (const char *)answer->body);
@@ -129,11 +144,11 @@ static int answer_take(struct asked *a, const struct http_client_answer *answer)
     return 0;
 }
 
-static void round_begin(struct canvass *c);
+static void round_begin(struct survey *c);
 
 static void on_answer(void *ctx, const struct http_client_answer *answer) {
     struct asked *a = ctx;
-    struct canvass *c = a->canvass;
+    struct survey *c = a->survey;
     a->client = NULL;
     a->err = answer->err;
     if (!a->err.code) (void)answer_take(a, answer);
@@ -142,7 +157,7 @@ static void on_answer(void *ctx, const struct http_client_answer *answer) {
     round_begin(c);
 }
 
-static void round_begin(struct canvass *c) {
+static void round_begin(struct survey *c) {
     char common[64];
     const char *const targets[ROUNDS] = {"/conclave/v1/status", "/conclave/v1/hash", common};
     (void)snprintf(common, sizeof common, "/conclave/v1/hash?index=%" PRIu64, c->position);
@@ -156,20 +171,21 @@ static void round_begin(struct canvass *c) {
         if (!a->err.code) a->client = http_client_start(c->parts->net, &request, on_answer, a);
         c->pending += a->client != NULL;
     }
-    if (c->pending == 0) canvass_finish(c);
+    if (c->pending == 0) survey_finish(c);
 }
 
-static struct canvass *canvass_new(struct master_parts *parts) {
+static struct survey *survey_new(struct master_parts *parts, struct surveys *owner) {
     struct replica_status status;
-    struct canvass *c = calloc(1, sizeof *c);
+    struct survey *c = calloc(1, sizeof *c);
     if (!c) return NULL;
     c->parts = parts;
+    c->owner = owner;
     queue_init(&c->waiters);
     arena_init(&c->arena, ARENA_BYTES);
     replica_status(parts->lead->replica, &status);
     c->count = members_view(parts->lead, &status, c->members);
     for (unsigned i = 0; i < c->count; i++) {
-        c->asked[i] = (struct asked){.canvass = c, .row = CONCLAVE__ADMIN__MEMBER_HASH__INIT};
+        c->asked[i] = (struct asked){.survey = c, .row = CONCLAVE__ADMIN__MEMBER_HASH__INIT};
         c->asked[i].row.id = c->members[i].id;
         c->asked[i].row.http = c->members[i].http;
     }
@@ -179,22 +195,22 @@ static struct canvass *canvass_new(struct master_parts *parts) {
 static void on_closed(void *ctx) {
     struct waiter *waiter = ctx;
     queue_remove(&waiter->on_list);
-    if (queue_empty(&waiter->canvass->waiters)) canvass_free(waiter->canvass);
+    if (queue_empty(&waiter->survey->waiters)) survey_free(waiter->survey);
     free(waiter);
 }
 
 void admin_masters(struct call *call) {
-    struct master_parts *parts = call->parts;
+    struct surveys *surveys = call->modules->surveys;
     struct waiter *waiter = malloc(sizeof *waiter);
-    if (waiter && !parts->canvass) parts->canvass = canvass_new(parts);
-    if (!waiter || !parts->canvass) {
+    if (waiter && !surveys->current) surveys->current = survey_new(call->parts, surveys);
+    if (!waiter || !surveys->current) {
         free(waiter);
         reply_unavailable(call->x, "Out of memory");
         return;
     }
     *waiter =
-        (struct waiter){.canvass = parts->canvass, .x = call->x, .sees_alarms = caller_may(call->caller, RIGHT_VIEW)};
-    queue_push(&parts->canvass->waiters, &waiter->on_list);
+        (struct waiter){.survey = surveys->current, .x = call->x, .sees_alarms = caller_may(call->caller, RIGHT_VIEW)};
+    queue_push(&surveys->current->waiters, &waiter->on_list);
     http_exchange_on_closed(call->x, on_closed, waiter);
-    if (parts->canvass->pending == 0) round_begin(parts->canvass);
+    if (surveys->current->pending == 0) round_begin(surveys->current);
 }

@@ -34,16 +34,16 @@ static void get_metrics(struct call *call, const struct operator_call *op) {
 }
 
 static void subscribe(struct call *call, const struct operator_call *op) {
-    subscribers_add(call->parts->subscribers, call, op->encoding);
+    subscribers_add(call->modules->subscribers, call, op->encoding);
 }
 
 static void list_files(struct call *call, const struct operator_call *op) {
-    operator_list_files(op, &call->parts->files, body(op)->list_files->path);
+    operator_list_files(op, call->modules->log_files, body(op)->list_files->path);
 }
 
 static void read_file(struct call *call, const struct operator_call *op) {
     const Mesos__V1__Master__Call__ReadFile *c = body(op)->read_file;
-    operator_read_file(op, &call->parts->files, c->path, c->offset, c->has_length ? c->length : UINT64_MAX);
+    operator_read_file(op, call->modules->log_files, c->path, c->offset, c->has_length ? c->length : UINT64_MAX);
 }
 
 /* ---- changes ---- */

@@ -3,88 +3,34 @@
 #ifndef CONCLAVE_SCHEDULER_API_CALL_H
 #define CONCLAVE_SCHEDULER_API_CALL_H
 
-#include <uv.h>
-
 #include "base/queue.h"
 #include "net/http.h"
 #include "net/http_accept.h"
-#include "net/net.h"
 #include "operator/files.h"
-#include "scheduler/events/ring.h"
 #include "scheduler/agents/agents.h"
-#include "scheduler/node/applied.h"
-#include "scheduler/node/archiver.h"
-#include "scheduler/node/capacity.h"
-#include "scheduler/node/freshness.h"
-#include "scheduler/node/issuer.h"
-#include "scheduler/node/kept_snapshot.h"
-#include "scheduler/node/leader.h"
-#include "scheduler/node/members.h"
+#include "scheduler/frameworks/sessions.h"
+#include "scheduler/node/parts.h"
 #include "scheduler/offers/offers.h"
 #include "scheduler/offers/planning.h"
-#include "scheduler/frameworks/sessions.h"
-#include "scheduler/node/shares.h"
 #include "scheduler/reader/reader.h"
 #include "wire/arena.h"
 #include "wire/rights.h"
 
 #define CALL_ANSWER_MAX (256u << 20) /* bytes of one answer, and of what it is made from */
-#define FILE_PAGE       (1u << 20)   /* bytes of a file in one answer */
-#define FILE_READS_MAX  4            /* at once; further ones are answered 503 */
 
-struct large_calls {
-    struct queue waiting;
-    unsigned active;
+/* What the modules of the API remember between calls. api.c opens and closes each, and only its module looks inside. */
+struct api_modules {
+    struct answers *answers;
+    struct diffs *diffs;
+    struct event_streams *event_streams;
+    struct file_reads *file_reads;
+    struct file_source *log_files;
+    struct large_calls *large_calls;
+    struct relays *relays;
+    struct series *series;
+    struct subscribers *subscribers;
+    struct surveys *surveys;
 };
-
-#define TALLIED_CALLS 32
-
-struct tallies { /* what this process has seen while it led */
-    uint64_t events[EVENT_TYPE_COUNT];
-    uint64_t calls[TALLIED_CALLS]; /* of subscribed frameworks, by mesos.v1.scheduler.Call.Type */
-};
-
-/* The parts of a master. master.c owns them, and they outlive the API. */
-struct master_parts {
-    uv_loop_t *loop;
-    struct net *net;
-    struct tls *tls;      /* NULL: none */
-    struct shares shares; /* of file descriptors and memory */
-    uint64_t started_wall_ms;
-    struct leader *lead;
-    struct members *members;
-    struct sessions *sessions;
-    struct agents *agents;
-    struct offers *offers;
-    struct planning *planning;
-    struct zones *zones;
-    struct reader *reader;
-    struct issuer issuer;
-    struct applied applied;
-    struct capacity capacity;
-    struct kept_snapshot kept;
-    struct archiver archiver;
-    struct event_ring events;
-    struct event_streams *event_streams; /* of the API, which sets it */
-    struct subscribers *subscribers;     /* likewise */
-    struct file_source files;            /* likewise: its own log */
-    struct tallies tallies;
-    struct freshness freshness;
-    uint64_t requests_refused; /* with 401 or 403, before their handler */
-    struct series *series;     /* NULL once the master closes */
-
-    /* What waits for other processes. */
-    unsigned relayed_reads, relayed_changes, relayed_local, relayed_execs; /* relay.c */
-    unsigned relayed_volumes;                                              /* likewise */
-    struct canvass *canvass;                                               /* api_masters.c; NULL: none is under way */
-    bool comparing;                                                        /* api_diff.c */
-
-    /* Work on libuv's pool, which may end after the API. */
-    unsigned file_reads;            /* api_files.c, api_archive.c */
-    struct large_calls large_calls; /* call_parse.c */
-};
-
-struct answers; /* answer.h */
 
 struct call {
     struct master_parts *parts;
@@ -97,7 +43,7 @@ struct call {
     uint64_t index; /* not 0: sent as Conclave-Index, the position that a read with Conclave-Read was served at */
     bool stale;     /* with an index: this master may have missed changes (freshness.h) */
     struct http_server *server;
-    struct answers *answers;
+    const struct api_modules *modules;
 };
 
 void call_reply_text(const struct call *call, int status, const char *text);

@@ -11,6 +11,12 @@
 #define HERE_MAX   (64u << 10) /* bytes of a body that is parsed at once: less than a millisecond */
 #define ACTIVE_MAX 2
 
+struct large_calls {
+    uv_loop_t *loop;
+    struct queue waiting;
+    unsigned active;
+};
+
 struct parse {
     struct queue on_list;
     uv_work_t work;
@@ -23,8 +29,16 @@ struct parse {
     struct err err;
 };
 
-void call_parse_init(struct master_parts *parts) {
-    queue_init(&parts->large_calls.waiting);
+struct large_calls *large_calls_new(uv_loop_t *loop) {
+    struct large_calls *large = calloc(1, sizeof *large);
+    if (!large) return NULL;
+    large->loop = loop;
+    queue_init(&large->waiting);
+    return large;
+}
+
+void large_calls_free(struct large_calls *large) {
+    free(large);
 }
 
 /* On any thread. */
@@ -50,14 +64,14 @@ static void on_work(uv_work_t *work) {
     parse(work->data);
 }
 
-static void begin_next(struct master_parts *parts);
+static void begin_next(struct large_calls *large);
 
 static void on_worked(uv_work_t *work, int status) {
     struct parse *p = work->data;
     const struct leader *lead = p->call.lead;
     (void)status; /* nobody cancels it */
-    p->call.parts->large_calls.active--;
-    begin_next(p->call.parts);
+    p->call.modules->large_calls->active--;
+    begin_next(p->call.modules->large_calls);
     if (lead->current && !replica_handing_over(lead->replica)) {
         finish(p);
     } else {
@@ -67,14 +81,13 @@ static void on_worked(uv_work_t *work, int status) {
     free(p);
 }
 
-static void begin_next(struct master_parts *parts) {
-    struct large_calls *large = &parts->large_calls;
+static void begin_next(struct large_calls *large) {
     while (large->active < ACTIVE_MAX && !queue_empty(&large->waiting)) {
         struct parse *p = QUEUE_ENTRY(large->waiting.next, struct parse, on_list);
         queue_remove(&p->on_list);
         http_exchange_on_closed(p->call.x, NULL, NULL);
         large->active++;
-        if (uv_queue_work(parts->loop, &p->work, on_work, on_worked)) {
+        if (uv_queue_work(large->loop, &p->work, on_work, on_worked)) {
             on_work(&p->work);
             on_worked(&p->work, 0);
         }
@@ -106,7 +119,7 @@ void call_parse(const struct call *call, enum encoding encoding, call_parsed on_
     p->call.arena = NULL; /* it ends with the handler */
     p->work.data = p;
     arena_init(&p->arena, ARENA_MAX);
-    queue_push(&call->parts->large_calls.waiting, &p->on_list);
+    queue_push(&call->modules->large_calls->waiting, &p->on_list);
     http_exchange_on_closed(call->x, on_closed, p);
-    begin_next(call->parts);
+    begin_next(call->modules->large_calls);
 }

@@ -11,7 +11,9 @@
 /* `message` is valid, and of `arena`, which ends when this returns. */
 typedef void (*call_parsed)(struct call *call, Mesos__V1__Scheduler__Call *message, struct arena *arena);
 
-void call_parse_init(struct master_parts *parts);
+struct large_calls *large_calls_new(uv_loop_t *loop); /* Returns NULL without memory. */
+void large_calls_free(struct large_calls *large);
+
 /* Parses the body and hands it on, now or later, while we lead. Answers the call itself when it is malformed, and when
  * another one leads by then. */
 void call_parse(const struct call *call, enum encoding encoding, call_parsed on_parsed);

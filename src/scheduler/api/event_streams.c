@@ -125,7 +125,7 @@ static void stream_open(struct event_streams *all, const struct call *call, cons
 
 void admin_events(struct call *call) {
     static const struct http_field allow = {"Allow", "GET"};
-    struct event_streams *all = call->parts->event_streams;
+    struct event_streams *all = call->modules->event_streams;
     struct event_query query;
     struct err err;
     if (strcmp(call->request->method, "GET") != 0)

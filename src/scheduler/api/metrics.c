@@ -177,7 +177,7 @@ static void metrics_http(const struct metrics *m, const struct call *call) {
     put(m, "conclave_http_requests_total", NULL, "counter", "requests handed to the API", (double)h.requests);
     put(m, "conclave_http_bad_requests_total", NULL, "counter", "refused before the API", (double)h.bad_requests);
     put(m, "conclave_http_denied_total", NULL, "counter", "requests without credentials or the right of their route",
-        (double)call->parts->requests_refused);
+        (double)call->parts->tallies.requests_refused);
     put(m, "conclave_http_connections", NULL, "gauge", "open connections", h.connections);
     put(m, "conclave_http_streams_cut_total", NULL, "counter", "slow readers cut", (double)h.streams_cut);
     put(m, "conclave_agent_links", NULL, "gauge", "open agents' links, warm ones too",
@@ -322,11 +322,12 @@ static void figures_registrar(struct figures *f, const struct master_parts *part
     figures_timer(f, "registrar/state_store_ms", l.commit);
 }
 
-void master_figures(struct figures *f, const void *call) {
-    const struct master_parts *parts = ((const struct call *)call)->parts;
+void master_figures(struct figures *f, const void *ctx) {
+    const struct call *call = ctx;
+    const struct master_parts *parts = call->parts;
     metrics_write(&(struct metrics){.keys = f}, call);
     figure_put(f, "master/uptime_secs", ((double)clock_wall_ms() - (double)parts->started_wall_ms) / 1000);
-    figure_put(f, "master/operator_event_stream_subscribers", subscribers_count(parts->subscribers));
+    figure_put(f, "master/operator_event_stream_subscribers", subscribers_count(call->modules->subscribers));
     if (parts->lead->current) figures_connections(f, parts);
     figures_tallies(f, &parts->tallies);
     figures_allocator(f, parts);

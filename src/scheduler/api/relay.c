@@ -23,6 +23,10 @@
 #define CHANGE_MAX       (256u << 10) /* bytes of a request, and of a whole answer */
 #define ANSWER_MAX       (2u << 20)
 
+struct relays { /* how many of each kind are under way */
+    unsigned reads, changes, local, execs, volumes;
+};
+
 struct relay {
     struct call call; /* its arena is gone */
     struct http_client *client;
@@ -33,6 +37,14 @@ struct relay {
     char disposition[FILES_DISPOSITION_BYTES]; /* empty unless it is a download */
     bool streaming, verbatim, records;
 };
+
+struct relays *relays_new(void) {
+    return calloc(1, sizeof(struct relays));
+}
+
+void relays_free(struct relays *relays) {
+    free(relays);
+}
 
 static void relay_free(struct relay *r) {
     --*r->count;
@@ -145,7 +157,7 @@ bool relay_brought(const struct http_request *request) {
 
 void relay_change(const struct call *call, const char *leader) {
     const struct http_request *r = call->request;
-    const struct relay relay = {.call = *call, .count = &call->parts->relayed_changes, .failed = change_failed};
+    const struct relay relay = {.call = *call, .count = &call->modules->relays->changes, .failed = change_failed};
     const struct http_client_request request = {.address = leader,
                                                 .method = r->method,
                                                 .target = r->target,
@@ -170,7 +182,7 @@ static void read_failed(struct relay *r, const struct http_client_answer *answer
 
 void relay_read(struct call *call, void (*here)(struct call *call)) {
     const struct relay relay = {
-        .call = *call, .count = &call->parts->relayed_reads, .failed = read_failed, .here = here};
+        .call = *call, .count = &call->modules->relays->reads, .failed = read_failed, .here = here};
     struct http_client_request request = {.target = call->request->target,
                                           .fields = to_leader,
                                           .field_n = 1,
@@ -196,7 +208,7 @@ void relay_local(const struct call *call, const char *member) {
     static const char *const passed[] = {"Content-Type", "Accept", "Conclave-Read", "Mesos-Stream-Id"};
     const struct http_request *r = call->request;
     const struct relay relay = {
-        .call = *call, .count = &call->parts->relayed_local, .failed = local_failed, .verbatim = true};
+        .call = *call, .count = &call->modules->relays->local, .failed = local_failed, .verbatim = true};
     struct http_field fields[FIELDS_MAX];
     struct http_client_request request = {.address = member,
                                           .method = r->method,
@@ -231,7 +243,7 @@ static struct tls_expect agent_expected(const struct agent *agent) {
 }
 
 void relay_agent(const struct call *call, const struct agent *agent, const char *target, const char *file_name) {
-    struct relay relay = {.call = *call, .count = &call->parts->relayed_reads, .failed = agent_failed};
+    struct relay relay = {.call = *call, .count = &call->modules->relays->reads, .failed = agent_failed};
     struct http_client_request request = {.address = agent->http,
                                           .target = target,
                                           .timeout_ms = PATIENCE_MS,
@@ -252,7 +264,7 @@ static void exec_failed(struct relay *r, const struct http_client_answer *answer
 /* Streams get only half of the places, so that their input always finds one. */
 void relay_exec(const struct call *call, const struct agent *agent, const struct buf *body, bool streams) {
     struct relay relay = {
-        .call = *call, .count = &call->parts->relayed_execs, .failed = exec_failed, .records = streams};
+        .call = *call, .count = &call->modules->relays->execs, .failed = exec_failed, .records = streams};
     const struct http_field fields[] = {
         {"Content-Type", "application/x-protobuf"},
         {NESTED_RIGHTS_HEADER, caller_may(call->caller, RIGHT_ADMIN) ? "admin" : call->caller->rights}};
@@ -278,7 +290,7 @@ void relay_exec(const struct call *call, const struct agent *agent, const struct
 /* Each holds a piece of a load up to three times, so they are few. */
 void relay_volume(const struct call *call, const struct agent *agent, const char *target, const char *file_name) {
     static const struct http_field type = {"Content-Type", VOLUME_STREAM_TYPE};
-    struct relay relay = {.call = *call, .count = &call->parts->relayed_volumes, .failed = exec_failed};
+    struct relay relay = {.call = *call, .count = &call->modules->relays->volumes, .failed = exec_failed};
     const struct http_client_request request = {.address = agent->http,
                                                 .method = call->request->method,
                                                 .target = target,

@@ -10,6 +10,9 @@
 
 #include "scheduler/api/call.h"
 
+struct relays *relays_new(void); /* Returns NULL without memory. */
+void relays_free(struct relays *relays);
+
 /* Whether another master has handed this request on. */
 bool relay_brought(const struct http_request *request);
 /* Hands a change to the leader. It is 503 if the leader does not answer, and the text says whether it may have

@@ -90,7 +90,7 @@ void series_tick(struct series *s, uint64_t now_ms) {
 }
 
 void admin_series(struct call *call) {
-    const struct series *s = call->parts->series;
+    const struct series *s = call->modules->series;
     uint64_t since = 0;
     struct buf body;
     struct json_writer w;
