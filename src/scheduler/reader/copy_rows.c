@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "scheduler/frameworks/events.h"
+#include "scheduler/state/slot_phase.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_need.h"
 
@@ -84,9 +85,11 @@ static void end_write(struct json_writer *w, const struct view *view, const stru
 
 static const char *copy_status(const struct state *state, const struct slot *slot, const struct task *task, bool old) {
     bool wanted = slot_wanted(state_service(state, slot->service), slot);
-    if (!task && slot->result != SLOT_OPEN) return slot_result_name(slot->result);
+    enum slot_phase phase = slot_copy_phase(slot);
+    if (!task && phase == SLOT_ENDED) return slot_result_name(slot->result);
     if (!task) return !wanted ? "stopped" : slot->failures ? "restarting" : "waiting";
-    if (!wanted || task->kill_wanted || (old ? slot->old_stop_ms : slot->stop_ms)) return "stopping";
+    bool leaves = old ? phase_old_leaves(slot_phase(slot)) : phase == SLOT_LEAVING;
+    if (!wanted || task->kill_wanted || leaves) return "stopping";
     if (task->state == TASK_UNREACHABLE) return "unreachable";
     if (task->has_healthy && !task->healthy) return "unhealthy";
     return copy_ready(state, task->number, old ? slot->old_version : slot->version) ? "running" : "starting";

@@ -8,6 +8,7 @@
 #include "scheduler/reader/volume_reasons.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/service_steps.h"
+#include "scheduler/state/slot_phase.h"
 
 #define REASON_BYTES   4096
 #define MESSAGE_BYTES  300
@@ -78,7 +79,7 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
     e->d->running += is_running(task) || is_running(state_task(state, slot->old_task));
     if (!slot_wanted(e->service, slot)) return;
     e->d->ready += slot_endpoint(state, slot) != NULL;
-    e->d->updated += slot->version == e->service->version && !slot->replace_ms;
+    e->d->updated += slot->version == e->service->version && !phase_replaces(slot_phase(slot));
     if (is_overdue(e, slot)) finding_add(&e->overdue, slot);
     if (slot->result != SLOT_OPEN) {
         e->finished += slot->result == SLOT_FINISHED;

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "scheduler/state/apply_services.h"
+#include "scheduler/state/slot_phase.h"
 
 static uint64_t now_of(const struct apply *a) {
     return slot_time(a->state->cluster_ms);
@@ -127,7 +128,7 @@ static bool slot_step_apply(struct apply *a, const struct service *service, cons
     const struct slot *found = state_slot(a->state, asked->slot);
     if (!found || found->service != service->number) return false;
     enum step due = slot_step(a->state, found, a->state->cluster_ms);
-    if (due == STEP_launch) due = found->old_task && !found->old_stop_ms ? STEP_make_room : STEP_none;
+    if (due == STEP_launch) due = phase_old_serves(slot_phase(found)) ? STEP_make_room : STEP_none;
     if (due == STEP_none || strcmp(step_name(due), asked->what) != 0) return false;
     struct slot *slot = slot_change(a->state, found->number);
     slot_step_take(a, service, slot, due);

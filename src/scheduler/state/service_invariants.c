@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "scheduler/state/service_change.h"
+#include "scheduler/state/slot_phase.h"
 
 bool slot_label_valid(const char *label) {
     size_t len = strlen(label);
@@ -61,9 +62,10 @@ static const char *slot_fault(const struct state *state, const struct service *s
                               const struct slot *before) {
     uint64_t least = before ? before->index + 1 : 1;
     if (service->job ? slot->index < least : slot->index != least) return "the index of a slot";
-    if (service->job ? !slot_label_valid(slot->label) || slot->replace_ms : *slot->label) return "the kind of a slot";
+    bool replaces = phase_replaces(slot_phase(slot));
+    if (service->job ? !slot_label_valid(slot->label) || replaces : *slot->label) return "the kind of a slot";
     if (!version_belongs(state, slot->version, service->number)) return "the version of a slot";
-    if (slot->old_task ? !version_belongs(state, slot->old_version, service->number) || !slot->replace_ms
+    if (slot->old_task ? !version_belongs(state, slot->old_version, service->number) || !replaces
                        : slot->old_version || slot->old_stop_ms)
         return "the old copy of a slot";
     if (slot->result > (slot->task ? SLOT_OPEN : SLOT_CANCELLED)) return "the result of a slot";

@@ -4,6 +4,7 @@
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/service_change.h"
+#include "scheduler/state/slot_phase.h"
 
 const char *step_name(enum step step) {
 #define STEP_NAME(name) #name,
@@ -27,6 +28,7 @@ struct look {
     const struct state *state;
     const struct service *service;
     const struct slot *slot;
+    enum slot_phase phase;
     uint64_t now;
     bool outdated; /* the slot is to take the wanted version */
 };
@@ -55,8 +57,7 @@ static bool kill_due(const struct look *l, uint64_t task, uint64_t stop_ms) {
 }
 
 static enum step launch_step(const struct look *l) {
-    const struct slot *slot = l->slot;
-    return !slot->task && slot->result == SLOT_OPEN && l->now >= slot->not_before_ms ? STEP_launch : STEP_none;
+    return slot_copy_phase(l->slot) == SLOT_EMPTY && l->now >= l->slot->not_before_ms ? STEP_launch : STEP_none;
 }
 
 /* A copy of a stopped service does not wait for its clients, because they have no other copy to go to. */
@@ -66,16 +67,23 @@ static bool must_leave(const struct look *l, uint64_t task, uint64_t stop_ms) {
 
 static enum step unwanted_step(const struct look *l) {
     const struct slot *slot = l->slot;
-    if (must_leave(l, slot->task, slot->stop_ms) || must_leave(l, slot->old_task, slot->old_stop_ms))
+    switch (l->phase) {
+    case SLOT_EMPTY:
+        return l->service->job || slot->failures ? STEP_retire : STEP_none;
+    case SLOT_ENDED:
+        return l->service->job ? STEP_none : STEP_retire;
+    case SLOT_GAP:
         return STEP_retire;
-    if (slot->task || slot->old_task) return STEP_none;
-    if (l->service->job) return slot->result == SLOT_OPEN ? STEP_retire : STEP_none;
-    return slot->replace_ms || slot->failures || slot->result != SLOT_OPEN ? STEP_retire : STEP_none;
+    default:
+        return must_leave(l, slot->task, slot->stop_ms) || must_leave(l, slot->old_task, slot->old_stop_ms)
+                   ? STEP_retire
+                   : STEP_none;
+    }
 }
 
 /* A run waits until all earlier ones have ended: invariant runs_do_not_overlap. */
 static enum step run_step(const struct look *l) {
-    if (l->outdated && !l->slot->task && l->slot->result == SLOT_OPEN) return STEP_retarget; /* an update may mend it */
+    if (l->outdated && l->phase == SLOT_EMPTY) return STEP_retarget; /* an update may mend it */
     if (launch_step(l) == STEP_none) return STEP_none;
     for (const struct slot *run = NULL; l->service->open > 1 && (run = service_slot_after(l->service, run)) != l->slot;)
         if (run->result == SLOT_OPEN) return STEP_none;
@@ -85,46 +93,89 @@ static enum step run_step(const struct look *l) {
 /* Returns the step of a slot whose replacement was under way when the wanted version changed. */
 static enum step overtaken_step(const struct look *l) {
     const struct slot *slot = l->slot;
-    bool serves_alone = slot->ready_ms && !slot->stop_ms && !copy_ready(l->state, slot->old_task, slot->old_version);
-    if (slot->old_task && serves_alone) return slot->old_stop_ms ? STEP_none : STEP_withdraw;
-    if (slot->old_version == l->service->version && lives_on(l, slot->old_task)) return STEP_undo;
-    if (!slot->task) return STEP_retarget;
-    if (!slot->old_task) return STEP_finish;
-    return slot->old_stop_ms || slot->stop_ms ? STEP_none : STEP_discard;
-}
-
-static enum step replacing_step(const struct look *l) {
-    const struct slot *slot = l->slot;
-    const struct rollout *rollout = service_rollout(l->state, l->service);
-    bool updating = l->service->phase == SERVICE_UPDATING;
-    bool passed = slot->result == SLOT_FINISHED ||
-                  (slot->ready_ms && !slot->stop_ms && l->now >= time_add(slot->ready_ms, rollout->monitor_ms));
-    bool overdue = updating && !passed && !slot->ready_ms && !slot->old_stop_ms &&
-                   l->now >= time_add(slot->replace_ms, rollout->deadline_ms);
-    bool alone = state_keeps_volumes(l->state) && slot_writes_alone(l->state, slot);
-    if (alone && overdue) return STEP_time_out; /* the planner has not withdrawn a copy that had no successor */
-    if (slot->old_task && !slot->old_stop_ms) {
-        bool moving = slot->old_version == slot->version && lives_on(l, slot->old_task);
-        if (moving && !slot->task && !on_drained_machine(l, slot->old_task)) return STEP_undo;
-        if (passed || rollout->stop_first || alone) return STEP_withdraw;
-        if (task_volume_moves(l->state, state_task(l->state, slot->old_task), slot->old_version)) return STEP_withdraw;
+    bool only_new_serves =
+        slot_copy_phase(slot) == SLOT_SERVING && !copy_ready(l->state, slot->old_task, slot->old_version);
+    bool old_is_wanted = slot->old_version == l->service->version && lives_on(l, slot->old_task);
+    if (old_is_wanted && !only_new_serves) return STEP_undo;
+    switch (l->phase) {
+    case SLOT_OLD_ALONE:
+    case SLOT_OLD_LEAVES:
+    case SLOT_GAP:
+        return STEP_retarget;
+    case SLOT_NEW_STARTS:
+        return STEP_discard;
+    case SLOT_BOTH_SERVE:
+        return only_new_serves ? STEP_withdraw : STEP_discard;
+    case SLOT_NEW_ALONE:
+        return STEP_finish;
+    default: /* One of the two copies leaves, and its end is awaited. */
+        return STEP_none;
     }
-    /* In a rollback or drain, an unhealthy copy blocks further replacements to protect the other copies. The last copy
-     * of a rollback has no others to protect. */
-    bool last = l->service->phase == SERVICE_ROLLING_BACK && all_slots_updated(l->state, l->service);
-    if (!slot->old_task && (passed || last)) return STEP_finish;
-    if (overdue) return STEP_time_out;
-    return slot->old_task && (rollout->stop_first || alone) ? STEP_none : launch_step(l);
 }
 
-static bool wants_replacing(const struct look *l) {
+/* Whether the new copy has been ready for the time of `monitor`, or has done its work. */
+static bool new_copy_passed(const struct look *l) {
+    if (l->slot->result == SLOT_FINISHED) return true;
+    return slot_copy_phase(l->slot) == SLOT_SERVING &&
+           l->now >= time_add(l->slot->ready_ms, service_rollout(l->state, l->service)->monitor_ms);
+}
+
+static bool new_copy_overdue(const struct look *l) {
+    if (l->service->phase != SERVICE_UPDATING || l->slot->ready_ms || l->slot->result == SLOT_FINISHED) return false;
+    return l->now >= time_add(l->slot->replace_ms, service_rollout(l->state, l->service)->deadline_ms);
+}
+
+static bool writes_alone(const struct look *l) {
+    return state_keeps_volumes(l->state) && slot_writes_alone(l->state, l->slot);
+}
+
+static bool stops_first(const struct look *l) {
+    return service_rollout(l->state, l->service)->stop_first || writes_alone(l);
+}
+
+/* Whether the copy was to leave a machine that is no longer being drained. */
+static bool drain_called_off(const struct look *l) {
     const struct slot *slot = l->slot;
-    if (slot->stop_ms) return false;
-    /* Slots with a copy try the new version first. An empty slot that finds no machine would fail a good update. */
-    if (l->outdated)
-        return slot->task || slot->failures || slot->result != SLOT_OPEN || map_count(&l->service->machines) == 0;
+    return slot->old_version == slot->version && lives_on(l, slot->old_task) && !on_drained_machine(l, slot->old_task);
+}
+
+static enum step old_serves_step(const struct look *l) {
+    const struct slot *slot = l->slot;
+    bool overdue = new_copy_overdue(l);
+    if (overdue && writes_alone(l))
+        return STEP_time_out; /* The planner has not withdrawn a copy without a successor. */
+    if (l->phase == SLOT_OLD_ALONE && drain_called_off(l)) return STEP_undo;
+    if (new_copy_passed(l) || stops_first(l)) return STEP_withdraw;
+    if (task_volume_moves(l->state, state_task(l->state, slot->old_task), slot->old_version)) return STEP_withdraw;
+    return overdue ? STEP_time_out : launch_step(l);
+}
+
+/* In a rollback or drain, an unhealthy copy blocks further replacements to protect the other copies. The last copy of a
+ * rollback has no others to protect. */
+static enum step old_ended_step(const struct look *l) {
+    bool last = l->service->phase == SERVICE_ROLLING_BACK && all_slots_updated(l->state, l->service);
+    if (last || new_copy_passed(l)) return STEP_finish;
+    return new_copy_overdue(l) ? STEP_time_out : launch_step(l);
+}
+
+static bool may_begin(const struct look *l) {
+    const struct rollout *rollout = service_rollout(l->state, l->service);
+    uint64_t last = l->service->progress_ms;
+    return l->service->replacing < rollout->parallelism && (!last || l->now >= time_add(last, rollout->delay_ms));
+}
+
+/* Slots with a copy try the new version first. An empty slot that finds no machine would fail a good update. */
+static enum step vacant_step(const struct look *l) {
+    if (!l->outdated) return launch_step(l);
+    if (l->service->proven) return STEP_retarget;
+    bool tries = l->phase == SLOT_ENDED || l->slot->failures || map_count(&l->service->machines) == 0;
+    return tries && may_begin(l) ? STEP_begin : launch_step(l);
+}
+
+static enum step occupied_step(const struct look *l) {
     bool rolling = l->service->phase == SERVICE_UPDATING || l->service->phase == SERVICE_ROLLING_BACK;
-    return !rolling && on_drained_machine(l, slot->task);
+    bool must_go = l->outdated || (!rolling && on_drained_machine(l, l->slot->task));
+    return must_go && may_begin(l) ? STEP_begin : STEP_none;
 }
 
 /* An unreachable copy is lost only with the launch of its replacement, unless it holds something up. */
@@ -132,7 +183,7 @@ static enum step unreachable_step(const struct look *l) {
     const struct slot *slot = l->slot;
     bool restarts = slot_restarts(l->state, slot, SLOT_LOST);
     if (at_home(l, copy_unreachable(l->state, slot->task) ? slot->task : slot->old_task)) return STEP_none;
-    if (slot->replace_ms || slot->stop_ms) return STEP_give_up;
+    if (phase_replaces(l->phase) || l->phase == SLOT_LEAVING) return STEP_give_up;
     if (l->service->job && !restarts) return l->service->open > 1 ? STEP_give_up : STEP_none;
     if (l->outdated) return STEP_give_up;
     return restarts ? STEP_launch : STEP_none;
@@ -161,17 +212,12 @@ static bool vacate_due(const struct look *l) {
     return home.claimed || (home.agent && home.agent->status == AGENT_ACTIVE && !task_predates_volumes(l->state, task));
 }
 
-static bool may_begin(const struct look *l) {
-    const struct rollout *rollout = service_rollout(l->state, l->service);
-    uint64_t last = l->service->progress_ms;
-    return l->service->replacing < rollout->parallelism && (!last || l->now >= time_add(last, rollout->delay_ms));
-}
-
 enum step slot_step(const struct state *state, const struct slot *slot, uint64_t cluster_ms) {
     const struct service *service = state_service(state, slot->service);
     const struct look l = {.state = state,
                            .service = service,
                            .slot = slot,
+                           .phase = slot_phase(slot),
                            .now = slot_time(cluster_ms),
                            .outdated = slot->version != service->version && service->phase != SERVICE_PAUSED};
     if (pin_due(&l)) return STEP_pin;
@@ -180,9 +226,29 @@ enum step slot_step(const struct state *state, const struct slot *slot, uint64_t
     if (copy_unreachable(state, slot->task) || copy_unreachable(state, slot->old_task)) return unreachable_step(&l);
     if (vacate_due(&l)) return STEP_vacate;
     if (service->job) return run_step(&l);
-    if (slot->replace_ms) return l.outdated ? overtaken_step(&l) : replacing_step(&l);
-    if (l.outdated && !slot->task && service->proven) return STEP_retarget;
-    return wants_replacing(&l) && may_begin(&l) ? STEP_begin : launch_step(&l);
+    if (l.outdated && phase_replaces(l.phase)) return overtaken_step(&l);
+    switch (l.phase) {
+    case SLOT_EMPTY:
+    case SLOT_ENDED:
+        return vacant_step(&l);
+    case SLOT_STARTING:
+    case SLOT_SERVING:
+        return occupied_step(&l);
+    case SLOT_OLD_ALONE:
+    case SLOT_NEW_STARTS:
+    case SLOT_BOTH_SERVE:
+    case SLOT_NEW_LEAVES:
+        return old_serves_step(&l);
+    case SLOT_OLD_LEAVES:
+        return stops_first(&l) ? STEP_none : launch_step(&l);
+    case SLOT_GAP:
+    case SLOT_NEW_ALONE:
+        return old_ended_step(&l);
+    case SLOT_LEAVING:
+    case SLOT_HANDED_OVER:
+        break;
+    }
+    return STEP_none;
 }
 
 /* ---- a service ---- */

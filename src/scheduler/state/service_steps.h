@@ -10,6 +10,7 @@
  *
  * WITHDRAW comes before LAUNCH if the order is stop-first, or if the new copy fits only in the old one's place.
  * From feature level 2 on, a copy that writes a volume stops first too, and stays with that volume (homes.h).
+ * slot_phase.h draws the phases between these steps.
  * The delay before a restart is not computed here: restart_decide in apply_copy.c sets it when a copy ends. */
 #ifndef CONCLAVE_SCHEDULER_SERVICE_STEPS_H
 #define CONCLAVE_SCHEDULER_SERVICE_STEPS_H

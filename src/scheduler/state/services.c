@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "scheduler/state/service_change.h"
+#include "scheduler/state/slot_phase.h"
 
 const struct service *state_service(const struct state *state, uint64_t number) {
     return slab_get(&state->services, number);
@@ -127,9 +128,9 @@ bool slot_wanted(const struct service *service, const struct slot *slot) {
 
 const struct task *slot_endpoint(const struct state *state, const struct slot *slot) {
     if (!slot_wanted(state_service(state, slot->service), slot)) return NULL;
-    if (!slot->old_stop_ms && copy_ready(state, slot->old_task, slot->old_version))
+    if (phase_old_serves(slot_phase(slot)) && copy_ready(state, slot->old_task, slot->old_version))
         return state_task(state, slot->old_task);
-    return slot->ready_ms && !slot->stop_ms ? state_task(state, slot->task) : NULL;
+    return slot_copy_phase(slot) == SLOT_SERVING ? state_task(state, slot->task) : NULL;
 }
 
 const struct task *slot_end(const struct state *state, const struct slot *slot, unsigned i) {

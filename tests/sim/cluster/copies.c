@@ -23,6 +23,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/slot_phase.h"
 
 const char *const owned_names[OWNED_COUNT] = {"web", "db", "job"};
 
@@ -123,7 +124,7 @@ static void judge_loss(struct cluster *c, const struct state *state, struct copy
         state_cluster_ms(state) < back_ms + state_config(state)->agent_timeout_ms)
         cluster_red(c, "not-awaited", "%s is replaced on a machine that has only just returned", copy->id);
     copy->awaited = !service->job && service->phase == SERVICE_STEADY && slot_wanted(service, slot) &&
-                    slot->replace_ms == 0 && slot->stop_ms == 0 && !task->kill_wanted;
+                    !phase_replaces(slot_phase(slot)) && slot_phase(slot) != SLOT_LEAVING && !task->kill_wanted;
 }
 
 static void judge_copy(struct cluster *c, const struct state *state, struct copy *copy, bool by_planner) {
@@ -139,7 +140,7 @@ static void judge_copy(struct cluster *c, const struct state *state, struct copy
     if (task == NULL || slot == NULL) return;
     judge_loss(c, state, copy, task, slot);
     if (task->state == TASK_FAILED && !copy->killed && !copy->leaves) copy->failed_ms = now_ms;
-    copy->leaves = slot->task != copy->task || slot->stop_ms > 0;
+    copy->leaves = slot->task != copy->task || slot_copy_phase(slot) == SLOT_LEAVING;
     if (task->kill_wanted && !copy->killed && by_planner && task->healthy &&
         !state_service(state, slot->service)->stopped && copy->unlisted_ms > 0 &&
         now_ms < copy->unlisted_ms + COPIES_DRAIN_MS)

@@ -5,6 +5,7 @@
 #include "scheduler/planner/job_clock.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/state/service_steps.h"
+#include "scheduler/state/slot_phase.h"
 
 __typeof__(spec_read) __real_spec_read, __wrap_spec_read;
 __typeof__(slot_step) __real_slot_step, __wrap_slot_step;
@@ -30,8 +31,7 @@ enum step __wrap_slot_step(const struct state *state, const struct slot *slot, u
     if (MUTANT(DEADLINE_PASSES) && step == STEP_time_out && slot->old_task == 0) return STEP_finish;
     if (MUTANT(GIVEN_UP_EARLY) && step == STEP_launch && slot->task != 0) return STEP_give_up;
     if (step != STEP_none) return step;
-    if (MUTANT(WITHDRAWN_EARLY) && slot->task != 0 && slot->old_task != 0 && slot->old_stop_ms == 0)
-        return STEP_withdraw;
+    if (MUTANT(WITHDRAWN_EARLY) && slot->task != 0 && phase_old_serves(slot_phase(slot))) return STEP_withdraw;
     if (MUTANT(QUEUE_IGNORED) && slot->due != 0 && slot->task == 0 && slot->result == SLOT_OPEN) return STEP_launch;
     return step;
 }
