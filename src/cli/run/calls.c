@@ -2,81 +2,67 @@
 #include "cli/run/run.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "cli/client/client.h"
-#include "services/spec_container.h"
+#include "mesos/v1/scheduler.pb-c.h"
+#include "services/spec_task.h"
 #include "wire/json.h"
-#include "wire/json_write.h"
-#include "wire/resources_mesos.h"
-#include "wire/task_labels.h"
 
 #define FAILOVER_SECONDS 60
 #define CALL_MS          5000
 #define BODY_MAX         (4u << 20) /* the longest command line of Linux, quoted */
+#define TASK_ARENA_BYTES (4u << 20)
 
-static void value_object(struct json_writer *w, const char *key, const char *value) {
-    json_key(w, key);
-    json_begin_object(w);
-    json_key(w, "value");
-    json_string(w, value);
-    json_end_object(w);
+typedef Mesos__V1__Scheduler__Call Call;
+#define CALL_TYPE(name) MESOS__V1__SCHEDULER__CALL__TYPE__##name
+/* Points to an id of that type, which lives as long as the block. */
+#define ID(Type, descriptor_name, text)                                                                                \
+    (&(Mesos__V1__##Type){PROTOBUF_C_MESSAGE_INIT(&mesos__v1__##descriptor_name##__descriptor), (char *)(text)})
+
+static Call call_of(Mesos__V1__Scheduler__Call__Type type) {
+    Call call = MESOS__V1__SCHEDULER__CALL__INIT;
+    call.has_type = true;
+    call.type = type;
+    return call;
 }
 
-void run_subscribe_body(const struct run_task *t, struct buf *ret) {
-    struct json_writer w;
+static int body_write(const Call *call, struct buf *ret) {
     buf_init(ret, BODY_MAX);
-    json_writer_init(&w, ret);
-    json_begin_object(&w);
-    json_key(&w, "type");
-    json_string(&w, "SUBSCRIBE");
-    if (t->framework_id[0]) value_object(&w, "framework_id", t->framework_id);
-    json_key(&w, "subscribe");
-    json_begin_object(&w);
-    json_key(&w, "framework_info");
-    json_begin_object(&w);
-    json_key(&w, "user");
-    json_string(&w, t->user ? t->user : options_user());
-    if (t->role) json_key(&w, "role"), json_string(&w, t->role);
-    json_key(&w, "name");
-    json_string(&w, t->name);
-    json_key(&w, "capabilities"); /* Without it, no agent with a free GPU is offered. */
-    json_begin_array(&w);
-    json_begin_object(&w);
-    json_key(&w, "type");
-    json_string(&w, "GPU_RESOURCES");
-    json_end_object(&w);
-    json_end_array(&w);
-    json_key(&w, "failover_timeout");
-    json_u64(&w, FAILOVER_SECONDS);
-    if (t->framework_id[0]) value_object(&w, "id", t->framework_id);
-    json_end_object(&w);
-    json_end_object(&w);
-    json_end_object(&w);
-    (void)buf_append_byte(ret, '\0');
+    int rc = json_print(&call->base, JSON_ONLY_SET, ret);
+    return rc ? rc : buf_append_byte(ret, '\0');
 }
 
-static void call_begin(struct json_writer *w, struct buf *body, const struct run_task *t, const char *type) {
-    buf_init(body, BODY_MAX);
-    json_writer_init(w, body);
-    json_begin_object(w);
-    json_key(w, "type");
-    json_string(w, type);
-    value_object(w, "framework_id", t->framework_id);
+int run_subscribe_body(const struct run_task *t, struct buf *ret) {
+    Mesos__V1__FrameworkInfo__Capability gpus = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__INIT, *capabilities = &gpus;
+    Mesos__V1__FrameworkInfo info = MESOS__V1__FRAMEWORK_INFO__INIT;
+    Mesos__V1__Scheduler__Call__Subscribe subscribe = MESOS__V1__SCHEDULER__CALL__SUBSCRIBE__INIT;
+    Call call = call_of(CALL_TYPE(SUBSCRIBE));
+    gpus.has_type = true; /* Without this capability, no agent with a free GPU is offered. */
+    gpus.type = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__TYPE__GPU_RESOURCES;
+    info.user = t->spec.user ? t->spec.user : (char *)options_user();
+    info.name = (char *)t->name;
+    if (t->role) info.role = (char *)t->role;
+    info.n_capabilities = 1;
+    info.capabilities = &capabilities;
+    info.has_failover_timeout = true;
+    info.failover_timeout = FAILOVER_SECONDS;
+    call.framework_id = info.id = t->framework_id[0] ? ID(FrameworkID, framework_id, t->framework_id) : NULL;
+    subscribe.framework_info = &info;
+    call.subscribe = &subscribe;
+    return body_write(&call, ret);
 }
 
 /* Sends the call. ERR_INVALID with a text: the leader refuses it, and will again. */
-static int call_send(struct json_writer *w, struct buf *body, const struct run_task *t, struct err *err) {
+static int call_send(const struct run_task *t, Call call, struct err *err) {
     char stream[96];
     struct answer answer;
-    json_end_object(w);
-    int rc = json_writer_finish(w);
-    if (rc == 0) rc = buf_append_byte(body, '\0');
+    struct buf body;
+    call.framework_id = ID(FrameworkID, framework_id, t->framework_id);
+    int rc = body_write(&call, &body);
     (void)snprintf(stream, sizeof stream, "Mesos-Stream-Id: %s", t->stream_id);
     const struct request request = {.method = "POST",
                                     .path = "/api/v1/scheduler",
-                                    .body = (const char *)body->data,
+                                    .body = (const char *)body.data,
                                     .timeout_ms = CALL_MS,
                                     .headers = {stream}};
     if (rc == 0) {
@@ -87,203 +73,87 @@ static int call_send(struct json_writer *w, struct buf *body, const struct run_t
                          answer.body.data ? (const char *)answer.body.data : "");
         answer_done(&answer);
     }
-    buf_done(body);
+    buf_done(&body);
     return rc;
 }
 
-static int call_end(struct json_writer *w, struct buf *body, const struct run_task *t) {
-    return call_send(w, body, t, NULL);
+int run_suppress(const struct run_task *t) {
+    return call_send(t, call_of(CALL_TYPE(SUPPRESS)), NULL);
 }
 
-int run_call(const struct run_task *t, const char *type) {
-    struct buf body;
-    struct json_writer w;
-    call_begin(&w, &body, t, type);
-    return call_end(&w, &body, t);
+int run_teardown(const struct run_task *t) {
+    return call_send(t, call_of(CALL_TYPE(TEARDOWN)), NULL);
 }
 
 int run_kill(const struct run_task *t) {
-    struct buf body;
-    struct json_writer w;
-    call_begin(&w, &body, t, "KILL");
-    json_key(&w, "kill");
-    json_begin_object(&w);
-    value_object(&w, "task_id", t->name);
-    json_end_object(&w);
-    return call_end(&w, &body, t);
+    Mesos__V1__Scheduler__Call__Kill kill = MESOS__V1__SCHEDULER__CALL__KILL__INIT;
+    Call call = call_of(CALL_TYPE(KILL));
+    kill.task_id = ID(TaskID, task_id, t->name);
+    call.kill = &kill;
+    return call_send(t, call, NULL);
 }
 
 int run_reconcile(const struct run_task *t) {
-    struct buf body;
-    struct json_writer w;
-    call_begin(&w, &body, t, "RECONCILE");
-    json_key(&w, "reconcile");
-    json_begin_object(&w);
-    json_key(&w, "tasks");
-    json_begin_array(&w);
-    json_begin_object(&w);
-    value_object(&w, "task_id", t->name);
-    json_end_object(&w);
-    json_end_array(&w);
-    json_end_object(&w);
-    return call_end(&w, &body, t);
+    Mesos__V1__Scheduler__Call__Reconcile__Task task = MESOS__V1__SCHEDULER__CALL__RECONCILE__TASK__INIT,
+                                                *tasks = &task;
+    Mesos__V1__Scheduler__Call__Reconcile reconcile = MESOS__V1__SCHEDULER__CALL__RECONCILE__INIT;
+    Call call = call_of(CALL_TYPE(RECONCILE));
+    task.task_id = ID(TaskID, task_id, t->name);
+    reconcile.n_tasks = 1;
+    reconcile.tasks = &tasks;
+    call.reconcile = &reconcile;
+    return call_send(t, call, NULL);
 }
 
 int run_acknowledge(const struct run_task *t, const Mesos__V1__TaskStatus *s) {
-    struct buf body, uuid;
-    struct json_writer w;
-    buf_init(&uuid, 64);
-    (void)json_append_base64(&uuid, s->uuid.data, s->uuid.len);
-    call_begin(&w, &body, t, "ACKNOWLEDGE");
-    json_key(&w, "acknowledge");
-    json_begin_object(&w);
-    value_object(&w, "agent_id", s->agent_id->value);
-    value_object(&w, "task_id", s->task_id->value);
-    json_key(&w, "uuid");
-    json_raw(&w, uuid.data, uuid.len);
-    json_end_object(&w);
-    buf_done(&uuid);
-    return call_end(&w, &body, t);
-}
-
-static void offer_ids(struct json_writer *w, const Mesos__V1__Offer *offer) {
-    json_key(w, "offer_ids");
-    json_begin_array(w);
-    json_message(w, &offer->id->base, 0);
-    json_end_array(w);
-}
-
-static void environment_put(struct json_writer *w, const struct flag_list *variables) {
-    json_key(w, "environment");
-    json_begin_object(w);
-    json_key(w, "variables");
-    json_begin_array(w);
-    for (size_t i = 0; i < variables->count; i++) {
-        const char *item = variables->items[i];
-        size_t len = strcspn(item, "=");
-        const char *value = item[len] ? item + len + 1 : getenv(item);
-        if (!value) continue;
-        json_begin_object(w);
-        json_key(w, "name"), json_string_len(w, item, len);
-        json_key(w, "value"), json_string(w, value);
-        json_end_object(w);
-    }
-    json_end_array(w);
-    json_end_object(w);
-}
-
-static bool user_of_image(const struct run_task *t) {
-    return spec_user_of_image(&(Conclave__Services__Spec){.image = (char *)t->image, .user = (char *)t->user});
-}
-
-static void parameter_put(struct json_writer *w, const char *key, const char *value) {
-    json_begin_object(w);
-    json_key(w, "key"), json_string(w, key);
-    json_key(w, "value"), json_string(w, value);
-    json_end_object(w);
-}
-
-static void directory_put(struct json_writer *w, const char *directory) {
-    json_key(w, "labels"), json_begin_object(w);
-    json_key(w, "labels"), json_begin_array(w);
-    parameter_put(w, LABEL_WORKING_DIR, directory);
-    json_end_array(w);
-    json_end_object(w);
-}
-
-static void container_put(struct json_writer *w, const struct run_task *t) {
-    json_key(w, "container"), json_begin_object(w);
-    json_key(w, "type"), json_string(w, "DOCKER");
-    json_key(w, "docker"), json_begin_object(w);
-    json_key(w, "image"), json_string(w, t->image);
-    json_key(w, "parameters"), json_begin_array(w);
-    if (user_of_image(t)) parameter_put(w, "user", t->user);
-    for (size_t i = 0; i < t->volumes.count; i++)
-        parameter_put(w, "volume", t->volumes.items[i]);
-    json_end_array(w);
-    json_end_object(w);
-    json_end_object(w);
-}
-
-/* One word is a line for the shell. Several are a program and its arguments, the first of which is its name. An image's
- * entrypoint gets the words instead, and also a single one without a space. */
-static void command_object(struct json_writer *w, const struct run_task *t) {
-    bool shell = t->word_count == 1 && (!t->image || strpbrk(t->words[0], " \t\n;|"));
-    json_begin_object(w);
-    json_key(w, "shell");
-    json_bool(w, shell);
-    if (shell || !t->image) json_key(w, "value"), json_string(w, t->words[0]);
-    if (t->image && t->user && !user_of_image(t)) json_key(w, "user"), json_string(w, t->user);
-    if (t->variables.count) environment_put(w, &t->variables);
-    if (!shell) {
-        json_key(w, "arguments");
-        json_begin_array(w);
-        for (int i = 0; i < t->word_count; i++)
-            json_string(w, t->words[i]);
-        json_end_array(w);
-    }
-    json_end_object(w);
-}
-
-static void task_name(struct json_writer *w, const struct run_task *t) {
-    struct buf name;
-    buf_init(&name, BODY_MAX);
-    if (t->image) (void)buf_append_str(&name, t->image);
-    for (int i = 0; i < t->word_count; i++)
-        (void)buf_printf(&name, "%s%s", name.len ? " " : "", t->words[i]);
-    json_key(w, "name");
-    json_string_len(w, (const char *)name.data, name.len);
-    buf_done(&name);
+    Mesos__V1__Scheduler__Call__Acknowledge acknowledge = MESOS__V1__SCHEDULER__CALL__ACKNOWLEDGE__INIT;
+    Call call = call_of(CALL_TYPE(ACKNOWLEDGE));
+    acknowledge.agent_id = s->agent_id;
+    acknowledge.task_id = s->task_id;
+    acknowledge.uuid = s->uuid;
+    call.acknowledge = &acknowledge;
+    return call_send(t, call, NULL);
 }
 
 int run_accept(const struct run_task *t, const Mesos__V1__Offer *offer, const struct resources *taken,
                struct err *err) {
-    struct buf body;
-    struct json_writer w;
-    call_begin(&w, &body, t, "ACCEPT");
-    json_key(&w, "accept");
-    json_begin_object(&w);
-    offer_ids(&w, offer);
-    json_key(&w, "operations");
-    json_begin_array(&w);
-    json_begin_object(&w);
-    json_key(&w, "type");
-    json_string(&w, "LAUNCH");
-    json_key(&w, "launch");
-    json_begin_object(&w);
-    json_key(&w, "task_infos");
-    json_begin_array(&w);
-    json_begin_object(&w);
-    task_name(&w, t);
-    value_object(&w, "task_id", t->name);
-    value_object(&w, "agent_id", offer->agent_id->value);
-    json_key(&w, "resources");
-    resources_json_messages(&w, taken);
-    json_key(&w, "command");
-    command_object(&w, t);
-    if (t->image) container_put(&w, t);
-    if (t->directory) directory_put(&w, t->directory);
-    json_end_object(&w);
-    json_end_array(&w);
-    json_end_object(&w);
-    json_end_object(&w);
-    json_end_array(&w);
-    json_end_object(&w);
-    return call_send(&w, &body, t, err);
+    Mesos__V1__Offer__Operation__Launch launch = MESOS__V1__OFFER__OPERATION__LAUNCH__INIT;
+    Mesos__V1__Offer__Operation operation = MESOS__V1__OFFER__OPERATION__INIT, *operations = &operation;
+    Mesos__V1__Scheduler__Call__Accept accept = MESOS__V1__SCHEDULER__CALL__ACCEPT__INIT;
+    Mesos__V1__OfferID *offer_ids = offer->id;
+    Call call = call_of(CALL_TYPE(ACCEPT));
+    const struct task_recipe recipe = {.spec = &t->spec,
+                                       .policy = &t->policy,
+                                       .name = t->title,
+                                       .task_id = t->name,
+                                       .agent_id = offer->agent_id->value,
+                                       .taken = taken};
+    struct arena arena;
+    arena_init(&arena, TASK_ARENA_BYTES);
+    Mesos__V1__TaskInfo *task = spec_task(&recipe, &arena);
+    launch.n_task_infos = accept.n_operations = accept.n_offer_ids = 1;
+    launch.task_infos = &task;
+    operation.has_type = true;
+    operation.type = MESOS__V1__OFFER__OPERATION__TYPE__LAUNCH;
+    operation.launch = &launch;
+    accept.operations = &operations;
+    accept.offer_ids = &offer_ids;
+    call.accept = &accept;
+    int rc = call_send(t, call, err);
+    arena_done(&arena);
+    return rc;
 }
 
 int run_decline(const struct run_task *t, const Mesos__V1__Offer *offer, unsigned refuse_seconds) {
-    struct buf body;
-    struct json_writer w;
-    call_begin(&w, &body, t, "DECLINE");
-    json_key(&w, "decline");
-    json_begin_object(&w);
-    offer_ids(&w, offer);
-    json_key(&w, "filters");
-    json_begin_object(&w);
-    json_key(&w, "refuse_seconds");
-    json_u64(&w, refuse_seconds);
-    json_end_object(&w);
-    json_end_object(&w);
-    return call_end(&w, &body, t);
+    Mesos__V1__Filters filters = MESOS__V1__FILTERS__INIT;
+    Mesos__V1__Scheduler__Call__Decline decline = MESOS__V1__SCHEDULER__CALL__DECLINE__INIT;
+    Mesos__V1__OfferID *offer_ids = offer->id;
+    Call call = call_of(CALL_TYPE(DECLINE));
+    filters.has_refuse_seconds = true;
+    filters.refuse_seconds = refuse_seconds;
+    decline.n_offer_ids = 1;
+    decline.offer_ids = &offer_ids;
+    decline.filters = &filters;
+    call.decline = &decline;
+    return call_send(t, call, NULL);
 }

@@ -241,7 +241,7 @@ static void on_event(struct run *r, const Mesos__V1__Scheduler__Event *e) {
     } else if (e->offers) {
         for (size_t i = 0; i < e->offers->n_offers; i++)
             on_offer(r, e->offers->offers[i]);
-        if (r->launched) (void)run_call(&r->task, "SUPPRESS");
+        if (r->launched) (void)run_suppress(&r->task);
     } else if (e->update) {
         on_update(r, e->update->status);
     } else if (e->error) {
@@ -315,7 +315,7 @@ static void stream_read(struct run *r) {
     CURLM *multi = curl_multi_init();
     CHECK(multi);
     r->kill_due = false;
-    run_subscribe_body(&r->task, &body);
+    CHECK(run_subscribe_body(&r->task, &body) == 0);
     recordio_decoder_init(&r->records, RUN_RECORD_MAX);
     r->stream = stream_open(r, (const char *)body.data, headers);
     curl_multi_add_handle(multi, r->stream);
@@ -332,7 +332,7 @@ static void stream_read(struct run *r) {
     r->subscribed = false;
     if (run_over(r) && r->task.framework_id[0]) { /* the master takes calls only while the stream is open */
         if (!r->ended && r->launched) (void)run_kill(&r->task);
-        r->torn_down = run_call(&r->task, "TEARDOWN") == 0;
+        r->torn_down = run_teardown(&r->task) == 0;
     }
     curl_multi_remove_handle(multi, r->stream);
     curl_easy_cleanup(r->stream);
@@ -344,9 +344,18 @@ static void stream_read(struct run *r) {
 
 /* ---- the command line ---- */
 
-static const char *last_take(struct service_flags *flags, const char *flag) {
-    const struct flag_list values = service_flags_take(flags, flag);
-    return values.count ? values.items[values.count - 1] : NULL;
+/* Makes the task of the flags, and finds the machine of its volumes. Prints why that is not possible. */
+static bool run_prepare(struct run *r, struct service_put *p) {
+    struct service_client *c = &p->client;
+    struct flag_list volumes = {.count = 0};
+    int rc = run_task_fill(&r->task, &p->flags, &c->arena, &c->err);
+    if (rc == 0) volumes = service_flags_take(&p->flags, "volume,v");
+    if (rc == 0 && r->host)
+        volumes_tell_elsewhere(c, r->task.role, volumes, r->host);
+    else if (rc == 0)
+        rc = volumes_machine_for(c, r->task.role, volumes, &r->host);
+    if (rc) (void)fail(&c->err);
+    return rc == 0;
 }
 
 /* Returns true if the task is to run here. Otherwise the command is over, and *ret_exit is its exit status. */
@@ -369,39 +378,28 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
     service_flags_add(&p.flags, FOR_SERVICE, table);
     if (service_client_begin(&p.client, table, argc, argv, &rest, ret_exit)) return false;
     r->o = p.client.o;
-    r->task.words = p.flags.words = argv + rest;
-    r->task.word_count = argc - rest;
-    p.flags.word_count = (size_t)r->task.word_count;
+    p.flags.words = argv + rest;
+    p.flags.word_count = (size_t)(argc - rest);
     if (seconds) r->seconds = seconds;
     bool stays = p.name || p.waiting.detach;
     if (stays && !seconds && !r->host) {
         *ret_exit = service_client_end(&p.client, service_make(&p, !p.name));
         return false;
     }
-    r->task.variables = service_flags_take(&p.flags, "env,e");
-    r->task.user = last_take(&p.flags, "user,u");
-    r->task.role = last_take(&p.flags, "role");
-    r->task.directory = last_take(&p.flags, "workdir,w");
     int checked = service_flags_check(&p.flags, &err);
-    r->task.image = last_take(&p.flags, "image");
-    if (r->task.image) r->task.volumes = service_flags_take(&p.flags, "volume,v");
-    const char *flag = service_flags_first(&p.flags);
+    const char *flag = service_flags_foreign(&p.flags), *directory = service_flags_last(&p.flags, "workdir,w");
     int rc = stays  ? err_set(&err, ERR_INVALID, "--%s is only for a command without --name and -d%s",
                              seconds ? "timeout" : "host", seconds ? "" : "; give --constraint node.hostname==HOST")
              : flag ? err_set(&err, ERR_INVALID, "--%.*s is for a service: give it a --name%s", (int)strcspn(flag, ","),
                               flag, strcmp(flag, "constraint") ? "" : ", or choose a machine with --host")
                     : checked;
-    if (rc == 0 && !r->task.word_count && !r->task.image)
+    if (rc == 0 && !p.flags.word_count && !service_flags_last(&p.flags, "image"))
         rc = err_set(&err, ERR_INVALID, "COMMAND is missing: give one, or an --image");
-    if (rc == 0 && r->task.directory && !label_working_dir_valid(r->task.directory))
+    if (rc == 0 && directory && !label_working_dir_valid(directory))
         rc = err_set(&err, ERR_INVALID, "--workdir must be an absolute path");
     if (rc == 0) rc = resources_need_read(&p.flags.resources, &r->need, &err);
-    if (rc) *ret_exit = usage_error(&err);
-    if (rc == 0 && r->host) volumes_tell_elsewhere(&p.client, r->task.role, r->task.volumes, r->host);
-    if (rc || r->host || !volumes_machine_for(&p.client, r->task.role, r->task.volumes, &r->host)) return rc == 0;
-    (void)fail(&p.client.err);
-    *ret_exit = EXIT_NO_STATUS;
-    return false;
+    *ret_exit = rc ? usage_error(&err) : EXIT_NO_STATUS;
+    return rc == 0 && run_prepare(r, &p);
 }
 
 /* ---- the whole ---- */
@@ -512,5 +510,6 @@ int run_main(int argc, char **argv) {
     unread_input_tell();
     if (code == EXIT_INTERRUPTED) clearerr(stdout); /* a reader that has left, as head does, needs no message */
     resources_need_done(&r.need);
+    policy_done(&r.task.policy);
     return code;
 }

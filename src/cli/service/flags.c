@@ -9,6 +9,7 @@
 #include "wire/utf8.h"
 
 #define FOR_BOTH (FOR_SERVICE | FOR_JOB)
+#define FOR_ALL  (FOR_BOTH | FOR_TASK)
 
 struct setting {
     struct compose_service *service;
@@ -109,8 +110,8 @@ static const struct row {
     const char *key, *help;
 } rows[] = {
     {"unset", "NAME", FOR_UPDATE, any_unset, "", "remove a key of the file format: healthcheck, environment.LANG"},
-    {"image", "IMAGE", FOR_BOTH, last_set, "image", "run in this image, as in debian:12; the command may be left out"},
-    {"volume,v", "FROM:TO[:ro]", FOR_BOTH, list_set, "volumes",
+    {"image", "IMAGE", FOR_ALL, last_set, "image", "run in this image, as in debian:12; the command may be left out"},
+    {"volume,v", "FROM:TO[:ro]", FOR_ALL, list_set, "volumes",
      "mount a path of the machine, or a named volume, which stays on its machine, as its copy does"},
     {"count", "N", FOR_SERVICE, last_set, "deploy.replicas", "copies (1)"},
     {"cron", "ENTRY", FOR_JOB, last_set, "x-schedule.cron", "when the job runs, as in '0 3 * * *' (once, now)"},
@@ -122,11 +123,11 @@ static const struct row {
      "a port, such as http; the command finds its number in $PORT"},
     {"restart", "[WHEN]", FOR_BOTH, restart_set, "deploy.restart_policy.condition",
      "any (as services do), on-failure, on-failure:TIMES, or none (as jobs do)"},
-    {"env,e", "KEY=VALUE", FOR_BOTH, variables_set, "environment", "a variable; may be repeated"},
+    {"env,e", "KEY=VALUE", FOR_ALL, variables_set, "environment", "a variable; may be repeated"},
     {"label", "KEY=VALUE", FOR_BOTH, list_set, "labels", "a label; may be repeated"},
-    {"user,u", "USER", FOR_BOTH, last_set, "user", "who runs the command (you)"},
-    {"workdir,w", "PATH", FOR_BOTH, last_set, "working_dir", "where it runs (an empty directory of its own)"},
-    {"role", "ROLE", FOR_BOTH, last_set, "x-role", "whose share of the cluster it uses (*)"},
+    {"user,u", "USER", FOR_ALL, last_set, "user", "who runs the command (you)"},
+    {"workdir,w", "PATH", FOR_ALL, last_set, "working_dir", "where it runs (an empty directory of its own)"},
+    {"role", "ROLE", FOR_ALL, last_set, "x-role", "whose share of the cluster it uses (*)"},
     {"constraint", "RULE", FOR_BOTH, list_set, "deploy.placement.constraints",
      "as in 'node.attributes.rack != r9'; may be repeated"},
     {"max-per-machine", "N", FOR_SERVICE, last_set, "deploy.placement.max_replicas_per_node", "copies on one machine"},
@@ -162,6 +163,22 @@ const char *service_flags_first(const struct service_flags *flags) {
     return NULL;
 }
 
+const char *service_flags_last(const struct service_flags *flags, const char *flag) {
+    for (size_t i = 0; i < ROW_COUNT; i++)
+        if (flags->values[i].count && !strcmp(rows[i].flag, flag))
+            return flags->values[i].items[flags->values[i].count - 1];
+    return NULL;
+}
+
+const char *service_flags_foreign(const struct service_flags *flags) {
+    bool image = service_flags_last(flags, "image");
+    for (size_t i = 0; i < ROW_COUNT; i++) {
+        bool takes = (rows[i].uses & FOR_TASK) && (image || strcmp(rows[i].key, "volumes") != 0);
+        if (flags->values[i].count && !takes) return rows[i].flag;
+    }
+    return NULL;
+}
+
 struct flag_list service_flags_take(struct service_flags *flags, const char *flag) {
     struct flag_list taken = {.count = 0};
     for (size_t i = 0; i < ROW_COUNT; i++) {
@@ -182,12 +199,6 @@ static bool looks_like_image(const char *word) {
     return name && (strchr(word, ':') || (word[first] == '/' && memchr(word, '.', first)));
 }
 
-static bool image_given(const struct service_flags *flags) {
-    for (size_t i = 0; i < ROW_COUNT; i++)
-        if (flags->values[i].count && !strcmp(rows[i].flag, "image")) return true;
-    return false;
-}
-
 /* The output of a task is a file, so that it needs no process to collect it. A shell empties a file that > opens. */
 static void emptying_tell(const char *word) {
     for (const char *at = word; (at = strchr(at, '>')); at += strspn(at, ">")) {
@@ -206,7 +217,7 @@ int service_flags_check(const struct service_flags *flags, struct err *err) {
         if (!utf8_text_valid((const uint8_t *)flags->words[i], strlen(flags->words[i])))
             return err_set(err, ERR_INVALID, "the command is no UTF-8 text");
     if (!*first) return err_set(err, ERR_INVALID, "the command is empty");
-    if (looks_like_image(first) && !image_given(flags))
+    if (looks_like_image(first) && !service_flags_last(flags, "image"))
         return err_set(err, ERR_INVALID, "%.80s names an image: put --image before it", first);
     if (flags->word_count > 1 && flags->words[1][0] == '-' && *first != '/' && strpbrk(first, " \t\n"))
         return err_set(err, ERR_INVALID,
@@ -236,13 +247,20 @@ static int flag_blame(const struct row *row, const char *why, struct err *err) {
     return err_set(err, ERR_INVALID, "--%.*s: %s", (int)strcspn(row->flag, ","), row->flag, text);
 }
 
+int service_flags_set(const struct service_flags *flags, struct compose_service *service, struct arena *arena,
+                      struct err *err) {
+    const struct setting s = {service, arena, err};
+    for (size_t i = 0; i < ROW_COUNT; i++)
+        if (flags->values[i].count && rows[i].set(&s, rows[i].key, &flags->values[i]))
+            return flag_blame(&rows[i], err->text, err);
+    return 0;
+}
+
 int service_flags_apply(const struct service_flags *flags, struct compose_service *service, struct arena *arena,
                         struct err *err) {
     const struct setting s = {service, arena, err};
     int rc = service_flags_check(flags, err);
-    for (size_t i = 0; i < ROW_COUNT && rc == 0; i++)
-        if (flags->values[i].count && rows[i].set(&s, rows[i].key, &flags->values[i]))
-            return flag_blame(&rows[i], err->text, err);
+    if (rc == 0 && service_flags_set(flags, service, arena, err)) return ERR_INVALID;
     if (rc == 0) rc = resources_set(&s, &flags->resources);
     if (rc == 0 && flags->word_count)
         rc = compose_set(service, "command", (const char *const *)flags->words, flags->word_count, arena, err);

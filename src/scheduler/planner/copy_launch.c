@@ -1,17 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/planner/copy_launch.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
-
 #include "base/check.h"
-#include "wire/resources_mesos.h"
-#include "wire/task_labels.h"
+#include "services/spec_task.h"
 #include "wire/task_view.h"
-
-#define FIRST_CHECK_MS 1000 /* a server gets so long to listen, so that it need not wait a whole interval */
-#define OWN_ENTRIES    4    /* variables or labels that are added to those of the specification */
 
 static void *memory(struct arena *arena, size_t size) {
     void *ret = arena_alloc(arena, size);
@@ -24,8 +16,7 @@ static void *message_new(struct arena *arena, const ProtobufCMessageDescriptor *
     protobuf_c_message_init(type, ret);
     return ret;
 }
-#define MESOS(name) message_new(arena, &mesos__v1__##name##__descriptor)
-#define LOG(name)   message_new(arena, &conclave__log__##name##__descriptor)
+#define LOG(name) message_new(arena, &conclave__log__##name##__descriptor)
 
 static void *list_of_one(struct arena *arena, void *item) {
     void **list = memory(arena, sizeof *list);
@@ -38,247 +29,29 @@ static ProtobufCBinaryData packed(struct arena *arena, const ProtobufCMessage *m
     return (ProtobufCBinaryData){protobuf_c_message_pack(message, data), data};
 }
 
-/* ---- the TaskInfo ---- */
-
-static Mesos__V1__CommandInfo *command_of(struct arena *arena, char *line, char **arguments, size_t count) {
-    Mesos__V1__CommandInfo *command = MESOS(command_info);
-    command->has_shell = true;
-    command->shell = line != NULL;
-    command->value = line ? line : count ? arguments[0] : NULL;
-    command->arguments = arguments;
-    command->n_arguments = count;
-    return command;
-}
-
-static void variable_add(struct arena *arena, Mesos__V1__Environment *to, const char *name, char *value) {
-    Mesos__V1__Environment__Variable *variable = MESOS(environment__variable);
-    variable->name = (char *)name;
-    variable->value = value;
-    to->variables[to->n_variables++] = variable;
-}
-
-static char *number_text(struct arena *arena, uint64_t number) {
-    char *text = memory(arena, 21);
-    (void)snprintf(text, 21, "%" PRIu64, number);
-    return text;
-}
-
-struct copy_ports {
-    size_t count;
-    uint16_t host[SPEC_PORTS_MAX], inside[SPEC_PORTS_MAX]; /* where clients connect, and where the copy listens */
-};
-
-static struct copy_ports ports_of(const Conclave__Services__Spec *spec, const struct resources *taken) {
-    struct copy_ports ret = {0};
-    ret.count = spec_ports_order(spec, ret.host, resources_mesos_ports_of(taken, ret.host, spec->n_port_names));
-    for (size_t i = 0; i < ret.count; i++)
-        ret.inside[i] = spec_network(spec) && spec_port(spec, i).inside ? spec_port(spec, i).inside : ret.host[i];
-    return ret;
-}
-
-/* These replace the agent's variables, which have the host's ports in ascending order. */
-static void port_variables_add(struct arena *arena, Mesos__V1__Environment *to, const struct copy_ports *ports) {
-    char *all = memory(arena, SPEC_PORTS_MAX * sizeof "65535"), *end = all;
-    for (size_t i = 0; i < ports->count; i++) {
-        char *name = memory(arena, 32), *number = number_text(arena, ports->inside[i]);
-        (void)snprintf(name, 32, "PORT%zu", i);
-        variable_add(arena, to, name, number);
-        end = stpcpy(stpcpy(end, i ? "," : ""), number);
-    }
-    variable_add(arena, to, "PORT", number_text(arena, ports->inside[0]));
-    variable_add(arena, to, "PORTS", all);
-}
-
-static Mesos__V1__Environment *environment_of(struct arena *arena, const struct service *service,
-                                              const struct version *version, const struct slot *slot,
-                                              const struct copy_ports *ports) {
-    const Conclave__Services__Spec *spec = version->parsed;
-    Mesos__V1__Environment *ret = MESOS(environment);
-    ret->variables = memory(arena, (spec->n_environment + OWN_ENTRIES + ports->count + 2) * sizeof *ret->variables);
-    variable_add(arena, ret, "CONCLAVE_SERVICE", service->name);
-    variable_add(arena, ret, "CONCLAVE_SERVICE_VERSION", number_text(arena, version->ordinal));
-    variable_add(arena, ret, "CONCLAVE_SLOT", number_text(arena, slot->index));
-    if (service->job) variable_add(arena, ret, "CONCLAVE_DUE", number_text(arena, slot->due));
-    if (ports->count && (spec_network(spec) || spec_port(spec, 0).host)) port_variables_add(arena, ret, ports);
-    for (size_t i = 0; i < spec->n_environment; i++)
-        variable_add(arena, ret, spec->environment[i]->key, spec->environment[i]->value);
-    return ret;
-}
-
-static void label_add(struct arena *arena, Mesos__V1__Labels *to, const char *key, char *value) {
-    if (!value) return;
-    Mesos__V1__Label *label = MESOS(label);
-    label->key = (char *)key;
-    label->value = value;
-    to->labels[to->n_labels++] = label;
-}
-
-static Mesos__V1__Labels *labels_of(struct arena *arena, const Conclave__Services__Spec *spec) {
-    Mesos__V1__Labels *ret = MESOS(labels);
-    ret->labels = memory(arena, (spec->n_labels + OWN_ENTRIES) * sizeof *ret->labels);
-    for (size_t i = 0; i < spec->n_labels; i++)
-        label_add(arena, ret, spec->labels[i]->key, spec->labels[i]->value);
-    label_add(arena, ret, LABEL_WORKING_DIR, spec->working_dir);
-    label_add(arena, ret, LABEL_STOP_SIGNAL, spec->stop_signal);
-    if (spec->health && (spec->health->http || spec->health->tcp)) /* clients are sent to that address */
-        label_add(arena, ret, LABEL_CHECK_ADDRESS, (char *)LABEL_ADVERTISED);
-    return ret->n_labels ? ret : NULL;
-}
-
-static Mesos__V1__HealthCheck *health_of(struct arena *arena, const struct version *version, uint16_t port) {
-    const Conclave__Services__Health *from = version->parsed->health;
-    uint64_t interval_ms = version->policy.health.interval_ms;
-    if (!from) return NULL;
-    Mesos__V1__HealthCheck *ret = MESOS(health_check);
-    ret->has_type = ret->has_delay_seconds = ret->has_interval_seconds = ret->has_timeout_seconds = true;
-    ret->has_grace_period_seconds = ret->has_consecutive_failures = true;
-    ret->delay_seconds = (double)(interval_ms < FIRST_CHECK_MS ? interval_ms : FIRST_CHECK_MS) / 1000;
-    ret->interval_seconds = (double)interval_ms / 1000;
-    ret->timeout_seconds = (double)version->policy.health.timeout_ms / 1000;
-    ret->grace_period_seconds = (double)version->policy.health.start_period_ms / 1000;
-    ret->consecutive_failures = version->policy.health.retries;
-    if (from->http) {
-        ret->type = MESOS__V1__HEALTH_CHECK__TYPE__HTTP;
-        ret->http = MESOS(health_check__httpcheck_info);
-        ret->http->port = port;
-        ret->http->path = from->http;
-    } else if (from->tcp) {
-        ret->type = MESOS__V1__HEALTH_CHECK__TYPE__TCP;
-        ret->tcp = MESOS(health_check__tcpcheck_info);
-        ret->tcp->port = port;
-    } else {
-        ret->type = MESOS__V1__HEALTH_CHECK__TYPE__COMMAND;
-        ret->command = command_of(arena, from->command, from->arguments, from->n_arguments);
-    }
-    return ret;
-}
-
-/* `text` is SOURCE:PATH[:MODE]. A source that begins with a slash is a host path, as in Docker. */
-static Mesos__V1__Volume *volume_of(struct arena *arena, const char *text) {
-    char *rest = memcpy(memory(arena, strlen(text) + 1), text, strlen(text) + 1);
-    Mesos__V1__Volume *ret = MESOS(volume);
-    ret->source = MESOS(volume__source);
-    ret->source->docker_volume = MESOS(volume__source__docker_volume);
-    ret->source->docker_volume->name = strsep(&rest, ":");
-    ret->container_path = strsep(&rest, ":");
-    ret->mode = rest && !strcmp(rest, "ro") ? MESOS__V1__VOLUME__MODE__RO : MESOS__V1__VOLUME__MODE__RW;
-    return ret;
-}
-
-static Mesos__V1__NetworkInfo *network_of(struct arena *arena, const Conclave__Services__Spec *spec,
-                                          const struct copy_ports *ports) {
-    Mesos__V1__NetworkInfo *ret = MESOS(network_info);
-    ret->name = (char *)spec_network(spec);
-    ret->port_mappings = memory(arena, ports->count * sizeof *ret->port_mappings);
-    for (size_t i = 0; i < ports->count; i++) {
-        Mesos__V1__NetworkInfo__PortMapping *mapping = MESOS(network_info__port_mapping);
-        mapping->host_port = ports->host[i];
-        mapping->container_port = ports->inside[i];
-        mapping->protocol = (char *)(spec_port(spec, i).udp ? "udp" : "tcp");
-        ret->port_mappings[ret->n_port_mappings++] = mapping;
-    }
-    return ret;
-}
-
-static void parameter_add(struct arena *arena, Mesos__V1__ContainerInfo__DockerInfo *to, const char *key, char *value) {
-    Mesos__V1__Parameter *parameter = to->parameters[to->n_parameters++] = MESOS(parameter);
-    parameter->key = (char *)key;
-    parameter->value = value;
-}
-
-static Mesos__V1__ContainerInfo__DockerInfo *docker_of(struct arena *arena, const Conclave__Services__Spec *spec) {
-    Mesos__V1__ContainerInfo__DockerInfo *ret = MESOS(container_info__docker_info);
-    ret->image = spec->image;
-    ret->parameters = memory(arena, (spec->n_tmpfs + OWN_ENTRIES) * sizeof *ret->parameters);
-    if (spec->n_entrypoint) parameter_add(arena, ret, "entrypoint", spec->entrypoint[0]);
-    if (spec_user_of_image(spec)) parameter_add(arena, ret, "user", spec->user);
-    if (spec->read_only) parameter_add(arena, ret, "read-only", (char *)"true");
-    for (size_t i = 0; i < spec->n_tmpfs; i++)
-        parameter_add(arena, ret, "tmpfs", spec->tmpfs[i]);
-    return ret;
-}
-
-static Mesos__V1__ContainerInfo *container_of(struct arena *arena, const Conclave__Services__Spec *spec,
-                                              const struct copy_ports *ports) {
-    if (!spec->image && !spec->n_volumes && !spec_network(spec)) return NULL;
-    Mesos__V1__ContainerInfo *ret = MESOS(container_info);
-    ret->type = spec->image ? MESOS__V1__CONTAINER_INFO__TYPE__DOCKER : MESOS__V1__CONTAINER_INFO__TYPE__MESOS;
-    if (spec->image) ret->docker = docker_of(arena, spec);
-    ret->n_network_infos = spec_network(spec) != NULL;
-    if (ret->n_network_infos) ret->network_infos = list_of_one(arena, network_of(arena, spec, ports));
-    ret->volumes = memory(arena, spec->n_volumes * sizeof *ret->volumes);
-    for (size_t i = 0; i < spec->n_volumes; i++)
-        ret->volumes[ret->n_volumes++] = volume_of(arena, spec->volumes[i]);
-    return ret;
-}
-
-/* The entrypoint's first word is a parameter. Its other words come before those of the command. */
-static void entrypoint_arguments_set(struct arena *arena, const Conclave__Services__Spec *spec,
-                                     Mesos__V1__CommandInfo *to) {
-    to->value = NULL;
-    to->n_arguments = 0;
-    to->arguments = memory(arena, (spec->n_entrypoint + spec->n_arguments) * sizeof *to->arguments);
-    for (size_t i = 1; i < spec->n_entrypoint; i++)
-        to->arguments[to->n_arguments++] = spec->entrypoint[i];
-    for (size_t i = 0; i < spec->n_arguments; i++)
-        to->arguments[to->n_arguments++] = spec->arguments[i];
-}
-
-static void limits_set(struct arena *arena, const struct resource_limit *limits, Mesos__V1__TaskInfo *to) {
-    to->limits = memory(arena, RESOURCE_LIMITS * sizeof *to->limits);
-    for (size_t i = 0; i < RESOURCE_LIMITS; i++) {
-        if (!limits[i].name) continue;
-        Mesos__V1__TaskInfo__LimitsEntry *entry = to->limits[to->n_limits++] = MESOS(task_info__limits_entry);
-        entry->key = (char *)limits[i].name;
-        entry->value = MESOS(value__scalar);
-        entry->value->value = (double)limits[i].milli / 1000;
-    }
-}
-
-static Mesos__V1__TaskInfo *task_of(const struct state *state, const struct slot *slot, const struct resources *taken,
-                                    struct arena *arena) {
-    const struct service *service = state_service(state, slot->service);
-    const struct version *version = state_version(state, slot->version);
-    const Conclave__Services__Spec *spec = version->parsed;
-    Mesos__V1__TaskInfo *task = MESOS(task_info);
-    const struct copy_ports ports = ports_of(spec, taken);
-    task->name = service->name;
-    task->task_id = MESOS(task_id);
-    task->agent_id = MESOS(agent_id);
-    CHECK(resources_to_mesos(taken, service_role(state, service), arena, &task->n_resources, &task->resources) == 0);
-    task->container = container_of(arena, spec, &ports);
-    limits_set(arena, version->policy.limits, task);
-    task->command = command_of(arena, spec->command, spec->arguments, spec->n_arguments);
-    if (spec->image && !spec->command) entrypoint_arguments_set(arena, spec, task->command);
-    if (!spec_user_of_image(spec)) task->command->user = spec->user;
-    task->command->environment = environment_of(arena, service, version, slot, &ports);
-    task->labels = labels_of(arena, spec);
-    task->health_check = health_of(arena, version, ports.inside[0]);
-    task->kill_policy = MESOS(kill_policy);
-    task->kill_policy->grace_period = MESOS(duration_info);
-    task->kill_policy->grace_period->nanoseconds = (int64_t)version->policy.stop_grace_ms * 1000000;
-    if (spec->schedule && spec->schedule->has_timeout_ms) {
-        task->max_completion_time = MESOS(duration_info);
-        task->max_completion_time->nanoseconds = (int64_t)spec->schedule->timeout_ms * 1000000;
-    }
-    return task;
-}
-
-/* ---- the command ---- */
-
 static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const struct slot *slot,
                                             const struct agent *agent, const struct resources *taken,
                                             struct arena *arena) {
-    Mesos__V1__TaskInfo *task = task_of(state, slot, taken, arena);
+    const struct service *service = state_service(state, slot->service);
+    const struct version *version = state_version(state, slot->version);
     Conclave__Log__TaskLaunch *launch = LOG(task_launch);
     struct task_view_message view;
-    task->agent_id->value = agent->id;
-    task->task_id->value = launch->task_id = memory(arena, STATE_ID_MAX + 1);
+    launch->task_id = memory(arena, STATE_ID_MAX + 1);
     launch->copy_of = LOG(copy_of);
     launch->copy_of->slot = slot->number;
-    launch->copy_of->revision = state_service(state, slot->service)->revision;
+    launch->copy_of->revision = service->revision;
     launch->copy_of->version = slot->version;
     launch->copy_of->attempt = slot_next_id(state, slot, launch->task_id);
+    const struct copy_identity copy = {service->name, version->ordinal, slot->index, slot->due};
+    const struct task_recipe recipe = {.spec = version->parsed,
+                                       .policy = &version->policy,
+                                       .name = service->name,
+                                       .task_id = launch->task_id,
+                                       .agent_id = agent->id,
+                                       .taken = taken,
+                                       .allocation_role = service_role(state, service),
+                                       .copy = &copy};
+    Mesos__V1__TaskInfo *task = spec_task(&recipe, arena);
     launch->name = task->name;
     launch->resources = resources_to_log(taken, &arena->allocator);
     CHECK(launch->resources);
