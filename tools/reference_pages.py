@@ -117,8 +117,9 @@ def cluster_with_every_metric() -> Iterator[Cluster]:
         assert cluster.certificates
         cluster.certificates.make("master", "--cluster-id", cluster.cluster_id, "--node=1", "--days=2", "--replace")
         cluster.agents[0].arguments += ["--dns-listen", ""]
+        Path(scratch, "file").write_text("An empty volume has no metrics.\n")
         with tarfile.open(Path(scratch, "volume.tar"), "w") as archive:
-            archive.add(__file__, "file")
+            archive.add(Path(scratch, "file"), "file")
         try:
             cluster.start()
             cluster.ready(PATIENCE_S)

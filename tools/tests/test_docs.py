@@ -34,7 +34,7 @@ def test_a_good_page_passes(text):
     ("`tests/releases/" + "1a" * 20 + "`", "commit hash"),
     (RELEASES, "commit hash"),
     ("7 ms (Aim: 10)", "names an aim"),
-    ("```\n\n```\n[a](GONE.md#b)", "A.md:4: the link leads to docs/GONE.md"),
+    ("```\n\n```\n[a](gone.md#b)", "A.md:4: the link leads to docs/gone.md"),
     ("[a]: ../sr", "leads to sr,"),
     ('<img src="images/gone.png">', "docs/images/gone.png"),
 ], ids=["size", "hash", "whole hash", "table elsewhere", "aim", "link", "reference", "picture"])
