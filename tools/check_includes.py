@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks the include rule (tools/include-rules.txt) over src/: arrows point down only."""
+"""Checks the include rule (tools/include-rules.txt) over src/: arrows point down only, and no directory is crowded."""
+import collections
+import posixpath
 import re
 import sys
 
 from source_rules import TOP, Rules, tracked
 
 INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*(["<])([^">]+)[">]', re.M)
+DIRECTORY_FILES_MAX = 90
 
 
 def faults_of(rules: Rules, name: str, text: str) -> list:
@@ -47,9 +50,26 @@ def faults_of(rules: Rules, name: str, text: str) -> list:
     return faults
 
 
+def order_faults(directories: dict[str, list[str]]) -> list[str]:
+    """The rows stand from the bottom up, so that no change of the rules can allow a circle."""
+    faults, below = [], set()
+    for name, used in directories.items():
+        faults += [f"tools/include-rules.txt: the arrow from {name} to {other} points up: a row names only rows before it"
+                   for other in used if other not in below]
+        below.add(name)
+    return faults
+
+
+def crowd_faults(names: list[str]) -> list[str]:
+    counts = collections.Counter(posixpath.dirname(name) for name in names if name.startswith("src/"))
+    return [f"{directory}: has {count} files, more than {DIRECTORY_FILES_MAX}: give one of its subjects a directory"
+            for directory, count in sorted(counts.items()) if count > DIRECTORY_FILES_MAX]
+
+
 def main() -> int:
     rules = Rules()
     faults, files = [], [name for name in tracked(".c", ".h") if name.startswith("src/")]
+    faults += order_faults(rules.directories) + crowd_faults(tracked())
     for name in files:
         faults += faults_of(rules, name, (TOP / name).read_text())
     print("\n".join(faults + [f"include rule: {len(files)} files, {len(faults)} faults"]))

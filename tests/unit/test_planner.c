@@ -4,6 +4,7 @@
 
 #include "planner_rig.h"
 #include "scheduler/state/service_steps.h"
+#include "scheduler/state/slot_phase.h"
 
 #define WEB          (char *)"web"
 #define SERVER(more) "{'port_names':['http']," more "}"
@@ -313,6 +314,28 @@ static void offers_are_rescinded_after_a_second_unless_services_have_their_share
 }
 
 /* ---- updates ---- */
+
+static void a_slot_passes_through_the_phases_of_its_drawing(void **unused) {
+    (void)unused;
+    put(1, V1, 500);
+    assert_int_equal(slot_phase(nth(1)), SLOT_SERVING);
+    put(1, V2, 2000);
+    assert_int_equal(slot_phase(nth(1)), SLOT_BOTH_SERVE);
+    rig_run(&rig, 5000);
+    assert_int_equal(slot_phase(nth(1)), SLOT_HANDED_OVER);
+    rig_run(&rig, 10000);
+    assert_int_equal(slot_phase(nth(1)), SLOT_SERVING);
+    put(1, SERVER("'command':'sick','health':{'tcp':true}"), 2000);
+    assert_int_equal(slot_phase(nth(1)), SLOT_NEW_STARTS);
+    rig_run(&rig, 90000);
+    put(1, SERVER("'command':'big','resources':'cpus:5'"), 2000);
+    assert_int_equal(slot_phase(nth(1)), SLOT_OLD_ALONE);
+    rig_run(&rig, 90000);
+    put(1, SERVER("'command':'big','resources':'cpus:5','update':{'order':'stop-first'}"), 2000);
+    assert_int_equal(slot_phase(nth(1)), SLOT_OLD_LEAVES);
+    rig_run(&rig, 10000);
+    assert_int_equal(slot_phase(nth(1)), SLOT_GAP);
+}
 
 static void an_update_goes_on_though_the_leader_changes_at_every_step(void **unused) {
     (void)unused;
@@ -647,6 +670,7 @@ int main(void) {
         TEST(scaling_down_drains_and_stopping_does_not),
         TEST(the_one_machine_that_fits_is_found_among_many),
         TEST(offers_are_rescinded_after_a_second_unless_services_have_their_share),
+        TEST(a_slot_passes_through_the_phases_of_its_drawing),
         TEST(an_update_goes_on_though_the_leader_changes_at_every_step),
         TEST(a_bad_update_goes_back_and_touches_no_good_copy),
         TEST(a_failure_while_the_old_copy_drains_brings_that_back),

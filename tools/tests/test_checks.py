@@ -60,6 +60,15 @@ class Includes(unittest.TestCase):
         self.assertEqual(self.faults("src/scheduler/api/x.c", '#include "scheduler/state/state.h"\n'), [])
         self.assertIn("may not include", self.faults("src/scheduler/state/x.c", '#include "scheduler/api/api.h"\n')[0])
 
+    def test_the_rules_themselves_cannot_point_up(self):
+        self.assertEqual(check_includes.order_faults(Rules().directories), [])
+        self.assertIn("from a to b points up", check_includes.order_faults({"a": ["b"], "b": ["a"]})[0])
+
+    def test_a_directory_has_at_most_90_files(self):
+        full = [f"src/a/{n}.c" for n in range(90)] + ["src/a/b/c.c"]
+        self.assertEqual(check_includes.crowd_faults(full), [])
+        self.assertIn("src/a: has 91 files", check_includes.crowd_faults(full + ["src/a/x.h"])[0])
+
     def test_a_new_room_needs_a_rule(self):
         self.assertIn("is not in", self.faults("src/scheduler/unheard_of/x.c", "")[0])
 

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
+ * The directory scheduler/agents has the links to agents, and what a leader knows of them in its term.
+ *
  * The masters' side of the agents' link (proto/conclave/link.proto).
  *
  * Every master accepts agents. A follower answers a Hello with the leader's address. It keeps the link as a standby, so

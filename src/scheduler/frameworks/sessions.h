@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
+ * The directory scheduler/frameworks has the streams of frameworks, the rules of their calls, and their events.
+ *
  * Sessions: the live event streams of frameworks (the scheduler API's SUBSCRIBE).
  *
  * A session is one framework's current stream: id, encoding, heartbeat. It exists only on a current leader. It begins

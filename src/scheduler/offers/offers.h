@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
+ * The directory scheduler/offers runs the allocator and the planner during a term of leadership.
+ *
  * Offers: free resources of the agents that are here in this term, lent to frameworks for a while.
  *
  * Everything here belongs to the leader's term and ends with it. On each agent, used (in the state) + offered (here) <=
