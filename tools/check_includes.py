@@ -41,7 +41,7 @@ def faults_of(rules: Rules, name: str, text: str) -> list:
         elif quote == '"' or (target and (TOP / "src" / header).is_file()):
             if not (TOP / "src" / header).is_file():
                 fault = f'"{header}" is no header of ours'
-            elif target != room and target not in below and directory not in rules.shared.get(header, ()):
+            elif target != room and target not in below:
                 fault = f"src/{room or directory} may not include src/{target}"
             elif rules.is_pure(name) and target != "base" and not rules.is_pure(f"src/{header}"):
                 fault = f"a pure file includes '{header}', which is not pure"

@@ -33,7 +33,7 @@ def product_objects(build: pathlib.Path) -> list:
 
 class Rules:
     def __init__(self) -> None:
-        self.directories, self.only, self.made, self.shared = {}, {}, {}, {}
+        self.directories, self.only, self.made = {}, {}, {}
         self.shell_patterns, self.pure_patterns, self.core_patterns = [], [], []
         self.private = []  # (header, member, owners)
         for line in (TOP / "tools/include-rules.txt").read_text().splitlines():
@@ -41,8 +41,8 @@ class Rules:
             name, _, values = rest.partition(":")
             if not line or line.startswith("#"):
                 continue
-            if word in ("directory", "only", "made", "shared"):
-                {"directory": self.directories, "only": self.only, "made": self.made, "shared": self.shared}[word][name] = values.split()
+            if word in ("directory", "only", "made"):
+                {"directory": self.directories, "only": self.only, "made": self.made}[word][name] = values.split()
             elif word == "private":
                 header, *members = name.split()
                 self.private += [(header, member, values.split()) for member in members]

@@ -33,12 +33,13 @@ static int body_write(const Call *call, struct buf *ret) {
 }
 
 int run_subscribe_body(const struct run_task *t, struct buf *ret) {
-    Mesos__V1__FrameworkInfo__Capability gpus = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__INIT, *capabilities = &gpus;
+    Mesos__V1__FrameworkInfo__Capability capability = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__INIT,
+                                         *capabilities = &capability;
     Mesos__V1__FrameworkInfo info = MESOS__V1__FRAMEWORK_INFO__INIT;
     Mesos__V1__Scheduler__Call__Subscribe subscribe = MESOS__V1__SCHEDULER__CALL__SUBSCRIBE__INIT;
     Call call = call_of(CALL_TYPE(SUBSCRIBE));
-    gpus.has_type = true; /* Without this capability, no agent with a free GPU is offered. */
-    gpus.type = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__TYPE__GPU_RESOURCES;
+    capability.has_type = true; /* Without this capability, no agent with a free GPU is offered. */
+    capability.type = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__TYPE__GPU_RESOURCES;
     info.user = t->spec.user ? t->spec.user : (char *)options_user();
     info.name = (char *)t->name;
     if (t->role) info.role = (char *)t->role;

@@ -6,7 +6,7 @@
 
 #include "base/err.h"
 #include "consensus/log/store.h"
-#include "consensus/replica.h"
+#include "consensus/replica/types.h"
 
 void app_loader_ops(const struct replica_app *app, struct store_loader_ops *ret);
 /* Gives the application the state of a loader that has all its bytes. The loader can then be freed. */

@@ -18,7 +18,7 @@
 
 #include "base/alarms.h"
 #include "consensus/log/store.h"
-#include "consensus/replica.h"
+#include "consensus/replica/types.h"
 #include "consensus/replica/local.h"
 #include "consensus/replica/member_change.h"
 #include "consensus/replica/peer_healths.h"

@@ -12,7 +12,7 @@
 
 #include "consensus/raft/core.h"
 #include "consensus/raft/guard.h"
-#include "consensus/replica.h"
+#include "consensus/replica/types.h"
 
 struct store; /* consensus/log/store.h */
 struct peers; /* consensus/peers/peers.h */

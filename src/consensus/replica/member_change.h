@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "consensus/replica.h"
+#include "consensus/replica/types.h"
 #include "consensus/replica/data_directory.h"
 #include "consensus/replica/local.h"
 #include "consensus/replica/peer_healths.h"
