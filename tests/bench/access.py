@@ -73,7 +73,7 @@ class Connection:
 class Subject:
     def __init__(self, name: str, where: str, stack: contextlib.ExitStack):
         directory = pathlib.Path(where, f"{name}-{os.getpid()}")
-        self.cluster = (Cluster if name == "plain" else SecuredCluster)(directory, agents=0, master_flags=FLAGS)
+        self.cluster = (Cluster if name == "plain" else SecuredCluster)(directory, agents=0, master_flags=FLAGS, patient=False)
         stack.callback(shutil.rmtree, directory)
         stack.callback(self.cluster.stop)
         self.cluster.start()

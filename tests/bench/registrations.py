@@ -22,7 +22,7 @@ def memory_mib(pid: int) -> int:
 
 
 def main(count: int, program: str) -> int:
-    cluster = Cluster(WHERE, masters=3, agents=1, master_flags=("--agent-timeout-ms", "1000"))
+    cluster = Cluster(WHERE, masters=3, agents=1, master_flags=("--agent-timeout-ms", "1000"), patient=False)
     try:
         for node in cluster.masters:
             node.start()

@@ -77,7 +77,7 @@ def shim_kib(directory: pathlib.Path) -> list:
 def run(options, printer) -> int:
     count, alive = options.rounds or 200, options.tasks or 1000
     with tempfile.TemporaryDirectory(prefix="start-", dir=options.dir) as where:
-        cluster = Cluster(pathlib.Path(where) / "c", masters=1, agents=2 if options.against else 1)
+        cluster = Cluster(pathlib.Path(where) / "c", masters=1, agents=2 if options.against else 1, patient=False)
         ours, names = cluster.agents[0], ["conclave", options.against]
         if options.against:
             cluster.agents[1].arguments[0] = options.against

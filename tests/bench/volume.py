@@ -105,7 +105,7 @@ class Turns:
 
 def run(options, printer) -> int:
     where = pathlib.Path(options.dir) / f"volume-{os.getpid()}"
-    cluster = (SecuredCluster if options.tls else Cluster)(where, masters=1, agents=2)
+    cluster = (SecuredCluster if options.tls else Cluster)(where, masters=1, agents=2, patient=False)
     turns = Turns(cluster)
     try:
         cluster.start()

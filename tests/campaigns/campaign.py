@@ -11,10 +11,13 @@ import hashlib
 import json
 import os
 import pathlib
+import random
+import re
 import shutil
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -68,6 +71,8 @@ def part_run(options, name: str) -> dict:
     else:
         broken, figures = ["unfinished: " + (where / "output").read_text(errors="replace")[-3000:]], {}
     if broken:
+        if cause := re.search(r"set-up failed: .*", broken[0]):
+            broken = [cause[0]]
         print(*broken[:10], f"The files of {name} are in {where}.", sep="\n", file=sys.stderr)
     else:
         shutil.rmtree(where)
@@ -103,18 +108,23 @@ def campaign_run(options, names: list) -> int:
     record, programs = RUNS / f"{options.campaign}{'-short' * options.short}.jsonl", fingerprint(options)
     lines = record.read_text().splitlines() if record.exists() and not (options.fresh or options.short) else []
     before = {row["part"]: row for row in map(json.loads, lines) if row["programs"] == programs}
+    hopeless = threading.Event()
 
-    def one(name: str) -> dict:
+    def one(name: str) -> dict | None:
         row = before.get(name)
+        if hopeless.is_set():
+            return None
         if not row or not row["passed"]:
             row = {**part_run(options, name), "programs": programs}
+            if "set-up failed" in row["broken"]:        # the other parts would fail in the same way
+                hopeless.set()
             with open(record, "a", encoding="utf-8") as file:
                 file.write(json.dumps(row) + "\n")
         show(options, row)
         return row
     usual = len(names) if options.short else 5 if options.campaign in OF_A_DATABASE else 1
     with concurrent.futures.ThreadPoolExecutor(options.jobs or usual) as pool:
-        rows = list(pool.map(one, names))
+        rows = [row for row in pool.map(one, names) if row]
     show(options, total_of(rows))
     passed = sum(row["passed"] for row in rows)
     print(f"{passed} passed, {len(rows) - passed} failed, 0 skipped", file=sys.stderr)
@@ -145,6 +155,8 @@ def main() -> int:
         postgres.image()        # while there is a network
     if not options.inside:
         return campaign_run(options, options.part or list(parts))
+    if options.short:
+        random.seed(options.part[0])        # ./dev test deals the same faults each time
     part_inside(parts[options.part[0]], options.inside)
     return 0
 

@@ -14,6 +14,7 @@ import time
 from cluster import request
 
 TIMEOUT_S = 5       # as a resolver waits
+CHANCE = random.Random()        # of the clients' threads, which must not disturb the order of the faults
 EDNS = struct.pack(">BHHIH", 0, 41, 1232, 0, 0)
 
 
@@ -48,7 +49,7 @@ def dns(agents: list, service: str) -> list:
     name = b"".join(bytes([len(label)]) + label.encode() for label in (f"_{service}", "_tcp", "conclave", ""))
     with socket.socket(type=socket.SOCK_DGRAM) as client:
         client.settimeout(TIMEOUT_S)
-        client.connect((random.choice(agents).host, 53))
+        client.connect((CHANCE.choice(agents).host, 53))
         client.send(struct.pack(">6H", 1, 0x100, 1, 0, 0, 1) + name + struct.pack(">HH", 33, 1) + EDNS)
         reply = client.recv(1232)
     _, flags, _, count = struct.unpack_from(">4H", reply)
@@ -66,7 +67,7 @@ def dns(agents: list, service: str) -> list:
 def endpoints(masters: list, service: str) -> list:
     """(address, port) of each copy. Of several masters it believes the first that is not stale, else the newest."""
     answers, failure = [], None
-    for master in random.sample(masters, len(masters)):
+    for master in CHANCE.sample(masters, len(masters)):
         try:
             status, _, body = request(master.host, "GET", f"/conclave/v1/services/{service}/endpoints", timeout=TIMEOUT_S)
             if status != 200:
@@ -113,7 +114,7 @@ class Clients:
         except FAILURES as error:
             visit.lookup_error = f"{type(error).__name__}: {error}"
         visit.end = time.time()
-        for target in random.sample(targets, min(1, len(targets))):
+        for target in CHANCE.sample(targets, min(1, len(targets))):
             try:
                 visit.version = _version_at(target, service)
             except FAILURES as error:
@@ -123,7 +124,7 @@ class Clients:
     def add(self, lookup, servers: list) -> None:
         def run() -> None:
             while not self._stopped.wait(self._pause_s):
-                self.visit(lookup, servers, random.choice(self._services))
+                self.visit(lookup, servers, CHANCE.choice(self._services))
         self._threads.append(threading.Thread(target=run, daemon=True))
         self._threads[-1].start()
 

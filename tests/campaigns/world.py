@@ -3,6 +3,7 @@
 
 Each master and agent has a network namespace on one bridge. Each agent also has a PID namespace, its machine.
 The campaign and its clients stand on the bridge, so no partition keeps them from a host."""
+import contextlib
 import json
 import os
 import pathlib
@@ -11,7 +12,7 @@ import subprocess
 import time
 
 from claims import check, equal
-from cluster import BINARY, Cluster, Node, request, wait_until
+from cluster import BINARY, USUAL_ELECTIONS, Cluster, Node, SetUpFailed, Timeout, request, wait_until
 from ledger import Ledger
 
 NET = "10.77.0"
@@ -20,6 +21,15 @@ TASK = str(pathlib.Path(BINARY).resolve().with_name("campaign_task"))
 
 def until(what: str, condition, seconds: float = 90, pause: float = 0.2):
     return wait_until(what, seconds, condition, pause)
+
+
+@contextlib.contextmanager
+def setting_up():
+    """A failure in here ends the whole campaign."""
+    try:
+        yield
+    except (AssertionError, OSError, Timeout, subprocess.SubprocessError) as error:
+        raise SetUpFailed(" ".join(str(error).split())) from error
 
 
 def shell(script: str) -> None:
@@ -66,10 +76,11 @@ class Machine(Node):
 class World(Cluster):
     def __init__(self, where: pathlib.Path, agents: int, master_flags: tuple = ()):
         super().__init__(where, agents=agents, resources="cpus:100;mem:100000;disk:100000;ports:[31000-31999]", net=NET,
-                         master_flags=("--segment-mb", "1", "--snapshot-mb", "1", *master_flags))
+                         master_flags=(*USUAL_ELECTIONS, "--segment-mb", "1", "--snapshot-mb", "1", *master_flags))
         self.ledger = Ledger(where / "ledger")
-        shell(f"mount -t tmpfs run /run; ip link add hub address 02:00:00:00:00:01 up type bridge; ip address add {NET}.1/24 dev hub")
-        self._place_nodes()
+        with setting_up():
+            shell(f"mount -t tmpfs run /run; ip link add hub address 02:00:00:00:00:01 up type bridge; ip address add {NET}.1/24 dev hub")
+            self._place_nodes()
 
     def _place_nodes(self) -> None:
         self.agents = [Machine(agent) for agent in self.agents]
@@ -82,8 +93,9 @@ class World(Cluster):
             master.arguments = [*on_host(master).split(), *master.arguments]
 
     def begin(self) -> None:
-        self.start()
-        self.ready(90)
+        with setting_up():
+            self.start()
+            self.ready(90)
 
     def leading(self) -> Node:
         return until("a leader that lives", lambda: (leader := self.leader()) and leader.alive() and leader, pause=0.05)

@@ -90,7 +90,7 @@ class ToolRound:
 
     def __init__(self, name: str, where: pathlib.Path):
         self.name, self.where = name, where
-        self.cluster = Cluster(where, agents=1, master_flags=(f"--zk-port={ZK_PORT}", "--election-ms=1500"))
+        self.cluster = Cluster(where, agents=1, master_flags=(f"--zk-port={ZK_PORT}",))
 
     def run(self) -> dict:
         self.cluster.start()

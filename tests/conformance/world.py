@@ -21,7 +21,7 @@ OPERATOR = "/api/v1"
 AGENT_HTTP = 5051
 ZK_PORT = 12181
 WAIT_S = 30
-MASTER_FLAGS = ("--election-ms=2000", "--segment-mb=4", f"--zk-port={ZK_PORT}")     # a loaded machine must not cause an election
+MASTER_FLAGS = (f"--zk-port={ZK_PORT}",)
 
 Answer = collections.namedtuple("Answer", "status headers body text")
 
@@ -64,7 +64,7 @@ class World:
         self._pool = concurrent.futures.ThreadPoolExecutor(64)
 
     def start(self) -> None:
-        lonely = self.start_cluster("electing", agents=0, master_flags=MASTER_FLAGS[1:])
+        lonely = self.start_cluster("electing", agents=0, master_flags=MASTER_FLAGS)
         survivor = next(node for node in lonely.masters if node is not lonely.leading())
         for node in set(lonely.masters) - {survivor}:
             node.kill()

@@ -29,7 +29,6 @@ import shutil
 import signal
 import socket
 import struct
-import subprocess
 import sys
 import threading
 import time
@@ -270,7 +269,6 @@ class Matrix:
 
 
 def claims_of(matrix: Matrix, options: argparse.Namespace):
-    commit = subprocess.run(["git", "-C", TOP, "rev-parse", "HEAD"], capture_output=True, check=False).stdout
     record = TOP / "build" / f"crash-matrix-{hashlib.sha256(pathlib.Path(BINARY).read_bytes()).hexdigest()[:12]}"
     done = [] if options.tenth or not record.exists() else record.read_text().splitlines()
     print(f"{len(done)} cases have passed with this binary before")
@@ -284,14 +282,14 @@ def claims_of(matrix: Matrix, options: argparse.Namespace):
     for scenario in options.scenario or matrix.scenarios:
         cases = {f"{scenario}: {victim} {point[0]} {point[1]} #{point[2]}": (scenario, point, victim) for point, victim in matrix.cases(scenario)}
         print(f"{scenario} has {len(cases)} cases", flush=True)
-        for name in sorted(cases, key=lambda name: hashlib.sha256(commit + name.encode()).digest())[::10] if options.tenth else cases:
+        for name in sorted(cases, key=lambda name: hashlib.sha256(name.encode()).digest())[::10] if options.tenth else cases:
             if name not in done:
                 yield name, functools.partial(claim, name, *cases[name])
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev containers crash_matrix", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("--tenth", action="store_true", help="run the tenth of the cases that this commit chooses")
+    parser.add_argument("--tenth", action="store_true", help="run a tenth of the cases, always the same ones")
     parser.add_argument("scenario", nargs="*", help="plain, kill, recovery, fetch, image, network, executor, nested or registration (all)")
     options = parser.parse_args()
     enter("-".join(["crash_matrix", *options.scenario]))

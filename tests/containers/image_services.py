@@ -36,8 +36,7 @@ class ImageServices:
         self.image = Registry(WHERE / "registry").push("app", config=("entrypoint=echo", "cmd=usual", "user=app"))
 
     def _typed(self, *words, status: int = 0) -> str:
-        done = self.cluster.conclave(*words, timeout=PATIENCE)
-        equal(done.returncode, status, f"{words}: {done.stdout}{done.stderr}")
+        done = self.cluster.conclave(*words, timeout=PATIENCE, status=status)
         return (done.stderr if status else done.stdout).strip()
 
     def run_takes_an_image(self):

@@ -32,8 +32,7 @@ class Homes:
         self.image = Registry(WHERE / "registry").push("app", entry("seeded/file", b"of the image"))
 
     def _typed(self, *words, status: int = 0, secret: str = "", **variables) -> str:
-        done = self.cluster.cli(secret or self.cluster.admin, *map(str, words), timeout=PATIENCE, **variables)
-        equal(done.returncode, status, f"{words}: {done.stdout}{done.stderr}")
+        done = self.cluster.cli(secret or self.cluster.admin, *words, timeout=PATIENCE, status=status, **variables)
         return done.stdout + done.stderr
 
     def _says(self, part: str, *words, **more) -> None:

@@ -17,7 +17,7 @@ from cluster import BINARY, TOP, Cluster, Timeout, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from task_processes import task_processes  # noqa: E402
 
-WHERE = TOP / "build" / "agent-disk-run" / str(os.getpid())
+WHERE = TOP / "build" / "agent-disk-run" / os.urandom(3).hex()
 
 
 class World:

@@ -20,7 +20,7 @@ from cluster import TOP, Cluster, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import task_info  # noqa: E402
 
-WHERE = TOP / "build" / "agent-room-run" / str(os.getpid())
+WHERE = TOP / "build" / "agent-room-run" / os.urandom(3).hex()
 MB = 1 << 20
 ENDED = ("TASK_FINISHED", "TASK_FAILED", "TASK_KILLED", "TASK_LOST", "TASK_ERROR", "TASK_DROPPED")
 JOBS = 40

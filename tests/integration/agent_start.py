@@ -17,7 +17,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, run  # noqa: E402
 from cluster import BINARY, TOP, Cluster, Node, request, wait_until  # noqa: E402
 
-WHERE = TOP / "build" / "agent-start-run" / str(os.getpid())
+WHERE = TOP / "build" / "agent-start-run" / os.urandom(3).hex()
 ELSEWHERE = "f" * 32
 REFUSED = 4
 

@@ -21,7 +21,7 @@ from cluster import TOP, Cluster, request, wait_until  # noqa: E402
 from scheduler_api import JSON, PROTOBUF, SCHEDULER, Stream, scalar, task_info  # noqa: E402
 
 CLAIMS = []
-WHERE = TOP / "build" / "api-run" / str(os.getpid())
+WHERE = TOP / "build" / "api-run" / os.urandom(3).hex()
 AGENTS = 2
 AGENT = {"cpus": 4, "mem": 4096, "disk": 1000}
 

@@ -19,7 +19,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, run  # noqa: E402
 from cluster import HTTP, TOP, Cluster, request, wait_until  # noqa: E402
 
-WHERE = TOP / "build" / "browser-run" / str(os.getpid())
+WHERE = TOP / "build" / "browser-run" / os.urandom(3).hex()
 AGENT_HTTP = 5051
 PAGE = pathlib.Path(__file__).with_name("browser.html").read_bytes()
 FLAGS = ("--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",

@@ -18,11 +18,12 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, run  # noqa: E402
 from cluster import BINARY, TOP, Cluster, Node, wait_until  # noqa: E402
+from run_cli import ANY, run_cli  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import subscribe_and_leave  # noqa: E402
 from task_processes import task_processes  # noqa: E402
 
-WHERE = TOP / "build" / "cli-log-run" / str(os.getpid())
+WHERE = TOP / "build" / "cli-log-run" / os.urandom(3).hex()
 MASTER_FLAGS = ("--segment-mb", "1", "--snapshot-mb", "1", "--history-keep", "0")     # a log that is cut; events.py has the archive
 OK, ERROR, CORRUPT, USAGE = 0, 1, 4, 64
 BLOCK = 4096
@@ -40,7 +41,7 @@ def content(directory: pathlib.Path, *without: str) -> dict:
 
 
 def offline(*arguments) -> subprocess.CompletedProcess:
-    return subprocess.run([BINARY, *arguments], capture_output=True, text=True, timeout=60, stdin=subprocess.DEVNULL, check=False)
+    return run_cli(*arguments, status=ANY)
 
 
 class World:

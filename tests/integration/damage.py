@@ -19,7 +19,7 @@ from claims import check, run  # noqa: E402
 from cluster import BINARY, TOP, Cluster, Node, request, wait_until  # noqa: E402
 from scheduler_api import subscribe_and_leave  # noqa: E402
 
-WHERE = TOP / "build" / "damage-run" / str(os.getpid())
+WHERE = TOP / "build" / "damage-run" / os.urandom(3).hex()
 CORRUPT, USAGE = 4, 64
 BLOCK = 4096
 

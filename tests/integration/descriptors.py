@@ -15,7 +15,7 @@ from cluster import HTTP, LINK, PEERS, TOP, Cluster, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import subscribe_and_leave  # noqa: E402
 
-WHERE = TOP / "build" / "descriptors-run" / str(os.getpid())
+WHERE = TOP / "build" / "descriptors-run" / os.urandom(3).hex()
 LIMIT = 176
 DEGRADED = 2
 CROWD = 2 * LIMIT

@@ -14,7 +14,7 @@ from claims import check, run_on  # noqa: E402
 from cluster import BINARY, TOP, Cluster, Node, wait_until  # noqa: E402
 from scheduler_api import subscribe_and_leave  # noqa: E402
 
-WHERE = TOP / "build" / "directory-gone-run" / str(os.getpid())
+WHERE = TOP / "build" / "directory-gone-run" / os.urandom(3).hex()
 DEGRADED = 2
 
 

@@ -14,11 +14,11 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, need_root, run  # noqa: E402
-from cluster import TOP, Cluster, request, wait_until  # noqa: E402
+from cluster import TOP, USUAL_ELECTIONS, Cluster, request, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import labels, subscribe_once, task_info  # noqa: E402
 
-WHERE = TOP / "build" / "disk-full-run" / str(os.getpid())
+WHERE = TOP / "build" / "disk-full-run" / os.urandom(3).hex()
 DISK = 48 << 20         # bytes of a master's file system
 BACK = 10               # seconds after which service must be back
 
@@ -222,7 +222,7 @@ def the_archive_goes_before_any_alarm(cluster: Cluster) -> None:
 
 def main() -> int:
     need_root("disk_full", "loop mounts")
-    cluster = Cluster(WHERE, agents=1, master_flags=("--segment-mb", "1", "--snapshot-mb", "1"))
+    cluster = Cluster(WHERE, agents=1, master_flags=(*USUAL_ELECTIONS, "--segment-mb", "1", "--snapshot-mb", "1"))
     disks = Disks(cluster.masters)
     try:
         cluster.start()

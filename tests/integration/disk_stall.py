@@ -58,4 +58,4 @@ class DiskStall:
 
 
 if __name__ == "__main__":
-    sys.exit(run_on(Cluster(TOP / "build" / "disk-stall-run" / str(os.getpid()), agents=0), DiskStall))
+    sys.exit(run_on(Cluster(TOP / "build" / "disk-stall-run" / os.urandom(3).hex(), agents=0), DiskStall))

@@ -89,4 +89,4 @@ class Doctor:
 
 
 if __name__ == "__main__":
-    sys.exit(run_on(SecuredCluster(TOP / "build" / "doctor-run" / str(os.getpid()), agents=1), Doctor))
+    sys.exit(run_on(SecuredCluster(TOP / "build" / "doctor-run" / os.urandom(3).hex(), agents=1), Doctor))

@@ -19,7 +19,7 @@ from faketime import clock_fake  # noqa: E402
 from scheduler_api import subscribe_and_leave  # noqa: E402
 from short_tasks import ShortTasks  # noqa: E402
 
-WHERE = TOP / "build" / "events-run" / str(os.getpid())
+WHERE = TOP / "build" / "events-run" / os.urandom(3).hex()
 HISTORY_MB = 16
 PATH = "/conclave/v1/events"
 

@@ -19,7 +19,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, equal, run  # noqa: E402
 from cluster import BINARY, TOP, Cluster, wait_until  # noqa: E402
 
-WHERE = TOP / "build" / "first-words-run" / str(os.getpid())
+WHERE = TOP / "build" / "first-words-run" / os.urandom(3).hex()
 OK, NO_QUORUM, USAGE, TIMEOUT, NO_STATUS = 0, 3, 64, 124, 125
 MASTER_HOST, AGENT_HOST, BARE_HOST = "master-host", "agent-host", "bare-host"     # directories in the place of /run/conclave
 

@@ -15,13 +15,13 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, run  # noqa: E402
-from cluster import BINARY, TOP, Cluster, Node, wait_until  # noqa: E402
+from cluster import BINARY, TOP, USUAL_ELECTIONS, Cluster, Node, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import subscribe_and_leave  # noqa: E402
 from short_tasks import ShortTasks  # noqa: E402
 
 MUTANT = os.environ["CONCLAVE_MUTANT_BIN"]
-WHERE = TOP / "build" / "forgotten-run" / str(os.getpid())
+WHERE = TOP / "build" / "forgotten-run" / os.urandom(3).hex()
 BLOCK = 4096
 CORRUPT = 4
 
@@ -261,7 +261,7 @@ class Forgotten:
 
 def main() -> int:
     shutil.rmtree(WHERE, ignore_errors=True)
-    cluster = Cluster(WHERE, agents=2)
+    cluster = Cluster(WHERE, agents=2, master_flags=USUAL_ELECTIONS)
     test = Forgotten(cluster, ShortTasks(cluster))
     claims = [(name, getattr(test, name)) for name in vars(Forgotten) if name[0] != "_"]
     try:

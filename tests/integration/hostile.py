@@ -20,7 +20,7 @@ from scheduler_api import JSON, SCHEDULER, labels, scalar, subscribe_call  # noq
 
 PROTOBUF = "application/x-protobuf"
 MANY = 200_000
-WHERE = TOP / "build" / "hostile-run" / str(os.getpid())
+WHERE = TOP / "build" / "hostile-run" / os.urandom(3).hex()
 rng = random.Random(20260)
 
 

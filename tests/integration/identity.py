@@ -19,7 +19,7 @@ from framework import Framework  # noqa: E402
 from scheduler_api import task_info  # noqa: E402
 from task_processes import task_processes  # noqa: E402
 
-WHERE = TOP / "build" / "identity-run" / str(os.getpid())
+WHERE = TOP / "build" / "identity-run" / os.urandom(3).hex()
 LEAST = "cpus:1;mem:512;disk:100;ports:[31000-31009]"
 
 

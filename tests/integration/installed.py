@@ -19,7 +19,7 @@ from claims import check, equal, run_on  # noqa: E402
 from cluster import TOP, Cluster, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 
-WHERE = TOP / "build" / "installed-run" / str(os.getpid())
+WHERE = TOP / "build" / "installed-run" / os.urandom(3).hex()
 PREFIX, HOME = WHERE / "prefix", WHERE / "home"
 ENVIRONMENT = {"PATH": f"{PREFIX}/bin:/usr/bin:/bin", "HOME": str(HOME), "TERM": "xterm", "LANG": "C.UTF-8", "MANWIDTH": "80",
                "XDG_DATA_DIRS": f"{PREFIX}/share", "CONCLAVE_RUN_DIR": str(HOME), "PS1": "ready> "}

@@ -18,7 +18,7 @@ from short_tasks import ShortTasks  # noqa: E402
 
 NOW, NEXT = 2, 3
 OLD = os.environ["CONCLAVE_OLD_BIN"]
-WHERE = TOP / "build" / "levels-run" / str(os.getpid())
+WHERE = TOP / "build" / "levels-run" / os.urandom(3).hex()
 
 
 def program_levels(cluster: Cluster) -> dict:

@@ -25,7 +25,7 @@ sys.path.insert(0, str(TOP / "tests" / "bench"))
 sys.path.insert(0, str(TOP / "tests" / "lib"))
 
 from claims import check  # noqa: E402
-from cluster import BINARY, PEERS, Cluster, request, wait_until  # noqa: E402
+from cluster import BINARY, PEERS, USUAL_ELECTIONS, Cluster, request, wait_until  # noqa: E402
 from relay import Relay  # noqa: E402
 
 ALIVE_MIN = 100         # tasks when the first connection is cut
@@ -38,7 +38,7 @@ class Relayed(Cluster):
     """A cluster whose masters find each other at addresses of the relay."""
 
     def __init__(self, where: pathlib.Path, masters: int, agents: int = 0):
-        super().__init__(where, masters=masters, agents=agents)
+        super().__init__(where, masters=masters, agents=agents, master_flags=USUAL_ELECTIONS)
         doors = [node.host.rsplit(".", 1)[0] + f".{51 + index}" for index, node in enumerate(self.masters)]
         peers = ",".join(f"{index + 1}={door}" for index, door in enumerate(doors))
         for node in self.masters:

@@ -14,10 +14,10 @@ import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, run_on  # noqa: E402
-from cluster import HTTP, LINK, TOP, Cluster, request, wait_until  # noqa: E402
+from cluster import HTTP, LINK, TOP, USUAL_ELECTIONS, Cluster, request, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 
-WHERE = TOP / "build" / "long-reads-run" / str(os.getpid())
+WHERE = TOP / "build" / "long-reads-run" / os.urandom(3).hex()
 AGENTS, CLIENTS, ROUNDS = 1000, 20, 3
 
 
@@ -87,4 +87,4 @@ class LongReads:
 
 if __name__ == "__main__":
     shutil.rmtree(WHERE, ignore_errors=True)
-    sys.exit(run_on(Cluster(WHERE, masters=3, agents=0, master_flags=("--agent-timeout-ms", "86400000")), LongReads))
+    sys.exit(run_on(Cluster(WHERE, masters=3, agents=0, master_flags=(*USUAL_ELECTIONS, "--agent-timeout-ms", "86400000")), LongReads))

@@ -19,7 +19,7 @@ from cluster import HTTP, TOP, Cluster, request, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import labels, subscribe_once, task_info  # noqa: E402
 
-WHERE = TOP / "build" / "memory-run" / str(os.getpid())
+WHERE = TOP / "build" / "memory-run" / os.urandom(3).hex()
 LARGE = "--large" in sys.argv
 MEMORY = (400 if LARGE else 128) << 20      # bytes that a master may use
 GROUPS = next((pathlib.Path(path) for path in ("/sys/fs/cgroup/memory", "/sys/fs/cgroup")

@@ -17,7 +17,7 @@ from framework import Framework  # noqa: E402
 from scheduler_api import task_info  # noqa: E402
 from task_processes import task_processes  # noqa: E402
 
-WHERE = TOP / "build" / "nobody-else-run" / str(os.getpid())
+WHERE = TOP / "build" / "nobody-else-run" / os.urandom(3).hex()
 OK, ERROR, DEGRADED, USAGE = 0, 1, 2, 64
 WEEK = 604800
 
@@ -31,8 +31,7 @@ class Claims:
 
     def _do(self, *words, want: int = OK) -> str:
         """What a command prints; it must end with this status."""
-        got = self._c.conclave(*words)
-        equal(got.returncode, want, f"{' '.join(words)}: {got.stdout!r} {got.stderr!r}")
+        got = self._c.conclave(*words, status=want)
         return got.stdout + got.stderr
 
     def _rows(self, noun: str) -> list:

@@ -16,7 +16,7 @@ from cluster import TOP, Cluster, request, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import task_info  # noqa: E402
 
-WHERE = TOP / "build" / "offers-run" / str(os.getpid())
+WHERE = TOP / "build" / "offers-run" / os.urandom(3).hex()
 
 
 class World:

@@ -19,7 +19,7 @@ from own_api import ask, get, get_when  # noqa: E402
 from scheduler_api import JSON, labels  # noqa: E402
 from short_tasks import ShortTasks  # noqa: E402
 
-WHERE = TOP / "build" / "operator-api" / str(os.getpid())
+WHERE = TOP / "build" / "operator-api" / os.urandom(3).hex()
 WEBUI = WHERE / "webui"
 SUBSCRIBERS = "master/operator_event_stream_subscribers"
 WAIT_S = 60
@@ -63,8 +63,7 @@ class Claims:
         return text and json.loads(text)[kind.lower()]
 
     def _must(self, *words: str) -> None:
-        done = self._c.conclave(*words, timeout=WAIT_S)
-        equal(done.returncode, 0, done.stderr)
+        self._c.conclave(*words, timeout=WAIT_S, status=0)
 
     def the_folder_is_served_and_nothing_beside_it(self):
         host = self._c.masters[0].host
@@ -179,7 +178,7 @@ class Claims:
 
 def main() -> int:
     shutil.rmtree(WHERE, ignore_errors=True)
-    cluster = Cluster(WHERE, agents=2, master_flags=(f"--webui-dir={WEBUI}/", "--election-ms=2000"))
+    cluster = Cluster(WHERE, agents=2, master_flags=(f"--webui-dir={WEBUI}/",))
     for node in cluster.masters:
         node.arguments[:0] = ["prlimit", "--nofile=512"]      # it lowers the bound on subscribers
     for name, data in {"index.html": b"<p>hello", "app/a b.js": b"1\0", "empty": b"", ".git/config": b"x", "version": b"x"}.items():

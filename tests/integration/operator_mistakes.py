@@ -14,7 +14,6 @@ import socket
 import subprocess
 import sys
 import threading
-import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, run  # noqa: E402
@@ -22,7 +21,7 @@ from cluster import BINARY, TOP, Cluster, Node, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import task_info  # noqa: E402
 
-WHERE = TOP / "build" / "operator-run" / str(os.getpid())
+WHERE = TOP / "build" / "operator-run" / os.urandom(3).hex()
 OK, ERROR, NO_QUORUM, USAGE, INTERRUPTED = 0, 1, 3, 64, 130
 
 # Pinned for whoever parses them: keys may be added, none renamed or left out.
@@ -404,6 +403,11 @@ def a_lost_disk_comes_back_on_its_host(c: Cluster) -> None:
     check([role for _, role in members(c).values()] == ["voter"] * 3, f"{members(c)}")
 
 
+def catches(pid: int, number: int) -> bool:
+    status = dict(line.split(":", 1) for line in pathlib.Path(f"/proc/{pid}/status").read_text().splitlines())
+    return bool(int(status["SigCgt"], 16) >> (number - 1) & 1)
+
+
 def without_a_majority_it_says_so(c: Cluster) -> None:
     """By the command that was given, whichever masters are down; and a run that is given up was interrupted, and names what it launched."""
     def started(command: str) -> subprocess.Popen:
@@ -415,7 +419,7 @@ def without_a_majority_it_says_so(c: Cluster) -> None:
         node.kill()
         node.reap()
     wait_until("no leader", 20, lambda: json.loads(c.conclave("status", "-o", "json").stdout)["health"] == "no-quorum")
-    time.sleep(0.3)
+    wait_until("the last master does not lead", 20, lambda: not c.named_leader(c.masters[0]))
     got = c.conclave("status", "-o", "json")
     told = json.loads(got.stdout)
     check(got.returncode == NO_QUORUM, f"{got}")
@@ -428,7 +432,7 @@ def without_a_majority_it_says_so(c: Cluster) -> None:
         got = c.conclave(*verb)
         check(got.returncode == NO_QUORUM and "no leader" in got.stderr.lower() and not got.stdout, f"{verb}: {got}")
     waiting = started("true")
-    time.sleep(0.5)
+    wait_until("it catches SIGINT", 20, lambda: catches(waiting.pid, signal.SIGINT))
     for process, wanted in ((waiting, ""), (launched, "conclave task logs run-")):
         process.send_signal(signal.SIGINT)
         _, text = process.communicate(timeout=20)

@@ -119,4 +119,4 @@ class Page:
 
 
 if __name__ == "__main__":
-    sys.exit(run_on(Cluster(TOP / "build" / "page-api-run" / str(os.getpid()), agents=2), Page))
+    sys.exit(run_on(Cluster(TOP / "build" / "page-api-run" / os.urandom(3).hex(), agents=2), Page))

@@ -150,4 +150,4 @@ class Services:
 
 
 if __name__ == "__main__":
-    sys.exit(run_on(Cluster(TOP / "build" / "services-api-run" / str(os.getpid()), agents=2), Services))
+    sys.exit(run_on(Cluster(TOP / "build" / "services-api-run" / os.urandom(3).hex(), agents=2), Services))

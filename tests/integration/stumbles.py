@@ -16,7 +16,7 @@ from cluster import BINARY, TOP, Cluster, Node, request, wait_until  # noqa: E40
 from framework import Framework  # noqa: E402
 from task_processes import task_processes  # noqa: E402
 
-WHERE = TOP / "build" / "stumbles-run" / str(os.getpid())
+WHERE = TOP / "build" / "stumbles-run" / os.urandom(3).hex()
 OK, ERROR, DEGRADED, NO_QUORUM, USAGE, INTERRUPTED = 0, 1, 2, 3, 64, 130
 AWAIT_GO = "until [ -e go ]; do sleep 0.1; done"
 

@@ -20,7 +20,7 @@ from certificates import Certificates  # noqa: E402
 from claims import check, run  # noqa: E402
 from cluster import BINARY, LINK, PEERS, TOP, Cluster, Node, wait_until  # noqa: E402
 
-WHERE = TOP / "build" / "tls-run" / str(os.getpid())
+WHERE = TOP / "build" / "tls-run" / os.urandom(3).hex()
 
 
 def metric(host: str, name: str, port: int = 5050) -> float:

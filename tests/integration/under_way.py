@@ -16,7 +16,7 @@ from cluster import TOP, Cluster  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import task_info  # noqa: E402
 
-WHERE = TOP / "build" / "under-way-run" / str(os.getpid())
+WHERE = TOP / "build" / "under-way-run" / os.urandom(3).hex()
 TRIES = 10      # on a busy machine the leader may step down meanwhile: then nothing is shown
 
 

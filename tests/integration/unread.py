@@ -12,7 +12,7 @@ from cluster import TOP, Cluster  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import task_info  # noqa: E402
 
-WHERE = TOP / "build" / "unread-run" / str(os.getpid())
+WHERE = TOP / "build" / "unread-run" / os.urandom(3).hex()
 STREAMS, NAMES = 24, 20_000
 MIB_A_STREAM = 3        # 1 MiB waits in a buffer that doubles, the names beside it
 

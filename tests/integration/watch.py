@@ -137,7 +137,7 @@ class Watch:
 
 
 def main() -> int:
-    where = TOP / "build" / "watch-run" / str(os.getpid())
+    where = TOP / "build" / "watch-run" / os.urandom(3).hex()
     where.parent.mkdir(parents=True, exist_ok=True)
     cluster = Cluster(where, agents=1)
     cluster.agents[0].arguments += ["--tasks-max", "1"]

@@ -176,5 +176,5 @@ class Claims:
 
 if __name__ == "__main__":
     logging.disable()       # kazoo logs every lost connection
-    flags = (f"--zk-port={PORT}", f"--zk-path={PATH}", "--election-ms=1500")
-    sys.exit(run_on(Cluster(TOP / "build" / f"zookeeper-{os.getpid()}", agents=0, master_flags=flags), Claims))
+    flags = (f"--zk-port={PORT}", f"--zk-path={PATH}")
+    sys.exit(run_on(Cluster(TOP / "build" / "zookeeper-run" / os.urandom(3).hex(), agents=0, master_flags=flags), Claims))

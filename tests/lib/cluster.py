@@ -17,15 +17,25 @@ import time
 
 import leaks
 from certificates import Certificates
+from run_cli import ANY, BINARY, TOP, run_cli
 
-TOP = pathlib.Path(__file__).resolve().parents[2]
-BINARY = os.environ.get("CONCLAVE_BIN") or str(TOP / "build" / "conclave")
 HTTP, LINK, PEERS = 5050, 5061, 5060
+# A crowded machine must not depose a leader. One that is killed is still replaced at once, because its connections close.
+# Small segments keep each master from writing 128 MB of zeros at its start, which delays the syncs of all other tests.
+PATIENT = ("--election-ms", "3000", "--segment-mb", "4")
+USUAL_ELECTIONS = ("--election-ms", "300")      # master flags for a test that is about elections
 os.environ.setdefault("CONCLAVE_RUN_DIR", str(TOP / "build" / "run-dir"))      # this host may belong to a real cluster
 
 
 class Timeout(Exception):
     """Something that the test waits for did not happen; the text says what."""
+
+
+class SetUpFailed(Exception):
+    """The cluster that a test needs did not come up. tools/dev/lanes.py knows this text, and ends the area."""
+
+    def __init__(self, cause: str):
+        super().__init__(f"set-up failed: {cause}")
 
 
 def wait_until(what: str, seconds: float, check, pause: float = 0.02):
@@ -119,10 +129,13 @@ class Node:
 class Cluster:
     def __init__(self, where: pathlib.Path, masters: int = 3, agents: int = 3,
                  resources: str = "cpus:8;mem:8192;disk:8192;ports:[31000-31999]", master_flags: tuple = (),
-                 tls: bool = False, net: str = ""):
+                 tls: bool = False, net: str = "", patient: bool = True):
+        """The masters get PATIENT and then `master_flags`, which prevail. With patient=False they have the program's defaults."""
         self.where = where
         where.mkdir(parents=True)
         net = net or _free_net()
+        self._was_ready = False
+        master_flags = (*PATIENT, *master_flags) if patient else master_flags
         master_flags = master_flags if net.startswith("127.") else ("--open", *master_flags)
         self.cluster_id = secrets.token_hex(16)
         self.certificates = Certificates(BINARY, where / "tls", self.cluster_id) if tls or os.environ.get("CONCLAVE_TEST_TLS") else None
@@ -165,9 +178,18 @@ class Cluster:
 
     def ready(self, seconds: float = 30) -> None:
         """A leader that every master names, and all agents registered."""
-        wait_until("one leader", seconds, self.leader)
+        wait_until("one leader", seconds, lambda: self._comes_up() and self.leader())
         if self.agents:
-            wait_until("every agent registered", seconds, lambda: self.status()["agents"]["active"] >= len(self.agents))
+            wait_until("every agent registered", seconds, lambda: self._comes_up() and self.status()["agents"]["active"] >= len(self.agents))
+        self._was_ready = True
+
+    def _comes_up(self) -> bool:
+        """Raises SetUpFailed if a process has given up before the cluster was ready for the first time."""
+        for node in [] if self._was_ready else self.masters + self.agents:
+            if node.process and (node.process.poll() or 0) > 0:
+                said = " ".join(node.log.read_text(errors="replace").splitlines()[-3:])
+                raise SetUpFailed(f"{node.name} exited with {node.process.returncode}: {said}")
+        return True
 
     def named_leader(self, node: Node):
         """The master that `node` names as the leader, or None."""
@@ -207,10 +229,9 @@ class Cluster:
         answers = [request(master.host, "GET", f"/conclave/v1/hash?index={position}") for master in self.masters if master.alive()]
         return [json.loads(body)["hash"] if status == 200 else f"{status} {body.decode()}" for status, _, body in answers]
 
-    def conclave(self, *arguments, timeout: float = 30) -> subprocess.CompletedProcess:
-        """Runs the binary as an operator of this cluster would."""
-        return subprocess.run([BINARY, *arguments], capture_output=True, text=True, timeout=timeout, stdin=subprocess.DEVNULL,
-                              env={**os.environ, "CONCLAVE_MASTERS": self.http}, check=False)
+    def conclave(self, *arguments, timeout: float = 30, status: int | None = ANY) -> subprocess.CompletedProcess:
+        """Runs the binary as an operator of this cluster would. If `status` is given, it must exit with that."""
+        return run_cli(*arguments, status=status, variables={"CONCLAVE_MASTERS": self.http}, timeout=timeout)
 
     def _left_behind(self) -> list:
         """Shims that agents of ours left behind (their command line names our directory), and all below them."""

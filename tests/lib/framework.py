@@ -5,7 +5,7 @@ import itertools
 import time
 
 from claims import check, equal
-from scheduler_api import Session, task_info
+from scheduler_api import WAIT_S, Session, task_info
 
 
 class Framework(Session):
@@ -29,18 +29,20 @@ class Framework(Session):
             self.must("TEARDOWN")
         self.close()
 
-    def event(self, *kinds: str, timeout: float = 15) -> dict:
-        """The next event of these kinds, or of any; offers that come in between are kept for offer()."""
+    def event(self, *kinds: str, timeout: float = WAIT_S) -> dict:
+        """The next event of these kinds, or of any; offers that come in between are kept for offer(), until they are rescinded."""
         end = time.monotonic() + timeout
         while True:
             event = self.read(max(0.01, end - time.monotonic()))
             check(event, "the stream ended")
+            if event["type"] == "RESCIND":
+                self.offers = [offer for offer in self.offers if offer["id"] != event["rescind"]["offer_id"]]
             if not kinds or event["type"] in kinds:
                 return event
             if event["type"] == "OFFERS":
                 self.offers += event["offers"]["offers"]
 
-    def next(self, kind: str, timeout: float = 15) -> dict:
+    def next(self, kind: str, timeout: float = WAIT_S) -> dict:
         """The body of the next event of this kind."""
         return self.event(kind, timeout=timeout).get(kind.lower())
 
@@ -57,12 +59,12 @@ class Framework(Session):
         equal(status, want, f"{kind} {text!r}")
         return text
 
-    def offer(self, timeout: float = 15) -> dict:
+    def offer(self, timeout: float = WAIT_S) -> dict:
         if not self.offers:
             self.offers = self.next("OFFERS", timeout)["offers"]
         return self.offers.pop(0)
 
-    def update(self, task_id: str, *states: str, ack: bool = True, timeout: float = 15) -> dict:
+    def update(self, task_id: str, *states: str, ack: bool = True, timeout: float = WAIT_S) -> dict:
         """The next update of this task that is in one of the states, or in any; all that ask for it are acknowledged."""
         while True:
             status = self.next("UPDATE", timeout)["status"]

@@ -9,6 +9,7 @@ from claims import check, equal
 from cluster import connect, request, wait_until
 
 SCHEDULER = "/api/v1/scheduler"
+WAIT_S = 60     # It only ends a test that hangs. A test that is about time names its own limit.
 JSON, PROTOBUF = "application/json", "application/x-protobuf"
 
 
@@ -41,7 +42,7 @@ def subscribe_call(name: str, framework_id: str = "", user: str = "root", **info
 class Stream:
     """One SUBSCRIBE and what comes back. HOST may have a port."""
 
-    def __init__(self, host: str, body: bytes, content_type: str = JSON, accept: str = JSON, timeout: float = 15,
+    def __init__(self, host: str, body: bytes, content_type: str = JSON, accept: str = JSON, timeout: float = WAIT_S,
                  path: str = SCHEDULER, headers: dict = None):
         name = host.partition(":")[0]
         self.sock = connect(host, timeout)
@@ -70,7 +71,7 @@ class Stream:
         found, self.kept = self.kept.split(mark, 1)
         return found
 
-    def record(self, timeout: float = 15) -> bytes:
+    def record(self, timeout: float = WAIT_S) -> bytes:
         """The next chunk, which must be exactly one record; b"" at the end of the stream."""
         self.sock.settimeout(timeout)
         size = int(self._until(b"\r\n"), 16)
@@ -114,7 +115,7 @@ class Session:
     def post(self, call: dict, headers: dict, timeout: float) -> tuple:
         return request(self.host, "POST", SCHEDULER, json.dumps(call), {"Content-Type": JSON, **headers}, timeout=timeout)
 
-    def subscribe(self, host: str, timeout: float = 15) -> None:
+    def subscribe(self, host: str, timeout: float = WAIT_S) -> None:
         """Opens the stream at `host`; raises NotSubscribed if that is not the leader, or refuses."""
         stream = self.open(host, subscribe_call(self.name, self.id, **self.info), timeout)
         if stream.status != 200:
@@ -122,7 +123,7 @@ class Session:
             raise NotSubscribed(stream)
         self.host, self.stream, self.stream_id = host, stream, stream.headers["mesos-stream-id"]
 
-    def read(self, timeout: float = 15) -> dict:
+    def read(self, timeout: float = WAIT_S) -> dict:
         """The next event, which must be one line of ASCII; {} at the end of the stream."""
         record = self.stream.record(timeout)
         event = self.decode(record) if record else {}

@@ -6,7 +6,8 @@ import ssl
 import subprocess
 
 from claims import equal
-from cluster import BINARY, TOP, Cluster, Endpoint, connect, request, wait_until
+from cluster import TOP, Cluster, Endpoint, connect, request, wait_until
+from run_cli import ANY, run_cli
 
 AGENT_HTTP = 5051
 
@@ -34,7 +35,6 @@ def stream_open(host: Endpoint, path: str = "/conclave/v1/events"):
 
 class SecuredCluster(Cluster):
     def __init__(self, where, *arguments, **settings):
-        settings["master_flags"] = ("--election-ms", "1000", *settings.get("master_flags", ()))      # no election on a loaded machine
         super().__init__(where, *arguments, tls=True, **settings)
         self.ca, self.admin = str(self.certificates.directory / "ca.pem"), ""
         self.context = self.tls_context()
@@ -70,20 +70,19 @@ class SecuredCluster(Cluster):
         for master in self.masters:
             master.host = self.at(master, self.admin)
 
-    def cli(self, secret: str, *arguments, timeout: float = 60, stdin: str = "", **variables) -> subprocess.CompletedProcess:
+    def cli(self, secret: str, *arguments, timeout: float = 60, stdin: str = "", status: int | None = ANY,
+            **variables) -> subprocess.CompletedProcess:
         """Runs the binary as the holder of this secret, on a host that has no admin socket."""
-        environment = {**os.environ, "CONCLAVE_MASTERS": self.http, "CONCLAVE_CA": self.ca, "CONCLAVE_TOKEN": secret, "CONCLAVE_RUN_DIR": "",
-                       "XDG_CONFIG_HOME": str(self.where / "config"), **variables}
-        return subprocess.run([BINARY, *arguments], capture_output=True, text=True, timeout=timeout, input=stdin, env=environment, check=False)
+        variables = {"CONCLAVE_MASTERS": self.http, "CONCLAVE_CA": self.ca, "CONCLAVE_TOKEN": secret, "CONCLAVE_RUN_DIR": "",
+                     "XDG_CONFIG_HOME": str(self.where / "config"), **variables}
+        return run_cli(*arguments, status=status, variables=variables, stdin=stdin, timeout=timeout)
 
-    def conclave(self, *arguments, timeout: float = 60) -> subprocess.CompletedProcess:
-        return self.cli(self.admin, *arguments, timeout=timeout)
+    def conclave(self, *arguments, timeout: float = 60, status: int | None = ANY) -> subprocess.CompletedProcess:
+        return self.cli(self.admin, *arguments, timeout=timeout, status=status)
 
     def must(self, *arguments, secret: str = None, **more) -> str:
         """The output of a command that has to succeed."""
-        done = self.cli(self.admin if secret is None else secret, *arguments, **more)
-        equal(done.returncode, 0, f"conclave {' '.join(arguments)}: {done.stderr}")
-        return done.stdout
+        return self.cli(self.admin if secret is None else secret, *arguments, status=0, **more).stdout
 
     def user(self, name: str, *rights: str) -> str:
         """Adds a principal, and returns its secret when every living master knows it."""

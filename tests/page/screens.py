@@ -22,7 +22,7 @@ from framework import Framework  # noqa: E402
 from own_api import ask, get, get_when  # noqa: E402
 from shop import Shop, shop_spec, spec  # noqa: E402
 
-WHERE = TOP / "build" / "page-run" / str(os.getpid())
+WHERE = TOP / "build" / "page-run" / os.urandom(3).hex()
 MARKUP = "<img src=x onerror=window.ran=1>"
 
 

@@ -19,10 +19,6 @@ def shop_spec(copies: int, pool: int) -> dict:
 
 
 class Shop(Cluster):
-    def __init__(self, where, agents: int):
-        # A browser can starve the masters for a while. A killed leader is noticed at once all the same.
-        super().__init__(where, agents=agents, master_flags=("--election-ms", "2000"))
-
     def leader(self):
         """For a moment after a kill, the other masters still name the dead one."""
         node = super().leader()

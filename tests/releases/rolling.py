@@ -7,7 +7,6 @@ tasks of two frameworks. `masters_first` upgrades the followers, the leader and 
 begins with an agent and the leader. Needs root."""
 import itertools
 import json
-import os
 import re
 import signal
 import subprocess
@@ -22,6 +21,7 @@ from claims import check, equal, need_root, run
 from cluster import BINARY as NEW, request, wait_until
 from enclosed import enclose
 from own_api import ask as ask_master, get
+from run_cli import ANY, run_cli
 from secured import SecuredCluster, run_directory
 from short_tasks import ShortTasks
 from task_processes import task_processes
@@ -59,15 +59,13 @@ class Rolling:
         self.version = {program: subprocess.run([program, "--version"], capture_output=True, text=True, check=True).stdout.split()[1]
                         for program in (old, NEW)}
 
-    def cli(self, program: str, *arguments: str, secret: str = "") -> subprocess.CompletedProcess:
+    def cli(self, program: str, *arguments: str, secret: str = "", status: int | None = ANY) -> subprocess.CompletedProcess:
         variables = {"CONCLAVE_MASTERS": self.cluster.http, "CONCLAVE_CA": self.cluster.ca, "CONCLAVE_TOKEN": secret or self.cluster.admin,
                      "CONCLAVE_RUN_DIR": "", "XDG_CONFIG_HOME": str(self.cluster.where / "config")}
-        return subprocess.run([program, *arguments], capture_output=True, text=True, timeout=150, env={**os.environ, **variables}, check=False)
+        return run_cli(*arguments, status=status, program=program, variables=variables, timeout=150)
 
     def must(self, program: str, *arguments: str, secret: str = "") -> str:
-        done = self.cli(program, *arguments, secret=secret)
-        check(done.returncode == 0, f"{done}")
-        return done.stdout
+        return self.cli(program, *arguments, secret=secret, status=0).stdout
 
     def change(self, number: int) -> None:
         """A change that is under way at a master as it stops may be left without an answer. The command says so, and is repeated."""
@@ -158,8 +156,8 @@ class Rolling:
         self.must(self.old, "run", "--name", "db", *QUICK, "-v", "data:/mnt", WRITER.format(out=self.out))
         self.must(self.old, "run", "--name", "split", *QUICK, "-v", "torn:/mnt", "--constraint", "node.hostname == a1", f"date >/mnt/x; {SLEEP}")
         self.must(self.old, "update", "split", "--wait", "90s", "--constraint", "node.hostname == a2")
+        framework_start(self.cluster)       # before the job, whose runs would take its offers back
         self.must(self.old, "job", "run", "--name", "tick", "--cron", "* * * * * *", f"echo $MESOS_TASK_ID >>{self.out}/runs")
-        framework_start(self.cluster)
         wait_until("five tasks that stay", 60, lambda: len(self.lasting()) == 5)
         self.processes = self.lasting()
         equal(self.cluster.status()["level"], 1, "the level")

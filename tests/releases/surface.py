@@ -213,7 +213,7 @@ class Probes:
 
 
 def cluster_make() -> SecuredCluster:
-    cluster = SecuredCluster(run_directory(), masters=3, agents=1, master_flags=("--election-ms", "2000"))
+    cluster = SecuredCluster(run_directory(), masters=3, agents=1)
     cluster.agents[0].arguments += ["--attributes", "rack:r1"]
     cluster.hold_ca_key()
     os.environ["CONCLAVE_RUN_DIR"] = str(cluster.where / "run")     # a master's own `state diff` finds its cluster there

@@ -19,7 +19,6 @@ KEPT = HERE / "files.tar.xz"
 SLEEP = "exec sleep 100000"
 ODD_ID = "naïve task%"
 FILES = "echo out; mkdir -m 700 dir; echo data >dir/file; ln dir/file hard; ln -s /nowhere link; truncate -s 1M hole"
-PATIENT = ("--election-ms", "2000")
 
 
 def call(program: str, *words, cwd=None) -> subprocess.CompletedProcess:
@@ -38,7 +37,7 @@ def ask(program: str, *words, cwd=None):
 
 
 def cluster_make(old: str, where: pathlib.Path, masters: int, tls: bool = False, flags: tuple = (), net: str = "") -> Cluster:
-    cluster = Cluster(where, masters=masters, agents=3, master_flags=(*PATIENT, *flags), net=net,
+    cluster = Cluster(where, masters=masters, agents=3, master_flags=flags, net=net,
                       resources="cpus:64;mem:65536;disk:8192;ports:[31000-31499,31600-31999]")
     certificates = Certificates(old, where / "old-tls", cluster.cluster_id) if tls else None
     for number, node in enumerate(cluster.masters + cluster.agents, 1):
