@@ -19,6 +19,13 @@ conclave_plant(conclave_mutants mutants/consensus.c)
 conclave_plant(conclave_replica_mutants mutants/replica.c conclave_mutants)
 conclave_plant(conclave_state_mutants mutants/state.c)
 
+# conclave_pytest(NAME FILE TIMEOUT): a file of pytest as an integration program. It can import the modules of tests/lib.
+function(conclave_pytest name file timeout)
+  add_test(NAME ${name} COMMAND /usr/bin/python3 -B -m pytest -v -rA -p no:cacheprovider "${CMAKE_CURRENT_SOURCE_DIR}/${file}")
+  set_tests_properties(${name} PROPERTIES LABELS integration TIMEOUT ${timeout}
+    ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/lib")
+endfunction()
+
 add_subdirectory(unit)
 add_subdirectory(sim)
 add_subdirectory(integration)

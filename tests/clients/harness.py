@@ -17,6 +17,7 @@ Operators' tools and executors have rounds of other kinds: operator_tools.py and
 """
 import argparse
 import collections
+import contextlib
 import dataclasses
 import json
 import os
@@ -32,6 +33,8 @@ import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "lib"))
+sys.path.append(str(HERE.parents[1] / "tools" / "dev"))
+import lanes  # noqa: E402
 from cluster import TOP, Cluster, Timeout, wait_until  # noqa: E402
 from executor_rounds import EXECUTORS, ExecutorRound  # noqa: E402
 from images import Registry, own_network  # noqa: E402
@@ -46,10 +49,12 @@ RESTART_S, ROUND_S = 1.0, 120
 RESOURCES = "cpus:4;mem:4096;disk:4096;ports:[31000-31999]"     # 16 tasks at a time and agent
 LIVE = {"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING"}
 LOOK_S = 0.05
+LANES_PER_PROCESSOR = 3
 TRIGGERS = {"ACCEPT", "ACKNOWLEDGE"}
-# One to three seconds; the ledger is the agent's address.
+QUIET_S = 1.0
+# One to three seconds, and longer while Round.hold_tasks() says so; the ledger is the agent's address.
 COMMAND = ('l={ledgers}/"${{MESOS_AGENT_ENDPOINT%:*}}"; echo "start $MESOS_TASK_ID $$" >> "$l"; '
-           'sleep $(($(date +%s) % 3 + 1)); echo "end $MESOS_TASK_ID $$" >> "$l"')
+           'sleep $(($(date +%s) % 3 + 1)); while test -e {ledgers}/hold; do sleep 0.3; done; echo "end $MESOS_TASK_ID $$" >> "$l"')
 
 CLIENTS = {
     "mesos-framework": ("0.5.3", ["node", str(HERE / "mesos-framework" / "scheduler.js")]),
@@ -166,6 +171,7 @@ class Round:
         self.subscribed_at_kill = 0
         self.alive = 0              # not_ended() as of at most LOOK_S ago: reading ledgers takes longer than a call
         self.gaps_ms = []
+        self.triggered = 0          # when the driver last began a call of TRIGGERS
 
     # ---- the driver ----
 
@@ -190,13 +196,17 @@ class Round:
                 raise Failure(f"the driver was not done after {self.seconds} s: {len(self.told.finished())} finished")
             line = lines.next(LOOK_S)
             call = self.told.feed(line) if line else None
+            if call and call.kind in TRIGGERS:
+                self.triggered = call.begun
             if call and self.wants_kill(call):
                 self.kill(call, lines)
             if time.monotonic() - looked > LOOK_S:
                 self.look_after_masters()
                 self.judge_kill()
+                self.hold_tasks()
                 self.alive = self.not_ended()
                 looked = time.monotonic()
+        (self.ledgers / "hold").unlink(missing_ok=True)
         if self.driver.wait(timeout=10) != 0:
             raise Failure(f"the driver exited with {self.driver.returncode}: see {self.where}/driver.log")
         if self.restart_at:
@@ -222,17 +232,25 @@ class Round:
             if not node.alive() and not (self.restart_at and node is self.victim):
                 raise Failure(f"{node.name} ended by itself with {node.process.returncode}: see {node.log}")
 
+    def kill_is_due(self) -> bool:
+        return len(self.kills) < KILLS and self.void <= VOID_MAX and self.told.finished_count >= KILL_AFTER_FINISHED[len(self.kills)]
+
+    def hold_tasks(self) -> None:
+        """While a kill is due, tasks do not end. Otherwise a slow driver never has enough of them alive for the kill to count.
+        A driver that has fallen quiet needs an end, so that it makes its next call."""
+        if self.kill_is_due() and time.monotonic() - self.triggered < QUIET_S:
+            (self.ledgers / "hold").touch()
+        else:
+            (self.ledgers / "hold").unlink(missing_ok=True)
+
     def wants_kill(self, call: Call) -> bool:
-        if self.pending or self.leader is None or self.restart_at or len(self.kills) >= KILLS:
-            return False
-        if self.void > VOID_MAX:
+        if self.pending or self.leader is None or self.restart_at or not self.kill_is_due():
             return False
         back = self.told.subscribed > self.subscribed_at_kill
-        due = self.told.finished_count >= KILL_AFTER_FINISHED[len(self.kills)]
         # There are ten times as many acknowledgements: the first kill waits a while for a launch.
         if not self.kills and call.kind != "ACCEPT" and self.told.finished_count < LAUNCH_UNTIL_FINISHED:
             return False
-        return call.kind in TRIGGERS and back and due and self.alive >= ALIVE_LEAST + 5
+        return call.kind in TRIGGERS and back and self.alive >= ALIVE_LEAST + 5
 
     def not_ended(self) -> int:
         """Tasks that were submitted and have not ended, whether told or not."""
@@ -349,13 +367,36 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--client", action="append", choices=sorted(CLIENTS | TOOLS | EXECUTORS), help="this client only; may be repeated")
     parser.add_argument("--json", action="store_true", help="JSON lines alone on stdout")
     parser.add_argument("--keep", action="store_true", help="keep the directories of rounds that passed")
+    parser.add_argument("--record", action="store_true", help="write what each client took to tests/costs.tsv")
+    parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     return parser.parse_args()
+
+
+def side_by_side(options: argparse.Namespace) -> int:
+    """Runs this program once for each client, in namespaces of its own."""
+    def program_of(name: str) -> lanes.Program:
+        command = [sys.executable, "-B", str(HERE / "harness.py"), "--inside", "--json", f"--client={name}", f"--rounds={options.rounds}"]
+        return lanes.Program({"name": name, "command": command + ["--keep"] * options.keep,
+                              "properties": [{"name": "TIMEOUT", "value": options.rounds * ATTEMPTS * ImageRound.seconds}]})
+
+    def pass_on(output: str) -> None:
+        for line in output.splitlines():
+            if line.startswith(("ok ", "again ")):
+                print(line, flush=True)
+            elif line.startswith('{"client": ') and options.json:
+                print(line, file=sys.__stdout__, flush=True)
+
+    programs = [program_of(name) for name in dict.fromkeys(options.client or CLIENTS | TOOLS | EXECUTORS)]
+    with contextlib.redirect_stdout(sys.stderr if options.json else sys.stdout):
+        return lanes.run_area("clients", programs, LANES_PER_PROCESSOR * len(os.sched_getaffinity(0)), options.record, pass_on)
 
 
 def main() -> int:
     options = arguments()
+    if not options.inside:
+        return side_by_side(options)
     talk = sys.stderr if options.json else sys.stdout
-    base = TOP / "build" / "clients-run" / str(os.getpid())
+    base = TOP / "build" / "clients-run" / os.urandom(3).hex()      # process ids repeat in namespaces
     passed = failed = 0
     for name in options.client or CLIENTS | TOOLS | EXECUTORS:
         version, sums = (CLIENTS | TOOLS | EXECUTORS)[name][0], collections.Counter()
@@ -389,6 +430,8 @@ def main() -> int:
         if options.json:
             keys = ("rounds", "kills", "tasks", "finished", "starts", "doubled", "lost", "refused", "void", "seconds")
             print(json.dumps({"client": name, "version": version, **{key: sums[key] for key in keys}}), flush=True)
+    with contextlib.suppress(OSError):      # it stays if a round was kept
+        base.rmdir()
     print(f"{passed} passed, {failed} failed, 0 skipped", file=talk, flush=True)
     return 1 if failed or not passed else 0
 

@@ -17,5 +17,5 @@ add_test(NAME agent_room COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/agent_room
 add_test(NAME restore COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/restore.py")
 set_tests_properties(agent_disk agent_room restore PROPERTIES LABELS integration TIMEOUT 120 SKIP_RETURN_CODE 77
   ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
-set_tests_properties(disk_full PROPERTIES LABELS integration TIMEOUT 120 SKIP_RETURN_CODE 77
+set_tests_properties(disk_full PROPERTIES LABELS "integration;timed" TIMEOUT 120 SKIP_RETURN_CODE 77
   ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")

@@ -31,7 +31,7 @@ fuzz) bash tools/dev/fuzz.sh --smoke ;;
 sim) ctest_area sim dev sim ;;
 integration)
     fetch_for_integration
-    python3 tools/dev/lanes.py integration build/dev 2
+    python3 tools/dev/lanes.py integration build/dev $((jobs < 4 ? jobs * 4 : 16)) "$@"
     ;;
 clients) bash tests/clients/run "$@" ;;
 jepsen) bash jepsen/run --test "$@" ;;

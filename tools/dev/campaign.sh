@@ -12,4 +12,4 @@ if [[ ${1:-} == convert ]]; then # once, before the parts run in namespaces of t
     bash tools/dev/deps.sh build releases
     bash tools/dev/release.sh 5b80e55 >/dev/null
 fi
-exec python3 -B tests/campaigns/campaign.py "$@"
+exec bash tools/dev/fixed_path.sh python3 -B tests/campaigns/campaign.py "$@"

@@ -7,4 +7,4 @@ if [[ -z ${CONCLAVE_BIN:-} ]]; then # a binary that is given is used as it is
     bash tools/dev/deps.sh build unit containers
     build_release
 fi
-exec python3 -B "tests/containers/$1.py" "${@:2}"
+exec bash tools/dev/fixed_path.sh python3 -B "tests/containers/$1.py" "${@:2}"

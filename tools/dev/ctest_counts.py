@@ -3,7 +3,8 @@
 """Reads the JUnit file of a ctest run and prints why a program failed, one SKIP line a skipped test, then 'N passed, N failed, N skipped'.
 
 A cmocka program is one ctest test but many claims, so its own closing lines are counted where it prints them; a
-program that died before them counts as one failure.
+program that died before them counts as one failure. The same holds for the lines of `pytest -v -rA`, and for a program
+whose last line is a closing line.
 """
 import re
 import sys
@@ -17,6 +18,12 @@ def count(status: str, output: str) -> tuple:
     passed = sum(int(n) for n in re.findall(r"^\[  PASSED  \] (\d+) test", output, re.M))
     failed = sum(int(n) for n in re.findall(r"^\[  FAILED  \] .*?(\d+) test", output, re.M))
     skipped = sorted(set(re.findall(r"^\[  SKIPPED \] (?!\d+ test)(\S+)", output, re.M)))
+    if "= short test summary info =" in output:
+        passed = len(re.findall(r"^PASSED \S+::", output, re.M))
+        failed = len(re.findall(r"^(?:FAILED|ERROR) \S+\.py", output, re.M))
+        skipped = re.findall(r"^\S+?::(\S+).* (?:SKIPPED|XFAIL)\b", output, re.M)
+    elif not passed + failed and (closing := re.search(r"^(\d+) passed, (\d+) failed, 0 skipped\n\Z", output, re.M)):
+        passed, failed = int(closing[1]), int(closing[2])
     if status in ("disabled", "notrun"):
         return 0, 0, ["whole"]
     if status == "fail":

@@ -34,10 +34,10 @@ class Hunt:
                     return
                 program = min(self.idle, key=lambda p: self.seconds[p.name])
                 self.idle.remove(program)
-            status, output, seconds = self.lanes.run(program)
+            status, output, cost = self.lanes.run(program)
             with self.lanes.lock:
                 if not self.lanes.ended:
-                    self.record(program, status, output, seconds)
+                    self.record(program, status, output, cost.seconds)
 
     def record(self, program, status: str, output: str, seconds: float) -> None:
         """A program that failed is not run again, so that the files of the failed run stay."""

@@ -13,11 +13,11 @@ import unittest
 sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent.parent / "dev")]
 from ctest_counts import count, last_words  # noqa: E402
 from flaky import Hunt  # noqa: E402
-from lanes import ALONE, Lanes, Program, can_be_alone  # noqa: E402
+from lanes import ALONE, Cost, Lanes, Program, can_be_alone, next_to_start  # noqa: E402
 
-def program(script, **properties):
-    listed = [{"name": name, "value": value} for name, value in properties.items()]
-    return Program({"name": "t", "command": ["sh", "-c", script], "properties": listed})
+def program(script, name="t", **properties):
+    listed = [{"name": key, "value": value} for key, value in properties.items()]
+    return Program({"name": name, "command": ["sh", "-c", script], "properties": listed})
 
 
 class Lane(unittest.TestCase):
@@ -53,9 +53,20 @@ class Lane(unittest.TestCase):
             thread = threading.Thread(target=lambda: first.append(lanes.run(program(hold))))
             thread.start()
             tell = f"""python3 -c 'import socket; s = socket.create_server(("127.0.0.1", 5050)); open("{fifo}", "w").write("x")'"""
-            self.assertEqual(lanes.run(program(tell))[:2], ("run", ""))
+            self.assertEqual(lanes.run(program(tell, "teller"))[:2], ("run", ""))
             thread.join(20)
             self.assertEqual(first[0][:2], ("run", ""))
+
+
+class Order(unittest.TestCase):
+    def test_the_longest_program_for_which_there_is_room_starts_next(self):
+        busy, idle, short, serial = program(""), program(""), program(""), program("", RUN_SERIAL=True)
+        busy.cost, idle.cost, short.cost, serial.cost = Cost(100, 150), Cost(50, 5), Cost(5, 1), Cost(1, 1)
+        self.assertIs(next_to_start([short, idle, busy], [], 9, 1), busy)
+        self.assertIs(next_to_start([short, idle, busy], [serial], 9, 2), idle)
+        self.assertIs(next_to_start([busy, serial], [], 9, 2), serial)
+        self.assertIsNone(next_to_start([serial], [serial], 9, 9))
+        self.assertIsNone(next_to_start([short], [idle], 1, 2))
 
 
 class Repeats(unittest.TestCase):
@@ -73,6 +84,7 @@ class Counts(unittest.TestCase):
     def test_claims_of_a_program_are_counted_and_a_crash_is_one_failure(self):
         self.assertEqual(count("run", "[  PASSED  ] 7 test(s).\n"), (7, 0, []))
         self.assertEqual(count("run", ""), (1, 0, []))
+        self.assertEqual(count("fail", "talk\n4 passed, 2 failed, 0 skipped\n"), (4, 2, []))
         self.assertEqual(count("fail", "[  PASSED  ] 7 test(s).\n"), (7, 1, []))
         self.assertEqual(count("fail", "[  PASSED  ] 7 test(s).\n[  FAILED  ] 2 test(s), listed below:\n"), (7, 2, []))
         self.assertEqual(count("run", "[  SKIPPED ] needs_root\n"), (0, 0, ["needs_root"]))
