@@ -43,11 +43,27 @@ echo "$name" >/run/jepsen-host
 while :; do sleep 86400 & wait; done
 ' init "$name" "$@"`
 
+// covered are the directories that machineInit covers with empty ones.
+var covered = []string{"/run", "/var/tmp", "/dev/shm"}
+
+// Visible refuses an absolute path that the programs of a machine would not find.
+func Visible(path string) error {
+	for _, dir := range covered {
+		if strings.HasPrefix(path+"/", dir+"/") {
+			return fmt.Errorf("%s is hidden from hosts, which have a %s of their own: put it elsewhere", path, dir)
+		}
+	}
+	return nil
+}
+
 // startTime is how long a host may take to begin.
-const startTime = 10 * time.Second
+const startTime = 60 * time.Second
 
 // NewMachine makes one of the hosts a machine of its own. Disks that its programs need are mounted before.
 func (s *Site) NewMachine(name string) (*Machine, error) {
+	if err := Visible(s.Dir); err != nil {
+		return nil, err
+	}
 	m := &Machine{name: name, groups: s.makeGroups(name), keep: filepath.Join(s.Dir, "keep", name)}
 	if err := makeKeep(m.keep); err != nil {
 		return nil, err

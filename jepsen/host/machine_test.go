@@ -111,3 +111,11 @@ func TestADiskWhosePowerWasCutComesBackBesideAMachineThatHasItsMounts(t *testing
 		}
 	}
 }
+
+func TestAMachineThatWouldHideTheRunsFilesIsRefused(t *testing.T) {
+	for dir, refused := range map[string]bool{"/var/tmp/checkout/build": true, "/run": true, "/var/tmp2/build": false, "/home/run": false} {
+		if err := Visible(dir); (err != nil) != refused {
+			t.Errorf("%s: %v", dir, err)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"math"
@@ -207,7 +208,7 @@ type progress struct {
 	done           map[int]roundLine
 	taken          map[int]bool // rounds that some life plays
 	invalid, inRow int          // lives that proved nothing: in all, and since one did
-	err            error        // the results cannot be kept
+	err            error        // why the campaign cannot go on: a set-up has failed, or the results cannot be kept
 }
 
 // take chooses the rounds of the next life; none: there is nothing to do any more, or no sense in it.
@@ -238,6 +239,10 @@ func (c *campaign) next(ctx context.Context, o *campaignOptions, g *progress) bo
 	defer g.mu.Unlock()
 	for _, round := range rounds {
 		delete(g.taken, round)
+	}
+	if errors.As(err, &setUpError{}) {
+		g.err = err
+		return true
 	}
 	g.inRow++
 	if err != nil {
@@ -328,11 +333,15 @@ func (c *campaign) live(ctx context.Context, o *campaignOptions, rounds []int, s
 		t.plan = append(t.plan, p)
 	}
 	if err := t.prepare(); err != nil {
-		return nil, err
+		return nil, duringSetUp(err)
 	}
 	failed := t.execute(ctx)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
+	}
+	if errors.As(failed, &setUpError{}) {
+		say("kept in %s", t.path)
+		return nil, failed
 	}
 	r, err := check.Load(t.path)
 	if err != nil {

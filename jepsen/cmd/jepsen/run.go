@@ -27,6 +27,8 @@ import (
 const (
 	warmUp     = 6 * time.Second
 	quietTime  = 5 * time.Second
+	setUpLimit = 60 * time.Second // for a new cluster; readyLimit is a promise, and this one only ends a start that hangs
+	setUpPoll  = 50 * time.Millisecond
 	readyLimit = 20 * time.Second
 	drainLimit = 15 * time.Second
 	killLimit  = 20 * time.Second
@@ -136,7 +138,7 @@ func run(o options) int {
 		return exitInvalid
 	}
 	if err := t.prepare(); err != nil {
-		say("%v", err)
+		say("%v", duringSetUp(err))
 		return exitInvalid
 	}
 	err := t.execute(ctx)
@@ -156,7 +158,7 @@ const diskKinds = "ext4,xfs,ext4,xfs,ext4"
 // named by tests/allowed-skips, as jepsen/NAME.
 func readyMachine(o options) (ready, skip bool) {
 	if removed, err := host.CleanStale(); err != nil {
-		say("leftovers of an earlier run: %v", err)
+		say("set-up failed: leftovers of an earlier run: %v", err)
 		return false, false
 	} else if len(removed) > 0 {
 		say("removed %d leftovers of killed runs", len(removed))
@@ -184,7 +186,7 @@ func judgeProbes(o options, probes []host.Probe, allowed map[string]bool) (ready
 			continue
 		}
 		skip = false
-		say("%s is missing (%v): this machine does not permit what the faults need", or(p.Name, p.Need), p.Err)
+		say("set-up failed: %s is missing (%v): this machine does not permit what the faults need", or(p.Name, p.Need), p.Err)
 	}
 	return ready, !ready && skip
 }
@@ -244,13 +246,13 @@ func (t *test) play(ctx context.Context) error {
 		"seconds": int(t.seconds / time.Second), "masters": t.masters, "agents": t.agents, "bin": t.bin, "host-tasks": t.hostTasks()})
 	var err error
 	if t.cluster, err = openCluster(t.options, t.path, t.recorder); err != nil {
-		return err
+		return duringSetUp(err)
 	}
 	watching, unwatch := context.WithCancel(ctx)
 	defer unwatch()
 	t.cluster.watch(watching)
-	if err := t.cluster.ready(ctx, readyLimit); err != nil {
-		return err
+	if err := t.cluster.comesUp(ctx); err != nil {
+		return duringSetUp(err)
 	}
 	running, end := context.WithCancel(ctx)
 	defer end()
@@ -259,7 +261,7 @@ func (t *test) play(ctx context.Context) error {
 	t.cluster.endTasks = func(tasks []string) { t.endTasks(ctx, tasks) }
 	stopWitness, err := t.startWitness(ctx)
 	if err != nil {
-		return err
+		return duringSetUp(err)
 	}
 	defer stopWitness()
 	t.startArchive(ctx)
@@ -449,7 +451,7 @@ func (t *test) each(do func(f *workload.Framework)) {
 // phases: warm-up, faults, heal, quiet, final readings, clearing up.
 func (t *test) phases(ctx context.Context) error {
 	if err := t.warm(ctx); err != nil {
-		return err
+		return duringSetUp(err)
 	}
 	t.recorder.Event("run", "faults", edn.Map{})
 	rng := rand.New(rand.NewSource(t.seed))
@@ -490,7 +492,7 @@ func (t *test) phases(ctx context.Context) error {
 
 // warm waits until every framework has tasks, then lets the load run for a while.
 func (t *test) warm(ctx context.Context) error {
-	for deadline := time.Now().Add(readyLimit); ; {
+	for deadline := time.Now().Add(setUpLimit); ; {
 		waiting := ""
 		for _, f := range t.frameworks {
 			if f.Heard("TASK_RUNNING")+f.Heard("TASK_FINISHED") == 0 {
@@ -501,7 +503,7 @@ func (t *test) warm(ctx context.Context) error {
 			break
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("framework %s has no running task after %v", waiting, readyLimit)
+			return fmt.Errorf("framework %s has no running task after %v", waiting, setUpLimit)
 		}
 		if !sleep(ctx, 20*time.Millisecond) {
 			return ctx.Err()
