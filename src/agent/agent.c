@@ -9,17 +9,24 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/agent_private.h"
+#include "agent/api/api.h"
 #include "agent/api/nested_frames.h"
+#include "agent/config.h"
+#include "agent/engine/engine.h"
+#include "agent/host/strays.h"
 #include "agent/lifecycle/network_release.h"
+#include "agent/link/uplink.h"
 #include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/exit_status.h"
 #include "base/flag_values.h"
 #include "base/log.h"
+#include "base/notify.h"
 #include "base/rng.h"
 #include "base/text_file.h"
+#include "net/host_file.h"
 #include "net/http_upload.h"
+#include "operator/files.h"
 
 #define LISTEN_TRIES    50 /* of 100 ms: the address of an agent that is just being replaced */
 #define LISTEN_PAUSE_MS 100
@@ -30,8 +37,56 @@
 #define UPKEEP_MS       1000
 #define STRAYS_MS       3000 /* between looks at strays, while there are any */
 
+struct agent_process {
+    struct agent_config config;
+    struct agent_profile profile;
+    uint64_t started_wall_ms;
+
+    /* The host. */
+    struct store store;
+    char cgroup_self[8192]; /* the text of /proc/self/cgroup when it started */
+    char scope_id[9];
+    struct tasks_scope scope;
+    struct containment containment;
+    struct host_file *host_file; /* tells commands on this host where the masters are */
+    struct notify notify;
+    struct strays strays;     /* what runs here and is no longer ours to order */
+    struct resources offered; /* what the configuration says, less what they take */
+
+    /* How the descriptors are shared out. */
+    struct http_limits http_limits;
+    unsigned lines_max, dns_sockets;
+    bool few_files; /* they permit fewer tasks than --tasks-max */
+
+    /* The parts, in the order in which they open. */
+    struct tls *tls; /* NULL: none */
+    uv_loop_t loop;
+    struct net *net;
+    struct http_server *http;
+    struct uplink *uplink;
+    struct volumes *volumes;
+    struct engine *engine;
+    struct agent_api *api;
+    uv_signal_t term_signal, int_signal, hup_signal;
+    uv_timer_t upkeep_timer; /* feeds the watchdog, and looks after the certificate */
+    uv_timer_t strays_timer; /* looks whether they have ended */
+
+    /* The end of the process. */
+    int status; /* exit status */
+    bool stopping;
+    bool gone;      /* its tasks were killed, and no later agent will release their networks */
+    unsigned parts; /* still closing */
+};
+
 static int send_update(void *ctx, const struct instance *task, const struct update *update) {
-    return report_send(ctx, task, update);
+    const struct agent_process *a = ctx;
+    return uplink_report(a->uplink, task, update);
+}
+
+/* The loop first runs when all parts are open, so no request comes before the API is there. */
+static void on_request(void *ctx, const struct http_request *request) {
+    const struct agent_process *a = ctx;
+    agent_api_handle(a->api, request);
 }
 
 static void on_part_closed(void *ctx) {
@@ -49,13 +104,11 @@ static void agent_stop(struct agent_process *a, int status) {
     uv_close((uv_handle_t *)&a->hup_signal, NULL);
     uv_close((uv_handle_t *)&a->upkeep_timer, NULL);
     uv_close((uv_handle_t *)&a->strays_timer, NULL);
-    permits_close(a->permits);
-    pace_close(a->executor_pace);
-    dns_close(a->dns);
+    agent_api_close(a->api);
     engine_close(a->engine);
     volumes_close(a->volumes);
     a->parts = 2;
-    master_link_close(a->masters, on_part_closed, a);
+    uplink_close(a->uplink, on_part_closed, a);
     http_server_close(a->http, on_part_closed, a);
 }
 
@@ -64,37 +117,9 @@ static void on_engine_fatal(void *ctx, const struct err *err) {
     if (((struct agent_process *)ctx)->engine) agent_stop(ctx, 1); /* else it is being opened, and that fails */
 }
 
-static int make_hello(void *ctx, bool watch_only, struct buf *ret) {
-    return hello_make(ctx, watch_only, ret);
-}
-
-static int make_condition(void *ctx, struct buf *ret) {
-    return condition_make(ctx, ret);
-}
-
 static void on_room_changed(void *ctx) {
-    struct agent_process *a = ctx;
-    if (a->masters && !a->stopping) master_link_condition(a->masters);
-}
-
-static void on_welcome(void *ctx) {
-    struct agent_process *a = ctx;
-    dns_linked(a->dns, true);
-    engine_report_all(a->engine);
-    renewal_welcome(&a->renewal);
-    if (a->incarnation != a->store.fence.incarnation) engine_report_again(a->engine);
-    a->incarnation = a->store.fence.incarnation;
-}
-
-static void on_lost(void *ctx) {
-    struct agent_process *a = ctx;
-    dns_linked(a->dns, false);
-    volumes_leader_lost(a->volumes);
-}
-
-static void on_level(void *ctx, uint32_t level) {
-    struct agent_process *a = ctx;
-    if (!a->stopping) volumes_welcome(a->volumes, level);
+    const struct agent_process *a = ctx;
+    if (!a->stopping) uplink_condition(a->uplink);
 }
 
 static void host_file_update(struct agent_process *a, char *const *masters, size_t n) {
@@ -109,11 +134,7 @@ static void host_file_update(struct agent_process *a, char *const *masters, size
 
 static void on_http_masters(void *ctx, char *const *masters, size_t n) {
     struct agent_process *a = ctx;
-    struct address first;
-    a->http_masters = (struct http_guard_list){0};
-    for (size_t i = 0; i < n; i++)
-        http_guard_add(&a->http_masters, masters[i]);
-    if (n > 0 && address_parse(masters[0], 0, 0, &first, NULL) == 0) a->http_masters_port = first.port;
+    agent_api_masters_set(a->api, masters, n);
     host_file_update(a, masters, n);
 }
 
@@ -129,15 +150,6 @@ static void http_masters_guess(struct agent_process *a) {
         masters[i] = texts[i];
     }
     host_file_update(a, masters, n);
-}
-
-static void on_order(void *ctx, uint16_t type, const uint8_t *payload, size_t len) {
-    struct agent_process *a = ctx;
-    if (!a->stopping) order_take(a, type, payload, len);
-}
-
-static void on_writable(void *ctx) {
-    engine_pump(((struct agent_process *)ctx)->engine);
 }
 
 static void on_masters_fatal(void *ctx, int code, const char *why) {
@@ -166,16 +178,14 @@ static void on_hangup(uv_signal_t *handle, int signum) {
     struct agent_process *a = handle->data;
     (void)signum;
     tls_poll(a->tls, clock_mono_ms(), true);
-    renewal_tick(&a->renewal, clock_mono_ms(), true);
+    uplink_renew(a->uplink, clock_mono_ms());
 }
 
 static void on_upkeep_timer(uv_timer_t *timer) {
     struct agent_process *a = timer->data;
     notify_alive(&a->notify, clock_mono_ms());
     tls_poll(a->tls, clock_mono_ms(), false);
-    renewal_tick(&a->renewal, clock_mono_ms(), false);
-    /* An executor that sends no token cannot subscribe until a leader permits it. */
-    if (a->permits && !master_link_is_welcome(a->masters)) executors_wait_anew(engine_executors(a->engine));
+    uplink_tick(a->uplink, clock_mono_ms());
 }
 
 /* Finds what runs here beside our own tasks, and offers that much less. *ret_changed: it is another amount now. */
@@ -207,7 +217,7 @@ static void on_strays_timer(uv_timer_t *timer) {
     struct err err = {0};
     bool changed = false;
     if (strays_look(a, &changed, &err) != 0) log_event(LOG_WARN, "strays", "%s", err.text);
-    if (changed) master_link_drop(a->masters, "what this agent offers has changed");
+    if (changed) master_link_drop(uplink_masters(a->uplink), "what this agent offers has changed");
     if (a->strays.n == 0) (void)uv_timer_stop(timer);
 }
 
@@ -241,23 +251,23 @@ static void containment_choose(struct agent_process *a) {
 
 /* HTTP and DNS get a quarter of the descriptors at most, and tasks what is left: more could not be started. */
 static int files_share_out(struct agent_process *a, struct err *err) {
-    a->descriptors = descriptors_raise();
-    if (a->descriptors < FILES_LEAST)
+    uint64_t descriptors = descriptors_raise();
+    if (descriptors < FILES_LEAST)
         return err_set(err, ERR_LIMIT, "this process may open %" PRIu64 " files, an agent needs %d: raise `ulimit -n`",
-                       a->descriptors, FILES_LEAST);
+                       descriptors, FILES_LEAST);
     http_limits_default(&a->http_limits);
-    a->dns_sockets = a->descriptors / 16 < FILES_DNS_MAX ? (unsigned)(a->descriptors / 16) : FILES_DNS_MAX;
-    uint64_t http = a->descriptors / 4 - a->dns_sockets;
+    a->dns_sockets = descriptors / 16 < FILES_DNS_MAX ? (unsigned)(descriptors / 16) : FILES_DNS_MAX;
+    uint64_t http = descriptors / 4 - a->dns_sockets;
     if (http < a->http_limits.connections_max) a->http_limits.connections_max = (unsigned)http;
-    uint64_t places = (a->descriptors - a->http_limits.connections_max - a->dns_sockets - FILES_OWN) / FILES_A_TASK;
-    a->lines_free = a->http_limits.connections_max / 8; /* Such a call needs a second descriptor. */
-    a->http_limits.connections_max -= a->lines_free;
+    uint64_t places = (descriptors - a->http_limits.connections_max - a->dns_sockets - FILES_OWN) / FILES_A_TASK;
+    a->lines_max = a->http_limits.connections_max / 8; /* Such a call needs a second descriptor. */
+    a->http_limits.connections_max -= a->lines_max;
     a->few_files = places < a->config.tasks_max;
     if (!a->few_files) return 0;
     log_event(LOG_INFO, "few_files",
               "limit=%" PRIu64 ": %" PRIu64 " tasks at a time, not %" PRIu64
               "; for more raise `ulimit -n` (LimitNOFILE)",
-              a->descriptors, places, a->config.tasks_max);
+              descriptors, places, a->config.tasks_max);
     a->config.tasks_max = places;
     return 0;
 }
@@ -266,7 +276,7 @@ static int files_share_out(struct agent_process *a, struct err *err) {
 static int http_open(struct agent_process *a, struct err *err) {
     int rc = 0;
     for (int i = 0; i < LISTEN_TRIES; i++) {
-        rc = http_server_open(a->net, &a->config.listen, &a->http_limits, api_handle, a, &a->http, err);
+        rc = http_server_open(a->net, &a->config.listen, &a->http_limits, on_request, a, &a->http, err);
         if (rc == 0) http_server_use_tls(a->http, a->tls);
         if (rc == 0) http_server_take_uploads(a->http, "application/recordio", nested_input_begun);
         if (rc != ERR_IO) break;
@@ -304,41 +314,55 @@ static int agent_tls_open(struct agent_process *a, struct err *err) {
     return 0;
 }
 
-static int masters_open(struct agent_process *a, struct err *err) {
-    const struct master_link_options options = {
+/* The HTTP server must be open, because it may have chosen the port. */
+static void profile_make(struct agent_process *a) {
+    const struct agent_config *c = &a->config;
+    a->profile = (struct agent_profile){
+        .hostname = c->hostname,
+        .endpoint = c->endpoint,
+        .port = c->listen.port,
+        .attributes = c->attributes,
+        .attribute_n = c->attribute_n,
+        .offered = &a->offered,
+        .containment = &a->containment,
+        .cluster_id = c->cluster_id_set ? c->cluster_id : NULL,
+        .tasks_max = (uint32_t)c->tasks_max,
+    };
+    random_bytes(&a->profile.process, sizeof a->profile.process);
+}
+
+static int uplink_start(struct agent_process *a, struct err *err) {
+    const struct uplink_options options = {
         .net = a->net,
         .store = &a->store,
+        .profile = &a->profile,
         .masters = a->config.masters,
         .master_n = a->config.master_n,
-        .tls = a->tls,
         .bind_host = a->config.bind_host[0] ? a->config.bind_host : NULL,
-        .cluster_id = a->config.cluster_id_set ? a->config.cluster_id : NULL,
-        .make_hello = make_hello,
-        .make_condition = make_condition,
+        .tls = a->tls,
+        .renewed = a->config.tls_renew ? &a->config.tls : NULL,
+        .dns_listen = a->config.dns_listen,
+        .dns_sockets = a->dns_sockets,
+        .dns_for_tasks = a->config.dns,
+        .containment = &a->containment,
+        .on_permit = on_request,
         .measure = host_use_measure,
-        .on_welcome = on_welcome,
-        .on_lost = on_lost,
-        .on_level = on_level,
         .on_http_masters = on_http_masters,
-        .on_order = on_order,
-        .on_writable = on_writable,
         .on_gone = on_gone,
         .on_fatal = on_masters_fatal,
         .ctx = a,
     };
-    a->incarnation = a->store.fence.incarnation;
-    int rc = master_link_open(&options, &a->masters, err);
-    if (rc == 0 && a->tls) a->permits = permits_new(&a->loop, a->masters, api_handle, a);
-    return rc;
+    a->uplink = uplink_open(&options);
+    return a->uplink ? 0 : err_set(err, ERR_NOMEM, "no memory");
 }
 
 static int volumes_send(void *ctx, const Conclave__Link__Volumes *list) {
     const struct agent_process *a = ctx;
-    return master_link_send(a->masters, LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__VOLUMES, &list->base);
+    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__VOLUMES, &list->base);
 }
 
 static bool volumes_obey(void *ctx, const Conclave__Link__Fence *fence) {
-    return master_link_obeys(((struct agent_process *)ctx)->masters, fence);
+    return master_link_obeys(uplink_masters(((struct agent_process *)ctx)->uplink), fence);
 }
 
 static int volumes_start(struct agent_process *a, struct err *err) {
@@ -378,6 +402,28 @@ static int engine_start(struct agent_process *a, struct err *err) {
     return engine_open(&options, &a->engine, err);
 }
 
+static int api_start(struct agent_process *a, struct err *err) {
+    const struct agent_api_options options = {
+        .loop = &a->loop,
+        .engine = a->engine,
+        .volumes = a->volumes,
+        .masters = uplink_masters(a->uplink),
+        .permits = uplink_permits(a->uplink),
+        .profile = &a->profile,
+        .store = &a->store,
+        .scope = &a->scope,
+        .resources = &a->config.resources,
+        .dns = uplink_dns(a->uplink),
+        .tls = a->tls,
+        .started_wall_ms = a->started_wall_ms,
+        .kept_age_s = a->config.kept_age_s,
+        .connections_max = a->http_limits.connections_max,
+        .lines_max = a->lines_max,
+    };
+    a->api = agent_api_open(&options);
+    return a->api ? 0 : err_set(err, ERR_NOMEM, "no memory");
+}
+
 static void signals_open(struct agent_process *a) {
     (void)uv_signal_init(&a->loop, &a->term_signal);
     (void)uv_signal_init(&a->loop, &a->int_signal);
@@ -402,25 +448,30 @@ static int parts_open(struct agent_process *a, struct err *err) {
     bool changed;
     rc = strays_look(a, &changed, err); /* before a copied directory's tasks are taken for ended */
     if (rc) goto close_http;
-    names_open(a); /* before any task starts */
-    rc = volumes_start(a, err);
+    profile_make(a);
+    rc = uplink_start(a, err); /* It gives tasks their resolv.conf, so it comes before any task starts. */
     if (rc) goto close_http;
+    rc = volumes_start(a, err);
+    if (rc) goto close_uplink;
     rc = engine_start(a, err);
     if (rc) goto close_volumes;
     volumes_recovered(a->volumes);
-    rc = masters_open(a, err);
+    rc = uplink_connect(a->uplink, a->engine, a->volumes, err);
     if (rc) goto close_engine;
-    a->executor_pace = pace_new(&a->loop, a->http_limits.connections_max, executor_serve, a);
-    if (a->config.tls_renew) renewal_init(&a->renewal, &a->config.tls, a->tls, a->masters);
+    rc = api_start(a, err);
+    if (rc) goto close_links;
     signals_open(a);
     return 0;
+close_links:
+    a->parts++; /* An uplink that has connected calls back. */
 close_engine:
     engine_close(a->engine);
 close_volumes:
     volumes_close(a->volumes);
+close_uplink:
+    uplink_close(a->uplink, on_part_closed, a);
 close_http:
-    dns_close(a->dns);
-    a->parts = 1;
+    a->parts++;
     http_server_close(a->http, on_part_closed, a);
     return rc;
 close_net:
@@ -447,7 +498,6 @@ static int machine_check(struct agent_process *a, struct err *err) {
 static int agent_run(struct agent_process *a, struct err *err) {
     int rc = agent_tls_open(a, err);
     if (rc) return rc;
-    random_bytes(&a->number, sizeof a->number);
     rc = agent_store_open(a->config.work_dir, &a->store, err);
     if (rc == 0) {
         rc = store_cluster_check(&a->store, a->config.cluster_id_set ? a->config.cluster_id : NULL, err);
@@ -472,9 +522,10 @@ static int agent_run(struct agent_process *a, struct err *err) {
     if (rc == 0) notify_ready(&a->notify);
     (void)uv_run(&a->loop, UV_RUN_DEFAULT);
     if (a->gone) (void)network_release_all(a->store.work);
+    agent_api_free(a->api);
     volumes_free(a->volumes);
     if (a->engine) engine_free(a->engine);
-    dns_free(a->dns);
+    uplink_free(a->uplink);
     host_file_free(a->host_file);
     tasks_scope_close(&a->scope);
     (void)uv_loop_close(&a->loop);

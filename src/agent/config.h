@@ -7,17 +7,12 @@
 #include <stdint.h>
 
 #include "agent/host/container_host.h"
+#include "agent/link/hello.h"
 #include "agent/link/master_link.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "net/address.h"
 #include "wire/resources.h"
-
-#define ATTRIBUTES_MAX 64
-
-struct attribute { /* text; a value that is a number is sent as a scalar */
-    char *name, *value;
-};
 
 struct agent_config {
     struct address masters[MASTERS_MAX];

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/resource.h>
 
-#include "agent/agent_private.h"
+#include "agent/link/hello.h"
 #include "agent/task/fence.h"
 #include "consensus/replica.h"
 #include "mutant.h"
@@ -40,15 +40,18 @@ enum fence_verdict __wrap_fence_judge(const struct fence *highest, const uint8_t
     return verdict == FENCE_OLDER && mutant("fence-off") ? FENCE_NEWER : verdict;
 }
 
-int __real_hello_make(const struct agent_process *a, bool watch_only, struct buf *ret);
-int __wrap_hello_make(const struct agent_process *a, bool watch_only, struct buf *ret);
+int __real_hello_make(const struct agent_profile *profile, const struct store *store, const struct engine *engine,
+                      bool watch_only, struct buf *ret);
+int __wrap_hello_make(const struct agent_profile *profile, const struct store *store, const struct engine *engine,
+                      bool watch_only, struct buf *ret);
 
-int __wrap_hello_make(const struct agent_process *a, bool watch_only, struct buf *ret) {
-    struct agent_process *agent = (struct agent_process *)(uintptr_t)a;
-    bool set = agent->store.fence.set;
-    if (mutant("fence-off")) agent->store.fence.set = false;
-    int rc = __real_hello_make(a, watch_only, ret);
-    agent->store.fence.set = set;
+int __wrap_hello_make(const struct agent_profile *profile, const struct store *store, const struct engine *engine,
+                      bool watch_only, struct buf *ret) {
+    struct fence *fence = (struct fence *)(uintptr_t)&store->fence;
+    bool set = fence->set;
+    if (mutant("fence-off")) fence->set = false;
+    int rc = __real_hello_make(profile, store, engine, watch_only, ret);
+    fence->set = set;
     return rc;
 }
 

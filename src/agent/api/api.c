@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The routes of the agent's HTTP server. "/slave(1)/state" and "/state" are one route. */
+#include "agent/api/api.h"
+
+#include <stdlib.h>
 #include <string.h>
 
-#include "agent/agent_private.h"
+#include "agent/api/files.h"
+#include "agent/api/metrics.h"
+#include "agent/api/routes.h"
+#include "base/check.h"
 #include "operator/routes.h"
 #include "wire/legacy_json.h"
 #include "wire/prometheus.h"
@@ -10,63 +16,63 @@
 
 #define PROCESS_NAME "/slave(1)"
 
-static void health_handle(struct agent_process *a, const struct http_request *request) {
+static void health_handle(struct agent_api *a, const struct http_request *request) {
     (void)a;
     http_reply_text(request->exchange, 200, NULL);
 }
 
-static void ready_handle(struct agent_process *a, const struct http_request *request) {
-    if (!master_link_is_welcome(a->masters))
+static void ready_handle(struct agent_api *a, const struct http_request *request) {
+    if (!master_link_is_welcome(a->options.masters))
         http_reply_text(request->exchange, 503, "This agent has no leader: its log says why");
-    else if (room_full(engine_room(a->engine)))
+    else if (room_full(engine_room(a->options.engine)))
         http_reply_text(request->exchange, 503, "This agent cannot start tasks: conclave status says why");
     else
         http_reply_text(request->exchange, 200, NULL);
 }
 
-static void version_handle(struct agent_process *a, const struct http_request *request) {
+static void version_handle(struct agent_api *a, const struct http_request *request) {
     (void)a;
     process_reply_object(request->exchange, legacy_version);
 }
 
-static void flags_handle(struct agent_process *a, const struct http_request *request) {
+static void flags_handle(struct agent_api *a, const struct http_request *request) {
     (void)a;
     process_reply_object(request->exchange, legacy_flags);
 }
 
-static void unbuilt_handle(struct agent_process *a, const struct http_request *request) {
+static void unbuilt_handle(struct agent_api *a, const struct http_request *request) {
     (void)a;
     operator_reply_unbuilt(request->exchange, request->path);
 }
 
-static void metrics_handle(struct agent_process *a, const struct http_request *request) {
+static void metrics_handle(struct agent_api *a, const struct http_request *request) {
     struct buf body;
     buf_init(&body, 65536);
-    metrics_write(a, &body);
+    metrics_write(&a->options, &body);
     http_reply_buffer(request->exchange, PROMETHEUS_CONTENT_TYPE, &body);
 }
 
-static void figures_handle(struct agent_process *a, const struct http_request *request) {
-    figures_reply(request->exchange, metrics_figures, a);
+static void figures_handle(struct agent_api *a, const struct http_request *request) {
+    figures_reply(request->exchange, metrics_figures, &a->options);
 }
 
-static void read_handle(struct agent_process *a, const struct http_request *request) {
-    const struct file_source source = files_source(a);
+static void read_handle(struct agent_api *a, const struct http_request *request) {
+    const struct file_source source = files_source(&a->options);
     files_read(&source, request);
 }
 
-static void browse_handle(struct agent_process *a, const struct http_request *request) {
-    const struct file_source source = files_source(a);
+static void browse_handle(struct agent_api *a, const struct http_request *request) {
+    const struct file_source source = files_source(&a->options);
     files_browse(&source, request);
 }
 
-static void download_handle(struct agent_process *a, const struct http_request *request) {
-    const struct file_source source = files_source(a);
+static void download_handle(struct agent_api *a, const struct http_request *request) {
+    const struct file_source source = files_source(&a->options);
     files_download(&source, request);
 }
 
-static void archive_handle(struct agent_process *a, const struct http_request *request) {
-    volumes_archive_handle(a->volumes, request);
+static void archive_handle(struct agent_api *a, const struct http_request *request) {
+    volumes_archive_handle(a->options.volumes, request);
 }
 
 enum methods { READS, ANY_METHOD };
@@ -75,7 +81,7 @@ static const struct agent_route {
     const char *path;
     enum methods methods;
     enum right right; /* RIGHT_RUN: and the caller must own the file that the query names */
-    void (*handle)(struct agent_process *a, const struct http_request *request);
+    void (*handle)(struct agent_api *a, const struct http_request *request);
 } routes[] = {
     {"/health", READS, RIGHT_ANYBODY, health_handle},
     {"/ready", READS, RIGHT_ANYBODY, ready_handle},
@@ -118,16 +124,16 @@ static bool takes_type(const char *path, const char *type) {
 
 /* An agent's page is read by people who came from a master's, under whatever name the masters or the agent have. */
 static void guard_fill(void *ctx, struct http_guard_ours *ret) {
-    const struct agent_process *a = ctx;
+    const struct agent_api *a = ctx;
     http_guard_add_machine(&ret->machine);
-    http_guard_add(&ret->machine, a->config.hostname);
-    http_guard_add(&ret->servers, a->config.endpoint);
-    http_guard_add(&ret->machine, a->store.masters);
-    if (a->masters) http_guard_add(&ret->named, master_link_http_names(a->masters));
+    http_guard_add(&ret->machine, a->options.profile->hostname);
+    http_guard_add(&ret->servers, a->options.profile->endpoint);
+    http_guard_add(&ret->machine, a->options.store->masters);
+    http_guard_add(&ret->named, master_link_http_names(a->options.masters));
     http_guard_add(&ret->servers, a->http_masters.text);
     ret->masters_port = a->http_masters_port;
     ret->takes = takes_type;
-    ret->port = a->config.listen.port;
+    ret->port = a->options.profile->port;
 }
 
 static void guard_fill_any_host(void *ctx, struct http_guard_ours *ret) {
@@ -136,31 +142,30 @@ static void guard_fill_any_host(void *ctx, struct http_guard_ours *ret) {
 }
 
 /* Masters and principals may use any host name. Only the leader can tell whether this is a principal. */
-static bool guard_admits(struct agent_process *a, const struct http_request *request) {
+static bool guard_admits(struct agent_api *a, const struct http_request *request) {
     char why[HTTP_GUARD_WHY_BYTES];
-    bool has_credentials = a->permits && !a->stopping &&
+    bool has_credentials = a->options.permits && !a->closing &&
                            (http_request_header(request, "Authorization") || request->identity.role == TLS_MASTER);
     if (!has_credentials || http_guard_judge(request, guard_fill, a, why) != 421)
         return http_guard_admits(request, guard_fill, a);
-    return permits_allow(a->permits, request, (struct permit_need){.right = RIGHT_VIEW_OWN, .foreign_host = true}) &&
+    return permits_allow(a->options.permits, request,
+                         (struct permit_need){.right = RIGHT_VIEW_OWN, .foreign_host = true}) &&
            http_guard_admits(request, guard_fill_any_host, a);
 }
 
-static bool route_allows(struct agent_process *a, const struct agent_route *route, const struct http_request *request) {
+static bool route_allows(struct agent_api *a, const struct agent_route *route, const struct http_request *request) {
     char path[FILES_PATH_BYTES];
     if (route->right == RIGHT_RUN && http_query_get(request->query, "path", path, sizeof path) == 0)
-        return files_allow(a, request, path);
+        return files_allow(&a->options, request, path);
     return permits_allow(
-        a->permits, request,
+        a->options.permits, request,
         (struct permit_need){.right = route->right,
                              .own_api = route->handle == metrics_handle || route->handle == archive_handle});
 }
 
-void api_handle(void *ctx, const struct http_request *request) {
-    struct agent_process *a = ctx;
-    if (strcmp(request->path, VOLUME_STREAM_PATH) == 0 &&
-        a->volumes) { /* No page has its token, so any Host will do. */
-        volumes_stream_handle(a->volumes, request);
+void agent_api_handle(struct agent_api *a, const struct http_request *request) {
+    if (strcmp(request->path, VOLUME_STREAM_PATH) == 0) { /* No page has its token, so any Host will do. */
+        volumes_stream_handle(a->options.volumes, request);
         return;
     }
     if (!guard_admits(a, request)) return;
@@ -171,8 +176,45 @@ void api_handle(void *ctx, const struct http_request *request) {
         http_reply_text(request->exchange, 404, "Not found");
     else if (route->methods == READS && strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0)
         operator_reply_method(request, "GET");
-    else if (!a->engine || !a->masters || a->stopping) /* still taking back its tasks */
+    else if (a->closing)
         http_reply_text(request->exchange, 503, "The agent is not up yet");
     else if (route_allows(a, route, request))
         route->handle(a, request);
+}
+
+void agent_api_masters_set(struct agent_api *a, char *const *masters, size_t n) {
+    struct address first;
+    a->http_masters = (struct http_guard_list){0};
+    for (size_t i = 0; i < n; i++)
+        http_guard_add(&a->http_masters, masters[i]);
+    if (n > 0 && address_parse(masters[0], 0, 0, &first, NULL) == 0) a->http_masters_port = first.port;
+}
+
+struct agent_api *agent_api_open(const struct agent_api_options *options) {
+    CHECK(options->loop && options->engine && options->volumes && options->masters && options->profile);
+    struct agent_api *a = calloc(1, sizeof *a);
+    if (!a) return NULL;
+    a->options = *options;
+    a->lines_free = options->lines_max;
+    a->listings = listings_new(options->loop, options->store, engine_tasks(options->engine), &options->scope->groups);
+    if (!a->listings) {
+        free(a);
+        return NULL;
+    }
+    a->executor_pace = pace_new(options->loop, options->connections_max, executor_serve, a);
+    return a;
+}
+
+void agent_api_close(struct agent_api *a) {
+    CHECK(!a->closing);
+    a->closing = true;
+    listings_close(a->listings);
+    pace_close(a->executor_pace);
+}
+
+void agent_api_free(struct agent_api *a) {
+    if (!a) return;
+    CHECK(a->closing);
+    listings_free(a->listings);
+    free(a);
 }

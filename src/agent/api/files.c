@@ -5,6 +5,8 @@
  * once, by openat2 with RESOLVE_BENEATH, and no name or link leads out. The opened file is checked and read through the
  * same descriptor. A file with several hard links and another owner is refused, because the task itself might not be
  * allowed to read it. */
+#include "agent/api/files.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
@@ -12,7 +14,6 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "agent/agent_private.h"
 #include "agent/shim/output_trim.h"
 
 static int open_beneath(int dir_fd, const char *path, uint64_t flags, uint64_t resolve) {
@@ -29,15 +30,15 @@ static const char *component(const char *at, char *ret, size_t size) {
 }
 
 /* Returns what follows "<work>/slaves/AGENT", or the whole path. No such directory exists on the disk. */
-static const char *behind_agent(const struct agent_process *a, const char *path) {
-    const char *const parts[] = {a->store.work, "/slaves/", a->store.agent_id}, *at = path;
+static const char *behind_agent(const struct agent_api_options *o, const char *path) {
+    const char *const parts[] = {o->store->work, "/slaves/", o->store->agent_id}, *at = path;
     for (size_t i = 0; i < sizeof parts / sizeof *parts; at += strlen(parts[i++]))
         if (strncmp(at, parts[i], strlen(parts[i])) != 0) return path;
     return at;
 }
 
 /* "/frameworks/F/executors/E/runs/CONTAINER[/rest]", or "runs/latest". Returns the rest, and the task's sandbox. */
-static const char *virtual_path(const struct agent_process *a, const char *path, char sandbox[TASK_PATH_MAX]) {
+static const char *virtual_path(const struct agent_api_options *o, const char *path, char sandbox[TASK_PATH_MAX]) {
     static const char *const words[] = {"frameworks", "executors", "runs"};
     char names[3][ID_BYTES_MAX + 1], word[16];
     for (size_t i = 0; i < 3; i++) {
@@ -46,19 +47,19 @@ static const char *virtual_path(const struct agent_process *a, const char *path,
         if (*path != '/' || !(path = component(path + 1, names[i], sizeof names[i]))) return NULL;
     }
     const char *container = strcmp(names[2], "latest") ? names[2] : NULL;
-    const char *found = task_table_path(engine_tasks(a->engine), names[0], names[1], container);
+    const char *found = task_table_path(engine_tasks(o->engine), names[0], names[1], container);
     if (!found) return NULL;
-    if (container_dir_text(a->store.work_fd, found, CONTAINER_OUTPUT, sandbox, TASK_PATH_MAX) != 0 || !*sandbox)
+    if (container_dir_text(o->store->work_fd, found, CONTAINER_OUTPUT, sandbox, TASK_PATH_MAX) != 0 || !*sandbox)
         task_dir_sandbox(found, names[1], sandbox);
     return path;
 }
 
 /* "<work>/containers/F/I.N.K/tasks/T/sandbox[/rest]", as it is on the disk. */
-static const char *real_path(const struct agent_process *a, const char *path, char sandbox[TASK_PATH_MAX]) {
+static const char *real_path(const struct agent_api_options *o, const char *path, char sandbox[TASK_PATH_MAX]) {
     static const char *const parts[] = {"containers", NULL, NULL, "tasks", NULL, TASK_SANDBOX}; /* NULL: any name */
-    size_t len = strlen(a->store.work);
+    size_t len = strlen(o->store->work);
     char name[TASK_NAME_MAX];
-    if (strncmp(path, a->store.work, len) != 0) return NULL;
+    if (strncmp(path, o->store->work, len) != 0) return NULL;
     const char *at = path + len;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         if (*at != '/' || !(at = component(at + 1, name, sizeof name))) return NULL;
@@ -73,15 +74,15 @@ static const char *real_path(const struct agent_process *a, const char *path, ch
 
 /* Opens what `path` names, as O_PATH. Returns 0 or the HTTP status. */
 static int path_open(const void *ctx, const char *path, struct served_file *ret) {
-    const struct agent_process *a = ctx;
+    const struct agent_api_options *o = ctx;
     char sandbox[TASK_PATH_MAX];
     struct stat owner;
-    const char *rest = virtual_path(a, behind_agent(a, path), sandbox);
-    if (!rest) rest = real_path(a, path, sandbox);
+    const char *rest = virtual_path(o, behind_agent(o, path), sandbox);
+    if (!rest) rest = real_path(o, path, sandbox);
     if (!rest) return 404;
     while (*rest == '/')
         rest++;
-    int root = open_beneath(a->store.work_fd, sandbox, O_PATH | O_DIRECTORY, RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS);
+    int root = open_beneath(o->store->work_fd, sandbox, O_PATH | O_DIRECTORY, RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS);
     if (root < 0) return errno == ENOENT ? 404 : 403;
     int fd = open_beneath(root, rest, O_PATH, RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV);
     int sys = errno;
@@ -98,25 +99,25 @@ static int path_open(const void *ctx, const char *path, struct served_file *ret)
     return 0;
 }
 
-struct file_source files_source(struct agent_process *a) {
-    return (struct file_source){.loop = &a->loop, .log_dir = "/slave", .open = path_open, .ctx = a};
+struct file_source files_source(const struct agent_api_options *o) {
+    return (struct file_source){.loop = o->loop, .log_dir = "/slave", .open = path_open, .ctx = o};
 }
 
 /* Reads the framework from the directory that will be opened, so that the check and the open cannot disagree. */
-static bool framework_of(const struct agent_process *a, const char *path, char ret[ID_BYTES_MAX + 1]) {
+static bool framework_of(const struct agent_api_options *o, const char *path, char ret[ID_BYTES_MAX + 1]) {
     static const char prefix[] = "/frameworks/";
     char sandbox[TASK_PATH_MAX];
-    const char *inner = behind_agent(a, path);
-    if (!virtual_path(a, inner, sandbox) && !real_path(a, path, sandbox)) /* its owner will get 404 */
+    const char *inner = behind_agent(o, path);
+    if (!virtual_path(o, inner, sandbox) && !real_path(o, path, sandbox)) /* its owner will get 404 */
         return !strncmp(inner, prefix, strlen(prefix)) && component(inner + strlen(prefix), ret, ID_BYTES_MAX + 1);
     const char *name = sandbox + strcspn(sandbox, "/") + 1;
     return http_percent_decode(name, strcspn(name, "/"), false, ret, ID_BYTES_MAX + 1) == 0;
 }
 
-bool files_allow(struct agent_process *a, const struct http_request *request, const char *path) {
+bool files_allow(const struct agent_api_options *o, const struct http_request *request, const char *path) {
     char framework[ID_BYTES_MAX + 1];
-    bool owned = framework_of(a, path, framework);
+    bool owned = framework_of(o, path, framework);
     return permits_allow(
-        a->permits, request,
+        o->permits, request,
         (struct permit_need){.right = owned ? RIGHT_RUN : RIGHT_ADMIN, .framework_id = owned ? framework : NULL});
 }

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/api/listings.h"
+#include "agent/api/routes.h"
 #include "agent/lifecycle/checkups.h"
 #include "agent/lifecycle/disk_limits.h"
 #include "agent/task/health.h"
@@ -19,7 +19,7 @@ static void sandbox_write(struct json_writer *w, const char *work, const char *c
     member_string(w, "directory", directory);
 }
 
-static void workload_write(struct json_writer *w, const struct agent_process *a, const struct instance *t) {
+static void workload_write(struct json_writer *w, const struct agent_api_options *o, const struct instance *t) {
     char container[CONTAINER_ID_TEXT], launch[64];
     const struct health *health = checkups_health(t);
     uint64_t disk_used;
@@ -30,7 +30,7 @@ static void workload_write(struct json_writer *w, const struct agent_process *a,
     member_string(w, "name", t->name ? t->name : t->key.task_id);
     member_string(w, "framework_id", t->key.framework_id);
     member_string(w, "executor_id", "");
-    member_string(w, "slave_id", a->store.agent_id);
+    member_string(w, "slave_id", o->store->agent_id);
     member_string(w, "state", task_state_name(t->updates.latest));
     member_string(w, "role", t->role ? t->role : "*");
     member_string(w, "container", container);
@@ -47,7 +47,7 @@ static void workload_write(struct json_writer *w, const struct agent_process *a,
         json_key(w, "healthy");
         json_bool(w, health->now == HEALTH_GOOD);
     }
-    if (t->path) sandbox_write(w, a->store.work, t->path, t->key.task_id);
+    if (t->path) sandbox_write(w, o->store->work, t->path, t->key.task_id);
     legacy_resources(w, "resources", &t->resources);
     if (disk_limits_used(t, &disk_used)) {
         json_key(w, "disk_used_bytes");
@@ -56,20 +56,20 @@ static void workload_write(struct json_writer *w, const struct agent_process *a,
     json_end_object(w);
 }
 
-static void isolation_write(struct json_writer *w, const struct agent_process *a) {
+static void isolation_write(struct json_writer *w, const struct agent_api_options *o) {
     json_key(w, "isolation");
     json_begin_object(w);
-    member_string(w, "containment", containment_name(&a->containment));
-    member_string(w, "containment_notice", a->containment.notice);
+    member_string(w, "containment", containment_name(o->profile->containment));
+    member_string(w, "containment_notice", o->profile->containment->notice);
     json_key(w, "cgroup_version");
-    json_u64(w, a->scope.groups.version);
+    json_u64(w, o->scope->groups.version);
     json_key(w, "controllers");
     json_begin_array(w);
-    for (size_t i = 0; i < a->scope.groups.n; i++)
-        json_string(w, a->scope.groups.base[i].controller[0] ? a->scope.groups.base[i].controller : "unified");
+    for (size_t i = 0; i < o->scope->groups.n; i++)
+        json_string(w, o->scope->groups.base[i].controller[0] ? o->scope->groups.base[i].controller : "unified");
     json_end_array(w);
-    member_string(w, "place", a->scope.n ? a->scope.dirs[0] : "");
-    member_string(w, "notice", a->scope.groups.notice);
+    member_string(w, "place", o->scope->n ? o->scope->dirs[0] : "");
+    member_string(w, "notice", o->scope->groups.notice);
     json_end_object(w);
 }
 
@@ -88,49 +88,50 @@ static void room_write(struct json_writer *w, const struct room *room) {
     json_end_array(w);
 }
 
-static void additions_write(struct json_writer *w, const struct agent_process *a) {
-    member_string(w, "leader", master_link_leader(a->masters));
-    member_u64(w, "term", a->store.fence.term);
-    isolation_write(w, a);
-    room_write(w, engine_room(a->engine));
+static void additions_write(struct json_writer *w, const struct agent_api_options *o) {
+    member_string(w, "leader", master_link_leader(o->masters));
+    member_u64(w, "term", o->store->fence.term);
+    isolation_write(w, o);
+    room_write(w, engine_room(o->engine));
     member_array(w, "tasks");
-    for (const struct instance *t = NULL; (t = task_table_next(engine_tasks(a->engine), t));)
-        workload_write(w, a, t);
+    for (const struct instance *t = NULL; (t = task_table_next(engine_tasks(o->engine), t));)
+        workload_write(w, o, t);
     json_end_array(w);
 }
 
 /* ---- /state ---- */
 
-static void resources_write(struct json_writer *w, const struct agent_process *a) {
-    struct resources used = task_table_used(engine_tasks(a->engine));
-    legacy_agent_resources(w, &a->config.resources);
+static void resources_write(struct json_writer *w, const struct agent_api_options *o) {
+    struct resources used = task_table_used(engine_tasks(o->engine));
+    legacy_agent_resources(w, o->resources);
     legacy_empty_object(w, "reserved_resources_full");
-    legacy_resources_full(w, "unreserved_resources_full", &a->config.resources);
+    legacy_resources_full(w, "unreserved_resources_full", o->resources);
     legacy_empty_object(w, "reserved_resources_allocated");
     legacy_resources(w, "unreserved_resources_allocated", &used);
     legacy_empty_array(w, "resource_providers");
     resources_done(&used);
 }
 
-static void state_begin(struct listing *l, const struct agent_process *a) {
+static void state_begin(struct listing *l, const void *options) {
+    const struct agent_api_options *o = options;
     struct json_writer *w = &l->json;
     char pid[ADDRESS_TEXT_MAX + 16];
     struct address leader;
-    (void)snprintf(pid, sizeof pid, "slave(1)@%s", a->config.endpoint);
+    (void)snprintf(pid, sizeof pid, "slave(1)@%s", o->profile->endpoint);
     json_begin_object(w);
     legacy_version(w);
-    legacy_seconds(w, "start_time", a->started_wall_ms);
-    member_string(w, "id", a->store.agent_id);
+    legacy_seconds(w, "start_time", o->started_wall_ms);
+    member_string(w, "id", o->store->agent_id);
     member_string(w, "pid", pid);
-    member_string(w, "hostname", a->config.hostname);
+    member_string(w, "hostname", o->profile->hostname);
     legacy_agent_capabilities(w);
-    resources_write(w, a);
-    legacy_attributes(w, hello_info(a, &l->inventory.arena));
-    if (address_parse(master_link_leader(a->masters), 0, 0, &leader, NULL) == 0)
+    resources_write(w, o);
+    legacy_attributes(w, hello_info(o->profile, &l->inventory.arena));
+    if (address_parse(master_link_leader(o->masters), 0, 0, &leader, NULL) == 0)
         member_string(w, "master_hostname", leader.host);
     legacy_log(w, "external_log_file");
     legacy_flags(w);
-    additions_write(w, a);
+    additions_write(w, o);
 }
 
 static void shown_task_write(void *writer, const struct shown *s) {
@@ -213,8 +214,10 @@ static void state_write(struct listing *l) {
     json_end_object(&l->json);
 }
 
-void state_handle(struct agent_process *a, const struct http_request *request) {
-    listing_ask(a, &(struct listing){.call.x = request->exchange, .begin = state_begin, .write = state_write});
+void state_handle(struct agent_api *a, const struct http_request *request) {
+    listing_ask(
+        a->listings,
+        &(struct listing){.call.x = request->exchange, .begin = state_begin, .write = state_write, .ctx = &a->options});
 }
 
 /* ---- /monitor/statistics and /containers ---- */
@@ -241,8 +244,8 @@ static void statistics_write(struct listing *l) {
     json_end_array(&l->json);
 }
 
-void statistics_handle(struct agent_process *a, const struct http_request *request) {
-    listing_ask(a, &(struct listing){.call.x = request->exchange, .write = statistics_write});
+void statistics_handle(struct agent_api *a, const struct http_request *request) {
+    listing_ask(a->listings, &(struct listing){.call.x = request->exchange, .write = statistics_write});
 }
 
 static bool passes(const char *wanted, const char *id) {
@@ -277,12 +280,12 @@ static bool query_id(const struct http_request *request, const char *name, char 
     return false;
 }
 
-void containers_handle(struct agent_process *a, const struct http_request *request) {
+void containers_handle(struct agent_api *a, const struct http_request *request) {
     struct listing l = {.call.x = request->exchange, .write = containers_write};
     if (query_id(request, "container_id", l.container_id, sizeof l.container_id) &&
         query_id(request, "framework_id", l.framework_id, sizeof l.framework_id) &&
         query_id(request, "executor_id", l.executor_id, sizeof l.executor_id))
-        listing_ask(a, &l);
+        listing_ask(a->listings, &l);
 }
 
 /* ---- /monitor/container: the statistics of one container ---- */
@@ -302,9 +305,9 @@ static void usage_write(struct listing *l) {
     json_message(&l->json, &statistics.base, 0);
 }
 
-void usage_handle(struct agent_process *a, const struct http_request *request) {
+void usage_handle(struct agent_api *a, const struct http_request *request) {
     struct listing l = {.call.x = request->exchange, .write = usage_write};
-    if (query_id(request, "container_id", l.container_id, sizeof l.container_id)) listing_ask(a, &l);
+    if (query_id(request, "container_id", l.container_id, sizeof l.container_id)) listing_ask(a->listings, &l);
 }
 
 /* ---- /files/debug ---- */
@@ -323,6 +326,6 @@ static void real_paths_write(struct listing *l) {
     json_end_object(&l->json);
 }
 
-void real_paths_handle(struct agent_process *a, const struct http_request *request) {
-    listing_ask(a, &(struct listing){.call.x = request->exchange, .write = real_paths_write});
+void real_paths_handle(struct agent_api *a, const struct http_request *request) {
+    listing_ask(a->listings, &(struct listing){.call.x = request->exchange, .write = real_paths_write});
 }

@@ -3,11 +3,22 @@
 
 #include <stdlib.h>
 
-static void first_begin(struct agent_process *a);
+#include "base/check.h"
 
-static void first_drop(struct agent_process *a) {
-    struct listing *l = a->listings;
-    a->listings = l->next;
+struct listings {
+    uv_loop_t *loop;
+    const struct store *store;
+    const struct task_table *tasks;
+    const struct cgroup_host *groups;
+    struct listing *first; /* It is being written, and the others wait behind it. */
+    bool closing;
+};
+
+static void first_begin(struct listings *all);
+
+static void first_drop(struct listings *all) {
+    struct listing *l = all->first;
+    all->first = l->next;
     inventory_done(&l->inventory);
     buf_done(&l->response.body);
     free(l);
@@ -20,35 +31,34 @@ static void on_work(uv_work_t *work) {
 
 static void on_worked(uv_work_t *work, int status) {
     struct listing *l = work->data;
-    struct agent_process *a = l->agent;
+    struct listings *all = l->owner;
     (void)status; /* nobody cancels it */
     if (l->call.type)
         operator_response_send(&l->call, &l->response);
     else
         http_reply_buffer(l->call.x, "application/json", &l->response.body);
-    first_drop(a);
-    first_begin(a);
+    first_drop(all);
+    first_begin(all);
 }
 
-static bool listing_begin(struct agent_process *a, struct listing *l) {
-    if (a->stopping || !inventory_take(&l->inventory, &a->store, engine_tasks(a->engine), &a->scope.groups))
-        return false;
+static bool listing_begin(struct listings *all, struct listing *l) {
+    if (all->closing || !inventory_take(&l->inventory, all->store, all->tasks, all->groups)) return false;
     buf_init(&l->response.body, OPERATOR_ANSWER_BYTES_MAX);
     json_writer_init(&l->json, &l->response.body);
     if (l->call.type) (void)operator_response_begin(&l->call, &l->response);
-    if (l->begin) l->begin(l, a);
-    return uv_queue_work(&a->loop, &l->work, on_work, on_worked) == 0;
+    if (l->begin) l->begin(l, l->ctx);
+    return uv_queue_work(all->loop, &l->work, on_work, on_worked) == 0;
 }
 
-static void first_begin(struct agent_process *a) {
-    while (a->listings && !listing_begin(a, a->listings)) {
-        http_reply_text(a->listings->call.x, 503, "The agent is stopping, or short of memory: ask again later");
-        first_drop(a);
+static void first_begin(struct listings *all) {
+    while (all->first && !listing_begin(all, all->first)) {
+        http_reply_text(all->first->call.x, 503, "The agent is stopping, or short of memory: ask again later");
+        first_drop(all);
     }
 }
 
-void listing_ask(struct agent_process *a, const struct listing *wanted) {
-    struct listing **last = &a->listings;
+void listing_ask(struct listings *all, const struct listing *wanted) {
+    struct listing **last = &all->first;
     unsigned waiting = 0;
     for (; *last; last = &(*last)->next)
         waiting++;
@@ -58,8 +68,24 @@ void listing_ask(struct agent_process *a, const struct listing *wanted) {
         return;
     }
     *l = *wanted;
-    l->agent = a;
+    l->owner = all;
     l->work.data = l;
     *last = l;
-    if (waiting == 0) first_begin(a);
+    if (waiting == 0) first_begin(all);
+}
+
+struct listings *listings_new(uv_loop_t *loop, const struct store *store, const struct task_table *tasks,
+                              const struct cgroup_host *groups) {
+    struct listings *all = malloc(sizeof *all);
+    if (all) *all = (struct listings){.loop = loop, .store = store, .tasks = tasks, .groups = groups};
+    return all;
+}
+
+void listings_close(struct listings *all) {
+    all->closing = true;
+}
+
+void listings_free(struct listings *all) {
+    CHECK(!all->first);
+    free(all);
 }

@@ -1,10 +1,10 @@
-/* SPDX-License-Identifier: Apache-2.0
- * Figures of the agent for Prometheus, and under the keys of Mesos. */
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/api/metrics.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/agent_private.h"
 #include "base/clock.h"
 #include "base/process_usage.h"
 #include "wire/prometheus.h"
@@ -89,28 +89,28 @@ static void metrics_alarms(struct buf *out, const struct room *room) {
 }
 
 /* The names under which 5b80e55 told what other metrics tell today. */
-static void metrics_former(struct buf *out, const struct agent_process *a) {
-    const struct latency *starts = &engine_task_stats(a->engine)->starts;
+static void metrics_former(struct buf *out, const struct agent_api_options *o) {
+    const struct latency *starts = &engine_task_stats(o->engine)->starts;
     uint64_t now = clock_wall_ms();
     put(out, "uptime_seconds", "gauge", "since the process started",
-        now > a->started_wall_ms ? (now - a->started_wall_ms) / 1000 : 0);
+        now > o->started_wall_ms ? (now - o->started_wall_ms) / 1000 : 0);
     put(out, "start_microseconds_total", "counter", "from order to exec, summed", starts->sum_us);
     put(out, "start_microseconds_max", "gauge", "longest time from order to exec", starts->max_us);
     put(out, "starts_timed_total", "counter", "starts in that sum", starts->n);
     put(out, "stranger_refused_total", "counter", "welcomes and orders of another cluster",
-        master_link_stats(a->masters)->other_cluster_refused);
+        master_link_stats(o->masters)->other_cluster_refused);
 }
 
-void metrics_write(const struct agent_process *a, struct buf *ret) {
+void metrics_write(const struct agent_api_options *o, struct buf *ret) {
     struct process_usage usage;
-    metrics_masters(ret, a->masters);
-    metrics_tls(ret, a->tls);
-    metrics_dns(ret, a->dns);
-    metrics_tasks(ret, a->engine);
-    metrics_alarms(ret, engine_room(a->engine));
-    metrics_former(ret, a);
+    metrics_masters(ret, o->masters);
+    metrics_tls(ret, o->tls);
+    metrics_dns(ret, o->dns);
+    metrics_tasks(ret, o->engine);
+    metrics_alarms(ret, engine_room(o->engine));
+    metrics_former(ret, o);
     process_usage(&usage);
-    prometheus_put_process(ret, &usage, a->started_wall_ms);
+    prometheus_put_process(ret, &usage, o->started_wall_ms);
 }
 
 /* ---- the keys of Mesos ---- */
@@ -159,15 +159,15 @@ static void figures_tasks(struct figures *f, const struct engine *engine) {
     figure_put(f, "slave/executors_terminating", terminating);
 }
 
-void metrics_figures(struct figures *f, const void *agent) {
-    const struct agent_process *a = agent;
-    struct resources used = task_table_used(engine_tasks(a->engine));
-    figure_put(f, "slave/registered", master_link_is_welcome(a->masters));
-    figure_put(f, "slave/uptime_secs", ((double)clock_wall_ms() - (double)a->started_wall_ms) / 1000);
-    figure_put(f, "slave/executor_directory_max_allowed_age_secs", (double)a->config.kept_age_s);
-    figure_put(f, "gc/path_removals_pending", (double)kept_count(engine_tasks(a->engine)));
-    figures_put_resources(f, "slave", &a->offered, &used);
-    figures_frameworks(f, engine_tasks(a->engine));
-    figures_tasks(f, a->engine);
+void metrics_figures(struct figures *f, const void *options) {
+    const struct agent_api_options *o = options;
+    struct resources used = task_table_used(engine_tasks(o->engine));
+    figure_put(f, "slave/registered", master_link_is_welcome(o->masters));
+    figure_put(f, "slave/uptime_secs", ((double)clock_wall_ms() - (double)o->started_wall_ms) / 1000);
+    figure_put(f, "slave/executor_directory_max_allowed_age_secs", (double)o->kept_age_s);
+    figure_put(f, "gc/path_removals_pending", (double)kept_count(engine_tasks(o->engine)));
+    figures_put_resources(f, "slave", o->profile->offered, &used);
+    figures_frameworks(f, engine_tasks(o->engine));
+    figures_tasks(f, o->engine);
     resources_done(&used);
 }

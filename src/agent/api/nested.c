@@ -2,10 +2,10 @@
  * The calls that look inside a container: finds the task, checks the rights, and connects the call (nested_line.h). */
 #include <string.h>
 
-#include "agent/agent_private.h"
-#include "agent/store/container_launch.h"
 #include "agent/api/nested_frames.h"
 #include "agent/api/nested_line.h"
+#include "agent/api/routes.h"
+#include "agent/store/container_launch.h"
 #include "agent/task/plan.h"
 #include "agent/task/status.h"
 #include "base/log.h"
@@ -55,12 +55,12 @@ static bool caller_may_enter(const struct caller *caller, const struct launch *l
 }
 
 /* Returns false if the call was refused, or waits for the leader. */
-static bool call_admit(struct agent_process *a, const struct http_request *request, const struct nested_call *call,
+static bool call_admit(struct agent_api *a, const struct http_request *request, const struct nested_call *call,
                        const struct launch *launch) {
     const struct launch_task *task = &launch->tasks[0];
     const char *user = call->command ? call->command->user : NULL;
     struct caller caller;
-    if (!permits_identify(a->permits, request, task->key.framework_id, &caller) ||
+    if (!permits_identify(a->options.permits, request, task->key.framework_id, &caller) ||
         !caller_may_enter(&caller, launch, request->exchange))
         return false;
     if (user && *user && strcmp(user, plan_user(task->info, launch->user)) != 0) {
@@ -91,14 +91,14 @@ static bool stream_negotiate(struct nested_order *o) {
     return http_accepts(&(struct http_request){.fields = &field, .field_n = inner != NULL}, &o->call.encoding);
 }
 
-static void container_enter(struct agent_process *a, const struct nested_call *call, struct nested_order *order,
+static void container_enter(struct agent_api *a, const struct nested_call *call, struct nested_order *order,
                             const struct buf *frame) {
     const Mesos__V1__ContainerID *id = call->id;
-    const char *directory = directory_find(engine_tasks(a->engine), (id->parent ? id->parent : id)->value);
+    const char *directory = directory_find(engine_tasks(a->options.engine), (id->parent ? id->parent : id)->value);
     bool launches = nested_launches(call->verb);
     struct launch *launch = NULL;
     struct err err = {0};
-    if (!directory || container_launch_load(a->store.work_fd, directory, &launch, &err) != 0) {
+    if (!directory || container_launch_load(a->options.store->work_fd, directory, &launch, &err) != 0) {
         http_reply_text(order->call.x, 404,
                         "This agent has no such container: the task's status names its container_id");
         return;
@@ -106,17 +106,18 @@ static void container_enter(struct agent_process *a, const struct nested_call *c
     if (launch->fault.code) {
         http_reply_text(order->call.x, 500, launch->fault.text);
     } else if (call_admit(a, order->request, call, launch)) {
-        nested_place_init(&order->place, a->store.work_fd, directory, id->parent && !launches ? id->value : NULL);
+        nested_place_init(&order->place, a->options.store->work_fd, directory,
+                          id->parent && !launches ? id->value : NULL);
         if (launches) nested_make_room(&order->place);
         nested_line_open(order, frame);
     }
     launch_free(launch);
 }
 
-void nested_handle(struct agent_process *a, const struct http_request *request, const struct operator_call *call) {
+void nested_handle(struct agent_api *a, const struct http_request *request, const struct operator_call *call) {
     const struct nested_call nested = nested_call_of(call->message);
     struct nested_order order = {
-        .loop = &a->loop, .lines_free = &a->lines_free, .request = request, .call = *call, .verb = nested.verb};
+        .loop = a->options.loop, .lines_free = &a->lines_free, .request = request, .call = *call, .verb = nested.verb};
     struct err err = {0};
     struct buf frame;
     buf_init(&frame, SWITCHBOARD_FRAME_MAX);

@@ -2,7 +2,9 @@
  * The operator API of an agent: POST /api/v1. */
 #include <string.h>
 
-#include "agent/api/listings.h"
+#include "agent/api/files.h"
+#include "agent/api/metrics.h"
+#include "agent/api/routes.h"
 #include "mesos/v1/agent.pb-c.h"
 
 #define ARENA_BYTES_MAX (16u << 20)
@@ -101,21 +103,21 @@ static const Mesos__V1__Agent__Call *body(const struct operator_call *call) {
     return call->message;
 }
 
-static void get_agent(struct agent_process *a, const struct operator_call *call) {
+static void get_agent(struct agent_api *a, const struct operator_call *call) {
     struct operator_response response;
     struct arena arena;
     Mesos__V1__AgentID id = MESOS__V1__AGENT_ID__INIT;
     arena_init(&arena, ARENA_BYTES_MAX);
-    Mesos__V1__AgentInfo *info = hello_info(a, &arena);
-    id.value = a->store.agent_id;
+    Mesos__V1__AgentInfo *info = hello_info(a->options.profile, &arena);
+    id.value = (char *)a->options.store->agent_id;
     if (info && *id.value) info->id = &id;
     field_message(operator_response_begin(call, &response), "agent_info", info);
     operator_response_send(call, &response);
     arena_done(&arena);
 }
 
-static void get_metrics(struct agent_process *a, const struct operator_call *call) {
-    operator_get_metrics(call, metrics_figures, a);
+static void get_metrics(struct agent_api *a, const struct operator_call *call) {
+    operator_get_metrics(call, metrics_figures, &a->options);
 }
 
 static void set_logging_level(const struct operator_call *call) {
@@ -123,13 +125,13 @@ static void set_logging_level(const struct operator_call *call) {
     operator_set_logging_level(call, c->level, c->duration->nanoseconds);
 }
 
-static void list_files(struct agent_process *a, const struct operator_call *call) {
-    const struct file_source source = files_source(a);
+static void list_files(struct agent_api *a, const struct operator_call *call) {
+    const struct file_source source = files_source(&a->options);
     operator_list_files(call, &source, body(call)->list_files->path);
 }
 
-static void read_file(struct agent_process *a, const struct operator_call *call) {
-    const struct file_source source = files_source(a);
+static void read_file(struct agent_api *a, const struct operator_call *call) {
+    const struct file_source source = files_source(&a->options);
     const Mesos__V1__Agent__Call__ReadFile *c = body(call)->read_file;
     operator_read_file(call, &source, c->path, c->offset, c->has_length ? c->length : UINT64_MAX);
 }
@@ -139,9 +141,9 @@ static const struct agent_call {
     const char *type;
     enum right right; /* for a file, files_allow decides */
     void (*plain)(const struct operator_call *call);
-    void (*handle)(struct agent_process *a, const struct operator_call *call);
+    void (*handle)(struct agent_api *a, const struct operator_call *call);
     void (*list)(struct listing *listing);
-    void (*inside)(struct agent_process *a, const struct http_request *request, const struct operator_call *call);
+    void (*inside)(struct agent_api *a, const struct http_request *request, const struct operator_call *call);
 } calls[] = {
     {"GET_HEALTH", RIGHT_VIEW_OWN, .plain = operator_describe},
     {"GET_VERSION", RIGHT_VIEW_OWN, .plain = operator_describe},
@@ -171,14 +173,14 @@ static const struct agent_call {
     {"REMOVE_CONTAINER", RIGHT_RUN, .inside = nested_handle},
 };
 
-static bool call_allowed(struct agent_process *a, const struct http_request *request, const struct agent_call *row,
+static bool call_allowed(struct agent_api *a, const struct http_request *request, const struct agent_call *row,
                          const Mesos__V1__Agent__Call *c) {
-    if (row->handle == list_files) return files_allow(a, request, c->list_files->path);
-    if (row->handle == read_file) return files_allow(a, request, c->read_file->path);
-    return permits_allow(a->permits, request, (struct permit_need){.right = row->right});
+    if (row->handle == list_files) return files_allow(&a->options, request, c->list_files->path);
+    if (row->handle == read_file) return files_allow(&a->options, request, c->read_file->path);
+    return permits_allow(a->options.permits, request, (struct permit_need){.right = row->right});
 }
 
-static void dispatch(struct agent_process *a, const struct http_request *request, const struct operator_call *call) {
+static void dispatch(struct agent_api *a, const struct http_request *request, const struct operator_call *call) {
     const struct agent_call *row = NULL;
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++)
         if (!strcmp(calls[i].type, call->type)) row = &calls[i];
@@ -192,10 +194,10 @@ static void dispatch(struct agent_process *a, const struct http_request *request
     else if (row->handle)
         row->handle(a, call);
     else
-        listing_ask(a, &(struct listing){.call = *call, .write = row->list});
+        listing_ask(a->listings, &(struct listing){.call = *call, .write = row->list});
 }
 
-void operator_handle(struct agent_process *a, const struct http_request *request) {
+void operator_handle(struct agent_api *a, const struct http_request *request) {
     static const struct operator_schema schema = {&mesos__v1__agent__call__descriptor,
                                                   &mesos__v1__agent__response__descriptor};
     struct operator_call call;

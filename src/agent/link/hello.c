@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/link/hello.h"
+
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/agent_private.h"
 #include "base/version.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "wire/arena.h"
@@ -18,25 +19,24 @@ static char *unconst(const char *text) {
     return (char *)(uintptr_t)text; /* packing reads only, but the generated structs are not const */
 }
 
-static int info_make(const struct agent_process *a, struct arena *arena, struct buf *ret) {
-    const struct agent_config *c = &a->config;
+static int info_make(const struct agent_profile *profile, struct arena *arena, struct buf *ret) {
     Mesos__V1__AgentInfo info = MESOS__V1__AGENT_INFO__INIT;
     Mesos__V1__Attribute attributes[ATTRIBUTES_MAX], *pointers[ATTRIBUTES_MAX];
     Mesos__V1__Value__Text texts[ATTRIBUTES_MAX];
     Mesos__V1__Value__Scalar scalars[ATTRIBUTES_MAX];
-    info.hostname = unconst(c->hostname);
+    info.hostname = unconst(profile->hostname);
     info.has_port = 1;
-    info.port = c->listen.port;
-    for (size_t i = 0; i < c->attribute_n; i++) {
+    info.port = profile->port;
+    for (size_t i = 0; i < profile->attribute_n; i++) {
         char *end;
-        double number = strtod(c->attributes[i].value, &end);
+        double number = strtod(profile->attributes[i].value, &end);
         bool is_text = *end || !isfinite(number);
         attributes[i] = (Mesos__V1__Attribute)MESOS__V1__ATTRIBUTE__INIT;
         texts[i] = (Mesos__V1__Value__Text)MESOS__V1__VALUE__TEXT__INIT;
         scalars[i] = (Mesos__V1__Value__Scalar)MESOS__V1__VALUE__SCALAR__INIT;
-        attributes[i].name = c->attributes[i].name;
+        attributes[i].name = profile->attributes[i].name;
         attributes[i].type = is_text ? MESOS__V1__VALUE__TYPE__TEXT : MESOS__V1__VALUE__TYPE__SCALAR;
-        texts[i].value = c->attributes[i].value;
+        texts[i].value = profile->attributes[i].value;
         scalars[i].value = number;
         if (is_text)
             attributes[i].text = &texts[i];
@@ -44,17 +44,17 @@ static int info_make(const struct agent_process *a, struct arena *arena, struct 
             attributes[i].scalar = &scalars[i];
         pointers[i] = &attributes[i];
     }
-    info.n_attributes = c->attribute_n;
+    info.n_attributes = profile->attribute_n;
     info.attributes = pointers;
-    int rc = resources_to_mesos(&a->offered, NULL, arena, &info.n_resources, &info.resources);
+    int rc = resources_to_mesos(profile->offered, NULL, arena, &info.n_resources, &info.resources);
     return rc ? rc : protobuf_print(&info.base, ret);
 }
 
-Mesos__V1__AgentInfo *hello_info(const struct agent_process *a, struct arena *arena) {
+Mesos__V1__AgentInfo *hello_info(const struct agent_profile *profile, struct arena *arena) {
     struct buf packed;
     Mesos__V1__AgentInfo *info = NULL;
     buf_init(&packed, ARENA_BYTES_MAX);
-    if (info_make(a, arena, &packed) == 0)
+    if (info_make(profile, arena, &packed) == 0)
         info = protobuf_load(&mesos__v1__agent_info__descriptor, packed.data, packed.len, arena);
     buf_done(&packed);
     return info;
@@ -78,9 +78,9 @@ static Conclave__Link__TaskKey *key_make(const struct instance *task, struct are
 }
 
 /* Fills in digest and busy, or neither if busy would be too long. */
-static int tasks_make(const struct agent_process *a, struct arena *arena, Conclave__Link__Hello *hello,
+static int tasks_make(const struct engine *engine, struct arena *arena, Conclave__Link__Hello *hello,
                       uint8_t digest[16]) {
-    const struct task_table *tasks = engine_tasks(a->engine);
+    const struct task_table *tasks = engine_tasks(engine);
     size_t bytes = 0, n = 0;
     for (const struct instance *t = task_table_next(tasks, NULL); t; t = task_table_next(tasks, t))
         if (engine_task_busy(t)) bytes += strlen(t->key.framework_id) + strlen(t->key.task_id) + 32, n++;
@@ -93,7 +93,7 @@ static int tasks_make(const struct agent_process *a, struct arena *arena, Concla
         if (!hello->busy[hello->n_busy]) return ERR_NOMEM;
         hello->n_busy++;
     }
-    struct hash128 sum = engine_digest(a->engine);
+    struct hash128 sum = engine_digest(engine);
     store_u64(digest, sum.lo);
     store_u64(digest + 8, sum.hi);
     hello->has_digest = 1;
@@ -102,59 +102,59 @@ static int tasks_make(const struct agent_process *a, struct arena *arena, Concla
     return 0;
 }
 
-int hello_make(const struct agent_process *a, bool watch_only, struct buf *ret) {
+int hello_make(const struct agent_profile *profile, const struct store *store, const struct engine *engine,
+               bool watch_only, struct buf *ret) {
     struct arena arena;
     struct buf info;
     uint8_t digest[16];
     Conclave__Link__Hello hello = CONCLAVE__LINK__HELLO__INIT;
     Conclave__Link__Fence fence = CONCLAVE__LINK__FENCE__INIT;
-    const struct store *s = &a->store;
     arena_init(&arena, ARENA_BYTES_MAX);
     buf_init(&info, 65536);
-    hello.uuid.data = (uint8_t *)(uintptr_t)s->uuid;
-    hello.uuid.len = sizeof s->uuid;
-    if (*s->agent_id) hello.agent_id = unconst(s->agent_id);
-    if (s->fence.set) {
-        fence.cluster_id.data = (uint8_t *)(uintptr_t)s->fence.cluster_id;
-        fence.cluster_id.len = sizeof s->fence.cluster_id;
-        fence.incarnation = s->fence.incarnation;
-        fence.term = s->fence.term;
+    hello.uuid.data = (uint8_t *)(uintptr_t)store->uuid;
+    hello.uuid.len = sizeof store->uuid;
+    if (*store->agent_id) hello.agent_id = unconst(store->agent_id);
+    if (store->fence.set) {
+        fence.cluster_id.data = (uint8_t *)(uintptr_t)store->fence.cluster_id;
+        fence.cluster_id.len = sizeof store->fence.cluster_id;
+        fence.incarnation = store->fence.incarnation;
+        fence.term = store->fence.term;
         fence.has_began_ms = 1;
-        fence.began_ms = s->fence.began_ms;
+        fence.began_ms = store->fence.began_ms;
         hello.fence = &fence;
     }
-    const uint8_t *cluster = a->config.cluster_id_set ? a->config.cluster_id
-                             : s->fence.set           ? s->fence.cluster_id
-                                                      : NULL;
+    const uint8_t *cluster = profile->cluster_id ? profile->cluster_id
+                             : store->fence.set  ? store->fence.cluster_id
+                                                 : NULL;
     hello.has_cluster_id = cluster != NULL;
     hello.cluster_id = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)cluster, .len = cluster ? 16 : 0};
-    hello.hostname = unconst(a->config.hostname);
-    hello.http = unconst(a->config.endpoint);
-    hello.resources = resources_to_log(&a->offered, &arena.allocator);
+    hello.hostname = unconst(profile->hostname);
+    hello.http = unconst(profile->endpoint);
+    hello.resources = resources_to_log(profile->offered, &arena.allocator);
     hello.version = unconst(conclave_version);
-    hello.boot_id = unconst(s->boot_id);
-    if (*s->machine_id) hello.machine_id = unconst(s->machine_id);
+    hello.boot_id = unconst(store->boot_id);
+    if (*store->machine_id) hello.machine_id = unconst(store->machine_id);
     hello.has_protocol = 1;
     hello.protocol = CONCLAVE__LINK__PROTOCOL__CURRENT;
     hello.has_capabilities = 1;
     hello.capabilities = CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES;
     hello.has_process = 1;
-    hello.process = a->number;
-    hello.containment = unconst(containment_name(&a->containment));
+    hello.process = profile->process;
+    hello.containment = unconst(containment_name(profile->containment));
     hello.has_watch_only = watch_only;
     hello.watch_only = watch_only;
-    int rc = hello.resources ? info_make(a, &arena, &info) : ERR_NOMEM;
+    int rc = hello.resources ? info_make(profile, &arena, &info) : ERR_NOMEM;
     hello.info.data = info.data;
     hello.info.len = info.len;
-    if (rc == 0 && !watch_only) rc = tasks_make(a, &arena, &hello, digest);
+    if (rc == 0 && !watch_only) rc = tasks_make(engine, &arena, &hello, digest);
     if (rc == 0) rc = protobuf_print(&hello.base, ret);
     buf_done(&info);
     arena_done(&arena);
     return rc;
 }
 
-int condition_make(const struct agent_process *a, struct buf *ret) {
-    const struct room *room = engine_room(a->engine);
+int condition_make(const struct agent_profile *profile, const struct engine *engine, struct buf *ret) {
+    const struct room *room = engine_room(engine);
     Conclave__Link__Condition condition = CONCLAVE__LINK__CONDITION__INIT;
     Conclave__Link__Alarm alarms[ROOM_LACKS], *pointers[ROOM_LACKS];
     for (int i = 0; i < ROOM_LACKS; i++) {
@@ -170,21 +170,21 @@ int condition_make(const struct agent_process *a, struct buf *ret) {
     condition.has_offers_nothing = 1;
     condition.offers_nothing = room_full(room);
     condition.has_tasks_max = 1;
-    condition.tasks_max = (uint32_t)a->config.tasks_max;
+    condition.tasks_max = profile->tasks_max;
     return protobuf_print(&condition.base, ret);
 }
 
-static int list_part_send(struct agent_process *a, Conclave__Link__TaskList *list, bool more) {
+static int list_part_send(struct master_link *masters, Conclave__Link__TaskList *list, bool more) {
     list->has_more = more;
     list->more = more;
-    int rc = master_link_send(a->masters, LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__TASK_LIST, &list->base);
+    int rc = master_link_send(masters, LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__TASK_LIST, &list->base);
     list->n_tasks = 0;
     return rc;
 }
 
-void task_list_send(struct agent_process *a) {
+void task_list_send(struct master_link *masters, const struct engine *engine) {
     struct arena arena;
-    const struct task_table *tasks = engine_tasks(a->engine);
+    const struct task_table *tasks = engine_tasks(engine);
     Conclave__Link__TaskList list = CONCLAVE__LINK__TASK_LIST__INIT;
     arena_init(&arena, 64u << 20);
     list.tasks = arena_alloc(&arena, (task_table_count(tasks) + 1) * sizeof *list.tasks);
@@ -192,7 +192,7 @@ void task_list_send(struct agent_process *a) {
     int rc = list.tasks ? 0 : ERR_NOMEM;
     for (const struct instance *t = task_table_next(tasks, NULL); rc == 0 && t; t = task_table_next(tasks, t)) {
         if (bytes > LIST_BYTES_MAX) {
-            rc = list_part_send(a, &list, true);
+            rc = list_part_send(masters, &list, true);
             bytes = 0;
         }
         bytes += strlen(t->key.framework_id) + strlen(t->key.task_id) + 32;
@@ -200,7 +200,7 @@ void task_list_send(struct agent_process *a) {
         if (!list.tasks[list.n_tasks]) rc = ERR_NOMEM;
         list.n_tasks++;
     }
-    if (rc == 0) rc = list_part_send(a, &list, false);
+    if (rc == 0) rc = list_part_send(masters, &list, false);
     arena_done(&arena);
-    if (rc) master_link_drop(a->masters, "the task list could not be sent");
+    if (rc) master_link_drop(masters, "the task list could not be sent");
 }

@@ -1,10 +1,9 @@
-/* SPDX-License-Identifier: Apache-2.0
- * From the leader's frames to the engine, behind the fence. */
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/link/orders.h"
+
 #include <string.h>
 
-#include "agent/agent_private.h"
 #include "agent/task/supervisor.h"
-#include "base/log.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
 
@@ -17,89 +16,75 @@ static struct launch_key key_of(const char *framework_id, const char *task_id, c
     return (struct launch_key){framework_id, task_id, {launch->index, launch->n, launch->k}};
 }
 
-static int launch_take(struct agent_process *a, const uint8_t *payload, size_t len, struct err *err) {
+static int launch_take(struct master_link *masters, struct engine *engine, const uint8_t *payload, size_t len,
+                       struct err *err) {
     struct launch *launch;
     int rc = launch_read(payload, len, &launch, err);
     if (rc) return rc;
-    if (master_link_obeys(a->masters, launch->fence))
-        engine_launch(a->engine, launch);
+    if (master_link_obeys(masters, launch->fence))
+        engine_launch(engine, launch);
     else
         launch_free(launch);
     return 0;
 }
 
-static void kill_take(struct agent_process *a, const Conclave__Link__Kill *k) {
-    if (!master_link_obeys(a->masters, k->fence)) return;
+static void kill_take(struct master_link *masters, struct engine *engine, const Conclave__Link__Kill *k) {
+    if (!master_link_obeys(masters, k->fence)) return;
     if (!id_valid(k->framework_id) || !record_id_valid(k->task_id)) return;
     struct launch_key key = key_of(k->framework_id, k->task_id, k->launch);
-    const struct instance *task = task_table_find(engine_tasks(a->engine), &key);
+    const struct instance *task = task_table_find(engine_tasks(engine), &key);
     uint64_t grace_ms = k->has_grace_ms ? k->grace_ms : UINT64_MAX;
     bool drains = task && k->has_max_grace_ms;
     if (drains && k->max_grace_ms < supervisor_grace(grace_ms, task->grace_ms)) grace_ms = k->max_grace_ms;
-    if (drains && executors_drain(engine_executors(a->engine), task, grace_ms, k->max_grace_ms)) return;
-    engine_kill(a->engine, &key, grace_ms);
+    if (drains && executors_drain(engine_executors(engine), task, grace_ms, k->max_grace_ms)) return;
+    engine_kill(engine, &key, grace_ms);
 }
 
-static void ack_take(struct agent_process *a, const Conclave__Link__Ack *ack) {
-    if (!master_link_obeys(a->masters, ack->fence) || ack->uuid.len != 16) return;
+static void ack_take(struct master_link *masters, struct engine *engine, const Conclave__Link__Ack *ack) {
+    if (!master_link_obeys(masters, ack->fence) || ack->uuid.len != 16) return;
     struct launch_key key = key_of(ack->framework_id, ack->task_id, ack->launch);
-    engine_ack(a->engine, &key, ack->uuid.data);
+    engine_ack(engine, &key, ack->uuid.data);
 }
 
 /* Orders about a task that is known: small, and done with when they have been read. */
-static int small_take(struct agent_process *a, uint16_t type, const uint8_t *payload, size_t len, struct err *err) {
+static int small_take(struct master_link *masters, struct engine *engine, uint16_t type, const uint8_t *payload,
+                      size_t len, struct err *err) {
     struct arena arena;
     ProtobufCMessage *message;
     const ProtobufCMessageDescriptor *descriptor =
         type == FRAME(KILL) ? &conclave__link__kill__descriptor : &conclave__link__ack__descriptor;
     arena_init(&arena, ARENA_BYTES_MAX);
     int rc = protobuf_parse(descriptor, payload, len, 0, &arena, &message, err);
-    if (rc == 0 && type == FRAME(KILL)) kill_take(a, (const Conclave__Link__Kill *)message);
-    if (rc == 0 && type == FRAME(ACK)) ack_take(a, (const Conclave__Link__Ack *)message);
+    if (rc == 0 && type == FRAME(KILL)) kill_take(masters, engine, (const Conclave__Link__Kill *)message);
+    if (rc == 0 && type == FRAME(ACK)) ack_take(masters, engine, (const Conclave__Link__Ack *)message);
     arena_done(&arena);
     return rc;
 }
 
-static int message_take(struct agent_process *a, const uint8_t *payload, size_t len, struct err *err) {
+static int message_take(struct engine *engine, const uint8_t *payload, size_t len, struct err *err) {
     struct arena arena;
     ProtobufCMessage *message;
     arena_init(&arena, ARENA_BYTES_MAX + EXECUTOR_MESSAGE_MAX);
     int rc = protobuf_parse(&conclave__link__executor_message__descriptor, payload, len, 0, &arena, &message, err);
-    if (rc == 0) executors_message(engine_executors(a->engine), (const Conclave__Link__ExecutorMessage *)message);
+    if (rc == 0) executors_message(engine_executors(engine), (const Conclave__Link__ExecutorMessage *)message);
     arena_done(&arena);
     return rc;
 }
 
-void order_take(struct agent_process *a, uint16_t type, const uint8_t *payload, size_t len) {
-    struct err err = {0};
-    int rc = 0;
-    if (type == FRAME(LAUNCH))
-        rc = launch_take(a, payload, len, &err);
-    else if (type == FRAME(KILL) || type == FRAME(ACK))
-        rc = small_take(a, type, payload, len, &err);
-    else if (type == FRAME(EXECUTOR_MESSAGE))
-        rc = message_take(a, payload, len, &err);
-    else if (type == FRAME(VOLUME_ORDERS))
-        rc = volumes_orders_take(a->volumes, payload, len, &err);
-    else if (type == FRAME(ENDPOINTS))
-        rc = dns_endpoints_take(a->dns, payload, len, &err);
-    else if (type == FRAME(CERTIFICATE_NEW))
-        rc = renewal_take(&a->renewal, payload, len, &err);
-    else if (type == FRAME(PERMIT) && !a->stopping)
-        rc = permits_take(a->permits, payload, len, &err);
-    else if (type == FRAME(TASK_LIST_WANTED))
-        task_list_send(a); /* any other type is a newer master's, and nothing that an agent must know */
-    if (rc == 0) return;
-    log_event(LOG_ERROR, "order_malformed", "type=%u %s", type, err.text);
-    master_link_drop(a->masters, "a malformed order");
+int order_take(struct master_link *masters, struct engine *engine, uint16_t type, const uint8_t *payload, size_t len,
+               struct err *err) {
+    if (type == FRAME(LAUNCH)) return launch_take(masters, engine, payload, len, err);
+    if (type == FRAME(KILL) || type == FRAME(ACK)) return small_take(masters, engine, type, payload, len, err);
+    if (type == FRAME(EXECUTOR_MESSAGE)) return message_take(engine, payload, len, err);
+    return 0;
 }
 
-int report_send(struct agent_process *a, const struct instance *task, const struct update *update) {
+int report_send(struct master_link *masters, const struct instance *task, const struct update *update) {
     Conclave__Link__Report report = CONCLAVE__LINK__REPORT__INIT;
     Conclave__Log__LaunchId launch = CONCLAVE__LOG__LAUNCH_ID__INIT;
-    if (!a->masters || !master_link_is_welcome(a->masters)) return ERR_CLOSED;
+    if (!masters || !master_link_is_welcome(masters)) return ERR_CLOSED;
     /* The task list must still fit into the lane. The next acknowledgement or tick sends more reports. */
-    if (update == updates_head(&task->updates) && master_link_backlog(a->masters) > REPORT_BACKLOG_MAX) return ERR_BUSY;
+    if (update == updates_head(&task->updates) && master_link_backlog(masters) > REPORT_BACKLOG_MAX) return ERR_BUSY;
     launch.index = task->key.launch.index;
     launch.n = task->key.launch.n;
     launch.k = task->key.launch.k;
@@ -114,5 +99,5 @@ int report_send(struct agent_process *a, const struct instance *task, const stru
     report.status.len = update->len;
     report.has_healthy = update->health != HEALTH_UNKNOWN;
     report.healthy = update->health == HEALTH_GOOD;
-    return master_link_send(a->masters, LINK_BULK, FRAME(REPORT), &report.base);
+    return master_link_send(masters, LINK_BULK, FRAME(REPORT), &report.base);
 }

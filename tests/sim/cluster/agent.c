@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * An agent's process: the shipped engine, orders, hello and links to masters, wired as src/agent/agent.c does it. */
+ * An agent's process: the shipped engine and uplink, wired as src/agent/agent.c does it. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -130,7 +130,7 @@ void agent_restart(struct machine *m, uint64_t us) {
 }
 
 bool agent_idle(const struct machine *m) {
-    return m->process != NULL && master_link_is_welcome(m->process->masters) &&
+    return m->process != NULL && master_link_is_welcome(uplink_masters(m->process->uplink)) &&
            task_table_count(engine_tasks(m->process->engine)) == 0 && tasks_running(m) == 0;
 }
 
@@ -140,7 +140,7 @@ static void end_now(void *ctx) {
     agent_restart(m, rng_between(&m->h->c->rng, 20, 1200) * MS);
 }
 
-static void ends(struct agent_process *a, const char *why) {
+static void ends(struct sim_agent *a, const char *why) {
     struct machine *m = world_machine(shim_host);
     if (a->stopping) return;
     a->stopping = true;
@@ -152,59 +152,29 @@ static void ends(struct agent_process *a, const char *why) {
 
 static int send_update(void *ctx, const struct instance *task, const struct update *update) {
     world_step(shim_host->c, STEP_REPORT, shim_host);
-    return report_send(ctx, task, update);
+    return uplink_report(((struct sim_agent *)ctx)->uplink, task, update);
 }
 
 static void on_room_changed(void *ctx) {
-    struct agent_process *a = ctx;
-    if (a->masters != NULL && !a->stopping) master_link_condition(a->masters);
+    struct sim_agent *a = ctx;
+    if (!a->stopping) uplink_condition(a->uplink);
 }
 
 static void on_engine_fatal(void *ctx, const struct err *err) {
     ends(ctx, err->text);
 }
 
-static int make_hello(void *ctx, bool watch_only, struct buf *ret) {
-    return hello_make(ctx, watch_only, ret);
-}
-
-static int make_condition(void *ctx, struct buf *ret) {
-    return condition_make(ctx, ret);
-}
-
-static void on_welcome(void *ctx) {
-    struct agent_process *a = ctx;
-    engine_report_all(a->engine);
-    if (a->volumes != NULL && a->incarnation != a->store.fence.incarnation) engine_report_again(a->engine);
-    a->incarnation = a->store.fence.incarnation;
-}
-
-static void on_lost(void *ctx) {
-    struct agent_process *a = ctx;
-    if (a->volumes != NULL) volumes_leader_lost(a->volumes);
-}
-
-static void on_level(void *ctx, uint32_t level) {
-    struct agent_process *a = ctx;
-    if (a->volumes != NULL && !a->stopping) volumes_welcome(a->volumes, level);
-}
-
 static int volumes_send(void *ctx, const Conclave__Link__Volumes *list) {
-    const struct agent_process *a = ctx;
-    return master_link_send(a->masters, LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__VOLUMES, &list->base);
+    const struct sim_agent *a = ctx;
+    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__VOLUMES, &list->base);
 }
 
 static bool volumes_obey(void *ctx, const Conclave__Link__Fence *fence) {
-    return master_link_obeys(((struct agent_process *)ctx)->masters, fence);
+    return master_link_obeys(uplink_masters(((struct sim_agent *)ctx)->uplink), fence);
 }
 
-static void on_order(void *ctx, uint16_t type, const uint8_t *payload, size_t len) {
-    struct agent_process *a = ctx;
-    if (!a->stopping) order_take(a, type, payload, len);
-}
-
-static void on_writable(void *ctx) {
-    engine_pump(((struct agent_process *)ctx)->engine);
+static void on_gone(void *ctx, const char *why) {
+    ends(ctx, why);
 }
 
 static void on_masters_fatal(void *ctx, int code, const char *why) {
@@ -225,7 +195,7 @@ static void masters_name(const struct cluster *c, struct agent_config *config) {
 /* All masters that it was ever told of have been removed meanwhile: somebody must name others. */
 bool agent_stranded(const struct machine *m) {
     const struct cluster *c = m->h->c;
-    const struct agent_process *a = m->process;
+    const struct sim_agent *a = m->process;
     if (a == NULL) return false;
     for (unsigned i = 0; i < c->host_count; i++) {
         const struct host *h = &c->hosts[i];
@@ -239,7 +209,7 @@ bool agent_stranded(const struct machine *m) {
     return true;
 }
 
-static void configure(struct agent_process *a, const struct machine *m) {
+static void configure(struct sim_agent *a, const struct machine *m) {
     struct cluster *c = m->h->c;
     struct agent_config *config = &a->config;
     snprintf(config->hostname, sizeof config->hostname, "%s", m->h->name);
@@ -249,11 +219,17 @@ static void configure(struct agent_process *a, const struct machine *m) {
     config->tasks_max = TASKS_MAX;
     config->kept_max = KEPT_MAX;
     config->kept_age_s = 3600;
-    random_bytes(&a->number, sizeof a->number);
+    a->profile = (struct agent_profile){.hostname = config->hostname,
+                                        .endpoint = config->endpoint,
+                                        .port = config->listen.port,
+                                        .offered = &a->offered,
+                                        .containment = &a->containment,
+                                        .tasks_max = TASKS_MAX};
+    random_bytes(&a->profile.process, sizeof a->profile.process);
 }
 
 /* What tasks of an earlier work directory take is not offered. */
-static void strays_look(struct agent_process *a, const struct machine *m) {
+static void strays_look(struct sim_agent *a, const struct machine *m) {
     struct err err;
     CHECK(strays_find(&a->store, a->config.endpoint, &a->strays, &err) == 0);
     resources_copy(&a->offered, &m->total);
@@ -261,24 +237,35 @@ static void strays_look(struct agent_process *a, const struct machine *m) {
 }
 
 static void on_strays_timer(uv_timer_t *timer) {
-    struct agent_process *a = timer->data;
+    struct sim_agent *a = timer->data;
     struct resources before = a->strays.used;
     strays_look(a, world_machine(shim_host));
-    if (!resources_equal(&before, &a->strays.used)) master_link_drop(a->masters, "what this agent offers has changed");
+    if (!resources_equal(&before, &a->strays.used))
+        master_link_drop(uplink_masters(a->uplink), "what this agent offers has changed");
     if (a->strays.n == 0) (void)uv_timer_stop(timer);
 }
 
-static int parts_open(struct agent_process *a, struct machine *m, struct err *err) {
-    uv_loop_t *loop = &m->h->loop; /* the simulator's stands for the one of `a` */
+static int parts_open(struct sim_agent *a, struct machine *m, struct err *err) {
+    uv_loop_t *loop = &m->h->loop;
     int rc = agent_store_open("/work", &a->store, err);
     if (rc != 0) return rc;
-    a->net = net_open(loop);
+    struct net *net = net_open(loop);
     strays_look(a, m);
+    const struct uplink_options uplink = {.net = net,
+                                          .store = &a->store,
+                                          .profile = &a->profile,
+                                          .masters = a->config.masters,
+                                          .master_n = a->config.master_n,
+                                          .on_gone = on_gone,
+                                          .on_fatal = on_masters_fatal,
+                                          .ctx = a};
+    a->uplink = uplink_open(&uplink);
+    CHECK(a->uplink != NULL);
     const struct volumes_options volumes = {
         .hostname = a->config.hostname, .send = volumes_send, .obeys = volumes_obey, .ctx = a};
     if (m->h->c->world->kept != NULL) a->volumes = volumes_open(&volumes);
     const struct engine_options engine = {.loop = loop,
-                                          .net = a->net,
+                                          .net = net,
                                           .store = &a->store,
                                           .scope = &a->scope,
                                           .volumes = a->volumes,
@@ -293,20 +280,7 @@ static int parts_open(struct agent_process *a, struct machine *m, struct err *er
                                           .ctx = a};
     rc = engine_open(&engine, &a->engine, err);
     if (rc != 0) return rc;
-    const struct master_link_options masters = {.net = a->net,
-                                                .store = &a->store,
-                                                .masters = a->config.masters,
-                                                .master_n = a->config.master_n,
-                                                .make_hello = make_hello,
-                                                .make_condition = make_condition,
-                                                .on_welcome = on_welcome,
-                                                .on_lost = on_lost,
-                                                .on_level = on_level,
-                                                .on_order = on_order,
-                                                .on_writable = on_writable,
-                                                .on_fatal = on_masters_fatal,
-                                                .ctx = a};
-    rc = master_link_open(&masters, &a->masters, err);
+    rc = uplink_connect(a->uplink, a->engine, a->volumes, err);
     if (rc != 0 || a->strays.n == 0) return rc;
     CHECK(uv_timer_init(loop, &a->strays_timer) == 0);
     a->strays_timer.data = a;
@@ -317,7 +291,7 @@ void agent_start(struct machine *m) {
     struct host *h = m->h;
     struct err err = {0};
     struct host *before = shim_enter(h);
-    struct agent_process *a = calloc(1, sizeof *a);
+    struct sim_agent *a = calloc(1, sizeof *a);
     CHECK(a != NULL && !h->up);
     h->up = true;
     h->life++;

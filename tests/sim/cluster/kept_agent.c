@@ -76,7 +76,7 @@ bool shelf_lost(const struct shelf *shelf) {
 }
 
 bool directory_in_use(const struct keeping *kept, const struct shelf *shelf, enum name name) {
-    const struct agent_process *a = shelf->machine->process;
+    const struct sim_agent *a = shelf->machine->process;
     for (const struct tenant *t = kept->tenants; t != NULL; t = t->next)
         if (t->runs && t->shelf == shelf && (t->mounts >> name & 1) != 0) return true;
     return a != NULL && a->volumes->users[name] > 0;

@@ -39,28 +39,28 @@ void __wrap_agents_merge(struct agents *a, struct agent_link *l, Conclave__Link_
 
 /* ---- UPDATE_DROPPED: what an agent keeps until it is acknowledged ---- */
 
-int __real_report_send(struct agent_process *a, const struct instance *task, const struct update *update);
-int __wrap_report_send(struct agent_process *a, const struct instance *task, const struct update *update);
+int __real_report_send(struct master_link *masters, const struct instance *task, const struct update *update);
+int __wrap_report_send(struct master_link *masters, const struct instance *task, const struct update *update);
 
 struct dropped {
-    struct agent_process *agent;
+    struct engine *engine;
     struct launch_key key;
     uint8_t uuid[16];
 };
 
 static void drop(void *ctx) {
     struct dropped *d = ctx;
-    engine_ack(d->agent->engine, &d->key, d->uuid);
+    engine_ack(d->engine, &d->key, d->uuid);
     launch_key_done(&d->key);
     free(d);
 }
 
-int __wrap_report_send(struct agent_process *a, const struct instance *task, const struct update *update) {
-    int rc = __real_report_send(a, task, update);
+int __wrap_report_send(struct master_link *masters, const struct instance *task, const struct update *update) {
+    int rc = __real_report_send(masters, task, update);
     if (rc != 0 || !MUTANT(UPDATE_DROPPED)) return rc;
     struct dropped *d = malloc(sizeof *d);
     CHECK(d != NULL && launch_key_copy(&d->key, &task->key) == 0);
-    d->agent = a;
+    d->engine = world_machine(shim_host)->process->engine;
     memcpy(d->uuid, update->uuid, sizeof d->uuid);
     world_soon(shim_host, 1, drop, d); /* the engine still has it in its hands */
     return 0;

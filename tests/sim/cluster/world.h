@@ -14,13 +14,30 @@
 #ifndef CONCLAVE_TESTS_CLUSTER_WORLD_H
 #define CONCLAVE_TESTS_CLUSTER_WORLD_H
 
-#include "agent/agent_private.h"
+#include "agent/config.h"
+#include "agent/host/strays.h"
+#include "agent/link/uplink.h"
 #include "cluster.h"
 #include "pipe.h"
 
 struct work;   /* a work directory */
 struct client; /* client.c */
 struct fate;   /* fates.c */
+
+struct sim_agent { /* an agent's process: the shipped parts, without HTTP, DNS and TLS */
+    struct agent_config config;
+    struct agent_profile profile;
+    struct store store;
+    struct tasks_scope scope;
+    struct containment containment;
+    struct strays strays;
+    struct resources offered;
+    uv_timer_t strays_timer;
+    struct uplink *uplink;
+    struct volumes *volumes; /* NULL but in mode f */
+    struct engine *engine;
+    bool stopping;
+};
 
 struct machine { /* of an agent: what outlives its process */
     struct host *h;
@@ -29,8 +46,8 @@ struct machine { /* of an agent: what outlives its process */
     struct queue shims;
     uint32_t pids;
     unsigned boot;
-    struct agent_process *process; /* NULL: it does not run */
-    uint64_t whole_us;             /* when all that it has was last in one offer */
+    struct sim_agent *process; /* NULL: it does not run */
+    uint64_t whole_us;         /* when all that it has was last in one offer */
 };
 
 /* Steps of a task's life in whose middle the leader may be struck. */

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Serves the files of sandboxes, and decides who may read them. */
+#ifndef CONCLAVE_AGENT_API_FILES_H
+#define CONCLAVE_AGENT_API_FILES_H
+
+#include "agent/api/api.h"
+#include "operator/files.h"
+
+/* Returns the sandboxes and the log, as files to serve. */
+struct file_source files_source(const struct agent_api_options *o);
+/* permits_allow for a file. A sandbox is for the owner of its framework, and any other path for administrators. */
+bool files_allow(const struct agent_api_options *o, const struct http_request *request, const char *path);
+
+#endif

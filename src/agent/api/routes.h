@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The handlers that api.c and operator.c lead to. No file outside this directory includes this header. */
+#ifndef CONCLAVE_AGENT_API_ROUTES_H
+#define CONCLAVE_AGENT_API_ROUTES_H
+
+#include "agent/api/api.h"
+#include "agent/api/listings.h"
+#include "agent/api/pace.h"
+#include "net/http_guard.h"
+#include "operator/call.h"
+
+struct agent_api {
+    struct agent_api_options options;
+    struct listings *listings;
+    struct pace *executor_pace;
+    unsigned lines_free;                 /* How many more calls may be connected to switchboards. */
+    struct http_guard_list http_masters; /* See agent_api_masters_set. */
+    uint16_t http_masters_port;
+    bool closing;
+};
+
+/* operator.c */
+void operator_handle(struct agent_api *a, const struct http_request *request);
+
+/* nested.c: serves the calls of wire/nested_call.h. */
+void nested_handle(struct agent_api *a, const struct http_request *request, const struct operator_call *call);
+
+/* executor.c: the first function queues a call, and the second serves it when its rate limit lets it pass. */
+void executor_handle(struct agent_api *a, const struct http_request *request);
+void executor_serve(void *api, const struct http_request *request);
+
+/* legacy.c */
+void state_handle(struct agent_api *a, const struct http_request *request);
+void containers_handle(struct agent_api *a, const struct http_request *request);
+void statistics_handle(struct agent_api *a, const struct http_request *request);
+void usage_handle(struct agent_api *a, const struct http_request *request);
+void real_paths_handle(struct agent_api *a, const struct http_request *request);
+
+#endif

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What an agent tells the leader about itself: its Hello, its condition and the list of its tasks. */
+#ifndef CONCLAVE_AGENT_LINK_HELLO_H
+#define CONCLAVE_AGENT_LINK_HELLO_H
+
+#include "agent/engine/engine.h"
+#include "agent/link/master_link.h"
+#include "mesos/v1/mesos.pb-c.h"
+#include "wire/arena.h"
+
+#define ATTRIBUTES_MAX 64
+
+struct attribute { /* text; a value that is a number is sent as a scalar */
+    char *name, *value;
+};
+
+/* How the agent presents itself. All pointers are borrowed. */
+struct agent_profile {
+    const char *hostname;
+    const char *endpoint; /* HOST:PORT where others reach its HTTP server. */
+    uint16_t port;        /* The port on which that server listens. */
+    const struct attribute *attributes;
+    size_t attribute_n;
+    const struct resources *offered; /* They may change. The owner then drops the link, and a new Hello follows. */
+    const struct containment *containment;
+    const uint8_t *cluster_id; /* The 16 bytes that the agent is pinned to, or NULL. */
+    uint32_t tasks_max;
+    uint64_t process; /* A random number. It tells this process from one on a copy of the work directory. */
+};
+
+/* Appends a packed Hello. */
+int hello_make(const struct agent_profile *profile, const struct store *store, const struct engine *engine,
+               bool watch_only, struct buf *ret);
+/* Returns the AgentInfo of that Hello, or NULL without memory. */
+Mesos__V1__AgentInfo *hello_info(const struct agent_profile *profile, struct arena *arena);
+/* Appends a packed Condition: what keeps this agent from work. */
+int condition_make(const struct agent_profile *profile, const struct engine *engine, struct buf *ret);
+/* Sends all tasks of the engine, in as many frames as it takes. */
+void task_list_send(struct master_link *masters, const struct engine *engine);
+
+#endif

@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/link/uplink.h"
+
+#include <stdlib.h>
+
+#include "agent/link/names.h"
+#include "agent/link/orders.h"
+#include "agent/link/renewal.h"
+#include "base/check.h"
+#include "base/log.h"
+
+#define FRAME(name) CONCLAVE__LINK__FRAME_TYPE__##name
+
+struct uplink {
+    struct uplink_options options;
+    struct dns *dns;
+    /* The rest is zero until uplink_connect. */
+    struct engine *engine;
+    struct volumes *volumes;
+    struct master_link *masters;
+    struct permits *permits;
+    struct renewal renewal;
+    uint32_t incarnation; /* The incarnation of the cluster that has acknowledged the updates of the tasks. */
+    bool closing;
+};
+
+/* ---- what the link to the masters calls ---- */
+
+static int make_hello(void *ctx, bool watch_only, struct buf *ret) {
+    const struct uplink *u = ctx;
+    return hello_make(u->options.profile, u->options.store, u->engine, watch_only, ret);
+}
+
+static int make_condition(void *ctx, struct buf *ret) {
+    const struct uplink *u = ctx;
+    return condition_make(u->options.profile, u->engine, ret);
+}
+
+static void on_welcome(void *ctx) {
+    struct uplink *u = ctx;
+    const struct fence *fence = &u->options.store->fence;
+    dns_linked(u->dns, true);
+    engine_report_all(u->engine);
+    renewal_welcome(&u->renewal);
+    if (u->incarnation != fence->incarnation) engine_report_again(u->engine);
+    u->incarnation = fence->incarnation;
+}
+
+static void on_lost(void *ctx) {
+    const struct uplink *u = ctx;
+    dns_linked(u->dns, false);
+    if (u->volumes) volumes_leader_lost(u->volumes);
+}
+
+static void on_level(void *ctx, uint32_t level) {
+    const struct uplink *u = ctx;
+    if (u->volumes && !u->closing) volumes_welcome(u->volumes, level);
+}
+
+/* A type that no part knows comes from a newer master, and is nothing that an agent must know. */
+static int frame_take(struct uplink *u, uint16_t type, const uint8_t *payload, size_t len, struct err *err) {
+    switch (type) {
+    case FRAME(VOLUME_ORDERS):
+        return u->volumes ? volumes_orders_take(u->volumes, payload, len, err) : 0;
+    case FRAME(ENDPOINTS):
+        return dns_endpoints_take(u->dns, payload, len, err);
+    case FRAME(CERTIFICATE_NEW):
+        return renewal_take(&u->renewal, payload, len, err);
+    case FRAME(PERMIT):
+        return permits_take(u->permits, payload, len, err);
+    case FRAME(TASK_LIST_WANTED):
+        task_list_send(u->masters, u->engine);
+        return 0;
+    default:
+        return order_take(u->masters, u->engine, type, payload, len, err);
+    }
+}
+
+static void on_order(void *ctx, uint16_t type, const uint8_t *payload, size_t len) {
+    struct uplink *u = ctx;
+    struct err err = {0};
+    if (u->closing || frame_take(u, type, payload, len, &err) == 0) return;
+    log_event(LOG_ERROR, "order_malformed", "type=%u %s", type, err.text);
+    master_link_drop(u->masters, "a malformed order");
+}
+
+static void on_writable(void *ctx) {
+    const struct uplink *u = ctx;
+    engine_pump(u->engine);
+}
+
+static void on_http_masters(void *ctx, char *const *masters, size_t n) {
+    const struct uplink *u = ctx;
+    if (u->options.on_http_masters) u->options.on_http_masters(u->options.ctx, masters, n);
+}
+
+static void on_gone(void *ctx, const char *why) {
+    const struct uplink *u = ctx;
+    u->options.on_gone(u->options.ctx, why);
+}
+
+static void on_fatal(void *ctx, int code, const char *why) {
+    const struct uplink *u = ctx;
+    u->options.on_fatal(u->options.ctx, code, why);
+}
+
+/* ---- opening and closing ---- */
+
+static void leader_ask(void *ctx, const Conclave__Link__Lookup *lookup) {
+    const struct uplink *u = ctx;
+    (void)master_link_send(u->masters, LINK_CONTROL, FRAME(LOOKUP), &lookup->base);
+}
+
+struct uplink *uplink_open(const struct uplink_options *options) {
+    CHECK(options->net && options->store && options->profile && options->on_gone && options->on_fatal);
+    struct uplink *u = calloc(1, sizeof *u);
+    if (!u) return NULL;
+    u->options = *options;
+    const struct dns_options dns = {.loop = net_loop(options->net),
+                                    .address = options->dns_listen,
+                                    .sockets_max = options->dns_sockets,
+                                    .ask = leader_ask,
+                                    .ctx = u};
+    u->dns = names_open(&dns, options->dns_for_tasks, options->store, options->containment);
+    return u;
+}
+
+int uplink_connect(struct uplink *u, struct engine *engine, struct volumes *volumes, struct err *err) {
+    const struct uplink_options *o = &u->options;
+    const struct master_link_options link = {
+        .net = o->net,
+        .store = o->store,
+        .masters = o->masters,
+        .master_n = o->master_n,
+        .tls = o->tls,
+        .bind_host = o->bind_host,
+        .cluster_id = o->profile->cluster_id,
+        .make_hello = make_hello,
+        .make_condition = make_condition,
+        .measure = o->measure,
+        .on_welcome = on_welcome,
+        .on_lost = on_lost,
+        .on_level = on_level,
+        .on_http_masters = on_http_masters,
+        .on_order = on_order,
+        .on_writable = on_writable,
+        .on_gone = on_gone,
+        .on_fatal = on_fatal,
+        .ctx = u,
+    };
+    CHECK(engine && !u->masters);
+    u->engine = engine;
+    u->volumes = volumes;
+    u->incarnation = o->store->fence.incarnation;
+    int rc = master_link_open(&link, &u->masters, err);
+    if (rc) return rc;
+    if (o->tls) u->permits = permits_new(net_loop(o->net), u->masters, o->on_permit, o->ctx);
+    if (o->renewed) renewal_init(&u->renewal, o->renewed, o->tls, u->masters);
+    return 0;
+}
+
+void uplink_close(struct uplink *u, void (*closed)(void *ctx), void *ctx) {
+    CHECK(!u->closing);
+    u->closing = true;
+    permits_close(u->permits);
+    dns_close(u->dns);
+    if (u->masters) master_link_close(u->masters, closed, ctx);
+}
+
+void uplink_free(struct uplink *u) {
+    if (!u) return;
+    CHECK(u->closing);
+    dns_free(u->dns);
+    free(u);
+}
+
+/* ---- what the process calls ---- */
+
+int uplink_report(struct uplink *u, const struct instance *task, const struct update *update) {
+    return report_send(u->masters, task, update);
+}
+
+void uplink_condition(struct uplink *u) {
+    if (u->masters && !u->closing) master_link_condition(u->masters);
+}
+
+void uplink_tick(struct uplink *u, uint64_t now_ms) {
+    renewal_tick(&u->renewal, now_ms, false);
+    /* An executor that sends no token cannot subscribe until a leader permits it. */
+    if (u->permits && !master_link_is_welcome(u->masters)) executors_wait_anew(engine_executors(u->engine));
+}
+
+void uplink_renew(struct uplink *u, uint64_t now_ms) {
+    renewal_tick(&u->renewal, now_ms, true);
+}
+
+struct master_link *uplink_masters(const struct uplink *u) {
+    return u->masters;
+}
+
+struct permits *uplink_permits(const struct uplink *u) {
+    return u->permits;
+}
+
+const struct dns *uplink_dns(const struct uplink *u) {
+    return u->dns;
+}
