@@ -1,22 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The agent runs the tasks of one host. It finds the leader by itself, takes orders only from it, and keeps
- * unacknowledged updates on its own disk. Tasks go on while masters are away, and when the agent restarts or
- * crashes.
+ * The directory agent has the process that runs the tasks of one host. The agent finds the leader by itself, takes
+ * orders only from it, and keeps unacknowledged updates on its own disk. Tasks go on while masters are away, and when
+ * the agent restarts or crashes.
  *
  *   LAUNCH --> store (launch on disk, start noted in the journal) --> shim (a process of its own) --> the task
  *                                                                        |
  *   REPORT <-- updates (kept until ACK) <-- workload (state machine) <---+ started, exit record
  *
- * These headers lead to the other files. A module without I/O says "Pure" in its header.
+ * agent.c only wires the parts up. Each directory below uses only those that follow it, and the header that is named
+ * says more about it. A module without I/O says "Pure" in its header.
  *
- *   engine.h       the parts that start, watch and report tasks
- *   master_link.h  the search for the leader
- *   shim.h         the process that runs one task
- *   volumes/       named volumes: their marks, users and transfers
- *   preparer.h     images, URIs, networks and volumes; the code is in prepare/
- *   cgroup.h       limits of memory, cpu and processes; disk_limits.h has that of the disk
- *   executors.h    custom executors and task groups
- *   shim/nested.h  further commands inside a running task */
+ *   api/api.h              the answers of the HTTP server
+ *   link/uplink.h          all talk with the leader
+ *   engine/engine.h        orders, executors and recovery
+ *   lifecycle/lifecycle.h  one container from its start to its last report
+ *   volumes/volumes.h      named volumes: their marks, users and transfers
+ *   host/containment.h     what this host permits, and the start of a shim
+ *   store/store.h          the work directory, and the table of tasks
+ *   task/workload.h        the rules for tasks, which are pure
+ *   prepare/job.h          the programs for images, URIs, networks and volumes; they also use volumes/disk
+ *   shim/shim.h            the program that runs one task
+ *   common/spec.h          what several of these programs link */
 #ifndef CONCLAVE_AGENT_AGENT_H
 #define CONCLAVE_AGENT_AGENT_H
 

@@ -1,4 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
+ * The directory agent/common has what several of the agent's programs link: the agent itself, the shim, the preparer,
+ * the fetcher and the copier. That is the files through which they talk (this header, preparer.h, sealed.h), control
+ * groups, and helpers for processes and directory trees.
+ *
  * The spec says what a shim shall run, and the exit record says how it ended.
  * Both are sealed files (sealed.h) of text, so that the shim needs no Mesos message, no allocation per field and no
  * library.
@@ -15,7 +19,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "agent/task/workload.h"
 #include "base/buf.h"
 #include "base/err.h"
 
@@ -78,6 +81,25 @@ int spec_encode(const struct spec *spec, struct buf *ret, struct err *err);
 /* `data` is changed and must outlive *ret, which must be all zero (the shim's untouched pages cost nothing).
  * ERR_CORRUPT, ERR_INCOMPATIBLE (a key this shim does not know), ERR_LIMIT. */
 int spec_decode(char *data, size_t len, struct spec *ret, struct err *err);
+
+enum workload_exit {
+    EXIT_STATUS = 1, /* code: exit status */
+    EXIT_SIGNAL,     /* code: signal number */
+    EXIT_NOT_RUN,    /* never exec'd; text says why; code: errno if the host is to blame, 0: the task */
+    EXIT_SHIM_LOST,  /* the shim was killed, and its agent wrote this; text says what is known */
+    EXIT_LATE        /* of a health check alone: it took too long, and was killed */
+};
+
+#define EXIT_TEXT_MAX 512
+
+/* How the command ended. The shim writes it to a file, and it is handed on whole. */
+struct exit_record {
+    enum workload_exit kind;
+    int code;
+    bool oom;       /* a process of the task was killed for memory */
+    uint64_t at_ms; /* the host's monotonic clock */
+    char text[EXIT_TEXT_MAX];
+};
 
 /* The file of the exit record. Returns the number of bytes written to `ret`. */
 #define EXIT_RECORD_MAX 1024

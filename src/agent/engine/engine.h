@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The engine is the agent without its network. It carries out orders, saves launches and updates on disk, and recovers
- * them after a restart. Orders reach it only after the fence was judged (master_link.h). Its parts:
+ * The directory agent/engine is the agent without its network. The engine carries out orders, saves launches and
+ * updates on disk, and recovers them after a restart. Orders reach it only after the fence was judged (master_link.h).
+ * Its parts, of which lifecycle, reporter and host_watch are in agent/lifecycle:
  *
  *   recovery           what an earlier process has left
  *   container_prepare  from an order to a directory that a shim can run

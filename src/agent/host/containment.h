@@ -1,4 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
+ * The directory agent/host finds out what this host permits, such as namespaces, control groups and container runtimes.
+ * It also starts a shim in those bounds (spawn.h), and finds shims that the work directory does not know (strays.h).
+ *
  * Each container gets its own PID, mount and IPC namespaces, with the shim as init, to keep its processes together. No
  * file of the kernel says whether a host permits them, so the agent tries the same steps once when it starts. */
 #ifndef CONCLAVE_AGENT_HOST_CONTAINMENT_H

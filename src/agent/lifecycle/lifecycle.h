@@ -1,4 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
+ * The directory agent/lifecycle follows each container from its start to its last report. It watches the shim
+ * (runner.h), runs the checks (checkups.h), measures the sandbox (disk_limits.h) and sends the updates (reporter.h).
+ *
  * Starts, watches and ends tasks. Each event goes through the task's state machine (workload.h): a shim is up or gone,
  * a kill is wanted, a time has come, its health check fails. The updates that follow go to the reporter.
  *

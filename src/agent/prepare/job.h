@@ -1,4 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
+ * The directory agent/prepare has two programs. The preparer sets up a container's image, volumes and network before
+ * its command starts, and runs the fetcher for its URIs. agent/common/preparer.h is their contract with agent and shim.
+ *
  * What the preparer and the fetcher know of their container. Both are short-lived and leave memory to their exit. */
 #ifndef CONCLAVE_AGENT_PREPARE_JOB_H
 #define CONCLAVE_AGENT_PREPARE_JOB_H

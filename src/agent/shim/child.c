@@ -24,7 +24,7 @@
 #include "agent/shim/time_slice.h"
 
 static _Noreturn void fail(int status_fd, const char *what, const char *name, int sys) {
-    char text[WORKLOAD_TEXT_MAX];
+    char text[EXIT_TEXT_MAX];
     int n = snprintf(text, sizeof text, "%s %.300s: %s", what, name, strerror(sys));
     ssize_t told = write(status_fd, text, n < (int)sizeof text ? (size_t)n : sizeof text - 1);
     (void)told;

@@ -266,7 +266,7 @@ static void up_tell(struct shim *s) {
 
 /* End of file without a byte means that exec closed the pipe: the command runs. */
 static void status_take(struct shim *s) {
-    char text[WORKLOAD_TEXT_MAX];
+    char text[EXIT_TEXT_MAX];
     ssize_t n = read(s->status_fd, text, sizeof text - 1);
     if (n < 0 && errno == EINTR) return;
     if (n > 0) {

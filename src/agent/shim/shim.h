@@ -1,4 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
+ * The directory agent/shim is the shim's program. It is linked statically and runs once for each container, so it uses
+ * only agent/common and a few files of base.
+ *
  * The shim is one small process for one container, in a session of its own, and outlives its agent. It owns the
  * container's control group, makes the start marker just before the command is exec'd, waits, and leaves an exit record
  * on disk.

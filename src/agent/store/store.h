@@ -1,4 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
+ * The directory agent/store has what the agent knows of itself and its tasks: the work directory on disk, and the table
+ * of tasks in memory (task_table.h).
+ *
  * What an agent must not forget: <work>/meta, and the list of what stands under <work>/containers.
  *
  *   meta/lock         flock: one agent a work directory

@@ -1,4 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
+ * The directory agent/task has the rules for tasks, without any I/O: how a launch is read and planned, which states a
+ * task passes, when it is checked or killed, and what its updates say.
+ *
  * One task on its agent as a declared state machine: events go in, and the status updates that follow come out. Pure:
  * no clock, no I/O; times are values of the host's monotonic clock.
  *
@@ -17,6 +20,8 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "agent/common/spec.h"
 
 enum workload_state {
     WORKLOAD_ACCEPTED,  /* on disk, not started */
@@ -67,25 +72,8 @@ enum workload_kill_cause {
 
 enum task_health { HEALTH_UNKNOWN, HEALTH_GOOD, HEALTH_BAD }; /* what its health check has found */
 
-enum workload_exit {
-    EXIT_STATUS = 1, /* code: exit status */
-    EXIT_SIGNAL,     /* code: signal number */
-    EXIT_NOT_RUN,    /* never exec'd; text says why; code: errno if the host is to blame, 0: the task */
-    EXIT_SHIM_LOST,  /* the shim was killed, and its agent wrote this; text says what is known */
-    EXIT_LATE        /* of a health check alone: it took too long, and was killed */
-};
-
-#define WORKLOAD_TEXT_MAX 512
+#define WORKLOAD_TEXT_MAX EXIT_TEXT_MAX
 #define WORKLOAD_WHY_MAX  256
-
-/* How the command ended. The shim writes it to a file (spec.h), and it is handed on whole. */
-struct exit_record {
-    enum workload_exit kind;
-    int code;
-    bool oom;       /* a process of the task was killed for memory */
-    uint64_t at_ms; /* the host's monotonic clock */
-    char text[WORKLOAD_TEXT_MAX];
-};
 
 struct workload_outcome { /* fields that the event does not name are ignored */
     uint32_t state;       /* REFUSED: mesos.v1.TaskState */

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The copier is a program of its own (copier/), carried inside the binary, that turns a directory into a stream of
  * wire/volume_stream.h or back. So the agent never waits for a disk, and never parses a tar. It ends with the agent.
- *
- * Its one argument is the mode. The stream is its standard input or output, and COPIER_FD_DIRECTORY is the directory.
- * When it has unpacked a stream, the hash was right and the files are on the disk. */
+ * copier/protocol.h has its modes and exit statuses. */
 #ifndef CONCLAVE_AGENT_VOLUMES_COPIER_H
 #define CONCLAVE_AGENT_VOLUMES_COPIER_H
 
@@ -11,15 +9,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agent/volumes/copier/protocol.h"
 #include "base/err.h"
-
-#define COPIER_FD_DIRECTORY 3
-#define COPIER_PACK         "pack"
-#define COPIER_PACK_LIVE    "pack-live" /* files may vanish and shrink meanwhile */
-#define COPIER_UNPACK       "unpack"
-#define COPIER_UNPACK_PLAIN "unpack-plain" /* no file gets a privilege: no set-user-ID bit, no capability */
-
-enum copier_status { COPIER_DONE, COPIER_FAILED /* trying again would not help */, COPIER_CUT };
 
 struct copier;
 struct uv_loop_s;

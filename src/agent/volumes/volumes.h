@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The agent's named volumes. It knows what is on the disk and which tasks use it, tells the leader, and carries out the
- * leader's orders. Its parts:
+ * The directory agent/volumes keeps the agent's named volumes. It knows what is on the disk and which tasks use it,
+ * tells the leader, and carries out the leader's orders. Its parts:
  *
- *   rules, place, locks   what may be done, how it is done on the disk, and the kernel's locks
+ *   disk/                 what may be done, how it is done on the disk, and the kernel's locks
  *   table.c               what is on the disk, and the list for the leader
  *   claims.c              which task may have which volume, and when
  *   orders.c, standing.c  the leader's standing orders

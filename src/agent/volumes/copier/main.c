@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The copier's program (agent/volumes/copier.h). */
+ * The copier's program (protocol.h). */
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent/volumes/copier.h"
+#include "agent/volumes/copier/protocol.h"
 #include "agent/volumes/copier/tar.h"
 
 #define MEMORY_BYTES_MAX (1u << 30) /* A compressed archive chooses how much its reader needs. */

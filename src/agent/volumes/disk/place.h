@@ -1,4 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
+ * The directory agent/volumes/disk has what the agent, the preparer and the copier all know of named volumes: their
+ * place on the disk, their rules (rules.h) and their locks (locks.h).
+ *
  * A named volume on the disk. No volume's name begins with a dot, so the other names are free:
  *
  *   volumes/ROLE/NAME/        the data
