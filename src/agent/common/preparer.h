@@ -30,7 +30,7 @@
 #define RUNTIME_PID          RUNTIME_BUNDLE "/pid"
 #define RUNTIME_LOG          RUNTIME_BUNDLE "/log"
 #define RUNTIME_CONSOLE      RUNTIME_BUNDLE "/console"   /* the socket that gets the task's terminal */
-#define RUNTIME_TEMPLATE     RUNTIME_BUNDLE "/exec.json" /* the task's OCI process without `args`, with `env` last */
+#define RUNTIME_TEMPLATE     RUNTIME_BUNDLE "/exec.json" /* the task's OCI process without `args` */
 
 /* Leads a runtime to the container's directory, whose real path may be too long for the address of a socket. */
 #define SHIM_DIRECTORY "/proc/1/cwd/"

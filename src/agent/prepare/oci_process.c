@@ -125,7 +125,7 @@ json_t *oci_process_derive(const json_t *process, const Conclave__Prepare__Proce
     return copy;
 }
 
-/* Jansson prints members in the order of their insertion. */
+/* The shim of e321a4b needs `env` to be the last member. Jansson prints them in the order of their insertion. */
 json_t *oci_process_template(const json_t *process) {
     json_t *copy = json_deep_copy(process);
     (void)json_object_del(copy, "args");

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/shim/runtime_exec.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -13,31 +14,72 @@ static void string_print(FILE *out, const char *before, const char *text) {
     (void)fputc('"', out);
 }
 
-/* The template ends with the "]}" of its variables. Of two variables with one name, runtimes take the later. */
-static void process_print(FILE *template, const struct spec *nested, FILE *out) {
-    const struct spec_command *c = &nested->command;
-    for (int byte; (byte = fgetc(template)) != EOF;)
+/* Copies a string whose opening quote was read. Returns true if it is whole and equals `word`. */
+static bool string_copy(FILE *in, FILE *out, const char *word) {
+    bool escaped = false;
+    (void)fputc('"', out);
+    for (int byte; (byte = fgetc(in)) != EOF;) {
         (void)fputc(byte, out);
-    (void)fseek(out, -2, SEEK_CUR);
+        if (byte == '"' && !escaped) return word && !*word;
+        escaped = byte == '\\' && !escaped;
+        word = word && *word && *word == byte ? word + 1 : NULL;
+    }
+    return false;
+}
+
+/* Of two variables with one name, runtimes take the later. */
+static void variables_print(FILE *out, const struct spec_command *c, bool first) {
     for (size_t i = 0; i < c->env_n; i++)
-        string_print(out, ",", c->env[i]);
-    string_print(out, "],\"args\":[", c->file);
+        string_print(out, first && i == 0 ? "" : ",", c->env[i]);
+}
+
+static void command_print(FILE *out, const struct spec *nested) {
+    const struct spec_command *c = &nested->command;
+    string_print(out, ",\"args\":[", c->file);
     for (size_t i = 1; i < c->arg_n; i++)
         string_print(out, ",", c->args[i]);
     (void)fputc(']', out);
     if (nested->terminal)
         (void)fprintf(out, ",\"terminal\":true,\"consoleSize\":{\"height\":%d,\"width\":%d}", nested->rows,
                       nested->columns);
-    (void)fputc('}', out);
+}
+
+/* The shim links no JSON library. It follows only strings and brackets, and leaves other faults to the runtime. */
+bool runtime_process_print(FILE *template, const struct spec *nested, FILE *out) {
+    size_t depth = 0;
+    bool in_env = false, has_env = false;
+    int previous = EOF; /* The last byte that was no white space. */
+    for (int byte; (byte = fgetc(template)) != EOF;) {
+        if (byte == '"') {
+            bool is_env = string_copy(template, out, "env");
+            if (depth == 1) in_env = is_env; /* The last string before an array is its name. */
+        } else if (byte == ']' && depth == 2 && in_env) {
+            variables_print(out, &nested->command, previous == '[');
+            has_env = true;
+        } else if ((byte == '}' || byte == ']') && depth <= 1) {
+            command_print(out, nested);
+            (void)fputc('}', out);
+            return byte == '}' && depth == 1 && has_env;
+        }
+        if (byte != '"') (void)fputc(byte, out);
+        if (byte == '{' || byte == '[') depth++;
+        if (byte == '}' || byte == ']') depth--;
+        if (byte > ' ') previous = byte;
+    }
+    return false;
 }
 
 static int process_write(const char *path, const struct spec *nested) {
     FILE *template = fopen(RUNTIME_TEMPLATE, "re");
     if (!template) return -1;
     FILE *out = fopen(path, "we");
-    if (out) process_print(template, nested, out);
+    bool whole = out && runtime_process_print(template, nested, out);
     (void)fclose(template);
-    return out && fclose(out) == 0 ? 0 : -1;
+    if (!out) return -1;
+    bool written = !ferror(out);
+    if (fclose(out) != 0 || !written) return -1;
+    if (!whole) errno = EBADMSG;
+    return whole ? 0 : -1;
 }
 
 static void pair_add(struct spec_command *c, const char *first, const char *second) {
