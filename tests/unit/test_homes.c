@@ -428,6 +428,18 @@ static void a_stray_copy_can_be_chosen_when_its_source_is_lost(void **unused) {
     assert_int_equal(state_volume(rig.w.state, old.number)->phase, VOLUME_MOVED);
 }
 
+static void a_stray_copy_is_not_chosen_over_a_later_one(void **unused) {
+    (void)unused;
+    uint32_t first = db_start(), stray = other_than(first), later = other_than(stray);
+    const struct volume old = *data_on(first);
+    report_as(later, "data", FOUND(KEPT), &old, 9);
+    report_as(stray, "data", FOUND(ARRIVED), &old, 7);
+    cut_off(later);
+    assert_int_equal(data_on(stray)->phase, VOLUME_STRAY);
+    assert_int_equal(RIG_DO(&rig, volume_choose, .volume = data_on(stray)->number), OUTCOME_REFUSED);
+    assert_int_equal(data_on(later)->holders, 1);
+}
+
 /* Restored masters do not know that the volume has moved away and back. */
 static void a_later_copy_in_the_place_of_a_volume_counts_once_it_is_chosen(void **unused) {
     (void)unused;
@@ -637,6 +649,7 @@ int main(void) {
         TEST(two_directories_of_one_name_do_not_move_to_one_machine),
         TEST(a_copy_that_returns_leaves_its_abandoned_volume),
         TEST(a_stray_copy_can_be_chosen_when_its_source_is_lost),
+        TEST(a_stray_copy_is_not_chosen_over_a_later_one),
         TEST(a_copy_that_vanishes_before_its_companion_arrives_ends_the_move),
         TEST(a_later_copy_in_the_place_of_a_volume_counts_once_it_is_chosen),
         TEST(a_failed_move_leaves_the_old_home_in_use),

@@ -185,6 +185,11 @@ static const struct volume *newest_of_mark(const struct volume *volume) {
     return newest;
 }
 
+const struct volume *lineage_newer(const struct volume *volume) {
+    const struct volume *newest = newest_of_mark(volume);
+    return newest && newest->generation > volume->generation ? newest : NULL;
+}
+
 void lineage_settle(struct apply *a, const struct volume *volume) {
     if (volume->phase == VOLUME_STRAY && is_void(volume)) volume_phase_set(a->state, volume, VOLUME_REMOVING);
     const struct volume *newest = newest_of_mark(volume);

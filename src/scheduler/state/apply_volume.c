@@ -144,6 +144,10 @@ static enum outcome_code choice_check(struct apply *a, const struct volume *volu
     if (source)
         return apply_refuse(a, "This copy may lack what %.40s has written since: use conclave volume move instead",
                             source->machine);
+    const struct volume *newer = volume->phase == VOLUME_STRAY ? lineage_newer(volume) : NULL;
+    if (newer)
+        return apply_refuse(a, "This copy is older than that on %.40s: to use its files, volume save and load them",
+                            newer->machine);
     if (volume->phase == VOLUME_REMOVING || volume->found == FOUND(MISSING))
         return apply_refuse(a, "%.60s cannot be chosen, because its state is %s: conclave volume show says what to do",
                             volume->name, volume_state_name(volume));

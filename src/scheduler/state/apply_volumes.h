@@ -15,5 +15,7 @@ void volume_tell(struct apply *a, const struct volume *volume);
 void move_end(struct apply *a, uint64_t move, const char *why);
 /* Of all directories with this volume's mark, the newest generation becomes the volume, and all others its past. */
 void lineage_settle(struct apply *a, const struct volume *volume);
+/* Returns the later copy of this directory that lineage_settle would put in its place, or NULL. */
+const struct volume *lineage_newer(const struct volume *volume);
 
 #endif
