@@ -15,6 +15,7 @@
 #include "cli/convert/old_state.h"
 #include "cli/log/export_file.h"
 #include "cli/log/item.h"
+#include "scheduler/state/state.h"
 
 #define MADE_MAX (16u << 20)
 
