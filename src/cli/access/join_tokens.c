@@ -8,6 +8,7 @@
 
 #include "base/number.h"
 #include "cli/access/commands.h"
+#include "cli/term/list.h"
 #include "cli/term/print.h"
 
 #define PATH       "/conclave/v1/join-tokens"
@@ -58,25 +59,13 @@ int join_token_create_main(int argc, char **argv) {
     return code;
 }
 
-static void tokens_print(const Conclave__Join__Tokens *list, enum output output) {
-    static const char *const columns[] = {"ID", "FOR", "STATE", "EXPIRES", NULL};
-    if (output != OUTPUT_TABLE) {
-        struct rows rows;
-        rows_begin(&rows, output);
-        for (size_t i = 0; i < list->n_tokens; i++)
-            rows_message(&rows, &list->tokens[i]->base);
-        rows_end(&rows);
-        return;
-    }
-    struct table *table = table_new(columns);
-    for (size_t i = 0; i < list->n_tokens; i++) {
-        const Conclave__Join__Token *token = list->tokens[i];
-        char id[24], expires[32];
-        (void)snprintf(id, sizeof id, "%" PRIu64, token->id);
-        table_row(table, (const char *[]){id, token->kind, token->state, wall_text(token->expires_wall_ms, expires)});
-    }
-    table_print_free(table);
-}
+static const struct column columns[] = {
+    {"ID", .field = "id"},
+    {"FOR", .field = "kind"},
+    {"STATE", .field = "state"},
+    {"EXPIRES", .field = "expires_wall_ms", .format = wall_text},
+    {0},
+};
 
 /* Both requests are answered with the tokens that there are. */
 static int tokens_ask(const struct options *o, const char *method, const char *path, bool print) {
@@ -87,7 +76,8 @@ static int tokens_ask(const struct options *o, const char *method, const char *p
     struct err err;
     arena_init(&arena, CLIENT_ANSWER_MAX);
     int rc = client_ask_message(o, &request, &conclave__join__tokens__descriptor, &arena, &message, &err);
-    if (rc == 0 && print) tokens_print((const Conclave__Join__Tokens *)message, o->output);
+    const Conclave__Join__Tokens *all = (const Conclave__Join__Tokens *)message;
+    if (rc == 0 && print) list_print(o->output, columns, all->tokens, all->n_tokens, NULL);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
 }

@@ -3,10 +3,11 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "cli/client/client.h"
 #include "cli/access/commands.h"
-#include "cli/term/print.h"
 #include "cli/access/user.h"
+#include "cli/client/client.h"
+#include "cli/term/list.h"
+#include "cli/term/print.h"
 #include "conclave/admin.pb-c.h"
 
 static int ask(const struct options *o, const char *path, const ProtobufCMessageDescriptor *type, struct arena *arena,
@@ -16,32 +17,36 @@ static int ask(const struct options *o, const char *path, const ProtobufCMessage
     return client_ask_message(o, &request, type, arena, ret, err);
 }
 
-static void principals_print(Conclave__Admin__Principal *const *list, size_t n) {
-    static const char *const columns[] = {"NAME", "KIND", "EXPIRES", "RIGHTS", NULL};
-    struct table *t = table_new(columns);
-    for (size_t i = 0; i < n; i++) {
-        const Conclave__Admin__Principal *p = list[i];
-        char time[32];
-        const char *expires = !p->expires_wall_ms                     ? "never"
-                              : p->expires_wall_ms <= clock_wall_ms() ? "expired"
-                                                                      : wall_text(p->expires_wall_ms, time);
-        table_row(t, (const char *const[]){*p->name ? p->name : "(anybody)", p->kind, expires,
-                                           *p->rights ? p->rights : NULL});
-    }
+static const char *name_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Admin__Principal *p = row;
+    (void)ret;
+    return *p->name ? p->name : "(anybody)";
+}
+
+static const char *expires_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Admin__Principal *p = row;
+    if (!p->expires_wall_ms) return "never";
+    return p->expires_wall_ms <= clock_wall_ms() ? "expired" : wall_text(p->expires_wall_ms, ret);
+}
+
+static const char *rights_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Admin__Principal *p = row;
+    (void)ret;
+    return *p->rights ? p->rights : NULL;
+}
+
+static void principals_print(Conclave__Admin__Principal *const *list, size_t n, enum output output) {
+    static const struct column columns[] = {{"NAME", .cell = name_cell},
+                                            {"KIND", .field = "kind"},
+                                            {"EXPIRES", .cell = expires_cell},
+                                            {"RIGHTS", .cell = rights_cell},
+                                            {0}};
     print_wide(); /* a right must never be cut off */
-    table_print_free(t);
+    list_print(output, columns, list, n, NULL);
 }
 
 static int list_show(const struct options *o, const Conclave__Admin__Principals *all, bool confirm, struct err *err) {
-    struct rows rows;
-    if (o->output == OUTPUT_TABLE) {
-        principals_print(all->principals, all->n_principals);
-    } else {
-        rows_begin(&rows, o->output);
-        for (size_t i = 0; i < all->n_principals; i++)
-            rows_message(&rows, &all->principals[i]->base);
-        rows_end(&rows);
-    }
+    principals_print(all->principals, all->n_principals, o->output);
     if (all->unconfirmed && !confirm)
         fprintf(stderr, "conclave: note: a restore brought these back. Revoke again what is too much, then run "
                         "conclave user ls --confirm\n");
@@ -97,7 +102,7 @@ int user_show_main(int argc, char **argv) {
     int rc = principal_find(&o, rest < argc ? argv[rest] : NULL, &arena, &p, &err);
     if (rc == 0 && o.output != OUTPUT_TABLE) print_row(&p->base);
     if (rc == 0 && o.output == OUTPUT_TABLE) {
-        principals_print(&p, 1);
+        principals_print(&p, 1, OUTPUT_TABLE);
         if (p->old_expires_wall_ms > clock_wall_ms())
             printf("\nIts old secret is valid until %s.\n", wall_text(p->old_expires_wall_ms, time));
     }
@@ -105,25 +110,22 @@ int user_show_main(int argc, char **argv) {
     return rc ? fail(&err) : 0;
 }
 
-static void audit_print(const struct options *o, const Conclave__Admin__Audit *audit, const char *only) {
-    static const char *const columns[] = {"TIME", "PRINCIPAL", "ACTION", "DETAIL", "POSITION", NULL};
-    struct table *t = o->output == OUTPUT_TABLE ? table_new(columns) : NULL;
-    struct rows rows;
-    char time[32];
-    if (!t) rows_begin(&rows, o->output);
-    for (size_t i = 0; i < audit->n_entries; i++) {
-        const Conclave__Admin__AuditEntry *e = audit->entries[i];
-        if (only && strcmp(only, e->principal)) continue;
-        if (t)
-            table_row(
-                t, (const char *const[]){wall_text(e->wall_ms, time), e->principal, e->action, e->detail, e->position});
-        else
-            rows_message(&rows, &e->base);
-    }
-    if (t)
-        table_print_free(t);
-    else
-        rows_end(&rows);
+static const struct column audit_columns[] = {
+    {"TIME", .field = "wall_ms", .format = wall_text},
+    {"PRINCIPAL", .field = "principal"},
+    {"ACTION", .field = "action"},
+    {"DETAIL", .field = "detail"},
+    {"POSITION", .field = "position"},
+    {0},
+};
+
+/* Drops the entries of other principals from the message, unless `only` is NULL. */
+static void audit_print(const struct options *o, Conclave__Admin__Audit *audit, const char *only) {
+    size_t n = 0;
+    for (size_t i = 0; i < audit->n_entries; i++)
+        if (!only || !strcmp(only, audit->entries[i]->principal)) audit->entries[n++] = audit->entries[i];
+    audit->n_entries = n;
+    list_print(o->output, audit_columns, audit->entries, n, NULL);
 }
 
 int audit_main(int argc, char **argv) {
@@ -136,7 +138,7 @@ int audit_main(int argc, char **argv) {
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
     int rc = ask(&o, "/conclave/v1/audit", &conclave__admin__audit__descriptor, &arena, &message, &err);
-    if (rc == 0) audit_print(&o, (const Conclave__Admin__Audit *)message, rest < argc ? argv[rest] : NULL);
+    if (rc == 0) audit_print(&o, (Conclave__Admin__Audit *)message, rest < argc ? argv[rest] : NULL);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
 }

@@ -5,11 +5,12 @@
 #include <string.h>
 
 #include "cli/backup/commands.h"
-#include "cli/term/interrupt.h"
-#include "cli/term/print.h"
+#include "cli/backup/snapshot_info.h"
 #include "cli/log/replay.h"
 #include "cli/log/snapshot_fetch.h"
-#include "cli/backup/snapshot_info.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/list.h"
+#include "cli/term/print.h"
 #include "conclave/tools.pb-c.h"
 
 #define CATCH_UP_TRIES 100 /* while the master that answers has not reached the position */
@@ -131,29 +132,21 @@ int snapshot_save_main(int argc, char **argv) {
 /* ---- ls ---- */
 
 static void rows_out(const struct options *o, struct archive_row *rows, size_t n) {
-    static const char *const columns[] = {"FILE", "ENTRY", "TERM", "BYTES", NULL};
-    struct table *table = o->output == OUTPUT_TABLE ? table_new(columns) : NULL;
-    struct rows out;
-    if (!table) rows_begin(&out, o->output);
+    static const struct column columns[] = {{"FILE", .field = "file"},
+                                            {"ENTRY", .field = "index"},
+                                            {"TERM", .field = "term"},
+                                            {"BYTES", .field = "bytes"},
+                                            {0}};
+    Conclave__Tools__SnapshotFile files[ARCHIVE_DIRECTORY_FILES], *pointers[ARCHIVE_DIRECTORY_FILES];
     for (size_t i = 0; i < n; i++) {
-        char index[24], term[24], bytes[24];
-        Conclave__Tools__SnapshotFile file = CONCLAVE__TOOLS__SNAPSHOT_FILE__INIT;
-        file.index = rows[i].index;
-        file.term = rows[i].term;
-        file.bytes = rows[i].bytes;
-        file.file = rows[i].name;
-        (void)snprintf(index, sizeof index, "%" PRIu64, rows[i].index);
-        (void)snprintf(term, sizeof term, "%" PRIu64, rows[i].term);
-        (void)snprintf(bytes, sizeof bytes, "%" PRIu64, rows[i].bytes);
-        if (table)
-            table_row(table, (const char *const[]){rows[i].name, index, term, bytes});
-        else
-            rows_message(&out, &file.base);
+        conclave__tools__snapshot_file__init(&files[i]);
+        files[i].index = rows[i].index;
+        files[i].term = rows[i].term;
+        files[i].bytes = rows[i].bytes;
+        files[i].file = rows[i].name;
+        pointers[i] = &files[i];
     }
-    if (table)
-        table_print_free(table);
-    else
-        rows_end(&out);
+    list_print(o->output, columns, pointers, n, NULL);
 }
 
 int snapshot_ls_main(int argc, char **argv) {

@@ -4,52 +4,50 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/cluster/agent_drain.h"
 #include "cli/client/client.h"
-#include "cli/cluster/commands.h"
 #include "cli/client/lookup.h"
-#include "cli/term/print.h"
+#include "cli/cluster/agent_drain.h"
+#include "cli/cluster/commands.h"
 #include "cli/service/volume_notes.h"
+#include "cli/term/list.h"
+#include "cli/term/print.h"
 #include "conclave/admin.pb-c.h"
 
 #define DRAIN_LOOK_MS 500   /* between two looks */
 #define MOVE_LOOKS    6     /* looks without a move, and two more for each volume, after which no machine takes them */
 #define LEADERLESS_MS 60000 /* that a look may fail for want of a leader */
 
-static const char *status_text(const Conclave__Admin__Agent *a, char ret[48]) {
+static const char *status_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Admin__Agent *a = row;
     bool active = !strcmp(a->status, "active");
     const char *drain = !a->drained ? "" : a->running ? "draining" : "drained";
     if (active && !a->drained) return a->overcommitted ? "OVERCOMMITTED" : a->status;
     char left[32];
     if (active && a->running && a->has_evict_in_ms)
-        (void)snprintf(ret, 48, "draining, %.20s left", duration_text(a->evict_in_ms, left));
-    else
-        (void)snprintf(ret, 48, "%.20s%s%s", active ? "" : a->status, active || !*drain ? "" : ", ", drain);
-    return ret;
+        return cell_printf(ret, "draining, %.20s left", duration_text(a->evict_in_ms, left));
+    return cell_printf(ret, "%.20s%s%s", active ? "" : a->status, active || !*drain ? "" : ", ", drain);
 }
 
-static void agents_print(const struct options *o, const Conclave__Admin__Agents *agents) {
-    static const char *const columns[] = {"AGENT",     "HOST",       "STATUS",  "LINK", "TASKS",       "USED",
-                                          "RESOURCES", "ATTRIBUTES", "OFFERED", "HTTP", "CONTAINMENT", NULL};
-    struct table *t = o->output == OUTPUT_TABLE ? table_new(columns) : NULL;
-    struct rows rows;
-    if (!t) rows_begin(&rows, o->output);
-    for (size_t i = 0; i < agents->n_agents; i++) {
-        const Conclave__Admin__Agent *a = agents->agents[i];
-        char tasks[16], status[48];
-        (void)snprintf(tasks, sizeof tasks, "%u", a->tasks);
-        if (!t)
-            rows_message(&rows, &a->base);
-        else
-            table_row(t, (const char *const[]){a->id, a->hostname, status_text(a, status), a->connected ? "up" : "-",
-                                               tasks, a->used, a->resources, a->attributes, a->offered, a->http,
-                                               a->containment});
-    }
-    if (t)
-        table_print_free(t);
-    else
-        rows_end(&rows);
+static const char *link_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Admin__Agent *a = row;
+    (void)ret;
+    return a->connected ? "up" : NULL;
 }
+
+static const struct column columns[] = {
+    {"AGENT", .field = "id"},
+    {"HOST", .field = "hostname"},
+    {"STATUS", .cell = status_cell},
+    {"LINK", .cell = link_cell},
+    {"TASKS", .field = "tasks"},
+    {"USED", .field = "used"},
+    {"RESOURCES", .field = "resources"},
+    {"ATTRIBUTES", .field = "attributes"},
+    {"OFFERED", .field = "offered"},
+    {"HTTP", .field = "http"},
+    {"CONTAINMENT", .field = "containment"},
+    {0},
+};
 
 int agent_ls_main(int argc, char **argv) {
     struct options o = {0};
@@ -61,7 +59,8 @@ int agent_ls_main(int argc, char **argv) {
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
     int rc = client_ask_leader(&o, "/conclave/v1/agents", &conclave__admin__agents__descriptor, &arena, &message, &err);
-    if (rc == 0) agents_print(&o, (const Conclave__Admin__Agents *)message);
+    const Conclave__Admin__Agents *all = (const Conclave__Admin__Agents *)message;
+    if (rc == 0) list_print(o.output, columns, all->agents, all->n_agents, NULL);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
 }

@@ -10,6 +10,7 @@
 #include "cli/client/client.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/config.h"
+#include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "conclave/admin.pb-c.h"
 #include "scheduler/state/config.h"
@@ -68,14 +69,14 @@ static void key_value(const Conclave__Admin__ClusterConfig *c, const char *key, 
 }
 
 static void config_print(const Conclave__Admin__ClusterConfig *c) {
-    static const char *const columns[] = {"KEY", "VALUE", "WHAT", NULL};
-    struct table *t = table_new(columns);
+    static const struct column columns[] = {{.title = "KEY"}, {.title = "VALUE"}, {.title = "WHAT"}, {0}};
+    static char values[KEY_COUNT][STATE_HTTP_NAMES_MAX];
+    const char *cells[KEY_COUNT][3], **rows[KEY_COUNT];
     for (size_t i = 0; i < KEY_COUNT; i++) {
-        char value[STATE_HTTP_NAMES_MAX];
-        key_value(c, keys[i].name, value);
-        table_row(t, (const char *const[]){keys[i].name, value, keys[i].what});
+        key_value(c, keys[i].name, values[i]);
+        rows[i] = memcpy(cells[i], (const char *[]){keys[i].name, values[i], keys[i].what}, sizeof cells[i]);
     }
-    table_print_free(t);
+    list_print(OUTPUT_TABLE, columns, rows, KEY_COUNT, NULL);
     if (c->changed) printf("\nlast changed at %s\n", c->changed);
 }
 

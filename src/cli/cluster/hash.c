@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "cli/client/client.h"
 #include "cli/cluster/commands.h"
+#include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "conclave/admin.pb-c.h"
 #include "wire/cluster_view.h"
@@ -77,16 +78,21 @@ static void hash_report(const struct hash_query *q, uint64_t position, Conclave_
     hashes_judge(ret);
 }
 
+static const char *master_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Admin__MemberHash *m = row;
+    return m->hash ? cell_printf(ret, "%" PRIu64, m->id) : "?";
+}
+
+static const char *hash_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Admin__MemberHash *m = row;
+    (void)ret;
+    return m->hash ? m->hash : m->error;
+}
+
 static void hash_print(const Conclave__Admin__HashReport *r) {
-    static const char *const columns[] = {"MASTER", "HTTP", "STATE HASH", NULL};
-    struct table *t = table_new(columns);
-    for (size_t i = 0; i < r->n_members; i++) {
-        char id[32];
-        const Conclave__Admin__MemberHash *m = r->members[i];
-        (void)snprintf(id, sizeof id, "%" PRIu64, m->id);
-        table_row(t, (const char *const[]){m->hash ? id : "?", m->http, m->hash ? m->hash : m->error});
-    }
-    table_print_free(t);
+    static const struct column columns[] = {
+        {"MASTER", .cell = master_cell}, {"HTTP", .field = "http"}, {"STATE HASH", .cell = hash_cell}, {0}};
+    list_print(OUTPUT_TABLE, columns, r->members, r->n_members, NULL);
     printf("\n%s at position %" PRIu64 "\n", r->verdict, r->position);
 }
 

@@ -12,6 +12,7 @@
 #include "cli/client/client.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/member_start.h"
+#include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "conclave/admin.pb-c.h"
 #include "net/address.h"
@@ -84,19 +85,26 @@ static int change_post(struct member_options *p, const Conclave__Admin__MemberCh
 
 /* ---- ls ---- */
 
-static void members_table(const Conclave__Admin__Members *m) {
-    static const char *const columns[] = {"ID", "ROLE", "STATE", "BEHIND", "HEARD", "PEER", "HTTP", "AGENTS", NULL};
-    struct table *t = table_new(columns);
-    for (size_t i = 0; i < m->n_members; i++) {
-        const Conclave__Admin__Member *row = m->members[i];
-        char id[24], behind[24] = "-", heard[32] = "-";
-        (void)snprintf(id, sizeof id, "%" PRIu64, row->id);
-        if (row->has_lag_entries) (void)snprintf(behind, sizeof behind, "%" PRId64, row->lag_entries);
-        if (row->has_contact_ms && row->contact_ms >= 0) (void)duration_text(row->contact_ms, heard);
-        table_row(t, (const char *const[]){id, row->role, row->state, behind, heard, row->peer, row->http, row->link});
-    }
-    table_print_free(t);
-    if (m->change)
+static const char *heard_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Admin__Member *m = row;
+    return m->has_contact_ms ? duration_text(m->contact_ms, ret) : NULL;
+}
+
+static const struct column columns[] = {
+    {"ID", .field = "id"},
+    {"ROLE", .field = "role"},
+    {"STATE", .field = "state"},
+    {"BEHIND", .field = "lag_entries"},
+    {"HEARD", .cell = heard_cell},
+    {"PEER", .field = "peer"},
+    {"HTTP", .field = "http"},
+    {"AGENTS", .field = "link"},
+    {0},
+};
+
+static void members_print(const Conclave__Admin__Members *m, enum output output) {
+    list_print(output, columns, m->members, m->n_members, &m->base);
+    if (output == OUTPUT_TABLE && m->change)
         printf("\nin progress for %" PRId64 " ms: %s of master %" PRIu64 "\n", m->change_ms, m->change, m->change_id);
 }
 
@@ -112,17 +120,8 @@ int members_ls_main(int argc, char **argv) {
     for (size_t i = 0; m && i < m->n_members; i++)
         if (!m->members[i]->state)
             m->members[i]->state = (char *)(m->members[i]->connected ? "follower" : "not connected");
-    if (!m) {
-        code = fail(&err);
-    } else if (o.output == OUTPUT_TABLE) {
-        members_table(m);
-    } else if (o.output == OUTPUT_JSON) {
-        print_row(&m->base);
-    } else {
-        for (size_t i = 0; i < m->n_members; i++)
-            print_row(&m->members[i]->base);
-    }
-    if (m) code = m->has_leader ? 0 : EXIT_NO_QUORUM;
+    if (m) members_print(m, o.output);
+    code = !m ? fail(&err) : m->has_leader ? 0 : EXIT_NO_QUORUM;
     arena_done(&arena);
     return code;
 }

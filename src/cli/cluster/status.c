@@ -7,6 +7,7 @@
 
 #include "cli/client/client.h"
 #include "cli/cluster/commands.h"
+#include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "conclave/catalog.pb-c.h"
 #include "wire/cluster_view.h"
@@ -74,33 +75,34 @@ int status_exit(const Conclave__Admin__Status *s) {
     return !strcmp(s->health, "healthy") ? 0 : !strcmp(s->health, "degraded") ? EXIT_DEGRADED : EXIT_NO_QUORUM;
 }
 
-static void number_cell(char cell[32], bool has, int64_t value) {
-    if (has)
-        (void)snprintf(cell, 32, "%" PRId64, value);
-    else
-        (void)snprintf(cell, 32, "-");
+static const char *address_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Admin__Member *m = row;
+    (void)ret;
+    return m->http ? m->http : m->peer;
 }
 
-static void status_print_members(const Conclave__Admin__Status *s) {
-    static const char *const columns[] = {"MASTER",  "HTTP",      "ROLE",     "STATE",   "LAG",
-                                          "CONTACT", "FSYNC P99", "SNAPSHOT", "VERSION", NULL};
-    struct table *t = table_new(columns);
-    for (size_t i = 0; i < s->n_members; i++) {
-        const Conclave__Admin__Member *m = s->members[i];
-        char id[32], lag[32], contact[32], fsync[32], snapshot[32];
-        number_cell(id, true, (int64_t)m->id);
-        number_cell(lag, m->has_lag_entries, m->lag_entries);
-        number_cell(snapshot, m->has_snapshot_index, (int64_t)m->snapshot_index);
-        (void)duration_text(m->has_contact_ms ? m->contact_ms : -1, contact);
-        if (m->has_fsync_p99_us)
-            (void)snprintf(fsync, sizeof fsync, "%.2f ms", (double)m->fsync_p99_us / 1000);
-        else
-            (void)snprintf(fsync, sizeof fsync, "-");
-        table_row(t, (const char *const[]){id, m->http ? m->http : m->peer, m->role, m->state, lag, contact, fsync,
-                                           snapshot, m->version});
-    }
-    table_print_free(t);
+static const char *contact_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Admin__Member *m = row;
+    return m->has_contact_ms ? duration_text(m->contact_ms, ret) : NULL;
 }
+
+static const char *microseconds_text(uint64_t us, char ret[32]) {
+    (void)snprintf(ret, 32, "%.2f ms", (double)us / 1000);
+    return ret;
+}
+
+static const struct column member_columns[] = {
+    {"MASTER", .field = "id"},
+    {"HTTP", .cell = address_cell},
+    {"ROLE", .field = "role"},
+    {"STATE", .field = "state"},
+    {"LAG", .field = "lag_entries"},
+    {"CONTACT", .cell = contact_cell},
+    {"FSYNC P99", .field = "fsync_p99_us", .format = microseconds_text},
+    {"SNAPSHOT", .field = "snapshot_index"},
+    {"VERSION", .field = "version"},
+    {0},
+};
 
 bool task_state_ended(const char *state) {
     for (uint32_t s = 0; s < 14; s++)
@@ -189,7 +191,7 @@ static void status_print(const Conclave__Admin__Status *s, struct arena *arena) 
     status_print_unsettled(s);
     status_print_tasks(s, true, "; ended so far: ");
     printf("\n\n");
-    status_print_members(s);
+    list_print(OUTPUT_TABLE, member_columns, s->members, s->n_members, NULL);
     for (size_t i = 0; i < s->n_notes; i++)
         printf("%snote: %s\n", i ? "" : "\n", s->notes[i]);
     for (size_t i = 0; i < s->n_alarms; i++)

@@ -28,6 +28,7 @@
 #include "cli/convert/old_agent_files.h"
 #include "cli/convert/old_shims.h"
 #include "cli/term/interrupt.h"
+#include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "conclave/tools.pb-c.h"
 
@@ -250,15 +251,13 @@ static int new_name(struct work *w, struct err *err) {
 }
 
 static void report_print(const Conclave__Tools__ConvertReport *r) {
-    static const char *const columns[] = {"ENDED TASK", "FRAMEWORK", NULL};
+    static const struct column columns[] = {
+        {"ENDED TASK", .field = "task_id"}, {"FRAMEWORK", .field = "framework_id"}, {0}};
     print_plain(r->to);
     printf("\n  agent        ");
     print_plain(r->agent->id ? r->agent->id : "not registered yet");
     printf("\n  sandboxes    %" PRIu64 "\n  tasks ended  %zu\n", r->agent->sandboxes, r->agent->n_ended);
-    struct table *table = r->agent->n_ended ? table_new(columns) : NULL;
-    for (size_t i = 0; table && i < r->agent->n_ended; i++)
-        table_row(table, (const char *const[]){r->agent->ended[i]->task_id, r->agent->ended[i]->framework_id});
-    if (table) table_print_free(table);
+    if (r->agent->n_ended) list_print(OUTPUT_TABLE, columns, r->agent->ended, r->agent->n_ended, NULL);
     printf("Start the agent with this directory as its --work-dir. It tells the frameworks how their tasks ended.\n");
 }
 

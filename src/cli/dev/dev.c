@@ -17,12 +17,13 @@
 #include "base/clock.h"
 #include "base/text_file.h"
 #include "base/whole_file.h"
-#include "cli/client/client.h"
-#include "cli/dev/commands.h"
-#include "cli/client/connection.h"
-#include "cli/term/print.h"
-#include "cli/cluster/status.h"
 #include "cli/access/user.h"
+#include "cli/client/client.h"
+#include "cli/client/connection.h"
+#include "cli/cluster/status.h"
+#include "cli/dev/commands.h"
+#include "cli/term/list.h"
+#include "cli/term/print.h"
 #include "wire/resources_use.h"
 
 #define DEV_STOP_MS     10000
@@ -72,17 +73,18 @@ static void nodes_message(const struct dev_cluster *c, uint64_t leader, enum out
         print_row(&up.base);
         return;
     }
-    static const char *const columns[] = {"NODE", "HTTP", "STATE", "PID", "DIRECTORY", NULL};
-    struct table *t = table_new(columns);
+    static const struct column columns[] = {{.title = "NODE"}, {.title = "HTTP"},      {.title = "STATE"},
+                                            {.title = "PID"},  {.title = "DIRECTORY"}, {0}};
+    char name[DEV_NODES][CELL_BYTES], pid[DEV_NODES][CELL_BYTES];
+    const char *cells[DEV_NODES][5], **lines[DEV_NODES];
     for (unsigned i = 0; i < DEV_NODES; i++) {
-        char name[24], pid[24];
-        (void)snprintf(name, sizeof name, "%s%s", c->nodes[i].name,
-                       c->nodes[i].master && c->nodes[i].id == leader ? " leader" : "");
-        (void)snprintf(pid, sizeof pid, "%ld", (long)c->nodes[i].pid);
-        table_row(t,
-                  (const char *const[]){name, http[i], rows[i].state, rows[i].has_pid ? pid : NULL, c->nodes[i].dir});
+        const struct dev_node *n = &c->nodes[i];
+        (void)cell_printf(name[i], "%s%s", n->name, n->master && n->id == leader ? " leader" : "");
+        (void)cell_printf(pid[i], "%ld", (long)n->pid);
+        const char *line[] = {name[i], http[i], rows[i].state, rows[i].has_pid ? pid[i] : NULL, n->dir};
+        lines[i] = memcpy(cells[i], line, sizeof line);
     }
-    table_print_free(t);
+    list_print(OUTPUT_TABLE, columns, lines, DEV_NODES, NULL);
 }
 
 /* Returns 0 if the cluster has no leader now. Says so if another cluster has its addresses. */

@@ -7,9 +7,10 @@
 
 #include "base/check.h"
 #include "cli/log/commands.h"
-#include "cli/term/interrupt.h"
 #include "cli/log/lookup.h"
 #include "cli/log/source.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "conclave/tools.pb-c.h"
 
@@ -161,17 +162,11 @@ static void stat_message(struct stat *s, Conclave__Tools__LogStat *out, char wal
 }
 
 static void counts_print(const char *title, Conclave__Tools__Count *const *rows, size_t n, size_t most) {
-    const char *const columns[] = {title, "COUNT", "BYTES", NULL};
+    const struct column columns[] = {
+        {title, .field = "name"}, {"COUNT", .field = "count"}, {"BYTES", .field = "bytes"}, {0}};
     if (n == 0) return;
-    struct table *table = table_new(columns);
-    for (size_t i = 0; i < n && i < most; i++) {
-        char count[24], bytes[24];
-        (void)snprintf(count, sizeof count, "%" PRIu64, rows[i]->count);
-        (void)snprintf(bytes, sizeof bytes, "%" PRIu64, rows[i]->bytes);
-        table_row(table, (const char *const[]){rows[i]->name, count, bytes});
-    }
     (void)putchar('\n');
-    table_print_free(table);
+    list_print(OUTPUT_TABLE, columns, rows, n < most ? n : most, NULL);
     if (n > most) printf("... and %zu more\n", n - most);
 }
 

@@ -6,11 +6,11 @@
 
 #include "base/check.h"
 #include "cli/service/commands.h"
-#include "cli/term/print.h"
 #include "cli/service/logs.h"
+#include "cli/term/list.h"
+#include "cli/term/print.h"
 #include "wire/resources_need.h"
 
-#define CELL_BYTES    400
 #define WAITING_SHOWN 5
 #define PROBE_MS      300
 
@@ -20,16 +20,8 @@ const char *service_time_text(uint64_t wall_ms, char ret[32]) {
     return ret;
 }
 
-/* Formats one cell of a table. The text lives until the end of the block. */
-#define CELL(...) cell((char[CELL_BYTES]){0}, __VA_ARGS__)
-static const char *cell(char *ret, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static const char *cell(char *ret, const char *fmt, ...) {
-    va_list ap;
-    va_start(ap, fmt);
-    (void)vsnprintf(ret, CELL_BYTES, fmt, ap);
-    va_end(ap);
-    return ret;
-}
+/* Formats a short text, which lives until the end of the block. */
+#define CELL(...) cell_printf((char[CELL_BYTES]){0}, __VA_ARGS__)
 
 bool service_health_tell(const struct service_client *c, const ServiceView *view) {
     const ServiceRow *s = view->services[0];
@@ -66,31 +58,67 @@ static void reasons_print(const struct service_client *c, const ServiceView *vie
     }
 }
 
-static void services_print(const ServiceView *view) {
-    struct table *t = table_new((const char *const[]){"NAME", "UP", "STATUS", "VERSION", "COMMAND", NULL});
-    for (size_t i = 0; i < view->n_services; i++) {
-        const ServiceRow *s = view->services[i];
-        table_row(t, (const char *const[]){s->name, s->job ? "job" : CELL("%u/%u", s->ready, s->count), s->status,
-                                           CELL("%" PRIu64, s->version), s->command});
-    }
-    table_print_free(t);
+static const char *up_cell(const void *row, char ret[CELL_BYTES]) {
+    const ServiceRow *s = row;
+    return s->job ? "job" : cell_printf(ret, "%u/%u", s->ready, s->count);
 }
 
-static void jobs_print(const ServiceView *view) {
-    struct table *t =
-        table_new((const char *const[]){"NAME", "STATUS", "LAST", "NEXT", "CRON", "ZONE", "COMMAND", NULL});
-    for (size_t i = 0; i < view->n_services; i++) {
-        const ServiceRow *s = view->services[i];
-        char next[32];
-        table_row(t, (const char *const[]){s->name, s->status, s->last_run ? s->last_run->result : NULL,
-                                           s->next_due_wall_ms ? service_time_text(s->next_due_wall_ms, next) : NULL,
-                                           s->cron, s->zone || !s->cron ? s->zone : "UTC", s->command});
-    }
-    table_print_free(t);
+static const struct column service_columns[] = {
+    {"NAME", .field = "name"},       {"UP", .cell = up_cell},         {"STATUS", .field = "status"},
+    {"VERSION", .field = "version"}, {"COMMAND", .field = "command"}, {0},
+};
+
+static const char *zone_cell(const void *row, char ret[CELL_BYTES]) {
+    const ServiceRow *s = row;
+    (void)ret;
+    return s->zone || !s->cron ? s->zone : "UTC";
 }
 
-static const char *address_text(const CopyRow *copy, char ret[CELL_BYTES]) {
-    if (!copy->address || !copy->n_ports || service_copy_ended(copy)) return NULL;
+static const struct column job_columns[] = {
+    {"NAME", .field = "name"},
+    {"STATUS", .field = "status"},
+    {"LAST", .field = "last_run.result"},
+    {"NEXT", .field = "next_due_wall_ms", .format = service_time_text},
+    {"CRON", .field = "cron"},
+    {"ZONE", .cell = zone_cell},
+    {"COMMAND", .field = "command"},
+    {0},
+};
+
+static void services_print(const ServiceView *view, bool jobs, enum output output) {
+    list_print(output, jobs ? job_columns : service_columns, view->services, view->n_services, NULL);
+}
+
+/* The task in the row of a copy that waits is an earlier one, so nothing of it is shown. */
+static bool copy_waits(const CopyRow *copy) {
+    return !strcmp(copy->status, "waiting");
+}
+
+static const char *copy_cell(const void *row, char ret[CELL_BYTES]) {
+    const CopyRow *copy = row;
+    return copy->task && !copy_waits(copy) ? copy->task : cell_printf(ret, "%s.%" PRIu64, copy->service, copy->slot);
+}
+
+static const char *status_cell(const void *row, char ret[CELL_BYTES]) {
+    const CopyRow *copy = row;
+    (void)ret;
+    return copy->healthy && !strcmp(copy->status, "running") ? "healthy" : copy->status;
+}
+
+static const char *age_cell(const void *row, char ret[CELL_BYTES]) {
+    const CopyRow *copy = row;
+    return copy->started_wall_ms && !copy_waits(copy) ? age_text(copy->started_wall_ms, ret) : NULL;
+}
+
+static const char *machine_cell(const void *row, char ret[CELL_BYTES]) {
+    const CopyRow *copy = row;
+    (void)ret;
+    return copy_waits(copy) ? NULL : copy->host;
+}
+
+static const char *address_cell(const void *row, char ret[CELL_BYTES]) {
+    const CopyRow *copy = row;
+    if (!copy->address || !copy->n_ports || service_copy_ended(copy) || copy_waits(copy)) return NULL;
     bool brackets = strchr(copy->address, ':') && *copy->address != '[';
     int len = snprintf(ret, CELL_BYTES, brackets ? "[%.255s]" : "%.255s", copy->address);
     for (size_t i = 0; i < copy->n_ports && len < CELL_BYTES; i++)
@@ -112,7 +140,8 @@ static bool replaces_lost(const CopyRow *copy) {
 
 static const char *note_text(const CopyRow *copy, char ret[CELL_BYTES]) {
     const char *end = copy->n_ends ? copy->ends[0]->message : "";
-    if (copy->next_try_ms) return cell(ret, "next try in %" PRIu64 " s; %s", (copy->next_try_ms + 999) / 1000, end);
+    if (copy->next_try_ms)
+        return cell_printf(ret, "next try in %" PRIu64 " s; %s", (copy->next_try_ms + 999) / 1000, end);
     if (!strcmp(copy->status, "unreachable")) return "its machine is unreachable; it may still run";
     if (copy->silent) return "its machine is silent";
     if (copy->run && !strcmp(copy->run->result, "cancelled"))
@@ -120,59 +149,89 @@ static const char *note_text(const CopyRow *copy, char ret[CELL_BYTES]) {
     if (copy->old) return "being replaced";
     for (size_t i = service_copy_ended(copy); copy->run && i < copy->n_ends; i++)
         if (!strcmp(copy->ends[i]->state, "TASK_LOST"))
-            return cell(ret, "may have run twice; %s: %s", copy->ends[i]->task, copy->ends[i]->message);
+            return cell_printf(ret, "may have run twice; %s: %s", copy->ends[i]->task, copy->ends[i]->message);
     if (service_copy_ended(copy)) return end;
-    if (replaces_lost(copy)) return cell(ret, "replaces %s, which was lost", copy->ends[0]->task);
-    return copy->failures ? cell(ret, "restart %u; %s", copy->failures, end) : NULL;
+    if (replaces_lost(copy)) return cell_printf(ret, "replaces %s, which was lost", copy->ends[0]->task);
+    return copy->failures ? cell_printf(ret, "restart %u; %s", copy->failures, end) : NULL;
 }
 
+static const char *copy_note_cell(const void *row, char ret[CELL_BYTES]) {
+    return copy_waits(row) ? "has no machine yet" : note_text(row, ret);
+}
+
+static const struct column copy_columns[] = {
+    {"COPY", .cell = copy_cell},       {"STATUS", .cell = status_cell},
+    {"VERSION", .field = "version"},   {"AGE", .cell = age_cell},
+    {"ADDRESS", .cell = address_cell}, {"MACHINE", .cell = machine_cell},
+    {"NOTE", .cell = copy_note_cell},  {0},
+};
+
 void service_copies_print(const ServiceView *view) {
-    size_t waiting = 0;
+    size_t waiting = 0, n = 0;
     if (!view->n_copies) return;
-    struct table *t =
-        table_new((const char *const[]){"COPY", "STATUS", "VERSION", "AGE", "ADDRESS", "MACHINE", "NOTE", NULL});
-    for (size_t i = 0; i < view->n_copies; i++) {
-        const CopyRow *copy = view->copies[i];
-        char age[32], address[CELL_BYTES], note[CELL_BYTES];
-        if (!strcmp(copy->status, "waiting")) { /* the task in its row is an earlier one */
-            if (waiting++ < WAITING_SHOWN)
-                table_row(t, (const char *const[]){CELL("%s.%" PRIu64, copy->service, copy->slot), copy->status,
-                                                   CELL("%" PRIu64, copy->version), NULL, NULL, NULL,
-                                                   "has no machine yet"});
-            continue;
-        }
-        table_row(t, (const char *const[]){copy->task ? copy->task : CELL("%s.%" PRIu64, copy->service, copy->slot),
-                                           copy->healthy && !strcmp(copy->status, "running") ? "healthy" : copy->status,
-                                           CELL("%" PRIu64, copy->version),
-                                           copy->started_wall_ms ? age_text(copy->started_wall_ms, age) : NULL,
-                                           address_text(copy, address), copy->host, note_text(copy, note)});
-    }
-    table_print_free(t);
+    const CopyRow **shown = calloc(view->n_copies, sizeof(const CopyRow *));
+    CHECK(shown);
+    for (size_t i = 0; i < view->n_copies; i++)
+        if (!copy_waits(view->copies[i]) || waiting++ < WAITING_SHOWN) shown[n++] = view->copies[i];
+    list_print(OUTPUT_TABLE, copy_columns, shown, n, NULL);
+    free(shown);
     if (waiting > WAITING_SHOWN) printf("%zu more copies wait for a machine\n", waiting - WAITING_SHOWN);
 }
 
-static void runs_print(const ServiceView *view) {
-    struct table *t = table_new((const char *const[]){"RUN", "RESULT", "TOOK", "MACHINE", "NOTE", "DUE", "TASK", NULL});
-    for (size_t i = 0; i < view->n_copies && view->copies[i]->run; i++) {
-        const CopyRow *copy = view->copies[i];
-        const Conclave__Catalog__Run *run = copy->run;
-        int64_t ms =
-            service_copy_ended(copy) ? (int64_t)(copy->ends[0]->ended_wall_ms - copy->ends[0]->started_wall_ms) : -1;
-        char due[32], took[32], note[CELL_BYTES];
-        (void)duration_text(ms, took);
-        table_row(t, (const char *const[]){
-                         run->label, CELL("%s%s", run->result, run->late ? " (late)" : ""), took, copy->host,
-                         strcmp(run->result, "skipped") ? note_text(copy, note) : "an earlier run had not ended",
-                         service_time_text(run->due_wall_ms, due), copy->task});
-        if (!run->missed) continue;
-        (void)service_time_text(run->missed_from_wall_ms, due);
-        table_row(t, (const char *const[]){NULL, "missed", NULL, NULL, CELL("%" PRIu64 " from %s on", run->missed, due),
-                                           due, NULL});
+static const char *result_cell(const void *row, char ret[CELL_BYTES]) {
+    const CopyRow *copy = row;
+    return cell_printf(ret, "%s%s", copy->run->result, copy->run->late ? " (late)" : "");
+}
+
+static const char *took_cell(const void *row, char ret[CELL_BYTES]) {
+    const CopyRow *copy = row;
+    if (!service_copy_ended(copy)) return NULL;
+    return duration_text((int64_t)(copy->ends[0]->ended_wall_ms - copy->ends[0]->started_wall_ms), ret);
+}
+
+static const char *run_note_cell(const void *row, char ret[CELL_BYTES]) {
+    const CopyRow *copy = row;
+    char from[32];
+    if (!strcmp(copy->run->result, "missed"))
+        return cell_printf(ret, "%" PRIu64 " from %s on", copy->run->missed,
+                           service_time_text(copy->run->due_wall_ms, from));
+    return strcmp(copy->run->result, "skipped") ? note_text(copy, ret) : "an earlier run had not ended";
+}
+
+static const struct column run_columns[] = {
+    {"RUN", .field = "run.label"},   {"RESULT", .cell = result_cell},
+    {"TOOK", .cell = took_cell},     {"MACHINE", .field = "host"},
+    {"NOTE", .cell = run_note_cell}, {"DUE", .field = "run.due_wall_ms", .format = service_time_text},
+    {"TASK", .field = "task"},       {0},
+};
+
+/* Makes the row that stands for the runs that were missed before this one. */
+static const CopyRow *missed_row(const Conclave__Catalog__Run *next, struct arena *arena) {
+    CopyRow *row = arena_alloc(arena, sizeof *row);
+    Conclave__Catalog__Run *run = arena_alloc(arena, sizeof *run);
+    CHECK(row && run);
+    conclave__catalog__copy__init(row);
+    conclave__catalog__run__init(run);
+    run->result = (char *)"missed";
+    run->missed = next->missed;
+    run->due_wall_ms = next->missed_from_wall_ms;
+    row->run = run;
+    return row;
+}
+
+static void runs_print(struct service_client *c, const ServiceView *view) {
+    const CopyRow **rows = arena_alloc(&c->arena, (2 * view->n_copies + 1) * sizeof(const CopyRow *));
+    const bool table = c->o.output == OUTPUT_TABLE;
+    size_t n = 0;
+    CHECK(rows);
+    for (size_t i = 0; i < view->n_copies && (!table || view->copies[i]->run); i++) {
+        rows[n++] = view->copies[i];
+        if (table && view->copies[i]->run->missed) rows[n++] = missed_row(view->copies[i]->run, &c->arena);
     }
-    table_print_free(t);
+    list_print(c->o.output, run_columns, rows, n, NULL);
     const ServiceRow *job = view->services[0];
     char from[32], until[32];
-    if (job->unknown_from_wall_ms)
+    if (table && job->unknown_from_wall_ms)
         printf("The cluster was restored: runs due from %s to %s are not known, and are not made up.\n",
                service_time_text(job->unknown_from_wall_ms, from),
                service_time_text(job->unknown_until_wall_ms, until));
@@ -196,19 +255,13 @@ static int list_show(struct service_client *c, bool jobs) {
     int rc = service_get(c, path, &conclave__catalog__services__descriptor, &c->arena, &message);
     if (rc) return rc;
     const ServiceView *view = (const ServiceView *)message;
+    if (table || jobs) services_print(view, jobs, c->o.output);
     if (table) {
-        (jobs ? jobs_print : services_print)(view);
         reasons_print(c, view);
         if (!view->n_services && !jobs)
             fprintf(stderr, "conclave: there are no services; conclave run --name makes one, and conclave task ls "
                             "lists the tasks of frameworks\n");
-    } else if (jobs) {
-        struct rows rows;
-        rows_begin(&rows, c->o.output);
-        for (size_t i = 0; i < view->n_services; i++)
-            rows_message(&rows, &view->services[i]->base);
-        rows_end(&rows);
-    } else {
+    } else if (!jobs) {
         print_row(message);
         left_out_tell(view);
     }
@@ -219,9 +272,10 @@ static int ps_show(struct service_client *c, ServiceView *view) {
     if (!view) return list_show(c, false);
     bool job = view->services[0]->job;
     if (c->o.output == OUTPUT_TABLE) {
-        (job ? jobs_print : services_print)(view);
+        services_print(view, job, OUTPUT_TABLE);
         if (view->n_copies) (void)putchar('\n');
-        if (view->n_copies) (job ? runs_print : service_copies_print)(view);
+        if (view->n_copies && job) runs_print(c, view);
+        if (!job) service_copies_print(view);
         reasons_print(c, view);
         (void)service_health_tell(c, view);
     } else {
@@ -241,17 +295,9 @@ static int jobs_show(struct service_client *c, ServiceView *view) {
 
 static int runs_show(struct service_client *c, ServiceView *view) {
     const char *name = view->services[0]->name;
-    struct rows rows;
     if (!view->services[0]->job)
         return err_set(&c->err, ERR_NOT_FOUND, "%s is not a job; conclave history %s shows its versions", name, name);
-    if (c->o.output == OUTPUT_TABLE) {
-        runs_print(view);
-        return 0;
-    }
-    rows_begin(&rows, c->o.output);
-    for (size_t i = 0; i < view->n_copies; i++)
-        rows_message(&rows, &view->copies[i]->base);
-    rows_end(&rows);
+    runs_print(c, view);
     return 0;
 }
 
@@ -281,7 +327,7 @@ static int history_show(struct service_client *c, ServiceView *view) {
         service_say(c, "It was rolled back to version %" PRIu64 "; conclave events %s tells when.",
                     view->services[0]->version, view->services[0]->name);
     if (view->services[0]->job) (void)putchar('\n');
-    if (view->services[0]->job) runs_print(view);
+    if (view->services[0]->job) runs_print(c, view);
     return 0;
 }
 
@@ -340,6 +386,18 @@ int job_history_main(int argc, char **argv) {
 
 /* ---- why ---- */
 
+static const char *room_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Catalog__Machine *m = row;
+    return strcmp(m->kind, "fits") ? cell_printf(ret, "no: %s", m->text) : "yes";
+}
+
+static const struct column machine_columns[] = {
+    {"MACHINE", .field = "host"},
+    {"COPIES", .field = "copies"},
+    {"ROOM FOR ONE MORE", .cell = room_cell},
+    {0},
+};
+
 static void why_print(struct service_client *c, const ServiceView *view, const Conclave__Catalog__Why *why) {
     const ServiceRow *s = view->services[0];
     service_say(c, "%s is %s%s", s->name, s->status,
@@ -351,14 +409,8 @@ static void why_print(struct service_client *c, const ServiceView *view, const C
     (void)service_health_tell(c, view);
     service_last_output(c, s, s->reason_task, stdout);
     (void)putchar('\n');
-    struct table *t = table_new((const char *const[]){"MACHINE", "COPIES", "ROOM FOR ONE MORE", NULL});
-    for (size_t i = 0; i < why->n_machines; i++) {
-        const Conclave__Catalog__Machine *m = why->machines[i];
-        table_row(t, (const char *const[]){m->host, CELL("%u", m->copies),
-                                           strcmp(m->kind, "fits") ? CELL("no: %s", m->text) : "yes"});
-    }
     print_wide(); /* the reasons are what was asked for */
-    table_print_free(t);
+    list_print(OUTPUT_TABLE, machine_columns, why->machines, why->n_machines, NULL);
     if (!why->left_out) return;
     printf("\n%" PRIu64 " more machines are not shown. Of all machines:\n  %u have room\n", why->left_out, why->fit);
     for (size_t i = 0; i < why->n_misfits; i++)

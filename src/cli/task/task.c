@@ -6,13 +6,34 @@
 
 #include "base/check.h"
 #include "cli/client/client.h"
-#include "cli/task/commands.h"
 #include "cli/client/lookup.h"
+#include "cli/cluster/status.h"
+#include "cli/task/commands.h"
+#include "cli/term/list.h"
 #include "cli/term/plain.h"
 #include "cli/term/print.h"
-#include "cli/cluster/status.h"
 #include "conclave/admin.pb-c.h"
 #include "mesos/v1/mesos.pb-c.h"
+
+static const char *state_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Admin__Task *t = row;
+    const char *health = !t->has_healthy ? "" : t->healthy ? " healthy" : " unhealthy";
+    return cell_printf(ret, "%s%s", t->state, t->kill_wanted && !task_state_ended(t->state) ? " killing" : health);
+}
+
+static const struct column columns[] = {
+    {"TASK", .field = "id"},
+    {"STATE", .cell = state_cell},
+    {"FOR", .field = "changed_wall_ms", .format = age_text},
+    {"HOST", .field = "host"},
+    {"NAME", .field = "name"},
+    {"AGENT", .field = "agent"},
+    {"RESOURCES", .field = "resources"},
+    {"FRAMEWORK", .field = "framework"},
+    {"LAUNCH", .field = "launch"},
+    {"SINCE", .field = "changed_wall_ms", .format = wall_text},
+    {0},
+};
 
 int task_ls_main(int argc, char **argv) {
     struct options o = {0};
@@ -25,8 +46,6 @@ int task_ls_main(int argc, char **argv) {
         {"all,a", FLAG_BOOL, &all, 0, 0, false, "", "show completed tasks too"},
         {"limit", FLAG_U64, &limit, 1, 10000000, false, "N", "show at most N tasks (1000)"},
         {0}};
-    static const char *const columns[] = {"TASK",      "STATE",     "FOR",    "HOST",  "NAME", "AGENT",
-                                          "RESOURCES", "FRAMEWORK", "LAUNCH", "SINCE", NULL};
     struct err err = {0};
     struct arena arena;
     ProtobufCMessage *message = NULL;
@@ -45,28 +64,7 @@ int task_ls_main(int argc, char **argv) {
     buf_done(&path);
     if (rc == 0) {
         const Conclave__Admin__Tasks *tasks = (const Conclave__Admin__Tasks *)message;
-        struct table *t = o.output == OUTPUT_TABLE ? table_new(columns) : NULL;
-        struct rows rows;
-        if (!t) rows_begin(&rows, o.output);
-        for (size_t i = 0; i < tasks->n_tasks; i++) {
-            const Conclave__Admin__Task *row = tasks->tasks[i];
-            char since[32], age[32], state[64];
-            (void)snprintf(state, sizeof state, "%s%s", row->state,
-                           row->kill_wanted && !task_state_ended(row->state) ? " killing"
-                           : !row->has_healthy                               ? ""
-                           : row->healthy                                    ? " healthy"
-                                                                             : " unhealthy");
-            if (!t)
-                rows_message(&rows, &row->base);
-            else
-                table_row(t, (const char *const[]){row->id, state, age_text(row->changed_wall_ms, age), row->host,
-                                                   row->name, row->agent, row->resources, row->framework, row->launch,
-                                                   wall_text(row->changed_wall_ms, since)});
-        }
-        if (t)
-            table_print_free(t);
-        else
-            rows_end(&rows);
+        list_print(o.output, columns, tasks->tasks, tasks->n_tasks, NULL);
         if (o.output == OUTPUT_TABLE && !all && tasks->n_tasks == 0 && print_width())
             printf("No task runs; --all shows those that have ended.\n");
         if (tasks->left_out)

@@ -15,9 +15,6 @@
 #include "base/number.h"
 #include "wire/json.h"
 
-#define COLUMNS_MAX 16
-#define CUT_LEAST   12 /* a column that has less room than this is left out */
-
 static bool wide;
 
 void print_wide(void) {
@@ -41,85 +38,6 @@ void print_line_end(size_t used, const char *text) {
     (void)print_cut(copy, width == 0 ? SIZE_MAX : width > used + CUT_LEAST ? width - used : CUT_LEAST);
     (void)putchar('\n');
     free(copy);
-}
-
-/* ---- tables ---- */
-
-struct table {
-    const char *names[COLUMNS_MAX];
-    size_t columns, rows, room;
-    char **cells; /* row after row; owned */
-};
-
-struct table *table_new(const char *const *columns) {
-    struct table *t = calloc(1, sizeof *t);
-    CHECK(t);
-    for (; columns[t->columns]; t->columns++) {
-        CHECK(t->columns < COLUMNS_MAX);
-        t->names[t->columns] = columns[t->columns];
-    }
-    return t;
-}
-
-void table_row(struct table *t, const char *const *cells) {
-    if (t->rows == t->room) {
-        t->room = t->room ? t->room * 2 : 64;
-        t->cells = reallocarray(t->cells, t->room * t->columns, sizeof *t->cells);
-        CHECK(t->cells);
-    }
-    for (size_t i = 0; i < t->columns; i++) {
-        char *copy = strdup(cells[i] ? cells[i] : "-");
-        CHECK(copy);
-        text_plain(copy);
-        t->cells[t->rows * t->columns + i] = copy;
-    }
-    t->rows++;
-}
-
-static size_t column_width(const struct table *t, size_t column) {
-    size_t width = strlen(t->names[column]);
-    for (size_t row = 0; row < t->rows; row++) {
-        size_t cell = text_letters(t->cells[row * t->columns + column]);
-        if (cell > width) width = cell;
-    }
-    return width;
-}
-
-/* Chooses the columns that fit, and returns how many. The last one may be cut, and the first one is always there. */
-static size_t columns_fit(const struct table *t, size_t widths[COLUMNS_MAX]) {
-    size_t limit = print_width(), used = 0;
-    for (size_t i = 0; i < t->columns; i++) {
-        widths[i] = column_width(t, i);
-        if (i == 0 && limit >= 60 && widths[0] > limit - 20)
-            widths[0] = limit / 2; /* one long id must not hide all else */
-        if (limit && used + widths[i] > limit) {
-            size_t left = limit > used ? limit - used : 0;
-            if (left < CUT_LEAST && i > 0) return i;
-            widths[i] = left > CUT_LEAST ? left : CUT_LEAST;
-            return i + 1;
-        }
-        used += widths[i] + 1;
-    }
-    return t->columns;
-}
-
-static void line_print(const char *const *cells, const size_t *widths, size_t columns) {
-    for (size_t i = 0; i < columns; i++) {
-        size_t len = print_cut(cells[i], widths[i]);
-        if (i + 1 < columns) printf("%*s", (int)(widths[i] - len) + 1, "");
-    }
-    (void)putchar('\n');
-}
-
-void table_print_free(struct table *t) {
-    size_t widths[COLUMNS_MAX], columns = columns_fit(t, widths);
-    line_print(t->names, widths, columns);
-    for (size_t row = 0; row < t->rows; row++)
-        line_print((const char *const *)&t->cells[row * t->columns], widths, columns);
-    for (size_t i = 0; i < t->rows * t->columns; i++)
-        free(t->cells[i]);
-    free(t->cells);
-    free(t);
 }
 
 static int print_json(const ProtobufCMessage *message, unsigned flags) {

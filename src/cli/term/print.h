@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The directory cli/term deals with the terminal and with other programs, and knows no cluster. This header prints
- * tables for people and JSON for machines. Cells of tables are made harmless for a terminal (plain.h).
- *
- * A table's columns stand in the order of their importance. On a terminal the last ones are left out if they do not
- * fit, and the last one that is shown may be cut, which ".." tells. So it is if COLUMNS is set, too. A pipe and
- * `-o wide` get all of it. */
+ * lines and times for people, and JSON for machines. list.h prints lists. */
 #ifndef CONCLAVE_CLI_TERM_PRINT_H
 #define CONCLAVE_CLI_TERM_PRINT_H
 
@@ -12,6 +8,8 @@
 #include <stdbool.h>
 
 #include "cli/term/plain.h"
+
+#define CUT_LEAST 12 /* Text is not cut to fewer letters than this. */
 
 enum output { OUTPUT_TABLE, OUTPUT_JSON, OUTPUT_JSONL };
 
@@ -23,17 +21,10 @@ void print_wide(void);
 /* Ends a line that has `used` letters already with a text, made harmless and cut to what is left, and a newline. */
 void print_line_end(size_t used, const char *text);
 
-struct table;
-/* `columns` ends with NULL: at most 16. The names are borrowed. */
-struct table *table_new(const char *const *columns);
-/* Adds one row with a cell for each column. A cell that is NULL prints as "-". */
-void table_row(struct table *t, const char *const *cells);
-void table_print_free(struct table *t);
-
 /* Prints one message as a line of JSON. */
 void print_row(const ProtobufCMessage *message);
 
-/* Prints rows of JSON: one array for OUTPUT_JSON, one row a line for OUTPUT_JSONL. */
+/* Prints rows of JSON as they arrive: one array for OUTPUT_JSON, one row a line for OUTPUT_JSONL. */
 struct rows {
     enum output output;
     bool any;

@@ -4,9 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/volume/commands.h"
-#include "cli/term/print.h"
 #include "cli/service/volume_find.h"
+#include "cli/term/list.h"
+#include "cli/term/print.h"
+#include "cli/volume/commands.h"
 
 #define USERS_BYTES 200
 
@@ -20,7 +21,8 @@ static const char *user_text(const Conclave__Catalog__VolumeUser *user, char ret
     return ret;
 }
 
-static const char *users_text(const VolumeRow *v, char ret[USERS_BYTES]) {
+static const char *users_cell(const void *row, char ret[CELL_BYTES]) {
+    const VolumeRow *v = row;
     char one[USERS_BYTES];
     size_t len = 0;
     for (size_t i = 0; i < v->n_users && len < USERS_BYTES; i++)
@@ -28,32 +30,35 @@ static const char *users_text(const VolumeRow *v, char ret[USERS_BYTES]) {
     return len ? ret : NULL;
 }
 
-static const char *state_text(const VolumeRow *v, char ret[96]) {
+static const char *state_cell(const void *row, char ret[CELL_BYTES]) {
+    const VolumeRow *v = row;
     char size[24];
-    if (v->moving_to)
-        (void)snprintf(ret, 96, "moving to %.40s, %s", v->moving_to, size_text(v->copied_bytes, size));
-    else
-        (void)snprintf(ret, 96, "%.20s%s", v->state, v->reachable ? "" : ", away");
-    return ret;
+    if (v->moving_to) return cell_printf(ret, "moving to %.40s, %s", v->moving_to, size_text(v->copied_bytes, size));
+    return cell_printf(ret, "%.20s%s", v->state, v->reachable ? "" : ", away");
 }
 
-static void table_print(const VolumeList *list) {
-    static const char *const columns[] = {"VOLUME", "MACHINE", "STATE", "SIZE", "USERS", "ROLE", "AGE", "NOTE", NULL};
-    struct table *t = table_new(columns);
-    for (size_t i = 0; i < list->n_volumes; i++) {
-        const VolumeRow *v = list->volumes[i];
-        char state[96], size[24], users[USERS_BYTES], age[32];
-        table_row(t, (const char *const[]){v->name, v->machine, state_text(v, state), size_text(v->bytes, size),
-                                           users_text(v, users), v->role, age_text(v->created_wall_ms, age),
-                                           v->trouble || v->move_failure ? v->reason : NULL});
-    }
-    table_print_free(t);
+static const char *note_cell(const void *row, char ret[CELL_BYTES]) {
+    const VolumeRow *v = row;
+    (void)ret;
+    return v->trouble || v->move_failure ? v->reason : NULL;
 }
+
+static const struct column columns[] = {
+    {"VOLUME", .field = "name"},
+    {"MACHINE", .field = "machine"},
+    {"STATE", .cell = state_cell},
+    {"SIZE", .field = "bytes", .format = size_text},
+    {"USERS", .cell = users_cell},
+    {"ROLE", .field = "role"},
+    {"AGE", .field = "created_wall_ms", .format = age_text},
+    {"NOTE", .cell = note_cell},
+    {0},
+};
 
 static void details_print(const struct service_client *c, const VolumeRow *v) {
-    char state[96], size[24], user[USERS_BYTES], when[32];
+    char state[CELL_BYTES], size[24], user[USERS_BYTES], when[32];
     service_say(c, "%s on %s", v->name, v->machine);
-    service_say(c, "  state      %s", state_text(v, state));
+    service_say(c, "  state      %s", state_cell(v, state));
     service_say(c, "  size       %s", size_text(v->bytes, size));
     service_say(c, "  role       %s", v->role);
     service_say(c, "  agent      %s", v->agent_id ? v->agent_id : "forgotten");
@@ -65,18 +70,18 @@ static void details_print(const struct service_client *c, const VolumeRow *v) {
 }
 
 /* JSON is the answer of the masters; JSON lines have a volume each. */
-static int list_print(struct service_client *c, const struct volume_query *q, bool details) {
+static int volumes_print(struct service_client *c, const struct volume_query *q, bool details) {
     VolumeList *list = NULL;
     int rc = volumes_get(c, q, &c->arena, &list);
     if (rc) return rc;
     if (details && list->n_volumes == 0)
         return err_set(&c->err, ERR_NOT_FOUND, "there is no volume %.60s%s%.60s; conclave volume ls lists them",
                        q->name, q->machine ? " on " : "", q->machine ? q->machine : "");
-    if (c->o.output == OUTPUT_JSON) print_row(&list->base);
-    if (c->o.output == OUTPUT_TABLE && !details) table_print(list);
-    for (size_t i = 0; i < list->n_volumes; i++) {
-        if (c->o.output == OUTPUT_JSONL) print_row(&list->volumes[i]->base);
-        if (c->o.output == OUTPUT_TABLE && details) details_print(c, list->volumes[i]);
+    if (c->o.output == OUTPUT_TABLE && details) {
+        for (size_t i = 0; i < list->n_volumes; i++)
+            details_print(c, list->volumes[i]);
+    } else {
+        list_print(c->o.output, columns, list->volumes, list->n_volumes, &list->base);
     }
     return 0;
 }
@@ -92,7 +97,7 @@ static int list_main(int argc, char **argv, bool details) {
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     if (details) q.name = argv[rest];
-    return service_client_end(&c, list_print(&c, &q, details));
+    return service_client_end(&c, volumes_print(&c, &q, details));
 }
 
 int volume_ls_main(int argc, char **argv) {
