@@ -43,8 +43,8 @@ struct request {
     /* Only for reads, or NULL. While no answer begins, these masters are asked who leads, and client_leader_first
      * reorders them. The request is given up if another master leads. They must not be the options of client_ask. */
     struct options *watched;
-    /* How client_ask waits for a leader, or NULL if it does not. Each attempt reads the request and the options anew, so
-     * `on_pause` may change them. */
+    /* How client_ask waits for a leader, or NULL if it does not. Each attempt reads the request and the options anew,
+     * so `on_pause` may change them. */
     struct leader_wait *wait;
 };
 
