@@ -12,7 +12,7 @@ add_test(NAME stumbles COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/stumbles.py"
 set_tests_properties(stumbles PROPERTIES LABELS integration TIMEOUT 300 ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
 # A first day with services and jobs, on the cluster of conclave dev.
 add_test(NAME service_journey COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/service_journey.py")
-set_tests_properties(service_journey PROPERTIES LABELS integration TIMEOUT 400 SKIP_RETURN_CODE 77
+set_tests_properties(service_journey PROPERTIES LABELS "integration;timed" TIMEOUT 400 SKIP_RETURN_CODE 77
   ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
 # conclave log tail -f, with masters that die, fall behind or are cut off.
 add_test(NAME log_tail COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/log_tail.py")

@@ -9,3 +9,6 @@ foreach(name setting_up joining)
   set_tests_properties(${name} PROPERTIES LABELS integration TIMEOUT 600 SKIP_RETURN_CODE 77 ENVIRONMENT
     "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
 endforeach()
+
+# Their masters run as the package starts them, with the default election timeout.
+set_tests_properties(operating setting_up PROPERTIES LABELS "integration;timed")

@@ -7,7 +7,7 @@ mounts of its own it has them, and nothing that it leaves behind meets the next 
 one program runs at a time.
 
 The longest programs begin first, and as many run at a time as keep the processors busy; tests/costs.tsv tells what each takes.
-Programs with the label `timed` depend on real time, and get a processor before all others. So do those that ctest calls
+Programs with the label `timed` depend on real time, and get processors first (timed.sh). So do those that ctest calls
 RUN_SERIAL, which are busy too and therefore run one after the other.
 
 Prints what a failed program said, a SKIP line for each test that was left out, and 'N passed, N failed, N skipped'. A program whose
@@ -39,7 +39,7 @@ FIXED_PATH = ["bash", str(TOP / "tools" / "dev" / "fixed_path.sh")]
 # The shell stays, as the init that programs expect to have: it reaps what they leave, and none of them is process 1.
 ALONE = [*FIXED_PATH, "unshare", "--net", "--pid", "--mount", "--fork", "--mount-proc", "--kill-child", "sh", "-c",
          'ip link set lo up && "$@"; exit $?', "alone"]
-URGENT_NICE = -10
+TIMED = ["bash", str(TOP / "tools" / "dev" / "timed.sh")]
 
 
 class Cost(typing.NamedTuple):
@@ -95,16 +95,15 @@ class Lanes:
     def run(self, program: Program) -> Outcome:
         if program.disabled or not program.command:
             return Outcome("notrun" if program.disabled else "fail", "there is no such program: was it built?\n")
+        command = TIMED * program.timed + self.prefix + program.command
         with turn_of(program), tempfile.TemporaryFile() as said:
             begun = time.monotonic()
             with self.lock:
                 if self.ended:
                     return Outcome("fail", "")
-                process = subprocess.Popen(self.prefix + program.command, cwd=program.directory, stdin=subprocess.DEVNULL,
+                process = subprocess.Popen(command, cwd=program.directory, stdin=subprocess.DEVNULL,
                                            env={**os.environ, **program.environment}, stdout=said, stderr=said, start_new_session=True)
                 self.running.add(process)
-            if program.timed:
-                self.favour(process)
             limit = threading.Timer(program.timeout, self.kill, [process])
             limit.start()
             _, ending, usage = os.wait4(process.pid, 0)
@@ -118,13 +117,6 @@ class Lanes:
         if cost.seconds >= program.timeout:
             return Outcome("fail", f"{output}\nran into its limit of {program.timeout:.0f} s\n", cost)
         return Outcome("run" if process.returncode == 0 else "notrun" if process.returncode == program.skip_code else "fail", output, cost)
-
-    @staticmethod
-    def favour(process: subprocess.Popen) -> None:
-        """Raises the priority of a program, as root. A kernel with autogroups weighs whole sessions, and any other one processes."""
-        with contextlib.suppress(OSError):
-            os.setpriority(os.PRIO_PGRP, process.pid, URGENT_NICE)
-            pathlib.Path(f"/proc/{process.pid}/autogroup").write_text(str(URGENT_NICE), encoding="ascii")
 
     @staticmethod
     def kill(process: subprocess.Popen) -> None:

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -122,9 +123,18 @@ func (c *cluster) CutHosts(ids []int) error {
 	return c.site.Cut(append(append([]host.Pair{}, c.cutMasters...), c.cutAgents...))
 }
 
-func (c *cluster) FillHost(id int) error      { return c.agentDisks[id-1].Fill() }
-func (c *cluster) FreeHost(id int) error      { return c.agentDisks[id-1].Free() }
-func (c *cluster) LoseDirectory(id int) error { return os.RemoveAll(c.workDirectory(id)) }
+func (c *cluster) FillHost(id int) error { return c.agentDisks[id-1].Fill() }
+func (c *cluster) FreeHost(id int) error { return c.agentDisks[id-1].Free() }
+
+// LoseDirectory goes on until the directory is gone, because shims outlive their agent and may write into it meanwhile.
+func (c *cluster) LoseDirectory(id int) error {
+	for deadline := time.Now().Add(settleLimit); ; {
+		err := os.RemoveAll(c.workDirectory(id))
+		if !errors.Is(err, syscall.ENOTEMPTY) || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
 
 // shims finds the shims on an agent's host: pid -> task.
 func (c *cluster) shims(id int) map[int]string {
