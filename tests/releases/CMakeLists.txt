@@ -13,8 +13,9 @@ add_test(NAME releases_convert COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/5b80
 set_tests_properties(releases_convert PROPERTIES LABELS integration TIMEOUT 600
   ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
 
+# These are timed: no request may fail, and conclave ps waits only 2 s for a leader.
 foreach(order IN ITEMS masters_first mixed)
   add_test(NAME releases_rolling_${order} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/rolling.py" ${order})
-  set_tests_properties(releases_rolling_${order} PROPERTIES LABELS integration TIMEOUT 600 SKIP_RETURN_CODE 77
+  set_tests_properties(releases_rolling_${order} PROPERTIES LABELS "integration;timed" TIMEOUT 600 SKIP_RETURN_CODE 77
     ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
 endforeach()
