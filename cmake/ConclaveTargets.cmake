@@ -12,12 +12,21 @@ target_compile_options(conclave_options INTERFACE
   -Wconversion -Wno-sign-conversion -fno-common -fstack-protector-strong
   -fno-strict-aliasing # intrusive lists (base/queue.h): GCC 12 made an endless loop of one at -O2
   $<$<BOOL:${CONCLAVE_WERROR}>:-Werror>)
+if(CONCLAVE_ASAN OR CONCLAVE_TSAN)
+  # Optimising sanitized code doubles the time to compile it, so only the targets in which tests spend their time are
+  # optimised. Reports need only line numbers, and both linkers are at least twice as fast as the usual one.
+  set(busy conclave_base conclave_resources conclave_core conclave_command_make test_state_record)
+  list(JOIN busy "$<SEMICOLON>" busy)
+  set(is_busy "$<AND:$<BOOL:${CONCLAVE_ASAN}>,$<IN_LIST:$<TARGET_PROPERTY:NAME>,${busy}>>")
+  target_compile_options(conclave_options INTERFACE -g1 -fno-omit-frame-pointer
+    "$<IF:$<OR:$<BOOL:${CONCLAVE_FUZZ}>,${is_busy}>,-O1,-O0>")
+  target_link_options(conclave_options INTERFACE -fuse-ld=$<IF:$<C_COMPILER_ID:Clang>,lld,gold>)
+endif()
 if(CONCLAVE_ASAN)
-  # With sanitizers, -O2 -g takes twice as long to compile. Their reports need only line numbers. gold links twice as fast.
-  target_compile_options(conclave_options INTERFACE -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -O1 -g1)
-  target_link_options(conclave_options INTERFACE -fsanitize=address,undefined $<$<C_COMPILER_ID:GNU>:-fuse-ld=gold>)
+  target_compile_options(conclave_options INTERFACE -fsanitize=address,undefined -fno-sanitize-recover=all)
+  target_link_options(conclave_options INTERFACE -fsanitize=address,undefined)
 elseif(CONCLAVE_TSAN)
-  target_compile_options(conclave_options INTERFACE -fsanitize=thread -g)
+  target_compile_options(conclave_options INTERFACE -fsanitize=thread)
   target_link_options(conclave_options INTERFACE -fsanitize=thread)
 elseif(CMAKE_BUILD_TYPE STREQUAL "Release" OR CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
   target_compile_options(conclave_options INTERFACE -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fcf-protection -fPIE)
@@ -27,6 +36,12 @@ endif()
 if(CONCLAVE_FUZZ)
   target_compile_options(conclave_options INTERFACE -fsanitize=fuzzer-no-link)
   target_link_options(conclave_options INTERFACE -fsanitize=fuzzer-no-link)
+  set(CONCLAVE_LIBFUZZER ON)
+elseif(CONCLAVE_ASAN AND CMAKE_C_COMPILER_ID STREQUAL "Clang")
+  # Counters of edges are enough to guide libFuzzer and cost other programs little, so one build serves both. CONCLAVE_FUZZ
+  # also traces every comparison, which finds magic numbers sooner and makes each input several times as slow.
+  target_compile_options(conclave_options INTERFACE -fsanitize-coverage=inline-8bit-counters,pc-table)
+  set(CONCLAVE_LIBFUZZER ON)
 endif()
 if(CONCLAVE_COVERAGE)
   target_compile_options(conclave_options INTERFACE --coverage)
@@ -63,30 +78,33 @@ function(conclave_test name)
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 120)
   endif()
-  if(CONCLAVE_ASAN) # The limit only ends a test that hangs, and sanitizers make programs about three times as slow.
+  if(CONCLAVE_ASAN OR CONCLAVE_TSAN) # The limit only ends a test that hangs, and sanitizers make programs about three times as slow.
     math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 3")
   endif()
-  set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT ${ARG_TIMEOUT})
+  # ctest starts the programs of the highest cost first, so that no long one runs alone at the end.
+  set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT ${ARG_TIMEOUT} COST ${ARG_TIMEOUT})
 endfunction()
 
-add_custom_target(fuzz_targets COMMENT "every libFuzzer program")
+add_custom_target(fuzz_targets COMMENT "every fuzz target")
 
-# conclave_fuzzer(NAME SOURCES ... LIBS ...): one fuzz target; its seeds are the files of tests/fuzz/corpus/NAME. With
-# CONCLAVE_FUZZ a libFuzzer program; otherwise a unit test that feeds it every seed once, so that no target rots and an
-# input that once broke something never does again.
+# conclave_fuzzer(NAME SOURCES ... LIBS ...): one fuzz target; its seeds are the files of tests/fuzz/corpus/NAME. Where the
+# code is instrumented for it, it is a libFuzzer program. Every build has a unit test that feeds it each seed once, so that
+# no target rots and an input that once broke something never does again.
 function(conclave_fuzzer name)
   cmake_parse_arguments(ARG "" "" "SOURCES;LIBS" ${ARGN})
-  if(CONCLAVE_FUZZ)
-    add_executable(${name} ${ARG_SOURCES})
-    target_compile_options(${name} PRIVATE -fsanitize=fuzzer)
-    target_link_options(${name} PRIVATE -fsanitize=fuzzer)
-    add_dependencies(fuzz_targets ${name})
-  else()
-    add_executable(${name} ${ARG_SOURCES} "${PROJECT_SOURCE_DIR}/tests/fuzz/replay.c")
-    add_test(NAME ${name} COMMAND ${name} "${PROJECT_SOURCE_DIR}/tests/fuzz/corpus/${name}")
-    set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 60)
-  endif()
+  add_executable(${name} ${ARG_SOURCES})
+  add_dependencies(fuzz_targets ${name})
   target_link_libraries(${name} PRIVATE ${ARG_LIBS} conclave_options)
+  set(seeds "${PROJECT_SOURCE_DIR}/tests/fuzz/corpus/${name}")
+  if(CONCLAVE_LIBFUZZER)
+    file(GLOB seeds CONFIGURE_DEPENDS "${seeds}") # libFuzzer refuses a directory that is missing
+    target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+    add_test(NAME ${name} COMMAND ${name} -runs=0 ${seeds})
+  else()
+    target_link_libraries(${name} PRIVATE conclave_fuzz_replay)
+    add_test(NAME ${name} COMMAND ${name} "${seeds}")
+  endif()
+  set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 120)
 endfunction()
 
 pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)

@@ -10,7 +10,7 @@
 #include "scheduler/reader/reader.h"
 #include "state_world.h"
 
-#define PATIENCE_MS 20000
+#define PATIENCE_MS 100000
 
 struct asked {
     bool done;

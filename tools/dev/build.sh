@@ -8,8 +8,9 @@ sets=(build)
 for preset in "$@"; do
     case $preset in
     release) ;;
-    dev | asan | tsan | coverage) sets+=(unit) ;;
-    fuzz | tidy) sets+=(unit lint) ;;
+    dev | coverage) sets+=(unit) ;;
+    asan | tsan | fuzz) sets+=(unit sanitizers) ;;
+    tidy) sets+=(unit lint) ;;
     *) usage_error "unknown preset '$preset'" ;;
     esac
 done

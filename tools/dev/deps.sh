@@ -21,8 +21,9 @@ packages_of() {
     package) echo openjdk-17-jdk-headless dpkg-dev ;;
     up) echo python3 ;; # for the first service; tasks do not have the PATH of the caller
     unit) echo libcmocka-dev procps ;;
-    lint) echo clang clang-format clang-tidy cppcheck libclang-rt-14-dev shellcheck git binutils iproute2 util-linux ;;
+    lint) echo clang clang-format clang-tidy cppcheck shellcheck git binutils iproute2 util-linux ;;
     integration) echo python3-pytest python3-kazoo python3-protobuf docker-compose bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs ;;
+    sanitizers) echo clang lld libclang-rt-14-dev binutils python3-pytest util-linux mount iproute2 ca-certificates ;;
     clients) echo ca-certificates curl procps ;;
     containers) echo crun runc skopeo umoci containernetworking-plugins iptables iproute2 docker-registry busybox-static zstd ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
@@ -128,7 +129,7 @@ apt_retry() {
     die "apt-get $1 failed three times"
 }
 
-[ $# -gt 0 ] || set -- build up unit lint integration clients java jepsen bench releases bare
+[ $# -gt 0 ] || set -- build up unit lint sanitizers integration clients java jepsen bench releases bare
 command -v dpkg-query >/dev/null && command -v apt-get >/dev/null ||
     die "this needs Debian 12 (bookworm) or a child of it: dpkg and apt-get are not here"
 

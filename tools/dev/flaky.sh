@@ -9,7 +9,7 @@ unit)
     build_preset dev
     ;;
 asan)
-    bash tools/dev/deps.sh build unit
+    bash tools/dev/deps.sh build unit sanitizers
     build_preset asan
     sanitizers_configure
     ;;

@@ -37,3 +37,9 @@ foreach(mode a b c d e)
 endforeach()
 add_test(NAME sim_f_3 COMMAND conclave_sim --seeds 1..25 --mode f --voters 3)
 set_tests_properties(sim_f_3 PROPERTIES LABELS sim TIMEOUT 400)
+
+# The short simulation of ./dev test quick: the first seeds of each mode.
+foreach(mode a b c d e f)
+  add_test(NAME sim_quick_${mode} COMMAND conclave_sim --seeds 1..5 --mode ${mode} --voters 3)
+  set_tests_properties(sim_quick_${mode} PROPERTIES LABELS sim-quick TIMEOUT 120)
+endforeach()
