@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""tidy.py BUILD_DIR [--deep]: clang-tidy over our C sources, on all cores, skipping what was clean before.
+"""tidy.py BUILD_DIR [--deep] [FILE...]: clang-tidy over our C sources, on all cores, skipping what was clean before.
 
 Its analyzer follows the paths through each function up to a number of steps. The default budget takes a tenth of the time of
 clang's own, so that a machine without a cache gets through. --deep takes clang's own: twenty minutes of two cores.
 
-A file is clean for good as long as its preprocessed text, its flags and the configuration stay the same. That is its key
-in the user's cache directory, which all checkouts share because the key does not hold their paths. Every other file is
-checked. Exit 1 if one has a finding.
+A file is clean for good as long as its text, the headers that it includes, its flags and the configuration stay the same.
+That is its key in the user's cache directory, which all checkouts share because the key does not hold their paths. The
+build knows the headers, so a file that was not built is always checked. With FILEs only those are checked, and a header
+through one source that includes it. Exit 1 if one has a finding.
 """
 import concurrent.futures
+import functools
 import hashlib
 import json
 import os
@@ -20,7 +22,7 @@ import sys
 import time
 
 CACHE_DAYS = 30
-FILE_LIMIT_S = 120
+FILE_LIMIT_S = 600
 SHORT_PATHS = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=20000"]
 # What gcc knows and clang does not, or what clang-tidy has no use for.
 DROPPED_FLAGS = {"-fno-common", "-Werror", "-c"}
@@ -56,20 +58,44 @@ def cache_open() -> pathlib.Path:
     return cache
 
 
-def key_of(entry: dict, flags: list, config: bytes, top: bytes) -> str:
-    made = subprocess.run(["clang", "-E", "-P", *flags, entry["file"]], cwd=entry["directory"], capture_output=True,
-                          timeout=FILE_LIMIT_S, check=False)
+def inputs_of(build: pathlib.Path) -> dict:
+    """For each source that was built, the files that the compiler read. The source itself comes first."""
+    listed = subprocess.run(["ninja", "-C", build, "-t", "deps"], capture_output=True, text=True, check=True).stdout
+    absolute = functools.cache(lambda name: os.path.normpath(build / name))
+    found = {}
+    for record in listed.split("\n\n"):
+        names = [absolute(line.strip()) for line in record.splitlines() if line.startswith(" ")]
+        if names:
+            found[names[0]] = list(dict.fromkeys(found.get(names[0], []) + names))
+    return found
+
+
+@functools.cache
+def digest_of(name: str) -> bytes:
+    return hashlib.sha256(pathlib.Path(name).read_bytes() if os.path.exists(name) else b"").digest()
+
+
+def key_of(entry: dict, flags: list, inputs: list, config: bytes, top: bytes) -> str:
     digest = hashlib.sha256(config)
     digest.update(json.dumps([entry["file"], flags]).encode().replace(top, b""))
-    digest.update(made.stdout.replace(top, b""))
-    # Line numbers matter to whoever reads a finding, not to a clean file: comments may move without a new run.
+    digest.update(b"".join(sorted(map(digest_of, inputs))))
     return digest.hexdigest()
 
 
-def check(entry: dict, config: bytes, cache: pathlib.Path, top: bytes, budget: list) -> tuple:
+def sources_for(names: list, entries: dict, inputs: dict) -> set:
+    """The named sources, and for each named header one source that includes it: its own, if it has one."""
+    chosen = set()
+    for name in map(os.path.abspath, names):
+        readers = [source for source in entries if name in inputs.get(source, [source])]
+        own = name.removesuffix(".h") + ".c"
+        chosen.update([name] if name in entries else [own] if own in readers else readers[:1])
+    return chosen
+
+
+def check(entry: dict, inputs: list, config: bytes, cache: pathlib.Path, top: bytes, budget: list) -> tuple:
     """(file, whether it is clean, what is wrong). A file that was clean in a deep run is clean in every run."""
     flags = flags_of(entry)
-    deep = cache / key_of(entry, flags, config, top)
+    deep = cache / key_of(entry, flags, inputs, config, top)
     mark = deep.with_name(deep.name + "-short") if budget else deep
     for known in {deep, mark}:
         if known.exists():
@@ -81,7 +107,7 @@ def check(entry: dict, config: bytes, cache: pathlib.Path, top: bytes, budget: l
     except subprocess.TimeoutExpired:
         return entry["file"], False, f"clang-tidy took more than {FILE_LIMIT_S} s"
     clean = ran.returncode == 0 and "warning:" not in ran.stdout and "error:" not in ran.stdout
-    if clean:
+    if clean and inputs:
         mark.touch()
     return entry["file"], clean, ran.stdout + ("" if clean else ran.stderr)
 
@@ -98,12 +124,19 @@ def main() -> int:
     if not entries:
         print("no source of ours is in the compilation database", file=sys.stderr)
         return 1
+    inputs = inputs_of(build)
+    if names := [word for word in sys.argv[2:] if word != "--deep"]:
+        entries = {source: entries[source] for source in sources_for(names, entries, inputs)}
     version = subprocess.run(["clang-tidy", "--version"], capture_output=True, check=True).stdout
     config = version + b"".join((top / name).read_bytes() for name in (".clang-tidy", "tests/.clang-tidy"))
     cache = cache_open()
     failed = 0
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        for name, clean, text in pool.map(lambda entry: check(entry, config, cache, str(top).encode(), budget), entries.values()):
+
+    def check_one(source: str) -> tuple:
+        return check(entries[source], inputs.get(source, []), config, cache, str(top).encode(), budget)
+
+    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        for name, clean, text in pool.map(check_one, entries):
             if not clean:
                 failed += 1
                 print(f"{name}:\n{text}")
