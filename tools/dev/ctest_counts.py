@@ -6,6 +6,7 @@ A cmocka program is one ctest test but many claims, so its own closing lines are
 program that died before them counts as one failure. The same holds for the lines of `pytest -v -rA`, and for a program
 whose last line is a closing line.
 """
+import os
 import re
 import sys
 import xml.etree.ElementTree as ElementTree
@@ -43,6 +44,9 @@ def main() -> int:
     passed = failed = skipped = 0
     for case in ElementTree.parse(path).getroot().iter("testcase"):
         own_passed, own_failed, left_out = count(case.get("status"), case.findtext("system-out") or "")
+        if os.environ.get("CONCLAVE_TIMES"):
+            with open(os.environ["CONCLAVE_TIMES"], "a", encoding="utf-8") as times:
+                times.write(f"{float(case.get('time', 0)):.1f}\t{label}/{case.get('name')}\n")
         if own_failed:
             print(last_words(case.get("name"), case.findtext("system-out") or ""))
         for what in left_out:

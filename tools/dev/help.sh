@@ -5,10 +5,11 @@ cat <<'TEXT'
 
   ./dev up                    install what is needed, build, start 3 masters and 3 agents here, run a first task
   ./dev test [AREA...]        install what is needed, build, run the tests; areas:
-                              lint unit asan fuzz sim integration clients jepsen secrets (all of them by default)
+                              lint unit asan fuzz tsan sim integration clients jepsen asan-clusters secrets (all by default)
+  ./dev test quick            the inner loop: build, lint the changed files, run the unit tests and a short simulation
   ./dev test clients --json   one JSON line a client (also: --rounds N)
 
-  ./dev deps [SET...]         install packages and nothing else; sets: build unit lint integration clients java jepsen bench releases bare (all)
+  ./dev deps [SET...]         install packages and nothing else; sets: build unit lint sanitizers integration clients java jepsen bench releases bare (all)
   ./dev build [PRESET...]     build a preset into build/PRESET: dev release asan tsan coverage fuzz tidy (release)
   ./dev package               build the Debian package, build/conclave.deb
   ./dev lint [--all]          formatter, clang-tidy, cppcheck, the linters of other languages, and our own checks

@@ -27,18 +27,27 @@ usage_error() {
     exit 64
 }
 
+# time_note SECONDS AREA/PROGRAM: keeps the time of one part of ./dev test.
+time_note() { [ -z "${CONCLAVE_TIMES:-}" ] || printf '%s\t%s\n' "$1" "$2" >>"$CONCLAVE_TIMES"; }
+
 # build_preset NAME: configures build/NAME once and builds it; silent unless it fails or something was compiled.
-build_preset() {
-    local preset=$1 log=$logs/build-$1.log
+# Two areas may want one preset at the same time: the second waits for the first.
+build_preset() (
+    local preset=$1 log=$logs/build-$1.log started cause
     mkdir -p "$logs"
-    if ! { cmake --preset "$preset" && cmake --build --preset "$preset" --parallel "$jobs"; } >"$log" 2>&1; then
+    exec 9>"$logs/build-$preset.lock"
+    flock 9
+    started=$SECONDS
+    if ! { cmake --preset "$preset" && cmake --build --preset "$preset" --parallel "$jobs"; } >"$log" 2>&1 9>&-; then
         tail -n 60 "$log" >&2
-        say "building preset '$preset' failed; the whole output is in ${log#"$CONCLAVE_TOP"/}"
+        cause=$(grep -aiE -m 1 'error[: ]|undefined reference' <(grep -av ' -o ' "$log") || tail -n 1 "$log")
+        say "set-up failed: preset $preset does not build (${log#"$CONCLAVE_TOP"/}): ${cause#"$CONCLAVE_TOP"/}"
         return 1
     fi
     sed -n '/^warning: the web page/p' "$log" >&2
+    [ $((SECONDS - started)) -lt 10 ] || time_note $((SECONDS - started)) "build/$preset"
     say "built: preset $preset"
-}
+)
 
 # build_release: the binary that `up`, the clients, jepsen and the benches run, at build/conclave.
 build_release() {
@@ -46,9 +55,17 @@ build_release() {
     ln -sfn release/conclave build/conclave
 }
 
-# sanitizers_configure: sets the options with which the programs of the asan preset are tested.
+# sanitizers_configure: sets the options with which the programs of the presets asan and tsan are tested.
+# By default ASan maps new shadow memory for each large block, and the tests of the store spend their time in page faults.
 sanitizers_configure() {
-    export ASAN_OPTIONS=detect_leaks=1:strict_string_checks=1 UBSAN_OPTIONS=print_stacktrace=1
+    export ASAN_OPTIONS=detect_leaks=1:strict_string_checks=1:allow_addr2line=1:clear_shadow_mmap_threshold=67108864
+    export UBSAN_OPTIONS=print_stacktrace=1:allow_addr2line=1
+}
+
+# at_fixed_addresses COMMAND [ARG...]: runs a command without random addresses, where the machine allows it. Debian 12's
+# sanitizers fail at random starts on kernels with many random bits, and addresses steer a fuzzer.
+at_fixed_addresses() {
+    if setarch -R true 2>/dev/null; then setarch -R "$@"; else "$@"; fi
 }
 
 # fetch_for_integration: downloads what the integration tests need, because they have no network in their namespaces.

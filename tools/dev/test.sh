@@ -1,24 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
-# ./dev test [AREA...] [--json] [ARG...]: installs what is missing, builds, runs the areas in two lanes and ends with
-# a line an area and 'N passed, N failed, N skipped'. Exit 1 if a test failed, if an area exited non-zero, ran no test or
-# skipped one that tests/allowed-skips does not name, or if the whole took longer than 65 minutes.
+# ./dev test [AREA...] [--json] [ARG...]: installs what is missing, builds, runs the areas in two lanes and ends with the
+# ten slowest programs, a line an area and 'N passed, N failed, N skipped'. Exit 1 if a test failed, if an area exited
+# non-zero, ran no test or skipped one that tests/allowed-skips does not name, or if the whole took longer than 65 minutes.
 # Arguments after a single AREA go to its runner. --json: the runner's JSON lines alone on stdout.
+# ./dev test quick: the areas for the inner loop.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
-all_areas=(lint unit asan fuzz sim integration clients jepsen secrets)
+all_areas=(lint unit asan fuzz tsan sim integration clients jepsen asan-clusters secrets)
+quick_areas=(lint-changed unit sim-quick)
 total_limit_s=3900
 
-# An area's share of that time: those of a lane add up to no more. asan and fuzz build their programs first.
+# A limit only ends an area that hangs. Each is at least three times what the area takes on two cores beside the other
+# lane, with the build of its preset.
 limit_of() {
     case $1 in
-    secrets) echo 100 ;;
-    unit) echo 250 ;;
-    sim) echo 300 ;;
+    secrets | sim-quick) echo 200 ;;
+    unit) echo 500 ;;
     clients | jepsen) echo 600 ;;
-    fuzz) echo 800 ;;
-    lint) echo 1100 ;;
-    asan) echo 1350 ;;
+    fuzz | tsan | sim | asan-clusters) echo 1000 ;;
+    lint | lint-changed | asan) echo 1800 ;;
     integration) echo 2500 ;;
     esac
 }
@@ -27,7 +28,8 @@ limit_of() {
 # lower priority, what they leave.
 lane_of() {
     case $1 in
-    integration | clients | jepsen) echo waits ;;
+    integration | clients | jepsen | asan-clusters) echo waits ;;
+    lint-changed) echo waits ;; # it needs one processor, and the unit tests leave some
     secrets) echo last ;; # it searches what all others have left
     *) echo works ;;
     esac
@@ -35,23 +37,11 @@ lane_of() {
 
 sets_of() {
     case $1 in
-    lint | fuzz) echo lint ;;
+    lint | lint-changed) echo lint ;;
+    asan | fuzz | tsan | asan-clusters) echo sanitizers ;;
     integration) echo integration java ;;
     clients) echo clients ;;
     jepsen) echo jepsen ;;
-    esac
-}
-
-has_runner() {
-    case $1 in
-    unit | asan) grep -qs 'LABELS.*unit' build/dev/tests/unit/CTestTestfile.cmake ;;
-    sim) grep -qs 'LABELS.*sim' build/dev/tests/sim/CTestTestfile.cmake ;;
-    integration) grep -qs 'LABELS.*integration' build/dev/tests/integration/CTestTestfile.cmake ;;
-    lint) [ -e tools/lint ] ;;
-    secrets) [ -e tests/access/leak_search.py ] ;;
-    fuzz) compgen -G 'tests/fuzz/fuzz_*.c' >/dev/null ;;
-    clients) [ -e tests/clients/run ] ;;
-    jepsen) [ -e jepsen/run ] ;;
     esac
 }
 
@@ -61,21 +51,23 @@ finish() {
     exit "$4"
 }
 
-areas=() pass_on=() json=
+areas=() pass_on=() json='' quick=''
 while [ $# -gt 0 ]; do
     case $1 in
     --json) json=1 pass_on+=(--json) ;;
+    quick) quick=1 areas+=("${quick_areas[@]}") ;;
     -*)
         pass_on+=("$@")
         break
         ;;
     *)
-        [[ " ${all_areas[*]} " == *" $1 "* ]] || usage_error "unknown area '$1'; areas: ${all_areas[*]}"
+        [[ " ${all_areas[*]} " == *" $1 "* ]] || usage_error "unknown area '$1'; areas: ${all_areas[*]}; or quick"
         areas+=("$1")
         ;;
     esac
     shift
 done
+[ -z "$quick" ] || [ ${#areas[@]} -eq ${#quick_areas[@]} ] || usage_error "quick takes no areas: name it alone"
 [ ${#pass_on[@]} -eq 0 ] || [ ${#areas[@]} -eq 1 ] || usage_error "options go to one area: name it alone"
 [ ${#areas[@]} -gt 0 ] || areas=("${all_areas[@]}")
 exec 3>&1
@@ -88,9 +80,25 @@ for area in "${areas[@]}"; do
         sets+=("$set_name")
     done
 done
-bash tools/dev/deps.sh "${sets[@]}"
-SECONDS=0
-build_preset dev || finish 0 1 0 1
+export CONCLAVE_TIMES=$logs/times.tsv
+: >"$CONCLAVE_TIMES"
+
+# set_up_failed CAUSE: ends the run before any area has begun.
+set_up_failed() {
+    echo "no area ran, because the set-up failed: $1"
+    finish 0 1 0 1
+}
+
+# The packages of the areas are installed while the program is built. The build looks for a JDK, so that comes before it.
+first_sets=(build unit)
+[[ " ${sets[*]} " != *" java "* ]] || first_sets+=(java)
+bash tools/dev/deps.sh "${first_sets[@]}" || set_up_failed "the packages for the build could not be installed"
+bash tools/dev/deps.sh "${sets[@]}" </dev/null &
+installing=$!
+built=1
+build_preset dev || built=
+wait "$installing" || set_up_failed "the packages of the areas could not be installed"
+[ -n "$built" ] || set_up_failed "the preset dev does not build; see ${logs#"$CONCLAVE_TOP"/}/build-dev.log"
 export CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave # The release has the same code, so it is not built again.
 export CONCLAVE_LEAK_LEDGER=$logs/leaks.jsonl
 : >"$CONCLAVE_LEAK_LEDGER"
@@ -107,13 +115,13 @@ run_area() {
     return "$code"
 }
 
-# judge_area AREA: runs it and writes 'SECONDS PASSED FAILED SKIPPED VERDICT' to AREA.result; no verdict: it passed.
+# cpu_seconds_of PID: the processor time of the children that this process has waited for, and of theirs.
+cpu_seconds_of() { awk -v ticks="$(getconf CLK_TCK)" '{ print int(($16 + $17) / ticks) }' "/proc/$1/stat"; }
+
+# judge_area AREA: runs it and writes 'SECONDS CPU_SECONDS PASSED FAILED SKIPPED VERDICT' to AREA.result; no verdict: it passed.
 judge_area() {
-    local area=$1 log=$logs/$1.log limit left started=$SECONDS code=0 judged verdict
-    if ! has_runner "$area"; then
-        echo "0 0 1 0 its runner is missing" >"$logs/$area.result"
-        return
-    fi
+    local area=$1 log=$logs/$1.log limit left started=$SECONDS code=0 judged verdict lane=$BASHPID cpu_before
+    cpu_before=$(cpu_seconds_of "$lane")
     limit=$(limit_of "$area")
     left=$((total_limit_s - SECONDS))
     [ "$limit" -le "$left" ] || limit=$((left > 1 ? left : 1))
@@ -125,7 +133,7 @@ judge_area() {
         run_area "$area" "$limit" >"$log" 2>&1 || code=$?
     fi
     judged=$(python3 tools/dev/judge.py "$area" "$code" "$limit" "$log" tests/allowed-skips)
-    echo "$((SECONDS - started)) $judged" >"$logs/$area.result"
+    echo "$((SECONDS - started)) $(($(cpu_seconds_of "$lane") - cpu_before)) $judged" >"$logs/$area.result"
     read -r _ _ _ verdict <<<"$judged"
     if [ -n "$verdict" ]; then
         tail -n 60 "$log"
@@ -162,10 +170,11 @@ trap - TERM INT HUP
 
 total_passed=0 total_failed=0 total_skipped=0 status=0 table=()
 for area in "${areas[@]}"; do
-    result=$(cat "$logs/$area.result" 2>/dev/null || echo "0 0 1 0 did not come to an end")
-    read -r seconds passed failed skipped verdict <<<"$result"
+    result=$(cat "$logs/$area.result" 2>/dev/null || echo "0 0 0 1 0 did not come to an end")
+    read -r seconds cpu_seconds passed failed skipped verdict <<<"$result"
     [ -z "$verdict" ] || status=1
-    table+=("$(printf '%-12s %5d s  %5d passed  %3d failed  %3d skipped%s' "$area" "$seconds" "$passed" "$failed" "$skipped" "${verdict:+  $verdict}")")
+    table+=("$(printf '%-13s %5d s  %5d s of CPU  %5d passed  %3d failed  %3d skipped%s' "$area" "$seconds" "$cpu_seconds" \
+        "$passed" "$failed" "$skipped" "${verdict:+  $verdict}")")
     total_passed=$((total_passed + passed)) total_failed=$((total_failed + failed)) total_skipped=$((total_skipped + skipped))
 done
 
@@ -174,5 +183,11 @@ if [ "$SECONDS" -gt "$total_limit_s" ]; then
     total_failed=$((total_failed + 1)) status=1
 fi
 echo
+echo "The slowest programs (all are in ${CONCLAVE_TIMES#"$CONCLAVE_TOP"/}):"
+LC_ALL=C sort -rn "$CONCLAVE_TIMES" | LC_ALL=C awk -F '\t' '$2 !~ /^build\// && ++shown <= 10 { printf "%7.1f s  %s\n", $1, $2 }'
+echo
 printf '%s\n' "${table[@]}"
+[ -z "$quick" ] || echo "Left out: the lint of other files, most seeds of sim, and asan, fuzz, tsan and all areas with clusters." \
+    "./dev test runs them."
+echo "It took $SECONDS s in all."
 finish "$total_passed" "$total_failed" "$total_skipped" "$status"
