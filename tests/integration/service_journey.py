@@ -150,6 +150,9 @@ def a_broken_update_goes_back_and_says_why() -> None:
     typed("conclave logs web --previous", "No module named http.sever")
     typed("conclave logs web.1.99", "conclave task history web.1.99", status=ERROR)
     typed("conclave why web", "No module named http.sever")
+    table = typed("conclave why web --machine a1").partition("MACHINE")[2]
+    check("127.0.0.21" in table and "127.0.0.22" not in table, f"only the machine of that name: {table}")
+    typed("conclave why web --machine nosuch", "note: ", "nosuch")
     typed("conclave history web", "failed: ", "+ environment.PAGE: (hidden)")
     typed("conclave history web --show-values", "+ environment.PAGE: two")
     typed("conclave status", "1 IN TROUBLE", "web: Version 3 was rolled back")

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "cli/client/lookup.h"
 #include "cli/service/commands.h"
 #include "cli/service/logs.h"
 #include "cli/term/list.h"
@@ -418,13 +419,23 @@ static void why_print(struct service_client *c, const ServiceView *view, const C
                     why->misfits[i]->text);
 }
 
+/* Returns the id of the agent that other commands find by this text. If they find none, says so and returns the text. */
+static const char *machine_named(struct service_client *c, const char *text) {
+    ProtobufCMessage *agent = NULL;
+    struct err err = {0};
+    int rc = lookup(&c->o, "agent", text, NULL, &c->arena, &agent, &err);
+    if (rc == ERR_NOT_FOUND) fprintf(stderr, "conclave: note: %s\n", err.text);
+    return rc ? text : lookup_text(agent, "id");
+}
+
 int why_main(int argc, char **argv) {
     struct service_client c = {.shows_only = true};
     const char *machine = NULL;
     uint64_t limit = 20, offset = 0;
     const struct flag table[] = {
         OPTION_FLAGS(c.o),
-        {"machine", FLAG_STRING, &machine, 1, 255, false, "AGENT", "show only this machine, by its host name or id"},
+        {"machine", FLAG_STRING, &machine, 1, 255, false, "AGENT",
+         "show only this machine, by its name, host name or id"},
         {"limit", FLAG_U64, &limit, 1, SERVICE_ROWS_MAX, false, "N", "show at most N machines (20)"},
         {"offset", FLAG_U64, &offset, 0, UINT32_MAX, false, "N", "skip the first N machines"},
         {0}};
@@ -438,7 +449,7 @@ int why_main(int argc, char **argv) {
     buf_init(&path, 4096);
     (void)buf_printf(&path, SERVICES_PATH "/%s/why?limit=%" PRIu64 "&offset=%" PRIu64 "%s", view->services[0]->name,
                      limit, offset, machine ? "&machine=" : "");
-    url_component(machine ? machine : "", &path);
+    url_component(machine ? machine_named(&c, machine) : "", &path);
     CHECK(buf_append_byte(&path, '\0') == 0);
     rc = service_get(&c, (const char *)path.data, &conclave__catalog__why__descriptor, &c.arena, &why);
     buf_done(&path);
