@@ -4,6 +4,7 @@
 
  - a page has at most 20,000 bytes
  - it states the present: no aim, and no commit hash outside the table of released formats
+ - its blocks of code are closed
  - every page of docs/ is in the README's table
  - a relative link leads to a file or a directory of the tree; check_references.py checks the heading behind it"""
 import posixpath
@@ -50,6 +51,8 @@ def links(page: str, text: str) -> Iterator[tuple[int, str]]:
 def page_faults(page: str, text: str, files: list[str]) -> Iterator[str]:
     if (size := len(text.encode())) > PAGE_BYTES_MAX:
         yield f"{page}: {size:,} bytes, more than {PAGE_BYTES_MAX:,}: split it by topic"
+    if len(re.findall(r"^ *```", text, re.M)) % 2:
+        yield f"{page}: a block of code lacks one of its fences"
     yield from wording_faults(page, text)
     for number, target in links(page, text):
         if not any(target in (name, ".") or name.startswith(target + "/") for name in files):

@@ -29,6 +29,7 @@ def test_a_good_page_passes(text):
 
 
 @pytest.mark.parametrize("text, fault", [
+    ("curl x\n```\n", "lacks one of its fences"),
     ("é" * 10_000 + "x", "20,001 bytes"),
     ("\nMeasured at 1a2b3c4.", "A.md:2: 1a2b3c4 looks like a commit hash"),
     ("`tests/releases/" + "1a" * 20 + "`", "commit hash"),

@@ -419,7 +419,7 @@ static void why_print(struct service_client *c, const ServiceView *view, const C
                     why->misfits[i]->text);
 }
 
-/* Returns the id of the agent that other commands find by this text. If they find none, says so and returns the text. */
+/* Returns the id of the agent that other commands find by this text. Without one it returns the text. */
 static const char *machine_named(struct service_client *c, const char *text) {
     ProtobufCMessage *agent = NULL;
     struct err err = {0};
