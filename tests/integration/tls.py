@@ -218,18 +218,21 @@ class Tls:
         with self.unharmed():
             master, agent = self.cluster.masters[0], self.cluster.agents[0]
             before = metric(master.host, "conclave_tls_reloads_total")
+            master.process.send_signal(signal.SIGHUP)       # Counted before the files change, which the master may notice by itself.
+            self.says(master, "tls_reloaded")
+            check(metric(master.host, "conclave_tls_reloads_total") == before + 1, "reloads are not counted")
             self.certificates.make("master", "--cluster-id", self.cluster.cluster_id, "--node", "1", "--days", "400", "--replace")
             self.certificates.make("agent", "--cluster-id", self.cluster.cluster_id, "--days", "400", "--replace")
             for node in (master, agent):
                 node.process.send_signal(signal.SIGHUP)
-                self.says(node, "tls_reloaded")
-            check(metric(master.host, "conclave_tls_reloads_total") == before + 1, "reloads are not counted")
-            check(metric(master.host, "conclave_tls_expires_seconds") < 401 * 86400, "the metric is of the certificate before")
+            self.says(agent, "tls_reloaded")
+            wait_until("the metric is of the new certificate", 10, lambda: metric(master.host, "conclave_tls_expires_seconds") < 401 * 86400)
             pathlib.Path(self.certificates.master(1)[3]).write_text("a slip of the hand\n")
             master.process.send_signal(signal.SIGHUP)
             self.says(master, "tls_reload_failed")
+            before = metric(master.host, "conclave_tls_reloads_total")
             self.certificates.make("master", "--cluster-id", self.cluster.cluster_id, "--node", "1", "--replace")
-            wait_until("noticed without a signal", 30, lambda: metric(master.host, "conclave_tls_reloads_total") == before + 2, 0.5)
+            wait_until("noticed without a signal", 30, lambda: metric(master.host, "conclave_tls_reloads_total") == before + 1, 0.5)
 
     def an_expiry_that_is_near_is_an_alarm(self) -> None:
         self.certificates.make("master", "--cluster-id", self.cluster.cluster_id, "--node", "2", "--days", "20", "--replace")

@@ -7,6 +7,7 @@ cat <<'TEXT'
   ./dev test [AREA...]        install what is needed, build, run the tests; areas:
                               lint unit asan fuzz tsan sim integration clients jepsen asan-clusters secrets (all by default)
   ./dev test quick            the inner loop: build, lint the changed files, run the unit tests and a short simulation
+  ./dev test integration ...  --only PATTERN: some programs; --record: measure their times for tests/costs.tsv
   ./dev test clients --json   one JSON line a client (also: --rounds N)
 
   ./dev deps [SET...]         install packages and nothing else; sets: build unit lint sanitizers integration clients java jepsen bench releases bare (all)

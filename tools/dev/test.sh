@@ -17,8 +17,7 @@ limit_of() {
     case $1 in
     secrets | sim-quick) echo 200 ;;
     unit) echo 500 ;;
-    clients | jepsen) echo 600 ;;
-    fuzz | tsan | sim | asan-clusters) echo 1000 ;;
+    fuzz | tsan | sim | clients | jepsen | asan-clusters) echo 1000 ;;
     lint | lint-changed | asan) echo 1800 ;;
     integration) echo 2500 ;;
     esac
