@@ -31,5 +31,5 @@ cat <<'TEXT'
   ./dev bare [--up-only]      the two commands again, in a bare Debian bookworm made by debootstrap
   ./dev clean                 remove build/
 
-docs/TESTING.md says what each of them claims.
+docs/TESTING.md and docs/CAMPAIGNS.md say what each of them claims.
 TEXT
