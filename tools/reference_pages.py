@@ -21,8 +21,9 @@ from pathlib import Path
 from source_rules import TOP, tracked
 
 sys.path.insert(0, str(TOP / "tests/lib"))
-from cluster import BINARY, Cluster, request, wait_until
+from cluster import Cluster, request, wait_until
 from enclosed import enclose
+from run_cli import BINARY
 
 COLUMNS = 120
 PATIENCE_S = 120
