@@ -9,10 +9,10 @@ import (
 )
 
 // certificates are of a cluster whose links have TLS, as that of an operator: a CA and what it signs, made by the binary.
-type certificates struct{ bin, dir string }
+type certificates struct{ bin, clusterID, dir string }
 
-func makeCertificates(bin, dir string) (*certificates, error) {
-	c := &certificates{bin: bin, dir: dir}
+func makeCertificates(bin, clusterID, dir string) (*certificates, error) {
+	c := &certificates{bin: bin, clusterID: clusterID, dir: dir}
 	return c, c.make("ca")
 }
 
@@ -26,12 +26,12 @@ func (c *certificates) make(arguments ...string) error {
 
 // master makes the certificate of master i and returns the flags of its process.
 func (c *certificates) master(i int) ([]string, error) {
-	return c.flags(fmt.Sprintf("master-%d", i)), c.make("master", "--cluster-id", clusterID, "--node", fmt.Sprint(i))
+	return c.flags(fmt.Sprintf("master-%d", i)), c.make("master", "--cluster-id", c.clusterID, "--node", fmt.Sprint(i))
 }
 
 // agent is the same for an agent.
 func (c *certificates) agent(name string) ([]string, error) {
-	return c.flags(name), c.make("agent", "--cluster-id", clusterID, "--name", name)
+	return c.flags(name), c.make("agent", "--cluster-id", c.clusterID, "--name", name)
 }
 
 func (c *certificates) flags(name string) []string {

@@ -18,7 +18,6 @@ import (
 )
 
 const (
-	clusterID       = "6a657073656e00000000000000000001"
 	electionTimeout = 300 * time.Millisecond
 	clientHost      = "client"
 	clientAddr      = "10.86.0.200"
@@ -27,6 +26,7 @@ const (
 // cluster is the system under test: masters m1.., agents a1.., and who looks at them.
 type cluster struct {
 	site     *host.Site
+	identity *identity
 	recorder *history.Recorder
 	masters  []*host.Process
 	agents   []*host.Process
@@ -76,10 +76,10 @@ type status struct {
 func masterAddr(i int) string { return fmt.Sprintf("10.86.0.%d", i) }
 func agentAddr(i int) string  { return fmt.Sprintf("10.86.0.%d", 100+i) }
 
-func openCluster(o options, dir string, recorder *history.Recorder) (*cluster, error) {
+func openCluster(o options, id *identity, dir string, recorder *history.Recorder) (*cluster, error) {
 	hosts := []host.Host{{Name: clientHost, Addr: clientAddr}}
 	var peers, links []string
-	c := &cluster{recorder: recorder, seen: map[int]status{}, damaged: map[int]bool{}, commits: make(chan struct{}, 1)}
+	c := &cluster{identity: id, recorder: recorder, seen: map[int]status{}, damaged: map[int]bool{}, commits: make(chan struct{}, 1)}
 	for i := 1; i <= o.masters; i++ {
 		hosts = append(hosts, host.Host{Name: fmt.Sprintf("m%d", i), Addr: masterAddr(i)})
 		peers = append(peers, fmt.Sprintf("%d=%s:5060", i, masterAddr(i)))
@@ -109,7 +109,7 @@ func openCluster(o options, dir string, recorder *history.Recorder) (*cluster, e
 		err = c.makeMachines(o)
 	}
 	if err == nil {
-		c.certificates, err = makeCertificates(o.bin, filepath.Join(dir, "tls"))
+		c.certificates, err = makeCertificates(o.bin, id.clusterID, filepath.Join(dir, "tls"))
 	}
 	for i := 1; i <= o.masters && err == nil; i++ {
 		err = c.addMaster(o, dir, i, strings.Join(peers, ","), exited)
@@ -124,8 +124,9 @@ func openCluster(o options, dir string, recorder *history.Recorder) (*cluster, e
 		if err = failed; err != nil {
 			break
 		}
+		endpoint := fmt.Sprintf("%s:%d", agentAddr(i), id.agentPort)
 		p, err = c.site.NewProcess(name, name, append([]string{o.bin, "agent", "--masters", strings.Join(links, ","),
-			"--listen", agentAddr(i), "--advertise", agentAddr(i)}, append(c.agentFlags(dir, i), tls...)...), exited)
+			"--listen", endpoint, "--advertise", endpoint}, append(c.agentFlags(dir, i), tls...)...), exited)
 		c.agents = append(c.agents, p)
 	}
 	for i := 0; i < o.masters && err == nil; i++ {
@@ -158,7 +159,7 @@ func (c *cluster) addMaster(o options, dir string, i int, peers string, exited f
 	if err != nil {
 		return err
 	}
-	p, err := c.site.NewProcess(name, name, append([]string{o.bin, "master", "--data-dir", data, "--cluster-id", clusterID,
+	p, err := c.site.NewProcess(name, name, append([]string{o.bin, "master", "--data-dir", data, "--cluster-id", c.identity.clusterID,
 		"--node", fmt.Sprint(i), "--peers", peers, "--open", "--segment-mb", segment}, append(append(o.snapshots(), o.timeouts()...), tls...)...), exited)
 	c.masters, c.data = append(c.masters, p), append(c.data, data)
 	return err

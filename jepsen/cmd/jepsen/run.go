@@ -223,11 +223,15 @@ func allowedSkips(path string) map[string]bool {
 
 // execute records one life of a cluster in the run's directory. An error makes it invalid; nothing is left behind.
 func (t *test) execute(ctx context.Context) error {
-	var err error
+	id, err := claimIdentity()
+	if err != nil {
+		return duringSetUp(err)
+	}
+	defer id.release()
 	if t.recorder, err = history.NewRecorder(t.path); err != nil {
 		return err
 	}
-	err = t.play(ctx)
+	err = t.play(ctx, id)
 	if t.cluster != nil {
 		if closed := t.cluster.site.Close(); closed != nil && err == nil {
 			err = closed
@@ -241,11 +245,11 @@ func (t *test) execute(ctx context.Context) error {
 }
 
 // play is the run from the first process to the last. An error makes the run invalid.
-func (t *test) play(ctx context.Context) error {
+func (t *test) play(ctx context.Context, id *identity) error {
 	t.recorder.Event("run", "options", edn.Map{"seed": t.seed, "workload": t.workloads, "faults": t.faults,
 		"seconds": int(t.seconds / time.Second), "masters": t.masters, "agents": t.agents, "bin": t.bin, "host-tasks": t.hostTasks()})
 	var err error
-	if t.cluster, err = openCluster(t.options, t.path, t.recorder); err != nil {
+	if t.cluster, err = openCluster(t.options, id, t.path, t.recorder); err != nil {
 		return duringSetUp(err)
 	}
 	watching, unwatch := context.WithCancel(ctx)

@@ -39,3 +39,17 @@ func TestACampaignEndsWithItsFirstSetUpThatFails(t *testing.T) {
 		t.Errorf("the cause is %v", g.err)
 	}
 }
+
+func TestClustersSideBySideShareNeitherIdNorPort(t *testing.T) {
+	var both [2]*identity
+	for i := range both {
+		var err error
+		if both[i], err = claimIdentity(); err != nil {
+			t.Fatal(err)
+		}
+		defer both[i].release()
+	}
+	if both[0].clusterID[:8] == both[1].clusterID[:8] || both[0].agentPort == both[1].agentPort {
+		t.Errorf("%+v and %+v", both[0], both[1])
+	}
+}
