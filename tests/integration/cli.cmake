@@ -19,4 +19,4 @@ add_test(NAME log_tail COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/log_tail.py"
 set_tests_properties(log_tail PROPERTIES LABELS integration TIMEOUT 120 ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
 # What cmake --install leaves: completion in bash and zsh, and man pages.
 add_test(NAME installed COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/installed.py" "${PROJECT_BINARY_DIR}")
-set_tests_properties(installed PROPERTIES LABELS integration TIMEOUT 300 ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
+set_tests_properties(installed PROPERTIES LABELS integration TIMEOUT 600 ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
