@@ -241,7 +241,9 @@ class Screens:
         expect(self.page.locator("td[data-label=Name] a")).to_have_text([*"abcdef", "stderr", "stdout"])
 
     def a_failed_version_and_a_waiting_copy_are_told_as_they_are(self) -> None:
-        self.cluster.put("miner", spec("exit 1", cpus=1))
+        failing = spec("exit 1", cpus=1)
+        failing["deploy"]["update_config"] = {"monitor": "1h"}      # On a crowded machine the copy outlives a short one.
+        self.cluster.put("miner", failing)
         self.tab.go("service?id=miner&tab=versions")
         self.tab.sees("It failed: miner.1.")
         self.cluster.service("miner", phase="steady")

@@ -23,7 +23,7 @@ def faults(text, page="docs/A.md"):
     "The id 0123456789abcdef0123456789abcdef, and the task 123e4567-e89b-12d3-a456-42661417400a.",
     "[a](FORMATS.md#b), [b](#here), [c](../src/), ![d](images/a%20b.png), [e](https://example.org/f.md)",
     "`[a](gone.md)`\n```\n[a](gone.md)\n```\n",
-], ids=["size", "words", "ids", "links", "code"])
+], ids=["fence", "size", "words", "ids", "links", "code"])
 def test_a_good_page_passes(text):
     assert faults(text) == []
 
