@@ -9,6 +9,7 @@
 #include "base/rng.h"
 #include "volume_random.h"
 #include "scheduler/state/state_private.h"
+#include "scheduler/state/volumes.h"
 #include "state_world.h"
 #include "wire/canonical.h"
 
@@ -54,7 +55,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
         if (step % 1000 == 999) state_begin_incarnation(w.state, state_incarnation(w.state) + 1, w.index);
         if (step % 20 == 0) state_records(w.state, once, met);
     }
-    /* What the random commands never set. */
+    /* What the random commands never set, or so seldom that it depends on the seed. */
     struct agent *agent = agent_get(w.state, state_agent_next(w.state, 0)->number);
     struct framework *framework = framework_get(w.state, state_framework_next(w.state, 0)->number);
     w.state->applied_n = w.state->incarnation = w.state->config.changed_n = w.state->config.open = 1;
@@ -64,6 +65,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     agent->revoked = true;
     text_set(&agent->machine_id, "machine");
     text_set(&framework->principal, "somebody");
+    text_set(&((struct volume *)(uintptr_t)state_volume_next(w.state, 0))->failure, "The target is full");
     state_records(w.state, once, met);
     for (enum record_kind kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
         const struct record_field *fields = record_fields(kind);

@@ -5,6 +5,7 @@
 # Toolchains must not fetch another version of themselves, nor change a lock file, behind our back.
 export GOTOOLCHAIN=local
 export GOFLAGS="-mod=readonly -buildvcs=false"
+export GOCACHE=${GOCACHE:-$PWD/build/go-cache} # One cache for lint, clients and jepsen, so that Go's own library is compiled once.
 export PIP_DISABLE_PIP_VERSION_CHECK=1
 export NPM_CONFIG_FUND=false NPM_CONFIG_AUDIT=false NPM_CONFIG_UPDATE_NOTIFIER=false
 if [ -z "${CMAKE_C_COMPILER_LAUNCHER:-}" ] && command -v ccache >/dev/null 2>&1; then
