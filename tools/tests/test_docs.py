@@ -23,7 +23,7 @@ def faults(text, page="docs/A.md"):
     "The id 0123456789abcdef0123456789abcdef, and the task 123e4567-e89b-12d3-a456-42661417400a.",
     "[a](FORMATS.md#b), [b](#here), [c](../src/), ![d](images/a%20b.png), [e](https://example.org/f.md)",
     "`[a](gone.md)`\n```\n[a](gone.md)\n```\n",
-], ids=["fence", "size", "words", "ids", "links", "code"])
+], ids=["size", "words", "ids", "links", "code"])
 def test_a_good_page_passes(text):
     assert faults(text) == []
 
@@ -38,7 +38,7 @@ def test_a_good_page_passes(text):
     ("```\n\n```\n[a](gone.md#b)", "A.md:4: the link leads to docs/gone.md"),
     ("[a]: ../sr", "leads to sr,"),
     ('<img src="images/gone.png">', "docs/images/gone.png"),
-], ids=["size", "hash", "whole hash", "table elsewhere", "aim", "link", "reference", "picture"])
+], ids=["fence", "size", "hash", "whole hash", "table elsewhere", "aim", "link", "reference", "picture"])
 def test_a_planted_fault_is_found(text, fault):
     [found] = faults(text)
     assert fault in found
