@@ -63,7 +63,7 @@ def _in_sentences(text: str) -> set:
 def _ci_types(command: str) -> bool:
     """A command of ./dev builds the program, so CI types it instead: by itself, or in a bare Debian."""
     scripts = _read(".ci/run") + _read("tools/dev/bare.sh")
-    return command.startswith("./dev ") and bool(re.search(rf"^ *(?:timeout|in_root) \d+ '?{re.escape(command)}(?:'$| \|\|)", scripts, re.M))
+    return command.startswith("./dev ") and bool(re.search(rf"^ *(?:step \w+|in_root) \d+ '?{re.escape(command)}'?$", scripts, re.M))
 
 
 class Readme:

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # ./dev test [AREA...] [--json] [ARG...]: installs what is missing, builds, runs the areas in two lanes and ends with the
-# ten slowest programs, a line an area and 'N passed, N failed, N skipped'. Exit 1 if a test failed, if an area exited
-# non-zero, ran no test or skipped one that tests/allowed-skips does not name, or if the whole took longer than 65 minutes.
+# ten slowest programs, the last lines of each area that failed, a line an area and 'N passed, N failed, N skipped'. Exit 1
+# if a test failed, if an area exited non-zero, ran no test or skipped one that tests/allowed-skips does not name, or if
+# the whole took longer than 65 minutes.
 # Arguments after a single AREA go to its runner. --json: the runner's JSON lines alone on stdout.
 # ./dev test quick: the areas for the inner loop.
 set -euo pipefail
@@ -135,7 +136,6 @@ judge_area() {
     echo "$((SECONDS - started)) $(($(cpu_seconds_of "$lane") - cpu_before)) $judged" >"$logs/$area.result"
     read -r _ _ _ verdict <<<"$judged"
     if [ -n "$verdict" ]; then
-        tail -n 60 "$log"
         say "--- $area: $verdict; the whole output is in ${log#"$CONCLAVE_TOP"/}"
     else
         grep -aE '^(SKIP |[0-9]+% tests passed|ok  |PASS$|=+ .* in [0-9])' "$log" | tail -n 5 || [ $? -eq 1 ]
@@ -167,11 +167,11 @@ lanes=($!)
 wait
 trap - TERM INT HUP
 
-total_passed=0 total_failed=0 total_skipped=0 status=0 table=()
+total_passed=0 total_failed=0 total_skipped=0 status=0 table=() red=()
 for area in "${areas[@]}"; do
     result=$(cat "$logs/$area.result" 2>/dev/null || echo "0 0 0 1 0 did not come to an end")
     read -r seconds cpu_seconds passed failed skipped verdict <<<"$result"
-    [ -z "$verdict" ] || status=1
+    [ -z "$verdict" ] || status=1 red+=("$area")
     table+=("$(printf '%-13s %5d s  %5d s of CPU  %5d passed  %3d failed  %3d skipped%s' "$area" "$seconds" "$cpu_seconds" \
         "$passed" "$failed" "$skipped" "${verdict:+  $verdict}")")
     total_passed=$((total_passed + passed)) total_failed=$((total_failed + failed)) total_skipped=$((total_skipped + skipped))
@@ -184,6 +184,10 @@ fi
 echo
 echo "The slowest programs (all are in ${CONCLAVE_TIMES#"$CONCLAVE_TOP"/}):"
 LC_ALL=C sort -rn "$CONCLAVE_TIMES" | LC_ALL=C awk -F '\t' '$2 !~ /^build\// && ++shown <= 10 { printf "%7.1f s  %s\n", $1, $2 }'
+for area in "${red[@]}"; do
+    printf '\nThe end of the output of %s:\n' "$area"
+    tail -n 60 "$logs/$area.log" | cut -c 1-400
+done
 echo
 printf '%s\n' "${table[@]}"
 [ -z "$quick" ] || echo "Left out: the lint of other files, most seeds of sim, and asan, fuzz, tsan and all areas with clusters." \
