@@ -30,7 +30,8 @@ packages_of() {
     bench) echo chromium etcd-server nghttp2-client util-linux procps git ;;
     java) echo openjdk-17-jdk-headless maven ca-certificates binutils openssl iproute2 procps util-linux ;;
     releases) echo libsmartcols-dev lz4 procps iproute2 git ;; # to build and run 5b80e55
-    bare) echo debootstrap ca-certificates git ;;
+    roots) echo mmdebstrap debootstrap debian-archive-keyring mount ;;
+    bare) echo debootstrap debian-archive-keyring ca-certificates git ;;
     *) usage_error "unknown set of packages '$1'" ;;
     esac
 }

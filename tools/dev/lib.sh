@@ -81,13 +81,23 @@ fetch_for_integration() {
 
 # debian_sources: 'URI SUITE COMPONENTS' for each of Debian's own archives that this machine's apt reads.
 debian_sources() {
-    apt-get indextargets --format '$(REPO_URI)|$(RELEASE)|$(COMPONENT)|$(ORIGIN)' 'Created-By: Packages' |
-        awk -F'|' '$4 == "Debian" && $2 ~ /^bookworm/ { print $1, $2, $3 }' | sort -u
+    apt-get indextargets --format '$(REPO_URI)|$(CODENAME)|$(COMPONENT)|$(ORIGIN)' 'Created-By: Packages' |
+        awk -F'|' '$4 == "Debian" { print $1, $2, $3 }' | sort -u
 }
 
-# debian_mirror: where this machine's apt gets bookworm from.
+# debian_mirror: a mirror of Debian's archive, which has all its suites. That is CONCLAVE_DEBIAN_MIRROR, or the one that
+# this machine's apt reads. Where apt reads none, as on Ubuntu, it is the one that debootstrap takes by default.
 debian_mirror() {
-    [ -n "$(debian_sources)" ] || apt-get -q update >&2
-    debian_sources | awk '$2 == "bookworm" && $3 == "main" { print $1; found = 1; exit } END { exit !found }' ||
-        die "this machine's apt knows no mirror of Debian bookworm"
+    local mirror=${CONCLAVE_DEBIAN_MIRROR:-}
+    if [ -z "$mirror" ]; then
+        [ -n "$(apt-get indextargets 'Created-By: Packages')" ] || apt-get -q update >&2
+        # Not 'mirror+file:', which cloud images use and only apt reads.
+        mirror=$(debian_sources | awk '$1 ~ /^https?:/ && $2 !~ /-/ && $3 == "main" && !found++ { print $1 }')
+    fi
+    if [ -z "$mirror" ]; then
+        bash "$CONCLAVE_TOP/tools/dev/deps.sh" roots
+        mirror=$(sed -nE 's/^DEF_MIRROR="(.*)"$/\1/p' /usr/sbin/debootstrap)
+    fi
+    [ -n "$mirror" ] || die "no mirror of Debian is known here: set CONCLAVE_DEBIAN_MIRROR to the URL of one"
+    printf '%s\n' "${mirror%/}"
 }

@@ -1,25 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
-# tools/dev/root.sh [PACKAGE...]: prints the directory of a Debian bookworm root that has these packages, for tests that
-# need a machine of their own: they lay an overlay over it and change nothing in it. Making it takes about half a minute
-# and the mirror that this machine's apt uses; after that it is kept, below ~/.cache, under a hash of its packages.
+# tools/dev/root.sh [--suite bookworm|trixie] [PACKAGE...]: prints the directory of a Debian root (bookworm by default) that
+# has these packages, for tests that need a machine of their own: they lay an overlay over it and change nothing in it.
+# Making it takes about half a minute and a mirror (debian_mirror in lib.sh); after that it is kept, below ~/.cache, under a
+# hash of its suite and packages.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
+suite=bookworm
+if [ "${1:-}" = --suite ]; then
+    suite=${2:-}
+    [[ $suite =~ ^(bookworm|trixie)$ ]] || usage_error "--suite takes bookworm or trixie, not '$suite'"
+    shift 2
+fi
 [ "$(id -u)" = 0 ] || die "making a Debian root needs root, for device files and owners"
 packages=$(printf '%s\n' "$@" | sort -u | paste -sd, -)
 cache=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/conclave
-root=$cache/root-$(printf 'bookworm %s' "$packages" | sha256sum | cut -c 1-16)
+root=$cache/root-$(printf '%s %s' "$suite" "$packages" | sha256sum | cut -c 1-16)
 
 mkdir -p "$cache"
 exec 9>"$root.lock"
 flock 9
 if [ ! -d "$root" ]; then
-    bash "$CONCLAVE_TOP/tools/dev/deps.sh" integration
+    bash "$CONCLAVE_TOP/tools/dev/deps.sh" roots
     mirror=$(debian_mirror)
-    say "making a Debian root with $packages (once, about half a minute)"
+    say "making a root of Debian $suite with $packages (once, about half a minute)"
     rm -rf --one-file-system "$root.part"
     mmdebstrap --variant=apt --dpkgopt=force-unsafe-io --aptopt='Acquire::Languages "none"' --aptopt='Acquire::Retries "3"' \
-        --include="$packages" bookworm "$root.part" "deb $mirror bookworm main" >"$root.log" 2>&1 || {
+        --keyring=/usr/share/keyrings/debian-archive-keyring.gpg ${packages:+"--include=$packages"} \
+        "$suite" "$root.part" "deb $mirror $suite main" >"$root.log" 2>&1 || {
         tail -n 20 "$root.log" >&2
         die "mmdebstrap failed; its whole output is in $root.log"
     }
