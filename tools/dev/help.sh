@@ -24,6 +24,7 @@ cat <<'TEXT'
   ./dev jepsen [ARG...]       real processes as hosts, real faults, a checked history
   ./dev campaign NAME         services, jobs, updates, volumes or moves under faults, judged from outside (--json)
   ./dev campaign convert      converts clusters of the real release 5b80e55, and compares every record
+  ./dev hosts [SCENARIO...]   the package on Debian's own kernel with systemd and control groups v2, under QEMU (--help)
   ./dev frameworks NAME       spark, singularity, cassandra, hadoop, flink or toil: a job through two killed leaders (--help)
   ./dev containers NAME       crash_matrix (resumable), or figures: the start of images and the cost of hostile tasks
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page, volume; on this machine's disk
