@@ -13,9 +13,11 @@
 #include "agent/api/nested_frames.h"
 #include "agent/config.h"
 #include "agent/engine/engine.h"
+#include "agent/halt/watch.h"
 #include "agent/host/strays.h"
 #include "agent/lifecycle/network_release.h"
 #include "agent/link/uplink.h"
+#include "base/check.h"
 #include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/exit_status.h"
@@ -26,6 +28,7 @@
 #include "base/text_file.h"
 #include "net/host_file.h"
 #include "net/http_upload.h"
+#include "net/tls_clock.h"
 #include "operator/files.h"
 
 #define LISTEN_TRIES    50 /* of 100 ms: the address of an agent that is just being replaced */
@@ -67,12 +70,14 @@ struct agent_process {
     struct volumes *volumes;
     struct engine *engine;
     struct agent_api *api;
+    struct halt_watch *halt;
     uv_signal_t term_signal, int_signal, hup_signal;
     uv_timer_t upkeep_timer; /* feeds the watchdog, and looks after the certificate */
     uv_timer_t strays_timer; /* looks whether they have ended */
 
     /* The end of the process. */
     int status; /* exit status */
+    int signal; /* that has asked for it; 0: none */
     bool stopping;
     bool gone;      /* its tasks were killed, and no later agent will release their networks */
     unsigned parts; /* still closing */
@@ -104,6 +109,7 @@ static void agent_stop(struct agent_process *a, int status) {
     uv_close((uv_handle_t *)&a->hup_signal, NULL);
     uv_close((uv_handle_t *)&a->upkeep_timer, NULL);
     uv_close((uv_handle_t *)&a->strays_timer, NULL);
+    halt_watch_close(a->halt);
     agent_api_close(a->api);
     engine_close(a->engine);
     volumes_close(a->volumes);
@@ -168,10 +174,16 @@ static void on_gone(void *ctx, const char *why) {
     agent_stop(a, EXIT_BAD_DATA);
 }
 
+static void on_may_end(void *ctx) {
+    struct agent_process *a = ctx;
+    log_event(LOG_INFO, "agent_stops", "signal=%d tasks=%zu go on", a->signal, engine_live(a->engine));
+    agent_stop(a, 0);
+}
+
 static void on_signal(uv_signal_t *handle, int signum) {
     struct agent_process *a = handle->data;
-    log_event(LOG_INFO, "agent_stops", "signal=%d tasks=%zu go on", signum, task_table_count(engine_tasks(a->engine)));
-    agent_stop(a, 0);
+    a->signal = signum;
+    if (!halt_watch_holds(a->halt)) on_may_end(a);
 }
 
 static void on_hangup(uv_signal_t *handle, int signum) {
@@ -186,6 +198,8 @@ static void on_upkeep_timer(uv_timer_t *timer) {
     notify_alive(&a->notify, clock_mono_ms());
     tls_poll(a->tls, clock_mono_ms(), false);
     uplink_tick(a->uplink, clock_mono_ms());
+    halt_watch_tick(a->halt);
+    if (a->signal) notify_needs_time(&a->notify);
 }
 
 /* Finds what runs here beside our own tasks, and offers that much less. *ret_changed: it is another amount now. */
@@ -301,6 +315,7 @@ static int http_open(struct agent_process *a, struct err *err) {
 static int agent_tls_open(struct agent_process *a, struct err *err) {
     struct tls_identity self = {.role = TLS_AGENT};
     if (a->config.cluster_id_set) memcpy(self.cluster_id, a->config.cluster_id, sizeof self.cluster_id);
+    tls_clock_await(&a->config.tls, &self, true, &a->notify);
     int rc = tls_open(&a->config.tls, &self, &a->tls, err);
     if (rc) return rc;
     if (!a->tls) {
@@ -424,6 +439,18 @@ static int api_start(struct agent_process *a, struct err *err) {
     return a->api ? 0 : err_set(err, ERR_NOMEM, "no memory");
 }
 
+static void halt_start(struct agent_process *a) {
+    const struct halt_watch_options options = {.loop = &a->loop,
+                                               .store = &a->store,
+                                               .scope = &a->scope,
+                                               .engine = a->engine,
+                                               .masters = uplink_masters(a->uplink),
+                                               .on_may_end = on_may_end,
+                                               .ctx = a};
+    a->halt = halt_watch_open(&options);
+    CHECK(a->halt); /* a few hundred bytes, at the start of the process */
+}
+
 static void signals_open(struct agent_process *a) {
     (void)uv_signal_init(&a->loop, &a->term_signal);
     (void)uv_signal_init(&a->loop, &a->int_signal);
@@ -460,6 +487,7 @@ static int parts_open(struct agent_process *a, struct err *err) {
     if (rc) goto close_engine;
     rc = api_start(a, err);
     if (rc) goto close_links;
+    halt_start(a);
     signals_open(a);
     return 0;
 close_links:

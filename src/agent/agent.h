@@ -11,6 +11,7 @@
  * says more about it. A module without I/O says "Pure" in its header.
  *
  *   api/api.h              the answers of the HTTP server
+ *   halt/request.h         the end of all tasks, when the host shuts down
  *   link/uplink.h          all talk with the leader
  *   engine/engine.h        orders, executors and recovery
  *   lifecycle/lifecycle.h  one container from its start to its last report

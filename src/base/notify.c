@@ -2,6 +2,7 @@
 #include "base/notify.h"
 
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -31,6 +32,16 @@ static void say(const struct notify *n, const char *text, int flags) {
 
 void notify_ready(const struct notify *n) {
     say(n, "READY=1", 0);
+}
+
+void notify_status(const struct notify *n, const char *text) {
+    char line[512];
+    (void)snprintf(line, sizeof line, "STATUS=%s", text);
+    say(n, line, MSG_DONTWAIT);
+}
+
+void notify_needs_time(const struct notify *n) {
+    say(n, "EXTEND_TIMEOUT_USEC=60000000", MSG_DONTWAIT);
 }
 
 void notify_alive(struct notify *n, uint64_t now_ms) {

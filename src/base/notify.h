@@ -19,6 +19,10 @@ struct notify {
 void notify_init(struct notify *ret);
 void notify_done(struct notify *n);
 void notify_ready(const struct notify *n);
+/* Sets the line that `systemctl status` shows; "" removes it. */
+void notify_status(const struct notify *n, const char *text);
+/* A stop goes on for another minute, whatever the unit's timeout is. */
+void notify_needs_time(const struct notify *n);
 /* Feeds the watchdog. The main loop calls it at least once a second. */
 void notify_alive(struct notify *n, uint64_t now_ms);
 

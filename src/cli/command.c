@@ -168,6 +168,10 @@ static const struct verb commands[] = {
     {"join-token", "create", join_token_create_main, .help = "make a token with which a host joins", .like = "token"},
     {"join-token", "ls", join_token_ls_main, .help = "list the join tokens", .like = "tokens"},
     {"join-token", "revoke", join_token_revoke_main, "NUMBER", .help = "make a join token useless"},
+    {"stop-tasks", NULL, stop_tasks_main, .help = "stop all tasks of this host, as before it shuts down",
+     .about =
+         "Each task gets its own signal and grace, and is reported as interrupted. It works without the agent too.\n"
+         "systemd runs this by itself. Under another init, run it with --shutdown before the agent is stopped."},
     {"master", NULL, master_main, .help = "run a master", .about = "A cluster has three or five of them."},
     {"members", "ls", members_ls_main, .help = "list the masters, their roles and how far each is behind",
      .like = "member masters peers server-members"},

@@ -132,14 +132,15 @@ static int load_key(SSL_CTX *context, const struct tls_file *file, const struct 
     return rc;
 }
 
-static int64_t ends_wall_s(const X509 *certificate) {
+static int64_t wall_s_of(const ASN1_TIME *time) {
     int days = 0, seconds = 0;
-    if (ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)) != 1) return 0;
+    if (ASN1_TIME_diff(&days, &seconds, NULL, time) != 1) return 0;
     return (int64_t)(clock_wall_ms() / 1000) + (int64_t)days * 86400 + seconds;
 }
 
 /* Checks our own chain as the other side will, for each side of a handshake that our role takes. */
-static int own_chain_check(SSL_CTX *context, enum tls_role role, const char *path, int64_t *ret_ends, struct err *err) {
+static int own_chain_check(SSL_CTX *context, enum tls_role role, const char *path, int64_t *ret_ends,
+                           struct tls_early *ret_early, struct err *err) {
     const int purposes[] = {X509_PURPOSE_SSL_CLIENT, X509_PURPOSE_SSL_SERVER};
     STACK_OF(X509) *above = NULL;
     X509 *leaf = SSL_CTX_get0_certificate(context);
@@ -154,10 +155,13 @@ static int own_chain_check(SSL_CTX *context, enum tls_role role, const char *pat
             if (X509_verify_cert(check) != 1)
                 rc = err_set(err, ERR_INVALID, "%.160s: %s", path,
                              X509_verify_cert_error_string(X509_STORE_CTX_get_error(check)));
+            if (rc && X509_STORE_CTX_get_error(check) == X509_V_ERR_CERT_NOT_YET_VALID)
+                *ret_early = (struct tls_early){wall_s_of(X509_get0_notBefore(X509_STORE_CTX_get_current_cert(check))),
+                                                X509_STORE_CTX_get_error_depth(check) == 0};
         }
         STACK_OF(X509) *chain = rc == 0 ? X509_STORE_CTX_get0_chain(check) : NULL;
         for (int k = 0; chain && k < sk_X509_num(chain); k++) {
-            int64_t ends = ends_wall_s(sk_X509_value(chain, k));
+            int64_t ends = wall_s_of(X509_get0_notAfter(sk_X509_value(chain, k)));
             if (*ret_ends == 0 || ends < *ret_ends) *ret_ends = ends;
         }
         X509_STORE_CTX_free(check);
@@ -218,7 +222,7 @@ static int load(struct tls *tls, struct err *err) {
     if (rc == 0 && tls_certificate_identity(SSL_CTX_get0_certificate(context), &self, err))
         rc = err_wrap(err, "%.120s", tls->cert.path);
     if (rc == 0) rc = own_identity_check(tls, &self, err);
-    if (rc == 0) rc = own_chain_check(context, self.role, tls->cert.path, &ends, err);
+    if (rc == 0) rc = own_chain_check(context, self.role, tls->cert.path, &ends, &tls->early, err);
     if (rc) {
         SSL_CTX_free(context);
         return rc;
@@ -234,6 +238,17 @@ static int load(struct tls *tls, struct err *err) {
 
 static bool given(const char *path) {
     return path && *path;
+}
+
+struct tls_early tls_too_early(const struct tls_files *files, const struct tls_identity *self) {
+    struct tls probe = {.ca.path = (char *)(uintptr_t)files->ca,
+                        .cert.path = (char *)(uintptr_t)files->cert,
+                        .key.path = (char *)(uintptr_t)files->key,
+                        .wanted = *self};
+    struct err err;
+    if (given(files->ca) && given(files->cert) && given(files->key) && load(&probe, &err) == 0)
+        SSL_CTX_free(probe.context);
+    return probe.early;
 }
 
 int tls_open(const struct tls_files *files, const struct tls_identity *self, struct tls **ret, struct err *err) {

@@ -80,6 +80,12 @@ struct tls; /* opaque */
  * and what to do. ERR_INVALID: some but not all are given, others may read the key, or a certificate is expired or of
  * another CA, cluster, role or node. ERR_NOT_FOUND, ERR_IO. */
 int tls_open(const struct tls_files *files, const struct tls_identity *self, struct tls **ret, struct err *err);
+struct tls_early {
+    int64_t until_wall_s; /* when a certificate of our chain begins; 0: all have begun, or something else is wrong */
+    bool own;             /* it is ours, and those of the CAs have begun */
+};
+/* Says whether tls_open would fail because of this host's clock. */
+struct tls_early tls_too_early(const struct tls_files *files, const struct tls_identity *self);
 /* For the dialling side alone, and for no link: believes every certificate and has none of its own. NULL without
  * memory. */
 struct tls *tls_open_blind(void);

@@ -22,6 +22,7 @@ struct tls {
     struct tls_identity self;
     SSL_CTX *context; /* connections hold their own */
     int64_t expires_wall_s;
+    struct tls_early early; /* of the last load */
     uint64_t polled_ms;
     bool failure_logged; /* since the files last changed */
     struct tls_stats stats;

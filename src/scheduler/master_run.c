@@ -17,6 +17,7 @@
 #include "base/version.h"
 #include "consensus/log/crash_mark.h"
 #include "net/host_file.h"
+#include "net/tls_clock.h"
 #include "net/zookeeper_server.h"
 #include "scheduler/node/leader_node.h"
 #include "scheduler/master.h"
@@ -156,6 +157,7 @@ int master_run(const struct master_config *config) {
     CHECK(uv_loop_init(&run.loop) == 0);
     notify_init(&run.notify);
     crash_mark_catch();
+    tls_clock_await(&config->tls, &(struct tls_identity){.role = TLS_MASTER}, !config->ca_key, &run.notify);
     int rc = share_out(&process.shares, &err);
     if (rc == 0) rc = zookeeper_open(&run, config, &process.shares, &err);
     if (rc == 0) rc = master_open(config, &process, &run.loop, &run.master, &err);

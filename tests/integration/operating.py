@@ -231,7 +231,7 @@ class Day:
         with self._subscribed("short") as framework:
             self._run(framework, {THREE: "short"})
             self._follow("See, end and bound the tasks of a host", HOST=THREE)
-            framework.update("short", "TASK_FAILED")
+            framework.update("short", "TASK_LOST")
             self._run(framework, {THREE: "bounded"})
             told = self._hosts[THREE].do("systemctl", "show", "--property=MemoryMax", "conclave-tasks-*.scope")
             check(re.search(r"=\d+$", told), f"the tasks are not bounded: {told}")

@@ -192,15 +192,19 @@ class SystemdService(Service):
         check(lines and all(priority == "6" and text.startswith("info ") for priority, text in lines), f"in the journal: {lines}")
 
     def scope_that_was_ended_is_made_again(self) -> None:
-        self._launch("ended")
+        """Its stop keeps the task's own grace. SIGKILL would else come after 90 s, and `do` does not wait so long."""
+        self._subscribe()
+        self.framework.run("ended", f"trap '' TERM; exec sleep {self.word}", {"kill_policy": {"grace_period": {"nanoseconds": 10**9}}})
+        wait_until("the task's process", 10, lambda: processes(self.word))
         self.manager.host.do("systemctl", "stop", "conclave-tasks-*.scope")
-        self.framework.update("ended", "TASK_FAILED")
+        told = self.framework.update("ended", "TASK_LOST")["message"]
+        check(told == "Command terminated with signal Killed: all tasks of its host were stopped", told)
         check(not processes(self.word), "the task's process lives on")
         self._launch("later")
         self.restart_touches_no_task()
 
     def shutdown_asks_tasks_to_end(self) -> None:
-        """With SIGTERM, and waits for them."""
+        """With SIGTERM, and waits for them. The leader hears of it before the agent ends."""
         self._subscribe()
         self.framework.run("last", "trap 'sleep 0.3; echo has ended in order; exit 0' TERM; echo begun; while :; do sleep 0.05; done")
         output = wait_until("the task writes", 10, lambda: [
@@ -208,6 +212,8 @@ class SystemdService(Service):
         with output[0].open(encoding="utf-8") as file:
             self.manager.stop()
             check("has ended in order" in file.read(), "the task was killed without a word")
+        told = self.framework.update("last", "TASK_LOST")["message"]
+        check(told == "Command exited with status 0: its host was shut down", told)
 
 
 def claims_of(cluster: Cluster, root: str) -> dict:

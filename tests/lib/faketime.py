@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gives a master another wall clock, by libfaketime. Its monotonic clock stays true."""
+"""Gives a master or an agent another wall clock, by libfaketime. Its monotonic clock stays true."""
 import glob
 
 from claims import check
@@ -18,6 +18,6 @@ def clock_fake(master: Node, ahead_s: int) -> None:
     libraries = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
     check(libraries, "libfaketime is missing: run ./dev deps integration")
     clock_set(master, ahead_s)
-    at = master.arguments.index("master") - 1
+    at = master.arguments.index("master" if "master" in master.arguments else "agent") - 1
     master.arguments[at:at] = ["env", f"LD_PRELOAD={libraries[0]}", f"FAKETIME_TIMESTAMP_FILE={master.dir.with_suffix('.clock')}",
                                "FAKETIME_CACHE_DURATION=1", "FAKETIME_DONT_FAKE_MONOTONIC=1", "NO_FAKE_STAT=1"]

@@ -88,8 +88,8 @@ static struct made random_launch(struct draw *draw, const struct state *state, c
 }
 
 static struct made random_report(struct draw *draw, const struct state *state, const struct task *task) {
-    static const uint32_t ends[] = {TASK_FAILED, TASK_FINISHED, TASK_LOST};
-    uint32_t kind = below(draw, 48), now = task->kill_wanted ? TASK_KILLED : kind < 3 ? ends[kind] : TASK_RUNNING;
+    static const uint32_t ends[] = {TASK_FAILED, TASK_FINISHED, TASK_LOST, TASK_KILLING, TASK_GONE};
+    uint32_t kind = below(draw, 48), now = task->kill_wanted ? TASK_KILLED : kind < 5 ? ends[kind] : TASK_RUNNING;
     return make_report(task->agent, state_framework(state, task->framework)->id, task->id, task->launch, now, now,
                        (uint8_t)below(draw, 200));
 }

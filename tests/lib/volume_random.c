@@ -105,5 +105,8 @@ struct made volume_random(struct draw *draw, const struct state *state) {
     if (kind == 0) return random_put(draw);
     if (kind < 7 && agent) return random_inventory(draw, state, agent);
     if (kind < 10 && agent && volume) return random_wish(draw, volume, agent);
+    if (kind == 10 && agent && state_keeps_volumes(state))
+        return MAKE(agent_shutdown, .agent = agent->number, .registered = agent->registered,
+                    .begun = below(draw, 4) != 0, .has_reboots = true, .reboots = below(draw, 2) != 0);
     return service_random(draw, state);
 }

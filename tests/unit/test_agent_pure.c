@@ -82,6 +82,27 @@ static void a_command_that_exits_0_is_running_then_finished(void **state) {
     assert_int_equal(w.state, WORKLOAD_ENDED);
 }
 
+static void a_halt_waits_for_clients_and_no_end_after_it_is_a_success(void **state) {
+    (void)state;
+    const struct workload_outcome halt = {.cause = KILL_HALT, .at_ms = 1000, .grace_ms = 50, .why = "the cause"};
+    const enum workload_event ends[] = {WORKLOAD_EXITED, WORKLOAD_SHIM_LOST, WORKLOAD_REBOOTED};
+    uint64_t wake;
+    for (size_t i = 0; i < 2 * sizeof ends / sizeof *ends; i++) {
+        struct workload w = running(5);
+        w.knows_gone = i % 2;
+        (void)step(&w, WORKLOAD_KILL, halt);
+        assert_true(supervisor_decide(&w, 0, 999, &wake) == SUPERVISOR_WAIT && wake == 1000);
+        assert_true(supervisor_decide(&w, 0, 1000, &wake) == SUPERVISOR_TERMINATE && wake == 1050);
+        struct workload_change c = step(&w, ends[i / 2], (struct workload_outcome){.exit.kind = EXIT_STATUS});
+        assert_int_equal(c.updates[0].state, i % 2 ? TASK_GONE : TASK_LOST);
+        assert_true(c.updates[0].reason == REASON_HALT && strstr(c.updates[0].text, ": the cause"));
+    }
+    struct workload hurried = running(5);
+    (void)step(&hurried, WORKLOAD_KILL, halt);
+    (void)step(&hurried, WORKLOAD_KILL, (struct workload_outcome){.cause = KILL_ORDER, .at_ms = 100, .grace_ms = 10});
+    assert_true(supervisor_decide(&hurried, 0, 100, &wake) == SUPERVISOR_TERMINATE && wake == 110);
+}
+
 static void an_end_seen_before_the_start_reports_both_in_order(void **state) {
     (void)state;
     struct workload w;
@@ -341,6 +362,7 @@ int main(void) {
         cmocka_unit_test(another_cluster_is_refused_at_any_term),
         cmocka_unit_test(a_fence_file_with_any_flipped_bit_is_refused),
         cmocka_unit_test(a_command_that_exits_0_is_running_then_finished),
+        cmocka_unit_test(a_halt_waits_for_clients_and_no_end_after_it_is_a_success),
         cmocka_unit_test(an_end_seen_before_the_start_reports_both_in_order),
         cmocka_unit_test(a_killed_command_is_killed_whatever_its_status),
         cmocka_unit_test(a_kill_before_the_start_ends_the_task_unstarted),

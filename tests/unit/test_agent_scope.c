@@ -4,19 +4,15 @@
 #include "../lib/cmocka_all.h"
 
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "agent/host/systemd_scope.h"
 #include "agent/host/tasks_scope.h"
 #include "agent/common/tree.h"
-#include "base/text_file.h"
 
 static char root[64];
 
@@ -50,13 +46,6 @@ static void group_make(const char *name) {
         assert_true(fd >= 0);
         (void)close(fd);
     }
-}
-
-static bool comm_is(pid_t pid, const char *name) {
-    char file[32], text[32];
-    (void)snprintf(file, sizeof file, "/proc/%d/comm", (int)pid);
-    size_t len = text_file_read(AT_FDCWD, file, text, sizeof text);
-    return len == strlen(name) + 1 && strncmp(text, name, len - 1) == 0;
 }
 
 static struct tasks_scope scope_of(const char *self) {
@@ -133,36 +122,6 @@ static void where_no_place_can_be_had_tasks_stay_with_the_agent(void **state) {
     tasks_scope_close(&s);
 }
 
-/* Whether the only process in the scope of an agent that ends is told to end, too. */
-static bool is_ended_with_the_scope(const char *program) {
-    char pid_text[16];
-    pid_t pid = fork();
-    if (pid == 0) {
-        (void)prctl(PR_SET_NAME, program);
-        for (;;)
-            (void)pause();
-    }
-    while (!comm_is(pid, program))
-        (void)usleep(1000);
-    int fd = open(path("cgroup.procs"), O_WRONLY | O_CREAT | O_TRUNC, 0600);
-    int n = snprintf(pid_text, sizeof pid_text, "%d\n", (int)pid);
-    assert_int_equal(write(fd, pid_text, (size_t)n), n);
-    (void)close(fd);
-    struct tasks_scope s = {.n = 1, .systemd = true};
-    (void)snprintf(s.dirs[0], sizeof s.dirs[0], "%s", root);
-    tasks_scope_close(&s);
-    int status;
-    (void)kill(pid, SIGKILL); /* comes behind a SIGTERM, which ends it first */
-    assert_int_equal(waitpid(pid, &status, 0), pid);
-    return WTERMSIG(status) == SIGTERM;
-}
-
-static void an_empty_scope_ends_with_the_agent_but_no_task_does(void **state) {
-    (void)state;
-    assert_true(is_ended_with_the_scope("sleep"));
-    assert_false(is_ended_with_the_scope("conclave-shim")); /* somebody has killed the sleeping process */
-}
-
 /* A launch waits for systemd meanwhile, and the whole agent with it. */
 static void a_place_that_cannot_be_made_again_is_not_tried_for_each_launch(void **state) {
     (void)state;
@@ -198,14 +157,14 @@ static void malformed_lines_have_no_place(void **state) {
 
 static void the_innermost_unit_says_whether_it_is_a_service(void **state) {
     (void)state;
-    assert_true(systemd_service_is("/system.slice/conclave-agent.service"));
-    assert_true(systemd_service_is("/system.slice/conclave-agent.service/below"));
-    assert_true(systemd_service_is("/user.slice/user-7.slice/user@7.service/app.slice/agent.service"));
-    assert_false(systemd_service_is("/user.slice/user-7.slice/user@7.service/app.slice/terminal.scope"));
-    assert_false(systemd_service_is("/user.slice/user-7.slice/user@7.service/app.slice"));
-    assert_false(systemd_service_is("/system.slice/box.scope"));
-    assert_false(systemd_service_is("/"));
-    assert_false(systemd_service_is(""));
+    assert_non_null(systemd_service_of("/system.slice/conclave-agent.service"));
+    assert_non_null(systemd_service_of("/system.slice/conclave-agent.service/below"));
+    assert_non_null(systemd_service_of("/user.slice/user-7.slice/user@7.service/app.slice/agent.service"));
+    assert_null(systemd_service_of("/user.slice/user-7.slice/user@7.service/app.slice/terminal.scope"));
+    assert_null(systemd_service_of("/user.slice/user-7.slice/user@7.service/app.slice"));
+    assert_null(systemd_service_of("/system.slice/box.scope"));
+    assert_null(systemd_service_of("/"));
+    assert_null(systemd_service_of(""));
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -215,7 +174,6 @@ int main(void) {
         T(tasks_do_not_leave_a_container),
         T(v1_leaves_the_managers_hierarchy_and_keeps_the_limits),
         T(where_no_place_can_be_had_tasks_stay_with_the_agent),
-        T(an_empty_scope_ends_with_the_agent_but_no_task_does),
         T(a_place_that_cannot_be_made_again_is_not_tried_for_each_launch),
         T(malformed_lines_have_no_place),
         T(the_innermost_unit_says_whether_it_is_a_service),

@@ -10,7 +10,8 @@ import { Charts } from '../parts/charts.js';
 
 export const machineTone = (machine) => (machine.status !== 'active' ? 'bad' : machine.reason ? 'warn' : 'plain');
 
-export function machineState({ status: word, connected, drained }) {
+export function machineState({ status: word, connected, drained, shutdown }) {
+  if (shutdown && word === 'active') return connected ? 'shutting-down' : 'shut-down';
   if (word !== 'active') return word;
   return connected === false ? 'disconnected' : drained ? 'drained' : word;
 }

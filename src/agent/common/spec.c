@@ -11,6 +11,8 @@
 
 #define HEAD SEALED_HEAD
 
+static const char stopped[] = "stopped"; /* stands behind the text, where the last release does not look */
+
 /* As sealed_check; besides, the body must end with a NUL. */
 static int unseal(const char *data, size_t len, uint32_t magic, struct err *err) {
     int rc = sealed_check(data, len, magic, err);
@@ -183,6 +185,7 @@ size_t exit_record_encode(const struct exit_record *r, uint8_t ret[EXIT_RECORD_M
     int n = snprintf((char *)ret + HEAD, EXIT_RECORD_MAX - HEAD, "%d %d %d %llu %s", (int)r->kind, r->code, r->oom,
                      (unsigned long long)r->at_ms, r->text);
     size_t len = HEAD + (size_t)n + 1; /* the text is bounded, so nothing was cut */
+    if (r->stopped) memcpy(ret + len, stopped, sizeof stopped), len += sizeof stopped;
     sealed_close(ret, len, EXIT_MAGIC);
     return len;
 }
@@ -198,6 +201,8 @@ int exit_record_decode(char *data, size_t len, struct exit_record *ret, struct e
         return err_set(err, ERR_CORRUPT, "malformed exit record");
     r.kind = (enum workload_exit)kind;
     r.oom = oom != 0;
+    const char *more = data + HEAD + strlen(data + HEAD) + 1;
+    r.stopped = more < data + len && strcmp(more, stopped) == 0;
     r.at_ms = at;
     (void)snprintf(r.text, sizeof r.text, "%s", text_at ? data + HEAD + text_at : "");
     *ret = r;

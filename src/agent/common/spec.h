@@ -8,7 +8,7 @@
  * library.
  *
  *   The spec's body is "key=value" NUL "key=value" NUL ...
- *   The exit record's body is "KIND CODE OOM TIME TEXT" NUL.
+ *   The exit record's body is "KIND CODE OOM TIME TEXT" NUL, and may go on with "stopped" NUL.
  *
  * Neither file needs to survive a reboot, but an exit record that does is used. A torn one is refused, never guessed.
  * Pure. */
@@ -97,6 +97,7 @@ struct exit_record {
     enum workload_exit kind;
     int code;
     bool oom;       /* a process of the task was killed for memory */
+    bool stopped;   /* the shim was told to stop the task before that had ended */
     uint64_t at_ms; /* the host's monotonic clock */
     char text[EXIT_TEXT_MAX];
 };

@@ -34,6 +34,7 @@ struct engine {
     struct engine_stats stats;
     uv_check_t turn_check;
     uv_timer_t second_timer;
+    enum halt halt;
     bool flush_wanted; /* at the end of this turn of the loop */
     bool failed;       /* options.on_fatal was called */
     bool closing;
@@ -148,6 +149,9 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     task->name = strdup(info->name);
     task->role = strdup(launched->role ? launched->role : plan_role(info));
     task->grace_ms = plan_grace_ms(info);
+    task->copy = launched->copy;
+    task->drain_ms = launched->drain_ms;
+    task->workload.knows_gone = launched->knows_gone;
     if (executor_is_custom(info->executor)) return task->name && task->role;
     container_describe(task, info);
     task->completion_ms = plan_completion_ms(info);
@@ -199,6 +203,11 @@ static int container_launch(struct engine *e, const struct launch *launch, struc
                                       .groups = &e->options.scope->groups,
                                       .endpoint = e->options.endpoint};
     char path[CONTAINER_PATH_MAX];
+    char why[WORKLOAD_TEXT_MAX];
+    if (e->halt) {
+        (void)snprintf(why, sizeof why, "It was not started: %s", halt_why(e->halt));
+        return refuse(refusal, workload_halted_state(launch->tasks[0].knows_gone), REASON_HALT, why);
+    }
     if (task_table_count(e->tasks) >= e->options.tasks_max)
         return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED,
                       e->options.few_files ? "The agent holds as many tasks as its limit of open files permits"
@@ -208,7 +217,6 @@ static int container_launch(struct engine *e, const struct launch *launch, struc
     int rc = container_prepare(&host, path, launch, refusal);
     if (rc == ERR_IO) host_watch_start_failed(e->host, refusal->text);
     if (rc) return rc;
-    char why[WORKLOAD_TEXT_MAX];
     if (!e->options.volumes || volumes_admit(e->options.volumes, &launch->tasks[0], why) == 0)
         return container_add(e, path, launch, refusal);
     (void)container_dir_discard(e->store->work_fd, path, NULL);
@@ -312,6 +320,16 @@ void engine_force_all(struct engine *e) {
         runner_signal(task, SHIM_FORCE);
 }
 
+void engine_halt(struct engine *e, enum halt halt, bool drains) {
+    e->halt = halt;
+    host_watch_judge(e->host); /* The leader hears this first, so it puts no replacement here. */
+    if (!halt) return;
+    executors_halt(e->executors, halt);
+    for (struct instance *task = NULL; (task = task_table_next(e->tasks, task));)
+        if (!executor_id_of(task->key.task_id) && !(task->parent && task->parent->custom))
+            lifecycle_halt(e->lifecycle, task, halt, UINT64_MAX, drains);
+}
+
 void engine_report_again(struct engine *e) {
     for (struct instance *task = NULL; (task = task_table_next(e->tasks, task));)
         if (!engine_task_busy(task)) reporter_repeat(e->reporter, task);
@@ -334,6 +352,13 @@ struct hash128 engine_digest(const struct engine *e) {
             sum = hash128_add(sum,
                               task_digest(t->key.framework_id, t->key.task_id, t->key.launch, t->updates.acked.state));
     return sum;
+}
+
+size_t engine_live(const struct engine *e) {
+    size_t n = 0;
+    for (const struct instance *t = task_table_next(e->tasks, NULL); t; t = task_table_next(e->tasks, t))
+        n += t->workload.state != WORKLOAD_ENDED;
+    return n;
 }
 
 struct executors *engine_executors(const struct engine *e) {
@@ -421,6 +446,7 @@ static int parts_open(struct engine *e, struct err *err) {
         .store = o->store, .tasks = e->tasks, .ip = o->ip, .send = on_send, .on_due = on_report_due, .ctx = e};
     const struct host_watch_options host = {.store = o->store,
                                             .tasks = e->tasks,
+                                            .halt = &e->halt,
                                             .tasks_max = o->tasks_max,
                                             .few_files = o->few_files,
                                             .on_changed = on_host_changed,

@@ -66,6 +66,11 @@ struct engine_stats {
 int engine_open(const struct engine_options *options, struct engine **ret, struct err *err);
 /* Orders every shim to kill its task at once. Nothing is reported, so call it only before engine_close. */
 void engine_force_all(struct engine *e);
+/* Stops every task with its own signal and grace, and refuses launches until it is called with HALT_NONE. `drains`: a
+ * leader listens, so the clients of copies get their time. */
+void engine_halt(struct engine *e, enum halt halt, bool drains);
+/* How many tasks have not ended. */
+size_t engine_live(const struct engine *e);
 /* Stops watching; tasks go on. Then run the loop until idle and call engine_free. */
 void engine_close(struct engine *e);
 void engine_free(struct engine *e);

@@ -167,7 +167,8 @@ static struct workload_update end_of_tasks(const struct executor *x) {
     bool timed_out = x->kill_reason != REASON_NONE;
     if (s && s->has_reason && (int)s->reason != REASON_COMMAND_FAILED) end.reason = (int)s->reason;
     if (timed_out) end.reason = x->kill_reason;
-    if (timed_out || (end.state != TASK_KILLED && end.state != TASK_LOST)) end.state = TASK_FAILED;
+    if (timed_out || (end.state != TASK_KILLED && end.state != TASK_LOST && end.state != TASK_GONE))
+        end.state = TASK_FAILED;
     (void)snprintf(end.text, sizeof end.text, "The task's executor has ended: %s",
                    timed_out         ? "It did not subscribe within the agent's --executor-seconds"
                    : s && s->message ? s->message
@@ -221,14 +222,19 @@ static void end_plan(struct executor *x, uint64_t at_ms, uint64_t grace_ms) {
     x->all->options.on_due(x->all->options.ctx);
 }
 
-bool executors_drain(struct executors *all, const struct instance *executor, uint64_t grace_ms, uint64_t max_ms) {
-    struct executor *x = executor->custom_executor ? executor_to_end(all, executor) : NULL;
+static uint64_t longest_grace(const struct executor *x) {
     uint64_t longest = 0;
-    if (!x) return false;
     for (const struct member *m = NULL; (m = member_next(x, m));) {
         uint64_t own = supervisor_grace(m->kill_wanted ? m->grace_ms : UINT64_MAX, m->task->grace_ms);
         if (own > longest) longest = own;
     }
+    return longest;
+}
+
+bool executors_drain(struct executors *all, const struct instance *executor, uint64_t grace_ms, uint64_t max_ms) {
+    struct executor *x = executor->custom_executor ? executor_to_end(all, executor) : NULL;
+    if (!x) return false;
+    uint64_t longest = longest_grace(x);
     end_plan(x, clock_mono_ms() + (longest < max_ms ? longest : max_ms), grace_ms);
     return true;
 }
@@ -253,6 +259,23 @@ bool executors_kill(struct executors *all, struct instance *task, uint64_t grace
     m->kill_sent = false;
     m->grace_ms = grace_ms;
     return true;
+}
+
+void executors_halt(struct executors *all, enum halt halt) {
+    char text[WORKLOAD_WHY_MAX];
+    (void)snprintf(text, sizeof text, "It was not started: %s", halt_why(halt));
+    members_bind(all);
+    for (struct executor *x = NULL; (x = executor_next(all, x));) {
+        uint64_t own = supervisor_grace(UINT64_MAX, x->instance->grace_ms), longest = longest_grace(x);
+        for (struct member *m = NULL; (m = member_next(x, m));)
+            if (!m->delivered)
+                member_end(all, m, workload_halted_state(m->task->workload.knows_gone), REASON_HALT, text);
+        if (x->instance->custom_executor)
+            lifecycle_halt(all->options.lifecycle, x->instance, halt, own > longest ? own : longest, false);
+        else
+            end_plan(x, UINT64_MAX, UINT64_MAX);
+    }
+    all->options.on_due(all->options.ctx);
 }
 
 void executors_message(struct executors *all, const Conclave__Link__ExecutorMessage *message) {

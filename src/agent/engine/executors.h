@@ -40,6 +40,9 @@ void executors_forget(struct executors *all, struct instance *task);
 bool executors_kill(struct executors *all, struct instance *task, uint64_t grace_ms);
 /* Ends a live custom executor after its tasks' grace periods, of at most `max_ms`. Returns false for anything else. */
 bool executors_drain(struct executors *all, const struct instance *executor, uint64_t grace_ms, uint64_t max_ms);
+/* Ends every executor because of a halt, and the tasks that they have not got yet. A custom executor has the longest
+ * grace of its tasks, if that is longer than its own. The caller ends the tasks that have containers. */
+void executors_halt(struct executors *all, enum halt halt);
 /* Passes a framework's message on, or drops it. */
 void executors_message(struct executors *all, const Conclave__Link__ExecutorMessage *message);
 

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
@@ -23,13 +24,13 @@ bool systemd_runs(void) {
 }
 
 /* The innermost unit in the path decides: a terminal's scope lies below the service of its user's manager. */
-bool systemd_service_is(const char *group) {
-    bool service = false;
+const char *systemd_service_of(const char *group) {
+    const char *service = NULL;
     for (const char *at = group; *at; at += strcspn(at, "/")) {
         at += strspn(at, "/");
         size_t len = strcspn(at, "/");
-        if (len > 8 && memcmp(at + len - 8, ".service", 8) == 0) service = strncmp(at, "user@", 5) != 0;
-        if (len > 6 && memcmp(at + len - 6, ".scope", 6) == 0) service = false;
+        if (len > 8 && memcmp(at + len - 8, ".service", 8) == 0) service = strncmp(at, "user@", 5) != 0 ? at : NULL;
+        if (len > 6 && memcmp(at + len - 6, ".scope", 6) == 0) service = NULL;
     }
     return service;
 }
@@ -69,7 +70,7 @@ static int child_wait(pid_t pid) {
     return status;
 }
 
-/* Runs it to its end; *ret: the first line that it wrote. */
+/* Runs it to its end; *ret: the first line that it wrote, also if it has failed. */
 static int command_run(const char *const argv[], char *ret, size_t size, struct err *err) {
     int fd = memfd_create("output", MFD_CLOEXEC); /* a pipe would stay open in what the command leaves behind */
     if (fd < 0) return err_sys(err, errno, "running %s", argv[0]);
@@ -85,16 +86,23 @@ static int command_run(const char *const argv[], char *ret, size_t size, struct 
     return status ? err_set(err, ERR_IO, "%s says: %.180s", argv[0], ret) : 0;
 }
 
+static const char *own_manager(void) {
+    return geteuid() == 0 ? "--system" : "--user";
+}
+
+static int property_read(const char *unit, const char *property, char *ret, size_t size, struct err *err) {
+    const char *const argv[] = {
+        "systemctl", own_manager(), "--no-ask-password", "show", "--value", "--property", property, unit, NULL};
+    return command_run(argv, ret, size, err);
+}
+
+static bool property_is(const char *unit, const char *property, const char *value) {
+    char text[256];
+    return property_read(unit, property, text, sizeof text, NULL) == 0 && strcmp(text, value) == 0;
+}
+
 static int group_find(const char *unit, char *ret_group, size_t size, struct err *err) {
-    const char *const argv[] = {"systemctl",
-                                geteuid() == 0 ? "--system" : "--user",
-                                "--no-ask-password",
-                                "show",
-                                "--value",
-                                "--property=ControlGroup",
-                                unit,
-                                NULL};
-    return command_run(argv, ret_group, size, err);
+    return property_read(unit, "ControlGroup", ret_group, size, err);
 }
 
 int systemd_scope_open(const char *unit, const char *directory, char *ret_group, size_t size, struct err *err) {
@@ -107,7 +115,7 @@ int systemd_scope_open(const char *unit, const char *directory, char *ret_group,
                    strpbrk(directory, "\"\\") ? "/" : directory);
     const char *const argv[] = {
         "systemd-run",
-        geteuid() == 0 ? "--system" : "--user",
+        own_manager(),
         "--scope",
         "--quiet",
         "--no-ask-password",
@@ -126,4 +134,70 @@ int systemd_scope_open(const char *unit, const char *directory, char *ret_group,
     if (rc == 0) rc = group_find(unit, ret_group, size, err);
     if (rc == 0 && ret_group[0] != '/') rc = err_set(err, ERR_NOT_FOUND, "%s has no control group", unit);
     return rc;
+}
+
+/* After an upgrade the kernel calls the running program deleted, and the new one has its path. */
+static int program_find(char ret[PATH_MAX], struct err *err) {
+    ssize_t n = readlink("/proc/self/exe", ret, PATH_MAX - 1);
+    if (n < 0) return err_sys(err, errno, "finding this program");
+    ret[n] = '\0';
+    char *deleted = strstr(ret, " (deleted)");
+    if (deleted) *deleted = '\0';
+    return strpbrk(ret, "\"'\\$%\n") ? err_set(err, ERR_INVALID, "systemd cannot run a program named %.150s", ret) : 0;
+}
+
+int systemd_stopper_open(const struct scope_stopper *s, struct err *err) {
+    char program[PATH_MAX], name[128], bound[128], after[640], work[PATH_MAX + 64], stop[PATH_MAX + 128], text[512];
+    if (property_is(s->unit, "LoadState", "loaded")) return 0;
+    int rc = program_find(program, err);
+    if (rc) return rc;
+    (void)snprintf(name, sizeof name, "--unit=%s", s->unit);
+    (void)snprintf(bound, sizeof bound, "--property=BindsTo=%s", s->scope);
+    /* An order does not reach through a unit that is not running, so it names what the agent's unit names. */
+    (void)snprintf(after, sizeof after,
+                   "--property=After=%s %s conclave-master.service network.target network-online.target "
+                   "nss-lookup.target remote-fs.target",
+                   s->scope, s->agent);
+    (void)snprintf(work, sizeof work, "--setenv=CONCLAVE_WORK_DIR=%s", s->work);
+    (void)snprintf(stop, sizeof stop, "--property=ExecStop=\"%s\" stop-tasks --id %s", program, s->id);
+    const char *const argv[] = {"systemd-run",
+                                own_manager(),
+                                "--quiet",
+                                "--no-ask-password",
+                                "--no-block", /* its start waits for that of the agent */
+                                "--collect",
+                                name,
+                                "--description=Orderly end of the tasks of the Conclave agent",
+                                "--property=Type=oneshot",
+                                "--property=RemainAfterExit=yes",
+                                "--property=RefuseManualStop=yes",
+                                "--property=IgnoreOnIsolate=yes", /* as the scope */
+                                "--property=TimeoutStopSec=infinity",
+                                bound,
+                                after,
+                                work,
+                                stop,
+                                "true",
+                                NULL};
+    return command_run(argv, text, sizeof text, err);
+}
+
+/* Whether one of the units has a job of this type. A line is "ID UNIT TYPE STATE". */
+static bool job_waits(const char *manager, const char *type, const char *unit, const char *or_unit) {
+    const char *const argv[] = {"systemctl", manager, "--no-ask-password", "--no-legend", "--full", "list-jobs", unit,
+                                or_unit,     NULL};
+    char text[512];
+    return command_run(argv, text, sizeof text, NULL) == 0 && strstr(text, type);
+}
+
+bool systemd_unit_stops(const char *unit) {
+    return job_waits(own_manager(), " stop ", unit, NULL);
+}
+
+enum halt systemd_halt(void) {
+    const char *const argv[] = {"systemctl", "--system", "--no-ask-password", "is-system-running", NULL};
+    char text[256] = "";
+    (void)command_run(argv, text, sizeof text, NULL); /* it fails for every answer but "running" */
+    if (strcmp(text, "stopping") != 0) return HALT_NONE;
+    return job_waits("--system", " start ", "*reboot.target", "kexec.target") ? HALT_REBOOT : HALT_SHUTDOWN;
 }

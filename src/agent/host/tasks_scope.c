@@ -3,19 +3,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "agent/host/systemd_scope.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/text_file.h"
 
 /* The controllers of v2 are handed out only by a group that no process is in, so shims have one of their own. */
 #define SHIMS          "shims"
@@ -148,7 +145,9 @@ static void managers_find(struct tasks_scope *s) {
     s->systemd = s->exposed = false;
     for (const char *at = s->self; line_next(&at, &line);) {
         bool systemds = line.names[0] == '\0' || strcmp(line.names, "name=systemd") == 0;
-        if (systemds && systemd_service_is(line.path) && systemd_runs()) s->systemd = true;
+        const char *service = systemds && systemd_runs() ? systemd_service_of(line.path) : NULL;
+        if (service) s->systemd = true;
+        if (service) (void)snprintf(s->service, sizeof s->service, "%.*s", (int)strcspn(service, "/"), service);
         if (manager_may_end(&line)) s->exposed = true;
     }
     s->exposed |= s->systemd;
@@ -161,12 +160,35 @@ static void shims_close(struct spawn_groups *shims) {
     shims->has_v2 = false;
 }
 
+struct units {
+    char scope[64], stopper[64];
+};
+
+/* The stopper's name must not match "conclave*": whoever restarts those units wants the tasks to go on. */
+static struct units units_of(const struct tasks_scope *s) {
+    struct units units;
+    (void)snprintf(units.scope, sizeof units.scope, "conclave-tasks-%s.scope", s->id);
+    (void)snprintf(units.stopper, sizeof units.stopper, "stop-conclave-tasks-%s.service", s->id);
+    return units;
+}
+
+static void stopper_open(const struct tasks_scope *s, const struct units *units) {
+    const struct scope_stopper stopper = {
+        .unit = units->stopper, .scope = units->scope, .agent = s->service, .work = s->work, .id = s->id};
+    struct err err = {0};
+    if (systemd_stopper_open(&stopper, &err) != 0)
+        log_event(LOG_WARN, "no_stopper",
+                  "making %s: %s; at a shutdown tasks get SIGTERM, and not their own signal and grace", units->stopper,
+                  err.text);
+}
+
 /* Takes the place beside the agent; `ret` is what /proc/self/cgroup says of a process there. */
 static int place_take(struct tasks_scope *s, char *ret, size_t size, struct err *err) {
-    char scope[CGROUP_PATH_MAX] = "", unit[64];
-    (void)snprintf(unit, sizeof unit, "conclave-tasks-%s.scope", s->id);
-    int rc = s->systemd ? systemd_scope_open(unit, s->work, scope, sizeof scope, err) : 0;
-    if (rc) return err_wrap(err, "making %s", unit);
+    char scope[CGROUP_PATH_MAX] = "";
+    const struct units units = units_of(s);
+    int rc = s->systemd ? systemd_scope_open(units.scope, s->work, scope, sizeof scope, err) : 0;
+    if (rc) return err_wrap(err, "making %s", units.scope);
+    if (s->systemd) stopper_open(s, &units);
     int sys = lines_place(s, scope, ret, size);
     if (sys == 0) return 0;
     shims_close(&s->shims);
@@ -220,25 +242,15 @@ bool tasks_scope_renewed(struct tasks_scope *s) {
     return made;
 }
 
-/* Ends the scope's sleeping process if it is the only one there, because then no task needs the scope. Its name
- * distinguishes it from a shim whose task is gone. */
-static void scope_end(const struct tasks_scope *s) {
-    char path[CGROUP_PATH_MAX], text[64], *end;
-    if (!path_make(path, "%s/cgroup.procs", s->dirs[0])) return;
-    (void)text_file_read(AT_FDCWD, path, text, sizeof text);
-    long pid = strtol(text, &end, 10);
-    if (pid <= 1 || strcmp(end, "\n") != 0) return;
-    int fd = (int)syscall(SYS_pidfd_open, (pid_t)pid, 0); /* holds the number while its name is read */
-    if (fd < 0) return;
-    (void)path_make(path, "/proc/%ld/comm", pid);
-    (void)text_file_read(AT_FDCWD, path, text, sizeof text);
-    if (strcmp(text, "sleep\n") == 0) (void)syscall(SYS_pidfd_send_signal, fd, SIGTERM, NULL, 0);
-    (void)close(fd);
+bool tasks_scope_resumed(struct tasks_scope *s) {
+    struct units units = units_of(s);
+    if (s->n == 0) return true;
+    if (s->systemd && systemd_unit_stops(units.scope)) return false;
+    return is_dir(s->dirs[0]) || tasks_scope_renewed(s);
 }
 
 void tasks_scope_close(struct tasks_scope *s) {
     cgroup_host_leave(&s->groups);
-    if (s->n && s->systemd) scope_end(s);
     for (size_t i = 0; i < s->n && !s->systemd; i++) {
         (void)rmdir(s->dirs[i]); /* refused by the kernel while a process is in it */
         char *shims = strstr(s->dirs[i], "/" SHIMS);

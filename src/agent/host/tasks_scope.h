@@ -2,8 +2,9 @@
  * Where the tasks of this agent live among the control groups: beside the agent, not below it. A service manager ends a
  * service by signals to everything in its group, so a restart of the agent's service must find no task there.
  *
- *   a service of systemd    the scope conclave-tasks-ID.scope (systemd_scope.h). At shutdown systemd ends it, SIGTERM
- *                           first, whatever became of the agent
+ *   a service of systemd    the scope conclave-tasks-ID.scope (systemd_scope.h). It lasts until somebody stops it or
+ *                           the host shuts down. stop-conclave-tasks-ID.service then ends the tasks first, whatever
+ *                           became of the agent
  *   of another manager      the group conclave-tasks-ID at the top, beside the service's own
  *   no service              the agent's own groups, which nobody ends as a whole
  *
@@ -32,6 +33,7 @@ struct tasks_scope {
     char dirs[SPAWN_GROUPS_MAX][CGROUP_PATH_MAX]; /* of the groups that shims live in */
     struct spawn_groups shims;                    /* the same, open */
     bool systemd;                                 /* the scope is a unit of it */
+    char service[256];                            /* then the agent's own unit */
     bool exposed;                                 /* a manager may end the agent's own group */
     uint64_t renew_ms;                            /* tasks_scope_renewed does nothing before */
 };
@@ -41,7 +43,9 @@ struct tasks_scope {
 void tasks_scope_open(struct tasks_scope *s);
 /* Called when a shim could not be started. True if the scope had been ended, and was made again. */
 bool tasks_scope_renewed(struct tasks_scope *s);
-/* Tasks stay where they are; what is empty is removed. */
+/* Called after all tasks were stopped. False while the scope is still being stopped, or cannot be made again. */
+bool tasks_scope_resumed(struct tasks_scope *s);
+/* Tasks stay where they are; what is empty is removed, unless it is systemd's. */
 void tasks_scope_close(struct tasks_scope *s);
 
 #endif

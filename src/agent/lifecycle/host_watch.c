@@ -108,6 +108,7 @@ static void kills_look(struct host_watch *h) {
 void host_watch_judge(struct host_watch *h) {
     h->facts.now_ms = clock_mono_ms();
     h->facts.tasks = task_table_count(h->options.tasks);
+    h->facts.halt = h->options.halt ? *h->options.halt : HALT_NONE;
     h->facts.holder = NULL;
     h->facts.held = 0;
     if (room_tasks_begin(&h->room, &h->facts)) holder_find(h);

@@ -92,7 +92,26 @@ void lifecycle_kill_because(struct lifecycle *l, struct instance *task, uint64_t
 }
 
 void lifecycle_kill(struct lifecycle *l, struct instance *task, uint64_t grace_ms) {
+    /* The leader kills a halting copy to replace it, and takes its clients for gone. */
+    if (task->workload.kill == KILL_HALT && grace_ms == UINT64_MAX) return;
     lifecycle_kill_because(l, task, grace_ms, "");
+}
+
+void lifecycle_halt(struct lifecycle *l, struct instance *task, enum halt halt, uint64_t grace_ms, bool drains) {
+    struct workload_outcome kill = {
+        .cause = KILL_HALT, .at_ms = clock_mono_ms(), .grace_ms = supervisor_grace(grace_ms, task->grace_ms)};
+    if (task->workload.state == WORKLOAD_ENDED || task->workload.kill != KILL_NONE) return;
+    bool serves = task->copy && task->workload.state == WORKLOAD_RUNNING;
+    if (serves && drains) kill.at_ms += supervisor_grace(task->drain_ms, 0);
+    (void)snprintf(kill.why, sizeof kill.why, "%s", halt_why(halt));
+    end(l, task, &kill);
+    if (!serves) return; /* not every framework knows TASK_KILLING */
+    struct workload_update leaves = {.state = TASK_KILLING, .reason = REASON_HALT};
+    uint8_t uuid[16];
+    (void)snprintf(leaves.text, sizeof leaves.text, "%s",
+                   halt_ends_host(halt) ? "its host shuts down" : "all tasks of its host are being stopped");
+    random_bytes(uuid, sizeof uuid);
+    reporter_add(l->options.reporter, task, &leaves, uuid);
 }
 
 static void completion_over(struct lifecycle *l, struct instance *task, uint64_t now) {
@@ -253,6 +272,17 @@ static void on_up(void *ctx, struct instance *task) {
     on_event(l, task, WORKLOAD_UP, &outcome);
 }
 
+/* Takes over a kill that an earlier agent has begun, or `conclave stop-tasks`. */
+static void kill_load(const struct lifecycle *l, struct instance *task) {
+    struct workload *w = &task->workload;
+    struct kill_note note;
+    if (task_dir_kill_read(l->options.store->work_fd, task->path, task->key.task_id, &note) != 0) return;
+    w->kill = note.cause;
+    w->kill_since_ms = note.since_ms;
+    w->kill_grace_ms = note.grace_ms;
+    memcpy(w->kill_why, note.why, sizeof w->kill_why);
+}
+
 /* Reads the shim's exit record and turns it into a workload event. */
 static void end_take(void *ctx, struct instance *task) {
     struct lifecycle *l = ctx;
@@ -266,6 +296,7 @@ static void end_take(void *ctx, struct instance *task) {
         on_event(l, task, WORKLOAD_REBOOTED, &outcome);
         return;
     }
+    if (rc == 0 && record->stopped && task->workload.kill == KILL_NONE) kill_load(l, task);
     if (rc || record->kind == EXIT_SHIM_LOST) lost_shim_settle(work_fd, task, task->supervising.shim_signal, record);
     if (record->kind == EXIT_NOT_RUN && record->code) host_watch_start_failed(l->options.host, record->text);
     on_event(l, task, record->kind == EXIT_SHIM_LOST ? WORKLOAD_SHIM_LOST : WORKLOAD_EXITED, &outcome);
@@ -292,19 +323,13 @@ static void on_gone(void *ctx, struct instance *task, int signal) {
 /* Brings the state machine to where the directory says that it was. */
 static uint32_t workload_load(const struct lifecycle *l, struct instance *task, bool up) {
     struct workload *w = &task->workload;
-    struct kill_note note;
     int work_fd = l->options.store->work_fd;
     uint64_t at_ms = 0;
     uint32_t inner = 0;
     w->state = up ? WORKLOAD_RUNNING : task->prepared ? WORKLOAD_PREPARING : WORKLOAD_STARTING;
     (void)container_dir_started(work_fd, task->path, &inner, &at_ms);
     w->up_ms = up ? at_ms : 0;
-    if (task_dir_kill_read(work_fd, task->path, task->key.task_id, &note) == 0) {
-        w->kill = note.cause;
-        w->kill_since_ms = note.since_ms;
-        w->kill_grace_ms = note.grace_ms;
-        memcpy(w->kill_why, note.why, sizeof w->kill_why);
-    }
+    kill_load(l, task);
     return inner;
 }
 
@@ -317,7 +342,7 @@ void lifecycle_resume(struct lifecycle *l, struct instance *task) {
         volumes_task_ended(task);
         return;
     }
-    bool up = task->updates.latest == TASK_RUNNING;
+    bool up = task->updates.latest == TASK_RUNNING || task->updates.latest == TASK_KILLING;
     uint32_t inner = workload_load(l, task, up);
     if (!store->rebooted && runner_adopt(l->runner, task, up, &err) == 0) {
         l->stats.adopted++;

@@ -58,6 +58,9 @@ void lifecycle_resume(struct lifecycle *l, struct instance *task);
 void lifecycle_kill(struct lifecycle *l, struct instance *task, uint64_t grace_ms);
 /* The same for a kill that the agent has decided. The task's last status tells `why`. */
 void lifecycle_kill_because(struct lifecycle *l, struct instance *task, uint64_t grace_ms, const char *why);
+/* Ends a live task because of a halt, unless it is being killed already. A copy leaves discovery first; if it `drains`,
+ * its stop signal waits for its clients. */
+void lifecycle_halt(struct lifecycle *l, struct instance *task, enum halt halt, uint64_t grace_ms, bool drains);
 /* Lets the executor's sandbox take so many bytes more than its own disk. The limit never shrinks. */
 void lifecycle_grow_disk(struct lifecycle *l, struct instance *executor, uint64_t bytes);
 /* Each second. `hurry`: the disk will be full soon. */

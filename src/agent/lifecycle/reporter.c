@@ -58,6 +58,7 @@ static void update_count(struct reporter_stats *stats, uint32_t state) {
         stats->killed++;
         break;
     case TASK_LOST:
+    case TASK_GONE:
         stats->lost++;
         break;
     default:

@@ -157,7 +157,7 @@ int condition_make(const struct agent_profile *profile, const struct engine *eng
     const struct room *room = engine_room(engine);
     Conclave__Link__Condition condition = CONCLAVE__LINK__CONDITION__INIT;
     Conclave__Link__Alarm alarms[ROOM_LACKS], *pointers[ROOM_LACKS];
-    for (int i = 0; i < ROOM_LACKS; i++) {
+    for (int i = 0; i < ROOM_LACKS && condition.n_alarms < ROOM_ALARMS_MAX; i++) {
         if (!room->lacks[i]) continue;
         Conclave__Link__Alarm *alarm = &alarms[condition.n_alarms];
         conclave__link__alarm__init(alarm);
@@ -169,6 +169,8 @@ int condition_make(const struct agent_profile *profile, const struct engine *eng
     condition.alarms = pointers;
     condition.has_offers_nothing = 1;
     condition.offers_nothing = room_full(room);
+    condition.has_shuts_down = condition.shuts_down = halt_ends_host(room->halt);
+    condition.has_reboots = condition.reboots = room->halt == HALT_REBOOT;
     condition.has_tasks_max = 1;
     condition.tasks_max = profile->tasks_max;
     return protobuf_print(&condition.base, ret);

@@ -337,8 +337,10 @@ static void signals_take(struct shim *s) {
         } else if ((s->preparer || s->runtime) && (info.ssi_signo == SHIM_TERMINATE || info.ssi_signo == SHIM_FORCE) &&
                    is_order(s, &info)) {
             s->record = (struct exit_record){.kind = EXIT_NOT_RUN, .text = "Killed while its container was prepared"};
+            s->record.stopped = info.ssi_signo == SHIM_TERMINATE;
             task_signal(s, SIGKILL);
         } else if (info.ssi_signo == SHIM_TERMINATE && is_order(s, &info)) {
+            s->record.stopped |= !s->ended;
             s->stopping = true;
             task_signal(s, stop_signal());
         } else if (info.ssi_signo == SHIM_FORCE && is_order(s, &info)) {

@@ -15,7 +15,8 @@
 
 #define UPDATES_BYTES_MAX (4u << 20)
 #define KILL_NOTE_MAX     512
-#define RECORD_HEAD       9 /* type u8, length u32, CRC-32C u32 over type, length and body */
+#define KILL_NOTE_HALT    "halt\n" /* a second line; the last release reads the first, and reports a kill */
+#define RECORD_HEAD       9        /* type u8, length u32, CRC-32C u32 over type, length and body */
 
 void task_dir_path(const char *container, const char *task_id, char ret[TASK_PATH_MAX]) {
     char task[TASK_NAME_MAX];
@@ -62,8 +63,10 @@ int task_dir_tmp_make(int work_fd, const char *container, const char *task_id, s
 int task_dir_kill_write(int work_fd, const char *container, const char *task_id, const struct kill_note *note,
                         struct err *err) {
     char text[KILL_NOTE_MAX];
-    int n = snprintf(text, sizeof text, "%d %llu %llu %s\n", (int)note->cause, (unsigned long long)note->since_ms,
-                     (unsigned long long)note->grace_ms, note->why);
+    bool halt = note->cause == KILL_HALT;
+    int n = snprintf(text, sizeof text, "%d %llu %llu %s\n%s", (int)(halt ? KILL_ORDER : note->cause),
+                     (unsigned long long)note->since_ms, (unsigned long long)note->grace_ms, note->why,
+                     halt ? KILL_NOTE_HALT : "");
     int fd = dir_open(work_fd, container, task_id, err);
     if (fd < 0) return fd;
     int rc = file_replace(fd, "kill", text, (size_t)n, false, err);
@@ -88,6 +91,7 @@ int task_dir_kill_read(int work_fd, const char *container, const char *task_id, 
         const char *why = (char *)text.data + why_at + 1;
         *ret = (struct kill_note){.cause = (enum workload_kill_cause)cause, .since_ms = since, .grace_ms = grace};
         (void)snprintf(ret->why, sizeof ret->why, "%.*s", (int)strcspn(why, "\n"), why);
+        if (strstr(why, "\n" KILL_NOTE_HALT)) ret->cause = KILL_HALT;
     }
     buf_done(&text);
     return rc;

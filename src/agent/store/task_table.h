@@ -71,6 +71,8 @@ struct instance {
     uint64_t grace_ms;      /* the task's own kill grace; UINT64_MAX: none */
     uint64_t completion_ms; /* 0: no limit */
     uint64_t mem_limit;     /* bytes, from TaskInfo.limits; 0: its resources are its limit */
+    uint64_t drain_ms;      /* launch.h */
+    bool copy;              /* of a service or job */
     bool prepared;          /* its container needs the preparer */
     bool has_image, own_network;
     bool custom_executor;       /* It gets SHUTDOWN instead of SIGTERM. */

@@ -6,8 +6,10 @@
 
 #include "base/check.h"
 #include "wire/protobuf.h"
+#include "wire/resources_mesos.h"
 
 #define ARENA_BYTES_MAX (16u << 20)
+#define OLD_DRAIN_MS    10000 /* the default of x-drain for a service with ports */
 
 static int keys_read(struct launch *l, const Conclave__Link__Launch *m, struct err *err) {
     const struct launch_id id = {m->launch->index, m->launch->n, m->launch->k};
@@ -38,6 +40,27 @@ static int task_read(struct launch *l, const Conclave__Link__LaunchTask *m, stru
     return resources_from_log(m->resources, &ret->resources, &l->fault);
 }
 
+static bool partition_aware(struct launch *l, const ProtobufCBinaryData *packed) {
+    const Mesos__V1__FrameworkInfo *info =
+        packed->len ? protobuf_load(&mesos__v1__framework_info__descriptor, packed->data, packed->len, &l->arena)
+                    : NULL;
+    for (size_t i = 0; info && i < info->n_capabilities; i++)
+        if (info->capabilities[i]->type == MESOS__V1__FRAMEWORK_INFO__CAPABILITY__TYPE__PARTITION_AWARE) return true;
+    return false;
+}
+
+/* Masters of the last release send no drain_ms. Their framework of services is the one without a FrameworkInfo. */
+static void owner_read(struct launch *l, const Conclave__Link__Launch *m) {
+    struct launch_task *task = &l->tasks[0];
+    uint16_t port;
+    task->copy =
+        m->has_drain_ms || (!m->has_framework_info && m->framework_name && !strcmp(m->framework_name, "services"));
+    task->knows_gone = task->copy || partition_aware(l, &m->framework_info);
+    task->drain_ms = m->drain_ms;
+    if (task->copy && !m->has_drain_ms && resources_mesos_ports_of(&task->resources, &port, 1))
+        task->drain_ms = OLD_DRAIN_MS;
+}
+
 static int content_read(struct launch *l, const Conclave__Link__Launch *m) {
     if (l->task_n > 1)
         return err_set(&l->fault, ERR_INVALID, "Containers of several tasks are not supported by this agent yet");
@@ -47,6 +70,7 @@ static int content_read(struct launch *l, const Conclave__Link__Launch *m) {
     l->tasks[0].volumes = m->volumes;
     l->tasks[0].volume_n = m->n_volumes;
     int rc = task_read(l, m->tasks[0], &l->tasks[0]);
+    if (rc == 0) owner_read(l, m);
     if (rc == 0) rc = resources_from_log(m->resources, &l->resources, &l->fault);
     if (rc == 0 && !resources_equal(&l->resources, &l->tasks[0].resources))
         rc = err_set(&l->fault, ERR_INVALID, "The container's resources are not those of its task");

@@ -10,6 +10,8 @@
 static const struct {
     const char *code, *next;
 } lacks[ROOM_LACKS] = {
+    [ROOM_SHUTDOWN] = {"AGENT_HOST_SHUTS_DOWN", "nothing; its copies start elsewhere, or wait for their volumes"},
+    [ROOM_HALT] = {"AGENT_STOPS_TASKS", "nothing; it takes tasks again when the last one has ended"},
     [ROOM_DISK] = {"AGENT_DISK_FULL", "free space on the file system of its --work-dir"},
     [ROOM_TASKS] = {"AGENT_TASKS_MAX",
                     "end tasks, let frameworks acknowledge updates, or raise the limit that is named"},
@@ -95,6 +97,10 @@ static bool tell(struct room *r, enum room_lack alarm, const char *text) {
 
 bool room_judge(struct room *r, const struct room_facts *f) {
     bool changed = disk_judge(r, f);
+    r->halt = f->halt;
+    changed |= set(r, ROOM_SHUTDOWN, halt_ends_host(f->halt), "its host shuts down%s",
+                   f->halt == HALT_REBOOT ? " for a reboot" : "");
+    changed |= set(r, ROOM_HALT, f->halt == HALT_TASKS, "somebody on its host stops all tasks");
     changed |= tasks_judge(r, f);
     changed |=
         set(r, ROOM_PROCESSES, f->process_errno != 0, "it cannot make a process: %s", strerror(f->process_errno));

@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agent/task/halt.h"
+
 #define ROOM_DISK_FULL   (64ull << 20) /* free bytes below which nothing is offered; a twentieth if that is less */
 #define ROOM_DISK_SHORT  (1ull << 30)  /* below which old sandboxes go; a tenth if that is less */
 #define ROOM_INODES_FULL 1000          /* a twentieth if that is less */
@@ -17,8 +19,11 @@
 #define ROOM_HOLD_MAX_MS 300000
 #define ROOM_TEXT_MAX    256
 
-/* The leader accepts at most 8 alarms at a time. These fit, because ROOM_GONE and ROOM_READ_ONLY exclude each other. */
+#define ROOM_ALARMS_MAX 8 /* the leader accepts no more at a time */
+
 enum room_lack {
+    ROOM_SHUTDOWN,    /* the host shuts down */
+    ROOM_HALT,        /* all tasks are being stopped for another reason */
     ROOM_DISK,        /* free space or inodes of the work directory's file system */
     ROOM_TASKS,       /* The agent holds at least 95% of --tasks-max. */
     ROOM_PROCESSES,   /* no further process can be made */
@@ -33,6 +38,7 @@ enum room_lack {
 
 struct room_facts {
     uint64_t now_ms;
+    enum halt halt;
     uint64_t disk_total, disk_free, inodes_total, inodes_free; /* a total of 0: not known */
     size_t tasks, tasks_max;
     bool few_files;     /* engine.h */
@@ -47,7 +53,8 @@ struct room_facts {
 struct room {
     bool lacks[ROOM_LACKS];
     char texts[ROOM_LACKS][ROOM_TEXT_MAX]; /* of a lack: as it was when it began */
-    bool disk_short;                       /* the sandboxes of ended tasks shall go, the oldest first */
+    enum halt halt;
+    bool disk_short; /* the sandboxes of ended tasks shall go, the oldest first */
     uint64_t hold_until_ms;
     uint64_t hold_ms; /* how long the last hold was; 0: none since a start went well */
 };

@@ -23,6 +23,7 @@ static_assert((int)REASON_NOT_SUBSCRIBED == (int)REASON(EXECUTOR_REGISTRATION_TI
 static_assert((int)REASON_NOT_RESUBSCRIBED == (int)REASON(EXECUTOR_REREGISTRATION_TIMEOUT), "wire number");
 static_assert((int)REASON_HEALTH_CHECK == (int)REASON(TASK_HEALTH_CHECK_STATUS_UPDATED), "wire number");
 static_assert((int)REASON_KILLED_DURING_LAUNCH == (int)REASON(TASK_KILLED_DURING_LAUNCH), "wire number");
+static_assert((int)REASON_HALT == (int)REASON(AGENT_DRAINING), "wire number");
 static_assert((int)REASON_COMPLETION_TIME == (int)REASON(MAX_COMPLETION_TIME_REACHED), "wire number");
 
 void container_id_make(const struct launch_key *key, char ret[CONTAINER_ID_TEXT]) {

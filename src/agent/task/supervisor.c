@@ -7,6 +7,10 @@ static enum supervisor_action kill_decide(const struct workload *w, uint64_t now
         *ret_wake_ms = w->force_sent_ms + SUPERVISOR_OBEY_MS;
         return now_ms >= *ret_wake_ms ? SUPERVISOR_END_SHIM : SUPERVISOR_WAIT;
     }
+    if (w->kill == KILL_HALT && now_ms < w->kill_since_ms) {
+        *ret_wake_ms = w->kill_since_ms;
+        return SUPERVISOR_WAIT;
+    }
     *ret_wake_ms = force_at;
     if (w->term_sent_ms == 0 && w->kill_grace_ms > 0) return SUPERVISOR_TERMINATE;
     return now_ms >= force_at ? SUPERVISOR_FORCE : SUPERVISOR_WAIT;

@@ -57,8 +57,9 @@ static void kill_note(struct workload *w, const struct workload_outcome *o) {
     /* A later kill may only bring the end forward: it ends at its own time plus its own grace, or as before. */
     uint64_t end_before = w->kill_since_ms + w->kill_grace_ms;
     uint64_t end_now = o->at_ms + o->grace_ms;
-    if (end_now >= o->at_ms && end_now < end_before)
-        w->kill_grace_ms = end_now > w->kill_since_ms ? end_now - w->kill_since_ms : 0;
+    if (end_now < o->at_ms || end_now >= end_before) return;
+    if (o->at_ms < w->kill_since_ms) w->kill_since_ms = o->at_ms; /* a halt was waiting for the task's clients */
+    w->kill_grace_ms = end_now - w->kill_since_ms;
 }
 
 static void exit_text(const struct exit_record *end, char *ret, size_t size) {
@@ -75,22 +76,34 @@ static const struct {
     uint32_t state;
     int reason;
 } wanted_ends[] = {
-    [KILL_ORDER] = {TASK_KILLED, REASON_NONE},
-    [KILL_COMPLETION_TIME] = {TASK_FAILED, REASON_COMPLETION_TIME},
-    [KILL_DISK] = {TASK_FAILED, REASON_DISK_LIMIT},
-    [KILL_HEALTH] = {TASK_KILLED, REASON_HEALTH_CHECK},
+    [KILL_ORDER] = {TASK_KILLED, REASON_NONE},      [KILL_COMPLETION_TIME] = {TASK_FAILED, REASON_COMPLETION_TIME},
+    [KILL_DISK] = {TASK_FAILED, REASON_DISK_LIMIT}, [KILL_HEALTH] = {TASK_KILLED, REASON_HEALTH_CHECK},
+    [KILL_HALT] = {TASK_LOST, REASON_HALT},
 };
+
+uint32_t workload_halted_state(bool knows_gone) {
+    return knows_gone ? TASK_GONE : TASK_LOST;
+}
 
 static struct workload_update *wanted_end_add(const struct workload *w, struct workload_change *change) {
     CHECK(w->kill > KILL_NONE && w->kill < sizeof wanted_ends / sizeof wanted_ends[0]);
     struct workload_update *u = update_add(change, wanted_ends[w->kill].state, wanted_ends[w->kill].reason);
     if (w->kill == KILL_HEALTH) u->health = HEALTH_BAD;
+    if (w->kill == KILL_HALT) u->state = workload_halted_state(w->knows_gone);
     return u;
 }
 
+/* Ends a task whose command has left no status. */
+static void bare_end_add(const struct workload *w, const char *how, struct workload_change *change) {
+    (void)snprintf(wanted_end_add(w, change)->text, WORKLOAD_TEXT_MAX, "%.200s: %s", how, w->kill_why);
+}
+
 static void exit_update(struct workload *w, const struct exit_record *end, struct workload_change *ret) {
-    if (end->kind == EXIT_NOT_RUN && w->kill == KILL_DISK) {
-        (void)snprintf(wanted_end_add(w, ret)->text, WORKLOAD_TEXT_MAX, "%.200s: %s", end->text, w->kill_why);
+    if (end->stopped && w->kill == KILL_NONE) /* as by an init that signals all processes before it turns off */
+        kill_note(w, &(struct workload_outcome){.cause = KILL_HALT,
+                                                .why = "it was stopped on its host, and not by Conclave"});
+    if (end->kind == EXIT_NOT_RUN && (w->kill == KILL_DISK || w->kill == KILL_HALT)) {
+        bare_end_add(w, end->text, ret);
         return;
     }
     if (end->kind == EXIT_NOT_RUN) {
@@ -152,14 +165,22 @@ bool workload_step(struct workload *w, enum workload_event event, const struct w
         exit_update(w, &o->exit, ret);
         break;
     case WORKLOAD_SHIM_LOST:
-        lost_update(w, &o->exit, ret);
+        if (w->kill == KILL_HALT)
+            bare_end_add(w, o->exit.text, ret);
+        else
+            lost_update(w, &o->exit, ret);
         break;
     case WORKLOAD_REBOOTED:
-        text_set(update_add(ret, TASK_LOST, REASON_AGENT_RESTARTED), "The host was restarted");
+        if (w->kill == KILL_HALT)
+            bare_end_add(w, "The host was restarted", ret);
+        else
+            text_set(update_add(ret, TASK_LOST, REASON_AGENT_RESTARTED), "The host was restarted");
         break;
     case WORKLOAD_KILL:
         kill_note(w, o);
-        if (w->state == WORKLOAD_ACCEPTED)
+        if (w->state == WORKLOAD_ACCEPTED && w->kill == KILL_HALT)
+            bare_end_add(w, "It was not started", ret);
+        else if (w->state == WORKLOAD_ACCEPTED)
             text_set(update_add(ret, TASK_KILLED, REASON_KILLED_DURING_LAUNCH), "Killed before it was started");
         break;
     case WORKLOAD_EVENTS:

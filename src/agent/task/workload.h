@@ -59,7 +59,8 @@ enum workload_reason {
     REASON_CHECK = 28,        /* TASK_CHECK_STATUS_UPDATED */
     REASON_HEALTH_CHECK = 29, /* TASK_HEALTH_CHECK_STATUS_UPDATED */
     REASON_KILLED_DURING_LAUNCH = 30,
-    REASON_COMPLETION_TIME = 33
+    REASON_COMPLETION_TIME = 33,
+    REASON_HALT = 34 /* AGENT_DRAINING */
 };
 
 enum workload_kill_cause {
@@ -67,7 +68,8 @@ enum workload_kill_cause {
     KILL_ORDER,           /* the framework, or the master for it */
     KILL_COMPLETION_TIME, /* max_completion_time has passed */
     KILL_DISK,            /* its sandbox takes more than the disk that it asked for */
-    KILL_HEALTH           /* its health check has failed too often */
+    KILL_HEALTH,          /* its health check has failed too often */
+    KILL_HALT             /* all tasks of the host end (halt.h); whatever its exit status, the task was interrupted */
 };
 
 enum task_health { HEALTH_UNKNOWN, HEALTH_GOOD, HEALTH_BAD }; /* what its health check has found */
@@ -89,8 +91,9 @@ struct workload_outcome { /* fields that the event does not name are ignored */
 
 struct workload {
     enum workload_state state;
-    enum workload_kill_cause kill; /* the first cause stays */
-    uint64_t kill_since_ms;
+    enum workload_kill_cause kill;   /* the first cause stays */
+    bool knows_gone;                 /* a halt ends it as TASK_GONE, and not as TASK_LOST */
+    uint64_t kill_since_ms;          /* when the stop signal is due; that of a halt may lie ahead */
     uint64_t kill_grace_ms;          /* repeated kills may only shorten it */
     char kill_why[WORKLOAD_WHY_MAX]; /* of the first cause */
     uint64_t term_sent_ms;           /* 0: no SIGTERM yet */
@@ -117,6 +120,8 @@ void workload_init(struct workload *w);
  * signal); *ret is then empty. */
 bool workload_step(struct workload *w, enum workload_event event, const struct workload_outcome *outcome,
                    struct workload_change *ret);
+/* The state in which a halt ends a task. */
+uint32_t workload_halted_state(bool knows_gone);
 const char *workload_state_name(enum workload_state state);
 const char *workload_event_name(enum workload_event event);
 

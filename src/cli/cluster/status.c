@@ -148,7 +148,10 @@ static void status_print_work(const Conclave__Admin__Status *s, struct arena *ar
     if (s->agents) {
         printf("agents      %u active (%" PRIu64 " connected", s->agents->active, s->agents_back);
         if (all && all->machines && all->machines->drained) printf(", %" PRIu64 " drained", all->machines->drained);
-        printf("), %u unreachable, %u gone\n", s->agents->unreachable, s->agents->gone);
+        printf("), %u unreachable, %u gone", s->agents->unreachable, s->agents->gone);
+        if (all && all->machines && all->machines->shut_down)
+            printf("; %" PRIu64 " shut down or shutting down", all->machines->shut_down);
+        printf("\n");
     }
     if (!s->services) return;
     printf("services    %" PRIu64 ", jobs included", s->services);

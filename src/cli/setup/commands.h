@@ -7,5 +7,6 @@ int init_main(int argc, char **argv);
 int join_main(int argc, char **argv);
 int config_check_main(int argc, char **argv);
 int release_networks_main(int argc, char **argv);
+int stop_tasks_main(int argc, char **argv);
 
 #endif

@@ -5,12 +5,15 @@
  *   active, and without a link for agent_timeout_ms    AgentUnreachable
  *   unreachable, though its link is open               AgentReturned: it came while the mark was on its way
  *   marked for agent_forget_ms of cluster time         AgentExpire, until the record is gone
- *   drained, and the time of its tasks is over         AgentEvict */
+ *   drained, and the time of its tasks is over         AgentEvict
+ *   its host shuts down, or after all does not         AgentShutdown */
 #include <stdlib.h>
 
+#include "scheduler/agents/agent_condition.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/obligations.h"
+#include "scheduler/state/shutdown.h"
 
 #define LOOK_MS     250   /* between two looks at all agents: no time limit is shorter than a second */
 #define LOOKS_MAX   10000 /* agents that one tick looks at; the next one goes on */
@@ -38,11 +41,24 @@ static void absence_propose(struct agents *a, uint32_t agent, const struct comma
     if (!agents_soft(a, agent)->proposing) free(absence);
 }
 
+bool agents_shutdown_follow(struct agents *a, const struct agent_link *l) {
+    const struct agent *agent = state_agent(a->lead->state, l->agent);
+    if (!agent || !l->condition || l->condition->shuts_down == (agent->shutdown_wall_ms != 0)) return false;
+    if (agents_link_of(a, l->agent) != l || agent_given_up(agent) || !state_knows_shutdowns(a->lead->state) ||
+        agents_soft(a, agent->number)->proposing)
+        return false;
+    absence_propose(a, agent->number,
+                    COMMAND(agent_shutdown, .agent = agent->number, .registered = agent->registered,
+                            .begun = l->condition->shuts_down, .has_reboots = 1, .reboots = l->condition->reboots));
+    return true;
+}
+
 /* Returns whether it has proposed something. */
 static bool absence_look(struct agents *a, const struct agent *agent, uint64_t now_ms) {
     const struct agent_soft *soft = agents_soft(a, agent->number);
     uint64_t since = soft->away_since_ms > a->soft_since_ms ? soft->away_since_ms : a->soft_since_ms;
     if (soft->proposing) return false;
+    if (soft->here && agents_shutdown_follow(a, soft->here)) return true;
     if (agent_evict_due(agent, leader_cluster_ms(a->lead))) {
         absence_propose(a, agent->number, COMMAND(agent_evict, .agent = agent->number, .evict_ms = agent->evict_ms));
     } else if (agent_gone_due(agent)) {

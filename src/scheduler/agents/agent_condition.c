@@ -25,8 +25,11 @@ static int take(const Conclave__Link__Condition *in, struct agent_condition *ret
     if (in->n_alarms > CONDITION_ALARMS_MAX) return err_set(err, ERR_LIMIT, "%zu alarms in a condition", in->n_alarms);
     for (size_t i = 0; i < in->n_alarms; i++)
         if (!code_valid(in->alarms[i]->code)) return err_set(err, ERR_INVALID, "a condition with a malformed code");
-    *ret =
-        (struct agent_condition){.offers_nothing = in->offers_nothing, .tasks_max = in->tasks_max, .n = in->n_alarms};
+    *ret = (struct agent_condition){.offers_nothing = in->offers_nothing,
+                                    .shuts_down = in->shuts_down,
+                                    .reboots = in->reboots,
+                                    .tasks_max = in->tasks_max,
+                                    .n = in->n_alarms};
     for (size_t i = 0; i < in->n_alarms; i++) {
         printable_copy(ret->alarms[i].code, sizeof ret->alarms[i].code, in->alarms[i]->code);
         printable_copy(ret->alarms[i].text, sizeof ret->alarms[i].text, in->alarms[i]->text);

@@ -15,7 +15,8 @@
 
 struct agent_condition {
     bool offers_nothing;
-    uint32_t tasks_max; /* tasks that it can hold; 0: not known */
+    bool shuts_down, reboots; /* its host does */
+    uint32_t tasks_max;       /* tasks that it can hold; 0: not known */
     size_t n;
     struct {
         char code[CONDITION_CODE_MAX + 1]; /* capital letters, digits, '_' */

@@ -43,6 +43,7 @@ void agents_condition_take(struct agents *a, struct agent_link *l, const uint8_t
         return;
     }
     *l->condition = now;
+    agents_shutdown_follow(a, l); /* at once, because an agent without tasks is about to end */
     if (now.offers_nothing == before) return;
     l->condition_ms = clock_mono_ms();
     change_follow(a, l);

@@ -103,6 +103,13 @@ static bool has_host_right(const struct leader *lead, const struct framework *f,
     return caller_may(&caller, RIGHT_HOST);
 }
 
+/* Nobody waits for the clients of a job's run. */
+static uint64_t drain_ms_of(const struct state *state, const struct task *copy) {
+    const struct slot *slot = state_slot_of_task(state, copy->number);
+    if (state_service(state, slot->service)->job) return 0;
+    return state_version(state, copy->number == slot->old_task ? slot->old_version : slot->version)->policy.drain_ms;
+}
+
 void agents_list_ask(struct agents *a, struct agent_link *l) {
     Conclave__Link__TaskListWanted wanted = CONCLAVE__LINK__TASK_LIST_WANTED__INIT;
     l->merging = true;
@@ -143,6 +150,8 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.has_framework_info = f->info.len > 0 && (f->info.len <= FRAMEWORK_INFO_SENT_MAX || task->is_executor);
     launch.framework_info = (ProtobufCBinaryData){.len = f->info.len, .data = f->info.data};
     launch.has_host_right = launch.host_right = has_host_right(a->lead, f, task);
+    launch.has_drain_ms = task->in_slot;
+    launch.drain_ms = task->in_slot ? drain_ms_of(a->lead->state, task) : 0;
     (void)agents_send(a, l->link, LINK_BULK, FRAME(LAUNCH), &launch.base);
     conclave__log__resources__free_unpacked(resources, NULL);
     /* The agent answers when it has read all this. The merge then sends the launches that were held back. */

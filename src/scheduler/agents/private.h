@@ -185,6 +185,8 @@ void agents_link_drop(struct agent_link *l);
 /* Proposes what is due: to mark agents unreachable that have no link, to take them back, to forget them, or to end the
  * tasks of drained ones. */
 void agents_absent_tick(struct agents *a, uint64_t now_ms);
+/* Proposes an AgentShutdown if the link's condition and its agent's record disagree. Returns whether it has. */
+bool agents_shutdown_follow(struct agents *a, const struct agent_link *l);
 
 /* ---- welcome.c ---- */
 

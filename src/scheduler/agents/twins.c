@@ -7,8 +7,10 @@
  *   another number            makes the leader ping the old link. If that answers, the new process is refused, and an
  *                             alarm names both. After AGENTS_ANSWER_MS without an answer the new process is accepted
  *
- * When no process is here yet, the first one is accepted. But one from another boot of the host may be a copy, and a
- * new leader does not know yet whether the recorded agent still runs. So it waits for AGENTS_TERM_MS of the term. */
+ * When no process is here yet, the first one is accepted. But a new leader does not know yet whether the recorded agent
+ * still runs, and a clone looks like a reboot: it has the same ids and another boot id. It is a reboot if the host had
+ * shut down, or if the link comes from the recorded agent's own address, which a clone cannot have beside it. Any other
+ * process of another boot waits for AGENTS_TERM_MS of the term. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -54,15 +56,29 @@ void agents_twins_alarms(const struct agents *a, struct alarms *ret) {
     }
 }
 
+static bool other_boot(const struct agent *agent, const Conclave__Link__Hello *hello) {
+    return hello->boot_id && *agent->boot_id && strcmp(agent->boot_id, hello->boot_id) != 0;
+}
+
+/* What the Hello says is not enough, because a clone has the same --advertise. A name proves nothing here. */
+static bool from_own_address(const struct agent_link *l, const struct agent *agent) {
+    struct address recorded;
+    struct sockaddr_storage numeric;
+    if (address_parse(agent->http, 0, 0, &recorded, NULL) || address_to_sockaddr(&recorded, &numeric, NULL))
+        return false;
+    address_from_sockaddr((struct sockaddr *)&numeric, &recorded); /* the spelling of link_peer */
+    return strcmp(recorded.host, link_peer(l->link)->host) == 0;
+}
+
 /* No process is here in this term. */
 static bool place_unclaimed(struct agents *a, struct agent_link *l, const struct agent *agent,
                             const Conclave__Link__Hello *hello) {
     uint64_t current_ms = leader_current_for_ms(a->lead);
-    bool same_boot = !hello->boot_id || !*agent->boot_id || strcmp(agent->boot_id, hello->boot_id) == 0;
-    if (same_boot || !hello->has_process || agent->status != AGENT_ACTIVE || current_ms >= AGENTS_TERM_MS) return true;
+    if (!other_boot(agent, hello) || !hello->has_process || agent->status != AGENT_ACTIVE) return true;
+    if (current_ms >= AGENTS_TERM_MS || agent->shutdown_wall_ms || from_own_address(l, agent)) return true;
     agents_refuse_for(a, l,
-                      "this host was started after the agent had registered, so its work directory may be a copy: "
-                      "the leader waits 10 s for the agent that it knows",
+                      "this host was booted, and does not connect from the address that its agent had: the leader is "
+                      "new, and waits up to 10 s in case that agent still runs there",
                       (uint32_t)(AGENTS_TERM_MS - current_ms));
     return false;
 }
@@ -89,7 +105,10 @@ bool agents_place_free(struct agents *a, struct agent_link *l, const struct agen
                   hello->hostname);
         return true;
     }
-    agents_refuse_for(a, l, "another agent uses the same work directory: the leader checks whether it still runs",
+    agents_refuse_for(a, l,
+                      other_boot(agent, hello) && from_own_address(l, agent)
+                          ? "this host was rebooted: the leader checks whether its old link is dead"
+                          : "another agent uses the same work directory: the leader checks whether it still runs",
                       AGENTS_AGAIN_MS);
     return false;
 }

@@ -24,8 +24,10 @@
     X(master_added, false, "Master $d is being added")                                                                 \
     X(master_removed, false, "Master $d is being removed")                                                             \
     X(agent_registered, false, "Agent $h registered")                                                                  \
+    X(agent_shutting_down, false, "Host $h shuts down$d, and its agent stops its tasks")                               \
+    X(agent_rebooted, false, "Host $h was rebooted")                                                                   \
     X(agent_returned, false, "Agent $h is reachable again")                                                            \
-    X(agent_unreachable, true, "Agent $h is unreachable")                                                              \
+    X(agent_unreachable, true, "Agent $h is unreachable$:")                                                            \
     X(agent_gone, true, "Agent $h was given up for good")                                                              \
     X(agent_forgotten, false, "Agent $h was forgotten$:")                                                              \
     X(agent_draining, false, "Agent $h is being drained and gets no new tasks")                                        \
@@ -58,7 +60,7 @@
     X(task_healthy, false, "Task $t on $h is healthy")                                                                 \
     X(task_unhealthy, true, "Task $t on $h is unhealthy$:")                                                            \
     X(task_kill_requested, false, "Task $t on $h is to be killed$:")                                                   \
-    X(task_killing, false, "Task $t on $h is being killed")                                                            \
+    X(task_killing, false, "Task $t on $h is being killed$:")                                                          \
     X(task_finished, false, "Task $t finished on $h")                                                                  \
     X(task_failed, true, "Task $t failed on $h$:")                                                                     \
     X(task_killed, false, "Task $t was killed on $h$:")                                                                \

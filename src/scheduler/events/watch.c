@@ -51,6 +51,7 @@ static const char *stop_reason(const struct state *state, const struct slot *slo
     if (service->job) return "a later run replaces it";
     if (!slot_wanted(service, slot)) return "its service was scaled down";
     if (task_volume_moves(state, task, slot->version)) return "its volume is being moved";
+    if (state_agent(state, task->agent)->shutdown_wall_ms) return "its host shuts down";
     return state_agent(state, task->agent)->drained ? "its machine is drained" : "another copy replaces it";
 }
 
@@ -95,7 +96,8 @@ static void tell_task(struct event_watch *w, const struct state *state, const st
                       enum cluster_event_type type) {
     char reason[EVENT_TEXT_MAX + 1];
     const char *detail = type == EVENT_task_killed ? w->stopped : NULL;
-    if (!detail && (event_type_warns(type) || type == EVENT_task_killed)) detail = task_reason(state, task, reason);
+    bool has_cause = event_type_warns(type) || type == EVENT_task_killed || type == EVENT_task_killing;
+    if (!detail && has_cause) detail = task_reason(state, task, reason);
     tell_task_with(w, state, task, type, detail);
 }
 
@@ -252,6 +254,16 @@ static void tell_agent(struct event_watch *w, enum cluster_event_type type, cons
     tell(w, type, NULL);
 }
 
+static void tell_unreachable(struct event_watch *w, const struct agent *agent) {
+    name_agent(w, agent);
+    tell(w, EVENT_agent_unreachable, agent->shutdown_wall_ms ? "its host was shut down" : NULL);
+}
+
+static bool registers_after_reboot(const struct state *state, const Conclave__Log__AgentRegister *c) {
+    const struct agent *known = c->uuid.len == 16 ? state_agent_by_uuid(state, c->uuid.data) : NULL;
+    return known && *known->boot_id && c->boot_id && *c->boot_id && strcmp(known->boot_id, c->boot_id) != 0;
+}
+
 /* A revocation gives up all agents that have the certificate. */
 static void revoked_events(struct event_watch *w, const struct state *state) {
     size_t count;
@@ -263,8 +275,13 @@ static void revoked_events(struct event_watch *w, const struct state *state) {
 static void agent_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c,
                          const struct outcome *outcome) {
     if (c->agent_register) tell_agent(w, EVENT_agent_registered, state_agent(state, outcome->agent));
+    if (w->rebooted) tell_agent(w, EVENT_agent_rebooted, state_agent(state, outcome->agent));
+    if (c->agent_shutdown && c->agent_shutdown->begun) {
+        name_agent(w, state_agent(state, c->agent_shutdown->agent));
+        tell(w, EVENT_agent_shutting_down, c->agent_shutdown->reboots ? " for a reboot" : "");
+    }
     if (c->agent_returned) tell_agent(w, EVENT_agent_returned, state_agent(state, c->agent_returned->agent));
-    if (c->agent_unreachable) tell_agent(w, EVENT_agent_unreachable, state_agent(state, c->agent_unreachable->agent));
+    if (c->agent_unreachable) tell_unreachable(w, state_agent(state, c->agent_unreachable->agent));
     if (c->agent_evict) tell_agent(w, EVENT_agent_evicted, state_agent(state, c->agent_evict->agent));
     if (c->agent_revoke) revoked_events(w, state);
     if (c->agent_gone) tell_agent(w, EVENT_agent_gone, state_agent_by_id(state, c->agent_gone->agent_id));
@@ -345,6 +362,7 @@ static void command_events(struct event_watch *w, const struct state *state, con
 void event_watch_before(struct event_watch *w, const struct state *state, const Conclave__Log__Command *command) {
     const struct leader_record *last = state_leader(state);
     w->restored = command->leader_started && last->index && last->incarnation != state_incarnation(state);
+    w->rebooted = command->agent_register && registers_after_reboot(state, command->agent_register);
     w->stopped = command->task_report ? reported_stop(state, command->task_report) : NULL;
     if (command->agent_expire) agent_remember(w, state_agent(state, command->agent_expire->agent));
 }

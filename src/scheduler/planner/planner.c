@@ -11,6 +11,7 @@
 #include "scheduler/planner/placement.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/service_steps.h"
+#include "scheduler/state/shutdown.h"
 
 /* Work is counted, not timed, so that it is the same in the simulator. A look at one slot counts 1. */
 #define PIECE_WORK   6000
@@ -412,7 +413,8 @@ static void slots_look(struct visit *v) {
     for (unsigned n = 0; slot && n < VISIT_SLOTS && v->step_count + VISIT_LAUNCHES < SERVICE_STEP_SLOTS; n++) {
         enum step step = slot_step(state, slot, v->view->cluster_ms);
         if (step == STEP_launch && !launch_note(v, slot)) break;
-        if (step == STEP_begin && replacing++ >= most) step = STEP_none;
+        bool halts = v->service->phase == SERVICE_STEADY && copy_halts(state, state_task(state, slot->task));
+        if (step == STEP_begin && replacing++ >= most && !halts) step = STEP_none;
         silence_note(v, slot);
         if (step_waits(v, slot, step)) step = STEP_none;
         if (step != STEP_launch && step != STEP_none) step_add(v, step, slot);

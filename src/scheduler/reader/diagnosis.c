@@ -29,7 +29,7 @@ struct exam {
     const struct version *wanted;
     struct diagnosis *d;
     int64_t *budget;
-    struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable, overdue, homebound;
+    struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable, overdue, homebound, halting;
     bool has_home; /* a copy on a silent machine has, so it will not start elsewhere */
     uint32_t alive, finished;
     const struct slot *last_ended; /* the newest run with an end of its own */
@@ -44,6 +44,12 @@ static void finding_add(struct finding *f, const struct slot *slot) {
 
 static bool is_running(const struct task *task) {
     return task && task->state == TASK_RUNNING;
+}
+
+/* Returns a copy of the slot that its agent stops by itself, or NULL. */
+static const struct task *halting_copy(const struct state *state, const struct slot *slot) {
+    const struct task *task = state_task(state, slot->task ? slot->task : slot->old_task);
+    return task && task->state == TASK_KILLING ? task : NULL;
 }
 
 static bool is_crashing(const struct exam *e, const struct slot *slot) {
@@ -103,6 +109,7 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
         finding_add(&e->silent, slot);
         e->has_home |= home.kind != HOME_ANY;
     }
+    if (halting_copy(state, slot)) finding_add(&e->halting, slot);
     if (is_crashing(e, slot)) finding_add(&e->crashing, slot);
     if (is_running(task) && !slot->ready_ms && !task->kill_wanted && !task->healthy)
         finding_add(task->has_healthy ? &e->unhealthy : &e->unchecked, slot);
@@ -303,6 +310,9 @@ static const char *service_status(const struct exam *e) {
     if (s->phase != SERVICE_STEADY) {
         SAY(e, "The %s to version %" PRIu64 " is under way: %" PRIu32 " of %" PRIu32 " done",
             s->phase == SERVICE_ROLLING_BACK ? "rollback" : "update", e->wanted->ordinal, e->d->updated, s->count);
+    } else if (e->halting.example) {
+        say_who(e, e->halting.count, "is being stopped", "are being stopped");
+        say_witness(e, halting_copy(e->view->state, e->halting.example), e->halting.count > 1);
     } else if (e->has_home) {
         say_who(e, e->silent.count, "is on a silent machine", "are on silent machines");
         SAY(e, "; a copy stays with its volume, and serves on if only its agent is down");

@@ -35,6 +35,9 @@ static uint64_t mem_permille(const struct host_use *use) {
 static const char *reason_of(const struct view *view, const struct agent *a) {
     const struct soft_agent *soft = soft_agent(view->soft, a->number);
     if (agent_given_up(a)) return "";
+    if (a->shutdown_wall_ms && soft->here) return "It shuts down, and stops its tasks.";
+    if (a->reboots) return "It was shut down for a reboot, and is not back yet.";
+    if (a->shutdown_wall_ms) return "It was shut down: start it again, or forget it once it is unreachable.";
     if (a->status != AGENT_ACTIVE) return "It is unreachable: start its agent again, or forget it.";
     if (view->soft->current && !soft->here) return "Its agent has no link to the leader.";
     if (soft->here && !soft->offerable) return "It can start no tasks; its alarm says why.";
@@ -77,6 +80,7 @@ static void machine_write(struct json_writer *w, const struct view *view, const 
 #undef AGENT_MEMBER
     member_string(w, "status", agent_given_up(a) ? "gone" : a->status == AGENT_ACTIVE ? "active" : "unreachable");
     member_bool(w, "drained", agent_drains(a));
+    if (a->shutdown_wall_ms) member_bool(w, "shutdown", true);
     if (a->evict_ms && !a->evicted) member_u64(w, "evict_in_ms", view_ms_until(view, a->evict_ms));
     if (view->soft->current) member_bool(w, "connected", soft->here);
     member_u64(w, "tasks", a->task_count);
@@ -118,9 +122,10 @@ void machines_write(struct json_writer *w, const struct question *q, const struc
 void machines_sum_write(struct json_writer *w, const struct state *state) {
     struct resources total = {0}, allocated = {0};
     struct state_counts counts;
-    uint64_t drained = 0;
+    uint64_t drained = 0, shut_down = 0;
     state_counts(state, &counts);
     for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
+        shut_down += a->shutdown_wall_ms && !agent_given_up(a);
         if (a->status != AGENT_ACTIVE) continue;
         drained += agent_drains(a);
         resources_sum_add(&total, &a->total);
@@ -130,6 +135,7 @@ void machines_sum_write(struct json_writer *w, const struct state *state) {
     member_u64(w, "active", counts.agents_active);
     member_u64(w, "unreachable", counts.agents_unreachable);
     member_u64(w, "drained", drained);
+    member_u64(w, "shut_down", shut_down);
     member_u64(w, "gone", counts.agents_gone);
     amounts_write(w, &total, &allocated);
     json_end_object(w);

@@ -23,6 +23,7 @@ static const struct {
                         "have agents that are too old to keep volumes"},
     [MISFIT_VOLUME] = {"volume", "cannot take a copy because of its directory of ",
                        "cannot take a copy because of their directories of "},
+    [MISFIT_SHUT_DOWN] = {"shut-down", "is shut down", "are shut down"},
     [MISFIT_ELSEWHERE] = {"elsewhere", "does not have the volume ", "do not have the volume "},
 };
 
@@ -44,6 +45,8 @@ static struct placement judge(const struct view *view, const struct misfits *m, 
         return (struct placement){MISFIT_ELSEWHERE, m->home.volume->name};
     bool ready = !view->soft->current || soft_agent(view->soft, agent->number)->offerable;
     struct placement why = placement_judge(view->state, version, agent, ready, NULL);
+    if (agent->shutdown_wall_ms && (why.misfit == MISFIT_UNREACHABLE || why.misfit == MISFIT_NOT_READY))
+        why.misfit = MISFIT_SHUT_DOWN;
     if (!why.what) why.what = "";
     return why;
 }

@@ -92,6 +92,7 @@ static void agent_row(struct rows *rows, const struct view *view, const struct a
     row.tasks = a->task_count;
     row.running = agent_running_tasks(a);
     row.drained = agent_drains(a);
+    row.has_shutdown = row.shutdown = a->shutdown_wall_ms && !agent_given_up(a);
     row.has_move_volumes = row.move_volumes = a->move_volumes;
     if (row.drained) staying_list(view->state, a, &arena, &row);
     row.has_evict_in_ms = a->evict_ms && !a->evicted;

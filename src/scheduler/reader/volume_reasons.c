@@ -124,9 +124,13 @@ static enum home_wait misfit_say(const struct state *state, const struct slot *s
                                  struct placement why, struct buf *ret) {
     const char *name = home->volume ? home->volume->name : NULL;
     const struct volume *spare;
+    bool shut_down = home->agent && home->agent->shutdown_wall_ms;
+    if (shut_down && why.misfit == MISFIT_NOT_READY) why.misfit = MISFIT_SHUT_DOWN;
     switch (why.misfit) {
     case MISFIT_UNREACHABLE:
-        SAY("it %s; ", home->agent && !agent_given_up(home->agent) ? "is unreachable" : "was given up");
+        SAY("it %s; ", !home->agent || agent_given_up(home->agent) ? "was given up"
+                       : shut_down                                 ? "is shut down"
+                                                                   : "is unreachable");
         if (name && (spare = spare_of(state, home->volume)))
             SAY("if it never returns, conclave volume choose %s %.64s takes the directory there", name,
                 volume_machine(state, spare));
@@ -147,7 +151,7 @@ static enum home_wait misfit_say(const struct state *state, const struct slot *s
         return obstacle_say(state, volumes_obstacle(state, state_version(state, slot->version), home->agent), ret);
     default:
         SAY("it %s%.100s", misfit_words(why.misfit), why.what ? why.what : "");
-        if (why.misfit == MISFIT_NOT_READY) return HOME_WAIT_PASSES;
+        if (why.misfit == MISFIT_NOT_READY || why.misfit == MISFIT_SHUT_DOWN) return HOME_WAIT_PASSES;
         if (why.misfit == MISFIT_DRAINED) SAY("; conclave agent undrain lets it start there");
         if (name) SAY("; conclave volume move %s MACHINE takes it elsewhere", name);
         return why.misfit == MISFIT_FULL ? HOME_WAIT_PASSES : HOME_WAIT_STUCK;

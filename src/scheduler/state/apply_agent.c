@@ -118,6 +118,8 @@ enum outcome_code apply_agent_register(struct apply *a, const Conclave__Log__Age
     agent_turn(a, agent, AGENT_ACTIVE);
     agent->registered = a->index;
     agent->capabilities = 0; /* it may run another program now */
+    agent->shutdown_wall_ms = 0;
+    agent->reboots = false;
     if (back) agent_back(a, agent, rebooted);
     a->outcome->agent = agent->number;
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
@@ -164,6 +166,18 @@ enum outcome_code apply_agent_unreachable(struct apply *a, const Conclave__Log__
     }
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
     effect_agent(a, EFFECT_AGENT_LOST, agent);
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_agent_shutdown(struct apply *a, const Conclave__Log__AgentShutdown *c) {
+    enum outcome_code code = OUTCOME_OK;
+    struct agent *agent = agent_of(a, c->agent, &code);
+    if (!agent) return code;
+    if (agent->registered != c->registered || (agent->shutdown_wall_ms != 0) == (c->begun != 0))
+        return OUTCOME_NO_CHANGE;
+    agent_touch(a->state, agent);
+    agent->shutdown_wall_ms = !c->begun ? 0 : a->wall_ms ? a->wall_ms : 1; /* 0 is no time */
+    agent->reboots = c->begun && c->reboots;
     return OUTCOME_OK;
 }
 

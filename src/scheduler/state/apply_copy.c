@@ -5,6 +5,7 @@
 
 #include "scheduler/state/apply_services.h"
 #include "scheduler/state/homes.h"
+#include "scheduler/state/shutdown.h"
 
 /* ---- phases ---- */
 
@@ -53,7 +54,7 @@ static void restart_decide(const struct state *state, struct slot *slot, const s
                            enum slot_result end) {
     const struct policy *policy = &state_version(state, slot->version)->policy;
     bool job = state_service(state, slot->service)->job;
-    bool lost_by_agent = end == SLOT_LOST && task->mesos_reason == MESOS_REASON_NONE;
+    bool lost_by_agent = end == SLOT_LOST && task->mesos_reason == MESOS_REASON_NONE && !copy_halts(state, task);
     enum slot_result counted = lost_by_agent ? SLOT_FAILED : end;
     if (slot->stop_ms && !job) return; /* the planner ended it, so the restart policy has no say */
     if (!slot_restarts(state, slot, counted)) {

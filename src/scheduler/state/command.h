@@ -71,6 +71,7 @@
     X(service_step, ServiceStep, 1)                                                                                    \
     X(job_run, JobRun, 1)                                                                                              \
     X(job_trigger, JobTrigger, 1)                                                                                      \
+    X(agent_shutdown, AgentShutdown, 2)                                                                                \
     X(agent_inventory, AgentInventory, 2)                                                                              \
     X(volume_move, VolumeMove, 2)                                                                                      \
     X(volume_stay, VolumeStay, 2)                                                                                      \

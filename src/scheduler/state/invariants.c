@@ -52,6 +52,7 @@ const char *agent_fault(const struct state *state, const struct agent *agent) {
     if (agent->drained > state->applied_index || (!agent->drained && drain_marks) ||
         (agent->evicted && !agent->evict_ms))
         return "marks of its draining";
+    if (agent->reboots && !agent->shutdown_wall_ms) return "marks of its shutdown";
     return NULL;
 }
 

@@ -158,9 +158,11 @@
     X(23, mark_gone, FLAG)                                                                                             \
     X(24, has_max_grace, FLAG)                                                                                         \
     X(25, max_grace_ms, U64)                                                                                           \
-    X(26, move_volumes, FLAG)   /* another option of its AgentDrain */                                                 \
-    X(30, back_cluster_ms, U64) /* cluster time of its last return from being unreachable; 0: never */                 \
-    X(40, revoked, FLAG)        /* its certificate is refused (agent_identity.h) */
+    X(26, move_volumes, FLAG)    /* another option of its AgentDrain */                                                \
+    X(30, back_cluster_ms, U64)  /* cluster time of its last return from being unreachable; 0: never */                \
+    X(40, revoked, FLAG)         /* its certificate is refused (agent_identity.h) */                                   \
+    X(45, shutdown_wall_ms, U64) /* since when its host shuts down, or is off (shutdown.h); 0: it is not known to */   \
+    X(46, reboots, FLAG)         /* that shutdown is the first half of a reboot */
 
 #define FRAMEWORK_RECORD(X)                                                                                            \
     X(1, number, U32) /* dense, from 1, never re-used */                                                               \

@@ -4,6 +4,7 @@
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/service_change.h"
+#include "scheduler/state/shutdown.h"
 #include "scheduler/state/slot_phase.h"
 
 const char *step_name(enum step step) {
@@ -50,6 +51,12 @@ static bool at_home(const struct look *l, uint64_t number) {
 static bool on_drained_machine(const struct look *l, uint64_t number) {
     const struct agent *agent = lives_on(l, number) ? state_agent(l->state, state_task(l->state, number)->agent) : NULL;
     return agent && agent->drained && !agent->keep_copies && !at_home(l, number);
+}
+
+/* Whether the copy goes down with its host, and another machine may take its place. */
+static bool goes_with_host(const struct look *l, uint64_t number) {
+    return copy_halts(l->state, state_task(l->state, number)) && lives_on(l, number) && !at_home(l, number) &&
+           slot_restarts(l->state, l->slot, SLOT_LOST);
 }
 
 static bool kill_due(const struct look *l, uint64_t task, uint64_t stop_ms) {
@@ -136,7 +143,8 @@ static bool stops_first(const struct look *l) {
 /* Whether the copy was to leave a machine that is no longer being drained. */
 static bool drain_called_off(const struct look *l) {
     const struct slot *slot = l->slot;
-    return slot->old_version == slot->version && lives_on(l, slot->old_task) && !on_drained_machine(l, slot->old_task);
+    return slot->old_version == slot->version && lives_on(l, slot->old_task) &&
+           !on_drained_machine(l, slot->old_task) && !goes_with_host(l, slot->old_task);
 }
 
 static enum step old_serves_step(const struct look *l) {
@@ -154,7 +162,10 @@ static enum step old_serves_step(const struct look *l) {
  * rollback has no others to protect. */
 static enum step old_ended_step(const struct look *l) {
     bool last = l->service->phase == SERVICE_ROLLING_BACK && all_slots_updated(l->state, l->service);
-    if (last || new_copy_passed(l)) return STEP_finish;
+    /* Its host may stay off for long. As an empty slot it holds up no update meanwhile. */
+    bool halted = l->phase == SLOT_GAP && l->service->phase == SERVICE_STEADY &&
+                  copy_halts(l->state, slot_end(l->state, l->slot, 0));
+    if (last || halted || new_copy_passed(l)) return STEP_finish;
     return new_copy_overdue(l) ? STEP_time_out : launch_step(l);
 }
 
@@ -174,6 +185,8 @@ static enum step vacant_step(const struct look *l) {
 
 static enum step occupied_step(const struct look *l) {
     bool rolling = l->service->phase == SERVICE_UPDATING || l->service->phase == SERVICE_ROLLING_BACK;
+    /* Such a copy serves nobody any more, so it need not wait for its turn. */
+    if (l->service->phase == SERVICE_STEADY && goes_with_host(l, l->slot->task)) return STEP_begin;
     bool must_go = l->outdated || (!rolling && on_drained_machine(l, l->slot->task));
     return must_go && may_begin(l) ? STEP_begin : STEP_none;
 }

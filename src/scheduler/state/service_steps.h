@@ -4,7 +4,7 @@
  * The leader's planner asks here and proposes the step. Apply asks again, and takes the step only if it is still due.
  * So a late or repeated command does no harm, and a new leader continues an update wherever it stands.
  *
- * A copy is replaced in these steps, for an update, a rollback, or because its machine is drained:
+ * A copy is replaced in these steps, for an update, a rollback, or because its machine is drained or shuts down:
  *
  *   BEGIN -> LAUNCH -> (healthy for `monitor`) -> WITHDRAW -> (`drain`) -> KILL -> (the old copy ends) -> FINISH
  *

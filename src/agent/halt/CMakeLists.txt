@@ -1,0 +1,1 @@
+conclave_directory(conclave_agent_halt LIBS conclave_agent_link)

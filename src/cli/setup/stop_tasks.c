@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * `conclave stop-tasks` finds the agent's work directory, and agent/halt/command.h does the rest. */
+#include "agent/halt/command.h"
+#include "base/log.h"
+#include "base/settings.h"
+#include "cli/client/options.h"
+#include "cli/client/settings.h"
+#include "cli/setup/commands.h"
+
+int stop_tasks_main(int argc, char **argv) {
+    static struct settings file;
+    const char *work = NULL, *id = NULL;
+    bool shutdown = false;
+    const struct flag table[] = {
+        {"work-dir", FLAG_STRING, &work, 1, 0, false, "DIR", "of the agent (default: as in conclave.conf)"},
+        {"shutdown", FLAG_BOOL, &shutdown, 0, 0, false, NULL, "the host shuts down; under systemd that is found out"},
+        {"id", FLAG_STRING, &id, 1, 32, false, "ID", "do nothing unless the directory's agent.uuid begins so"},
+        {0}};
+    struct err err = {0};
+    int rest, rc = usage_parse(table, argc, argv, &rest, &err);
+    if (rc) return rc == FLAGS_HELP ? 0 : usage_error(&err);
+    if (!work) rc = settings_read(client_settings_path(), &file, &err);
+    if (rc && rc != ERR_NOT_FOUND) return fail(&err);
+    if (!work) work = settings_get(&file, "agent", "work-dir", NULL);
+    if (!work) {
+        (void)err_set(&err, ERR_INVALID, "%s names no work-dir of an agent: give --work-dir", client_settings_path());
+        return usage_error(&err);
+    }
+    log_setup(LOG_INFO, "stop-tasks");
+    return halt_run(work, id, shutdown, &err) ? fail(&err) : 0;
+}
