@@ -25,6 +25,7 @@
 #include "base/log.h"
 #include "base/notify.h"
 #include "base/rng.h"
+#include "base/oom_score.h"
 #include "base/text_file.h"
 #include "net/host_file.h"
 #include "net/http_upload.h"
@@ -575,6 +576,7 @@ int agent_main(int argc, char **argv) {
         return rc == ERR_INVALID ? EXIT_USAGE : err_exit_status(rc);
     }
     log_setup(a->config.log_level, a->config.endpoint);
+    oom_score_protect();
     notify_init(&a->notify);
     rc = files_share_out(a, &err);
     if (rc == 0) rc = agent_run(a, &err);

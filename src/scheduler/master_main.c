@@ -12,6 +12,7 @@
 #include "base/flags.h"
 #include "base/hex.h"
 #include "base/log.h"
+#include "base/oom_score.h"
 #include "net/host_file.h"
 #include "net/zookeeper_conn.h"
 #include "net/tls_cert.h"
@@ -225,5 +226,6 @@ int master_main(int argc, char **argv) {
                 data_dir);
         return EXIT_BAD_DATA;
     }
+    oom_score_protect();
     return master_run(&config);
 }

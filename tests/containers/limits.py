@@ -17,14 +17,7 @@ from images import Registry
 
 CGROUP2_MAGIC = "63677270"
 SCHED_GETATTR = {"x86_64": 315, "aarch64": 275}       # Python has no function for this system call.
-# $0 is the name of the agent's group of tasks.
-ONLY_V2 = """
-umount -l /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup
-own=/sys/fs/cgroup$(sed -n s/^0:://p /proc/self/cgroup)
-mkdir -p $own/$0; touch /run/fake
-for group in $own $own/$0; do mount --bind /run/fake $group/cgroup.subtree_control; done
-exec "$@"
-"""
+ONLY_V2 = 'umount -l /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup; exec "$@"'
 
 
 def hog(megabytes: int) -> str:
@@ -60,6 +53,16 @@ class Limits(Tasks):
             check(re.search(r"after using 6\d MB", end["message"]) and end["reason"] == "REASON_CONTAINER_LIMITATION_MEMORY", end)
             self.fails("memory limit was exceeded", f"{hog(40)}; sleep 600", container)     # The hog is not the command.
         self.fails("at least the 32", "true", more=limits(mem=16), state="TASK_ERROR")
+
+    def a_limit_that_the_kernel_refuses_fails_only_its_task(self):
+        self.fails("of the task's control group: Invalid argument; ask for a limit", "true", more=limits(cpus=1e9))
+        check("AGENT_STARTS_FAIL" not in self.cluster.conclave("status").stdout, "the host is not blamed")
+
+    def an_image_finds_its_limit_where_java_and_node_look(self):
+        """They join the path in /proc/self/cgroup to the mount. On version 1 Java also wants cpuset and cpuacct."""
+        script = """cut -d: -f3 /proc/self/cgroup | sort -u; cd /sys/fs/cgroup
+                    cat memory.max 2>/dev/null || { test -e cpuset/cpuset.cpus -a -e cpuacct/cpuacct.usage && cat memory/memory.limit_in_bytes; }"""
+        equal(self.output(script, docker(self.image), more=limits(mem=64)), f"/ {64 << 20}")
 
     def a_cpu_limit_throttles(self):
         self.output("until grep -qs 'nr_throttled [1-9]' /sys/fs/cgroup/cpu.stat /sys/fs/cgroup/cpu/cpu.stat; do :; done", docker(self.image),
@@ -140,12 +143,13 @@ class Limits(Tasks):
             self.kill(task)
 
     def an_image_runs_where_only_control_groups_v2_are_mounted(self):
-        """The groups are real. The files that hand out controllers are fakes, so no limit binds."""
-        name = next(path.name for top in groups() for path in top.rglob("conclave-*"))
-        self.restart_agent(before=("unshare", "--mount", "sh", "-euc", ONLY_V2, name))
-        task = self.launch("stat -fc %t /sys/fs/cgroup; grep -cx $$ /sys/fs/cgroup/cgroup.procs; ! mkdir /sys/fs/cgroup/x", docker(self.image))
-        container = self.until(task, "TASK_FINISHED")["container_status"]["container_id"]["value"]
-        equal((self.file(task).split(), [path for top in groups() for path in top.rglob(container)]), ([CGROUP2_MAGIC, "1"], []))
+        """No limit binds where the controllers belong to version 1."""
+        script = "stat -fc %t /sys/fs/cgroup; grep -cx $$ /sys/fs/cgroup/cgroup.procs; grep ^0: /proc/self/cgroup; ! mkdir /sys/fs/cgroup/x"
+        for runtime in ("crun", "runc"):
+            self.restart_agent("--runtime", runtime, before=("unshare", "--mount", "sh", "-euc", ONLY_V2, "sh"))
+            task = self.launch(script, docker(self.image))
+            container = self.until(task, "TASK_FINISHED")["container_status"]["container_id"]["value"]
+            equal((self.file(task).split(), [path for top in groups() for path in top.rglob(f"*{container}")]), ([CGROUP2_MAGIC, "1", "0::/"], []))
 
     def a_limit_that_cannot_bind_is_refused(self):
         self.restart_agent("--cgroups=false")

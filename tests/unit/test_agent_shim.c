@@ -324,6 +324,20 @@ static void a_command_whose_shim_is_killed_ends_too(void **state) {
     assert_int_equal(shim_wait(shim_spawn()), SHIM_NOT_MINE); /* and it is not started again */
 }
 
+/* The group is a plain directory. It has the file for its members only while the task starts, so that it can go. */
+static pid_t shim_in_group(void) {
+    char procs[sizeof group + 16];
+    const char *directory = strchr(group, ':') + 1;
+    (void)snprintf(procs, sizeof procs, "%s/cgroup.procs", directory);
+    assert_int_equal(mkdir(directory, 0755), 0);
+    assert_int_equal(mknod(procs, S_IFREG | 0644, 0), 0);
+    directory_make("/bin/sh", "echo x > ready; while [ -e ready ]; do sleep 0.01; done");
+    pid_t shim = shim_spawn();
+    output_await("ready");
+    assert_int_equal(unlink(procs), 0);
+    return shim;
+}
+
 /* The agent removes the group that all its tasks stand in; one that has ended before them leaves it to the last. */
 static void the_last_task_without_an_agent_leaves_no_group(void **state) {
     (void)state;
@@ -333,16 +347,12 @@ static void the_last_task_without_an_agent_leaves_no_group(void **state) {
     (void)snprintf(group, sizeof group, "pids:%s/one", base);
     int held = cgroup_base_hold(base);
     assert_true(held >= 0);
-    directory_make("/bin/sh", "echo x > ready; while [ -e ready ]; do sleep 0.01; done");
-    pid_t shim = shim_spawn();
-    output_await("ready");
+    pid_t shim = shim_in_group();
     ready_remove();
     assert_int_equal(shim_wait(shim), SHIM_DONE);
     assert_int_equal(access(base, F_OK), 0);
     assert_int_equal(container_dir_remove(work_fd, dir, &err), 0);
-    directory_make("/bin/sh", "echo x > ready; while [ -e ready ]; do sleep 0.01; done");
-    shim = shim_spawn();
-    output_await("ready");
+    shim = shim_in_group();
     (void)close(held); /* however an agent ends */
     ready_remove();
     assert_int_equal(shim_wait(shim), SHIM_DONE);

@@ -80,6 +80,19 @@ static void blocked_ports_are_named(void **state) {
     assert_finds(3, "master 1 has no connection to master 2 at host:5060");
 }
 
+static void a_missing_controller_is_named_with_its_remedy(void **state) {
+    (void)state;
+    survey.nodes[survey.count++] =
+        (struct surveyed){.name = "agent pi",
+                          .metrics = "conclave_agent_controllers{controller=\"memory\",use=\"absent\"} 1\n"
+                                     "conclave_agent_controllers{controller=\"cpu\",use=\"withheld\"} 1\n"
+                                     "conclave_agent_controllers{controller=\"pids\",use=\"withheld\"} 1\n"};
+    assert_finds(0, "tasks on agent pi have no limit of memory, because the host has no such controller");
+    assert_finds(0, "cgroup_enable=memory");
+    assert_finds(0, "no limit of cpu and pids, because the agent may not");
+    assert_finds(0, "Delegate=yes");
+}
+
 static void odd_answers_are_harmless(void **state) {
     (void)state;
     survey.nodes[0].metrics = "process_max_fds nan\nconclave_clock_seconds \n7\nconclave_disk_free_bytes 1";
@@ -94,6 +107,7 @@ int main(void) {
         cmocka_unit_test_setup(a_slow_disk_is_a_problem_once_there_are_enough_writes, sound_cluster),
         cmocka_unit_test_setup(a_disk_is_named_before_it_reaches_its_reserve, sound_cluster),
         cmocka_unit_test_setup(blocked_ports_are_named, sound_cluster),
+        cmocka_unit_test_setup(a_missing_controller_is_named_with_its_remedy, sound_cluster),
         cmocka_unit_test_setup(odd_answers_are_harmless, sound_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -216,9 +216,9 @@ bool shown_measure(const struct shown *s, Mesos__V1__ResourceStatistics *ret) {
     struct inventory *all = s->inventory;
     struct task_usage usage;
     if (!all->processes) all->processes = process_list_read();
-    if (!task_usage_measure(all->processes, container_dir_shim(all->work_fd, s->row->path), &all->groups, s->container,
-                            &usage))
-        return false;
+    struct task_shim shim = {.pid = container_dir_shim(all->work_fd, s->row->path)};
+    container_dir_ticks_before(all->work_fd, s->row->path, &shim.user_before, &shim.system_before);
+    if (!task_usage_measure(all->processes, &shim, &all->groups, s->container, &usage)) return false;
     mesos__v1__resource_statistics__init(ret);
     ret->timestamp = (double)clock_wall_ms() / 1000;
     SET(ret, processes, true, usage.processes);

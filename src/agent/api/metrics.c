@@ -88,6 +88,17 @@ static void metrics_alarms(struct buf *out, const struct room *room) {
     }
 }
 
+static void metrics_controllers(struct buf *out, const struct tasks_scope *scope) {
+    static const char *const states[] = {
+        [CGROUP_WITHHELD] = "withheld", [CGROUP_ABSENT] = "absent", [CGROUP_USED] = "used"};
+    for (int i = 0; i < CGROUP_CONTROLLERS; i++) {
+        char name[NAME_BYTES];
+        (void)snprintf(name, sizeof name, "controllers{controller=\"%s\",use=\"%s\"}", cgroup_controller_names[i],
+                       scope->limits ? states[scope->groups.use[i]] : "off");
+        put(out, name, i ? NULL : "gauge", "1 for its use: used, absent, withheld or off", 1);
+    }
+}
+
 /* The names under which 5b80e55 told what other metrics tell today. */
 static void metrics_former(struct buf *out, const struct agent_api_options *o) {
     const struct latency *starts = &engine_task_stats(o->engine)->starts;
@@ -108,6 +119,7 @@ void metrics_write(const struct agent_api_options *o, struct buf *ret) {
     metrics_dns(ret, o->dns);
     metrics_tasks(ret, o->engine);
     metrics_alarms(ret, engine_room(o->engine));
+    metrics_controllers(ret, o->scope);
     metrics_former(ret, o);
     process_usage(&usage);
     prometheus_put_process(ret, &usage, o->started_wall_ms);

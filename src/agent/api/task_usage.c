@@ -115,13 +115,18 @@ static void group_measure(const struct cgroup_host *groups, const char *id, stru
     }
 }
 
-bool task_usage_measure(struct process_list *list, pid_t shim, const struct cgroup_host *groups,
+static uint64_t ticks_since(uint64_t now, uint64_t before) {
+    return now > before ? now - before : 0;
+}
+
+bool task_usage_measure(struct process_list *list, const struct task_shim *shim, const struct cgroup_host *groups,
                         const char *container_id, struct task_usage *ret) {
     struct process top;
-    if (!list || shim <= 0 || !process_read(shim, &top)) return false;
-    uint64_t user = top.children_user, kernel = top.children_system;
+    if (!list || shim->pid <= 0 || !process_read(shim->pid, &top)) return false;
+    uint64_t user = ticks_since(top.children_user, shim->user_before);
+    uint64_t kernel = ticks_since(top.children_system, shim->system_before);
     *ret = (struct task_usage){0};
-    for (struct process *p = children_push(list, shim, NULL); p; p = children_push(list, p->pid, p->next)) {
+    for (struct process *p = children_push(list, shim->pid, NULL); p; p = children_push(list, p->pid, p->next)) {
         user += p->user + p->children_user;
         kernel += p->system + p->children_system;
         ret->processes++;

@@ -13,12 +13,17 @@ struct task_usage {
     uint64_t total_bytes;    /* of its control group, with the page cache; 0: it has none */
 };
 
+struct task_shim {
+    pid_t pid;
+    uint64_t user_before, system_before; /* ticks that went into the preparation, and are not the task's */
+};
+
 struct process_list;                          /* all processes of the host at one moment */
 struct process_list *process_list_read(void); /* NULL: /proc cannot be read, or memory is short */
 void process_list_free(struct process_list *list);
 
 /* False: the shim has ended. */
-bool task_usage_measure(struct process_list *list, pid_t shim, const struct cgroup_host *groups,
+bool task_usage_measure(struct process_list *list, const struct task_shim *shim, const struct cgroup_host *groups,
                         const char *container_id, struct task_usage *ret);
 
 #endif

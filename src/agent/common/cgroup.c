@@ -12,6 +12,7 @@
 #include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -21,7 +22,10 @@
 #define REMOVE_ROUNDS    500
 #define OOM_ROUNDS       250
 #define ROUND_PAUSE_MS   2
-#define DIRECTORIES_OPEN 8 /* while groups of the task's own are removed */
+#define DIRECTORIES_OPEN 8          /* while groups of the task's own are removed */
+#define LIMIT_NEAR_BYTES (1u << 20) /* A group is out of memory with less than one allocation to go. */
+
+const char *const cgroup_controller_names[CGROUP_CONTROLLERS] = {"memory", "cpu", "pids"};
 
 static void pause_ms(unsigned ms) {
     struct timespec ts = {.tv_nsec = (long)ms * 1000000L};
@@ -32,22 +36,29 @@ static int file_path(char ret[CGROUP_PATH_MAX + 64], const char *dir, const char
     return snprintf(ret, CGROUP_PATH_MAX + 64, "%s/%s", dir, name);
 }
 
-static void file_write(const char *dir, const char *name, const char *text) {
+/* Returns 0, or -1 with errno. */
+static int file_write(const char *dir, const char *name, const char *text) {
     char path[CGROUP_PATH_MAX + 64];
     (void)file_path(path, dir, name);
-    (void)text_file_write(path, text); /* a limit that the host does not have */
+    return text_file_write(path, text);
 }
 
-static void file_write_u64(const char *dir, const char *name, uint64_t value) {
+static int file_write_u64(const char *dir, const char *name, uint64_t value) {
     char text[24];
     (void)snprintf(text, sizeof text, "%llu", (unsigned long long)value);
-    file_write(dir, name, text);
+    return file_write(dir, name, text);
 }
 
 static size_t file_read(const char *dir, const char *name, char *ret, size_t size) {
     char path[CGROUP_PATH_MAX + 64];
     (void)file_path(path, dir, name);
     return text_file_read(AT_FDCWD, path, ret, size);
+}
+
+static uint64_t file_read_u64(const char *dir, const char *name) {
+    char text[32];
+    (void)file_read(dir, name, text, sizeof text);
+    return strtoull(text, NULL, 10);
 }
 
 /* The number behind `key` in a file of "key number" lines. */
@@ -58,13 +69,33 @@ static uint64_t keyed_number(const char *text, const char *key) {
     return 0;
 }
 
+bool cgroup_self_path(const char *self, const char *controller, char *ret, size_t size) {
+    size_t want = strlen(controller);
+    for (const char *line = self; line && *line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL) {
+        const char *list = strchr(line, ':');
+        const char *path = list ? strchr(list + 1, ':') : NULL;
+        if (!path) continue;
+        bool found = want == 0 && path == list + 1;
+        for (const char *at = list + 1; want && at < path; at += strcspn(at, ",:") + 1)
+            if (strcspn(at, ",:") == want && memcmp(at, controller, want) == 0) found = true;
+        if (!found) continue;
+        size_t len = strcspn(path + 1, "\n");
+        if (len >= size) return false;
+        memcpy(ret, path + 1, len);
+        ret[len] = '\0';
+        if (strcmp(ret, "/") == 0) ret[0] = '\0';
+        return true;
+    }
+    return false;
+}
+
 static pid_t none_fork(const struct cgroup *c) {
     (void)c;
     return fork();
 }
-static bool none_oom(struct cgroup *c) {
+static enum cgroup_oom none_oom(struct cgroup *c) {
     (void)c;
-    return false;
+    return CGROUP_OOM_NONE;
 }
 static void none_remove(struct cgroup *c) {
     (void)c;
@@ -73,16 +104,22 @@ static const struct cgroup_ops none_ops = {"none", none_fork, none_oom, none_rem
 
 /* --- v1 and v2 ---------------------------------------------------------------------------------------------------- */
 
-static const char *part_dir(const struct cgroup *c, const char *controller) {
+static const char *part_dir(const struct cgroup *c, enum cgroup_controller controller) {
     for (size_t i = 0; i < c->n; i++)
-        if (strcmp(c->part[i].controller, controller) == 0) return c->part[i].dir;
+        if (c->version == 2 || strcmp(c->part[i].controller, cgroup_controller_names[controller]) == 0)
+            return c->part[i].dir;
     return NULL;
 }
 
 static pid_t v1_fork(const struct cgroup *c) {
     pid_t pid = fork();
-    for (size_t i = 0; pid > 0 && i < c->n; i++)
-        file_write_u64(c->part[i].dir, "cgroup.procs", (uint64_t)pid);
+    for (size_t i = 0; pid > 0 && i < c->n; i++) {
+        if (file_write_u64(c->part[i].dir, "cgroup.procs", (uint64_t)pid) == 0) continue;
+        int sys = errno;
+        (void)kill(pid, SIGKILL);
+        (void)waitpid(pid, NULL, 0);
+        return errno = sys, -1;
+    }
     return pid;
 }
 
@@ -96,50 +133,71 @@ static pid_t v2_fork(const struct cgroup *c) {
     return pid >= 0 ? pid : v1_fork(c); /* a container's system call filter may forbid clone3 */
 }
 
-static bool v1_oom(struct cgroup *c) {
+static bool v1_killed(const struct cgroup *c) {
     char text[512];
-    const char *dir = part_dir(c, "memory");
+    const char *dir = part_dir(c, CGROUP_MEMORY);
     return dir && file_read(dir, "memory.oom_control", text, sizeof text) > 0 && keyed_number(text, "oom_kill") > 0;
 }
 
-static bool v2_oom(struct cgroup *c) {
-    char text[512];
-    return file_read(c->part[0].dir, "memory.events", text, sizeof text) > 0 && keyed_number(text, "oom_kill") > 0;
+static bool watch_read(struct cgroup *c) {
+    eventfd_t count;
+    bool fired = eventfd_read(c->watch_fd, &count) == 0;
+    c->watch_fired |= fired;
+    return fired;
 }
 
-int cgroup_oom_watch(const struct cgroup *c) {
+/* Version 1 does not count whose memory ran out. The watch is silent when it was the host's, but it also fires for a
+ * group above. The peak tells these apart, though page cache alone can drive it to the limit. */
+static enum cgroup_oom v1_oom(struct cgroup *c) {
+    if (!v1_killed(c)) return CGROUP_OOM_NONE;
+    if (c->watch_fd >= 0 && !c->watch_fired && !watch_read(c)) return CGROUP_OOM_HOST;
+    const char *dir = part_dir(c, CGROUP_MEMORY);
+    uint64_t peak = cgroup_memory_peak(c), with_swap = file_read_u64(dir, "memory.memsw.max_usage_in_bytes");
+    if (with_swap > peak) peak = with_swap;
+    return peak + LIMIT_NEAR_BYTES >= file_read_u64(dir, "memory.limit_in_bytes") ? CGROUP_OOM_LIMIT : CGROUP_OOM_HOST;
+}
+
+/* `oom_kill` counts the victims of every OOM killer, and `oom` only the times that this group was out of memory. */
+static enum cgroup_oom v2_oom(struct cgroup *c) {
+    char text[512];
+    (void)file_read(c->part[0].dir, "memory.events", text, sizeof text);
+    if (keyed_number(text, "oom_kill") == 0) return CGROUP_OOM_NONE;
+    return keyed_number(text, "oom") > 0 ? CGROUP_OOM_LIMIT : CGROUP_OOM_HOST;
+}
+
+int cgroup_oom_watch(struct cgroup *c) {
     char path[CGROUP_PATH_MAX + 64], order[32];
-    const char *dir = part_dir(c, "memory");
+    const char *dir = c->version == 1 ? part_dir(c, CGROUP_MEMORY) : NULL;
     if (!dir) return -1;
     (void)file_path(path, dir, "memory.oom_control");
     int control = open(path, O_RDONLY | O_CLOEXEC);
     if (control < 0) return -1;
     int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     (void)snprintf(order, sizeof order, "%d %d", fd, control);
-    if (fd >= 0) file_write(dir, "cgroup.event_control", order);
+    if (fd >= 0 && file_write(dir, "cgroup.event_control", order) == 0)
+        c->watch_fd = fd;
+    else if (fd >= 0)
+        (void)close(fd);
     (void)close(control);
-    return fd;
+    return c->watch_fd;
 }
 
 /* The event also comes when a group above this one runs out of memory. */
-bool cgroup_oom_take(struct cgroup *c, int watch_fd) {
-    eventfd_t count;
-    if (eventfd_read(watch_fd, &count) != 0) return false;
-    for (int round = 0; round < OOM_ROUNDS && !v1_oom(c); round++)
+bool cgroup_oom_take(struct cgroup *c) {
+    if (!watch_read(c)) return false;
+    for (int round = 0; round < OOM_ROUNDS && !v1_killed(c); round++)
         pause_ms(ROUND_PAUSE_MS);
-    return v1_oom(c);
+    return v1_killed(c);
 }
 
 uint64_t cgroup_memory_peak(const struct cgroup *c) {
-    char text[32] = "";
-    const char *dir = part_dir(c, c->version == 2 ? "" : "memory");
-    if (dir) (void)file_read(dir, c->version == 2 ? "memory.peak" : "memory.max_usage_in_bytes", text, sizeof text);
-    return strtoull(text, NULL, 10);
+    const char *dir = part_dir(c, CGROUP_MEMORY);
+    return dir ? file_read_u64(dir, c->version == 2 ? "memory.peak" : "memory.max_usage_in_bytes") : 0;
 }
 
 bool cgroup_forks_refused(const struct cgroup *c) {
     char text[64];
-    const char *dir = part_dir(c, c->version == 2 ? "" : "pids");
+    const char *dir = part_dir(c, CGROUP_PIDS);
     return dir && file_read(dir, "pids.events", text, sizeof text) > 0 && keyed_number(text, "max") > 0;
 }
 
@@ -180,81 +238,129 @@ static uint64_t quota_us(const struct spec *spec) {
     return spec->cpu_milli < 10 ? 1000 : spec->cpu_milli * 100;
 }
 
-static void v1_limit(const struct cgroup *c, const struct spec *spec) {
-    const char *dir = part_dir(c, "memory");
-    if (dir && spec->mem_bytes) {
-        file_write_u64(dir, "memory.limit_in_bytes", spec->mem_bytes);
-        file_write_u64(dir, "memory.memsw.limit_in_bytes", spec->mem_bytes);
-    }
-    dir = part_dir(c, "cpu");
-    if (dir && spec->cpu_shares) file_write_u64(dir, "cpu.shares", spec->cpu_shares);
-    if (dir && spec->cpu_milli) file_write_u64(dir, "cpu.cfs_quota_us", quota_us(spec));
-    dir = part_dir(c, "pids");
-    if (dir && spec->pids) file_write_u64(dir, "pids.max", spec->pids);
+static uint64_t v2_weight(uint64_t shares) {
+    uint64_t weight = 1 + (shares > 2 ? shares - 2 : 0) * 9999 / 262142;
+    return weight > 10000 ? 10000 : weight;
 }
 
-static void v2_limit(const struct cgroup *c, const struct spec *spec) {
-    const char *dir = c->part[0].dir;
-    if (spec->mem_bytes) {
-        file_write_u64(dir, "memory.max", spec->mem_bytes);
-        file_write(dir, "memory.swap.max", "0");
-        file_write(dir, "memory.oom.group", "1");
+/* One file of a controller. A list of them ends with {0}. */
+struct limit {
+    const char *file;
+    uint64_t value;
+    enum cgroup_controller controller;
+    bool wanted;
+    bool optional; /* A kernel may have the controller without this file, as one that does not count swap. */
+};
+
+static int limits_write(const struct cgroup *c, const struct limit *limits, struct err *err) {
+    for (const struct limit *l = limits; l->file; l++) {
+        const char *dir = l->wanted ? part_dir(c, l->controller) : NULL;
+        if (!dir || file_write_u64(dir, l->file, l->value) == 0) continue;
+        int sys = errno;
+        if ((sys == ENOENT || sys == EOPNOTSUPP) && (l->optional || !c->promised[l->controller])) continue;
+        (void)err_sys(err, sys, "writing %llu to %s of the task's control group", (unsigned long long)l->value,
+                      l->file);
+        return -sys;
     }
-    if (spec->cpu_shares) {
-        uint64_t weight = 1 + (spec->cpu_shares > 2 ? spec->cpu_shares - 2 : 0) * 9999 / 262142;
-        file_write_u64(dir, "cpu.weight", weight > 10000 ? 10000 : weight);
-    }
-    if (spec->cpu_milli) file_write_u64(dir, "cpu.max", quota_us(spec));
-    if (spec->pids) file_write_u64(dir, "pids.max", spec->pids);
+    return 0;
 }
 
-/* Makes the directory and, if needed, its parent. The parent may have been removed while it was empty. */
-static bool dir_make(const char *path) {
+static int v1_limit(const struct cgroup *c, const struct spec *spec, struct err *err) {
+    const struct limit limits[] = {
+        {"memory.limit_in_bytes", spec->mem_bytes, CGROUP_MEMORY, .wanted = spec->mem_bytes > 0},
+        {"memory.memsw.limit_in_bytes", spec->mem_bytes, CGROUP_MEMORY, .wanted = spec->mem_bytes > 0,
+         .optional = true},
+        {"cpu.shares", spec->cpu_shares, CGROUP_CPU, .wanted = spec->cpu_shares > 0},
+        {"cpu.cfs_quota_us", quota_us(spec), CGROUP_CPU, .wanted = spec->cpu_milli > 0},
+        {"pids.max", spec->pids, CGROUP_PIDS, .wanted = spec->pids > 0},
+        {0}};
+    return limits_write(c, limits, err);
+}
+
+static int v2_limit(const struct cgroup *c, const struct spec *spec, struct err *err) {
+    const struct limit limits[] = {
+        {"memory.max", spec->mem_bytes, CGROUP_MEMORY, .wanted = spec->mem_bytes > 0},
+        {"memory.swap.max", 0, CGROUP_MEMORY, .wanted = spec->mem_bytes > 0, .optional = true},
+        {"memory.oom.group", 1, CGROUP_MEMORY, .wanted = true},
+        {"cpu.weight", v2_weight(spec->cpu_shares), CGROUP_CPU, .wanted = spec->cpu_shares > 0},
+        {"cpu.max", quota_us(spec), CGROUP_CPU, .wanted = spec->cpu_milli > 0},
+        {"pids.max", spec->pids, CGROUP_PIDS, .wanted = spec->pids > 0},
+        {0}};
+    return limits_write(c, limits, err);
+}
+
+/* Takes one entry of the spec's list. On version 2 they all name one directory. */
+static void part_add(struct cgroup *c, const char *entry) {
+    size_t len = strcspn(entry, ":");
+    if (!entry[len] || len >= sizeof c->part[0].controller || strlen(entry + len + 1) >= sizeof c->part[0].dir) return;
+    for (int i = 0; i < CGROUP_CONTROLLERS; i++)
+        if (strlen(cgroup_controller_names[i]) == len && memcmp(entry, cgroup_controller_names[i], len) == 0)
+            c->promised[i] = true;
+    if (c->version == 2 && c->n > 0) return;
+    (void)snprintf(c->part[c->n].controller, sizeof c->part[0].controller, "%.*s", (int)len, entry);
+    (void)snprintf(c->part[c->n].dir, sizeof c->part[0].dir, "%s", entry + len + 1);
+    c->n++;
+}
+
+static void parts_take(struct cgroup *c, const struct spec *spec) {
+    *c = (struct cgroup){.ops = &none_ops, .version = spec->cgroup_version, .watch_fd = -1};
+    for (size_t i = 0; i < spec->cgroup_n; i++)
+        part_add(c, spec->cgroups[i]);
+    if (c->n > 0) c->ops = c->version == 1 ? &v1_ops : &v2_ops;
+}
+
+static bool dir_make(const char *dir) {
+    return mkdir(dir, 0755) == 0 || errno == EEXIST;
+}
+
+/* An agent that ends removes the parent if that is empty, so a shim that has just started may have to make it again. */
+static bool parent_make(const char *dir) {
     char parent[CGROUP_PATH_MAX];
-    if (mkdir(path, 0755) == 0 || errno == EEXIST) return true;
-    const char *slash = strrchr(path, '/');
-    if (errno != ENOENT || !slash || (size_t)(slash - path) >= sizeof parent) return false;
-    memcpy(parent, path, (size_t)(slash - path));
-    parent[slash - path] = '\0';
-    return (mkdir(parent, 0755) == 0 || errno == EEXIST) && (mkdir(path, 0755) == 0 || errno == EEXIST);
+    const char *slash = strrchr(dir, '/');
+    (void)snprintf(parent, sizeof parent, "%.*s", slash ? (int)(slash - dir) : 0, dir);
+    return dir_make(parent);
 }
 
-/* Collects the directories of `spec` for which `there` succeeds. That callback either finds or makes one. */
-static void parts_take(struct cgroup *c, const struct spec *spec, bool (*there)(const char *path)) {
-    *c = (struct cgroup){.ops = &none_ops};
-    for (size_t i = 0; i < spec->cgroup_n; i++) {
-        const char *colon = strchr(spec->cgroups[i], ':');
-        if (!colon || (size_t)(colon - spec->cgroups[i]) >= sizeof c->part[0].controller) continue;
-        if (strlen(colon + 1) >= sizeof c->part[0].dir) continue;
-        if (!there(colon + 1)) continue;
-        memcpy(c->part[c->n].controller, spec->cgroups[i], (size_t)(colon - spec->cgroups[i]));
-        (void)snprintf(c->part[c->n].dir, sizeof c->part[c->n].dir, "%s", colon + 1);
-        c->n++;
+/* A parent that was made again hands out no controllers yet. A failure shows when their limits are written. */
+static void controllers_restore(const struct cgroup *c) {
+    char word[16];
+    for (int i = 0; i < CGROUP_CONTROLLERS; i++) {
+        (void)snprintf(word, sizeof word, "+%s", cgroup_controller_names[i]);
+        if (c->promised[i]) (void)file_write(c->part[0].dir, "../cgroup.subtree_control", word);
     }
-    if (c->n == 0) return;
-    c->version = spec->cgroup_version;
-    c->ops = c->version == 1 ? &v1_ops : &v2_ops;
 }
 
-void cgroup_open(struct cgroup *c, const struct spec *spec) {
-    parts_take(c, spec, dir_make);
-    if (c->version == 1) v1_limit(c, spec);
-    if (c->version == 2) v2_limit(c, spec);
-}
-
-static bool dir_there(const char *path) {
-    return access(path, F_OK) == 0;
-}
-
-/* Version 1 refuses a memory limit above the one that includes swap, so the first pass only raises that one. */
-void cgroup_resize(const struct spec *spec) {
-    struct cgroup c;
-    cgroup_find(&c, spec);
-    for (int pass = 0; c.version == 1 && pass < 2; pass++)
-        v1_limit(&c, spec);
-    if (c.version == 2) v2_limit(&c, spec);
+int cgroup_open(struct cgroup *c, const struct spec *spec, struct err *err) {
+    parts_take(c, spec);
+    for (size_t i = 0; i < c->n; i++) {
+        const char *dir = c->part[i].dir;
+        if (dir_make(dir) || (errno == ENOENT && parent_make(dir) && dir_make(dir))) continue;
+        int sys = errno;
+        (void)err_sys(err, sys, "making the control group %.150s", dir);
+        return -sys;
+    }
+    if (c->version == 1) return v1_limit(c, spec, err);
+    int rc = v2_limit(c, spec, err);
+    if (rc != -ENOENT) return rc;
+    controllers_restore(c);
+    return v2_limit(c, spec, err);
 }
 
 void cgroup_find(struct cgroup *c, const struct spec *spec) {
-    parts_take(c, spec, dir_there);
+    parts_take(c, spec);
+    size_t named = c->n;
+    c->n = 0;
+    for (size_t i = 0; i < named; i++)
+        if (access(c->part[i].dir, F_OK) == 0) c->part[c->n++] = c->part[i];
+    if (c->n == 0) c->ops = &none_ops;
+}
+
+/* Version 1 refuses a memory limit above the one that includes swap, so that one is raised first. */
+int cgroup_resize(const struct spec *spec, struct err *err) {
+    struct cgroup c;
+    cgroup_find(&c, spec);
+    if (c.version != 1) return v2_limit(&c, spec, err);
+    const char *dir = part_dir(&c, CGROUP_MEMORY);
+    if (dir && spec->mem_bytes) (void)file_write_u64(dir, "memory.memsw.limit_in_bytes", spec->mem_bytes);
+    return v1_limit(&c, spec, err);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Control groups of tasks. The agent finds out once what this host permits (cgroup_host_find) and logs it. The shim
  * makes, uses and removes the group of its task. Groups limit and count; they do not say which processes belong to a
- * task (containment.h). Where nothing is permitted, tasks run without limits.
+ * task (containment.h). Each controller is used by itself, and tasks run without the limits of one that is missing. A
+ * limit that a controller refuses fails the launch.
  *
  *   v1: one directory each under memory, cpu and pids, where mounted and writable
  *   v2: one directory under the unified mount, with memory.events
@@ -21,6 +22,15 @@
 
 #define CGROUP_PATH_MAX 512
 
+enum cgroup_controller { CGROUP_MEMORY, CGROUP_CPU, CGROUP_PIDS, CGROUP_CONTROLLERS };
+extern const char *const cgroup_controller_names[CGROUP_CONTROLLERS];
+
+enum cgroup_use {
+    CGROUP_WITHHELD, /* The host has the controller, but this process may not hand it out. */
+    CGROUP_ABSENT,   /* The kernel lacks it, or it is not mounted. */
+    CGROUP_USED
+};
+
 /* What the host permits: the directories under which a task's own are made. */
 struct cgroup_host {
     unsigned version; /* 0: nothing */
@@ -30,18 +40,24 @@ struct cgroup_host {
         char dir[CGROUP_PATH_MAX];
         int held; /* cgroup_base.h */
     } base[SPEC_CGROUPS_MAX];
+    enum cgroup_use use[CGROUP_CONTROLLERS];
     uint64_t pids;    /* processes and threads that one task may have */
     char notice[256]; /* what is missing and what follows from it; "" when all is there */
 };
 
 /* Looks at `root` ("/sys/fs/cgroup") and at the text of /proc/self/cgroup, and makes the agent's own parent directory
- * `name` in each. The agent moves itself to a leaf if v2 refuses to enable controllers in its occupied group. */
+ * `name` in each. On v2 an agent that is alone in its group moves to a leaf, because an occupied group hands out
+ * no controllers. */
 void cgroup_host_find(const char *root, const char *self, const char *name, struct cgroup_host *ret);
 
 /* Removes the agent's own parent directories, where no task is left in them, and releases them. */
 void cgroup_host_leave(struct cgroup_host *h);
 /* Releases the directories without removing them. The caller holds other ones instead. */
 void cgroup_host_release(struct cgroup_host *h);
+
+/* Finds the path of the line "N:LIST:PATH" in the text of /proc/self/cgroup whose LIST names `controller` ("" for v2).
+ * The root's path is "". */
+bool cgroup_self_path(const char *self, const char *controller, char *ret, size_t size);
 
 struct cgroup { /* of one task, in the shim; the fields are private */
     const struct cgroup_ops *ops;
@@ -51,23 +67,33 @@ struct cgroup { /* of one task, in the shim; the fields are private */
         char controller[16];
         char dir[CGROUP_PATH_MAX];
     } part[SPEC_CGROUPS_MAX];
+    bool promised[CGROUP_CONTROLLERS]; /* The agent has found this controller, so its limits must be set. */
+    int watch_fd;                      /* cgroup_oom_watch */
+    bool watch_fired;
+};
+
+/* Whether the kernel has killed a process of the task for memory, and whose memory it was. */
+enum cgroup_oom {
+    CGROUP_OOM_NONE,
+    CGROUP_OOM_LIMIT, /* The task has met its own limit. */
+    CGROUP_OOM_HOST   /* The host has run out, or a group above the task's. */
 };
 
 /* v1, v2 and none behind one face. */
 struct cgroup_ops {
     const char *name;
     /* As fork(2). The child is in the group when the parent returns, so it must wait for the parent's go-ahead. If a
-     * group refuses the child, its limits do not apply. The caller must be single-threaded. */
+     * group refuses the child, the call fails and no child is left. The caller must be single-threaded. */
     pid_t (*fork)(const struct cgroup *c);
-    bool (*oom)(struct cgroup *c);    /* was a process killed for memory */
+    enum cgroup_oom (*oom)(struct cgroup *c);
     void (*remove)(struct cgroup *c); /* with the groups that the task made below */
 };
 
 /* Version 1 kills only one process for memory. Returns a descriptor that becomes readable just before that, so that the
  * caller can end the rest. Returns -1 elsewhere: version 2 kills the whole group by itself. */
-int cgroup_oom_watch(const struct cgroup *c);
+int cgroup_oom_watch(struct cgroup *c);
 /* Reads that descriptor, and waits a moment for the kill. Returns false if it has hit no process of this group. */
-bool cgroup_oom_take(struct cgroup *c, int watch_fd);
+bool cgroup_oom_take(struct cgroup *c);
 
 /* Returns the most bytes that the task has used at a time, or 0 if the host does not say. */
 uint64_t cgroup_memory_peak(const struct cgroup *c);
@@ -82,12 +108,13 @@ void cgroup_leave(const struct cgroup *c);
  * for processes that are dying. */
 void cgroup_dir_remove(const char *dir);
 
-/* Makes the directories named in `spec` and sets the limits. What cannot be made is left out: never fails. */
-void cgroup_open(struct cgroup *c, const struct spec *spec);
+/* Makes the directories named in `spec` and sets the limits. Returns 0 or -errno, and then the caller removes
+ * `c`. -EINVAL and -ERANGE mean that the kernel has refused the value of a limit. */
+int cgroup_open(struct cgroup *c, const struct spec *spec, struct err *err);
 /* The same directories as far as they are there, and nothing is made or set. */
 void cgroup_find(struct cgroup *c, const struct spec *spec);
-/* Sets the limits of `spec` in those of its directories that exist. */
-void cgroup_resize(const struct spec *spec);
+/* Sets the limits of `spec` in those of its directories that exist. Returns 0 or -errno. */
+int cgroup_resize(const struct spec *spec, struct err *err);
 /* Kills what is left in the groups of a task whose shim was no init and has died. */
 void cgroup_kill(const struct cgroup *c);
 

@@ -34,7 +34,7 @@
 
 /* Leads a runtime to the container's directory, whose real path may be too long for the address of a socket. */
 #define SHIM_DIRECTORY "/proc/1/cwd/"
-/* Every command of a runtime begins with the same words, and ends with the container's id. */
+/* Every command of a runtime begins with the same words, and ends with its name for the container. */
 #define RUNTIME_COMMON_ARGS 3
 
 #define RUNTIME_PID_NAMESPACE RUNTIME_BUNDLE "/pid-namespace" /* a link, by the shim (shim/init.h) */

@@ -67,7 +67,7 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     uint32_t groups[64];
     size_t group_n;
     unsigned cgroup_version;               /* 0: none, 1, 2 */
-    const char *cgroups[SPEC_CGROUPS_MAX]; /* "controller:directory" (v1), ":directory" (v2) */
+    const char *cgroups[SPEC_CGROUPS_MAX]; /* "controller:directory" for each; on v2 ":directory" comes first */
     size_t cgroup_n;
     uint64_t mem_bytes;    /* 0: no limit */
     uint64_t cpu_shares;   /* 1024 a cpu; 0: leave */
@@ -96,7 +96,7 @@ enum workload_exit {
 struct exit_record {
     enum workload_exit kind;
     int code;
-    bool oom;       /* a process of the task was killed for memory */
+    bool oom;       /* a process of the task was killed at the task's own limit of memory */
     bool stopped;   /* the shim was told to stop the task before that had ended */
     uint64_t at_ms; /* the host's monotonic clock */
     char text[EXIT_TEXT_MAX];

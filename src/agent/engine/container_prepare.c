@@ -69,18 +69,23 @@ static int user_find(const char *name, struct plan_host *host, uint32_t *groups,
     return 0;
 }
 
+static void cgroup_name(struct preparation *p, const char *controller, const char *base) {
+    size_t i = p->host.cgroup_n++;
+    CHECK(i < SPEC_CGROUPS_MAX);
+    (void)snprintf(p->cgroup_text[i], sizeof p->cgroup_text[i], "%s:%s/%s", controller, base, p->container_id);
+    p->cgroups[i] = p->cgroup_text[i];
+}
+
 static void cgroups_name(struct preparation *p) {
     const struct cgroup_host *host = p->on->groups;
     p->host.cgroup_version = host->version;
-    CHECK(host->n <= SPEC_CGROUPS_MAX);
-    for (size_t i = 0; i < host->n; i++) {
-        (void)snprintf(p->cgroup_text[i], sizeof p->cgroup_text[i], "%s:%s/%s", host->base[i].controller,
-                       host->base[i].dir, p->container_id);
-        p->cgroups[i] = p->cgroup_text[i];
-    }
     p->host.cgroups = p->cgroups;
-    p->host.cgroup_n = host->n;
+    p->host.cgroup_n = 0;
     p->host.pids = host->pids;
+    for (size_t i = 0; i < host->n; i++)
+        cgroup_name(p, host->base[i].controller, host->base[i].dir);
+    for (int i = 0; host->version == 2 && i < CGROUP_CONTROLLERS; i++)
+        if (host->use[i] == CGROUP_USED) cgroup_name(p, cgroup_controller_names[i], host->base[0].dir);
 }
 
 static void host_describe(struct preparation *p) {

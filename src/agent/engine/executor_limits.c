@@ -25,12 +25,12 @@ static int spec_resize(int work_fd, const char *path, struct resources_limits li
     bool grows = rc == 0 && limits.mem_bytes > spec->mem_bytes;
     if (grows) spec->mem_bytes = limits.mem_bytes;
     spec->cpu_shares = plan_cpu_shares(limits.cpu_milli);
-    if (rc == 0) cgroup_resize(spec);
+    bool refused = rc == 0 && cgroup_resize(spec, err) != 0;
     if (grows && (rc = spec_encode(spec, &after, err)) == 0) rc = container_dir_spec_write(work_fd, path, &after, err);
     buf_done(&before);
     buf_done(&after);
     free(spec);
-    return rc;
+    return refused ? err->code : rc;
 }
 
 #define TASKS_DISK "tasks-disk" /* file with the bytes for lifecycle_grow_disk */

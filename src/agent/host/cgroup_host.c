@@ -28,32 +28,17 @@ static void notice_add(struct cgroup_host *h, const char *fmt, ...) {
     va_end(ap);
 }
 
-/* The own path under a hierarchy: the line "N:LIST:PATH" of `self` whose LIST names `controller` ("" for v2). */
-static bool self_path(const char *self, const char *controller, char *ret, size_t size) {
-    size_t want = strlen(controller);
-    for (const char *line = self; line && *line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL) {
-        const char *list = strchr(line, ':');
-        const char *path = list ? strchr(list + 1, ':') : NULL;
-        if (!path) continue;
-        bool found = want == 0 && path == list + 1;
-        for (const char *at = list + 1; want && at < path; at += strcspn(at, ",:") + 1)
-            if (strcspn(at, ",:") == want && memcmp(at, controller, want) == 0) found = true;
-        if (!found) continue;
-        size_t len = strcspn(path + 1, "\n");
-        if (len >= size) return false;
-        memcpy(ret, path + 1, len);
-        ret[len] = '\0';
-        if (strcmp(ret, "/") == 0) ret[0] = '\0';
-        return true;
-    }
-    return false;
-}
-
 static bool text_write(const char *dir, const char *name, const char *text) {
     char path[CGROUP_PATH_MAX + 64];
     int n = snprintf(path, sizeof path, "%s/%s", dir, name);
     if (n < 0 || (size_t)n >= sizeof path) return false;
     return text_file_write(path, text) == 0;
+}
+
+static void text_read(const char *dir, const char *name, char *ret, size_t size) {
+    char path[CGROUP_PATH_MAX + 64];
+    (void)snprintf(path, sizeof path, "%s/%s", dir, name);
+    (void)text_file_read(AT_FDCWD, path, ret, size);
 }
 
 static bool base_add(struct cgroup_host *h, const char *controller, const char *dir) {
@@ -67,52 +52,84 @@ static bool base_add(struct cgroup_host *h, const char *controller, const char *
     return true;
 }
 
-/* No process may sit in a v2 group whose controllers are handed down, so the agent goes to a leaf beside its tasks. */
-static bool v2_prepare(struct cgroup_host *h, const char *own, const char *dir) {
-    char leaf[CGROUP_PATH_MAX + 32];
-    if (!text_write(own, "cgroup.subtree_control", "+memory +cpu +pids")) {
-        if (errno != EBUSY) return false;
-        (void)snprintf(leaf, sizeof leaf, "%s/conclave-agent", own);
-        if (mkdir(leaf, 0755) != 0 && errno != EEXIST) return false;
-        char pid[24];
-        (void)snprintf(pid, sizeof pid, "%d", (int)getpid());
-        if (!text_write(leaf, "cgroup.procs", pid)) return false;
-        if (!text_write(own, "cgroup.subtree_control", "+memory +cpu +pids")) return false;
+/* Whether the group can use this controller, which its parent decides. */
+static bool v2_has(const char *dir, const char *controller) {
+    char text[256], *rest = text;
+    text_read(dir, "cgroup.controllers", text, sizeof text);
+    for (const char *word; (word = strsep(&rest, " \n"));)
+        if (strcmp(word, controller) == 0) return true;
+    return false;
+}
+
+/* Only the root, which has no type, may hold processes and hand out controllers. So an agent that is alone in its group
+ * goes to a leaf beside its tasks. The kernel's refusal cannot be awaited: an occupied group does accept cpu and pids,
+ * but turns threaded by that, and then no process can enter a group below it. */
+static bool v2_vacate(const char *own) {
+    char leaf[CGROUP_PATH_MAX + 32], type[32], members[32], pid[24];
+    text_read(own, "cgroup.type", type, sizeof type);
+    text_read(own, "cgroup.procs", members, sizeof members);
+    if (!*type || !*members) return true;
+    (void)snprintf(pid, sizeof pid, "%d\n", (int)getpid());
+    if (strcmp(members, pid) != 0) return errno = EBUSY, false;
+    (void)snprintf(leaf, sizeof leaf, "%s/conclave-agent", own);
+    return (mkdir(leaf, 0755) == 0 || errno == EEXIST) && text_write(leaf, "cgroup.procs", pid);
+}
+
+static void v2_enable(struct cgroup_host *h, const char *root, const char *own, enum cgroup_controller controller) {
+    const char *name = cgroup_controller_names[controller];
+    char word[16];
+    (void)snprintf(word, sizeof word, "+%s", name);
+    if (!v2_has(root, name)) {
+        h->use[controller] = CGROUP_ABSENT;
+        notice_add(h, "no %s controller", name);
+    } else if (!v2_has(own, name)) {
+        notice_add(h, "the %s controller is not delegated", name);
+    } else if (text_write(own, "cgroup.subtree_control", word) &&
+               text_write(h->base[0].dir, "cgroup.subtree_control", word)) {
+        h->use[controller] = CGROUP_USED;
+    } else {
+        notice_add(h, "%s controller: %s", name, strerror(errno));
     }
-    if (!base_add(h, "", dir)) return false;
-    return text_write(dir, "cgroup.subtree_control", "+memory +cpu +pids");
 }
 
 static void v2_find(struct cgroup_host *h, const char *root, const char *self, const char *name) {
     char path[256], own[CGROUP_PATH_MAX], dir[CGROUP_PATH_MAX + 64];
-    if (!self_path(self, "", path, sizeof path)) {
+    bool any = false;
+    if (!cgroup_self_path(self, "", path, sizeof path)) {
         notice_add(h, "no cgroup v2 path of this process is known");
         return;
     }
     if (snprintf(own, sizeof own, "%s%s", root, path) >= (int)sizeof own) return;
     (void)snprintf(dir, sizeof dir, "%s/%s", own, name);
-    if (v2_prepare(h, own, dir)) {
-        h->version = 2;
+    for (int i = 0; i < CGROUP_CONTROLLERS; i++)
+        any |= v2_has(own, cgroup_controller_names[i]);
+    if ((any && !v2_vacate(own)) || !base_add(h, "", dir)) {
+        notice_add(h, "cgroup v2 at %.100s does not let this process hand out controllers (%s)", own,
+                   errno == EBUSY ? "other processes are in it" : strerror(errno));
         return;
     }
-    notice_add(h, "cgroup v2 at %.100s does not let this process hand out controllers (%s)", own, strerror(errno));
-    cgroup_host_leave(h);
+    h->version = 2;
+    for (int i = 0; i < CGROUP_CONTROLLERS; i++)
+        v2_enable(h, root, own, (enum cgroup_controller)i);
 }
 
 static void v1_find(struct cgroup_host *h, const char *root, const char *self, const char *name) {
-    static const char *const controllers[] = {"memory", "cpu", "pids"};
-    for (size_t i = 0; i < sizeof controllers / sizeof controllers[0]; i++) {
+    for (int i = 0; i < CGROUP_CONTROLLERS; i++) {
+        const char *controller = cgroup_controller_names[i];
         char path[256], dir[CGROUP_PATH_MAX + 64];
         struct stat st;
-        (void)snprintf(dir, sizeof dir, "%s/%s", root, controllers[i]);
+        (void)snprintf(dir, sizeof dir, "%s/%s", root, controller);
         if (stat(dir, &st) != 0 || !S_ISDIR(st.st_mode)) {
-            notice_add(h, "no %s controller", controllers[i]);
+            h->use[i] = CGROUP_ABSENT;
+            notice_add(h, "no %s controller", controller);
             continue;
         }
-        if (!self_path(self, controllers[i], path, sizeof path)) path[0] = '\0';
-        if (snprintf(dir, sizeof dir, "%s/%s%s/%s", root, controllers[i], path, name) >= CGROUP_PATH_MAX ||
-            !base_add(h, controllers[i], dir))
-            notice_add(h, "%s controller: %s", controllers[i], strerror(errno));
+        if (!cgroup_self_path(self, controller, path, sizeof path)) path[0] = '\0';
+        if (snprintf(dir, sizeof dir, "%s/%s%s/%s", root, controller, path, name) < CGROUP_PATH_MAX &&
+            base_add(h, controller, dir))
+            h->use[i] = CGROUP_USED;
+        else
+            notice_add(h, "%s controller: %s", controller, strerror(errno));
     }
     if (h->n) h->version = 1;
 }
@@ -138,7 +155,19 @@ static void pids_share(struct cgroup_host *h, const char *dir) {
     }
     h->pids = all / 4;
     (void)snprintf(text, sizeof text, "%llu", (unsigned long long)(all - all / 4));
-    (void)text_write(dir, "pids.max", text); /* a host without that controller */
+    if (h->use[CGROUP_PIDS] == CGROUP_USED && !text_write(dir, "pids.max", text))
+        notice_add(h, "all tasks together have no limit of processes (%s)", strerror(errno));
+}
+
+static void lacks_note(struct cgroup_host *h) {
+    static const char *const limited[CGROUP_CONTROLLERS] = {"memory", "cpu", "processes"};
+    const char *words[CGROUP_CONTROLLERS];
+    size_t n = 0;
+    for (int i = 0; i < CGROUP_CONTROLLERS; i++)
+        if (h->use[i] != CGROUP_USED) words[n++] = limited[i];
+    if (n == 1) notice_add(h, "tasks run without limits of %s", words[0]);
+    if (n == 2) notice_add(h, "tasks run without limits of %s and %s", words[0], words[1]);
+    if (n == 3) notice_add(h, "tasks run without limits of %s, %s and %s", words[0], words[1], words[2]);
 }
 
 void cgroup_host_find(const char *root, const char *self, const char *name, struct cgroup_host *ret) {
@@ -152,7 +181,7 @@ void cgroup_host_find(const char *root, const char *self, const char *name, stru
         v1_find(ret, root, self, name);
     for (size_t i = 0; i < ret->n; i++)
         if (ret->version == 2 || strcmp(ret->base[i].controller, "pids") == 0) pids_share(ret, ret->base[i].dir);
-    if (ret->version == 0) notice_add(ret, "tasks run without limits of memory, cpu and processes");
+    lacks_note(ret);
 }
 
 void cgroup_host_release(struct cgroup_host *h) {

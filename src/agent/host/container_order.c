@@ -109,7 +109,10 @@ static void order_print(const struct container_order *o, const struct spec *spec
     if (!arena->error) (void)protobuf_print(&m.base, ret);
 }
 
-/* The runtime runs as root, so it gets nothing of the task's environment. It leaves control groups to the shim. */
+/* The runtime runs as root, so it gets nothing of the task's environment. It leaves control groups to the shim.
+ *
+ * On v2 runc takes the group beside its own that has the container's name, and cannot be told to take none. It does
+ * without only if that group neither exists nor can be made. So the name must differ from that of the task's group. */
 static void runtime_command(const struct container_order *o, const struct spec *spec, const char *const *words,
                             struct arena *arena, struct spec_command *ret) {
     ret->arg_n = ret->env_n = 0;
@@ -118,7 +121,7 @@ static void runtime_command(const struct container_order *o, const struct spec *
     ret->args[ret->arg_n++] = spec->runtime == RUNTIME_CRUN ? "--cgroup-manager=disabled" : "--rootless=true";
     while (*words)
         ret->args[ret->arg_n++] = *words++;
-    ret->args[ret->arg_n++] = o->container_id;
+    ret->args[ret->arg_n++] = join(arena, "oci-", o->container_id, "");
 }
 
 static void exec_plan(const struct container_order *o, const struct spec *spec, const char *process,

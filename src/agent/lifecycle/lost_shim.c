@@ -15,7 +15,7 @@
 #include "base/log.h"
 
 /* Ends what a shim that was no init left in its groups; returns whether a process of the task was killed for memory. */
-static bool groups_end(int work_fd, const char *path, struct cgroup *ret) {
+static enum cgroup_oom groups_end(int work_fd, const char *path, struct cgroup *ret) {
     struct spec *spec = calloc(1, sizeof *spec);
     struct buf b;
     struct err err;
@@ -32,12 +32,15 @@ static bool groups_end(int work_fd, const char *path, struct cgroup *ret) {
     return ret->ops->oom(ret);
 }
 
-static void record_write(int work_fd, const struct instance *task, int signal, bool oom, struct exit_record *ret) {
+static void record_write(int work_fd, const struct instance *task, int signal, enum cgroup_oom oom,
+                         struct exit_record *ret) {
+    static const char *const causes[] = {[CGROUP_OOM_NONE] = "",
+                                         [CGROUP_OOM_LIMIT] = "Memory limit exceeded. ",
+                                         [CGROUP_OOM_HOST] = "The host ran out of memory. "};
     struct err err = {0};
-    *ret = (struct exit_record){.kind = EXIT_SHIM_LOST, .at_ms = clock_mono_ms(), .oom = oom};
-    (void)snprintf(ret->text, sizeof ret->text, "%sThe task's shim was killed%s%s, and the task with it",
-                   ret->oom ? "Memory limit exceeded. " : "", signal ? " by signal " : "",
-                   signal ? strsignal(signal) : "");
+    *ret = (struct exit_record){.kind = EXIT_SHIM_LOST, .at_ms = clock_mono_ms(), .oom = oom == CGROUP_OOM_LIMIT};
+    (void)snprintf(ret->text, sizeof ret->text, "%sThe task's shim was killed%s%s, and the task with it", causes[oom],
+                   signal ? " by signal " : "", signal ? strsignal(signal) : "");
     log_event(LOG_ERROR, "shim_lost", "task=%s %s", task->key.task_id, ret->text);
     if (container_dir_exit_write(work_fd, task->path, ret, &err) != 0)
         log_event(LOG_WARN, "exit_not_kept", "task=%s %s", task->key.task_id, err.text);
@@ -46,7 +49,7 @@ static void record_write(int work_fd, const struct instance *task, int signal, b
 void lost_shim_settle(int work_fd, const struct instance *task, int signal, struct exit_record *record) {
     struct cgroup groups;
     CHECK(task->path);
-    bool oom = groups_end(work_fd, task->path, &groups);
+    enum cgroup_oom oom = groups_end(work_fd, task->path, &groups);
     if (record->kind != EXIT_SHIM_LOST) record_write(work_fd, task, signal, oom, record);
     CHECK(record->kind == EXIT_SHIM_LOST);
     groups.ops->remove(&groups); /* last: they hold the count of kills for memory until the record has it */

@@ -12,9 +12,12 @@
 #include "agent/prepare/oci_process.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/seccomp.h"
+#include "agent/common/cgroup.h"
 #include "agent/common/preparer.h"
+#include "base/text_file.h"
 
 #define SHM_BYTES (64u << 20)
+#define GROUPS    "/sys/fs/cgroup"
 
 static json_t *words(const char *text) {
     json_t *list = json_array();
@@ -63,16 +66,41 @@ static json_t *system_mounts(const struct job *job) {
     return list;
 }
 
-/* The task sees its own control groups, read-only. The JVM and others size themselves by these limits. */
+static void group_add(json_t *list, const char *directory, const char *controller) {
+    if (access(directory, F_OK) == 0)
+        mount_add(list, "bind", directory, text_of(GROUPS "/%s", controller), "bind nosuid noexec nodev ro");
+}
+
+/* On v1 the JVM ignores all limits unless it finds this controller too. The task is in the preparer's group of it, or
+ * in `cpu_group` if the host has mounted the two together. */
+static void companion_add(json_t *list, const char *controller, const char *cpu_group) {
+    char self[8192], path[CGROUP_PATH_MAX];
+    struct stat top, cpu;
+    const char *hierarchy = text_of(GROUPS "/%s", controller);
+    (void)text_file_read(AT_FDCWD, "/proc/self/cgroup", self, sizeof self);
+    if (!cgroup_self_path(self, controller, path, sizeof path) || stat(hierarchy, &top) != 0) return;
+    bool together = cpu_group && stat(cpu_group, &cpu) == 0 && cpu.st_dev == top.st_dev;
+    group_add(list, together ? cpu_group : text_of("%s%s", hierarchy, path), controller);
+}
+
+/* The task sees its own control groups, read-only. The JVM and others size themselves by these limits. They look for
+ * them at the path in /proc/self/cgroup, which the cgroup namespace makes "/". */
 static void groups_add(const struct job *job, json_t *list) {
+    const char *cpu_group = NULL;
+    if (job->order->n_cgroups == 0) return;
+    if (job->order->cgroups[0][0] == ':') {
+        group_add(list, job->order->cgroups[0] + 1, "");
+        return;
+    }
+    mount_add(list, "tmpfs", "tmpfs", GROUPS, "nosuid noexec nodev mode=755 size=4k");
     for (size_t i = 0; i < job->order->n_cgroups; i++) {
         char *directory = text_of("%s", job->order->cgroups[i]);
         const char *controller = strsep(&directory, ":");
-        if (i == 0 && *controller)
-            mount_add(list, "tmpfs", "tmpfs", "/sys/fs/cgroup", "nosuid noexec nodev mode=755 size=4k");
-        if (directory && access(directory, F_OK) == 0)
-            mount_add(list, "bind", directory, text_of("/sys/fs/cgroup/%s", controller), "bind nosuid noexec nodev ro");
+        if (directory) group_add(list, directory, controller);
+        if (strcmp(controller, "cpu") == 0) cpu_group = directory;
     }
+    companion_add(list, "cpuacct", cpu_group);
+    companion_add(list, "cpuset", cpu_group);
 }
 
 /* A runtime may remount a volume with exactly the options that it is given, so they repeat the mount's flags. */
@@ -93,8 +121,8 @@ static int volumes_add(const struct job *job, const struct mounts *mounts, json_
 
 static json_t *linux_make(const struct job *job) {
     const struct container_request *r = &job->request;
-    json_t *object = json_pack("{s[{ss}{ss ss+}]}", "namespaces", "type", "mount", "type", "pid", "path",
-                               job->order->directory, "/" RUNTIME_PID_NAMESPACE);
+    json_t *object = json_pack("{s[{ss}{ss}{ss ss+}]}", "namespaces", "type", "mount", "type", "cgroup", "type", "pid",
+                               "path", job->order->directory, "/" RUNTIME_PID_NAMESPACE);
     if (r->privileged) return object;
     int rc = json_object_set_new(object, "maskedPaths",
                                  words("/proc/acpi /proc/kcore /proc/keys /proc/latency_stats /proc/timer_list "
@@ -132,7 +160,7 @@ int bundle_make(const struct job *job, const char *image, json_t *process, const
     if (rc == 0) rc = json_save(oci_process_template(process), basename(RUNTIME_TEMPLATE), err);
     if (rc) return rc;
     oci_process_terminal(process, job->order->container->tty_info);
-    (void)umount2("/sys/fs/cgroup/unified", MNT_DETACH); /* crun refuses to run beside a hybrid hierarchy */
+    (void)umount2(GROUPS "/unified", MNT_DETACH); /* crun refuses to run beside a hybrid hierarchy */
     return json_save(json_pack("{ss so s{ss sb} so so}", "ociVersion", "1.0.2", "process", process, "root", "path",
                                "rootfs", "readonly", job->request.read_only, "mounts", list, "linux", linux_make(job)),
                      "config.json", err);

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Makes the OCI bundle that crun or runc starts: an overlay on the image, the volumes, and config.json.
  *
- * All of it is mounted in the shim's namespace and ends with the shim. The runtime makes only a mount namespace. It
- * joins the PID namespace of shim/init.h. The other namespaces and the control groups are as for a plain command. */
+ * All of it is mounted in the shim's namespace and ends with the shim. The runtime makes only a mount and a cgroup
+ * namespace. It joins the PID namespace of shim/init.h. The other namespaces and the control groups are as for a plain
+ * command. */
 #ifndef CONCLAVE_AGENT_PREPARE_BUNDLE_H
 #define CONCLAVE_AGENT_PREPARE_BUNDLE_H
 

@@ -4,7 +4,7 @@ conclave_directory(conclave_agent_shim EXCEPT program.c LIBS conclave_agent_comm
 # it takes none of the project's flags but its warnings.
 get_target_property(sources conclave_agent_shim SOURCES)
 set(common cgroup.c cgroup_base.c crash_point.c descendants.c last_line.c sealed.c spec.c)
-set(base buf.c check.c clock.c crc32c.c err.c text_file.c)
+set(base buf.c check.c clock.c crc32c.c err.c oom_score.c text_file.c)
 list(TRANSFORM common PREPEND ../common/)
 list(TRANSFORM base PREPEND ../../base/)
 add_executable(conclave_shim program.c ${sources} ${common} ${base})

@@ -22,6 +22,7 @@
 
 #include "agent/common/crash_point.h"
 #include "agent/shim/time_slice.h"
+#include "base/oom_score.h"
 
 static _Noreturn void fail(int status_fd, const char *what, const char *name, int sys) {
     char text[EXIT_TEXT_MAX];
@@ -134,6 +135,7 @@ static void working_dir_enter(const struct spec *spec, int status_fd) {
 }
 
 static void confine(const struct spec *spec, int status_fd) {
+    oom_score_expose();
     rlimits_set(spec, status_fd);
     time_slice_set(spec->cpu_shares);
     if (spec->runtime) {

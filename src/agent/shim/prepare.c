@@ -18,6 +18,7 @@
 #include "agent/common/last_line.h"
 #include "agent/common/preparer.h"
 #include "agent/shim/shim.h"
+#include "base/oom_score.h"
 #include "base/text_file.h"
 
 static int loopback_up(void) {
@@ -55,6 +56,7 @@ pid_t shim_preparer_start(const struct shim_files *files, int host_network, int 
     sigset_t none;
     (void)sigemptyset(&none);
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
+    oom_score_expose(); /* Its tools may need much memory, and no control group limits them. */
     if (pass(errors_fd, STDERR_FILENO) && (host_network < 0 || setns(host_network, CLONE_NEWNET) == 0) &&
         pass(locks, PREPARER_FD_LOCKS) && pass(PREPARER_FD_CACHE, PREPARER_FD_CACHE) &&
         pass(files->tmp_fd, SHIM_FD_TMP) && pass(files->var_tmp_fd, SHIM_FD_VAR_TMP) &&

@@ -13,6 +13,8 @@
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/times.h>
+#include <sys/utsname.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -33,6 +35,7 @@
 struct shim {
     bool init; /* of a PID namespace of its own: whatever else runs in it is of the task */
     struct cgroup group;
+    struct utsname host;     /* read before the task gets a name of its own */
     struct shim_files files; /* the child's */
     bool preparer_files;     /* the agent has passed the descriptors of preparer.h */
     pid_t preparer;          /* 0: none runs */
@@ -133,9 +136,12 @@ static unsigned long long inode_of(int fd) {
 static int marker_make(const char *name, const struct shim *s) {
     int fd = open(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) return -errno;
-    char text[96];
-    int n = snprintf(text, sizeof text, "%d %llu %llu %llu %u\n", (int)s->child, (unsigned long long)clock_mono_ms(),
-                     inode_of(s->output.files[0].fd), inode_of(s->output.files[1].fd), SHIM_CAPABILITIES);
+    char text[160];
+    struct tms used = {0};
+    (void)times(&used);
+    int n = snprintf(text, sizeof text, "%d %llu %llu %llu %u %ld %ld\n", (int)s->child,
+                     (unsigned long long)clock_mono_ms(), inode_of(s->output.files[0].fd),
+                     inode_of(s->output.files[1].fd), SHIM_CAPABILITIES, (long)used.tms_cutime, (long)used.tms_cstime);
     ssize_t written = CRASH_POINT(name, write(fd, text, (size_t)n));
     (void)close(fd);
     return written == n ? 0 : -EIO;
@@ -197,6 +203,20 @@ static bool terminal_make(struct shim *s) {
     return s->board.terminal;
 }
 
+/* A value that the kernel refuses is the task's fault, and must not keep the agent from starting others. */
+static bool group_make(struct shim *s) {
+    struct err err = {0};
+    int sys = -cgroup_open(&s->group, &spec, &err);
+    if (sys == 0) return true;
+    bool refused = sys == EINVAL || sys == ERANGE;
+    s->group.ops->remove(&s->group);
+    s->record = (struct exit_record){.kind = EXIT_NOT_RUN, .code = refused ? 0 : sys};
+    (void)snprintf(s->record.text, sizeof s->record.text, "Cannot limit the task: %s; %s", err.text,
+                   refused ? "ask for a limit that this host can give"
+                           : "restart the agent, which then looks at the host's control groups again");
+    return false;
+}
+
 /* Forks the child into its group, makes the marker and lets it go. Returns -1 to go on. */
 static int child_start(struct shim *s) {
     int go[2], status[2], host_network;
@@ -208,8 +228,7 @@ static int child_start(struct shim *s) {
         record_fail(s, "pipe", errno);
         return record_write(s);
     }
-    if (!terminal_make(s)) return record_write(s);
-    cgroup_open(&s->group, &spec);
+    if (!terminal_make(s) || !group_make(s)) return record_write(s);
     s->oom_fd = cgroup_oom_watch(&s->group);
     output_trim_open(&s->output, spec.sandbox, spec.output_bytes, clock_mono_ms());
     for (int i = 0; i < OUTPUT_FILES; i++)
@@ -223,7 +242,7 @@ static int child_start(struct shim *s) {
         shim_child_run(&spec, &s->files);
     }
     if (s->child < 0) {
-        record_fail(s, "fork", errno);
+        record_fail(s, spec.cgroup_n ? "fork into the task's control group" : "fork", errno);
         s->group.ops->remove(&s->group);
         return record_write(s);
     }
@@ -367,7 +386,7 @@ static void child_wait(struct shim *s) {
         (void)poll(fds, 3 + switchboard_polls(&s->board, fds + 3), output_trim_wait_ms(&s->output, clock_mono_ms()));
         output_trim_look(&s->output, clock_mono_ms());
         if (s->status_fd >= 0 && fds[1].revents) status_take(s);
-        if (fds[2].revents && cgroup_oom_take(&s->group, s->oom_fd)) task_signal(s, SIGKILL);
+        if (fds[2].revents && cgroup_oom_take(&s->group)) task_signal(s, SIGKILL);
         if (fds[0].revents) signals_take(s);
         switchboard_serve(&s->board, fds + 3);
     }
@@ -387,13 +406,19 @@ static void rest_end(const struct shim *s) {
 }
 
 static void end_note(struct shim *s) {
-    s->record.oom = s->group.ops->oom(&s->group);
+    enum cgroup_oom oom = s->group.ops->oom(&s->group);
+    s->record.oom = oom == CGROUP_OOM_LIMIT;
     if (s->record.kind == EXIT_NOT_RUN) return;
     uint64_t peak = s->record.oom ? cgroup_memory_peak(&s->group) : 0;
     if (peak)
         (void)snprintf(s->record.text, sizeof s->record.text, "after using %llu MB, its memory limit was exceeded",
                        (unsigned long long)(peak >> 20));
-    if (!s->record.oom && cgroup_forks_refused(&s->group))
+    if (oom == CGROUP_OOM_HOST)
+        (void)snprintf(s->record.text, sizeof s->record.text,
+                       "the host %s ran out of memory and killed a process of the task, which was within its own "
+                       "limit; free memory there, or lower the agent's --resources",
+                       s->host.nodename);
+    if (oom == CGROUP_OOM_NONE && cgroup_forks_refused(&s->group))
         (void)snprintf(s->record.text, sizeof s->record.text,
                        "a fork was refused; it may have at most %llu processes and threads",
                        (unsigned long long)spec.pids);
@@ -429,6 +454,7 @@ int shim_main(int argc, char **argv) {
     if (fcntl(SHIM_FD_NOTICE, F_SETFD, FD_CLOEXEC) < 0) (void)open("/dev/null", O_WRONLY | O_CLOEXEC);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     (void)umask(022);
+    (void)uname(&s.host);
     int rc = directory_take(&s);
     if (rc >= 0) return rc;
     s.signal_fd = signals_open();

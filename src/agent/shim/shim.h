@@ -14,8 +14,8 @@
  *   lock     held (fcntl) as long as the shim lives; who holds it is the shim, so its process id needs no file
  *   spec     what to run (spec.h); a directory without it was taken back, and nothing is started
  *   started  made by the shim with O_EXCL before the command may exec: "PID MONOTONIC_MS", the inodes of stdout
- *            and stderr, and its capabilities. After a preparation the shim replaces it, so that it has the time
- *            of the command's start
+ *            and stderr, its capabilities, and the ticks of user and system time that its children have used. After
+ *            a preparation the shim replaces it, so that it has these times as of the command's start
  *   up       made when the command was exec'd; empty
  *   exit     the exit record (spec.h), renamed into place when nothing of the task runs any more; for a shim that was
  *            killed, its agent writes it

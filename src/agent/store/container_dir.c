@@ -197,6 +197,14 @@ bool container_dir_capabilities(int work_fd, const char *path, uint64_t *ret) {
     return true;
 }
 
+void container_dir_ticks_before(int work_fd, const char *path, uint64_t *ret_user, uint64_t *ret_system) {
+    char text[160] = "", *at = text;
+    (void)container_dir_text(work_fd, path, "started", text, sizeof text);
+    for (int field = 0; field < 6; field++)
+        *ret_user = strtoull(at, &at, 10);
+    *ret_system = strtoull(at, &at, 10);
+}
+
 int container_dir_exit_write(int work_fd, const char *path, const struct exit_record *record, struct err *err) {
     uint8_t bytes[EXIT_RECORD_MAX];
     size_t len = exit_record_encode(record, bytes);

@@ -56,6 +56,8 @@ bool container_dir_up(int work_fd, const char *path);
 bool container_dir_started(int work_fd, const char *path, uint32_t *ret_pid, uint64_t *ret_at_ms);
 /* The shim's capabilities (shim.h). Returns false while it has not said them. */
 bool container_dir_capabilities(int work_fd, const char *path, uint64_t *ret);
+/* The CPU time, in ticks, that the shim's children had used when the command started; 0 if the shim does not say. */
+void container_dir_ticks_before(int work_fd, const char *path, uint64_t *ret_user, uint64_t *ret_system);
 /* Writes the exit record for a shim that could not do it itself. */
 int container_dir_exit_write(int work_fd, const char *path, const struct exit_record *record, struct err *err);
 /* ERR_NOT_FOUND: not there yet; ERR_CORRUPT. */

@@ -253,7 +253,7 @@ static void limits_plan(const struct resources *r, const struct plan_host *host,
 
 static bool has_controller(const struct plan_host *host, const char *prefix) {
     for (size_t i = 0; i < host->cgroup_n; i++)
-        if (host->cgroup_version == 2 || !strncmp(host->cgroups[i], prefix, strlen(prefix))) return true;
+        if (!strncmp(host->cgroups[i], prefix, strlen(prefix))) return true;
     return false;
 }
 

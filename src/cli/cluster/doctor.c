@@ -6,6 +6,7 @@
 
 #include "base/version.h"
 #include "cli/cluster/commands.h"
+#include "cli/cluster/controllers.h"
 #include "wire/prometheus.h"
 
 #define CLOCK_SKEW_S     1.0
@@ -194,9 +195,27 @@ static void limits_check(const struct survey *s, struct findings *f) {
     if (least >= 0) findings_add(f, VERDICT_OK, NULL, "every process may open %.0f files or more", least);
 }
 
+/* These are notes, because a cluster may be meant to run without limits. */
+static void cgroups_check(const struct survey *s, struct findings *f) {
+    char names[CONTROLLERS_TEXT_MAX];
+    size_t limiting = 0;
+    for (size_t i = s->masters; i < s->count; i++) {
+        const struct surveyed *agent = &s->nodes[i];
+        limiting += controllers_in_state(agent->metrics, "used", names);
+        for (const struct controller_lack *lack = controller_lacks; lack->state; lack++)
+            if (controllers_in_state(agent->metrics, lack->state, names))
+                findings_add(f, VERDICT_NOTE, lack->next, "tasks on %s have no limit of %s, because %s", agent->name,
+                             names, lack->why);
+    }
+    if (limiting)
+        findings_add(f, VERDICT_OK, NULL, "tasks have limits of memory, cpu and pids on %zu of %zu agents", limiting,
+                     s->count - s->masters);
+}
+
 const struct check doctor_checks[] = {
-    {"alarms", alarms_check}, {"clocks", clocks_check},      {"fsync", fsync_check},   {"space", disk_check},
-    {"network", ports_check}, {"versions", doctor_versions}, {"limits", limits_check}, {0},
+    {"alarms", alarms_check}, {"clocks", clocks_check},   {"fsync", fsync_check},
+    {"space", disk_check},    {"network", ports_check},   {"versions", doctor_versions},
+    {"limits", limits_check}, {"cgroups", cgroups_check}, {0},
 };
 
 int doctor_main(int argc, char **argv) {

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "agent/shim/shim.h"
@@ -37,12 +38,26 @@ static void last_words(const struct dev_node *node, char *ret, size_t size) {
 
 /* Becomes the node in the child: a session of its own, output to the log, no inherited files. Ends with 127 if that
  * fails. */
-static void child_exec(const char *log, char **argv) {
+static void child_exec(const char *log, char **argv, bool in_scope) {
     int out = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600), in = open("/dev/null", O_RDONLY | O_CLOEXEC);
     if (setsid() < 0 || out < 0 || in < 0 || dup2(in, 0) < 0 || dup2(out, 1) < 0 || dup2(out, 2) < 0) _exit(127);
     (void)close_range(3, ~0u, 0);
-    (void)execv("/proc/self/exe", argv);
+    if (in_scope)
+        dev_scope_exec(argv);
+    else
+        (void)execv("/proc/self/exe", argv);
     _exit(127);
+}
+
+/* Tries once whether systemd gives a scope, because a refusal would end the agent. The reason goes to the log. */
+static bool scope_granted(const char *log) {
+    static enum { UNKNOWN, GRANTED, REFUSED } answer;
+    int status = -1;
+    if (answer != UNKNOWN) return answer == GRANTED;
+    pid_t pid = dev_scope_wanted() ? fork() : -1;
+    if (pid == 0) child_exec(log, (char *[]){(char *)"conclave", (char *)"--version", NULL}, true);
+    answer = pid > 0 && waitpid(pid, &status, 0) == pid && status == 0 ? GRANTED : REFUSED;
+    return answer == GRANTED;
 }
 
 /* Writes the masters for --masters, or for --peers with their ids. Ports are the standard ones. */
@@ -135,8 +150,9 @@ int dev_node_start(struct dev_cluster *c, struct dev_node *node, struct err *err
     (void)snprintf(attributes, sizeof attributes, "--attributes=name:%s;rack:r%u", node->name, node->id);
     masters_text(c, true, peers, sizeof peers);
     masters_text(c, false, masters, sizeof masters);
+    bool in_scope = !node->master && scope_granted(log);
     pid_t pid = fork();
-    if (pid == 0) child_exec(log, node->master ? master : agent);
+    if (pid == 0) child_exec(log, node->master ? master : agent, in_scope);
     buf_done(&resources);
     if (pid < 0) return err_sys(err, errno, "starting %s", node->name);
     node->pid = pid;

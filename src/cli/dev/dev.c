@@ -230,6 +230,8 @@ static int dev_up(struct dev *d, const char *node) {
                "  conclave log ls --limit 20    # see what is in the replicated log\n",
                masters, DEV_AGENTS, clock_mono_ms() - t0, leader, api);
     if (d->o.output == OUTPUT_TABLE) address_tell(&d->o);
+    (void)fflush(stdout);
+    dev_limits_tell(&d->cluster);
     return 0;
 }
 

@@ -9,7 +9,7 @@
  *   DIR/a1 a2 a3      work directories of the agents, likewise
  *
  * dev.c has the verbs, directory.c the directory, cluster.c the processes, ports.c the addresses, and
- * tls.c the certificates. fault.c has the faults with their timeline. */
+ * tls.c the certificates. limits.c gets the agents control groups, and fault.c has the faults with their timeline. */
 #ifndef CONCLAVE_CLI_DEV_DEV_H
 #define CONCLAVE_CLI_DEV_DEV_H
 
@@ -21,7 +21,8 @@
 #include "cli/client/options.h"
 #include "conclave/admin.pb-c.h"
 
-#define DEV_WAIT_MS 30000
+#define DEV_WAIT_MS   30000
+#define DEV_WORDS_MAX 64 /* of a node's command line */
 
 /* Returns ERR_EXISTS if a new cluster's directory has files already, because those are somebody else's. */
 int dev_directory_free(const struct dev_cluster *c, struct err *err);
@@ -46,6 +47,12 @@ int dev_address_taken(const char *host, uint16_t port, struct err *err);
 int dev_status_check(const struct dev_cluster *c, const Conclave__Admin__Status *status, struct err *err);
 /* Starts the node's process in the background. Its output goes to a log file. */
 int dev_node_start(struct dev_cluster *c, struct dev_node *node, struct err *err);
+/* Tells whether agents that are started from here need a scope of systemd to limit their tasks. */
+bool dev_scope_wanted(void);
+/* Runs this program with `argv` in a new scope, under the same pid. Returns only if systemd-run cannot be started. */
+void dev_scope_exec(char *const *argv);
+/* Says on stderr which limits the tasks do not get. */
+void dev_limits_tell(const struct dev_cluster *c);
 /* Signals the process that was started, and no other. ERR_NOT_FOUND: it has ended. */
 int dev_node_signal(const struct dev_node *node, int signal, struct err *err);
 /* Ends all tasks whose shims run in the cluster's directory, and returns how many there were. `by_force` kills the

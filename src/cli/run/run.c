@@ -203,7 +203,8 @@ static void exit_status_take(struct run *r, const Mesos__V1__TaskStatus *s) {
             number_parse(label->value, strlen(label->value), 255, &status))
             r->exit_status = (int)status;
     }
-    r->plain_exit = r->exit_status >= 0 && r->exit_status < 128 &&
+    bool remark = s->message && strstr(s->message, ": "); /* After the status the agent names a limit that was met. */
+    r->plain_exit = !remark && r->exit_status >= 0 && r->exit_status < 128 &&
                     (!s->has_reason || s->reason == MESOS__V1__TASK_STATUS__REASON__REASON_COMMAND_EXECUTOR_FAILED);
 }
 

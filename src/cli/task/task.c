@@ -104,7 +104,7 @@ static int show(const struct options *o, const Conclave__Admin__Task *task, stru
 }
 
 static void bytes_print(const char *name, uint64_t used, uint64_t asked) {
-    printf("%-10s %.1f MB", name, (double)used / (1 << 20));
+    printf("%-10s %.*f MB", name, used && used < (1 << 20) ? 3 : 1, (double)used / (1 << 20));
     if (asked) printf(", asked for %" PRIu64 " MB", asked >> 20);
     (void)putchar('\n');
 }
