@@ -15,6 +15,7 @@ option(CONCLAVE_WERROR "Treat warnings as errors" OFF)
 option(CONCLAVE_TESTS "Build the tests" ON)
 
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
+include(Libraries)
 include(ConclaveTargets)
 
 add_subdirectory(src)

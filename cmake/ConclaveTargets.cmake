@@ -1,7 +1,16 @@
 # The ways in which this project makes a target. Every flag hangs on a target; nothing is set globally.
 include(GNUInstallDirs)
-find_package(PkgConfig REQUIRED)
-find_package(Threads REQUIRED)
+
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  set(branch_protection -fcf-protection)
+else()
+  # Masters on different processors must decide alike, so the others compute as amd64 does: char is signed, and a
+  # product is rounded before it is added.
+  set(CONCLAVE_LIKE_AMD64 -fsigned-char -ffp-contract=off)
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL "aarch64")
+    set(branch_protection -mbranch-protection=standard)
+  endif()
+endif()
 
 add_library(conclave_options INTERFACE)
 target_compile_features(conclave_options INTERFACE c_std_11)
@@ -9,7 +18,7 @@ target_compile_definitions(conclave_options INTERFACE _GNU_SOURCE CONCLAVE_VERSI
 target_include_directories(conclave_options INTERFACE "${PROJECT_SOURCE_DIR}/src")
 target_compile_options(conclave_options INTERFACE
   -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wvla -Wformat=2
-  -Wconversion -Wno-sign-conversion -fno-common -fstack-protector-strong
+  -Wconversion -Wno-sign-conversion -fno-common -fstack-protector-strong ${CONCLAVE_LIKE_AMD64}
   -fno-strict-aliasing # intrusive lists (base/queue.h): GCC 12 made an endless loop of one at -O2
   $<$<BOOL:${CONCLAVE_WERROR}>:-Werror>)
 if(CONCLAVE_ASAN OR CONCLAVE_TSAN)
@@ -29,7 +38,7 @@ elseif(CONCLAVE_TSAN)
   target_compile_options(conclave_options INTERFACE -fsanitize=thread)
   target_link_options(conclave_options INTERFACE -fsanitize=thread)
 elseif(CMAKE_BUILD_TYPE STREQUAL "Release" OR CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
-  target_compile_options(conclave_options INTERFACE -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fcf-protection -fPIE)
+  target_compile_options(conclave_options INTERFACE -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 ${branch_protection} -fPIE)
   target_link_options(conclave_options INTERFACE $<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-pie>
     -Wl,-z,relro,-z,now -Wl,-z,noexecstack)
 endif()
@@ -106,13 +115,3 @@ function(conclave_fuzzer name)
   endif()
   set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 120)
 endfunction()
-
-pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
-pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft)
-pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
-pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c)
-pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl>=3.0)
-pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl)
-if(CONCLAVE_TESTS)
-  pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
-endif()

@@ -2,9 +2,9 @@
 # src/CMakeLists.txt sets the variables.
 file(REMOVE_RECURSE "${scratch}")
 file(MAKE_DIRECTORY "${scratch}")
-execute_process(COMMAND "${program}" manual "${scratch}/man1" OUTPUT_QUIET COMMAND_ERROR_IS_FATAL ANY)
-execute_process(COMMAND "${program}" completion bash OUTPUT_FILE "${scratch}/conclave" COMMAND_ERROR_IS_FATAL ANY)
-execute_process(COMMAND "${program}" completion zsh OUTPUT_FILE "${scratch}/_conclave" COMMAND_ERROR_IS_FATAL ANY)
+execute_process(COMMAND ${emulator} "${program}" manual "${scratch}/man1" OUTPUT_QUIET COMMAND_ERROR_IS_FATAL ANY)
+execute_process(COMMAND ${emulator} "${program}" completion bash OUTPUT_FILE "${scratch}/conclave" COMMAND_ERROR_IS_FATAL ANY)
+execute_process(COMMAND ${emulator} "${program}" completion zsh OUTPUT_FILE "${scratch}/_conclave" COMMAND_ERROR_IS_FATAL ANY)
 
 cmake_path(ABSOLUTE_PATH man_dir BASE_DIRECTORY "${CMAKE_INSTALL_PREFIX}/")
 cmake_path(ABSOLUTE_PATH data_dir BASE_DIRECTORY "${CMAKE_INSTALL_PREFIX}/")

@@ -27,3 +27,4 @@ target_link_options(mesos PRIVATE "LINKER:--version-script=${CMAKE_CURRENT_SOURC
 set_target_properties(mesos PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 # A directory of its own keeps it apart from the library of Apache Mesos.
 install(TARGETS mesos LIBRARY DESTINATION lib/conclave)
+add_dependencies(install_targets mesos)

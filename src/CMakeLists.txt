@@ -17,11 +17,13 @@ add_custom_target(commit BYPRODUCTS "${version_file}" COMMENT "Looking up the co
 add_executable(conclave main.c "${version_file}")
 target_link_libraries(conclave PRIVATE conclave_cli)
 set_target_properties(conclave PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
+add_custom_target(install_targets DEPENDS conclave COMMENT "all that is installed")
 install(TARGETS conclave RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/" DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(CODE "
   set(program \"$<TARGET_FILE:conclave>\")
+  set(emulator \"${CMAKE_CROSSCOMPILING_EMULATOR}\")
   set(scratch \"${PROJECT_BINARY_DIR}/install-help\")
   set(man_dir \"${CMAKE_INSTALL_MANDIR}\")
   set(data_dir \"${CMAKE_INSTALL_DATADIR}\")

@@ -3,6 +3,10 @@
 
 #include <stdbool.h>
 #include <string.h>
+#if defined(__aarch64__)
+#include <arm_acle.h>
+#include <sys/auxv.h>
+#endif
 
 #define POLY 0x82F63B78u
 
@@ -77,6 +81,17 @@ __attribute__((target("sse4.2"))) static uint32_t crc32c_streams(uint32_t crc, c
     uint32_t all = multiply(power, both) ^ ~(uint32_t)sums[2];
     return crc32c_sse42(~all, p + 3 * part, len - 3 * part);
 }
+#elif defined(__aarch64__)
+__attribute__((target("+crc"))) static uint32_t crc32c_arm(uint32_t crc, const uint8_t *p, size_t len) {
+    for (; len >= 8; p += 8, len -= 8) {
+        uint64_t word;
+        memcpy(&word, p, 8);
+        crc = __crc32cd(crc, word);
+    }
+    while (len--)
+        crc = __crc32cb(crc, *p++);
+    return crc;
+}
 #endif
 
 uint32_t crc32c(uint32_t crc, const void *data, size_t len) {
@@ -84,6 +99,8 @@ uint32_t crc32c(uint32_t crc, const void *data, size_t len) {
 #if defined(__x86_64__)
     if (__builtin_cpu_supports("sse4.2"))
         return ~(len < STREAMS_BYTES ? crc32c_sse42(crc, data, len) : crc32c_streams(crc, data, len));
+#elif defined(__aarch64__)
+    if (getauxval(AT_HWCAP) & HWCAP_CRC32) return ~crc32c_arm(crc, data, len);
 #endif
     return ~crc32c_soft(crc, data, len);
 }

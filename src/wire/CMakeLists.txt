@@ -1,4 +1,3 @@
-pkg_check_modules(TRE REQUIRED IMPORTED_TARGET GLOBAL tre)
 conclave_library(conclave_pattern SOURCES pattern.c LIBS conclave_base PkgConfig::TRE)
 
 # These stand alone: the pure core links them without the other codecs.

@@ -1,4 +1,3 @@
-pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 set(prepare "${PROJECT_SOURCE_DIR}/src/agent/prepare")
 conclave_fuzzer(fuzz_image SOURCES fuzz_image.c "${prepare}/image_user.c" "${prepare}/oci_process.c" "${prepare}/paths.c"
   "${PROJECT_SOURCE_DIR}/src/wire/arena.c" LIBS conclave_container_request PkgConfig::JANSSON)

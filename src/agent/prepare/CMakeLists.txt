@@ -1,9 +1,5 @@
 # The preparer and the fetcher are programs of their own, carried inside the binary. So only tasks that need Jansson or
 # libarchive load them. They must not link conclave_wire, whose JSON writer has names that Jansson has too.
-pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
-pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive)
-pkg_check_modules(MD REQUIRED IMPORTED_TARGET libmd)
-
 conclave_library(conclave_prepare_common SOURCES cache.c job.c paths.c tool.c
   LIBS conclave_agent_common conclave_container_request PkgConfig::MD)
 

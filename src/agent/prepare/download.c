@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#define CURL_DISABLE_DEPRECATION /* curl 7.76 has CURLOPT_PROTOCOLS, and not its successor */
 #include "agent/prepare/download.h"
 
 #include <curl/curl.h>
@@ -57,7 +58,8 @@ static int network_get(const char *url, struct transfer *t) {
     CURL *curl = curl_easy_init();
     if (!curl) return err_set(t->err, ERR_NOMEM, "no memory");
     (void)curl_easy_setopt(curl, CURLOPT_URL, url);
-    (void)curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https,ftp,ftps");
+    (void)curl_easy_setopt(curl, CURLOPT_PROTOCOLS,
+                           (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS | CURLPROTO_FTP | CURLPROTO_FTPS));
     (void)curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, 1L);
     (void)curl_easy_setopt(curl, CURLOPT_MAXREDIRS, REDIRECTS_MAX);
     (void)curl_easy_setopt(curl, CURLOPT_FAILONERROR, 1L);

@@ -49,6 +49,8 @@ json_t *seccomp_profile(uint64_t capabilities) {
     }
 #ifdef __x86_64__
     architectures = json_pack("[ss]", "SCMP_ARCH_X86_64", "SCMP_ARCH_X86");
+#elif defined(__aarch64__)
+    architectures = json_pack("[ss]", "SCMP_ARCH_AARCH64", "SCMP_ARCH_ARM");
 #endif
     return json_pack("{ss so so*}", "defaultAction", "SCMP_ACT_ALLOW", "syscalls", rules, "architectures",
                      architectures);

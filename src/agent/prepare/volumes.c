@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/common/mount_calls.h"
 #include "agent/prepare/named_volume.h"
 #include "agent/prepare/paths.h"
 #include "base/check.h"
@@ -19,21 +20,21 @@ static int mount_keep(struct mounts *mounts, int fd, const char *target, uint64_
     struct mount_attr attr = {.attr_set = attributes};
     struct stat st;
     CHECK(mounts->n < sizeof mounts->items / sizeof *mounts->items);
-    if (fd < 0 || fstat(fd, &st) != 0 || mount_setattr(fd, "", AT_EMPTY_PATH | AT_RECURSIVE, &attr, sizeof attr) != 0)
+    if (fd < 0 || fstat(fd, &st) != 0 || sys_mount_setattr(fd, "", AT_EMPTY_PATH | AT_RECURSIVE, &attr) != 0)
         return err_sys(err, errno, "making the mount");
     mounts->items[mounts->n++] = (struct mounted){fd, target, S_ISDIR(st.st_mode), attributes};
     return 0;
 }
 
 int mounts_add(struct mounts *mounts, int source, const char *target, uint64_t attributes, struct err *err) {
-    int fd = open_tree(source, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | AT_RECURSIVE);
+    int fd = sys_open_tree(source, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | AT_RECURSIVE);
     return mount_keep(mounts, fd, target, attributes, err);
 }
 
 static int tmpfs_make(uint64_t bytes) {
-    int fs = fsopen("tmpfs", FSOPEN_CLOEXEC);
-    if (fs < 0 || (bytes && fsconfig(fs, FSCONFIG_SET_STRING, "size", text_of("%" PRIu64, bytes), 0) != 0)) return -1;
-    return fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) == 0 ? fsmount(fs, FSMOUNT_CLOEXEC, 0) : -1;
+    int fs = sys_fsopen("tmpfs", FSOPEN_CLOEXEC);
+    if (fs < 0 || (bytes && sys_fsconfig(fs, FSCONFIG_SET_STRING, "size", text_of("%" PRIu64, bytes)) != 0)) return -1;
+    return sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL) == 0 ? sys_fsmount(fs, FSMOUNT_CLOEXEC, 0) : -1;
 }
 
 static int source_open(const struct job *job, const struct container_volume *v, struct err *err) {
@@ -72,7 +73,7 @@ int mounts_open(struct job *job, const char *image, struct mounts *mounts, struc
 }
 
 static int attach(const struct mounted *m, int target, struct err *err) {
-    if (target >= 0 && move_mount(m->fd, "", target, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) == 0)
+    if (target >= 0 && sys_move_mount(m->fd, "", target, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) == 0)
         return 0;
     return err_sys(err, errno, "attaching a %s there", m->directory ? "directory" : "file");
 }

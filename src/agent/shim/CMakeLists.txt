@@ -11,5 +11,6 @@ add_executable(conclave_shim program.c ${sources} ${common} ${base})
 target_compile_features(conclave_shim PRIVATE c_std_11)
 target_compile_definitions(conclave_shim PRIVATE _GNU_SOURCE)
 target_include_directories(conclave_shim PRIVATE "${PROJECT_SOURCE_DIR}/src")
-target_compile_options(conclave_shim PRIVATE -Os -Wall -Wextra -ffunction-sections -fdata-sections -fno-pie)
+target_compile_options(conclave_shim PRIVATE -Os -Wall -Wextra -ffunction-sections -fdata-sections -fno-pie
+  ${CONCLAVE_LIKE_AMD64})
 target_link_options(conclave_shim PRIVATE -static -no-pie -Wl,--gc-sections -s)

@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "agent/common/crash_point.h"
+#include "agent/common/mount_calls.h"
 #include "agent/shim/time_slice.h"
 #include "base/oom_score.h"
 
@@ -103,8 +104,7 @@ static void runtime_surround(const struct spec *spec, int status_fd) {
     if (chdir("/") != 0 || pipe2(empty, O_CLOEXEC) != 0 || dup2(empty[0], STDIN_FILENO) < 0)
         fail(status_fd, "cannot open", "stdin", errno);
     if (spec->runtime == RUNTIME_RUNC &&
-        (unshare(CLONE_NEWNS) != 0 ||
-         mount_setattr(AT_FDCWD, "/sys/fs/cgroup", AT_RECURSIVE, &read_only, sizeof read_only) != 0))
+        (unshare(CLONE_NEWNS) != 0 || sys_mount_setattr(AT_FDCWD, "/sys/fs/cgroup", AT_RECURSIVE, &read_only) != 0))
         fail(status_fd, "cannot protect", "the control groups", errno);
 }
 

@@ -15,13 +15,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/common/mount_calls.h"
 #include "agent/common/preparer.h"
 
 /* The mount is attached nowhere, because ".." would lead from any directory of the host to the host's root. */
 static bool empty_root_enter(void) {
-    int fs = fsopen("tmpfs", 0);
-    if (fs < 0 || fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) != 0) return false;
-    int root = fsmount(fs, 0, MOUNT_ATTR_RDONLY);
+    int fs = sys_fsopen("tmpfs", 0);
+    if (fs < 0 || sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL) != 0) return false;
+    int root = sys_fsmount(fs, 0, MOUNT_ATTR_RDONLY);
     return root >= 0 && close(fs) == 0 && fchdir(root) == 0 && chroot(".") == 0;
 }
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -31,6 +32,29 @@ static size_t on_body(char *data, size_t size, size_t n, void *ctx) {
     return buf_append(&a->body, data, size * n) == 0 ? size * n : 0;
 }
 
+/* What follows `name` in a line of an answer's head, or NULL if the line begins otherwise. */
+static const char *header_value(const char *line, const char *name) {
+    size_t len = strlen(name);
+    return strncasecmp(line, name, len) == 0 ? line + len + strspn(line + len, " \t") : NULL;
+}
+
+static size_t on_header(char *data, size_t size, size_t n, void *ctx) {
+    struct answer *a = ctx;
+    char line[512];
+    const char *value;
+    (void)snprintf(line, sizeof line, "%.*s", (int)(size * n), data);
+    line[strcspn(line, "\r\n")] = 0;
+    if (header_value(line, "HTTP/")) /* after redirects, only the last answer counts */
+        *a = (struct answer){.body = a->body, .size = UINT64_MAX};
+    else if ((value = header_value(line, "Conclave-Size:")))
+        a->size = strtoull(value, NULL, 10);
+    else if ((value = header_value(line, "Conclave-Gone:")))
+        a->gone = strtoull(value, NULL, 10);
+    else if ((value = header_value(line, "Conclave-Unreachable:")))
+        (void)err_set(&a->err, ERR_CLOSED, "%s", value);
+    return size * n;
+}
+
 static CURL *easy_new(const char *host_port, const struct request *r, struct answer *a,
                       struct curl_slist **ret_headers) {
     CURL *easy = connection_open(host_port, r->path, r->anonymous);
@@ -38,7 +62,7 @@ static CURL *easy_new(const char *host_port, const struct request *r, struct ans
         curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);
         curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);
     }
-    *a = (struct answer){0};
+    *a = (struct answer){.size = UINT64_MAX};
     buf_init(&a->body, CLIENT_ANSWER_MAX);
     curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, r->download ? DOWNLOAD_MS : (long)r->timeout_ms);
     curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, r->download ? 1L : 0L);
@@ -46,6 +70,8 @@ static CURL *easy_new(const char *host_port, const struct request *r, struct ans
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)(r->timeout_ms < CONNECT_MS ? r->timeout_ms : CONNECT_MS));
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, a);
+    curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_header);
+    curl_easy_setopt(easy, CURLOPT_HEADERDATA, a);
     curl_easy_setopt(easy, CURLOPT_PRIVATE, a);
     curl_easy_setopt(easy, CURLOPT_FOLLOWLOCATION, r->follow ? 1L : 0L);
     curl_easy_setopt(easy, CURLOPT_MAXREDIRS, 5L);
@@ -75,16 +101,12 @@ static void easy_finish(CURL *easy, CURLcode code, const char *host_port, struct
     curl_off_t connect = 0;
     curl_easy_getinfo(easy, connection_get()->https ? CURLINFO_APPCONNECT_TIME_T : CURLINFO_CONNECT_TIME_T, &connect);
     a->sent = connect > 0 && code != CURLE_COULDNT_CONNECT && code != CURLE_COULDNT_RESOLVE_HOST;
-    struct curl_header *gone, *size, *unreachable;
-    bool sized = curl_easy_header(easy, "Conclave-Size", 0, CURLH_HEADER, -1, &size) == CURLHE_OK;
-    a->size = sized ? strtoull(size->value, NULL, 10) : UINT64_MAX;
-    if (curl_easy_header(easy, "Conclave-Gone", 0, CURLH_HEADER, -1, &gone) == CURLHE_OK)
-        a->gone = strtoull(gone->value, NULL, 10);
     if (next && (next = strstr(next, "://")))
         (void)snprintf(a->location, sizeof a->location, "%.*s", (int)strcspn(next + 3, "/"), next + 3);
-    if (curl_easy_header(easy, "Conclave-Unreachable", 0, CURLH_HEADER, -1, &unreachable) == CURLHE_OK) {
+    if (a->err.code != 0) {
+        struct err told = a->err;
         a->sent = false; /* the master of the admin socket could not reach the one that was asked */
-        (void)err_set(&a->err, ERR_CLOSED, "%s: %s", host_port, unreachable->value);
+        (void)err_set(&a->err, ERR_CLOSED, "%s: %s", host_port, told.text);
     } else if (code == CURLE_OK)
         a->status = (int)status;
     else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)

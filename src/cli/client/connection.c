@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#define CURL_DISABLE_DEPRECATION /* curl 7.76 has CURLOPT_PROTOCOLS, and not its successor */
 #include "cli/client/connection.h"
 
 #include <limits.h>
@@ -54,13 +55,13 @@ static void https_prepare(CURL *easy) {
 }
 
 CURL *connection_open(const char *host_port, const char *path, bool anonymous) {
-    const char *scheme = current.https && !anonymous ? "https" : "http";
+    bool https = current.https && !anonymous;
     char url[8192];
     CURL *easy = curl_easy_init();
     CHECK(easy);
-    (void)snprintf(url, sizeof url, "%s://%s%s", scheme, host_port, path);
+    (void)snprintf(url, sizeof url, "%s://%s%s", https ? "https" : "http", host_port, path);
     curl_easy_setopt(easy, CURLOPT_URL, url);
-    curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, scheme);
+    curl_easy_setopt(easy, CURLOPT_PROTOCOLS, (long)(https ? CURLPROTO_HTTPS : CURLPROTO_HTTP));
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(easy, CURLOPT_PROXY, "");
     if (anonymous) return easy;
