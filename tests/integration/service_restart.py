@@ -82,6 +82,18 @@ class Systemd:
         self.host.power_off()
 
 
+class SystemdWithoutScope(Systemd):
+    """The agent does not find systemd-run, so its tasks stay in its own unit, as those of an agent that is not root."""
+
+    def __init__(self, root: str):
+        super().__init__(root, 2)
+        self.name, self.host = "systemd without a scope", SystemdHost(WHERE, root, "unscoped")
+
+    def settings(self, more: str) -> None:
+        self.host.do("rm", "/usr/bin/systemd-run")
+        super().settings("KillMode=process\n")
+
+
 class Other:
     """A manager that is no systemd: it keeps a control group for each service, as OpenRC does, and stops a service by a signal to every
     process in there. What ends is started again."""
@@ -224,6 +236,7 @@ def claims_of(cluster: Cluster, root: str) -> dict:
               new: (*always[:2], "restart_of_a_unit_that_spares_tasks_itself", always[2], "journal_has_priorities_and_one_time",
                     "scope_that_was_ended_is_made_again",
                     "shutdown_asks_tasks_to_end")}
+    claims[SystemdService(cluster, SystemdWithoutScope(root), 4)] = (*always[:2], "shutdown_asks_tasks_to_end")
     if has_version_1():
         claims[Service(cluster, Systemd(root, 1), 3)] = (*always, "stops")
     return claims

@@ -115,6 +115,19 @@ static void a_copy_without_another_machine_does_not_fail_an_update(void **unused
     assert_int_equal(state_version(rig.w.state, web()->version)->ordinal, 2);
 }
 
+static void a_new_copy_that_halts_does_not_fail_its_update(void **unused) {
+    (void)unused;
+    start_on_agent_1(1, SERVER(""));
+    assert_int_equal(rig_put(&rig, "web", 1, SERVER(",'user':'other'")), OUTCOME_OK);
+    rig_run(&rig, 500);
+    const struct task *fresh = state_task(rig.w.state, first_slot()->task);
+    rig_report(&rig, fresh, TASK_KILLING);
+    rig_run(&rig, 1000000);
+    rig_report(&rig, fresh, TASK_GONE);
+    rig_run(&rig, 60000);
+    assert_true(web()->phase == SERVICE_STEADY && state_version(rig.w.state, web()->version)->ordinal == 2);
+}
+
 static void a_halt_uses_up_no_attempt_and_brings_no_delay(void **unused) {
     (void)unused;
     start_on_agent_1(1, SERVER(",'restart':{'condition':'on-failure','delay_ms':30000}"));
@@ -168,6 +181,7 @@ int main(void) {
         TEST(a_copy_that_stops_first_is_replaced_at_its_end),
         TEST(a_copy_without_another_machine_starts_when_its_host_is_back),
         TEST(a_copy_without_another_machine_does_not_fail_an_update),
+        TEST(a_new_copy_that_halts_does_not_fail_its_update),
         TEST(a_halt_uses_up_no_attempt_and_brings_no_delay),
         TEST(a_copy_that_never_restarts_is_lost),
         cmocka_unit_test_setup_teardown(at_level_1_a_copy_is_replaced_after_its_end_and_its_delay, set_up_at_level_1,

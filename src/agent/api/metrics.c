@@ -50,7 +50,7 @@ static void metrics_tasks(struct buf *out, const struct engine *engine) {
     put(out, "tasks_finished_total", "counter", "tasks ended as TASK_FINISHED", r->finished);
     put(out, "tasks_failed_total", "counter", "tasks ended as TASK_FAILED or TASK_ERROR", r->failed);
     put(out, "tasks_killed_total", "counter", "tasks ended as TASK_KILLED", r->killed);
-    put(out, "tasks_lost_total", "counter", "tasks ended as TASK_LOST", r->lost);
+    put(out, "tasks_lost_total", "counter", "tasks ended as TASK_LOST or TASK_GONE", r->lost);
     put(out, "tasks_adopted_total", "counter", "live tasks found when the agent started", l->adopted);
     put(out, "reports_total", "counter", "status reports sent, repeats too", r->reports);
     put(out, "acknowledgements_total", "counter", "updates acknowledged", r->acks);

@@ -135,7 +135,9 @@ static uint64_t attempt_of(const char *task) {
 /* The last end of a slot may have been replaced long ago, by the copy that an update replaces now. */
 static bool replaces_lost(const CopyRow *copy) {
     const Conclave__Catalog__End *end = copy->n_ends ? copy->ends[0] : NULL;
-    return end && (!strcmp(end->state, "TASK_LOST") || !strcmp(end->state, "TASK_UNREACHABLE")) &&
+    return end &&
+           (!strcmp(end->state, "TASK_LOST") || !strcmp(end->state, "TASK_GONE") ||
+            !strcmp(end->state, "TASK_UNREACHABLE")) &&
            attempt_of(copy->task) == attempt_of(end->task) + 1;
 }
 

@@ -81,12 +81,21 @@ static void metrics_loop(void *ctx, const char *name, uint64_t value) {
             (double)value);
 }
 
+static uint32_t agents_shut_down(const struct state *state) {
+    uint32_t count = 0;
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));)
+        count += a->shutdown_wall_ms && !agent_given_up(a);
+    return count;
+}
+
 static void metrics_clients(const struct metrics *m, const struct master_parts *parts, const struct state_counts *c) {
     put(m, "conclave_agents{status=\"active\"}", NULL, "gauge", "agents by status", c->agents_active);
     put(m, "conclave_agents{status=\"unreachable\"}", "master/slaves_unreachable", NULL, NULL, c->agents_unreachable);
     put(m, "conclave_agents{status=\"gone\"}", NULL, NULL, NULL, c->agents_gone);
     put(m, "conclave_agents_connected", "master/slaves_connected", "gauge", "agents with a welcomed link",
         agents_here_count(parts->agents));
+    put(m, "conclave_agents_shut_down", NULL, "gauge", "agents whose hosts shut down, or have and are not back",
+        agents_shut_down(parts->lead->state));
     put(m, "conclave_frameworks{status=\"connected\"}", NULL, "gauge", "frameworks by status", c->frameworks_connected);
     put(m, "conclave_frameworks{status=\"disconnected\"}", NULL, NULL, NULL, c->frameworks_disconnected);
     put(m, "conclave_streams", NULL, "gauge", "live event streams", sessions_count(parts->sessions));

@@ -74,7 +74,7 @@ static void copy_ended(struct apply *a, struct slot *slot, const struct task *ta
     restart_decide(a->state, slot, task, end);
     slot->task = slot->stop_ms = 0;
     const struct agent *agent = state_agent(a->state, task->agent);
-    if (slot->replace_ms && (!agent || agent->status != AGENT_ACTIVE))
+    if (slot->replace_ms && (!agent || agent->status != AGENT_ACTIVE || copy_halts(a->state, task)))
         slot->replace_ms = slot_time(a->state->cluster_ms); /* the next machine gets the whole deadline */
     if (service->job) service_change(a->state, service->number)->progress_ms = slot_time(a->state->cluster_ms);
     if (service->job && end == SLOT_FINISHED) service_change(a->state, service->number)->success_wall_ms = a->wall_ms;

@@ -129,6 +129,7 @@ static bool new_copy_passed(const struct look *l) {
 
 static bool new_copy_overdue(const struct look *l) {
     if (l->service->phase != SERVICE_UPDATING || l->slot->ready_ms || l->slot->result == SLOT_FINISHED) return false;
+    if (copy_halts(l->state, state_task(l->state, l->slot->task))) return false; /* no fault of the version */
     return l->now >= time_add(l->slot->replace_ms, service_rollout(l->state, l->service)->deadline_ms);
 }
 

@@ -33,6 +33,7 @@ void host_watch_free(struct host_watch *h) {
 
 void host_watch_judge(struct host_watch *h) {
     const struct room_facts facts = {.now_ms = clock_mono_ms(),
+                                     .halt = *h->options.halt,
                                      .disk_total = 1ull << 40,
                                      .disk_free = 1ull << 39,
                                      .tasks = task_table_count(h->options.tasks),

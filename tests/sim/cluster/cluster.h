@@ -101,6 +101,7 @@ enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_S
     X(INSTALL, "install", IN_A | IN_B | IN_C | IN_D)                                                                   \
     X(ELECTION_LOST, "election-lost", IN_A | IN_B | IN_C | IN_D)                                                       \
     X(AGENT_CRASH, "agent-crash", IN_D)                                                                                \
+    X(AGENT_SHUTDOWN, "agent-shutdown", IN_D)                                                                          \
     X(AGENT_REBOOT, "agent-reboot", IN_D)                                                                              \
     X(AGENT_PAUSE, "agent-pause", IN_D)                                                                                \
     X(AGENT_DRIFT, "agent-drift", IN_D)                                                                                \

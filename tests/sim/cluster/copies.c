@@ -141,7 +141,8 @@ static void judge_copy(struct cluster *c, const struct state *state, struct copy
     judge_loss(c, state, copy, task, slot);
     if (task->state == TASK_FAILED && !copy->killed && !copy->leaves) copy->failed_ms = now_ms;
     copy->leaves = slot->task != copy->task || slot_copy_phase(slot) == SLOT_LEAVING;
-    if (task->kill_wanted && !copy->killed && by_planner && task->healthy &&
+    bool agent_drains_it = task->latest_state == TASK_KILLING; /* at a shutdown, whatever the leader orders */
+    if (task->kill_wanted && !copy->killed && by_planner && task->healthy && !agent_drains_it &&
         !state_service(state, slot->service)->stopped && copy->unlisted_ms > 0 &&
         now_ms < copy->unlisted_ms + COPIES_DRAIN_MS)
         cluster_red(c, "undrained", "%s is killed %" PRIu64 " ms after it left discovery", copy->id,

@@ -52,6 +52,26 @@ static void agent_reboots(struct cluster *c) {
     c->struck[STRIKE_AGENT_REBOOT] = true;
 }
 
+static void power_goes(void *ctx) {
+    power_fails(ctx, 500);
+}
+
+static void halt_begins(const struct machine *m) {
+    struct host *before = shim_enter(m->h);
+    engine_halt(m->process->engine, HALT_REBOOT, master_link_is_welcome(uplink_masters(m->process->uplink)));
+    shim_enter(before);
+}
+
+/* The host does not always wait until its tasks have ended. */
+static void host_shuts_down(struct cluster *c) {
+    uint64_t who = nemesis_pick(c, 0, 1000), ms = nemesis_pick(c, 1, nemesis_one_in(c, 2) ? 6000 : 300);
+    struct machine *m = machine_at(c, who);
+    if (!nemesis_may(c, "the host of agent %s shuts down within %u ms", m->h->name, (unsigned)ms) || !m->h->up) return;
+    halt_begins(m);
+    world_at(m->h, ms * MS, power_goes, m);
+    c->struck[STRIKE_AGENT_SHUTDOWN] = true;
+}
+
 static void work_lost(struct cluster *c) {
     uint64_t who = nemesis_pick(c, 0, 1000), ms = nemesis_pick(c, 5, 2000);
     struct machine *m = machine_at(c, who);
@@ -223,6 +243,7 @@ void world_harm(struct cluster *c) {
     links_heal(c, false);
     if (nemesis_one_in(c, 3)) agent_crashes(c);
     if (nemesis_one_in(c, 8)) agent_reboots(c);
+    if (nemesis_one_in(c, 10)) host_shuts_down(c);
     if (nemesis_one_in(c, 25)) work_lost(c);
     if (nemesis_one_in(c, 4)) one_pauses(c);
     if (nemesis_one_in(c, 3)) one_cut(c);
