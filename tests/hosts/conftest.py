@@ -8,11 +8,10 @@ import subprocess
 
 import pytest
 from rig import saved
-from rig.cache import TOP, kept
+from rig.cache import LOGS, TOP, kept
 from rig.guest import Guest
 from rig.system import NEIGHBOUR, System
 
-LOGS = TOP / "build/test-logs/hosts"
 BRIDGE = "guests"
 RELEASE = "e321a4b"
 _guests: list[Guest] = []       # of the fixtures that are set up now
@@ -46,7 +45,6 @@ def pytest_runtest_makereport(item):
             text = guest.journal("") if guest.is_on else guest.console()
         except (AssertionError, OSError) as error:
             text = str(error)
-        LOGS.mkdir(parents=True, exist_ok=True)
         file = LOGS / f"{guest.debian}-{item.name.replace('/', '_')}-{guest.name}.log"
         file.write_text(text)
         end = "\n".join(line[:240] for line in text.splitlines()[-25:])

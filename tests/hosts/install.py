@@ -196,7 +196,7 @@ def test_an_upgrade_from_the_last_release_restarts_no_task(bare_host, package, r
 
     assert "was not restarted" in guest.install(package).out
     assert main_pid(guest, UNITS) == daemons
-    guest.run("apt-get autoremove -y libraft2 libtre5", timeout=600)        # the new program brings its own
+    guest.run("dpkg --remove libraft2", timeout=600)        # the new program has it built in
     guest.run("conclave config check && systemctl restart conclave-master", timeout=600)
     guest.until("conclave upgrade check")
     guest.run("systemctl restart conclave-agent", timeout=600)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What is costly to make is kept below ~/.cache/conclave/hosts, under a hash of what it was made from."""
+import contextlib
 import fcntl
 import hashlib
 import os
@@ -9,6 +10,7 @@ import time
 from collections.abc import Callable
 
 TOP = pathlib.Path(__file__).resolve().parents[3]
+LOGS = TOP / "build/test-logs/hosts"
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "conclave" / "hosts"
 
 
@@ -31,6 +33,7 @@ def kept(kind: str, sources: list, make: Callable[[pathlib.Path], None]) -> path
 
 def forget_unused(kind: str, seconds: int) -> None:
     for mark in CACHE.glob(f"{kind}-*/whole"):
-        if mark.stat().st_mtime < time.time() - seconds:
-            mark.unlink(missing_ok=True)
-            shutil.rmtree(mark.parent, ignore_errors=True)
+        with contextlib.suppress(FileNotFoundError):        # another run was quicker
+            if mark.stat().st_mtime < time.time() - seconds:
+                mark.unlink()
+                shutil.rmtree(mark.parent)

@@ -12,9 +12,9 @@ from collections.abc import Callable
 from rig.qemu import PATIENCE_S, Qemu
 from rig.system import System
 
-# After the first line, these only spare the emulator work.
+# After the first line, these only spare the emulator work. It translates a library anew for each address that it gets.
 KERNEL_ARGS = """console=ttyS0 quiet panic=-1 net.ifnames=0
-    cryptomgr.notests mitigations=off init_on_alloc=0 no_timer_check tsc=reliable""".split()
+    norandmaps cryptomgr.notests mitigations=off init_on_alloc=0 no_timer_check tsc=reliable""".split()
 MARK = b"\0end of a part\0"     # as in files/channel.sh
 TIMED_OUT = 124
 

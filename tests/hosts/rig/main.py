@@ -2,6 +2,7 @@
 """Runs scenarios on guests with Debian's own kernel, systemd and control groups v2."""
 import argparse
 import collections
+import concurrent.futures
 import os
 import pathlib
 import subprocess
@@ -10,12 +11,13 @@ import tempfile
 from xml.etree import ElementTree
 
 from rig import saved
-from rig.cache import TOP
+from rig.cache import LOGS, TOP, forget_unused
 from rig.guest import Guest
 from rig.system import SUITES, System
 
 HERE = TOP / "tests/hosts"
 SCENARIOS = sorted(file.stem for file in HERE.glob("*.py") if file.stem != "conftest")
+NO_TESTS_CHOSEN = 5     # an exit status of pytest
 # Whatever a scenario starts ends with this shell, and the only network there is the one that it makes.
 ENCLOSED = ["unshare", "--net", "--pid", "--mount", "--fork", "--mount-proc", "--kill-child",
             "sh", "-c", 'ip link set lo up && "$@"; exit $?', "sh"]
@@ -36,6 +38,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--package", type=existing_file, metavar="FILE", help="install this .deb, and build none")
     parser.add_argument("--program", type=existing_file, metavar="FILE", help="replace the installed program by this")
     parser.add_argument("--shell", action="store_true", help="no tests: run each line of the input in a guest")
+    parser.add_argument("--jobs", type=int, choices=range(1, 65), default=min(len(os.sched_getaffinity(0)), 4),
+                        metavar="N", help="scenarios at a time (one for each processor, at most 4)")
     options = parser.parse_intermixed_args()
     for name in set(options.scenarios) - set(SCENARIOS):
         parser.error(f"there is no scenario '{name}', only {', '.join(SCENARIOS)}")
@@ -57,20 +61,22 @@ def shell(system: System, options: argparse.Namespace, work: pathlib.Path) -> No
         guest.cut_power()
 
 
-def run_scenarios(debian: int, options: argparse.Namespace, work: pathlib.Path) -> collections.Counter:
-    """Counts the tests that passed, failed and were skipped."""
-    results = work / f"results-{debian}.xml"
-    command = [sys.executable, "-m", "pytest", "-q" if options.short else "-v", "--tb=short", "--no-header",
-               "--strict-markers", "-p", "no:cacheprovider", f"--rootdir={HERE}", f"--basetemp={work}/tests",
+def run_scenario(debian: int, scenario: str, options: argparse.Namespace, work: pathlib.Path) -> collections.Counter:
+    """Prints pytest's report when it has ended. Counts the tests that passed, failed and were skipped."""
+    results = work / f"{debian}-{scenario}.xml"
+    command = [sys.executable, "-m", "pytest", "--tb=short", "--no-header", "--strict-markers",
+               "-p", "no:cacheprovider", f"--rootdir={HERE}", f"--basetemp={results.with_suffix('')}",
                f"--junit-xml={results}", f"--debian={debian}", f"--package={options.package}"]
     command += [f"--program={options.program}"] if options.program else []
-    command += ["-m", "short"] if options.short else ["--durations=5"]
+    command += ["-q", "-m", "short"] if options.short else ["-v", "--durations=3"]
     command += ["-k", options.k] if options.k else []
-    command += [f"{name}.py" for name in options.scenarios or SCENARIOS]
-    program = options.program or work / "package/usr/bin/conclave"
-    print(f"Debian {debian}:", flush=True)
-    status = subprocess.run([*ENCLOSED, *command], cwd=HERE, env={**os.environ, "CONCLAVE_BIN": str(program)},
-                            stdin=subprocess.DEVNULL, check=False).returncode
+    environment = {**os.environ, "CONCLAVE_BIN": str(options.program or work / "package/usr/bin/conclave")}
+    log = LOGS / f"{debian}-{scenario}.log"
+    with log.open("w") as output:
+        status = subprocess.run([*ENCLOSED, *command, f"{scenario}.py"], cwd=HERE, env=environment, check=False,
+                                stdin=subprocess.DEVNULL, stdout=output, stderr=output).returncode
+    if status == NO_TESTS_CHOSEN:
+        return collections.Counter()
 
     counts = collections.Counter()
     for case in ElementTree.parse(results).iter("testcase") if results.exists() else []:
@@ -78,7 +84,13 @@ def run_scenarios(debian: int, options: argparse.Namespace, work: pathlib.Path) 
         counts["failed" if tags & {"failure", "error"} else "skipped" if "skipped" in tags else "passed"] += 1
     if status != 0 and not counts["failed"]:
         counts["failed"] = 1
+    report = "" if options.short and status == 0 else log.read_text(errors="replace")
+    print(f"{report}Debian {debian}, {scenario}: {summary(counts)}", flush=True)
     return counts
+
+
+def summary(counts: collections.Counter) -> str:
+    return f"{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped"
 
 
 def main() -> int:
@@ -86,23 +98,34 @@ def main() -> int:
     if not options.package:
         subprocess.run([TOP / "dev", "package"], stdout=sys.stderr, check=True)
         options.package = TOP / "build/conclave.deb"
+    forget_unused("installed", 3600)
+    forget_unused("booted", 7 * 86400)
     versions = [options.debian] if options.debian else [12] if options.short or options.shell else list(SUITES)
-    counts = collections.Counter()
+    systems = [System(debian) for debian in versions]       # here, because the scenarios cannot reach a mirror
+    LOGS.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="conclave-hosts-") as name:
         work = pathlib.Path(name)
+        if options.shell:
+            shell(systems[0], options, work)
+            return 0
         subprocess.run(["dpkg-deb", "--extract", options.package, work / "package"], check=True)
-        for debian in versions:
-            system = System(debian)     # here, because the scenarios cannot reach a mirror
-            if options.shell:
-                shell(system, options, work)
-                return 0
-            counts += run_scenarios(debian, options, work)
-    print(f"{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped")
-    return 1 if counts["failed"] else 0
+        with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
+            runs = [pool.submit(run_scenario, debian, scenario, options, work)
+                    for debian in versions for scenario in dict.fromkeys(options.scenarios or SCENARIOS)]
+            try:
+                counts = sum((run.result() for run in runs), collections.Counter())
+            finally:
+                pool.shutdown(cancel_futures=True)
+    if not counts:
+        sys.exit("./dev hosts: no test was chosen; look at the words behind -k")
+    print(summary(counts))
+    return 1 if counts["failed"] or counts["skipped"] else 0
 
 
 if __name__ == "__main__":
     try:
         sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit(130)
     except subprocess.CalledProcessError as error:
         sys.exit(f"./dev hosts: {error}")

@@ -57,6 +57,5 @@ def installed(system: System, package: pathlib.Path, program: pathlib.Path | Non
         # The time says which making of `below` the disk rests on.
         return kept("installed", [(below / "memory").stat().st_mtime_ns, first_lines, file.read_bytes()], make)
 
-    forget_unused("installed", 3600)
     begun = changed(booted(system), package, begin)
     return changed(begun, program, swap) if program else begun
