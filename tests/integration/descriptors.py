@@ -11,7 +11,7 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, run_on  # noqa: E402
-from cluster import HTTP, LINK, PEERS, TOP, Cluster, wait_until  # noqa: E402
+from cluster import HTTP, LINK, PEERS, TOP, USUAL_ELECTIONS, Cluster, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import subscribe_and_leave  # noqa: E402
 
@@ -103,7 +103,7 @@ class Descriptors:
 
 def main() -> int:
     shutil.rmtree(WHERE, ignore_errors=True)
-    cluster = Cluster(WHERE, agents=1, master_flags=("--segment-mb", "1", "--snapshot-mb", "1000"))
+    cluster = Cluster(WHERE, agents=1, master_flags=(*USUAL_ELECTIONS, "--segment-mb", "1", "--snapshot-mb", "1000"))
     for node in cluster.masters:
         node.arguments = ["prlimit", f"--nofile=20:{LIMIT}", *node.arguments]
     return run_on(cluster, Descriptors)

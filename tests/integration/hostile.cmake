@@ -4,6 +4,8 @@ foreach(name hostile offers damage under_way tls unread descriptors browser put_
   add_test(NAME ${name} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py")
   set_tests_properties(${name} PROPERTIES LABELS integration TIMEOUT 120 ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
 endforeach()
+# These claim that the leader stays, at the usual election timeout.
+set_tests_properties(hostile tls descriptors PROPERTIES LABELS "integration;timed")
 
 # Masters in control groups with little memory; needs root.
 add_test(NAME memory COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/memory.py")

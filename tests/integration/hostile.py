@@ -14,7 +14,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, run  # noqa: E402
-from cluster import HTTP, LINK, PEERS, TOP, Cluster, request, wait_until  # noqa: E402
+from cluster import HTTP, LINK, PEERS, TOP, USUAL_ELECTIONS, Cluster, request, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import JSON, SCHEDULER, labels, scalar, subscribe_call  # noqa: E402
 
@@ -26,7 +26,7 @@ rng = random.Random(20260)
 
 class World:
     def __init__(self):
-        self.cluster = Cluster(WHERE, agents=1)
+        self.cluster = Cluster(WHERE, agents=1, master_flags=USUAL_ELECTIONS)
         self.cluster.start()
         self.cluster.ready()
         self.leader = self.cluster.leader()

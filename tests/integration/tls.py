@@ -18,7 +18,7 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from certificates import Certificates  # noqa: E402
 from claims import check, run  # noqa: E402
-from cluster import BINARY, LINK, PEERS, TOP, Cluster, Node, wait_until  # noqa: E402
+from cluster import BINARY, LINK, PEERS, TOP, USUAL_ELECTIONS, Cluster, Node, wait_until  # noqa: E402
 
 WHERE = TOP / "build" / "tls-run" / os.urandom(3).hex()
 
@@ -260,7 +260,7 @@ class Tls:
 
 def main() -> int:
     shutil.rmtree(WHERE, ignore_errors=True)
-    cluster = Cluster(WHERE, agents=2, tls=True)
+    cluster = Cluster(WHERE, agents=2, tls=True, master_flags=USUAL_ELECTIONS)
     tls = Tls(cluster)
     helpers = ("settled", "unharmed", "stranger", "says", "shake", "end")
     claims = [(name, getattr(tls, name)) for name in vars(Tls) if name[0] != "_" and name not in helpers]

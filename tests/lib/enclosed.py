@@ -18,7 +18,7 @@ exec unshare --net --pid --mount --fork --mount-proc --kill-child sh -euc 'ip li
 """
 
 
-def _own_groups() -> list:
+def own_groups() -> list:
     """This process's directory in each hierarchy of control groups that is mounted writable."""
     own = {}
     for line in pathlib.Path("/proc/self/cgroup").read_text(encoding="ascii").splitlines():
@@ -67,7 +67,7 @@ def enclose() -> None:
     """Returns inside; outside it waits for the test and ends with its status."""
     if INSIDE in os.environ:
         return
-    made = [own / f"conclave-test-{secrets.token_hex(4)}" for own in _own_groups()]
+    made = [own / f"conclave-test-{secrets.token_hex(4)}" for own in own_groups()]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     try:
         for directory in made:

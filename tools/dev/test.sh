@@ -166,6 +166,7 @@ run_lane last &
 lanes=($!)
 wait
 trap - TERM INT HUP
+python3 -B tests/lib/left_groups.py
 
 total_passed=0 total_failed=0 total_skipped=0 status=0 table=() red=()
 for area in "${areas[@]}"; do
