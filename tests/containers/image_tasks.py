@@ -13,7 +13,7 @@ import tarfile
 
 from rig import PATIENCE, WHERE, Tasks, docker, main, plain, volume
 from claims import check, equal
-from cluster import wait_until
+from cluster import paths_below, wait_until
 from enclosed import groups
 from images import Registry, entry, link, tool
 
@@ -162,7 +162,7 @@ class ImageTasks(Tasks):
         check(checked["healthy"], checked)
         check(running["container_id"]["value"] in pathlib.Path(f"/proc/{running['executor_pid']}/cgroup").read_text(), "its control group")
         check("Terminated" in self.kill(task)["message"], "the stop signal reaches it")
-        equal([path for top in groups() for path in top.rglob(running["container_id"]["value"])], [])
+        equal([path for top in groups() for path in paths_below(top, running["container_id"]["value"])], [])
 
     def a_health_check_runs_inside_the_container(self):
         self._runs_checked_in_its_groups()

@@ -10,7 +10,7 @@ import struct
 
 from rig import PATIENCE, WHERE, Tasks, docker, main, plain
 from claims import check, equal
-from cluster import request, wait_until
+from cluster import paths_below, request, wait_until
 from enclosed import groups
 from framework import Framework
 from images import Registry
@@ -149,7 +149,7 @@ class Limits(Tasks):
             self.restart_agent("--runtime", runtime, before=("unshare", "--mount", "sh", "-euc", ONLY_V2, "sh"))
             task = self.launch(script, docker(self.image))
             container = self.until(task, "TASK_FINISHED")["container_status"]["container_id"]["value"]
-            equal((self.file(task).split(), [path for top in groups() for path in top.rglob(f"*{container}")]), ([CGROUP2_MAGIC, "1", "0::/"], []))
+            equal((self.file(task).split(), [path for top in groups() for path in paths_below(top, f"*{container}")]), ([CGROUP2_MAGIC, "1", "0::/"], []))
 
     def a_limit_that_cannot_bind_is_refused(self):
         self.restart_agent("--cgroups=false")

@@ -202,7 +202,12 @@ class LookInside(Tasks):
             self._call(200 if n < 16 else 429, LAUNCH, one, command={"value": "exec sleep 77"})
         readers = [self._stream("ATTACH_CONTAINER_OUTPUT", ids[1]) for _ in range(25)]
         equal([reader.status for reader in readers], [200] * 24 + [503])
-        for one in ids[1:16]:
+        self._call(200, "KILL_CONTAINER", ids[1])
+        for reader in readers[:24]:     # Until their streams end, they leave no place for one who waits.
+            while reader.record(PATIENCE):
+                pass
+        equal(self._wait(ids[1]), signal.SIGKILL)
+        for one in ids[2:16]:
             self._call(200, "KILL_CONTAINER", one)
             equal(self._wait(one), signal.SIGKILL)
         for one in ids[16:]:

@@ -20,7 +20,7 @@ import threading
 
 from rig import PATIENCE, WHERE, enter
 from claims import check, equal, run_on
-from cluster import BINARY, TOP, request, wait_until
+from cluster import BINARY, TOP, paths_below, request, wait_until
 from images import Registry, entry, link, tar, tool
 from secured import SecuredCluster
 
@@ -401,7 +401,7 @@ class VolumeFiles:
         self.must("volume", "load", "odd", str(WHERE / "odd"), "--machine", "a1")
         equal(sorted(os.listdir(self._path(self.a1, "odd"))), ["d", "l"])
         same_files(listing(secret), before)
-        equal(list(WHERE.rglob("escaped")), [])
+        equal(paths_below(WHERE, "escaped"), [])
 
     def files_need_the_right_to_run_in_their_role(self):
         ada, eve = self.cluster.user("ada", "run ada as nobody"), self.cluster.user("eve", "view", "run eve as root")

@@ -3,6 +3,7 @@
 
 Every address is of 127.0.0.0/8 and derived from our process id, every directory below the one that the caller names, and only
 processes started here (and the shims of agents started here, known by our directory) are ever signalled."""
+import fnmatch
 import http.client
 import json
 import os
@@ -51,6 +52,12 @@ def wait_until(what: str, seconds: float, check, pause: float = 0.02):
         if time.monotonic() > end:
             raise Timeout(f"{what}: not within {seconds} s")
         time.sleep(pause)
+
+
+def paths_below(top: pathlib.Path, pattern: str) -> list:
+    """As top.rglob(pattern), which fails if a running program removes a directory meanwhile."""
+    return [pathlib.Path(path, name) for path, directories, files in os.walk(top)
+            for name in fnmatch.filter(directories + files, pattern)]
 
 
 def _free_net() -> str:

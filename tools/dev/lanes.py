@@ -40,6 +40,7 @@ FIXED_PATH = ["bash", str(TOP / "tools" / "dev" / "fixed_path.sh")]
 ALONE = [*FIXED_PATH, "unshare", "--net", "--pid", "--mount", "--fork", "--mount-proc", "--kill-child", "sh", "-c",
          'ip link set lo up && "$@"; exit $?', "alone"]
 TIMED = ["bash", str(TOP / "tools" / "dev" / "timed.sh")]
+LIMIT_OVER_COST = 4     # A limit only ends a program that hangs, so it is at least this many times what the program takes.
 
 
 class Cost(typing.NamedTuple):
@@ -196,6 +197,8 @@ def run_area(label: str, programs: list, lane_n: int, record: bool = False, on_o
     costs = costs_read()
     for program in programs:
         program.cost = costs.get(f"{label}/{program.name}", Cost())
+        if program.cost != Cost():
+            program.timeout = max(program.timeout, LIMIT_OVER_COST * program.cost.seconds)
     total, failures, measured = [0, 0, 0], [], {}
     for program, (status, output, cost) in outcomes(programs, lanes, lane_n if alone else 1):
         passed, failed, left_out = count(status, output)
