@@ -5,6 +5,7 @@ import collections
 import concurrent.futures
 import os
 import pathlib
+import platform
 import subprocess
 import sys
 import tempfile
@@ -32,7 +33,7 @@ def existing_file(text: str) -> pathlib.Path:
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev hosts", description=__doc__)
     parser.add_argument("scenarios", nargs="*", metavar="SCENARIO", help=f"of {', '.join(SCENARIOS)} (all)")
-    parser.add_argument("--debian", type=int, choices=SUITES, help="only this version (both, or 12 with --short)")
+    parser.add_argument("--debian", type=int, choices=SUITES, help="only this version (both; one with --short)")
     parser.add_argument("--short", action="store_true", help="only the tests that .ci/run runs")
     parser.add_argument("-k", metavar="WORDS", help="only the tests with such a name, as in pytest")
     parser.add_argument("--package", type=existing_file, metavar="FILE", help="install this .deb, and build none")
@@ -45,6 +46,14 @@ def parse_arguments() -> argparse.Namespace:
         parser.error(f"there is no scenario '{name}', only {', '.join(SCENARIOS)}")
     if os.geteuid() != 0:
         parser.error("making the guests' disks and their network needs root")
+    # A package that is built on a newer system than Debian 12 needs that system's C library.
+    oldest = 12 if options.package or platform.freedesktop_os_release().get("VERSION_ID") == "12" else 13
+    options.versions = [debian for debian in SUITES if debian >= oldest and options.debian in (None, debian)]
+    if not options.versions or oldest == 13 and not (options.debian or options.short or options.shell):
+        parser.error("a package that is built here does not run on Debian 12: say --debian 13, or give a --package "
+                     "that was built on Debian 12")
+    if options.short or options.shell:
+        del options.versions[1:]
     return options
 
 
@@ -100,8 +109,7 @@ def main() -> int:
         options.package = TOP / "build/conclave.deb"
     forget_unused("installed", 3600)
     forget_unused("booted", 7 * 86400)
-    versions = [options.debian] if options.debian else [12] if options.short or options.shell else list(SUITES)
-    systems = [System(debian) for debian in versions]       # here, because the scenarios cannot reach a mirror
+    systems = [System(debian) for debian in options.versions]       # here, because the scenarios cannot reach a mirror
     LOGS.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="conclave-hosts-") as name:
         work = pathlib.Path(name)
@@ -111,7 +119,7 @@ def main() -> int:
         subprocess.run(["dpkg-deb", "--extract", options.package, work / "package"], check=True)
         with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
             runs = [pool.submit(run_scenario, debian, scenario, options, work)
-                    for debian in versions for scenario in dict.fromkeys(options.scenarios or SCENARIOS)]
+                    for debian in options.versions for scenario in dict.fromkeys(options.scenarios or SCENARIOS)]
             try:
                 counts = sum((run.result() for run in runs), collections.Counter())
             finally:

@@ -6,7 +6,7 @@ import subprocess
 from operating_manual import Readme
 
 from rig import qemu
-from rig.cache import forget_unused, kept
+from rig.cache import kept
 from rig.guest import KERNEL_ARGS, Guest
 from rig.system import FILES, System
 
