@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tasks with images: the store, the image's configuration, both runtimes, volumes and confinement."""
 import base64
-import crypt
 import itertools
 import json
 import os
@@ -67,7 +66,7 @@ class ImageTasks(Tasks):
         equal([self.output("cat /name", docker(image)) for image in (layout, *archives)], ["box"] * 3)
 
     def credentials_come_from_a_file(self):
-        (WHERE / "users").write_text("ada:" + crypt.crypt("secret", crypt.mksalt(crypt.METHOD_BLOWFISH, rounds=16)))
+        (WHERE / "users").write_text("ada:$2b$04$/u.0CmnAXw3Dogss8Demse7qLfQM0n8ok4HMejDMYXiSjDeD2HN.y")     # bcrypt of "secret"
         private = Registry(WHERE / "private", "127.0.0.1:5001", auth={"htpasswd": {"realm": "r", "path": str(WHERE / "users")}})
         image = private.push("closed", flags=("--dest-creds=ada:secret",))
         self.fails("authentication required", "true", docker(image))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs Java 17 and Maven for the tests of libmesos.so and for the examples."""
+"""Runs Java (17 where it is installed) and Maven for the tests of libmesos.so and for the examples."""
 import glob
 import hashlib
 import os
@@ -11,7 +11,7 @@ import time
 
 from cluster import BINARY
 
-JAVA_HOME = next(iter(glob.glob("/usr/lib/jvm/java-17-openjdk-*")), os.environ.get("JAVA_HOME", "/usr"))
+JAVA_HOME = next(iter(glob.glob("/usr/lib/jvm/java-17-openjdk-*")), os.environ.get("JAVA_HOME", "/usr/lib/jvm/default-java"))
 JAVA = f"{JAVA_HOME}/bin/java"
 SMALL = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]     # many short JVMs share few processors
 LIBMESOS = os.environ.get("MESOS_NATIVE_JAVA_LIBRARY") or str(pathlib.Path(BINARY).resolve().with_name("libmesos.so"))
