@@ -18,6 +18,7 @@ ctest_area() {
     return "$code"
 }
 
+[[ $1 != @(asan|asan-clusters) ]] || rerun_in_bookworm "$@" # for its clang
 area=$1
 shift
 case $area in

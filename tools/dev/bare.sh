@@ -1,140 +1,138 @@
 # SPDX-License-Identifier: Apache-2.0
-# ./dev bare [--up-only] [--keep]: proves the two commands on a machine that has nothing. Makes a Debian bookworm root
-# with debootstrap (variant minbase), clones HEAD into it at an unusual path, and runs `./dev up` and `./dev package`
-# there, then `./dev test unit clients`. Needs root (or sudo), because of chroot and mounts; all is undone at the end.
+# ./dev bare [--suite bookworm|trixie] [--up-only | --all] [--keep] [--cache DIRECTORY]: proves the two commands on a machine
+# that has nothing. Makes a Debian root of only the essential packages and apt, clones HEAD into it at an unusual path, and
+# runs `./dev up` and `./dev package` there, then `./dev test unit clients`. Needs root or sudo.
+#   --up-only, --all    no tests, or the whole of `./dev test`
+#   --keep              the root stays, and its directory is printed
+#   --cache DIRECTORY   keeps the packages that apt fetches and the home directory, with its downloads and a ccache
+# ./dev bare --enter KEPT [--cache DIRECTORY] [COMMAND]: runs a shell command, or a shell, in the clone of a kept root.
 #
-# The mirror is the one this machine's apt uses for bookworm. A network that needs proxies, private certificates or
-# registry settings needs them in there too: what this machine has of them is carried in, and nothing else is.
+# What the commands say goes to build/test-logs/bare-SUITE. A network that needs proxies, private certificates or registry
+# settings needs them in there too: what this machine has of them is carried in, and nothing else is.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
-up_only='' keep=''
-for arg in "$@"; do
-    case $arg in
-    --up-only) up_only=1 ;;
+arguments=("$@")
+suite=bookworm tests='unit clients' keep='' kept_cache='' root='' command='bash -i'
+while [ $# -gt 0 ]; do
+    [[ $1 != @(--suite|--cache|--enter) || $# -gt 1 ]] || usage_error "$1 needs a value"
+    case $1 in
+    --suite) suite=$2 && shift ;;
+    --up-only) tests=none ;;
+    --all) tests='' ;;
     --keep) keep=1 ;;
-    *) usage_error "bare takes --up-only and --keep, not '$arg'" ;;
+    --cache) kept_cache=$(realpath -m "$2") && shift ;;
+    --enter) root=$(realpath -m "$2") && shift ;;
+    *)
+        [[ -n $root && $# -eq 1 && $1 != -* ]] ||
+            usage_error "bare takes --suite, --up-only, --all, --keep, --cache and --enter, not '$1'"
+        command=$1
+        ;;
     esac
+    shift
 done
-bash tools/dev/deps.sh bare
 if [ "$(id -u)" != 0 ]; then
     command -v sudo >/dev/null || die "bare needs root or sudo"
-    exec sudo --preserve-env bash "$CONCLAVE_TOP/tools/dev/bare.sh" "$@"
+    exec sudo --preserve-env bash "$CONCLAVE_TOP/tools/dev/bare.sh" "${arguments[@]}"
 fi
-if (exec 3<>/dev/tcp/127.0.0.11/5050) 2>/dev/null; then
-    die "a cluster listens on 127.0.0.11:5050 already, and the bare root shares this machine's loopback: stop it first"
-fi
-[ -z "$(git status --porcelain)" ] || say "note: HEAD is tested; uncommitted changes are not"
-
-base=$(mktemp -d "${TMPDIR:-/tmp}/conclave-bare.XXXXXX")
-root=$base/root
 inside="/opt/an unusual place/conclave"
-mounted=()
 
-cleanup() {
-    local code=$? i
-    trap - EXIT INT TERM
-    # Ends what still runs in the root: processes whose root directory it is, by pid.
-    for i in /proc/[0-9]*; do
-        if [ "$(readlink "$i/root" 2>/dev/null)" = "$root" ]; then
-            kill -KILL "${i#/proc/}" 2>/dev/null || continue
-        fi
-    done
-    sleep 0.3
-    for ((i = ${#mounted[@]} - 1; i >= 0; i--)); do
-        umount "${mounted[i]}" 2>/dev/null || umount -l "${mounted[i]}"
-    done
-    if grep -qF " $root/" /proc/mounts; then
-        say "something is still mounted under $root: it is left as it is"
-        exit 1
-    fi
-    if [ -z "$keep" ]; then
-        rm -rf --one-file-system "$base"
-    else
-        say "kept: $root"
-    fi
-    exit "$code"
-}
-trap cleanup EXIT
-trap 'exit 130' INT
-trap 'exit 143' TERM
-
-mount_in() { # mount_in TYPE SOURCE WHERE
-    mount -t "$1" "$2" "$root$3"
-    mounted+=("$root$3")
-}
-
-mirror=$(debian_mirror)
-
-say "debootstrap: a bare bookworm (takes about half a minute)"
-mkdir -p "$logs"
-debootstrap --variant=minbase bookworm "$root" "$mirror" >"$logs/bare-debootstrap.log" 2>&1 || {
-    tail -n 20 "$logs/bare-debootstrap.log" >&2
-    die "debootstrap failed"
-}
-
-debian_sources | sed 's/^/deb /' >"$root/etc/apt/sources.list"
-for file in /etc/apt/apt.conf.d/* /etc/apt/auth.conf.d/* /etc/apt/auth.conf; do
-    if [ -f "$file" ] && { [[ $file == */auth.conf* ]] || grep -qE '^ *Acquire(::| *\{)' "$file"; }; then
-        install -D -m 600 "$file" "$root$file"
-        chmod 644 "$root$file"
-    fi
-done
-carried=("${HOME:-/root}/.npmrc:/root/.npmrc" "${HOME:-/root}/.config/pip/pip.conf:/root/.config/pip/pip.conf"
-    "${HOME:-/root}/.pip/pip.conf:/root/.pip/pip.conf" "${HOME:-/root}/.config/go/env:/root/.config/go/env"
-    /etc/pip.conf:/etc/pip.conf /etc/npmrc:/etc/npmrc /etc/resolv.conf:/etc/resolv.conf /etc/hosts:/etc/hosts)
-for pair in "${carried[@]}"; do
-    if [ -f "${pair%%:*}" ]; then
-        install -D -m 644 "${pair%%:*}" "$root${pair#*:}"
-    fi
-done
-
-# Settings of proxies and certificates, and the certificate files that they name.
+# Settings of proxies and certificates.
 settings=()
 while IFS='=' read -r name value; do
     case $name in
     *_proxy | *_PROXY | GOPROXY | GOSUMDB | GONOSUMDB | GONOSUMCHECK | GOINSECURE | GOPRIVATE | NPM_CONFIG_REGISTRY | npm_config_registry | \
         PIP_INDEX_URL | PIP_EXTRA_INDEX_URL | PIP_TRUSTED_HOST | PIP_DEFAULT_TIMEOUT | PIP_CERT | SSL_CERT_FILE | CURL_CA_BUNDLE | \
-        REQUESTS_CA_BUNDLE | NODE_EXTRA_CA_CERTS | NPM_CONFIG_CAFILE | npm_config_cafile | GIT_SSL_CAINFO)
+        REQUESTS_CA_BUNDLE | NODE_EXTRA_CA_CERTS | NPM_CONFIG_CAFILE | npm_config_cafile | GIT_SSL_CAINFO | CI)
         settings+=("$name=$value")
-        if [ -f "$value" ]; then
-            install -D -m 644 "$value" "$root$value"
-        fi
         ;;
     esac
 done < <(env)
-if [ -d /usr/local/share/ca-certificates ]; then
-    mkdir -p "$root/usr/local/share/ca-certificates"
-    cp -rL /usr/local/share/ca-certificates/. "$root/usr/local/share/ca-certificates/"
+
+binds=()
+if [ -n "$kept_cache" ]; then
+    mkdir -p "$kept_cache/home" "$kept_cache/apt/partial"
+    binds=(--bind "$kept_cache/home" /root --bind "$kept_cache/apt" /var/cache/apt/archives)
 fi
 
-mkdir -p "$root${inside%/*}"
-git clone -q --no-hardlinks --no-local "$CONCLAVE_TOP" "$root$inside"
-mount_in proc proc /proc
-mount_in sysfs sysfs /sys
-mount_in tmpfs tmpfs /run
-mount --bind /dev "$root/dev"
-mounted+=("$root/dev")
-
-in_root() { # in_root SECONDS COMMAND: runs it in the clone, with a bare environment; its services cannot start
-    chroot "$root" /usr/bin/env -i HOME=/root TERM=dumb LANG=C.UTF-8 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
-        ${settings[@]+"${settings[@]}"} ${CI:+"CI=$CI"} timeout --kill-after=10 "$1" bash -c "cd '$inside' && $2" </dev/null
+in_root() { # in_root COMMAND: runs it in the clone, with a bare environment
+    bash tools/dev/enter.sh "${binds[@]}" "$root" "$inside" env -i HOME=/root TERM=dumb LANG=C.UTF-8 \
+        PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "${settings[@]}" bash -euc "$1"
 }
 
-printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
-chmod 755 "$root/usr/sbin/policy-rc.d"
-SECONDS=0
-in_root 900 './dev up'
-say "bare: ./dev up took $SECONDS s"
-exec 3<>/dev/tcp/127.0.0.11/5050
-printf 'GET / HTTP/1.0\r\nHost: 127.0.0.11\r\nAccept: text/html\r\n\r\n' >&3
-timeout 20 grep -q /page/main.js <&3 || die "the master serves no web page: $(cat "$root$inside/build/page/fetch.log")"
-exec 3>&-
-in_root 60 'build/conclave dev down'
-in_root 300 './dev package'
-if [ -z "$up_only" ]; then
-    SECONDS=0
-    in_root 2400 './dev test unit clients'
-    say "bare: ./dev test unit clients took $SECONDS s"
+if [ -n "$root" ]; then
+    [ -d "$root$inside" ] || usage_error "$root is not a root that ./dev bare --keep has left"
+    in_root "$command"
+    exit
 fi
-say "bare: all well"
+
+# carry_in: gives the root this machine's way to the network.
+carry_in() {
+    local file home=${kept_cache:+$kept_cache/home}
+    for file in /etc/apt/apt.conf.d/* /etc/apt/auth.conf.d/* /etc/apt/auth.conf; do
+        if [ -f "$file" ] && { [[ $file == */auth.conf* ]] || grep -qE '^ *Acquire(::| *\{)' "$file"; }; then
+            install -D -m 644 "$file" "$root$file"
+        fi
+    done
+    for file in .npmrc .config/pip/pip.conf .pip/pip.conf .config/go/env .m2/settings.xml; do
+        [ ! -f "${HOME:-/root}/$file" ] || install -D -m 644 "${HOME:-/root}/$file" "${home:-$root/root}/$file"
+    done
+    for file in /etc/pip.conf /etc/npmrc /etc/resolv.conf /etc/hosts "${settings[@]#*=}"; do
+        [[ $file != /* || ! -f $file ]] || install -D -m 644 "$file" "$root$file"
+    done
+    if [ -d /usr/local/share/ca-certificates ]; then
+        mkdir -p "$root/usr/local/share/ca-certificates"
+        cp -rL /usr/local/share/ca-certificates/. "$root/usr/local/share/ca-certificates/"
+    fi
+}
+
+# step NAME LIMIT_S COMMAND: runs it in the root, and prints one line, or the end of its output if it fails.
+step() {
+    local log=$said/$1.log started=$SECONDS
+    if ! in_root "timeout --kill-after=10 $2 bash -euc $(printf %q "$3")" </dev/null >"$log" 2>&1; then
+        tail -n 60 "$log" | cut -c 1-300 | tail -c 6000 >&2
+        die "in the bare $suite, the step '$1' failed; its whole output is in ${log#"$CONCLAVE_TOP"/}"
+    fi
+    say "bare $suite: $1 took $((SECONDS - started)) s"
+}
+
+clean_up() {
+    [ ! -d "$root$inside/build/test-logs" ] || cp -r "$root$inside/build/test-logs" "$said/"
+    if [ -z "$keep" ]; then rm -rf --one-file-system "$root"; else say "kept: ./dev bare --enter $root"; fi
+}
+
+if (exec 3<>/dev/tcp/127.0.0.11/5050) 2>/dev/null; then
+    die "a cluster listens on 127.0.0.11:5050 already, and the bare root shares this machine's loopback: stop it first"
+fi
+said=$logs/bare-$suite
+rm -rf "$said"
+mkdir -p "$said"
+if ! { bash tools/dev/deps.sh bare && empty=$(bash tools/dev/root.sh --suite "$suite" mount); } 2>"$said/root.log"; then
+    tail -n 25 "$said/root.log" >&2
+    exit 1
+fi
+[ -z "$(git status --porcelain)" ] || say "note: HEAD is tested; uncommitted changes are not"
+
+root=$(mktemp -d "${TMPDIR:-/var/tmp}/conclave-bare.XXXXXX") # /tmp may be in memory, and the tests need a disk
+trap clean_up EXIT
+trap 'exit 130' INT
+trap 'exit 143' TERM
+cp -a "$empty/." "$root"
+carry_in
+printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d" # The services of packages do not start.
+chmod 755 "$root/usr/sbin/policy-rc.d"
+git clone -q --no-hardlinks --no-local -c advice.detachedHead=false "$CONCLAVE_TOP" "$root$inside"
+
+[ -z "$kept_cache" ] || step ccache 600 'apt-get -q update && apt-get -q install -y --no-install-recommends ccache'
+step up 1800 './dev up
+    exec 3<>/dev/tcp/127.0.0.11/5050
+    printf "GET / HTTP/1.0\r\nHost: 127.0.0.11\r\nAccept: text/html\r\n\r\n" >&3
+    timeout 20 grep -q /page/main.js <&3 || { cat build/page/fetch.log; echo "the master serves no web page"; exit 1; }
+    build/conclave dev down'
+step package 900 './dev package'
+if [ "$tests" != none ]; then
+    step test 4200 "./dev test $tests"
+    grep -aE ' s of CPU +[0-9]+ passed' "$said/test.log" >&2
+    tail -n 1 "$said/test.log" >&2
+fi
+say "bare $suite: all well"

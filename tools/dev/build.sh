@@ -16,5 +16,11 @@ for preset in "$@"; do
 done
 bash tools/dev/deps.sh "${sets[@]}"
 for preset in "$@"; do
-    if [ "$preset" = release ]; then build_release; else build_preset "$preset"; fi
+    if [ "$preset" = release ]; then
+        build_release
+    elif [[ $preset == @(asan|fuzz|tidy) ]] && ! on_bookworm; then
+        bash tools/dev/bookworm.sh bash "$0" "$preset" # for its clang
+    else
+        build_preset "$preset"
+    fi
 done

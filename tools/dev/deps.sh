@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # ./dev deps [SET...]: installs packages and does nothing else. Without a SET, everything.
+# tools/dev/deps.sh --of-bookworm SET...: prints the packages of these sets on Debian 12, for a root of it.
 #
 # Debian's packages are installed when they are missing; when none is, apt is not asked at all. node with npm, go and
 # python3 are taken from PATH when they are there, whoever built them; Debian's are installed only where one is missing,
 # never over another (Debian's npm and a foreign nodejs exclude each other).
+#
+# The sets name the packages of Debian 12, and package_here says what other systems take for them.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
@@ -22,7 +25,7 @@ packages_of() {
     up) echo python3 ;; # for the first service; tasks do not have the PATH of the caller
     unit) echo libcmocka-dev procps ;;
     lint) echo clang clang-format clang-tidy cppcheck shellcheck git binutils iproute2 util-linux ;;
-    integration) echo python3-pytest python3-kazoo python3-protobuf docker-compose bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs ;;
+    integration) echo python3-pytest python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs ;;
     sanitizers) echo clang lld libclang-rt-14-dev binutils python3-pytest util-linux mount iproute2 ca-certificates ;;
     clients) echo ca-certificates curl procps ;;
     containers) echo crun runc skopeo umoci containernetworking-plugins iptables iproute2 docker-registry busybox-static zstd ;;
@@ -32,8 +35,26 @@ packages_of() {
     releases) echo libsmartcols-dev lz4 procps iproute2 git ;; # to build and run 5b80e55
     roots) echo mmdebstrap debootstrap debian-archive-keyring mount ;;
     hosts) echo qemu-system-x86 qemu-utils python3-pytest e2fsprogs zstd binutils iproute2 util-linux git ;;
-    bare) echo debootstrap debian-archive-keyring ca-certificates git ;;
+    bare) echo git ;;
     *) usage_error "unknown set of packages '$1'" ;;
+    esac
+}
+
+# package_here NAME: what this system installs for a package of Debian 12. Of names with '|' between them, the first that
+# apt has is taken.
+package_here() {
+    if on_bookworm; then
+        echo "$1"
+        return
+    fi
+    case $1 in
+    libraft-dev) ;; # libraft.sh fetches it.
+    clang | clang-format | clang-tidy | cppcheck | shellcheck | lld) packages_of roots ;; # bookworm.sh runs them.
+    libclang-rt-14-dev) echo 'binutils-gold|binutils' ;; # Only tsan is built outside that root, with gcc and gold.
+    node-llhttp) echo "$1" "libllhttp-dev|$1" ;; # Where that library exists, node-llhttp has no C sources.
+    openjdk-17-jdk-headless) echo "$1|default-jdk-headless" ;;
+    chromium) echo "$1|chromium-browser" ;;
+    *) echo "$1" ;;
     esac
 }
 
@@ -98,7 +119,7 @@ missing_tool_packages() {
         version_at_least "$have" "$python_version_min" ||
             die "python3 $have on PATH is older than $python_version_min and is left alone: update it, or take it off PATH"
         if ! python3 -c 'import venv, ensurepip' 2>/dev/null; then
-            [ "$(readlink -f "$(command -v python3)")" = /usr/bin/python3.11 ] ||
+            [ "$(readlink -f "$(command -v python3)")" = "$(readlink -f /usr/bin/python3)" ] ||
                 die "python3 $have on PATH lacks the modules venv and ensurepip: add them to that python3"
             echo python3-venv
         fi
@@ -107,6 +128,15 @@ missing_tool_packages() {
 }
 
 is_installed() { [ "$(dpkg-query -W -f='${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
+
+# first_known NAME|NAME...: the first of these packages that apt's lists have, or else the last.
+first_known() {
+    local name
+    for name in ${1//|/ }; do
+        [[ $1 != *'|'* || $(apt-cache show "$name" 2>/dev/null) != *Package:* ]] || break
+    done
+    echo "$name"
+}
 
 as_root() {
     if [ "$(id -u)" = 0 ]; then
@@ -131,16 +161,20 @@ apt_retry() {
     die "apt-get $1 failed three times"
 }
 
+if [ "${1:-}" = --of-bookworm ]; then
+    for set_name in "${@:2}"; do packages_of "$set_name"; done | tr ' ' '\n' | sort -u
+    exit
+fi
 [ $# -gt 0 ] || set -- build up unit lint sanitizers integration clients java jepsen bench releases bare
 command -v dpkg-query >/dev/null && command -v apt-get >/dev/null ||
-    die "this needs Debian 12 (bookworm) or a child of it: dpkg and apt-get are not here"
+    die "this needs Debian 12 or 13, or a child of them such as Ubuntu: dpkg and apt-get are not here"
 
 wanted=()
 for set_name in "$@"; do
     names=$(packages_of "$set_name")
     case $set_name in integration | clients | bench) names+=" $(packages_of containers)" ;; esac
-    for name in $names; do
-        is_installed "$name" || wanted+=("$name")
+    for name in $(for theirs in $names; do package_here "$theirs"; done); do
+        is_installed "${name%%|*}" || is_installed "$(first_known "$name")" || wanted+=("$name")
     done
     for tool in $(tools_of "$set_name"); do
         names=$(missing_tool_packages "$tool")
@@ -149,10 +183,12 @@ for set_name in "$@"; do
         done
     done
 done
-if [ ${#wanted[@]} -eq 0 ]; then
-    exit 0
+if [ ${#wanted[@]} -gt 0 ]; then
+    apt_retry update
+    mapfile -t wanted < <(for name in "${wanted[@]}"; do first_known "$name"; done | sort -u)
+    say "installing packages: ${wanted[*]}"
+    apt_retry install -y --no-install-recommends "${wanted[@]}"
 fi
-mapfile -t wanted < <(printf '%s\n' "${wanted[@]}" | sort -u)
-say "installing Debian packages: ${wanted[*]}"
-apt_retry update
-apt_retry install -y --no-install-recommends "${wanted[@]}"
+if [[ " $* " == *" build "* ]] && ! on_bookworm; then
+    bash "$CONCLAVE_TOP/tools/dev/libraft.sh" >/dev/null
+fi

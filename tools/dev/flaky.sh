@@ -9,6 +9,7 @@ unit)
     build_preset dev
     ;;
 asan)
+    rerun_in_bookworm "$@"
     bash tools/dev/deps.sh build unit sanitizers
     build_preset asan
     sanitizers_configure

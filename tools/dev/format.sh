@@ -3,4 +3,4 @@
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 bash tools/dev/deps.sh lint
-git ls-files -z '*.c' '*.h' | xargs -0 -r clang-format -i
+git ls-files -z '*.c' '*.h' | xargs -0 -r bash tools/dev/bookworm.sh clang-format -i

@@ -6,6 +6,7 @@
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
+rerun_in_bookworm "$@"
 corpus=build/fuzz-corpus preset=fuzz
 if [ "${1:-}" = --smoke ]; then
     corpus=build/fuzz-smoke preset=asan

@@ -29,7 +29,8 @@ cat <<'TEXT'
   ./dev containers NAME       crash_matrix (resumable), or figures: the start of images and the cost of hostile tasks
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page, volume; on this machine's disk
   ./dev bench nomad           start, memory and failover beside Nomad; headline: the README's five figures, in about six minutes
-  ./dev bare [--up-only]      the two commands again, in a bare Debian bookworm made by debootstrap
+  ./dev bare [OPTION...]      the two commands again, in a bare Debian 12; --suite trixie: 13; --up-only, --all: no tests, all tests;
+                              --keep, --enter ROOT [COMMAND]: look around in it; --cache DIRECTORY: keep downloads and a ccache
   ./dev clean                 remove build/
 
 docs/TESTING.md and docs/CAMPAIGNS.md say what each of them claims.

@@ -14,6 +14,15 @@ fi
 
 jobs=$(nproc)
 logs=$CONCLAVE_TOP/build/test-logs
+cache=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/conclave
+
+on_bookworm() { grep -qsx VERSION_CODENAME=bookworm /etc/os-release; }
+
+# Other systems have another libraft. deps.sh fetches ours to this place (libraft.sh).
+if ! on_bookworm && command -v dpkg >/dev/null; then
+    libraft_pc=$cache/libraft-0.15.0-$(dpkg --print-architecture)/usr/lib/pkgconfig
+    [[ ${PKG_CONFIG_PATH:-} == *"$libraft_pc"* ]] || export PKG_CONFIG_PATH=${PKG_CONFIG_PATH:+$PKG_CONFIG_PATH:}$libraft_pc
+fi
 
 # Talk goes to stderr: stdout belongs to whoever reads --json.
 say() { printf '%s\n' "$*" >&2; }
@@ -30,6 +39,9 @@ usage_error() {
 
 # time_note SECONDS AREA/PROGRAM: keeps the time of one part of ./dev test.
 time_note() { [ -z "${CONCLAVE_TIMES:-}" ] || printf '%s\t%s\n' "$1" "$2" >>"$CONCLAVE_TIMES"; }
+
+# rerun_in_bookworm ARG...: on another system than Debian 12, runs the calling script in a root of it instead (bookworm.sh).
+rerun_in_bookworm() { on_bookworm || exec bash tools/dev/bookworm.sh bash "$0" "$@"; }
 
 # build_preset NAME: configures build/NAME once and builds it; silent unless it fails or something was compiled.
 # Two areas may want one preset at the same time: the second waits for the first.
@@ -72,6 +84,7 @@ at_fixed_addresses() {
 # fetch_for_integration: downloads what the integration tests need, because they have no network in their namespaces.
 fetch_for_integration() {
     bash tools/dev/promtool.sh >/dev/null
+    bash tools/dev/compose_schema.sh >/dev/null
     bash tools/dev/release.sh e321a4b >/dev/null
     bash tests/page/install.sh
     python3 -B tests/java/libmesos.py --install
@@ -100,4 +113,17 @@ debian_mirror() {
     fi
     [ -n "$mirror" ] || die "no mirror of Debian is known here: set CONCLAVE_DEBIAN_MIRROR to the URL of one"
     printf '%s\n' "${mirror%/}"
+}
+
+# debian_unpack FILE SHA256 DIRECTORY: unpacks a package of Debian's pool, whichever suite this machine has.
+debian_unpack() {
+    local url said
+    url=$(debian_mirror)/pool/main/$1
+    # apt's own downloader knows this machine's proxies, and is there before any package is.
+    said=$(/usr/lib/apt/apt-helper -o Acquire::Retries=3 -o APT::Sandbox::User="$(id -un)" download-file "$url" "$3.deb" \
+        "SHA256:$2" 2>&1) || {
+        say "$said"
+        die "$url could not be fetched: set CONCLAVE_DEBIAN_MIRROR to a mirror that has Debian 12"
+    }
+    dpkg-deb --extract "$3.deb" "$3"
 }

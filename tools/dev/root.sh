@@ -14,7 +14,6 @@ if [ "${1:-}" = --suite ]; then
 fi
 [ "$(id -u)" = 0 ] || die "making a Debian root needs root, for device files and owners"
 packages=$(printf '%s\n' "$@" | sort -u | paste -sd, -)
-cache=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/conclave
 root=$cache/root-$(printf '%s %s' "$suite" "$packages" | sha256sum | cut -c 1-16)
 
 mkdir -p "$cache"
@@ -23,7 +22,7 @@ flock 9
 if [ ! -d "$root" ]; then
     bash "$CONCLAVE_TOP/tools/dev/deps.sh" roots
     mirror=$(debian_mirror)
-    say "making a root of Debian $suite with $packages (once, about half a minute)"
+    say "making a root of Debian $suite${packages:+ with $packages} (once)"
     rm -rf --one-file-system "$root.part"
     mmdebstrap --variant=apt --dpkgopt=force-unsafe-io --aptopt='Acquire::Languages "none"' --aptopt='Acquire::Retries "3"' \
         --keyring=/usr/share/keyrings/debian-archive-keyring.gpg ${packages:+"--include=$packages"} \
