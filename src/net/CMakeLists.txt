@@ -2,6 +2,7 @@
 # here in strict mode. Nothing of it is copied into this tree.
 pkg_check_modules(LLHTTP QUIET IMPORTED_TARGET libllhttp)
 if(LLHTTP_FOUND)
+  conclave_link_statically(LLHTTP libllhttp.a)
   add_library(conclave_llhttp ALIAS PkgConfig::LLHTTP)
 else()
   find_path(LLHTTP_SOURCE_DIR llhttp.c PATHS /usr/share/llhttp /usr/local/share/llhttp NO_DEFAULT_PATH REQUIRED
