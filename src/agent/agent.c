@@ -339,6 +339,7 @@ static void profile_make(struct agent_process *a) {
         .port = c->listen.port,
         .attributes = c->attributes,
         .attribute_n = c->attribute_n,
+        .ephemeral = c->ephemeral,
         .offered = &a->offered,
         .containment = &a->containment,
         .cluster_id = c->cluster_id_set ? c->cluster_id : NULL,
@@ -577,6 +578,8 @@ int agent_main(int argc, char **argv) {
     }
     log_setup(a->config.log_level, a->config.endpoint);
     oom_score_protect();
+    if (a->config.instance_fault.code)
+        log_event(LOG_WARN, "instance_data_ignored", "why=\"%s\"", a->config.instance_fault.text);
     notify_init(&a->notify);
     rc = files_share_out(a, &err);
     if (rc == 0) rc = agent_run(a, &err);

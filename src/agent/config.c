@@ -8,6 +8,7 @@
 #include <sys/sysinfo.h>
 #include <unistd.h>
 
+#include "agent/instance_data.h"
 #include "base/flag_values.h"
 #include "base/flags.h"
 #include "base/hex.h"
@@ -21,7 +22,8 @@
 #define DISK_RESERVE_MB 5120u
 
 struct texts { /* flags as given */
-    const char *masters, *listen, *advertise, *resources, *attributes, *hostname, *cluster_id, *dns_listen;
+    const char *masters, *listen, *advertise, *resources, *attributes, *hostname, *cluster_id, *dns_listen,
+        *instance_data;
     struct log_options log;
 };
 
@@ -42,6 +44,28 @@ int attributes_parse(const char *text, struct attribute ret[ATTRIBUTES_MAX], siz
         at += len + (at[len] == ';');
     }
     *ret_n = n;
+    return 0;
+}
+
+static void attribute_default(struct agent_config *c, const char *name, const char *value) {
+    for (size_t i = 0; i < c->attribute_n; i++)
+        if (strcmp(c->attributes[i].name, name) == 0) return;
+    struct attribute made = {.name = strdup(name), .value = strdup(value)};
+    if (*value && made.name && made.value && c->attribute_n < ATTRIBUTES_MAX) {
+        c->attributes[c->attribute_n++] = made;
+        return;
+    }
+    free(made.name);
+    free(made.value);
+}
+
+/* A fault of cloud-init's file must not keep the agent from its tasks. */
+static int attributes_read(const struct texts *t, struct agent_config *c, struct err *err) {
+    struct instance_data instance;
+    int rc = attributes_parse(t->attributes, c->attributes, &c->attribute_n, err);
+    if (rc || !*t->instance_data || instance_data_read(t->instance_data, &instance, &c->instance_fault)) return rc;
+    attribute_default(c, "zone", instance.zone);
+    attribute_default(c, "instance_type", instance.type);
     return 0;
 }
 
@@ -120,7 +144,24 @@ static int resources_read(const struct texts *t, struct agent_config *c, struct 
 
 #define MB_MAX (1u << 30)
 
-/* Appends the flags of containers to a table that has room for FLAGS_MAX rows. */
+/* Appends rows to a table that has room for FLAGS_MAX of them. */
+static void flags_append(struct flag *table, const struct flag *rows, size_t bytes) {
+    while (table->name)
+        table++;
+    memcpy(table, rows, bytes);
+}
+
+static void cloud_flags_add(struct texts *t, struct agent_config *c, struct flag *table) {
+    const struct flag rows[] = {
+        {"instance-data", FLAG_STRING, &t->instance_data, 0, 0, false, "FILE",
+         "gives zone and instance_type, empty for none; " INSTANCE_DATA_PATH},
+        {"ephemeral", FLAG_BOOL, &c->ephemeral, 0, 0, false, NULL,
+         "leave the cluster when this machine ends, and keep no volumes"},
+    };
+    t->instance_data = INSTANCE_DATA_PATH;
+    flags_append(table, rows, sizeof rows);
+}
+
 static void container_flags_add(struct container_options *o, struct flag *table) {
     const struct flag rows[] = {
         {"runtime", FLAG_STRING, &o->runtime, 0, 0, false, "NAME", "crun or runc; the first that is installed"},
@@ -137,9 +178,7 @@ static void container_flags_add(struct container_options *o, struct flag *table)
         {"cni-plugins", FLAG_STRING, &o->cni_plugins, 0, 0, false, "DIR:..", "CNI plugins; /usr/lib/cni:/opt/cni/bin"},
     };
     *o = container_defaults;
-    while (table->name)
-        table++;
-    memcpy(table, rows, sizeof rows);
+    flags_append(table, rows, sizeof rows);
 }
 
 /* Without TLS an agent checks nobody, so losing the flags must not open the files of a secure cluster's tasks. */
@@ -197,6 +236,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
     };
     int rest;
     container_flags_add(&c.containers, flags);
+    cloud_flags_add(&t, &c, flags);
     int rc = flags_parse(flags, argc, argv, &rest, err);
     if (rc == FLAGS_HELP) {
         ret->help = true;
@@ -214,7 +254,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
     if (rc == 0 && *t.hostname) (void)snprintf(c.hostname, sizeof c.hostname, "%.255s", t.hostname);
     if (rc == 0 && !*t.hostname && gethostname(c.hostname, sizeof c.hostname - 1) != 0)
         (void)snprintf(c.hostname, sizeof c.hostname, "%s", c.ip);
-    if (rc == 0) rc = attributes_parse(t.attributes, c.attributes, &c.attribute_n, err);
+    if (rc == 0) rc = attributes_read(&t, &c, err);
     if (rc == 0) rc = resources_read(&t, &c, err);
     if (rc)
         agent_config_done(&c);

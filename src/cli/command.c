@@ -147,6 +147,8 @@ static const struct verb commands[] = {
     {"task", "history", task_history_main, "TASK", .help = "show every command that changed a task"},
     {"agent", "ls", agent_ls_main, .help = "list the agents and their resources",
      .like = "agents node nodes host hosts machines sinfo slaves"},
+    {"agent", "demand", agent_demand_main, .help = "show what waits for room, and which machines are empty",
+     .like = "autoscale autoscaler"},
 #define OPERATOR_ROW(field, noun, verb, text)                                                                          \
     {#noun, #verb, noun##_##verb##_main, OPERAND_##noun, .help = text, .like = LIKE_##noun},
     OPERATOR_COMMANDS(OPERATOR_ROW)
@@ -165,7 +167,11 @@ static const struct verb commands[] = {
          "HOST is any master. conclave join-token create prints the whole command. With - as TOKEN it is read from\n"
          "the standard input, which keeps it out of the logs of sudo and the shell. If it is interrupted, run it "
          "again."},
-    {"join-token", "create", join_token_create_main, .help = "make a token with which a host joins", .like = "token"},
+    {"join-token", "create", join_token_create_main, .help = "make a token with which a host joins",
+     .about =
+         "With --cloud-init it prints user data, with which any number of new VMs install the package and join as\n"
+         "agents. The alarm JOIN_TOKEN_ENDS comes before that token ends.",
+     .like = "token cloud-init user-data"},
     {"join-token", "ls", join_token_ls_main, .help = "list the join tokens", .like = "tokens"},
     {"join-token", "revoke", join_token_revoke_main, "NUMBER", .help = "make a join token useless"},
     {"stop-tasks", NULL, stop_tasks_main, .help = "stop all tasks of this host, as before it shuts down",

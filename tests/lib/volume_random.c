@@ -93,6 +93,19 @@ static struct made random_wish(struct draw *draw, const struct volume *v, const 
                           : MAKE(agent_drain, .agent_id = agent->id, .has_move_volumes = true, .move_volumes = true);
 }
 
+/* An agent registers again with or without the mark, or its machine ends. */
+static struct made random_ephemeral(struct draw *draw, const struct agent *agent) {
+    if (agent->ephemeral && below(draw, 2))
+        return MAKE(agent_leave, .agent = agent->number, .since = agent->since, .powered_off = below(draw, 4) != 0);
+    Conclave__Log__Resources *resources = resources_to_log(&agent->total, NULL);
+    struct made made = MAKE(agent_register, .uuid = {sizeof agent->uuid, (uint8_t *)(uintptr_t)agent->uuid},
+                            .hostname = agent->hostname, .http = agent->http, .resources = resources,
+                            .info = {agent->info.len, agent->info.data}, .version = agent->version,
+                            .has_ephemeral = true, .ephemeral = !agent->ephemeral);
+    conclave__log__resources__free_unpacked(resources, NULL);
+    return made;
+}
+
 struct made volume_random(struct draw *draw, const struct state *state) {
     Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
     const struct agent *agent = agent_draw(draw, state);
@@ -108,5 +121,11 @@ struct made volume_random(struct draw *draw, const struct state *state) {
     if (kind == 10 && agent && state_keeps_volumes(state))
         return MAKE(agent_shutdown, .agent = agent->number, .registered = agent->registered,
                     .begun = below(draw, 4) != 0, .has_reboots = true, .reboots = below(draw, 2) != 0);
+    if (kind == 11 && agent && state_keeps_volumes(state) && below(draw, 4) == 0) return random_ephemeral(draw, agent);
+    if (kind == 12 && state_keeps_volumes(state) && below(draw, 16) == 0) {
+        uint8_t hash[16] = {(uint8_t)(1 + below(draw, 4))};
+        return MAKE(join_token_add, .hash = {sizeof hash, hash}, .agent = true, .expires_wall_ms = 2,
+                    .has_warn_wall_ms = true, .warn_wall_ms = 1);
+    }
     return service_random(draw, state);
 }

@@ -627,6 +627,60 @@ static void replicas_agree_whatever_agents_and_operators_say(void **unused) {
     assert_true(arrivals > 0);
 }
 
+/* ---- ephemeral agents ---- */
+
+static void ephemeral_mark(uint32_t number) {
+    const struct agent *a = agent(number);
+    Conclave__Log__Resources *resources = resources_to_log(&a->total, NULL);
+    assert_int_equal(RIG_DO(&rig, agent_register, .uuid = {sizeof a->uuid, (uint8_t *)(uintptr_t)a->uuid},
+                            .hostname = a->hostname, .http = a->http, .resources = resources, .version = a->version,
+                            .info = {a->info.len, a->info.data}, .has_ephemeral = true, .ephemeral = true),
+                     OUTCOME_OK);
+    conclave__log__resources__free_unpacked(resources, NULL);
+    (void)report(number, NULL);
+}
+
+static enum outcome_code shut_down_and_leave(uint32_t number, bool reboots) {
+    (void)RIG_DO(&rig, agent_shutdown, .agent = number, .registered = agent(number)->registered, .begun = true,
+                 .has_reboots = true, .reboots = reboots);
+    return RIG_DO(&rig, agent_leave, .agent = number, .since = agent(number)->since, .powered_off = true);
+}
+
+static void only_an_ephemeral_agent_leaves_and_not_for_a_reboot(void **unused) {
+    (void)unused;
+    ephemeral_mark(1);
+    ephemeral_mark(2);
+    assert_int_equal(RIG_DO(&rig, agent_leave, .agent = 1, .since = agent(1)->since), OUTCOME_NO_CHANGE);
+    assert_int_equal(shut_down_and_leave(1, false), OUTCOME_OK);
+    assert_int_equal(agent(1)->status, AGENT_FORGOTTEN_STATUS);
+    assert_int_equal(shut_down_and_leave(2, true), OUTCOME_NO_CHANGE);
+    assert_int_equal(shut_down_and_leave(3, false), OUTCOME_NO_CHANGE);
+}
+
+static void a_home_that_is_marked_later_keeps_its_copy_and_does_not_leave(void **unused) {
+    (void)unused;
+    uint32_t home = db_start();
+    const struct volume before = *data_on(home);
+    ephemeral_mark(home);
+    report_as(home, "data", FOUND(KEPT), &before, 0);
+    put(DB, 1, V2);
+    assert_int_equal(runs_on(DB, 1), home);
+    cut_off(home);
+    assert_int_equal(shut_down_and_leave(home, false), OUTCOME_NO_CHANGE);
+}
+
+static void a_directory_on_an_ephemeral_agent_is_not_claimed_and_ends_with_it(void **unused) {
+    (void)unused;
+    ephemeral_mark(1);
+    report_as(1, "data", FOUND(PLAIN), NULL, 0);
+    put(DB, 1, V1);
+    assert_int_equal(runs_on(DB, 1), 0);
+    assert_int_equal(RIG_DO(&rig, volume_choose, .volume = data_on(1)->number), OUTCOME_REFUSED);
+    assert_int_equal(shut_down_and_leave(1, false), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_in_range(runs_on(DB, 1), 2, AGENTS);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
@@ -657,6 +711,9 @@ int main(void) {
         TEST(a_move_to_a_machine_with_readers_stops_nothing),
         TEST(volumes_of_one_copy_move_together),
         TEST(a_restore_from_before_a_move_never_starts_the_old_directory),
+        TEST(only_an_ephemeral_agent_leaves_and_not_for_a_reboot),
+        TEST(a_home_that_is_marked_later_keeps_its_copy_and_does_not_leave),
+        TEST(a_directory_on_an_ephemeral_agent_is_not_claimed_and_ends_with_it),
         cmocka_unit_test_setup_teardown(at_level_1_the_planner_alone_keeps_a_copy_at_home, set_up_at_level_1,
                                         tear_down),
         cmocka_unit_test_setup_teardown(raising_the_level_pins_a_copy_where_it_runs, set_up_at_level_1, tear_down),

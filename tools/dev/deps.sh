@@ -34,7 +34,7 @@ packages_of() {
     java) echo openjdk-17-jdk-headless maven ca-certificates binutils openssl iproute2 procps util-linux ;;
     releases) echo libsmartcols-dev lz4 procps iproute2 git ;; # to build and run 5b80e55
     roots) echo mmdebstrap debootstrap debian-archive-keyring mount ;;
-    hosts) echo qemu-system-x86 qemu-utils python3-pytest e2fsprogs zstd binutils iproute2 util-linux git ;;
+    hosts) echo qemu-system-x86 qemu-utils genisoimage python3-pytest e2fsprogs zstd binutils iproute2 util-linux git ;;
     bare) echo git ;;
     *) usage_error "unknown set of packages '$1'" ;;
     esac

@@ -44,7 +44,8 @@ export function NoMachines() {
 }
 
 const COLUMNS = {
-  Machine: (one) => html`<a class="name" href=${machineLink(one.id)}>${one.hostname}</a>`,
+  Machine: (one) =>
+    html`<a class="name" href=${machineLink(one.id)}>${one.hostname}</a>${one.ephemeral ? ' (ephemeral)' : ''}`,
   State: (one) => html`<${Badge} word=${machineState(one)} />`,
   Tasks: (one) => number(one.tasks),
   CPU: (one) => html`<${Load} of=${one} kind="cpus" />`,

@@ -138,6 +138,7 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
     hello.protocol = CONCLAVE__LINK__PROTOCOL__CURRENT;
     hello.has_capabilities = 1;
     hello.capabilities = CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES;
+    hello.has_ephemeral = hello.ephemeral = profile->ephemeral;
     hello.has_process = 1;
     hello.process = profile->process;
     hello.containment = unconst(containment_name(profile->containment));

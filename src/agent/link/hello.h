@@ -25,6 +25,7 @@ struct agent_profile {
     const struct containment *containment;
     const uint8_t *cluster_id; /* The 16 bytes that the agent is pinned to, or NULL. */
     uint32_t tasks_max;
+    bool ephemeral;
     uint64_t process; /* A random number. It tells this process from one on a copy of the work directory. */
 };
 

@@ -18,7 +18,6 @@ int user_token_main(int argc, char **argv);
 int user_rm_main(int argc, char **argv);
 int user_import_main(int argc, char **argv);
 int audit_main(int argc, char **argv);
-int join_token_create_main(int argc, char **argv);
 int join_token_ls_main(int argc, char **argv);
 int join_token_revoke_main(int argc, char **argv);
 

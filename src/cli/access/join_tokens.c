@@ -14,49 +14,23 @@
 #define PATH       "/conclave/v1/join-tokens"
 #define TIMEOUT_MS 10000
 
-int join_token_create(const struct options *o, bool agent, uint64_t valid_ms, struct arena *arena,
+int join_token_create(const struct options *o, enum join_token_use use, uint64_t valid_ms, struct arena *arena,
                       Conclave__Join__Token **ret, struct err *err) {
     char body[96], valid[48] = "";
     ProtobufCMessage *message = NULL;
     if (valid_ms) (void)snprintf(valid, sizeof valid, ",\"valid_ms\":%" PRIu64, valid_ms);
-    (void)snprintf(body, sizeof body, "{\"agent\":%s%s}", agent ? "true" : "false", valid);
+    (void)snprintf(body, sizeof body, "{\"agent\":%s%s%s}", use == TOKEN_FOR_MASTER ? "false" : "true",
+                   use == TOKEN_FOR_USER_DATA ? ",\"user_data\":true" : "", valid);
     const struct request request = {.method = "POST", .path = PATH, .body = body, .timeout_ms = TIMEOUT_MS};
     int rc = client_ask_message(o, &request, &conclave__join__token__descriptor, arena, &message, err);
+    if (rc && strstr(err->text, "no field 'user_data'"))
+        return err_set(err, ERR_FORBIDDEN, "the masters are too old for user data: see conclave upgrade check");
     if (rc) return rc;
     *ret = (Conclave__Join__Token *)message;
     if (!(*ret)->token || !(*ret)->host) return err_set(err, ERR_PARSE, "the master's answer has no token");
     char *port = strrchr((*ret)->host, ':');
     if (port && strtol(port + 1, NULL, 10) == MASTER_HTTP_PORT) *port = '\0';
     return 0;
-}
-
-int join_token_create_main(int argc, char **argv) {
-    struct options o = {0};
-    bool agent = false;
-    uint64_t valid_ms = 0;
-    const struct flag table[] = {
-        OPTION_FLAGS(o),
-        {"agent", FLAG_BOOL, &agent, 0, 0, false, "", "for any number of agents, instead of one master"},
-        {"expires", FLAG_TIME, &valid_ms, 1000, 0, false, "DURATION", "how long it can be used (24h)"},
-        {0}};
-    Conclave__Join__Token *token = NULL;
-    struct arena arena;
-    struct err err;
-    char until[32];
-    int rest, code;
-    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
-    arena_init(&arena, CLIENT_ANSWER_MAX);
-    if (join_token_create(&o, agent, valid_ms, &arena, &token, &err)) {
-        code = fail(&err);
-    } else if (o.output != OUTPUT_TABLE) {
-        print_row(&token->base);
-    } else {
-        fprintf(stderr, "Token %" PRIu64 " admits %s until %.16sZ. Run there, as root:\n", token->id,
-                agent ? "any number of agents" : "one master", wall_text(token->expires_wall_ms, until));
-        printf("conclave join %s %s%s\n", token->host, token->token, agent ? " --agent" : "");
-    }
-    arena_done(&arena);
-    return code;
 }
 
 static const struct column columns[] = {

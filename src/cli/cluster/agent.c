@@ -30,6 +30,12 @@ static const char *status_cell(const void *row, char ret[CELL_BYTES]) {
     return cell_printf(ret, "%.20s%s%s", active ? "" : a->status, active || !*drain ? "" : ", ", drain);
 }
 
+static const char *ephemeral_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Admin__Agent *a = row;
+    (void)ret;
+    return a->ephemeral ? "yes" : NULL;
+}
+
 static const char *link_cell(const void *row, char ret[CELL_BYTES]) {
     const Conclave__Admin__Agent *a = row;
     (void)ret;
@@ -48,6 +54,7 @@ static const struct column columns[] = {
     {"OFFERED", .field = "offered"},
     {"HTTP", .field = "http"},
     {"CONTAINMENT", .field = "containment"},
+    {"EPHEMERAL", .cell = ephemeral_cell},
     {0},
 };
 

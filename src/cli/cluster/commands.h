@@ -18,6 +18,7 @@ int members_remove_main(int argc, char **argv);
 int members_replace_main(int argc, char **argv);
 int members_transfer_main(int argc, char **argv);
 int agent_ls_main(int argc, char **argv);
+int agent_demand_main(int argc, char **argv);
 int framework_ls_main(int argc, char **argv);
 int doctor_main(int argc, char **argv);
 int bundle_main(int argc, char **argv);

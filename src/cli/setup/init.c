@@ -82,7 +82,7 @@ static void user_print(const struct this_host *h, const char *secret) {
 static int joins_print(const struct options *o, struct arena *arena, struct err *err) {
     Conclave__Join__Token *tokens[MORE_MASTERS];
     for (int i = 0; i < MORE_MASTERS; i++) {
-        int rc = join_token_create(o, false, 0, arena, &tokens[i], err);
+        int rc = join_token_create(o, TOKEN_FOR_MASTER, 0, arena, &tokens[i], err);
         if (rc) return rc;
     }
     printf("\nThree masters survive the loss of one. Within 24 hours, run one of these lines\non each of two more "

@@ -301,16 +301,21 @@ int this_host_agent(struct this_host *h, const char *masters, bool sign, struct 
     char advertise[ADDRESS_TEXT_MAX];
     bool v6 = strchr(h->address.host, ':') != NULL;
     (void)snprintf(advertise, sizeof advertise, v6 ? "[%s]" : "%s", h->address.host);
-    const struct wanted agent[] = {{"cluster-id", h->cluster_id, ALWAYS},
-                                   {"masters", masters, ALWAYS},
-                                   {"advertise", advertise, h->advertise ? ALWAYS : UNLESS_SET},
-                                   {"listen", v6 ? "[::]" : "0.0.0.0", UNLESS_SET},
-                                   {"work-dir", WORK_DIR, UNLESS_SET},
-                                   {"tls-ca", HOST_AGENT_CA, WITH_TLS},
-                                   {"tls-cert", HOST_AGENT_CERT, WITH_TLS},
-                                   {"tls-key", HOST_AGENT_CERT, WITH_TLS},
-                                   {"tls-renew", "true", WITH_TLS},
-                                   {0}};
+    const struct agent_wishes *wishes = &h->wishes;
+    const struct wanted agent[] = {
+        {"cluster-id", h->cluster_id, ALWAYS},
+        {"masters", masters, ALWAYS},
+        {"advertise", advertise, h->advertise ? ALWAYS : UNLESS_SET},
+        {"listen", v6 ? "[::]" : "0.0.0.0", UNLESS_SET},
+        {"work-dir", WORK_DIR, UNLESS_SET},
+        {"attributes", wishes->attributes, wishes->attributes ? ALWAYS : UNLESS_SET},
+        {"resources", wishes->resources, wishes->resources ? ALWAYS : UNLESS_SET},
+        {"ephemeral", wishes->ephemeral ? "true" : NULL, wishes->ephemeral ? ALWAYS : UNLESS_SET},
+        {"tls-ca", HOST_AGENT_CA, WITH_TLS},
+        {"tls-cert", HOST_AGENT_CERT, WITH_TLS},
+        {"tls-key", HOST_AGENT_CERT, WITH_TLS},
+        {"tls-renew", "true", WITH_TLS},
+        {0}};
     int rc = sign && !h->open ? agent_sign(h, err) : 0;
     if (rc == 0) rc = section_write(h, "agent", agent, NULL, err);
     if (rc == 0) rc = ca_publish(h, HOST_AGENT_CA, err);

@@ -6,6 +6,7 @@
 
 #include "base/settings.h"
 #include "cli/client/client.h"
+#include "cli/setup/agent_wishes.h"
 #include "conclave/admin.pb-c.h"
 #include "net/address.h"
 #include "net/join_token.h"
@@ -26,8 +27,9 @@
     ", and give this command again"
 
 struct this_host {
-    const char *advertise; /* flags, like the next two */
+    const char *advertise; /* flags, like the next three */
     bool no_agent, open;
+    struct agent_wishes wishes;
     struct settings settings;
     struct address address; /* where the others reach it */
     char secret[JOIN_SECRET_BYTES];

@@ -4,6 +4,7 @@
  *
  *   active, and without a link for agent_timeout_ms    AgentUnreachable
  *   unreachable, though its link is open               AgentReturned: it came while the mark was on its way
+ *   ephemeral, and its machine has ended               AgentLeave
  *   marked for agent_forget_ms of cluster time         AgentExpire, until the record is gone
  *   drained, and the time of its tasks is over         AgentEvict
  *   its host shuts down, or after all does not         AgentShutdown */
@@ -12,6 +13,7 @@
 #include "scheduler/agents/agent_condition.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/ephemeral.h"
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/shutdown.h"
 
@@ -53,6 +55,16 @@ bool agents_shutdown_follow(struct agents *a, const struct agent_link *l) {
     return true;
 }
 
+/* Silence says little while most agents are silent, or while they are on their way back or to a new leader: it may be
+ * the masters that are cut off. An agent that has tasks to lose then stays. */
+static bool has_vanished(const struct agents *a, const struct agent *agent, uint64_t now_ms) {
+    const struct state *state = a->lead->state;
+    uint64_t doubt_ms = a->cut_off_ms > a->soft_since_ms ? a->cut_off_ms : a->soft_since_ms;
+    if (leader_cluster_ms(a->lead) < agent_vanished_at(state, agent) || !agent_may_leave(state, agent)) return false;
+    return now_ms >= doubt_ms + EPHEMERAL_TIMEOUTS * state_config(state)->agent_timeout_ms ||
+           !agent_has_task_to_lose(agent);
+}
+
 /* Returns whether it has proposed something. */
 static bool absence_look(struct agents *a, const struct agent *agent, uint64_t now_ms) {
     const struct agent_soft *soft = agents_soft(a, agent->number);
@@ -64,12 +76,17 @@ static bool absence_look(struct agents *a, const struct agent *agent, uint64_t n
     } else if (agent_gone_due(agent)) {
         absence_propose(a, agent->number,
                         COMMAND(agent_gone, .agent_id = agent->id, .has_drained = 1, .drained = agent->drained));
+    } else if (!soft->here && agent_powered_off(agent) && agent_may_leave(a->lead->state, agent)) {
+        absence_propose(a, agent->number,
+                        COMMAND(agent_leave, .agent = agent->number, .since = agent->since, .powered_off = 1));
     } else if (agent->status == AGENT_ACTIVE) {
         if (soft->here || now_ms < since + state_config(a->lead->state)->agent_timeout_ms) return false;
         absence_propose(a, agent->number, COMMAND(agent_unreachable, .agent = agent->number, .since = agent->since));
     } else if (soft->here) {
         if (agent->status != AGENT_UNREACHABLE_STATUS) return false;
         absence_propose(a, agent->number, COMMAND(agent_returned, .agent = agent->number));
+    } else if (has_vanished(a, agent, now_ms)) {
+        absence_propose(a, agent->number, COMMAND(agent_leave, .agent = agent->number, .since = agent->since));
     } else {
         if (leader_cluster_ms(a->lead) < agent_forget_at(a->lead->state, agent) || !agent_forget_helps(agent))
             return false;
@@ -80,8 +97,11 @@ static bool absence_look(struct agents *a, const struct agent *agent, uint64_t n
 
 void agents_absent_tick(struct agents *a, uint64_t now_ms) {
     unsigned changes = 0;
+    struct state_counts counts;
     if (a->absent_next == 0 && now_ms < a->absent_look_ms + LOOK_MS) return;
     if (a->absent_next == 0) a->absent_look_ms = now_ms;
+    state_counts(a->lead->state, &counts);
+    if (counts.agents_unreachable > counts.agents_active) a->cut_off_ms = now_ms;
     for (unsigned looks = 0; looks < LOOKS_MAX && changes < CHANGES_MAX; looks++) {
         const struct agent *agent = state_agent_next(a->lead->state, a->absent_next);
         a->absent_next = agent ? agent->number : 0;

@@ -73,6 +73,7 @@ struct agent_link {
     enum link_state state;
     unsigned uses; /* proposals that will come back to us */
     bool watch_only;
+    bool ephemeral; /* of its Hello */
     bool merging;   /* its complete list is awaited: no launch or kill goes out before that is merged */
     uint32_t agent; /* number; 0 until known */
     uint64_t term;  /* of its welcome */
@@ -146,6 +147,7 @@ struct agents {
     uint64_t absent_look_ms;                         /* when the last look for absent agents began */
     uint32_t absent_next;                            /* it goes on behind this agent; 0: it is over */
     uint64_t soft_since_ms;                          /* this term's watch over absent agents began */
+    uint64_t cut_off_ms;                             /* when most agents were last seen unreachable */
     const struct issuer *issuer;
     uint64_t signing_paid_ms; /* when the certificates signed so far are within their rate again */
     struct impostor impostor;

@@ -138,6 +138,7 @@ bool volume_orders_make(const struct state *state, const struct agent *agent, co
 const char *volume_move_hopeless(const struct state *state, const struct volume *volume) {
     const struct agent *home = volume_agent(state, volume), *target = state_agent_by_uuid(state, volume->target);
     if (!target || target->status != AGENT_ACTIVE) return "the other machine became unreachable";
+    if (target->ephemeral) return "the other machine became ephemeral";
     if (!home || agent_given_up(home)) return "its machine was given up";
     return volume_broken(volume) ? "its directory is missing, or was replaced" : NULL;
 }

@@ -139,9 +139,18 @@ static void welcome_send(struct agents *a, struct agent_link *l, const struct ag
     (void)agents_send(a, l->link, LINK_BULK, FRAME(WELCOME), &welcome.base);
 }
 
+/* Below feature level 2 the log cannot have the mark. */
+static bool is_ephemeral(const struct agents *a, const struct agent_link *l) {
+    return l->ephemeral && state_config(a->lead->state)->level >= 2;
+}
+
 void agents_send_names(struct agents *a, struct agent_link *l) {
     const struct agent *agent = state_agent(a->lead->state, l->agent);
-    if (agent && l->names_sent != names_hash(a->lead->state)) welcome_send(a, l, agent);
+    if (!agent || l->names_sent == names_hash(a->lead->state)) return;
+    if (is_ephemeral(a, l) == agent->ephemeral)
+        welcome_send(a, l, agent);
+    else
+        link_close(l->link); /* the level was raised: its next Hello registers the mark, before it reports volumes */
 }
 
 void agents_send_members(struct agents *a, struct agent_link *l) {
@@ -220,6 +229,7 @@ static void hello_register(struct agents *a, struct agent_link *l, const Conclav
     body.certificate = (char *)certificate_of(l, certificate);
     body.n_volumes = hello->n_volumes;
     body.volumes = hello->volumes;
+    body.has_ephemeral = body.ephemeral = is_ephemeral(a, l);
     if (leader_propose(a->lead, NULL, COMMAND_OF(agent_register, &body), agent_registered, l)) {
         link_close(l->link); /* it comes again */
         return;
@@ -249,13 +259,14 @@ void agents_hello_serve(struct agents *a, struct agent_link *l, bool registered)
     const struct agent *agent = state_agent_by_uuid(a->lead->state, h->uuid.data);
     if (agent) l->agent = agent->number;
     l->process = h->process; /* 0: it sent none */
+    l->ephemeral = h->ephemeral;
     if (!agents_identity_fits(a, l, agent) || !agents_fence_fits(a, l, h))
         l->state = LINK_STANDBY; /* it was refused */
     else if (agent && agent->status == AGENT_GONE_STATUS)
         agents_refuse_gone(a, l);
     else if (agent && !agents_place_free(a, l, agent, h))
         l->state = LINK_STANDBY; /* it was refused */
-    else if (!agent || agent->status != AGENT_ACTIVE ||
+    else if (!agent || agent->status != AGENT_ACTIVE || agent->ephemeral != is_ephemeral(a, l) ||
              (!registered && !hello_is_known(agent, h, certificate_of(l, certificate))))
         hello_register(a, l, h);
     else

@@ -321,3 +321,11 @@ static void machines_here(struct call *call) {
 void admin_machines(struct call *call) {
     relay_read(call, machines_here);
 }
+
+static void demand_here(struct call *call) {
+    call_answer(call, &(struct question){.kind = QUESTION_DEMAND, .limit = UINT64_MAX});
+}
+
+void admin_demand(struct call *call) {
+    relay_read(call, demand_here);
+}

@@ -5,15 +5,18 @@
 #include <string.h>
 
 #include "base/alarms.h"
+#include "base/clock.h"
 #include "scheduler/api/alarms.h"
 #include "scheduler/api/volume_advice.h"
 #include "scheduler/agents/agents.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/state/agent_identity.h"
+#include "scheduler/state/join_tokens.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
 
 #define DAY_S     86400
+#define HOUR_MS   3600000
 #define NOTES_MAX 8
 
 /* Open links survive the end of a certificate, but new ones cannot be opened. */
@@ -31,6 +34,23 @@ static void alarms_of_certificate(const struct master_parts *parts, struct alarm
                    tls.expires_s / DAY_S);
     else
         alarms_add(ret, "CERTIFICATE_ENDS", 0, next, "the certificate or its CA has ended");
+}
+
+/* Nobody watches a machine that an autoscaler starts, so its failure to join would go unnoticed. */
+static void alarms_of_join_tokens(const struct state *state, struct alarms *ret) {
+    uint64_t now_ms = clock_wall_ms();
+    for (const struct join_token *t = NULL; (t = state_join_token_next(state, t ? t->number : 0));) {
+        char next[sizeof ret->items->next], when[48] = "has ended, so new machines cannot join";
+        if (!t->warn_wall_ms || now_ms < t->warn_wall_ms) continue;
+        (void)snprintf(next, sizeof next,
+                       "give the machines new user data (conclave join-token create --cloud-init), and then run "
+                       "conclave join-token revoke %" PRIu64,
+                       t->number);
+        if (now_ms < t->expires_wall_ms)
+            (void)snprintf(when, sizeof when, "ends within %" PRIu64 " h", (t->expires_wall_ms - now_ms) / HOUR_MS + 1);
+        alarms_add(ret, "JOIN_TOKEN_ENDS", 0, next, "join token %" PRIu64 " is in the user data of machines, and %s",
+                   t->number, when);
+    }
 }
 
 static Conclave__Admin__Alarm *alarm_message(const struct alarm *alarm, struct arena *arena) {
@@ -64,6 +84,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     agents_alarms(parts->agents, ret);
     planning_alarms(parts->planning, ret);
     if (parts->lead->current) volume_alarms(parts->lead->state, ret);
+    if (parts->lead->current) alarms_of_join_tokens(parts->lead->state, ret);
     reader_alarms(parts->reader, ret);
     if (parts->lead->current && state_principals_unconfirmed(parts->lead->state))
         alarms_add(ret, "PRINCIPALS_RESTORED", 0,

@@ -14,6 +14,8 @@
 
 #define DAY_MS       UINT64_C(86400000)
 #define VALID_MAX_MS (366 * DAY_MS)
+#define USER_DATA_MS (30 * DAY_MS)
+#define WARN_MAX_MS  (7 * DAY_MS) /* the alarm takes a token's last quarter, but no more than this */
 
 struct token_call {
     struct leader *lead;
@@ -28,6 +30,8 @@ static Conclave__Join__Token row_of(const struct join_token *token) {
     row.kind = (char *)(token->agent ? "agent" : "master");
     row.state = (char *)(token->member ? "used" : clock_wall_ms() < token->expires_wall_ms ? "valid" : "expired");
     row.expires_wall_ms = token->expires_wall_ms;
+    row.has_warn_wall_ms = token->warn_wall_ms != 0;
+    row.warn_wall_ms = token->warn_wall_ms;
     return row;
 }
 
@@ -47,9 +51,13 @@ static void tokens_reply(struct http_exchange *x, const struct state *state) {
 static void made_reply(struct token_call *c) {
     const struct join_token *token = state_join_token(c->lead->state, c->hash);
     CHECK(token);
+    struct member_view views[REPLICA_MEMBERS_MAX];
+    char *hosts[REPLICA_MEMBERS_MAX];
     Conclave__Join__Token row = row_of(token);
     row.token = c->text;
     row.host = (char *)c->lead->config->http_advertise;
+    row.hosts = hosts;
+    row.n_hosts = token->warn_wall_ms ? members_https(c->lead, views, hosts) : 0;
     reply_message(c->x, &row.base);
 }
 
@@ -87,9 +95,13 @@ static void token_create(struct call *call) {
         return;
     }
     const Conclave__Join__TokenRequest *asked = (const Conclave__Join__TokenRequest *)message;
-    uint64_t valid_ms = asked->has_valid_ms ? asked->valid_ms : DAY_MS;
+    uint64_t valid_ms = asked->has_valid_ms ? asked->valid_ms : asked->user_data ? USER_DATA_MS : DAY_MS;
+    uint64_t expires_ms = clock_wall_ms() + valid_ms,
+             warning_ms = valid_ms / 4 < WARN_MAX_MS ? valid_ms / 4 : WARN_MAX_MS;
     if (valid_ms < 1000 || valid_ms > VALID_MAX_MS) {
         call_reply_text(call, 400, "A token is valid for one second to one year");
+    } else if (asked->user_data && !asked->agent) {
+        call_reply_text(call, 400, "A token in user data is for agents: give agent as well");
     } else if (call->parts->tls && !ca) {
         call_reply_text(call, 409, ISSUER_NO_KEY);
     } else {
@@ -97,7 +109,8 @@ static void token_create(struct call *call) {
         join_hash(c.text, c.hash);
         propose(call,
                 COMMAND(join_token_add, .hash = {sizeof c.hash, c.hash}, .agent = asked->agent,
-                        .expires_wall_ms = clock_wall_ms() + valid_ms),
+                        .expires_wall_ms = expires_ms, .has_warn_wall_ms = asked->user_data,
+                        .warn_wall_ms = expires_ms - warning_ms),
                 &c);
     }
 }

@@ -60,6 +60,9 @@ void admin_volume_files(struct call *call) {
     else if (!agent_keeps_volumes(agent))
         call_reply_format(call, 409, "%.64s does not report volumes: conclave upgrade check says what is too old",
                           agent->hostname);
+    else if (agent->ephemeral && !strcmp(method, "POST"))
+        call_reply_format(call, 409, "%.64s is ephemeral, and a volume would end with it: choose another machine",
+                          agent->hostname);
     else
         archive_pass(call, agent, role);
 }

@@ -49,6 +49,7 @@ void admin_agents(struct call *call);
 void admin_frameworks(struct call *call);
 void admin_tasks(struct call *call);
 void admin_machines(struct call *call);
+void admin_demand(struct call *call);
 void admin_masters(struct call *call); /* api_masters.c */
 void admin_series(struct call *call);  /* series.c */
 void admin_diff(struct call *call);    /* api_diff.c */

@@ -58,6 +58,7 @@ static const struct route routes[] = {
     {"/conclave/v1/http_sd", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_http_sd},
     {"/conclave/v1/overview", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_overview},
     {"/conclave/v1/machines", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_machines},
+    {"/conclave/v1/demand", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, admin_demand},
     {"/conclave/v1/masters", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_masters},
     {"/conclave/v1/series", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_series},
     {"/conclave/v1/diff", ROUTE_EXACT | ROUTE_ANY, RIGHT_ADMIN, RIGHT_NONE, admin_diff},

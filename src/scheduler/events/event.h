@@ -30,6 +30,7 @@
     X(agent_unreachable, true, "Agent $h is unreachable$:")                                                            \
     X(agent_gone, true, "Agent $h was given up for good")                                                              \
     X(agent_forgotten, false, "Agent $h was forgotten$:")                                                              \
+    X(agent_left, false, "Ephemeral agent $h has left the cluster$:")                                                  \
     X(agent_draining, false, "Agent $h is being drained and gets no new tasks")                                        \
     X(agent_undrained, false, "Agent $h takes tasks again")                                                            \
     X(agent_evicted, false, "The time to drain agent $h is over, and its tasks are being killed")                      \

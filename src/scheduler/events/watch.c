@@ -288,6 +288,10 @@ static void agent_events(struct event_watch *w, const struct state *state, const
     if (c->agent_forget) tell_agent(w, EVENT_agent_forgotten, state_agent_by_id(state, c->agent_forget->agent_id));
     if (c->agent_drain) tell_agent(w, EVENT_agent_draining, state_agent_by_id(state, c->agent_drain->agent_id));
     if (c->agent_undrain) tell_agent(w, EVENT_agent_undrained, state_agent_by_id(state, c->agent_undrain->agent_id));
+    if (c->agent_leave) {
+        name_agent(w, state_agent(state, c->agent_leave->agent));
+        tell(w, EVENT_agent_left, c->agent_leave->powered_off ? "its machine was shut down" : "it has not returned");
+    }
     if (c->agent_expire && *w->agent && !state_agent(state, c->agent_expire->agent)) {
         w->next.texts[EVENT_AGENT] = w->agent;
         w->next.texts[EVENT_HOST] = w->host;

@@ -77,6 +77,7 @@ static struct placement judge(const struct state *state, const struct version *v
     if (drained) return (struct placement){MISFIT_DRAINED, NULL};
     const struct obstacle obstacle = volumes_obstacle(state, version, agent);
     if (obstacle.kind == OBSTACLE_UNREPORTED) return (struct placement){MISFIT_TOO_OLD, NULL};
+    if (obstacle.kind == OBSTACLE_EPHEMERAL) return (struct placement){MISFIT_EPHEMERAL, NULL};
     if (obstacle.kind != OBSTACLE_NONE)
         return (struct placement){MISFIT_VOLUME,
                                   obstacle.volume ? obstacle.volume->name : version->policy.mounts->name};
@@ -149,6 +150,7 @@ struct placement placement_of_volume(const struct state *state, const struct vol
     if (agent->status != AGENT_ACTIVE) return (struct placement){MISFIT_UNREACHABLE, NULL};
     if (agent_drains(agent)) return (struct placement){MISFIT_DRAINED, NULL};
     if (!agent_keeps_volumes(agent)) return (struct placement){MISFIT_TOO_OLD, NULL};
+    if (agent->ephemeral) return (struct placement){MISFIT_EPHEMERAL, NULL};
     for (uint32_t i = 0, count = volume_companions(state, volume, movers); i < count && why.misfit == MISFIT_NONE; i++)
         why = state_volume_at(state, movers[i]->role, movers[i]->name, agent->uuid) ||
                       volume_arriving_at(state, movers[i]->role, movers[i]->name, agent) ||

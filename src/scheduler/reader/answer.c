@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "scheduler/frameworks/events.h"
+#include "scheduler/reader/demand.h"
 #include "scheduler/reader/legacy.h"
 #include "scheduler/reader/machines.h"
 #include "scheduler/reader/operator_rows.h"
@@ -132,6 +133,7 @@ static const struct {
     [QUESTION_ENDPOINTS] = {endpoints_write, 0, NULL},
     [QUESTION_TARGETS] = {targets_write, 0, "application/json"},
     [QUESTION_APPS] = {apps_write, 0, NULL},
+    [QUESTION_DEMAND] = {demand_write, SOFT_AGENTS, NULL},
 };
 
 unsigned answer_parts(const struct question *q) {

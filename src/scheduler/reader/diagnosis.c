@@ -57,8 +57,7 @@ static bool is_crashing(const struct exam *e, const struct slot *slot) {
     return slot->failures > 1 && e->view->soft->cluster_ms < slot->ready_ms + SETTLED_MS;
 }
 
-/* The planner then stops the old copy first, so the new one does not lack a machine. */
-static bool fits_in_old_place(const struct state *state, const struct slot *slot) {
+bool slot_fits_in_old_place(const struct state *state, const struct slot *slot) {
     const struct task *old = state_task(state, slot->old_task);
     return old && placement_judge(state, state_version(state, slot->version), state_agent(state, old->agent), true, old)
                           .misfit == MISFIT_NONE;
@@ -103,7 +102,7 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
         return;
     }
     if (!task && home.kind == HOME_ANY && slot_step(state, slot, e->view->soft->cluster_ms) == STEP_launch &&
-        !fits_in_old_place(state, slot))
+        !slot_fits_in_old_place(state, slot))
         finding_add(&e->unplaced, slot);
     if (task && view_agent_silent(e->view, task->agent)) {
         finding_add(&e->silent, slot);
@@ -241,12 +240,16 @@ static const char *clock_trouble(const struct exam *e) {
     return "waiting";
 }
 
+/* A launch holds its specification up to twice. */
+const char *launch_growth_refusal(const struct state *state, const struct version *version) {
+    const struct framework *inner = state_framework(state, state_service(state, version->service)->framework);
+    return growth_refusal(state, inner, 2 * version->spec.len + LAUNCH_BYTES);
+}
+
 static const char *room_trouble(const struct exam *e) {
     bool grows = e->service->slot_count < e->service->count || e->service->next_due || e->unplaced.count;
     const char *full = grows ? slot_growth_refusal(e->view->state) : NULL;
-    if (!full && e->unplaced.count) /* a launch holds its specification up to twice */
-        full = growth_refusal(e->view->state, state_framework(e->view->state, e->service->framework),
-                              2 * e->wanted->spec.len + LAUNCH_BYTES);
+    if (!full && e->unplaced.count) full = launch_growth_refusal(e->view->state, e->wanted);
     if (!full) return NULL;
     SAY(e, "%s", full);
     return "waiting";

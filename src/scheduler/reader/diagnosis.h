@@ -24,4 +24,9 @@ struct diagnosis { /* borrows from the view */
 void diagnose(const struct view *view, const struct service *service, int64_t *budget, struct diagnosis *ret);
 void diagnosis_done(struct diagnosis *d);
 
+/* The planner then stops the old copy first, so the new one does not lack a machine. */
+bool slot_fits_in_old_place(const struct state *state, const struct slot *slot);
+/* Says why the state has no room for another copy of the version, or returns NULL. */
+const char *launch_growth_refusal(const struct state *state, const struct version *version);
+
 #endif

@@ -6,6 +6,7 @@
 
 #include "scheduler/reader/legacy.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/ephemeral.h"
 #include "wire/resources_mesos.h"
 
 #define BUSY_PERMILLE 900
@@ -38,6 +39,8 @@ static const char *reason_of(const struct view *view, const struct agent *a) {
     if (a->shutdown_wall_ms && soft->here) return "It shuts down, and stops its tasks.";
     if (a->reboots) return "It was shut down for a reboot, and is not back yet.";
     if (a->shutdown_wall_ms) return "It was shut down: start it again, or forget it once it is unreachable.";
+    if (a->status != AGENT_ACTIVE && agent_may_leave(view->state, a))
+        return "It is unreachable. It is ephemeral, so it leaves unless it returns.";
     if (a->status != AGENT_ACTIVE) return "It is unreachable: start its agent again, or forget it.";
     if (view->soft->current && !soft->here) return "Its agent has no link to the leader.";
     if (soft->here && !soft->offerable) return "It can start no tasks; its alarm says why.";
@@ -81,6 +84,7 @@ static void machine_write(struct json_writer *w, const struct view *view, const 
     member_string(w, "status", agent_given_up(a) ? "gone" : a->status == AGENT_ACTIVE ? "active" : "unreachable");
     member_bool(w, "drained", agent_drains(a));
     if (a->shutdown_wall_ms) member_bool(w, "shutdown", true);
+    member_bool(w, "ephemeral", a->ephemeral);
     if (a->evict_ms && !a->evicted) member_u64(w, "evict_in_ms", view_ms_until(view, a->evict_ms));
     if (view->soft->current) member_bool(w, "connected", soft->here);
     member_u64(w, "tasks", a->task_count);

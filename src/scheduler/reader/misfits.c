@@ -21,6 +21,7 @@ static const struct {
     [MISFIT_NOT_READY] = {"not-ready", "cannot start tasks now", "cannot start tasks now"},
     [MISFIT_TOO_OLD] = {"too-old", "has an agent that is too old to keep volumes",
                         "have agents that are too old to keep volumes"},
+    [MISFIT_EPHEMERAL] = {"ephemeral", "is ephemeral, and keeps no volumes", "are ephemeral, and keep no volumes"},
     [MISFIT_VOLUME] = {"volume", "cannot take a copy because of its directory of ",
                        "cannot take a copy because of their directories of "},
     [MISFIT_SHUT_DOWN] = {"shut-down", "is shut down", "are shut down"},

@@ -160,7 +160,7 @@ static bool services_are_short(const struct question *q, const struct state *sta
     uint64_t paged = slots < q->limit ? slots : q->limit, written = services;
     if (q->kind == QUESTION_ENDPOINTS) return paged <= SHORT_ROWS && slots <= SHORT_PASSED;
     if (q->kind == QUESTION_TARGETS || q->kind == QUESTION_APPS) return services + slots <= SHORT_ROWS;
-    if (q->kind == QUESTION_WHY) written += agents;
+    if (q->kind == QUESTION_WHY || q->kind == QUESTION_DEMAND) written += agents;
     if (q->kind == QUESTION_SERVICE_METRICS) written += state_volume_count(state);
     if (q->kind == QUESTION_SERVICES && q->copies) written += slots;
     if (q->kind == QUESTION_SERVICE && one) {
@@ -205,6 +205,7 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_ENDPOINTS:
     case QUESTION_TARGETS:
     case QUESTION_APPS:
+    case QUESTION_DEMAND:
         return services_are_short(q, state, agents);
     case QUESTION_VOLUMES: /* each row looks at the tasks of its machine */
         written = state_volume_count(state);

@@ -33,6 +33,7 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_ENDPOINTS,       /* GET /conclave/v1/services/NAME/endpoints */
                      QUESTION_TARGETS,         /* GET /conclave/v1/http_sd */
                      QUESTION_APPS,            /* GET /v2/apps */
+                     QUESTION_DEMAND,          /* GET /conclave/v1/demand */
 };
 
 enum question_form {

@@ -94,6 +94,7 @@ static void agent_row(struct rows *rows, const struct view *view, const struct a
     row.drained = agent_drains(a);
     row.has_shutdown = row.shutdown = a->shutdown_wall_ms && !agent_given_up(a);
     row.has_move_volumes = row.move_volumes = a->move_volumes;
+    row.has_ephemeral = row.ephemeral = a->ephemeral;
     if (row.drained) staying_list(view->state, a, &arena, &row);
     row.has_evict_in_ms = a->evict_ms && !a->evicted;
     row.evict_in_ms = agent_evict_due(a, view->soft->cluster_ms) ? 0 : (int64_t)(a->evict_ms - view->soft->cluster_ms);

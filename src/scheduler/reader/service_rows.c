@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "scheduler/reader/copy_rows.h"
+#include "scheduler/reader/demand.h"
 #include "scheduler/reader/diagnosis.h"
 #include "scheduler/reader/machines.h"
 #include "scheduler/reader/volume_rows.h"
@@ -302,5 +303,6 @@ void service_metrics_write(struct json_writer *w, const struct question *q, cons
         }
     job_metrics_write(w, &l);
     volume_metrics_write(w, view);
+    demand_metrics_write(w, q, view);
     listing_done(&l);
 }

@@ -5,6 +5,7 @@
  *   ACTIVE, UNREACHABLE -> GONE            agent_gone: it is never taken back
  *   any -> GONE and revoked                agent_revoke: the record stays, to keep its certificate out
  *   UNREACHABLE, GONE -> FORGOTTEN         agent_forget: it may come back, without its tasks
+ *   ACTIVE, UNREACHABLE -> FORGOTTEN       agent_leave: the same for an ephemeral one whose machine has ended
  *   all but ACTIVE -> no record            agent_expire: after agent_forget_ms, a FORGOTTEN one at once */
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,8 +14,10 @@
 #include "base/check.h"
 #include "scheduler/state/agent_identity.h"
 #include "scheduler/state/apply.h"
+#include "scheduler/state/apply_volumes.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/ephemeral.h"
 #include "scheduler/state/obligations.h"
 
 /* ---- registration ---- */
@@ -117,6 +120,7 @@ enum outcome_code apply_agent_register(struct apply *a, const Conclave__Log__Age
     bool back = agent->status == AGENT_UNREACHABLE_STATUS;
     agent_turn(a, agent, AGENT_ACTIVE);
     agent->registered = a->index;
+    agent->ephemeral = c->ephemeral;
     agent->capabilities = 0; /* it may run another program now */
     agent->shutdown_wall_ms = 0;
     agent->reboots = false;
@@ -262,6 +266,32 @@ enum outcome_code apply_agent_forget(struct apply *a, const Conclave__Log__Agent
     apply_drain_end(a, agent);
     tasks_end(a, agent, &end);
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
+    return OUTCOME_OK;
+}
+
+/* Single tasks may have left directories there. Their records would keep a service of that volume waiting for ever. If
+ * the agent returns, it reports them again. */
+static void leftovers_drop(struct state *state, const struct agent *agent) {
+    const struct volume *v = neighbour_after(state_volumes_of(state, agent), NULL);
+    for (const struct volume *next; v; v = next) {
+        next = neighbour_after(state_volumes_of(state, agent), v);
+        if (v->phase == VOLUME_KEPT && !v->generation) volume_drop(state, v);
+    }
+}
+
+enum outcome_code apply_agent_leave(struct apply *a, const Conclave__Log__AgentLeave *c) {
+    static const struct end end = {TASK_GONE, MESOS_REASON_AGENT_REMOVED, "Agent was ephemeral, and has left"};
+    struct agent *agent = agent_get(a->state, c->agent);
+    if (!agent) return OUTCOME_NOT_FOUND;
+    bool was_active = agent->status == AGENT_ACTIVE;
+    bool ended = c->powered_off ? agent_powered_off(agent) : a->state->cluster_ms >= agent_vanished_at(a->state, agent);
+    if (agent->since != c->since || !ended || !agent_may_leave(a->state, agent)) return OUTCOME_NO_CHANGE;
+    leftovers_drop(a->state, agent);
+    agent_turn(a, agent, AGENT_FORGOTTEN_STATUS);
+    apply_drain_end(a, agent);
+    tasks_end(a, agent, &end);
+    effect_agent(a, EFFECT_AGENT_CHANGED, agent);
+    if (was_active) effect_agent(a, EFFECT_AGENT_LOST, agent);
     return OUTCOME_OK;
 }
 

@@ -68,6 +68,9 @@ enum outcome_code apply_volume_move(struct apply *a, const Conclave__Log__Volume
     if (agent_check(a, home, volume->machine) || agent_check(a, target, target->hostname)) return OUTCOME_REFUSED;
     if (agent_drains(target))
         return apply_refuse(a, "%.64s is drained: choose another machine, or undrain it", target->hostname);
+    if (target->ephemeral)
+        return apply_refuse(a, "%.64s is ephemeral, and a volume would end with it: choose another machine",
+                            target->hostname);
     uint32_t count = volume_companions(a->state, volume, movers);
     const struct volume_list *there = state_volumes_of(a->state, target);
     if (count == 0 || slab_count(&a->state->volumes_moving) + count > VOLUMES_MOVING_MAX)
@@ -151,6 +154,10 @@ static enum outcome_code choice_check(struct apply *a, const struct volume *volu
     if (volume->phase == VOLUME_REMOVING || volume->found == FOUND(MISSING))
         return apply_refuse(a, "%.60s cannot be chosen, because its state is %s: conclave volume show says what to do",
                             volume->name, volume_state_name(volume));
+    const struct agent *agent = volume_agent(a->state, volume);
+    if (agent && agent->ephemeral && !volume->claim_count && volume->phase == VOLUME_KEPT)
+        return apply_refuse(a, "%.64s is ephemeral: first take the directory elsewhere with conclave volume move",
+                            agent->hostname);
     for (const struct volume *v = NULL; (v = family_after(volume->family, v));)
         if (v->phase == VOLUME_MOVING) return refuse_moving(a, v);
     const struct service *first = chooser_after(a->state, volume, only, NULL);

@@ -73,6 +73,7 @@
     X(job_trigger, JobTrigger, 1)                                                                                      \
     X(agent_shutdown, AgentShutdown, 2)                                                                                \
     X(agent_inventory, AgentInventory, 2)                                                                              \
+    X(agent_leave, AgentLeave, 2)                                                                                      \
     X(volume_move, VolumeMove, 2)                                                                                      \
     X(volume_stay, VolumeStay, 2)                                                                                      \
     X(volume_choose, VolumeChoose, 2)                                                                                  \
@@ -105,6 +106,8 @@
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
     X(log, agent_drain, 6, 2)                                                                                          \
+    X(log, agent_register, 30, 2)                                                                                      \
+    X(log, join_token_add, 4, 2)                                                                                       \
     X(services, spec, 39, 2)
 
 enum command_type {

@@ -152,6 +152,8 @@ struct obstacle volumes_obstacle(const struct state *state, const struct version
         const struct volume *volume = state_volume_at(state, role, mount->name, agent->uuid), *other;
         if ((volume || mount->writes) && !agent_keeps_volumes(agent))
             return (struct obstacle){OBSTACLE_UNREPORTED, volume};
+        if (agent->ephemeral && (volume ? !volume->claim_count : mount->writes))
+            return (struct obstacle){OBSTACLE_EPHEMERAL, volume};
         if (volume && volume->phase != VOLUME_KEPT) return (struct obstacle){OBSTACLE_PHASE, volume};
         if (volume && (other = volume_awaits_seal(state, volume))) return (struct obstacle){OBSTACLE_UNSEALED, other};
         if ((other = volume_arriving_at(state, role, mount->name, agent)))

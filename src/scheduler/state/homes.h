@@ -41,6 +41,7 @@ const struct service *volume_foreign_writer(const struct state *state, const str
 enum obstacle_kind {
     OBSTACLE_NONE,
     OBSTACLE_UNREPORTED, /* the agent has not reported its volumes, or its program cannot */
+    OBSTACLE_EPHEMERAL,  /* the agent is, and would become a home */
     OBSTACLE_PHASE,      /* its `volume` is not KEPT */
     OBSTACLE_ARRIVING,   /* `volume` is being moved to it */
     OBSTACLE_UNSEALED,   /* `volume` is the old directory of a move, and could still launch */

@@ -38,11 +38,13 @@ static void join_token_drop(struct state *state, uint64_t number) {
     slab_drop(&state->join_tokens, number);
 }
 
+/* One in user data stays until it is revoked, so that its alarm does not end while machines still fail to join. */
 void join_tokens_expire(struct state *state, uint64_t wall_ms) {
     const struct join_token *token;
     for (uint64_t number = 0; (token = state_join_token_next(state, number));) {
         number = token->number;
-        if (token->expires_wall_ms <= wall_ms) join_token_drop(state, number);
+        if (wall_ms == UINT64_MAX || (token->expires_wall_ms <= wall_ms && !token->warn_wall_ms))
+            join_token_drop(state, number);
     }
 }
 
@@ -57,6 +59,7 @@ enum outcome_code apply_join_token_add(struct apply *a, const Conclave__Log__Joi
     memcpy(token->secret_hash, c->hash.data, sizeof token->secret_hash);
     token->agent = c->agent;
     token->expires_wall_ms = c->expires_wall_ms;
+    token->warn_wall_ms = c->warn_wall_ms;
     return OUTCOME_OK;
 }
 

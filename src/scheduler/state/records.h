@@ -116,8 +116,9 @@
     X(2, secret_hash, BYTES16)                                                                                         \
     X(3, agent, FLAG) /* for any number of agents; else for one master */                                              \
     X(4, expires_wall_ms, U64)                                                                                         \
-    X(5, member, U64)   /* the master that has used it; 0: none */                                                     \
-    X(6, host, BYTES16) /* hash of the secret of that master's host */
+    X(5, member, U64)       /* the master that has used it; 0: none */                                                 \
+    X(6, host, BYTES16)     /* hash of the secret of that master's host */                                             \
+    X(7, warn_wall_ms, U64) /* of a token in user data: an alarm stands from then on; 0: it is no such token */
 
 /* The texts that /conclave/v1/agents shows as they are, in fields of the same names (admin.proto). */
 #define AGENT_SHOWN(X)                                                                                                 \
@@ -162,7 +163,8 @@
     X(30, back_cluster_ms, U64)  /* cluster time of its last return from being unreachable; 0: never */                \
     X(40, revoked, FLAG)         /* its certificate is refused (agent_identity.h) */                                   \
     X(45, shutdown_wall_ms, U64) /* since when its host shuts down, or is off (shutdown.h); 0: it is not known to */   \
-    X(46, reboots, FLAG)         /* that shutdown is the first half of a reboot */
+    X(46, reboots, FLAG)         /* that shutdown is the first half of a reboot */                                     \
+    X(50, ephemeral, FLAG)       /* ephemeral.h */
 
 #define FRAMEWORK_RECORD(X)                                                                                            \
     X(1, number, U32) /* dense, from 1, never re-used */                                                               \

@@ -4,7 +4,7 @@
  * At every feature level the agent's reports do the most: TASK_KILLING takes a copy out of discovery, and TASK_GONE
  * is neither a success nor a reason to roll an update back. SHUTDOWN_LEVEL adds this:
  *
- *   AgentShutdown   marks the agent's record until it registers again. Only people's views read the mark.
+ *   AgentShutdown   marks the agent's record until it registers again. People's views and ephemeral.h read the mark.
  *   TASK_KILLING    of a copy that nobody has killed: it is replaced without waiting for its end.
  *   TASK_GONE       of a copy: it does not count as a failure, so the next one starts without a delay. */
 #ifndef CONCLAVE_SCHEDULER_SHUTDOWN_H

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/setup/agent_wishes.h"
+
+#include <string.h>
+
+#include "agent/config.h"
+#include "wire/resources_use.h"
+#include "wire/utf8.h"
+
+bool text_has_control(const char *text) {
+    while ((uint8_t)*text >= ' ' && *text != '\x7f')
+        text++;
+    return *text != '\0';
+}
+
+static int line_check(const char *flag, const char *text, struct err *err) {
+    if (!text || (!text_has_control(text) && utf8_text_valid((const uint8_t *)text, strlen(text)))) return 0;
+    return err_set(err, ERR_INVALID, "%s: give one line of UTF-8, without control characters", flag);
+}
+
+int agent_wishes_check(const struct agent_wishes *wishes, struct err *err) {
+    const struct resources_host any = {.processors = 1, .memory_mb = 1024, .disk_mb = 1024};
+    struct agent_config c = {0};
+    int rc = line_check("--attributes", wishes->attributes, err);
+    if (rc == 0) rc = line_check("--resources", wishes->resources, err);
+    if (rc == 0 && wishes->attributes) rc = attributes_parse(wishes->attributes, c.attributes, &c.attribute_n, err);
+    if (rc == 0 && wishes->resources && resources_parse_agent(wishes->resources, &any, &c.resources, err))
+        rc = err_wrap(err, "--resources");
+    agent_config_done(&c);
+    return rc;
+}
+
+void shell_word_append(struct buf *ret, const char *text) {
+    (void)buf_append_byte(ret, '\'');
+    for (const uint8_t *at = (const uint8_t *)text; *at;) {
+        if (*at < 0x80) {
+            (void)(*at == '\'' ? buf_append_str(ret, "'\\''") : buf_append_byte(ret, *at));
+            at++;
+            continue;
+        }
+        (void)buf_append_str(ret, "'\"$(printf '");
+        while (*at >= 0x80)
+            (void)buf_printf(ret, "\\%03o", *at++);
+        (void)buf_append_str(ret, "')\"'");
+    }
+    (void)buf_append_byte(ret, '\'');
+}
+
+static void flag_append(struct buf *ret, const char *flag, const char *value) {
+    if (!value) return;
+    (void)buf_printf(ret, " %s=", flag);
+    shell_word_append(ret, value);
+}
+
+void agent_wishes_print(const struct agent_wishes *wishes, struct buf *ret) {
+    if (wishes->ephemeral) (void)buf_append_str(ret, " --ephemeral");
+    flag_append(ret, "--attributes", wishes->attributes);
+    flag_append(ret, "--resources", wishes->resources);
+}

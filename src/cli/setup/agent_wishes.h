@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The flags of its agent that a host can be given when it joins. */
+#ifndef CONCLAVE_CLI_SETUP_AGENT_WISHES_H
+#define CONCLAVE_CLI_SETUP_AGENT_WISHES_H
+
+#include "base/buf.h"
+#include "base/flags.h"
+
+#define WISH_BYTES_MAX 2000
+
+struct agent_wishes { /* NULL and false: not given */
+    const char *attributes, *resources;
+    bool ephemeral;
+};
+
+#define AGENT_WISHES_FLAGS(w)                                                                                          \
+    {"ephemeral",                                                                                                      \
+     FLAG_BOOL,                                                                                                        \
+     &(w).ephemeral,                                                                                                   \
+     0,                                                                                                                \
+     0,                                                                                                                \
+     false,                                                                                                            \
+     "",                                                                                                               \
+     "the agent leaves when its machine ends, and keeps no volumes"},                                                  \
+        {"attributes",   FLAG_STRING, &(w).attributes, 1,                                                              \
+         WISH_BYTES_MAX, false,       "TEXT",          "of the agent: name:value;name:value"},                         \
+    {                                                                                                                  \
+        "resources", FLAG_STRING, &(w).resources, 1, WISH_BYTES_MAX, false, "TEXT",                                    \
+            "of the agent, as in conclave agent --help"                                                                \
+    }
+
+/* ERR_INVALID: an agent would not start with them, or the configuration file cannot hold them. */
+int agent_wishes_check(const struct agent_wishes *wishes, struct err *err);
+/* Appends them as words of a shell, each behind a space. */
+void agent_wishes_print(const struct agent_wishes *wishes, struct buf *ret);
+
+/* Appends one word of a POSIX shell that stands for the text, which has no control characters. The word is printable
+ * ASCII, so it means the same within a block of YAML. */
+void shell_word_append(struct buf *ret, const char *text);
+bool text_has_control(const char *text);
+
+#endif
