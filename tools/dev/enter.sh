@@ -7,12 +7,14 @@
 set -euo pipefail
 if [ $$ != 1 ]; then
     # unshare ignores SIGTERM while it waits, so that is turned into the signal that ends it and its child.
-    unshare --mount --pid --fork --kill-child bash "${BASH_SOURCE[0]}" "$@" <&0 &
+    # Packages look for container= in the first process, and without it would apply their sysctls to the machine.
+    container=conclave unshare --mount --pid --fork --kill-child bash "${BASH_SOURCE[0]}" "$@" <&0 &
     trap 'kill -KILL $!' TERM INT HUP
     wait $!
     exit
 fi
 
+unset container
 overlay='' binds=()
 while [[ $1 == --* ]]; do
     case $1 in
