@@ -29,6 +29,10 @@ conclave_link_statically(YAML libyaml.a)
 conclave_link_statically(JANSSON libjansson.a)
 conclave_link_statically(MD libmd.a)
 target_link_libraries(PkgConfig::UV INTERFACE Threads::Threads ${CMAKE_DL_LIBS})
+find_library(XXHASH_ARCHIVE libxxhash.a DOC "A static library")
+if(XXHASH_ARCHIVE) # Debian 13's liblz4.a leaves its checksums to it.
+  target_link_libraries(PkgConfig::LZ4 INTERFACE "${XXHASH_ARCHIVE}")
+endif()
 
 # consensus/raft works on the members of libraft's structs, which other versions do not have.
 pkg_check_modules(RAFT QUIET raft=0.15.0)

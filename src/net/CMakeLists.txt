@@ -1,6 +1,6 @@
 # llhttp: a packaged library where pkg-config knows one, else the C sources that Debian ships in node-llhttp, compiled
 # here in strict mode. Nothing of it is copied into this tree.
-pkg_check_modules(LLHTTP QUIET IMPORTED_TARGET libllhttp)
+pkg_check_modules(LLHTTP QUIET IMPORTED_TARGET GLOBAL libllhttp)
 if(LLHTTP_FOUND)
   conclave_link_statically(LLHTTP libllhttp.a)
   add_library(conclave_llhttp ALIAS PkgConfig::LLHTTP)
