@@ -5,7 +5,7 @@ set(CMAKE_C_COMPILER aarch64-linux-gnu-gcc)
 
 get_filename_component(CMAKE_SYSROOT "${CMAKE_CURRENT_LIST_DIR}/../build/sysroot-arm64" REALPATH)
 if(NOT IS_DIRECTORY "${CMAKE_SYSROOT}")
-  message(FATAL_ERROR "The libraries for arm64 are missing: ./dev package arm64 fetches them.")
+  message(FATAL_ERROR "The libraries for arm64 are missing: ./dev build arm64 fetches them.")
 endif()
 # The compiler would prefer the glibc that comes with it, which gets no security updates.
 set(CMAKE_EXE_LINKER_FLAGS_INIT "\"-B${CMAKE_SYSROOT}/usr/lib/aarch64-linux-gnu\"")

@@ -75,6 +75,8 @@ function(conclave_directory name)
   conclave_library(${name} SOURCES ${sources} LIBS ${ARG_LIBS})
 endfunction()
 
+add_custom_target(unit_targets COMMENT "the programs of all unit tests")
+
 # conclave_test(NAME SOURCES ... LIBS ... LABEL unit|sim|integration): one cmocka program, one ctest test.
 function(conclave_test name)
   cmake_parse_arguments(ARG "" "LABEL;TIMEOUT" "SOURCES;LIBS" ${ARGN})
@@ -84,17 +86,24 @@ function(conclave_test name)
   if(NOT ARG_LABEL)
     set(ARG_LABEL unit)
   endif()
+  if(ARG_LABEL STREQUAL unit)
+    add_dependencies(unit_targets ${name})
+  endif()
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 120)
   endif()
   if(CONCLAVE_ASAN OR CONCLAVE_TSAN) # The limit only ends a test that hangs, and sanitizers make programs about three times as slow.
     math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 3")
   endif()
+  if(CMAKE_CROSSCOMPILING) # An emulator makes them about ten times as slow.
+    math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 10")
+  endif()
   # ctest starts the programs of the highest cost first, so that no long one runs alone at the end.
   set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT ${ARG_TIMEOUT} COST ${ARG_TIMEOUT})
 endfunction()
 
 add_custom_target(fuzz_targets COMMENT "every fuzz target")
+add_dependencies(unit_targets fuzz_targets)
 
 # conclave_fuzzer(NAME SOURCES ... LIBS ...): one fuzz target; its seeds are the files of tests/fuzz/corpus/NAME. Where the
 # code is instrumented for it, it is a libFuzzer program. Every build has a unit test that feeds it each seed once, so that

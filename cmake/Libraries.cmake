@@ -49,8 +49,8 @@ endif()
 pkg_get_variable(raft_pc_dir raft pcfiledir)
 find_library(RAFT_ARCHIVE NAMES libraft.a raft PATHS "${raft_pc_dir}/.." ${RAFT_LIBRARY_DIRS}
   NO_DEFAULT_PATH NO_CMAKE_FIND_ROOT_PATH REQUIRED)
-find_path(RAFT_HEADER_DIR raft.h PATHS "${raft_pc_dir}/../../include" "${raft_pc_dir}/../../../include" ${RAFT_INCLUDEDIR}
-  NO_DEFAULT_PATH NO_CMAKE_FIND_ROOT_PATH REQUIRED)
+find_path(RAFT_HEADER_DIR raft.h PATHS "${raft_pc_dir}/../../include" "${raft_pc_dir}/../../../include"
+  ${RAFT_INCLUDEDIR} NO_DEFAULT_PATH NO_CMAKE_FIND_ROOT_PATH REQUIRED)
 add_library(PkgConfig::RAFT INTERFACE IMPORTED)
 target_include_directories(PkgConfig::RAFT INTERFACE "${RAFT_HEADER_DIR}")
 target_link_libraries(PkgConfig::RAFT INTERFACE "${RAFT_ARCHIVE}")

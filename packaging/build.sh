@@ -1,40 +1,101 @@
 # SPDX-License-Identifier: Apache-2.0
-# packaging/build.sh BUILD_DIR FILE [PROGRAM VERSION]: packs what BUILD_DIR installs into the Debian package FILE.
-# Tests of upgrades give another PROGRAM and VERSION.
+# packaging/build.sh BUILD_DIR FILE [PROGRAM VERSION]: packs what BUILD_DIR installs into FILE, which is a .deb, an .rpm
+# or a .tar.gz. All three run the same postinst, prerm and postrm. Tests of upgrades give another PROGRAM and VERSION.
 set -euo pipefail
 umask 022
 
 here=$(cd -P "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-build=$1 file=$2
+build=$1 file=$2 program=${3:-}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-root=$work/debian/conclave
+root=$work/root
 
 last_commit() { TZ=UTC git -C "$here" log -1 --date=format-local:%Y%m%d%H%M%S --format="$1" 2>/dev/null; }
 
-DESTDIR=$root flock "$build" cmake --install "$build" --prefix /usr --strip >/dev/null
-[ $# -lt 3 ] || install -s "$3" "$root/usr/bin/conclave"
-gzip -9n "$root"/usr/share/man/man1/*.1
-install -D -m 644 -t "$root/lib/systemd/system" "$here"/*.service
-install -D -m 644 "$here/sysusers.conf" "$root/usr/lib/sysusers.d/conclave.conf"
-install -D -m 644 "$here/tmpfiles.conf" "$root/usr/lib/tmpfiles.d/conclave.conf"
-install -D -m 644 -t "$root/usr/share/conclave" "$here/conclave.conf"
-install -D -m 644 -t "$root/usr/share/doc/conclave" "$here/copyright" "$here/../README.md"
-install -D -m 755 -t "$root/DEBIAN" "$here/postinst" "$here/prerm" "$here/postrm"
-(cd "$root" && find lib usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
-
-# A later commit gives a higher version, so that apt takes it for an upgrade. A hash alone would not sort.
-numbers=$("$root/usr/bin/conclave" --version | cut -d ' ' -f 2 | cut -d + -f 1)
+# A later commit gives a higher version, so that apt and dnf take it for an upgrade. A hash alone would not sort.
+numbers=$(sed -n 's/^CMAKE_PROJECT_VERSION:STATIC=//p' "$build/CMakeCache.txt")
 version=${4:-$numbers$(last_commit '+git%cd.%h' || true)}
 # Whoever builds the package maintains it, as with Debian's own tools.
 maintainer="${DEBFULLNAME:-Conclave, built by $(id -un)} <${DEBEMAIL:-$(id -un)@$(uname -n)}>"
-touch "$work/debian/control"
-libraries=$(cd "$work" && find debian -type f \( -path '*/bin/*' -o -name '*.so' \) -exec dpkg-shlibdeps --warnings=0 -O {} +)
+case $(readelf --file-header "$build/conclave") in
+*AArch64*) architecture=arm64 processor=aarch64 ;;
+*X86-64*) architecture=amd64 processor=x86_64 ;;
+*) echo "Packages are made for amd64 and arm64, and $build/conclave is for neither." >&2 && exit 1 ;;
+esac
 
-control=$(<"$here/control")
-control=${control/@VERSION@/"$version"}
-control=${control/@ARCHITECTURE@/"$(dpkg --print-architecture)"}
-control=${control/@MAINTAINER@/"$maintainer"}
-control=${control/@SIZE@/"$(du -sk "$root" | cut -f 1)"}
-printf '%s\n' "${control/@LIBRARIES@/"${libraries#shlibs:Depends=}"}" >"$root/DEBIAN/control"
-dpkg-deb --root-owner-group -Zgzip -z6 --build "$root" "$file" >/dev/null
+# stage PREFIX UNIT_DIR: puts all files below $root.
+stage() {
+    local top=$root$1 doc=$root$1/share/doc/conclave
+    DESTDIR=$root flock "$build" cmake --install "$build" --prefix "$1" --strip >/dev/null
+    [ -z "$program" ] || install -s "$program" "$top/bin/conclave"
+    gzip -9n "$top"/share/man/man1/*.1
+    install -D -m 644 -t "$root$2" "$here"/*.service
+    install -D -m 644 "$here/sysusers.conf" "$top/lib/sysusers.d/conclave.conf"
+    install -D -m 644 "$here/tmpfiles.conf" "$top/lib/tmpfiles.d/conclave.conf"
+    install -D -m 644 -t "$top/share/conclave" "$here/conclave.conf"
+    install -m 644 -t "$doc" "$here/copyright"
+    bash "$here/notices.sh" "$build" "$version" >"$doc/NOTICES"
+    # The README lies beside the pages here, and of the source only the licence does.
+    sed -E 's,(\]\(|src=")docs/,\1,g' "$here/../README.md" >"$doc/README.md"
+    sed -i -E -e 's,\]\(\.\./(LICENSE|README\.md),](\1,g' \
+        -e 's,\[([^]]+)\]\(\.\./([^)#]+)[^)]*\),\1 (`\2` in the source),g' "$doc"/*.md
+}
+
+# fill TEMPLATE NAME VALUE...: prints the template with each @NAME@ replaced.
+fill() {
+    local text
+    text=$(<"$here/$1")
+    shift
+    while [ $# -gt 0 ]; do
+        text=${text//"@$1@"/"$2"}
+        shift 2
+    done
+    printf '%s\n' "$text"
+}
+
+pack_deb() {
+    local programs libraries
+    stage /usr /lib/systemd/system
+    mapfile -t programs < <(find "$root" -type f \( -path "$root/usr/bin/*" -o -name '*.so' \))
+    libraries=$(python3 -B "$here/needs.py" depends "${programs[@]}")
+    install -D -m 755 -t "$root/DEBIAN" "$here/postinst" "$here/prerm" "$here/postrm"
+    (cd "$root" && find lib usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
+    fill control VERSION "$version" ARCHITECTURE "$architecture" MAINTAINER "$maintainer" \
+        SIZE "$(du -sk "$root" | cut -f 1)" LIBRARIES "$libraries" >"$root/DEBIAN/control"
+    dpkg-deb --root-owner-group -Zgzip -z6 --build "$root" "$file" >/dev/null
+}
+
+scriptlet() { sed 's/%/%%/g' "$here/$1"; }
+
+pack_rpm() {
+    stage /usr /usr/lib/systemd/system
+    mv "$root"/usr/share/zsh/{vendor-completions,site-functions}
+    rm "$root/usr/share/doc/conclave/copyright" # It points to a file of Debian.
+    [ ! -d "$root/usr/lib/conclave" ] || chmod 755 "$root"/usr/lib/conclave/*.so # or rpm does not read what it needs
+    find "$root" -type f -printf '/%P\n' -o -type d -path "$root/*/conclave*" -printf '%%dir /%P\n' >"$work/files"
+    fill conclave.spec VERSION "$version" MAINTAINER "$maintainer" FILES "$work/files" \
+        POSTINST "$(scriptlet postinst)" PRERM "$(scriptlet prerm)" POSTRM "$(scriptlet postrm)" >"$work/conclave.spec"
+    rpmbuild -bb --quiet --target "$processor-linux" --buildroot "$root" --dbpath "$work/db" \
+        --define "_topdir $work/rpm" "$work/conclave.spec" >/dev/null
+    cp "$work"/rpm/RPMS/*/*.rpm "$file"
+}
+
+pack_tarball() {
+    local top=$root/usr/local own=$root/usr/local/lib/conclave
+    stage /usr/local /usr/local/lib/systemd/system
+    rm "$top/share/doc/conclave/copyright"
+    install -D -m 755 -t "$own" "$here"/{postinst,prerm,postrm} "$here/uninstall.sh"
+    sed -i -E 's,/usr/(bin|share|share/doc)/conclave,/usr/local/\1/conclave,g' "$top"/lib/systemd/system/* "$own"/p*
+    : >"$own/files"
+    find "$top" -type f -printf '%P\n' | sort -o "$own/files"
+    install -m 755 -t "$top" "$here/install.sh"
+    mv "$top" "$work/conclave"
+    tar --create --gzip --file "$file" --owner=0 --group=0 --sort=name --directory "$work" conclave
+}
+
+case $file in
+*.deb) pack_deb ;;
+*.rpm) pack_rpm ;;
+*.tar.gz) pack_tarball ;;
+*) echo "The name of the package must end with .deb, .rpm or .tar.gz, and $file does not." >&2 && exit 64 ;;
+esac

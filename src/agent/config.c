@@ -175,7 +175,8 @@ static void container_flags_add(struct container_options *o, struct flag *table)
         {"bridge-subnet", FLAG_STRING, &o->bridge_subnet, 0, 0, false, "CIDR",
          "addresses of the bridge network; 10.213.0.0/16"},
         {"cni-config", FLAG_STRING, &o->cni_config, 0, 0, false, "DIR", "named networks; /etc/cni/net.d"},
-        {"cni-plugins", FLAG_STRING, &o->cni_plugins, 0, 0, false, "DIR:..", "CNI plugins; /usr/lib/cni:/opt/cni/bin"},
+        {"cni-plugins", FLAG_STRING, &o->cni_plugins, 0, 0, false, "DIR:..",
+         "CNI plugins; /usr/lib/cni:/opt/cni/bin:/usr/libexec/cni"},
     };
     *o = container_defaults;
     flags_append(table, rows, sizeof rows);

@@ -63,14 +63,14 @@ exec unshare --cgroup sh -euc '
 """
 
 
-def debian_root() -> str:
+def debian_root(*more: str) -> str:
     """The directory of a root with systemd, and with the libraries that docs/INSTALL.md tells to install for the program. Call it before
     the test is enclosed: the first time it needs the network."""
     libraries = re.search(r"apt-get install --yes (.+)", (TOP / "docs/INSTALL.md").read_text(encoding="utf-8").replace("\\\n", ""))[1].split()
     glibc = tuple(map(int, os.confstr("CS_GNU_LIBC_VERSION").split()[1].split(".")))
     suite = "bookworm" if glibc <= (2, 36) else "trixie"        # the program under test needs the glibc that it was built with
-    made = subprocess.run(["bash", str(TOP / "tools/dev/root.sh"), "--suite", suite, *SYSTEM, *libraries], stdout=subprocess.PIPE, text=True,
-                          check=True, env={**os.environ, "CONCLAVE_TOP": str(TOP)})
+    made = subprocess.run(["bash", str(TOP / "tools/dev/root.sh"), "--suite", suite, *SYSTEM, *libraries, *more],
+                          stdout=subprocess.PIPE, text=True, check=True, env={**os.environ, "CONCLAVE_TOP": str(TOP)})
     return made.stdout.strip()
 
 

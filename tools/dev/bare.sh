@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # ./dev bare [--suite bookworm|trixie] [--up-only | --all] [--keep] [--cache DIRECTORY]: proves the two commands on a machine
 # that has nothing. Makes a Debian root of only the essential packages and apt, clones HEAD into it at an unusual path, and
-# runs `./dev up` and `./dev package` there, then `./dev test unit clients`. Needs root or sudo.
+# runs `./dev up` and `./dev package deb` there, then `./dev test unit clients`. Needs root or sudo.
 #   --up-only, --all    no tests, or the whole of `./dev test`
 #   --keep              the root stays, and its directory is printed
 #   --cache DIRECTORY   keeps the packages that apt fetches and the home directory, with its downloads and a ccache
@@ -129,7 +129,7 @@ step up 1800 './dev up
     printf "GET / HTTP/1.0\r\nHost: 127.0.0.11\r\nAccept: text/html\r\n\r\n" >&3
     timeout 20 grep -q /page/main.js <&3 || { cat build/page/fetch.log; echo "the master serves no web page"; exit 1; }
     build/conclave dev down'
-step package 900 './dev package'
+step package 900 './dev package deb'
 if [ "$tests" != none ]; then
     step test 4200 "./dev test $tests"
     grep -aE ' s of CPU +[0-9]+ passed' "$said/test.log" >&2

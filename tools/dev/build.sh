@@ -8,6 +8,7 @@ sets=(build)
 for preset in "$@"; do
     case $preset in
     release) ;;
+    arm64) sets+=(unit arm64) ;;
     dev | coverage) sets+=(unit) ;;
     asan | tsan | fuzz) sets+=(unit sanitizers) ;;
     tidy) sets+=(unit lint) ;;
@@ -16,6 +17,7 @@ for preset in "$@"; do
 done
 bash tools/dev/deps.sh "${sets[@]}"
 for preset in "$@"; do
+    [ "$preset" != arm64 ] || bash tools/dev/sysroot.sh
     if [ "$preset" = release ]; then
         build_release
     elif [[ $preset == @(asan|fuzz|tidy) ]] && ! on_bookworm; then

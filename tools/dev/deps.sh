@@ -21,7 +21,10 @@ packages_of() {
             protobuf-c-compiler node-llhttp libxxhash-dev libcurl4-openssl-dev libssl-dev libyaml-dev tzdata \
             libarchive-dev libjansson-dev libmd-dev
         ;;
-    package) echo openjdk-17-jdk-headless dpkg-dev ;;
+    package) echo openjdk-17-jdk-headless dpkg-dev python3 ;;
+    rpm) echo rpm ;;
+    arm64) echo gcc-aarch64-linux-gnu qemu-user mmdebstrap iproute2 ;;
+    installs) echo python3-pytest git iproute2 util-linux ;;
     up) echo python3 ;; # for the first service; tasks do not have the PATH of the caller
     unit) echo libcmocka-dev procps ;;
     lint) echo clang clang-format clang-tidy cppcheck shellcheck git binutils iproute2 util-linux ;;

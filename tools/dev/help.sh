@@ -12,7 +12,10 @@ cat <<'TEXT'
 
   ./dev deps [SET...]         install packages and nothing else; sets: build unit lint sanitizers integration clients java jepsen bench releases bare (all)
   ./dev build [PRESET...]     build a preset into build/PRESET: dev release asan tsan coverage fuzz tidy (release)
-  ./dev package               build the Debian package, build/conclave.deb
+  ./dev package [WORD...]     .deb, .rpm and tarball for amd64 and arm64, into build/packages; or only some of:
+                              deb rpm tarball amd64 arm64; `./dev package deb` is enough for build/conclave.deb
+  ./dev installs              each package, and a build from a git URL, runs the README's service on a bare host
+  ./dev arm64                 the unit tests under qemu-user; arm64 opens what amd64 has stored
   ./dev lint [--all]          formatter, clang-tidy, cppcheck, the linters of other languages, and our own checks
   ./dev format                rewrite the C sources with clang-format
   ./dev docs                  write docs/SETTINGS.md and docs/METRICS.md from the program

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-# tools/dev/sysroot.sh: makes build/sysroot-arm64 lead to Debian 12's headers and libraries for arm64 (cmake/Arm64.cmake).
+# tools/dev/sysroot.sh: makes build/sysroot-arm64 lead to Debian 12's headers and libraries for arm64.
 # They are unpacked below ~/.cache, so this machine's apt never hears of another architecture.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
+[ "$(dpkg --print-architecture)" = amd64 ] && on_bookworm || die "cross-compiling for arm64 needs Debian 12 on amd64"
 packages=libc6-dev,libuv1-dev,libtre-dev,libraft-dev,liblz4-dev,libprotobuf-c-dev,libxxhash-dev,libcurl4-openssl-dev
 packages+=,libssl-dev,libyaml-dev,libarchive-dev,libjansson-dev,libmd-dev,libcmocka-dev
-cache=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/conclave
 root=$cache/sysroot-arm64-$(sha256sum <<<"$packages" | cut -c 1-16)
 
 mkdir -p "$cache" build

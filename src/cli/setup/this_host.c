@@ -40,9 +40,8 @@ static int host_lock(struct err *err) {
                        "this host does not run systemd: see Without the package in INSTALL.md, or try conclave dev up");
     int fd = getpwnam(MASTER_USER) ? open(SETTINGS_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
     if (fd < 0)
-        return err_set(
-            err, ERR_NOT_FOUND,
-            "the package is not installed: ./dev package builds it, and apt install ./conclave.deb installs it");
+        return err_set(err, ERR_NOT_FOUND,
+                       "the package is not installed: install the .deb or the .rpm, or run install.sh of the tarball");
     if (flock(fd, LOCK_EX | LOCK_NB) == 0) return 0;
     (void)close(fd);
     return err_set(err, ERR_LOCKED, "another conclave init or conclave join runs on this host: wait for its end");

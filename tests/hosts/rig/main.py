@@ -105,7 +105,7 @@ def summary(counts: collections.Counter) -> str:
 def main() -> int:
     options = parse_arguments()
     if not options.package:
-        subprocess.run([TOP / "dev", "package"], stdout=sys.stderr, check=True)
+        subprocess.run([TOP / "dev", "package", "deb"], stdout=sys.stderr, check=True)
         options.package = TOP / "build/conclave.deb"
     forget_unused("installed", 3600)
     forget_unused("booted", 7 * 86400)

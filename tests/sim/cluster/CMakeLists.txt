@@ -27,6 +27,7 @@ conclave_test(test_cluster SOURCES test_cluster.c LIBS conclave_cluster conclave
 # A few seeds among the unit tests: whoever changes what the simulator stands in for hears of it at once.
 add_test(NAME sim_smoke COMMAND conclave_sim --seeds 1..4 --mode b --voters 3)
 add_test(NAME sim_smoke_tasks COMMAND conclave_sim --seeds 1..4 --mode d --voters 3)
+add_dependencies(unit_targets conclave_sim)
 set_tests_properties(sim_smoke sim_smoke_tasks PROPERTIES LABELS unit TIMEOUT 120)
 
 # Over 300 valid seeds: every mode and size. A red one prints its seed; `./dev sim --seed N ... --trace` shows it.

@@ -1,0 +1,30 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Installs the unpacked tarball below /usr/local, or upgrades what an earlier one has installed there. It then does what
+# the packages do, so CONCLAVE_JOIN works too. /usr/local/lib/conclave/uninstall.sh removes it again.
+set -eu
+PATH=/usr/local/bin:$PATH
+cd "$(dirname "$0")"
+
+refuse() {
+    echo "Nothing was installed: $1" >&2
+    exit 1
+}
+[ $# = 0 ] || refuse "install.sh takes no arguments."
+[ "$(id -u)" = 0 ] || refuse "run install.sh as root."
+[ ! -e /usr/bin/conclave ] || refuse "this host has Conclave's package. Upgrade that, or remove it first."
+command -v systemd-sysusers >/dev/null || refuse "this host has no systemd. bin/conclave runs where it is."
+bin/conclave --version >/dev/null || refuse "bin/conclave does not run here. See share/doc/conclave/PLATFORMS.md."
+
+list=lib/conclave/files
+if [ -f "/usr/local/$list" ]; then
+    grep -vxFf "$list" "/usr/local/$list" | while read -r file; do rm -f "/usr/local/$file"; done
+fi
+while read -r file; do
+    mode=644
+    [ ! -x "$file" ] || mode=755
+    # A running host never sees half a file.
+    install -D -m "$mode" "$file" "/usr/local/$file.new"
+    mv -f "/usr/local/$file.new" "/usr/local/$file"
+done <"$list"
+exec /usr/local/lib/conclave/postinst configure

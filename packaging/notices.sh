@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+# packaging/notices.sh BUILD_DIR VERSION: prints the notices and licences of all that others wrote and the programs
+# contain. The texts are those of the packages that the build has used.
+set -euo pipefail
+
+build=$1 version=$2
+cached() { sed -n "s/^$1:[A-Z]*=//p" "$build/CMakeCache.txt"; }
+heading() { printf '\n\n======== %s\n\n' "$1"; }
+
+cat <<TEXT
+Conclave $version is licensed under the Apache License, Version 2.0, which is in the file LICENSE.
+Its programs contain the following works of others, unchanged. The libraries come from Debian, whose archive has their
+source.
+
+libraft is covered by the GNU Lesser General Public License, version 3, with an exception for static linking.
+
+The shim, which supervises a task, is linked statically with the GNU C Library, which is covered by the GNU Lesser
+General Public License, version 2.1. You may change that library, link the shim with it by building Conclave's source,
+and reverse engineer the shim to debug such changes. Whoever gave you this package owes you the source of both.
+
+The texts of these licences are at the end.
+TEXT
+
+llhttp=libllhttp-dev
+[ -z "$(cached LLHTTP_SOURCE_DIR)" ] || llhttp=node-llhttp
+
+heading "libraft 0.15.0"
+cat "$(cached RAFT_HEADER_DIR)/../share/doc/libraft-dev/copyright"
+for row in libuv:libuv1-dev LZ4:liblz4-dev xxHash:libxxhash-dev protobuf-c:libprotobuf-c-dev TRE:libtre-dev \
+    libyaml:libyaml-dev Jansson:libjansson-dev libmd:libmd-dev "llhttp:$llhttp" 'GNU C Library:libc6-dev'; do
+    package=${row#*:}
+    heading "${row%:*}, from $package $(dpkg-query --show --showformat='${Version}\n' "$package" | sort -u)"
+    cat "/usr/share/doc/$package/copyright"
+done
+
+page=$(cached CONCLAVE_PAGE_WORK)
+if [ -s "$build/page-files/main.js" ]; then # A build without a network has no page.
+    for package in preact @preact/signals @preact/signals-core htm; do
+        heading "$package, in the web page"
+        cat "$page/node_modules/$package/LICENSE"
+    done
+    # Its package has no file with the licence. The code names the authors, and the terms are those of preact.
+    heading "xterm.js, in the web page"
+    grep -oE 'Copyright \(c\) .*' "$build/page-files/emulator.js"
+    printf '%s\n\n' "Parts are from Visual Studio Code: Copyright (c) Microsoft Corporation (MIT License)"
+    sed -n '/^Permission is hereby granted/,$p' "$page/node_modules/preact/LICENSE"
+fi
+
+for licence in LGPL-2.1 LGPL-3 GPL-3; do # Version 3 of the LGPL is written as an addition to the GPL.
+    heading "$licence"
+    cat "/usr/share/common-licenses/$licence"
+done
