@@ -17,7 +17,7 @@ from secured import SecuredCluster
 DEB = b"!<arch>\nthe package"
 RPM = b"\xed\xab\xee\xdbthe package"
 PACKAGE = ("--package-url", "http://127.0.0.1/conclave.deb", "--package-sha256", "a" * 64)
-AWKWARD = "note:it's \"$(echo x)\" `id` \\ #: {{ x }} %s \u00fc\u2028\u0085 end;rack:-r"
+AWKWARD = "note:it's \"$(echo x)\" `id` \\#: {{ x }} %s \u00fc\u2028\u0085 end;rack:-r"
 # Notes how it was called. It fails while the file PROGRAM.fails has lines, and takes one each time.
 STAND_IN = """#!/bin/sh
 printf '%s\\0' "${0##*/}" "$@" >>"$LEDGER"
@@ -105,6 +105,8 @@ def test_it_outlasts_bad_downloads_and_masters_that_are_away(cluster, server, tm
     ("--cloud-init", "--package-url", "http://h/\nruncmd:", *PACKAGE[2:]),
     ("--cloud-init", *PACKAGE, "--attributes", "a:b\nc:d"),
     ("--cloud-init", *PACKAGE, "--attributes", "rack"),
+    ("--cloud-init", *PACKAGE, "--attributes", "rack:row #1"),
+    ("--cloud-init", *PACKAGE, "--attributes", "rack:r1 "),
     ("--cloud-init", *PACKAGE, "--resources", "cpus:many"),
 ])
 def test_bad_flags_make_no_token(cluster, flags):

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/config.h"
+#include "base/settings.h"
 #include "wire/resources_use.h"
 #include "wire/utf8.h"
 
@@ -14,8 +15,15 @@ bool text_has_control(const char *text) {
 }
 
 static int line_check(const char *flag, const char *text, struct err *err) {
-    if (!text || (!text_has_control(text) && utf8_text_valid((const uint8_t *)text, strlen(text)))) return 0;
-    return err_set(err, ERR_INVALID, "%s: give one line of UTF-8, without control characters", flag);
+    static struct settings trial;
+    if (!text) return 0;
+    if (text_has_control(text) || !utf8_text_valid((const uint8_t *)text, strlen(text)))
+        return err_set(err, ERR_INVALID, "%s: give one line of UTF-8, without control characters", flag);
+    bool kept = settings_parse("", &trial, err) == 0 && settings_set(&trial, "agent", "key", text, err) == 0 &&
+                strcmp(settings_get(&trial, "agent", "key", ""), text) == 0;
+    if (kept) return 0;
+    return err_set(err, ERR_INVALID,
+                   "%s: conclave.conf cannot hold \" #\", a leading quote or #, or a space at either end", flag);
 }
 
 int agent_wishes_check(const struct agent_wishes *wishes, struct err *err) {
