@@ -127,7 +127,7 @@ class Fetcher(Tasks):
 
     def failures_have_reasons(self):
         FILES["/cut"] = b"half"
-        for words, uri in (("404", f"{WEB}/none"), ("redirects", f"{WEB}/loop"), ('"file" not supported', f"{WEB}/local"), ("remaining", f"{WEB}/cut"),
+        for words, uri in (("404", f"{WEB}/none"), ("redirects", f"{WEB}/loop"), ('Protocol "file"', f"{WEB}/local"), ("with 1 bytes", f"{WEB}/cut"),
                            ("certificate", "https://127.0.0.1:8443/a"), ("http://127.0.0.1:1/a: Failed to connect", "http://me:secret@127.0.0.1:1/a?token"),
                            ("Permission denied", "/etc/shadow"), ("not a regular file", "/dev/zero"), ("unpacking", served("bad.zip", b"x" * 999)),
                            ("answered 302", f"{WEB}/nowhere")):
