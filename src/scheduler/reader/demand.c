@@ -118,7 +118,7 @@ static void waiting_write(struct json_writer *w, const struct waiting *waiting) 
     member_u64(w, "copies", waiting->copies);
     amounts_write(w, "each", &policy->need.amounts);
     member_text(w, "resources", &text);
-    member_u64(w, RESOURCES_PORTS_KEY, policy->need.ports);
+    member_u64(w, RESOURCES_PORTS_KEY, RESOURCES_PORTS_OF(&policy->need));
     member_array(w, "constraints");
     for (size_t i = 0; i < spec->n_constraints; i++)
         json_string(w, spec->constraints[i]);
