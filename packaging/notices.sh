@@ -24,8 +24,14 @@ TEXT
 llhttp=libllhttp-dev
 [ -z "$(cached LLHTTP_SOURCE_DIR)" ] || llhttp=node-llhttp
 
+libraft=$(cached RAFT_HEADER_DIR)/../share/doc/libraft-dev
+if [ "$(cached CMAKE_TOOLCHAIN_FILE | sed 's,.*/,,')" = Arm64.cmake ]; then # Its libraries come without documents.
+    libraft=/usr/share/doc/libraft-dev
+    echo "The versions below are those of the build machine. Debian 12's packages for arm64 may differ by an update."
+fi
+
 heading "libraft 0.15.0"
-cat "$(cached RAFT_HEADER_DIR)/../share/doc/libraft-dev/copyright"
+cat "$libraft/copyright"
 for row in libuv:libuv1-dev LZ4:liblz4-dev xxHash:libxxhash-dev protobuf-c:libprotobuf-c-dev TRE:libtre-dev \
     libyaml:libyaml-dev Jansson:libjansson-dev libmd:libmd-dev "llhttp:$llhttp" 'GNU C Library:libc6-dev'; do
     package=${row#*:}

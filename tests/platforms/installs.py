@@ -44,7 +44,7 @@ class Host(SystemdHost):
 
     def copies(self) -> set:
         """The processes of that service."""
-        found = self.run("sh", "-c", "grep -l 'http[.]server.3' /proc/[0-9]*/cmdline")
+        found = self.run("sh", "-c", "grep -lzx 'http[.]server' /proc/[0-9]*/cmdline")
         return set(found.stdout.split())
 
     def processes(self) -> tuple:

@@ -6,8 +6,22 @@ source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
 [ $# -eq 0 ] || usage_error "./dev arm64 takes no arguments"
 [ "$(dpkg --print-architecture)" = amd64 ] && on_bookworm || die "./dev arm64 needs Debian 12 on amd64"
-bash tools/dev/deps.sh build unit arm64
+bash tools/dev/deps.sh build unit roots arm64
 bash tools/dev/sysroot.sh
+
+# Debian 12's qemu-user lacks openat2, with which the agent opens files. Debian 13's is static, so it runs here too.
+emulator=$cache/qemu-user-trixie
+if [ ! -d "$emulator" ]; then
+    say "fetching Debian 13's qemu-user (once)"
+    part=$(mktemp -d "$emulator.XXXXXX")
+    trap 'rm -rf "$part"' EXIT
+    mmdebstrap --quiet --mode=chrootless --variant=extract --aptopt='Acquire::Languages "none"' --include=qemu-user \
+        --keyring=/usr/share/keyrings/debian-archive-keyring.gpg trixie "$part/root" "deb $(debian_mirror) trixie main"
+    install -D -t "$part/bin" "$part/root/usr/bin/qemu-aarch64"
+    mv -T "$part/bin" "$emulator"
+fi
+PATH=$emulator:$PATH
+
 if [ -z "${CONCLAVE_BIN:-}" ]; then # a binary that is given is used as it is
     build_release
 fi
