@@ -69,7 +69,7 @@ resources:
       rules:
         - {remote_mode: remote_group_id}
         - {protocol: tcp, port_range_min: 22, port_range_max: 22, remote_ip_prefix: {get_param: admin_cidr}}
-        - {protocol: tcp, port_range_min: 5050, port_range_max: 5050, remote_ip_prefix: {get_param: admin_cidr}}
+        - {protocol: tcp, port_range_min: 5050, port_range_max: 5051, remote_ip_prefix: {get_param: admin_cidr}}
         - {protocol: tcp, port_range_min: 31000, port_range_max: 32000, remote_ip_prefix: {get_param: admin_cidr}}
 
   apart:

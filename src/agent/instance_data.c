@@ -75,7 +75,7 @@ int instance_data_read(const char *path, struct instance_data *ret, struct err *
     if (rc == 0 && instance_data_parse((const uint8_t *)text, strlen(text), ret, &why))
         rc = err_wrap(&why, "%.100s", path);
     free(text);
-    if (rc == 0 || rc == ERR_NOT_FOUND) return 0;
+    if (rc == 0 || (rc == ERR_NOT_FOUND && strcmp(path, INSTANCE_DATA_PATH) == 0)) return 0;
     *err = why;
     return rc;
 }

@@ -20,7 +20,7 @@ struct instance_data {
 
 /* Pure. ERR_PARSE: the text is no JSON object. */
 int instance_data_parse(const uint8_t *text, size_t len, struct instance_data *ret, struct err *err);
-/* Most hosts have no such file, so that is no error. */
+/* Most hosts have no file at INSTANCE_DATA_PATH, so that is no error. At another path it is. */
 int instance_data_read(const char *path, struct instance_data *ret, struct err *err);
 
 #endif

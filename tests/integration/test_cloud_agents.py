@@ -81,6 +81,7 @@ def cloud(tmp_path, flags):
 
 def test_attributes_follow_the_file_and_the_agent_keeps_its_identity_and_its_task(cloud, tmp_path):
     file = tmp_path / "instance-data.json"
+    file.write_text("{}")
     node = cloud.add("--instance-data", file)
     cloud.serve("web")
     tasks, identity = cloud.until("a copy", cloud.running), cloud.rows()["a1"]["id"]
@@ -109,9 +110,10 @@ def test_attributes_follow_the_file_and_the_agent_keeps_its_identity_and_its_tas
     file.unlink()
     os.mkfifo(file)
     assert attributes() is None
-    assert node.log.read_text().count("instance_data_ignored") == 4
-
     file.unlink()
+    assert attributes() is None
+    assert node.log.read_text().count("instance_data_ignored") == 5
+
     file.write_text(json.dumps(OPENSTACK))
     node.arguments += ["--attributes", "zone:mine"]
     assert attributes() == "zone:mine;instance_type:m1.small"

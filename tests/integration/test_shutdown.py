@@ -135,7 +135,8 @@ def test_copies_leave_discovery_start_elsewhere_and_end_by_their_own_signal(w):
     for name in "web", "patient":
         w.wait(f"{name} serves elsewhere", lambda name=name: w.serving(name) == ["a2"])
     assert w.serving("db") == [] and not (w.where / "patient.got").exists() and stop.poll() is None
-    assert "AGENT_HOST_SHUTS_DOWN" in w.cluster.conclave("status").stdout
+    status = w.cluster.conclave("status").stdout
+    assert "AGENT_HOST_SHUTS_DOWN" in status and "restart its agent" in status
     assert "its host shuts down" in w.cli("why", "db")
     w.wait("the mark", lambda: "shutting down" in w.cli("agent", "ls"))
 
@@ -238,9 +239,15 @@ def test_an_init_that_only_signals_all_processes_finishes_no_copy(w):
     w.wait("it serves again", lambda: w.serving("web") == ["a1"])
 
 
+def test_a_host_that_shuts_down_is_not_spare_for_an_autoscaler(w):
+    assert [agent["hostname"] for agent in w.get("demand")["empty"]] == ["a1"]
+    assert "tasks_stopped" in run_cli("stop-tasks", "--work-dir", w.agent.dir, "--shutdown", timeout=WAIT_S).stderr
+    w.wait("it is not empty", lambda: w.get("demand")["empty"] == [])
+
+
 def test_the_stop_of_another_directory_s_scope_ends_nothing(w):
     w.serve("web")
-    run_cli("stop-tasks", "--work-dir", w.agent.dir, "--id", "another")
+    assert "tasks_left_alone" in run_cli("stop-tasks", "--work-dir", w.agent.dir, "--id", "another").stderr
     run_cli("stop-tasks", "--work-dir", w.where / "missing", "--id", "another")
     assert "missing" in run_cli("stop-tasks", "--work-dir", w.where / "missing", status=1).stderr
     assert w.serving("web") == ["a1"] and not (w.where / "web.got").exists()

@@ -89,6 +89,13 @@ def test_texts_stay_texts_and_the_token_is_no_argument(cluster, server, tmp_path
                          "--resources=cpus:2;ports:[1-9]", row["hosts"][0], "-", row["token"]]
 
 
+def test_a_file_that_is_no_package_ends_the_script(cluster, server, tmp_path):
+    server.answers = [b"an archive"]
+    with pytest.raises(subprocess.CalledProcessError) as ended:
+        boot(cluster, server, tmp_path, b"an archive")
+    assert "neither a .deb nor an .rpm" in ended.value.stderr and not (tmp_path / "ledger").exists()
+
+
 def test_it_outlasts_bad_downloads_and_masters_that_are_away(cluster, server, tmp_path):
     server.answers = [None, RPM + b" that was changed", RPM]
     _, calls, said = boot(cluster, server, tmp_path, RPM, fails={"dnf": 1, "conclave": 4})
@@ -108,6 +115,8 @@ def test_it_outlasts_bad_downloads_and_masters_that_are_away(cluster, server, tm
     ("--cloud-init", *PACKAGE, "--attributes", "rack:row #1"),
     ("--cloud-init", *PACKAGE, "--attributes", "rack:r1 "),
     ("--cloud-init", *PACKAGE, "--resources", "cpus:many"),
+    ("--cloud-init", *PACKAGE, "--resources", "cpus:4; memory:4096"),
+    ("--cloud-init", "--package-url", "http://127.0.0.1/conclave.tar.gz?signed", *PACKAGE[2:]),
 ])
 def test_bad_flags_make_no_token(cluster, flags):
     before = cluster.must("join-token", "ls")

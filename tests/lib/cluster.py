@@ -26,7 +26,7 @@ HTTP, LINK, PEERS = 5050, 5061, 5060
 PATIENT = ("--election-ms", "3000", "--segment-mb", "4")
 USUAL_ELECTIONS = ("--election-ms", "300")      # master flags for a test that is about elections
 os.environ.setdefault("CONCLAVE_RUN_DIR", str(TOP / "build" / "run-dir"))      # this host may belong to a real cluster
-os.environ.setdefault("CONCLAVE_INSTANCE_DATA", str(TOP / "build" / "no-instance-data"))     # or be a VM of a cloud
+os.environ.setdefault("CONCLAVE_INSTANCE_DATA", str(TOP / "tests" / "lib" / "no-cloud.json"))     # or be a VM of a cloud
 
 
 class Timeout(Exception):

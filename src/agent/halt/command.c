@@ -153,6 +153,9 @@ static int halt_in(int work_fd, int meta_fd, enum halt halt, struct err *err) {
     if (!by_agent) log_event(LOG_INFO, "tasks_stop", "no agent answers, so the next one reports the tasks' ends");
     int rc = tasks_stop(&(struct stop){.work_fd = work_fd, .halt = halt}, err); /* also what the agent does not know */
     if (request_fd >= 0) (void)close(request_fd);
+    if (rc == 0)
+        log_event(LOG_INFO, "tasks_stopped", "no task runs here any more%s",
+                  halt_ends_host(halt) ? "; the agent starts none until it is restarted" : "");
     return rc;
 }
 
@@ -169,6 +172,8 @@ int halt_run(const char *work, const char *id, bool shutdown, struct err *err) {
         rc = err_sys(err, errno, "opening the agent's directory %.150s/meta", work);
     else if (meta_fd >= 0 && (!id || directory_has_id(meta_fd, id)))
         rc = halt_in(work_fd, meta_fd, cause_find(shutdown), err);
+    else
+        log_event(LOG_INFO, "tasks_left_alone", "%.150s is not the directory of agent %.32s", work, id);
     if (meta_fd >= 0) (void)close(meta_fd);
     if (work_fd >= 0) (void)close(work_fd);
     return rc;

@@ -10,7 +10,7 @@
 static const struct {
     const char *code, *next;
 } lacks[ROOM_LACKS] = {
-    [ROOM_SHUTDOWN] = {"AGENT_HOST_SHUTS_DOWN", "nothing; its copies start elsewhere, or wait for their volumes"},
+    [ROOM_SHUTDOWN] = {"AGENT_HOST_SHUTS_DOWN", "nothing; but if the host stays on, restart its agent"},
     [ROOM_HALT] = {"AGENT_STOPS_TASKS", "nothing; it takes tasks again when the last one has ended"},
     [ROOM_DISK] = {"AGENT_DISK_FULL", "free space on the file system of its --work-dir"},
     [ROOM_TASKS] = {"AGENT_TASKS_MAX",

@@ -26,6 +26,18 @@ static int line_check(const char *flag, const char *text, struct err *err) {
                    "%s: conclave.conf cannot hold \" #\", a leading quote or #, or a space at either end", flag);
 }
 
+int agent_wishes_slip_check(const struct agent_wishes *wishes, struct err *err) {
+    static const char *const slips[][2] = {{"cpu", "cpus"}, {"memory", "mem"}, {"gpu", "gpus"}, {"port", "ports"}};
+    for (const char *at = wishes->resources; at && *at; at += strcspn(at, ";")) {
+        at += strspn(at, "; ");
+        size_t len = strcspn(at, ":(; ");
+        for (size_t i = 0; i < sizeof slips / sizeof *slips; i++)
+            if (strlen(slips[i][0]) == len && memcmp(at, slips[i][0], len) == 0)
+                return err_set(err, ERR_INVALID, "--resources: did you mean '%s' for '%s'?", slips[i][1], slips[i][0]);
+    }
+    return 0;
+}
+
 int agent_wishes_check(const struct agent_wishes *wishes, struct err *err) {
     const struct resources_host any = {.processors = 1, .memory_mb = 1024, .disk_mb = 1024};
     struct agent_config c = {0};

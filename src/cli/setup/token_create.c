@@ -23,6 +23,7 @@ static int order_check(const struct order *order, struct err *err) {
     if (order->wishes.ephemeral && !order->agent && !order->cloud_init)
         return err_set(err, ERR_INVALID, "a master cannot be ephemeral: add --agent or --cloud-init");
     int rc = order->cloud_init ? package_source_check(&order->package, err) : 0;
+    if (rc == 0) rc = agent_wishes_slip_check(&order->wishes, err);
     return rc ? rc : agent_wishes_check(&order->wishes, err);
 }
 
@@ -72,7 +73,7 @@ int join_token_create_main(int argc, char **argv) {
         {"cloud-init", FLAG_BOOL, &order.cloud_init, 0, 0, false, "",
          "print user data with which new VMs join as agents"},
         {"package-url", FLAG_STRING, &order.package.url, 1, 0, false, "URL", "where they get the .deb or .rpm"},
-        {"package-sha256", FLAG_STRING, &order.package.sha256, 1, 0, false, "HEX", "what that file's hash must be"},
+        {"package-sha256", FLAG_STRING, &order.package.sha256, 0, 0, false, "HEX", "what that file's hash must be"},
         AGENT_WISHES_FLAGS(order.wishes),
         {0}};
     Conclave__Join__Token *token = NULL;

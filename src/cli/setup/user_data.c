@@ -43,9 +43,12 @@ static const char *const script[] = {
     "        dpkg --configure -a",
     "        apt-get -q update",
     "        apt-get -qy -o DPkg::Lock::Timeout=300 install ./conclave.deb",
-    "    else",
+    "    elif [ \"$(od -An -N4 -tx1 package)\" = ' ed ab ee db' ]; then",
     "        ln -f package conclave.rpm",
     "        dnf -y install ./conclave.rpm",
+    "    else",
+    "        say \"$url is neither a .deb nor an .rpm: make new user data for one of those\"",
+    "        exit 1",
     "    fi",
     "}",
     "",
@@ -65,6 +68,12 @@ static const char *const script[] = {
     "rm -f \"$0\"",
 };
 
+static bool names_tarball(const char *url) {
+    static const char suffix[] = ".tar.gz";
+    size_t len = strcspn(url, "?#"), suffix_len = sizeof suffix - 1;
+    return len >= suffix_len && memcmp(url + len - suffix_len, suffix, suffix_len) == 0;
+}
+
 int package_source_check(const struct package_source *package, struct err *err) {
     const char *url = package->url, *sha256 = package->sha256;
     if (!url || !sha256)
@@ -72,6 +81,8 @@ int package_source_check(const struct package_source *package, struct err *err) 
     size_t scheme = !strncmp(url, "https://", 8) ? 8 : !strncmp(url, "http://", 7) ? 7 : 0;
     if (!scheme || !url[scheme] || text_has_control(url) || strchr(url, ' '))
         return err_set(err, ERR_INVALID, "--package-url: give an http:// or https:// address without spaces");
+    if (names_tarball(url))
+        return err_set(err, ERR_INVALID, "--package-url: user data cannot install the tarball; give the .deb or .rpm");
     if (strlen(sha256) != 64 || strspn(sha256, "0123456789abcdefABCDEF") != 64)
         return err_set(err, ERR_INVALID, "--package-sha256: give the 64 hexadecimal digits that sha256sum prints");
     return 0;

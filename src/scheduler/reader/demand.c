@@ -84,7 +84,7 @@ static void sum_add(struct sum *sum, const struct waiting *w) {
 }
 
 static bool is_empty(const struct state *state, const struct agent *agent) {
-    if (agent->status != AGENT_ACTIVE || agent_running_tasks(agent) > 0) return false;
+    if (agent->status != AGENT_ACTIVE || agent->shutdown_wall_ms || agent_running_tasks(agent) > 0) return false;
     const struct volume_list *volumes = state_volumes_of(state, agent);
     for (const struct volume *v = NULL; (v = neighbour_after(volumes, v));)
         if (v->phase != VOLUME_REMOVING && v->found != CONCLAVE__LOG__VOLUME_FOUND__CONDITION__MOVED) return false;
