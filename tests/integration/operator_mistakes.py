@@ -436,7 +436,7 @@ def without_a_majority_it_says_so(c: Cluster) -> None:
     for process, wanted in ((waiting, ""), (launched, "conclave task logs run-")):
         process.send_signal(signal.SIGINT)
         _, text = process.communicate(timeout=20)
-        check(process.returncode == INTERRUPTED and wanted in text and "30 s" not in text, f"{process.returncode}: {text}")
+        check(process.returncode == INTERRUPTED and wanted in text and "gave up" not in text, f"{process.returncode}: {text}")
     for node in c.masters[1:]:
         node.start()
     c.ready()
