@@ -186,9 +186,10 @@ def test_a_vanished_agent_leaves_but_not_while_the_masters_may_be_cut_off(cloud)
 def test_demand_has_only_what_a_new_machine_could_take(cloud):
     cloud.add()
     cloud.serve("web", "--cpus", "0.6", "--mem", "64", "--count", 3)
-    cloud.serve("large", "--cpus", "8", "--constraint", "node.attributes.zone==b")
     cloud.serve("pinned", "--cpus", "2", "--constraint", "node.hostname==a1")
+    cloud.serve("large", "--cpus", "8", "--constraint", "node.attributes.zone==b")
     cloud.until("a copy", cloud.running)
+    cloud.until("the slots are made", lambda: "large" in cloud.waiting())
     waiting = cloud.waiting()
     assert set(waiting) == {"web", "large"}
     assert (waiting["web"]["copies"], waiting["web"]["each"]["cpus"], waiting["web"]["like"]) == (2, 0.6, "a1")
