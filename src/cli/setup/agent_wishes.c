@@ -27,7 +27,7 @@ static int line_check(const char *flag, const char *text, struct err *err) {
 }
 
 int agent_wishes_slip_check(const struct agent_wishes *wishes, struct err *err) {
-    static const char *const slips[][2] = {{"cpu", "cpus"}, {"memory", "mem"}, {"gpu", "gpus"}, {"port", "ports"}};
+    static const char *const slips[][2] = {RESOURCES_SLIPS};
     for (const char *at = wishes->resources; at && *at; at += strcspn(at, ";")) {
         at += strspn(at, "; ");
         size_t len = strcspn(at, ":(; ");
