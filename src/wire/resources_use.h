@@ -9,10 +9,7 @@
 #define RESOURCES_AGENT_USUAL "cpus:4;mem:4096;disk:10000;ports:[31000-32000]" /* a small agent */
 
 /* Rows of a name that people type by mistake, and the one that they mean. */
-#define RESOURCES_SLIPS                                                                                                \
-    {"cpu", "cpus"}, {"memory", "mem"}, {"gpu", "gpus"}, {                                                             \
-        "port", "ports"                                                                                                \
-    }
+#define RESOURCES_SLIPS {"cpu", "cpus"}, {"memory", "mem"}, {"gpu", "gpus"}, {"port", "ports"},
 
 /* What a task's control group and its sandbox are held to. */
 struct resources_limits {
