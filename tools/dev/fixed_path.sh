@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # tools/dev/fixed_path.sh COMMAND [ARG...]: runs a command that finds this checkout at a short and plain path, such as
-# /mnt/conclave. Tests cover /run, /tmp and /var/tmp with mounts, run tasks as other users, put paths into shell commands
+# /srv/conclave. Tests cover /run, /tmp and /var/tmp with mounts, run tasks as other users, put paths into shell commands
 # and bind Unix sockets, whose paths have at most 107 bytes. None of that may depend on where the checkout is.
 #
 # The command gets a mount namespace, in which the checkout is also mounted below a directory that was empty. Its working
@@ -10,7 +10,7 @@ set -euo pipefail
 top=$(cd -P "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 
 empty=
-for candidate in /mnt /srv /media /opt /usr/local/src /usr/local/games; do
+for candidate in /srv /media /opt /usr/local/src /usr/local/games; do # not /mnt, which tests cover with volumes
     if [[ -d $candidate && ! -L $candidate && -z $(ls -A "$candidate" 2>&1) ]]; then
         empty=$candidate
         break
