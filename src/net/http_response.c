@@ -44,6 +44,9 @@ static const llhttp_settings_t settings = {.on_header_field = on_field,
 void http_response_init(struct http_response *r) {
     *r = (struct http_response){0};
     llhttp_init(&r->parser, HTTP_RESPONSE, &settings);
+#if LLHTTP_VERSION_MAJOR >= 9 /* Servers in scripts end their lines with LF alone, which older versions take anyway. */
+    llhttp_set_lenient_optional_cr_before_lf(&r->parser, 1);
+#endif
     r->parser.data = r;
 }
 
