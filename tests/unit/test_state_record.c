@@ -65,7 +65,9 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     agent->revoked = true;
     text_set(&agent->machine_id, "machine");
     text_set(&framework->principal, "somebody");
-    text_set(&((struct volume *)(uintptr_t)state_volume_next(w.state, 0))->failure, "The target is full");
+    struct volume *volume = (struct volume *)(uintptr_t)state_volume_next(w.state, 0);
+    text_set(&volume->failure, "The target is full");
+    volume->arrived = true;
     state_records(w.state, once, met);
     for (enum record_kind kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
         const struct record_field *fields = record_fields(kind);
