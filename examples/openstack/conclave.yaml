@@ -52,7 +52,7 @@ parameters:
     type: number
     default: 30
     description: How long new agents can join with the first user data.
-    constraints: [{range: {min: 1, max: 366}}]
+    constraints: [{range: {min: 1, max: 366}}, {modulo: {step: 1, offset: 0}}]
   renewed_user_data:
     type: string
     default: ''

@@ -83,7 +83,7 @@ static int number_read(const struct flag *f, const char *text, uint64_t *ret, st
 
 static int time_read(const struct flag *f, const char *text, uint64_t *ret, struct err *err) {
     uint64_t ms = 0;
-    if (!duration_parse(text, &ms)) return refuse(f, err, "'%.40s' is no duration such as 30s, 10m or 2h", text);
+    if (!duration_parse(text, &ms)) return refuse(f, err, "'%.40s' is no duration such as 30s, 10m, 2h or 7d", text);
     if (ms < f->min || (f->max && ms > f->max))
         return refuse(f, err, "%.40s is too %s", text, ms < f->min ? "short" : "long");
     *ret = ms;

@@ -112,6 +112,7 @@ def test_it_outlasts_bad_downloads_and_masters_that_are_away(cluster, server, tm
     ("--cloud-init", "--package-url", "http://h/\nruncmd:", *PACKAGE[2:]),
     ("--cloud-init", *PACKAGE, "--attributes", "a:b\nc:d"),
     ("--cloud-init", *PACKAGE, "--attributes", "rack"),
+    ("--cloud-init", *PACKAGE, "--attributes", "rack:r1,zone:a"),
     ("--cloud-init", *PACKAGE, "--attributes", "rack:row #1"),
     ("--cloud-init", *PACKAGE, "--attributes", "rack:r1 "),
     ("--cloud-init", *PACKAGE, "--resources", "cpus:many"),
@@ -135,6 +136,8 @@ def test_an_alarm_precedes_the_end_and_stands_until_the_token_is_revoked(cluster
     assert usual["expires_wall_ms"] - usual["warn_wall_ms"] == 7 * 86400000
     cluster.must("join-token", "create", "--agent", "--expires", "1s")
     assert alarms() == []
+    alarm_times = [line.split()[-1] for line in cluster.must("join-token", "ls").splitlines()]
+    assert alarm_times[-2].endswith("Z") and alarm_times[-1] == "-"
 
     short = json.loads(cluster.must("join-token", "create", "--cloud-init", *PACKAGE, "--expires", "2s", "--json"))
     assert short["expires_wall_ms"] - short["warn_wall_ms"] == 500

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
+#include <sys/wait.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -258,7 +258,7 @@ static void a_duration_has_a_unit(void **state) {
     assert_int_equal(flags_parse(table, 2, long_one, &rest, &err), ERR_INVALID);
     assert_string_equal(err.text, "--within: 2m is too long");
     assert_int_equal(flags_parse(table, 2, bare, &rest, &err), ERR_INVALID);
-    assert_string_equal(err.text, "--within: '10' is no duration such as 30s, 10m or 2h");
+    assert_string_equal(err.text, "--within: '10' is no duration such as 30s, 10m, 2h or 7d");
 }
 
 static void a_full_list_of_alarms_says_how_many_more_there_are(void **state) {
@@ -275,17 +275,20 @@ static void a_full_list_of_alarms_says_how_many_more_there_are(void **state) {
     assert_string_equal(alarms.items[ALARMS_MAX - 1].text, "6 more alarms stand than can be listed");
 }
 
+/* Another program sets the limit, because qemu-user ignores a process that limits its own address space. */
 static void the_memory_that_is_left_ends_at_the_nearest_bound(void **state) {
     (void)state;
-    struct rlimit before, small;
+    int status;
     assert_true(memory_left() > 0);
-    assert_int_equal(getrlimit(RLIMIT_AS, &before), 0);
-    small = before;
-    small.rlim_cur = 1u << 20; /* less than we have already */
-    assert_int_equal(setrlimit(RLIMIT_AS, &small), 0);
-    uint64_t left = memory_left();
-    assert_int_equal(setrlimit(RLIMIT_AS, &before), 0);
-    assert_int_equal(left, 0);
+    pid_t limited = fork();
+    if (limited == 0) {
+        char pid[16];
+        (void)snprintf(pid, sizeof pid, "%d", (int)getpid());
+        if (fork() == 0) _exit(execlp("prlimit", "prlimit", "--as=1048576", "--pid", pid, NULL)); /* less than it has */
+        _exit(wait(&status) > 0 && status == 0 && memory_left() == 0 ? 0 : 1);
+    }
+    assert_int_equal(waitpid(limited, &status, 0), limited);
+    assert_int_equal(status, 0);
 }
 
 static void numbers_are_read_strictly(void **state) {

@@ -38,6 +38,7 @@ static const struct column columns[] = {
     {"FOR", .field = "kind"},
     {"STATE", .field = "state"},
     {"EXPIRES", .field = "expires_wall_ms", .format = wall_text},
+    {"ALARM", .field = "warn_wall_ms", .format = wall_text}, /* only a token in user data has one */
     {0},
 };
 

@@ -35,6 +35,9 @@ int agent_wishes_slip_check(const struct agent_wishes *wishes, struct err *err) 
             if (strlen(slips[i][0]) == len && memcmp(at, slips[i][0], len) == 0)
                 return err_set(err, ERR_INVALID, "--resources: did you mean '%s' for '%s'?", slips[i][1], slips[i][0]);
     }
+    for (const char *at = wishes->attributes; at && (at = strchr(at, ',')); at++)
+        if (at[1 + strcspn(at + 1, ":;,")] == ':')
+            return err_set(err, ERR_INVALID, "--attributes: put ';' and not ',' before '%.40s'", at + 1);
     return 0;
 }
 

@@ -31,7 +31,7 @@ struct agent_wishes { /* NULL and false: not given */
 
 /* ERR_INVALID: an agent would not start with them, or the configuration file cannot hold them. */
 int agent_wishes_check(const struct agent_wishes *wishes, struct err *err);
-/* Refuses a name that is nearly that of a usual resource. An agent would offer it as a resource of its own. */
+/* Refuses what an agent would take, but nobody means: a misspelt usual resource, or attributes joined by commas. */
 int agent_wishes_slip_check(const struct agent_wishes *wishes, struct err *err);
 /* Appends them as words of a shell, each behind a space. */
 void agent_wishes_print(const struct agent_wishes *wishes, struct buf *ret);

@@ -66,6 +66,8 @@ def shell(system: System, options: argparse.Namespace, work: pathlib.Path) -> No
             result = guest.run(line, status=None)
             print(result.out, result.err, f"[status {result.status}]\n" if result.status else "", sep="", end="",
                   flush=True)
+    except AssertionError as stopped:
+        sys.exit(f"./dev hosts: {stopped}")
     finally:
         guest.cut_power()
 
