@@ -102,7 +102,10 @@ static void a_walk_rests_anywhere_and_finds_all(void **state) {
     paces = 0;
     uint64_t whole = usage();
     assert_true(whole > (uint64_t)4 * USAGE_STEP * 4096 && paces >= 4);
-    struct disk_walk *w = disk_walk_new(AT_FDCWD, directory, 65536);
+    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC); /* a walk crosses no mount, and /tmp may be one */
+    struct disk_walk *w = disk_walk_new(fd, ".", 65536);
+    assert_non_null(w);
+    (void)close(fd);
     unsigned rests = 0;
     while (!disk_walk_run(w, go_on, &rests))
         rests++;

@@ -18,6 +18,10 @@ ctest_area() {
     return "$code"
 }
 
+if [ "$1" = asan-clusters ]; then # Neither a root of Debian 12 nor a test's namespace can fetch it.
+    CONCLAVE_PROMTOOL=$(bash tools/dev/promtool.sh)
+    export CONCLAVE_PROMTOOL
+fi
 [[ $1 != @(asan|asan-clusters) ]] || rerun_in_bookworm "$@" # for its clang
 area=$1
 shift

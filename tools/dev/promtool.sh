@@ -5,7 +5,7 @@
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
-tool=$cache/promtool-$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
+tool=${CONCLAVE_PROMTOOL:-$cache/promtool-$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)}
 
 mkdir -p "$cache"
 exec 9>"$tool.lock"
