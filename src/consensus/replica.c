@@ -89,6 +89,7 @@ static void measure_slice(struct replica *r) {
     bool first = r->turn_cpu_us == 0;
     r->turn_cpu_us = now;
     if (first) return;
+    r->slices++;
     if (slice > r->slice_max_us) r->slice_max_us = slice;
     if (slice > 10000) r->slices_over_10ms++;
     snapshots_note_slice(&r->snapshots, slice);

@@ -80,7 +80,8 @@ struct replica {
 
     /* The turn. */
     uv_check_t check;
-    uint64_t turn_cpu_us;                    /* CPU time of the thread when the last turn began */
+    uint64_t turn_cpu_us; /* CPU time of the thread when the last turn began */
+    uint64_t slices;
     uint64_t slice_max_us, slices_over_10ms; /* CPU time from one turn to the next: the longest, and how many */
     struct guard_view known_view;            /* what the application knows */
     uint64_t leader_ms;                      /* since when this leader is known; 0: none is */

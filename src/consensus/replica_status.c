@@ -102,6 +102,7 @@ void replica_counters(struct replica *r, void (*cb)(void *ctx, const char *name,
 #define TELL(name, why) cb(ctx, "guard_" #name, guard->name);
     GUARD_COUNTERS(TELL)
 #undef TELL
+    cb(ctx, "loop_slices", r->slices);
     cb(ctx, "loop_slice_max_us", r->slice_max_us);
     cb(ctx, "loop_slices_over_10ms", r->slices_over_10ms);
     if (!r->local.peers) return;

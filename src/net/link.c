@@ -47,11 +47,13 @@ void link_options_default(struct link_options *options) {
 /* When uv has released everything, on_close is called and the memory is freed. */
 static void link_finish(struct link *link) {
     if (link->state != LINK_CLOSING || link->stream_exists || link->resolving || !link->timer_closed) return;
+    if (link->channels && !link_carrier_done(link)) return;
     struct net *net = link->net;
     net_task_cancel(&link->task);
     net_task_cancel(&link->watch);
     if (link->callbacks.on_close) link->callbacks.on_close(link->ctx, link, link->reason, &link->err);
     if (link->server) link_server_gone(link->server, link);
+    if (link->carrier) link_channel_gone(link);
     uv_freeaddrinfo(link->addresses);
     tls_conn_free(link->tls);
     buf_done(&link->tls_out);
@@ -65,9 +67,10 @@ static void link_finish(struct link *link) {
 }
 
 static void on_timer_closed(uv_handle_t *handle) {
-    struct link *link = handle->data;
+    struct link *link = handle->data, *carrier = link->carrier;
     link->timer_closed = true;
     link_finish(link);
+    if (carrier) link_finish(carrier); /* it waits for its last channel */
 }
 
 void link_end(struct link *link, enum link_reason reason, const struct err *err) {
@@ -81,6 +84,8 @@ void link_end(struct link *link, enum link_reason reason, const struct err *err)
     uv_close((uv_handle_t *)&link->timer, on_timer_closed);
     if (link->stream_exists && !uv_is_closing((uv_handle_t *)&link->stream.tcp)) net_stream_close(&link->stream);
     if (link->resolving) (void)uv_cancel((uv_req_t *)&link->resolve);
+    if (link->carrier) link_channel_ending(link);
+    if (link->channels) link_carrier_ending(link);
 }
 
 void link_end_text(struct link *link, enum link_reason reason, int code, const char *what) {
@@ -116,6 +121,7 @@ void link_end_uv(struct link *link, int status) {
 static void link_run(struct net_task *task) {
     struct link *link = QUEUE_ENTRY(task, struct link, task);
     CHECK_MAGIC(link, LINK_OBJECT_MAGIC);
+    if (link->carrier) link_channel_run(link);
     link_flush(link);
     if (link->state != LINK_OPEN || !link->writable_due) return;
     if (link->lanes[LINK_CONTROL].bytes > link->options.control_bytes_max / 2) return;
@@ -124,8 +130,7 @@ static void link_run(struct net_task *task) {
     if (link->callbacks.on_writable) link->callbacks.on_writable(link->ctx, link);
 }
 
-/* Room for a frame of `len` bytes with `body` behind it; *ret_at is where it begins. */
-static int frame_room(struct link *link, enum link_lane lane, size_t len, struct link_body *body, uint8_t **ret_at) {
+int link_frame_room(struct link *link, enum link_lane lane, size_t len, struct link_body *body, uint8_t **ret_at) {
     CHECK_MAGIC(link, LINK_OBJECT_MAGIC);
     if (link->state != LINK_OPEN) return ERR_CLOSED;
     size_t max = link->options.frame_bytes_max, total = len + (body ? body->len : 0);
@@ -148,7 +153,8 @@ int link_send(struct link *link, enum link_lane lane, uint16_t type, const void 
               size_t b_len) {
     uint8_t *at;
     if (a_len > SIZE_MAX / 4 || b_len > SIZE_MAX / 4) return ERR_LIMIT;
-    int rc = frame_room(link, lane, LINK_HEADER_BYTES + a_len + b_len, NULL, &at);
+    if (link->carrier) return link_channel_send(link, lane, type, a, a_len, b, b_len);
+    int rc = link_frame_room(link, lane, LINK_HEADER_BYTES + a_len + b_len, NULL, &at);
     if (rc != 0) return rc;
     link_frame_header(at, lane == LINK_CONTROL ? LINK_FLAG_CONTROL : 0, type, a, a_len, b, b_len);
     if (a_len) memcpy(at + LINK_HEADER_BYTES, a, a_len);
@@ -160,7 +166,8 @@ int link_send_body(struct link *link, enum link_lane lane, uint16_t type, const 
                    struct link_body *body) {
     uint8_t *at;
     if (head_len > SIZE_MAX / 4) return ERR_LIMIT;
-    int rc = frame_room(link, lane, LINK_HEADER_BYTES + head_len, body, &at);
+    CHECK(!link->carrier);
+    int rc = link_frame_room(link, lane, LINK_HEADER_BYTES + head_len, body, &at);
     if (rc != 0) return rc;
     link_frame_header_body(at, lane == LINK_CONTROL ? LINK_FLAG_CONTROL : 0, type, head, head_len, body);
     if (head_len) memcpy(at + LINK_HEADER_BYTES, head, head_len);
@@ -250,6 +257,8 @@ void link_ready(struct link *link) {
     if (handshake && !(link->server && link->options.establish_timeout_ms)) establish_timer_start(link);
     if (link->server)
         link_server_ready(link->server, link);
+    else if (link->channels)
+        link_carrier_ready(link);
     else if (link->callbacks.on_open)
         link->callbacks.on_open(link->ctx, link);
 }
@@ -353,7 +362,7 @@ struct link *link_new(struct net *net, const struct link_options *options) {
     net_task_init(&link->task, link_run);
     net_task_init(&link->watch, on_watch);
     link_decoder_init(&link->decoder, link->options.frame_bytes_max_new);
-    link_lane_init(&link->lanes[LINK_CONTROL]); /* both bounded by frame_room */
+    link_lane_init(&link->lanes[LINK_CONTROL]); /* both bounded by link_frame_room */
     link_lane_init(&link->lanes[LINK_BULK]);
     link_lane_init(&link->flight);
     buf_init(&link->tls_out, SIZE_MAX / 2); /* one batch, and answers of at most TLS_OUTPUT_BYTES */
@@ -404,6 +413,7 @@ struct link *link_connect(struct net *net, const struct address *address, const 
 
 size_t link_backlog(const struct link *link) {
     CHECK_MAGIC(link, LINK_OBJECT_MAGIC);
+    if (link->carrier) link = link->carrier;
     size_t in_flight = link->state == LINK_OPEN ? net_stream_in_flight(&link->stream) : 0;
     return link->lanes[LINK_CONTROL].bytes + link->lanes[LINK_BULK].bytes + link->tls_out.len + in_flight;
 }
@@ -415,6 +425,7 @@ bool link_is_connecting(const struct link *link) {
 
 const struct tls_identity *link_identity(const struct link *link) {
     CHECK_MAGIC(link, LINK_OBJECT_MAGIC);
+    if (link->carrier) link = link->carrier;
     return link->tls && tls_conn_ready(link->tls) ? tls_conn_peer(link->tls) : NULL;
 }
 

@@ -24,8 +24,11 @@ struct link {
     bool timer_closed;
     unsigned cut; /* mask of enum net_cut */
     struct net *net;
-    struct link_server *server; /* NULL when we connected */
-    struct queue queue;         /* in server->links */
+    struct link_server *server;     /* NULL when we connected */
+    struct queue queue;             /* in server->links, or among the channels of its carrier */
+    struct link *carrier;           /* of a channel (link_channel.h), which has no stream; else NULL */
+    uint32_t channel;               /* its number there */
+    struct link_channels *channels; /* of a carrier; else NULL */
     struct link_options options;
     struct link_callbacks callbacks;
     void *ctx;
@@ -62,6 +65,8 @@ void link_end(struct link *link, enum link_reason reason, const struct err *err)
 void link_end_text(struct link *link, enum link_reason reason, int code, const char *what);
 void link_end_uv(struct link *link, int status);
 extern const struct net_stream_events link_stream_events;
+/* Makes room for a frame of `len` bytes with `body` behind it; *ret_at is where it begins. Errors as link_send. */
+int link_frame_room(struct link *link, enum link_lane lane, size_t len, struct link_body *body, uint8_t **ret_at);
 
 /* link_bytes.c */
 /* Everything received passes here. */
@@ -73,6 +78,23 @@ void link_flush(struct link *link);
 /* The stream has written what was in flight. */
 void link_flight_done(struct link *link);
 
+/* link_channel.c */
+/* Whether a frame that was received is for link_carrier_frame. */
+bool link_carries(const struct link *link, uint16_t type);
+void link_carrier_frame(struct link *carrier, uint16_t type, const uint8_t *payload, size_t len);
+/* A carrier that we have dialled is open; a carrier is closing. */
+void link_carrier_ready(struct link *carrier);
+void link_carrier_ending(struct link *carrier);
+/* Frees what a closed carrier has for its channels. False: some have not gone yet. */
+bool link_carrier_done(struct link *carrier);
+/* A channel's task; its link_send; it is closing; it is gone. */
+void link_channel_run(struct link *channel);
+int link_channel_send(struct link *channel, enum link_lane lane, uint16_t type, const void *a, size_t a_len,
+                      const void *b, size_t b_len);
+void link_channel_ending(struct link *channel);
+void link_channel_gone(struct link *channel);
+
+bool link_server_takes_channels(const struct link_server *server);
 /* The server's part: an accepted link is ready; has failed before that; is established; is closing; is gone. */
 void link_server_ready(struct link_server *server, struct link *link);
 void link_server_failed(struct link_server *server, const struct link *link, const struct err *err);

@@ -25,9 +25,8 @@ struct link_server {
 };
 
 void link_server_options_default(struct link_server_options *options) {
+    *options = (struct link_server_options){.links_max = 16384, .pending_max = 1024};
     link_options_default(&options->link);
-    options->links_max = 16384;
-    options->pending_max = 1024;
 }
 
 static void server_done(struct net_task *task) {
@@ -69,6 +68,10 @@ static void server_accept(struct link_server *server) {
     }
     link->cut = net_filter_ask(server->net, link->peer.host);
     link_opened(link);
+}
+
+bool link_server_takes_channels(const struct link_server *server) {
+    return server->options.channels;
 }
 
 void link_server_ready(struct link_server *server, struct link *link) {

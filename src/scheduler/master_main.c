@@ -35,7 +35,7 @@ struct master_flags {
     const char *ca_key;
     uint64_t certificate_ms;
     struct log_options log;
-    bool chaos, reinstall, skip_hold, hold_ends, join, open;
+    bool chaos, shared_links, reinstall, skip_hold, hold_ends, join, open;
 };
 
 static int listen_address(const char *host, uint64_t port, const char *what, struct address *ret, struct err *err) {
@@ -102,6 +102,7 @@ static int config_make(const struct master_flags *f, struct master_config *ret, 
     if (f->ca_key && tls_cert_renewable(&f->tls, err)) return err_wrap(err, "--tls-ca-key");
     ret->webui_dir = f->webui_dir;
     ret->chaos = f->chaos;
+    ret->shared_links = f->shared_links;
     ret->run_dir = f->run_dir;
     ret->zk_path = f->zk_path;
     if (!zk_directory_valid(f->zk_path))
@@ -192,6 +193,7 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
          "apply again what has ended the program twice, instead of holding"},
         {"exit-on-hold", FLAG_BOOL, &f.hold_ends, 0, 0, false, "", "end with 4 instead of holding"},
         {"chaos", FLAG_BOOL, &f.chaos, 0, 0, false, "", "allow fault commands (for tests)"},
+        {"shared-links", FLAG_BOOL, &f.shared_links, 0, 0, false, "", "let many agents use one connection (for tests)"},
         LOG_FLAGS(f.log),
         {0},
     };

@@ -283,7 +283,7 @@ static void pong_send(struct conn *c, const Conclave__Link__Ping *ping) {
     Conclave__Link__HostUse told = CONCLAVE__LINK__HOST_USE__INIT;
     struct host_use use;
     pong.sent_ms = ping->sent_ms;
-    if (!c->watch && m->options.measure && m->options.measure(&m->meter, &use)) {
+    if (!c->watch && m->options.measure && m->options.measure(m->options.ctx, &m->meter, &use)) {
         told.cpu_milli = (uint32_t)use.cpu_milli;
         told.processors = (uint32_t)use.processors;
         told.mem_used_mb = (uint32_t)use.mem_used_mb;

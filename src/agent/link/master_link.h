@@ -39,7 +39,7 @@ struct master_link_options {
     /* Appends a packed Condition, which follows each Hello of the main link. */
     int (*make_condition)(void *ctx, struct buf *ret);
     /* Measures the host for each Pong. NULL: the leader is not told. */
-    bool (*measure)(struct host_meter *meter, struct host_use *ret);
+    bool (*measure)(void *ctx, struct host_meter *meter, struct host_use *ret);
     void (*on_welcome)(void *ctx); /* a leader has us; its fence is on disk */
     void (*on_lost)(void *ctx);    /* and not any more */
     /* The cluster's feature level, before on_welcome and when it is raised. NULL: nobody wants to know. */

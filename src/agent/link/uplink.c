@@ -36,6 +36,11 @@ static int make_condition(void *ctx, struct buf *ret) {
     return condition_make(u->options.profile, u->engine, ret);
 }
 
+static bool measure(void *ctx, struct host_meter *meter, struct host_use *ret) {
+    const struct uplink *u = ctx;
+    return u->options.measure && u->options.measure(meter, ret);
+}
+
 static void on_welcome(void *ctx) {
     struct uplink *u = ctx;
     const struct fence *fence = &u->options.store->fence;
@@ -137,7 +142,7 @@ int uplink_connect(struct uplink *u, struct engine *engine, struct volumes *volu
         .cluster_id = o->profile->cluster_id,
         .make_hello = make_hello,
         .make_condition = make_condition,
-        .measure = o->measure,
+        .measure = measure,
         .on_welcome = on_welcome,
         .on_lost = on_lost,
         .on_level = on_level,

@@ -397,7 +397,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     if (!a) return err_set(err, ERR_NOMEM, "out of memory");
     a->lead = lead;
     a->issuer = given->issuer;
-    a->links_max = given->links_max;
+    a->links_max = lead->config->shared_links ? SHARES_LINKS_MAX : given->links_max;
     queue_init(&a->links);
     queue_init(&a->due);
     slab_init(&a->soft, sizeof(struct agent_soft));
@@ -409,6 +409,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     options.link.tls = given->tls;
     options.link.tls_peer.role = TLS_AGENT;
     options.on_failed = on_failed;
+    options.channels = lead->config->shared_links;
     int rc = link_server_open(given->net, given->listen, &options, on_accept, a, &a->server, err);
     if (rc) {
         free(a);

@@ -36,6 +36,9 @@ void agents_use_set(struct agents *a, const struct agent_link *l, struct host_us
     a->use_sum.mem_used_mb += use.mem_used_mb - old->mem_used_mb;
     a->use_sum.mem_mb += use.mem_mb - old->mem_mb;
     *old = use;
+    const struct leader_listener *listener = &a->lead->listener;
+    if (use.processors && a->lead->current && listener->on_agent_measured)
+        listener->on_agent_measured(listener->ctx, l->agent);
 }
 
 struct host_use agents_use(const struct agents *a, uint32_t agent) {

@@ -73,6 +73,8 @@ static void metrics_latencies(const struct metrics *m, struct replica *replica) 
 /* The state thread must never work for long at once: nothing else happens meanwhile, heartbeats neither. */
 static void metrics_loop(void *ctx, const char *name, uint64_t value) {
     const struct metrics *m = ctx;
+    if (!strcmp(name, "loop_slices"))
+        put(m, "conclave_loop_turns_total", NULL, "counter", "turns of the state thread", (double)value);
     if (!strcmp(name, "loop_slice_max_us"))
         put(m, "conclave_loop_cpu_max_seconds", NULL, "gauge", "most CPU time that the state thread took in one turn",
             (double)value / 1e6);

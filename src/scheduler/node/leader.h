@@ -46,6 +46,7 @@ struct master_config { /* of the process, for its life */
     uint64_t archive_keep_ms, archive_bytes; /* bounds of the archive; 0 bytes: it is never touched */
     uint64_t level;                          /* feature level of a new cluster; 0: the newest that this program knows */
     bool chaos;                              /* fault commands allowed */
+    bool shared_links;                       /* many agents may use one connection */
     const char *run_dir;                     /* for master_run.c: net/host_file.h */
 };
 
@@ -58,6 +59,7 @@ struct leader_listener {
     void (*on_framework_gone)(void *ctx, uint32_t framework); /* its stream has ended */
     void (*on_agent_ready)(void *ctx, uint32_t agent);        /* it is welcome, or has room for tasks again */
     void (*on_agent_away)(void *ctx, uint32_t agent);         /* its link has ended, or it can start no task now */
+    void (*on_agent_measured)(void *ctx, uint32_t agent);     /* agents_use has news of it; may be NULL */
 };
 
 /* All code may read these fields. Only leader.c changes them, except for those that master.c sets at the start. */

@@ -14,7 +14,7 @@
 
 #define SHARES_LEAST     176u /* with fewer descriptors a master does not start */
 #define SHARES_HTTP_MAX  16384u
-#define SHARES_LINKS_MAX 20000u
+#define SHARES_LINKS_MAX 262144u /* two links for each agent that the state can hold, and some that are ending */
 #define SHARES_ZK_MAX    512u
 
 struct shares {
