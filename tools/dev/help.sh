@@ -32,6 +32,7 @@ cat <<'TEXT'
   ./dev containers NAME       crash_matrix (resumable), or figures: the start of images and the cost of hostile tasks
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page, volume; on this machine's disk
   ./dev bench nomad           start, memory and failover beside Nomad; headline: the README's five figures, in about six minutes
+  ./dev scale NAME...         real masters with emulated agents and frameworks: fairness, placement, cost, 50,000 agents (--help)
   ./dev bare [OPTION...]      the two commands again, in a bare Debian 12; --suite trixie: 13; --up-only, --all: no tests, all tests;
                               --keep, --enter ROOT [COMMAND]: look around in it; --cache DIRECTORY: keep downloads and a ccache
   ./dev clean                 remove build/

@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 # tools/dev/release.sh COMMIT: prints the path of the program of a released commit (docs/FORMATS.md lists them). The
 # first call builds it from this repository's history, which takes about a minute; after that it is kept in
-# build/releases/COMMIT.
+# build/releases/COMMIT. With --optimised after COMMIT it is compiled as users got it, for figures.
 set -euo pipefail
 CONCLAVE_TOP=${CONCLAVE_TOP:-$(cd -P "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)}
 cd "$CONCLAVE_TOP"
 source tools/dev/lib.sh
 
-[[ $# -eq 1 && $1 =~ ^[0-9a-f]{7,40}$ ]] || usage_error "release.sh takes the hash of one commit, such as e321a4b"
+[[ ($# -eq 1 || ${2:-} == --optimised) && $1 =~ ^[0-9a-f]{7,40}$ ]] || usage_error "release.sh takes the hash of one commit, such as e321a4b"
 commit=$1
-kept=$CONCLAVE_TOP/build/releases/$commit
+kept=$CONCLAVE_TOP/build/releases/$commit${2:+-optimised}
+level=-O1
+[ $# -eq 1 ] || level=-O2
 
 mkdir -p "$kept"
 exec 9>"$kept/lock"
@@ -30,7 +32,7 @@ if [ ! -x "$kept/conclave" ]; then
     git archive "$commit" | tar -x -C "$work"
     # -O1 without debug information compiles fastest of what is still quick enough to run under load.
     if ! { cmake -S "$work" -B "$work/build/out" -G Ninja -DCONCLAVE_TESTS=OFF -DCMAKE_BUILD_TYPE=Release \
-        -DCMAKE_C_FLAGS_RELEASE='-O1 -DNDEBUG' && cmake --build "$work/build/out" --target conclave --parallel "$jobs"; } \
+        -DCMAKE_C_FLAGS_RELEASE="$level -DNDEBUG" && cmake --build "$work/build/out" --target conclave --parallel "$jobs"; } \
         >"$kept/build.log" 2>&1; then
         tail -n 40 "$kept/build.log" >&2
         die "building the release $commit failed; the whole output is in ${kept#"$CONCLAVE_TOP"/}/build.log"

@@ -1,0 +1,240 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Real masters of some program on loopback, with the emulators that play their agents and frameworks."""
+
+import collections
+import dataclasses
+import json
+import math
+import os
+import pathlib
+import shutil
+import statistics
+import subprocess
+import tempfile
+import time
+
+from cluster import Cluster, Node, request, wait_until
+from run_cli import ANY, BINARY, TOP, run_cli
+
+EMULATOR = os.environ.get("CONCLAVE_EMULATOR") or str(TOP / "build" / "dev" / "tests" / "scale" / "emulator")
+CPUS = 16
+MEMORY_MB = 64000
+MACHINE = f"cpus:{CPUS};mem:{MEMORY_MB};disk:100000;ports:[31000-32000]"
+LINKS_A_PROCESS = 5000  # an agent has two connections, and for a moment more
+AT_ONCE = 500  # agents or frameworks that are started together
+
+
+class Failed(Exception):
+    """An experiment could not be carried out. The text says why."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Setup:
+    program: str = BINARY
+    masters: int = 3
+    election_ms: int | None = None  # None: the program's default
+    per_link: int = 1
+    tls: bool = False
+    seed: int = 1
+    where: pathlib.Path = TOP / "build" / "scale"
+    keep: bool = False  # the directory with the masters' logs stays
+
+
+class Emulator:
+    """One process of tests/scale/emulator."""
+
+    def __init__(self, words: list, log: pathlib.Path):
+        self._log = log
+        with log.open("ab") as errors:
+            self._process = subprocess.Popen(
+                [EMULATOR, *words], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True
+            )
+        self.pid = self._process.pid
+
+    def order(self, name: str, **flags) -> dict:
+        words = [name, *(f"--{key.replace('_', '-')}={str(value)}" for key, value in flags.items())]
+        try:
+            print("\t".join(words), file=self._process.stdin, flush=True)
+            return json.loads(self._process.stdout.readline())
+        except (BrokenPipeError, ValueError) as error:
+            raise Failed(f"the emulator has ended: {self._log.read_text()[-300:].strip()}") from error
+
+    def stop(self) -> None:
+        self._process.kill()
+        self._process.wait()
+
+
+class Rig:
+    """A context that starts the masters and ends everything. Machine N is called eN, from e1 on."""
+
+    def __init__(self, setup: Setup):
+        self.setup = setup
+        setup.where.mkdir(parents=True, exist_ok=True)
+        self.where = pathlib.Path(tempfile.mkdtemp(prefix="run-", dir=setup.where))
+        flags = ["--run-dir", str(self.where / "run")]
+        flags += ["--election-ms", str(setup.election_ms)] if setup.election_ms else []
+        flags += ["--shared-links"] if setup.per_link > 1 else []
+        self.cluster = Cluster(
+            self.where / "cluster", setup.masters, agents=0, master_flags=tuple(flags), tls=setup.tls, patient=False
+        )
+        for master in self.cluster.masters:
+            master.arguments[0] = setup.program
+        self.agent_count = self.framework_count = 0
+        self.hosts: list[Emulator] = []  # of agents
+        self._of_frameworks: Emulator | None = None
+
+    def __enter__(self) -> "Rig":
+        try:
+            self.cluster.start()
+            self.cluster.ready(60)
+            self._of_frameworks = self._emulator()
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_) -> None:
+        for emulator in filter(None, [*self.hosts, self._of_frameworks]):
+            emulator.stop()
+        self.cluster.stop()
+        if not self.setup.keep:
+            shutil.rmtree(self.where, ignore_errors=True)
+
+    def _emulator(self) -> Emulator:
+        certificates = self.cluster.certificates
+        words = ["--masters", ",".join(master.host for master in self.cluster.masters)]
+        words += ["--per-link", str(self.setup.per_link), "--seed", str(self.setup.seed * 100 + len(self.hosts))]
+        return Emulator(words + (certificates.agent() if certificates else []), self.where / "emulator.log")
+
+    # ---- agents and frameworks ----
+
+    def add_agents(self, count: int) -> None:
+        """Returns when they are all welcome."""
+        room, wanted = LINKS_A_PROCESS * self.setup.per_link, self.agent_count + count
+        while self.agent_count < wanted:
+            if self.agent_count % room == 0:
+                self.hosts.append(self._emulator())
+            now = min(AT_ONCE, wanted - self.agent_count, room - self.agent_count % room)
+            self.hosts[-1].order("agents", first=self.agent_count + 1, count=now, resources=MACHINE)
+            self.agent_count += now
+            self.until(
+                f"{self.agent_count} agents are welcome", 120, lambda: self.count()["welcome"] == self.agent_count
+            )
+
+    def add_frameworks(self, count: int, **manner) -> None:
+        """`manner` has the flags of emulator/frameworks.c. Returns when they have all subscribed."""
+        for done in range(0, count, AT_ONCE):
+            self._of_frameworks.order("frameworks", count=min(AT_ONCE, count - done), **manner)
+            self.framework_count += min(AT_ONCE, count - done)
+            self.until(
+                "the frameworks have subscribed", 120, lambda: self.count()["subscribed"] == self.framework_count
+            )
+
+    def tell_agents(self, name: str, **flags) -> None:
+        for emulator in self.hosts:
+            emulator.order(name, **flags)
+
+    def churn(self, rate: int) -> None:
+        """From now on so many tasks finish in a second."""
+        for index, emulator in enumerate(self.hosts):
+            emulator.order("churn", rate=(rate + index) // len(self.hosts))
+
+    def count(self) -> dict:
+        """The counters of all emulators together. Times are the latest, in ms of time.monotonic."""
+        answers = [emulator.order("count") for emulator in [*self.hosts, self._of_frameworks]]
+        return {key: (max if key.endswith("_ms") else sum)(one[key] for one in answers) for key in answers[0]}
+
+    def tasks(self, role: str | None = None) -> list:
+        """What runs on the agents: id, host, role, framework, cpus."""
+        running = [task for emulator in self.hosts for task in emulator.order("tasks")["tasks"]]
+        return [task for task in running if role in (None, task["role"])]
+
+    def launches(self) -> dict:
+        """How many tasks each machine was given."""
+        return {host: n for emulator in self.hosts for host, n in emulator.order("tasks")["launches"].items()}
+
+    def tasks_by_host(self, role: str | None = None) -> list:
+        """How many tasks each machine has, the fullest first."""
+        counts = collections.Counter(task["host"] for task in self.tasks(role))
+        return sorted((counts[f"e{n + 1}"] for n in range(self.agent_count)), reverse=True)
+
+    def shares(self) -> list:
+        """Of each framework: alive, and offered_ms."""
+        return self._of_frameworks.order("shares")["frameworks"]
+
+    def share(self, role: str | None = None) -> float:
+        """The part of all cpus that the role's tasks have now."""
+        return sum(task["cpus"] for task in self.tasks(role)) / (self.agent_count * CPUS)
+
+    def mean_share(self, role: str, seconds: float) -> float:
+        return statistics.mean(self.share(role) for _ in moments(seconds))
+
+    # ---- the masters ----
+
+    def leader(self) -> Node:
+        return wait_until("a leader", 120, self.cluster.leader)
+
+    def get(self, path: str, master: Node | None = None) -> dict:
+        status, _, body = request((master or self.leader()).host, "GET", f"/conclave/v1/{path}", timeout=60)
+        if status != 200:
+            raise Failed(f"GET {path}: {status} {body.decode()}")
+        return json.loads(body)
+
+    def metrics(self, master: Node) -> dict:
+        lines = request(master.host, "GET", "/metrics", timeout=60)[2].decode().splitlines()
+        return {line.rpartition(" ")[0]: float(line.rpartition(" ")[2]) for line in lines if line[:1] not in ("#", "")}
+
+    def put_service(self, name: str, role: str = "*", copies: int | None = 1, cpus: float = 0, **keys) -> None:
+        """A service whose copies run for ever. Without `cpus` it states no size. A job has no `copies`."""
+        deploy = {} if copies is None else {"replicas": copies}
+        deploy |= {"resources": {"reservations": {"cpus": str(cpus), "memory": "256M"}}} if cpus else {}
+        spec = {"command": "serve", "x-role": role, **keys, "deploy": deploy | keys.get("deploy", {})}
+        path = f"/conclave/v1/services/{name}?role={role}"
+        status, _, body = request(self.leader().host, "PUT", path, json.dumps(spec), timeout=60)
+        if status != 200:
+            raise Failed(f"PUT {name}: {status} {body.decode()}")
+
+    def cli(self, *words, status: int | None = 0) -> subprocess.CompletedProcess:
+        done = run_cli(
+            *words, status=ANY, program=self.setup.program, variables={"CONCLAVE_MASTERS": self.cluster.http}
+        )
+        if status not in (ANY, done.returncode):
+            raise Failed(f"conclave {' '.join(words)}: {done.stderr.strip()}")
+        return done
+
+    # ---- waiting ----
+
+    def time_until(self, seconds: float, check, pause: float = 0.1) -> float:
+        """How long it took until check() was true; infinity if it was not within the time."""
+        begun = time.monotonic()
+        for _ in moments(seconds, pause):
+            if check():
+                return time.monotonic() - begun
+        return math.inf
+
+    def until(self, what: str, seconds: float, check) -> None:
+        if self.time_until(seconds, check, 0.05) == math.inf:
+            raise Failed(f"not within {seconds:.0f} s: {what}; the emulators count {self.count()}")
+
+
+def moments(seconds: float, pause: float = 0.25):
+    """Yields now, and then after each pause until the time is over."""
+    end = time.monotonic() + seconds
+    yield
+    while time.monotonic() < end:
+        time.sleep(pause)
+        yield
+
+
+def thread_cpu_us(pid: int) -> float:
+    """CPU time of a process's first thread, which in a master is the state thread."""
+    return int(pathlib.Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]) / 1000
+
+
+def process_cpu_us(pid: int) -> float:
+    return time.clock_gettime_ns(~pid << 3 | 2) / 1000  # what clock_getcpuclockid(3) gives
+
+
+def resident_mib(pid: int, key: str = "VmHWM") -> float:
+    """The most memory that a process has had, or with VmRSS what it has now."""
+    return int(pathlib.Path(f"/proc/{pid}/status").read_text().split(f"{key}:")[1].split()[0]) / 1024

@@ -1,0 +1,240 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a large cluster costs its leader. Hungry frameworks fill the machines with equal tasks, and replace each one
+that ends. CPU is that of the state thread, with what the kernel does for its sockets."""
+
+import dataclasses
+import http.client
+import math
+import statistics
+import threading
+import time
+
+from cluster import request
+from rig import CPUS, MEMORY_MB, Failed, Rig, Setup, process_cpu_us, resident_mib, thread_cpu_us
+from verdicts import Figure
+
+OVERVIEW = ("overview?limit=12", "machines?limit=12", "status")  # what the page's first screen reads
+
+
+@dataclasses.dataclass(frozen=True)
+class Size:
+    agents: int
+    tasks: int
+    frameworks: int
+    rate: int  # of tasks that end, a second
+    seconds: int  # for which they do
+
+    def tenth(self) -> "Size":
+        agents = max(self.agents // 10, 1)
+        tasks, frameworks = self.tasks // self.agents * agents, max(self.frameworks // 10, 1)
+        return dataclasses.replace(self, agents=agents, tasks=tasks, frameworks=frameworks)
+
+
+class Span:
+    """From its making to each question: what the leader has used, and what the emulators have counted."""
+
+    def __init__(self, rig: Rig):
+        self._rig, self._pid = rig, rig.leader().pid
+        self._counts, self._begun = rig.count(), time.monotonic()
+        self._thread, self._process = thread_cpu_us(self._pid), process_cpu_us(self._pid)
+
+    def seconds(self) -> float:
+        return time.monotonic() - self._begun
+
+    def cpu_us(self) -> float:
+        return thread_cpu_us(self._pid) - self._thread
+
+    def all_threads_us(self) -> float:
+        return process_cpu_us(self._pid) - self._process
+
+    def counted(self, key: str) -> int:
+        return self._rig.count()[key] - self._counts[key]
+
+
+def _settle(rig: Rig, tasks: int, seconds: float) -> None:
+    def settled() -> bool:
+        count = rig.count()
+        return count["running"] == tasks and count["unacknowledged"] == 0 and count["welcome"] == rig.agent_count
+
+    rig.until(f"{tasks} tasks run, and all updates are acknowledged", seconds, settled)
+
+
+def fill(rig: Rig, size: Size) -> dict:
+    """Agents, then tasks, then a time of rest. Returns costs in us; that of a launch includes the pings meanwhile."""
+    each = size.tasks // size.agents
+    joining = Span(rig)
+    rig.add_agents(size.agents)
+    costs = {"agent": joining.cpu_us() / size.agents}
+    filling = Span(rig)
+    rig.add_frameworks(size.frameworks, size=f"cpus:{CPUS * 1000 // each / 1000};mem:{MEMORY_MB // each}")
+    _settle(rig, size.tasks, 120 + size.tasks / 1000)
+    costs |= {"launch": filling.cpu_us() / size.tasks, "launches a second": size.tasks / filling.seconds()}
+    time.sleep(min(5, size.seconds))
+    resting = Span(rig)
+    time.sleep(min(30, size.seconds))
+    rest, whole = resting.cpu_us() / resting.seconds(), resting.all_threads_us() / resting.seconds()
+    return costs | {"rest": rest, "rest, all threads": whole}
+
+
+def _replace(rig: Rig, size: Size, seconds: float, rest_us: float) -> float:
+    """The cost of a task that ends and is replaced, without what the leader uses at rest."""
+    span = Span(rig)
+    rig.churn(size.rate)
+    time.sleep(seconds)
+    rig.churn(0)
+    _settle(rig, size.tasks, 120)
+    return (span.cpu_us() - rest_us * span.seconds()) / max(span.counted("finished"), 1)
+
+
+def kill_leader(rig: Rig, size: Size) -> dict:
+    """Tasks go on ending, so that the new leader has something to offer."""
+    rig.churn(size.rate)
+    time.sleep(1)
+    leader, before = rig.leader(), rig.count()
+    killed_ms = time.monotonic() * 1000
+    leader.kill()
+    leader.reap(60)
+
+    def back() -> bool:
+        count = rig.count()
+        left = count["links_lost"] - before["links_lost"] >= size.agents
+        return left and count["welcome"] == size.agents and count["first_offer_ms"] > killed_ms
+
+    rig.until("all agents are back, and an offer has come", 300, back)
+    after = rig.count()
+    rig.churn(0)
+    _settle(rig, size.tasks, 300)
+    leader = rig.leader()
+    rig.time_until(30, lambda: rig.metrics(leader)["conclave_tasks_live"] == size.tasks)
+    lost = (
+        abs(rig.metrics(leader)["conclave_tasks_live"] - size.tasks) + rig.count()["killed"] + rig.count()["tasks_lost"]
+    )
+    first, last = (after["first_offer_ms"] - killed_ms) / 1000, (after["last_welcome_ms"] - killed_ms) / 1000
+    return {"first offer": first, "all back": last, "lost": lost}
+
+
+def _one_turn(setup: Setup, size: Size) -> dict:
+    with Rig(setup) as rig:
+        costs = fill(rig, size)
+        costs["replace"] = _replace(rig, size, size.seconds, costs["rest"])
+        if rig.count()["streams_lost"]:
+            raise Failed("the leader has changed by itself; on a busy machine give a longer --election-ms")
+        return costs | kill_leader(rig, size)
+
+
+def cost(setup: Setup, size: Size, against: str, turns: int):
+    """10,000 agents, 100,000 tasks and 200 frameworks with one link an agent, in turns with another program."""
+    ours, theirs = [], []
+    for _ in range(turns):
+        theirs.append(_one_turn(dataclasses.replace(setup, program=against), size))
+        ours.append(_one_turn(setup, size))
+    for key, what, unit, scale, most, aim in (
+        ("rest", "CPU at rest", "% of a core", 1e-4, 1 / 2, None),
+        ("rest, all threads", "CPU at rest in all threads", "% of a core", 1e-4, None, None),
+        ("launch", "CPU for a launch", "us", 1, 2 / 3, 1 / 3),
+        ("launches a second", "launches a second", "", 1, None, None),
+        ("replace", "CPU for a replaced task", "us", 1, 1 / 8, 1 / 20),
+        ("first offer", "the first offer after a kill", "s", 1, 1 / 3, None),
+        ("all back", "all agents are back after", "s", 1, None, None),
+    ):
+        here, there = (statistics.median(turn[key] for turn in one) * scale for one in (ours, theirs))
+        yield Figure(what, here, unit)
+        yield Figure(f"{what}, the other program", there, unit)
+        if most:
+            yield Figure(f"{what}, ours over theirs", here / there if there > 0 else math.inf, most=most, aim=aim)
+    yield Figure("tasks that were lost", sum(turn["lost"] for turn in ours), most=0)
+
+
+class Readers:
+    """A context in which so many people a second open the page's overview at the leader."""
+
+    def __init__(self, host: str, count: int):
+        self._host, self._over = host, threading.Event()
+        self._threads = [threading.Thread(target=self._read, args=(n / count,), daemon=True) for n in range(count)]
+        self.seconds: list[float] = []  # that each took; infinity: it had no answer
+
+    def _read(self, delay: float) -> None:
+        while not self._over.wait(delay):
+            begun = time.monotonic()
+            try:
+                good = all(
+                    request(self._host, "GET", f"/conclave/v1/{path}", timeout=30)[0] == 200 for path in OVERVIEW
+                )
+            except (OSError, http.client.HTTPException):
+                good = False
+            self.seconds.append(time.monotonic() - begun if good else math.inf)
+            delay = max(0.0, begun + 1 - time.monotonic())
+
+    def __enter__(self) -> "Readers":
+        for thread in self._threads:
+            thread.start()
+        return self
+
+    def __exit__(self, *_) -> None:
+        self._over.set()
+        for thread in self._threads:
+            thread.join()
+
+
+def _turns(rig: Rig, when: str):
+    """Of the leader, since its start."""
+    metrics = rig.metrics(rig.leader())
+    long_turns = 1000 * metrics["conclave_loop_long_turns_total"] / metrics.get("conclave_loop_turns_total", math.nan)
+    yield Figure(f"turns over 10 ms, {when}", long_turns, "of 1,000", most=1)
+    yield Figure(f"the longest turn, {when}", 1000 * metrics["conclave_loop_cpu_max_seconds"], "ms", most=50)
+
+
+def _memory(rig: Rig) -> float:
+    return max(resident_mib(master.pid) for master in rig.cluster.masters if master.alive())
+
+
+def _failover_figures(failover: dict):
+    yield Figure("tasks lost with a killed leader", failover["lost"], most=0)
+    yield Figure("the first offer after the kill", failover["first offer"], "s", aim=1)
+    yield Figure("all agents are back after", failover["all back"], "s", aim=5)
+
+
+def huge(setup: Setup, size: Size, readers: int = 10):
+    """50,000 agents, 1,000,000 tasks and 2,000 frameworks, beside a tenth of all three."""
+    brief = min(size.seconds, 30)
+    with Rig(setup) as rig:
+        small = fill(rig, size.tenth())
+        small["replace"] = _replace(rig, size.tenth(), brief, small["rest"])
+    with Rig(setup) as rig:
+        leader = rig.leader()
+        term = rig.metrics(leader)["conclave_term"]
+        costs = fill(rig, size)
+        costs["replace"] = _replace(rig, size, brief, costs["rest"])
+        yield Figure("CPU at rest", costs["rest"] / 1e4, "% of a core")
+        yield Figure("launches a second", costs["launches a second"])
+        for key, what in ("agent", "a new agent"), ("launch", "a launch"), ("replace", "a replaced task"):
+            yield Figure(f"CPU for {what}", costs[key], "us")
+            yield Figure(f"CPU for {what}, over that at a tenth", costs[key] / small[key], most=2)
+        span = Span(rig)
+        with Readers(leader.host, readers) as reading:
+            _replace(rig, size, size.seconds, costs["rest"])
+        replaced = span.counted("launched") / size.seconds
+        yield Figure(f"tasks replaced in a second, for {size.seconds} s", replaced, least=0.95 * size.rate)
+        yield Figure("overviews read in a second", len(reading.seconds) / span.seconds(), least=0.9 * readers)
+        yield Figure("the slowest of them", max(reading.seconds), "s", most=30)
+        yield Figure("elections so far", rig.metrics(rig.leader())["conclave_term"] - term, most=0)
+        yield Figure("links of agents that were lost so far", rig.count()["links_lost"], most=0)
+        yield from _turns(rig, "first leader")
+        memory = _memory(rig)
+        yield from _failover_figures(kill_leader(rig, size))
+        yield from _turns(rig, "after the election")
+        yield Figure("the most memory that a master has had", max(memory, _memory(rig)), "MiB", most=2048, aim=1024)
+
+
+def links(setup: Setup, size: Size):
+    """14,000 agents, each with links of its own, and TLS."""
+    with Rig(setup) as rig:
+        costs = fill(rig, size)
+        yield Figure("CPU for a new agent, with its handshake", costs["agent"], "us")
+        yield Figure("CPU at rest", costs["rest"] / 1e4, "% of a core")
+        yield Figure("CPU for a launch", costs["launch"], "us")
+        yield Figure("CPU for a replaced task", _replace(rig, size, size.seconds, costs["rest"]), "us")
+        yield Figure("links of agents that were lost", rig.count()["links_lost"], most=0)
+        yield Figure("the most memory that a master has had", _memory(rig), "MiB")
+        yield from _failover_figures(kill_leader(rig, size))
+        yield from _turns(rig, "after the election")
