@@ -12,7 +12,7 @@
  *   closed(ctx)  the peer went away, or the connection was cut at a bound, before the application had finished
  *
  * Requests of one connection are handed out one at a time. A pipelined request is parsed only after the answer before
- * it is queued, so answers never change order.
+ * it is queued, so answers never change order. http_overlap.h has an exception, which keeps the order too.
  *
  * The server itself refuses what is malformed or too large, before the application sees it:
  *

@@ -37,10 +37,17 @@ static void exchange_uncount(struct http_exchange *x) {
     x->body_bytes_held = 0;
 }
 
-void http_exchange_release(struct http_exchange *x) {
+void http_exchange_drop_body(struct http_exchange *x) {
     exchange_uncount(x);
-    buf_done(&x->head);
     buf_done(&x->body);
+    x->request.body = (const uint8_t *)"";
+    x->request.body_len = 0;
+}
+
+void http_exchange_release(struct http_exchange *x) {
+    http_exchange_drop_body(x);
+    buf_done(&x->head);
+    buf_done(&x->behind);
     free(x->fields);
     x->fields = NULL;
     x->origin = NULL;
@@ -265,7 +272,11 @@ bool http_answer_write(struct buf *out, const struct http_shared *shared, const 
 /* The exchange is over; the connection goes on, or not. */
 static void exchange_end(struct http_exchange *x, enum http_phase next) {
     struct http_conn *c = x->conn;
-    if (c) {
+    if (c && !http_conn_answered(c, x)) next = PHASE_CUT;
+    if (c && x->owed) { /* a later request has the phase */
+        if (next != PHASE_IDLE) http_conn_set_phase(c, PHASE_CUT);
+        c->hooks->wake(c->ctx);
+    } else if (c) {
         CHECK(c->exchange == x);
         c->exchange = NULL;
         if (x->streaming) c->shared->stats.streams--;
@@ -277,8 +288,8 @@ static void exchange_end(struct http_exchange *x, enum http_phase next) {
 
 /* A 500 for what the application got wrong; false without memory. */
 static bool write_failure(struct http_exchange *x, bool keep_alive) {
-    struct http_conn *c = x->conn;
-    return !c->out.failed && http_answer_write(&c->out, c->shared, x, 500, NULL, 0, "", 0, keep_alive);
+    struct buf *out = http_conn_output(x->conn, x);
+    return !out->failed && http_answer_write(out, x->conn->shared, x, 500, NULL, 0, "", 0, keep_alive);
 }
 
 #define SHORT_ANSWER 4096u /* bytes: such are given whatever waits */
@@ -300,8 +311,9 @@ void http_reply(struct http_exchange *x, int status, const struct http_field *fi
         static const char text[] = "too many answers wait for their readers";
         status = 503, fields = again, field_n = 2, body = text, len = sizeof text - 1;
     }
-    if (c && c->phase == PHASE_ANSWER) {
-        bool ok = http_answer_write(&c->out, c->shared, x, status, fields, field_n, body, len, x->keep_alive) ||
+    if (c && (x->owed ? c->phase != PHASE_CUT : c->phase == PHASE_ANSWER)) {
+        bool ok = http_answer_write(http_conn_output(c, x), c->shared, x, status, fields, field_n, body, len,
+                                    x->keep_alive) ||
                   write_failure(x, x->keep_alive);
         if (!ok) next = PHASE_CUT;
         http_conn_count(c);
@@ -326,6 +338,7 @@ void http_stream_begin(struct http_exchange *x, int status, const struct http_fi
     CHECK_MAGIC(x, HTTP_EXCHANGE_MAGIC);
     CHECK(!x->streaming);
     struct http_conn *c = x->conn;
+    CHECK(!c || !http_conn_owes(c));
     x->chunked = x->minor > 0;
     if (!is_script(x, status, fields, field_n)) *x->script = '\0';
     if (c && c->phase == PHASE_ANSWER) {

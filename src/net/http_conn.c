@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/check.h"
+#include "net/http_overlap.h"
 
 #define OUT_PAUSE_BYTES       ((size_t)256 << 10) /* with this much to send, no further pipelined request is begun */
 #define BODY_FIRST_BYTES      ((size_t)64 << 10)  /* reserved at once for a declared body; more only as it arrives */
@@ -119,6 +120,7 @@ void http_conn_init(struct http_conn *c, struct http_shared *shared, const struc
                     const char *peer) {
     *c = (struct http_conn){.shared = shared, .hooks = hooks, .ctx = ctx, .phase = PHASE_IDLE};
     buf_init(&c->out, SIZE_MAX / 2); /* bounded by what appends: one reply, a stream's backlog, OUT_PAUSE_BYTES */
+    queue_init(&c->earlier);
     (void)snprintf(c->peer, sizeof c->peer, "%s", peer);
 }
 
@@ -131,6 +133,7 @@ void http_conn_count(struct http_conn *c) {
 void http_conn_done(struct http_conn *c) {
     c->shared->out_bytes -= c->out_counted;
     c->out_counted = 0;
+    http_conn_overlap_done(c);
     if (c->exchange) {
         struct http_exchange *x = c->exchange;
         c->exchange = NULL;
@@ -150,7 +153,7 @@ void http_conn_set_phase(struct http_conn *c, enum http_phase phase) {
 bool http_conn_takes_input(const struct http_conn *c) {
     switch (c->phase) {
     case PHASE_IDLE:
-        return c->out.len < OUT_PAUSE_BYTES;
+        return c->out.len < OUT_PAUSE_BYTES && c->owed <= HTTP_OVERLAP_MAX;
     case PHASE_HEAD:
     case PHASE_BODY:
     case PHASE_CLOSE:
@@ -158,7 +161,7 @@ bool http_conn_takes_input(const struct http_conn *c) {
     case PHASE_CUT:
         return true;
     case PHASE_ANSWER:
-        return c->exchange && c->exchange->piece;
+        return (c->exchange && c->exchange->piece) || (c->out.len < OUT_PAUSE_BYTES && http_conn_may_overlap(c));
     case PHASE_STREAM:
         break;
     }
@@ -174,7 +177,7 @@ void http_conn_refuse(struct http_conn *c, int status, const char *reason) {
     c->exchange = NULL;
     c->shared->stats.bad_requests++;
     size_t text_len = len < (int)sizeof text ? (size_t)len : sizeof text - 1;
-    bool ok = http_answer_write(&c->out, c->shared, &nobody, status, plain, 1, text, text_len, false);
+    bool ok = http_answer_write(http_conn_output(c, NULL), c->shared, &nobody, status, plain, 1, text, text_len, false);
     http_conn_set_phase(c, ok ? PHASE_LINGER : PHASE_CUT);
     c->hooks->wake(c->ctx);
 }
@@ -279,7 +282,8 @@ static void head_judge(struct http_conn *c, struct http_exchange *x) {
         (void)fault(c, 413, "body over the limit");
     if (expect && strcasecmp(expect, "100-continue") != 0) (void)fault(c, 417, "unknown expectation");
     if (c->fault_status == 0 && expect && !c->message_done && x->minor == 1) {
-        if (buf_append_str(&c->out, "HTTP/1.1 100 Continue\r\n\r\n")) (void)fault(c, 503, "out of memory");
+        if (buf_append_str(http_conn_output(c, NULL), "HTTP/1.1 100 Continue\r\n\r\n"))
+            (void)fault(c, 503, "out of memory");
         c->hooks->wake(c->ctx);
     }
 }
@@ -396,6 +400,7 @@ size_t http_conn_in(struct http_conn *c, const uint8_t *data, size_t len) {
     size_t taken = 0;
     while (taken < len && http_conn_takes_input(c)) {
         if (c->phase > PHASE_ANSWER) return len; /* nobody wants it any more */
+        if (c->phase == PHASE_ANSWER && c->exchange->overlapped) http_conn_overlap(c);
         if (c->phase == PHASE_IDLE) {
             http_scan_init(&c->scan);
             c->message_done = false;

@@ -47,6 +47,7 @@ struct http_shared {
     struct http_stats stats;
     size_t body_bytes; /* request bodies held now, all connections */
     size_t out_bytes;  /* output that waits for readers, likewise */
+    unsigned owed;     /* the sum of that of all connections */
     char date[32];     /* value of the Date header, or empty for none; the shell keeps it fresh */
     const char *fixed; /* header lines of every answer, each with CRLF before it, or NULL */
     /* Runs the task at the end of the turn; must work after the server has gone. */
@@ -74,6 +75,9 @@ struct http_conn {
     struct http_exchange *exchange; /* being read, answered or streamed, or NULL */
     struct buf out;                 /* to be sent; the shell takes from it */
     size_t out_counted;             /* in shared->out_bytes */
+    struct queue earlier;           /* exchanges that `exchange` overlaps (http_overlap.h), the oldest first */
+    unsigned owed;                  /* their answers, and those that wait behind them */
+    bool postponed;                 /* `exchange` is handed out when there are none */
     llhttp_t parser;
     struct http_scan scan;
     enum http_phase phase;
@@ -109,12 +113,27 @@ void http_conn_drained(struct http_conn *c);
 /* Output was added or taken: counts what waits now. */
 void http_conn_count(struct http_conn *c);
 
+/* http_overlap.c */
+static inline bool http_conn_owes(const struct http_conn *c) {
+    return c->owed > 0;
+}
+/* Hands out a postponed request if its time has come. Not from inside a call of the application. */
+void http_conn_resume(struct http_conn *c);
+/* In ANSWER: whether the next request may begin, and the step to IDLE that lets it. */
+bool http_conn_may_overlap(const struct http_conn *c);
+void http_conn_overlap(struct http_conn *c);
+/* Returns where the answer of `x` is written, or for NULL what follows all answers. */
+struct buf *http_conn_output(struct http_conn *c, const struct http_exchange *x);
+/* The answer of `x` is written, so what has waited behind it moves up. False: memory was short. */
+bool http_conn_answered(struct http_conn *c, struct http_exchange *x);
+void http_conn_overlap_done(struct http_conn *c);
+
 /* For http_answer.c. */
 void http_conn_set_phase(struct http_conn *c, enum http_phase phase);
 /* Answers `status` with a line of text, and lingers. The exchange, if any, must be one still being read. */
 void http_conn_refuse(struct http_conn *c, int status, const char *reason);
 
-/* A request and its answer; http_answer.c. Fields are private to http_conn.c and http_answer.c. */
+/* A request and its answer; http_answer.c. Fields are private to the files of a connection. */
 struct http_exchange {
     uint32_t magic;
     bool streaming;
@@ -138,6 +157,10 @@ struct http_exchange {
     void *drained_ctx;
     bool uploading; /* it is an upload (http_upload.h) whose body has not ended */
     bool watches_peer;
+    bool overlapped; /* the next request may begin */
+    unsigned owed;   /* 0 unless it is in conn->earlier; then its answer and those in `behind` */
+    struct queue on_earlier;
+    struct buf behind;
     http_upload_piece piece; /* not NULL: the connection takes input although it is in ANSWER */
     void *piece_ctx;
     void (*defer)(void *defer_ctx, struct net_task *task);
@@ -152,6 +175,7 @@ struct http_exchange *http_exchange_new(struct http_conn *c);
 void http_exchange_free(struct http_exchange *x);
 /* Frees the memory of the request, keeps the exchange. */
 void http_exchange_release(struct http_exchange *x);
+void http_exchange_drop_body(struct http_exchange *x);
 /* The connection has gone. */
 void http_exchange_detach(struct http_exchange *x);
 

@@ -15,6 +15,7 @@
 #include "base/queue.h"
 #include "net/handshake_gate.h"
 #include "net/http_conn.h"
+#include "net/http_overlap.h"
 #include "net/net_stream.h"
 #include "net/tls_conn.h"
 
@@ -43,6 +44,7 @@ struct http_server {
     struct address address;
     void (*handler)(void *ctx, const struct http_request *request);
     void *handler_ctx;
+    bool (*overlaps)(const struct http_request *request); /* may be NULL */
     uv_tcp_t listener;
     uv_pipe_t local;  /* the second listener, if there is one */
     bool local_waits; /* as accept_waits */
@@ -56,10 +58,11 @@ struct http_server {
     time_t date_s;     /* what shared.date says */
     bool accept_waits; /* a connection could not be taken for want of memory */
     bool closing;
-    unsigned handles;     /* of uv, not closed yet: listener, timer, sockets */
-    struct queue sockets; /* all that have not closed */
-    struct queue idle;    /* of those, the ones without a request under way; the longest so first */
-    struct queue half;    /* and the ones whose request is still coming; the longest so first */
+    unsigned handles;           /* of uv, not closed yet: listener, timer, sockets */
+    struct queue sockets;       /* all that have not closed */
+    struct queue idle;          /* of those, the ones without a request under way; the longest so first */
+    struct queue half;          /* and the ones whose request is still coming; the longest so first */
+    struct net_accepts accepts; /* of `listener` */
     struct net_task done_task;
     void (*done)(void *ctx);
     void *done_ctx;
@@ -180,7 +183,7 @@ static void on_shutdown(uv_shutdown_t *shutdown, int status) {
 /* What the phase asks for, once the output is on its way. */
 static void socket_settle(struct http_socket *sock) {
     struct http_conn *c = &sock->conn;
-    bool drained = c->out.len == 0 && !net_stream_sending(&sock->stream);
+    bool drained = c->out.len == 0 && !net_stream_sending(&sock->stream) && !http_conn_owes(c);
     if (sock->eof && sock->pending.len == 0 && c->phase <= PHASE_BODY) http_conn_eof(c);
     socket_touch(sock);
     if (drained && (c->phase == PHASE_CLOSE || c->phase == PHASE_LINGER)) socket_notify_end(sock);
@@ -205,6 +208,7 @@ static void socket_run(struct net_task *task) {
     struct http_socket *sock = QUEUE_ENTRY(task, struct http_socket, task);
     CHECK_MAGIC(sock, SOCKET_MAGIC);
     if (sock->closing) return;
+    http_conn_resume(&sock->conn);
     socket_feed_pending(sock);
     socket_flush(sock);
     http_conn_count(&sock->conn);
@@ -234,6 +238,10 @@ static void hook_request(void *ctx, const struct http_request *request) {
     if (sock->over && !is_kept(&server->shared.limits, request->path)) {
         server->shared.stats.refused++;
         http_reply_text(request->exchange, 503, FULL);
+        return;
+    }
+    if (http_request_overlaps(request) && !(server->overlaps && server->overlaps(request))) {
+        http_postpone(request->exchange);
         return;
     }
     request_describe(sock, &request->exchange->request);
@@ -386,7 +394,8 @@ static unsigned phase_limit_ms(const struct http_socket *sock) {
     if (socket_in_handshake(sock)) return limits->head_timeout_ms;
     switch (sock->conn.phase) {
     case PHASE_IDLE:
-        return sock->conn.out.len == 0 && !net_stream_sending(&sock->stream) ? limits->idle_timeout_ms : 0;
+        if (sock->conn.out.len || http_conn_owes(&sock->conn) || net_stream_sending(&sock->stream)) return 0;
+        return limits->idle_timeout_ms;
     case PHASE_HEAD:
         return limits->head_timeout_ms;
     case PHASE_BODY:
@@ -467,7 +476,8 @@ static void socket_open(struct http_socket *sock, bool refuse) {
 static void server_make_room(struct http_server *server) {
     for (struct queue *q = server->idle.next; q != &server->idle; q = q->next) {
         struct http_socket *sock = QUEUE_ENTRY(q, struct http_socket, idle);
-        bool owes = sock->conn.out.len > 0 || sock->pending.len > 0 || net_stream_sending(&sock->stream);
+        bool owes = sock->conn.out.len > 0 || http_conn_owes(&sock->conn) || sock->pending.len > 0 ||
+                    net_stream_sending(&sock->stream);
         if (owes && !socket_in_handshake(sock)) continue;
         server->shared.stats.idle_closed++;
         socket_close(sock);
@@ -499,6 +509,7 @@ static void server_accept(struct http_server *server, bool local) {
     sock->magic = SOCKET_MAGIC;
     sock->server = server;
     net_task_init(&sock->task, socket_run);
+    net_stream_pace(&sock->stream, &sock->task);
     queue_init(&sock->queue);
     queue_init(&sock->idle);
     queue_init(&sock->at_gate);
@@ -519,7 +530,14 @@ static void server_accept(struct http_server *server, bool local) {
 static void on_connection(uv_stream_t *listener, int status) {
     struct http_server *server = listener->data;
     CHECK_MAGIC(server, SERVER_MAGIC);
-    if (status == 0 && !server->closing) server_accept(server, listener == (uv_stream_t *)&server->local);
+    bool local = listener == (uv_stream_t *)&server->local;
+    if (status || server->closing) return;
+    if (local || net_accepts_allow(server->net, &server->accepts)) server_accept(server, local);
+}
+
+static void on_accepts_due(struct net_task *task) {
+    struct http_server *server = QUEUE_ENTRY(task, struct http_server, accepts.task);
+    if (net_accepts_due(&server->accepts)) server_accept(server, false);
 }
 
 static void server_done(struct net_task *task) {
@@ -577,6 +595,7 @@ int http_server_open(struct net *net, const struct address *address, const struc
     queue_init(&server->handshakes);
     handshake_gate_init(&server->gate);
     net_task_init(&server->done_task, server_done);
+    net_task_init(&server->accepts.task, on_accepts_due);
     server->listener.data = server->local.data = server->gate_timer.data = server->sweep.data = server;
     CHECK(uv_timer_init(net_loop(net), &server->sweep) == 0);
     CHECK(uv_tcp_init(net_loop(net), &server->listener) == 0);
@@ -596,6 +615,10 @@ int http_server_open(struct net *net, const struct address *address, const struc
 void http_server_take_uploads(struct http_server *server, const char *type, http_upload_ready ready) {
     server->shared.upload_type = type;
     server->shared.upload_ready = ready;
+}
+
+void http_server_overlap(struct http_server *server, bool (*may)(const struct http_request *request)) {
+    server->overlaps = may;
 }
 
 void http_server_use_tls(struct http_server *server, struct tls *tls) {
@@ -625,6 +648,7 @@ void http_server_close(struct http_server *server, void (*done)(void *ctx), void
     CHECK_MAGIC(server, SERVER_MAGIC);
     CHECK(!server->closing);
     server->closing = true;
+    net_task_cancel(&server->accepts.task);
     server->done = done;
     server->done_ctx = ctx;
     uv_close((uv_handle_t *)&server->listener, on_handle_closed);

@@ -19,6 +19,7 @@ struct link_server {
     bool closing;
     bool accept_waits;  /* a connection could not be taken for want of memory */
     struct queue links; /* not gone yet */
+    struct net_accepts accepts;
     struct net_task done_task;
     void (*done)(void *ctx);
     void *done_ctx;
@@ -59,6 +60,7 @@ static void server_accept(struct link_server *server) {
     int rc = net_stream_init(&link->stream, server->net, &link_stream_events);
     if (rc == 0) {
         link->stream_exists = true;
+        if (server->options.paced) net_stream_pace(&link->stream, &link->task);
         rc = uv_accept((uv_stream_t *)&server->listener, (uv_stream_t *)&link->stream.tcp);
     }
     if (rc || full || !net_stream_peer(&link->stream, &link->peer)) {
@@ -88,7 +90,13 @@ void link_server_failed(struct link_server *server, const struct link *link, con
 static void on_connection(uv_stream_t *listener, int status) {
     struct link_server *server = listener->data;
     CHECK_MAGIC(server, SERVER_MAGIC);
-    if (status == 0 && !server->closing) server_accept(server);
+    if (status || server->closing) return;
+    if (!server->options.paced || net_accepts_allow(server->net, &server->accepts)) server_accept(server);
+}
+
+static void on_accepts_due(struct net_task *task) {
+    struct link_server *server = QUEUE_ENTRY(task, struct link_server, accepts.task);
+    if (net_accepts_due(&server->accepts)) server_accept(server);
 }
 
 static void on_listener_closed(uv_handle_t *handle) {
@@ -126,6 +134,7 @@ int link_server_open(struct net *net, const struct address *address, const struc
     if (options) server->options = *options;
     queue_init(&server->links);
     net_task_init(&server->done_task, server_done);
+    net_task_init(&server->accepts.task, on_accepts_due);
     CHECK(uv_tcp_init(net_loop(net), &server->listener) == 0);
     server->listener.data = server;
     net_hold(net);
@@ -150,6 +159,7 @@ void link_server_close(struct link_server *server, void (*done)(void *ctx), void
     CHECK_MAGIC(server, SERVER_MAGIC);
     CHECK(!server->closing);
     server->closing = true;
+    net_task_cancel(&server->accepts.task);
     server->done = done;
     server->done_ctx = ctx;
     uv_close((uv_handle_t *)&server->listener, on_listener_closed);

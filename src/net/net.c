@@ -6,7 +6,10 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/clock.h"
+#include "net/net_pace.h"
 #include "net/net_stream.h"
+#include "net/read_set.h"
 
 #define NET_MAGIC 0x4e455421u
 
@@ -18,8 +21,9 @@ struct net {
     unsigned handles; /* still open */
     unsigned users;   /* servers and links that have not gone */
     bool closing;     /* net_close was called */
-    struct queue tasks;
-    struct queue watchers; /* struct net_task, run by net_filter_apply */
+    struct queue tasks, paced_tasks;
+    struct read_set *read_set; /* NULL: nothing is paced */
+    struct queue watchers;     /* struct net_task, run by net_filter_apply */
     unsigned (*filter)(void *ctx, const char *peer_host);
     void *filter_ctx;
     void (*closed)(void *ctx);
@@ -40,6 +44,20 @@ static void run_list(struct queue *list) {
     }
 }
 
+/* What the time is too short for stays in front of what is added meanwhile. */
+static void run_paced(struct queue *list) {
+    struct queue end;
+    if (queue_empty(list)) return;
+    uint64_t until_us = clock_mono_us() + NET_PACE_WRITE_US;
+    queue_push(list, &end);
+    do {
+        struct net_task *task = QUEUE_ENTRY(list->next, struct net_task, queue);
+        queue_remove(&task->queue);
+        task->run(task);
+    } while (list->next != &end && clock_mono_us() < until_us);
+    queue_remove(&end);
+}
+
 static void on_idle(uv_idle_t *idle) {
     (void)idle;
 }
@@ -47,7 +65,8 @@ static void on_idle(uv_idle_t *idle) {
 void net_flush(struct net *net) {
     CHECK_MAGIC(net, NET_MAGIC);
     run_list(&net->tasks);
-    if (queue_empty(&net->tasks)) {
+    run_paced(&net->paced_tasks);
+    if (queue_empty(&net->tasks) && queue_empty(&net->paced_tasks)) {
         uv_check_stop(&net->check);
         uv_idle_stop(&net->idle);
     }
@@ -60,7 +79,7 @@ static void on_check(uv_check_t *check) {
 void net_defer(struct net *net, struct net_task *task) {
     CHECK_MAGIC(net, NET_MAGIC);
     if (!queue_empty(&task->queue)) return;
-    queue_push(&net->tasks, &task->queue);
+    queue_push(task->paced ? &net->paced_tasks : &net->tasks, &task->queue);
     if (uv_is_active((uv_handle_t *)&net->check)) return;
     CHECK(uv_check_start(&net->check, on_check) == 0);
     CHECK(uv_idle_start(&net->idle, on_idle) == 0);
@@ -73,12 +92,23 @@ struct net *net_open(uv_loop_t *loop) {
     net->magic = NET_MAGIC;
     net->loop = loop;
     queue_init(&net->tasks);
+    queue_init(&net->paced_tasks);
     queue_init(&net->watchers);
     CHECK(uv_check_init(loop, &net->check) == 0);
     CHECK(uv_idle_init(loop, &net->idle) == 0);
     net->check.data = net->idle.data = net;
     net->handles = 2;
     return net;
+}
+
+int net_pace(struct net *net, struct err *err) {
+    CHECK(!net->read_set && net->users == 0);
+    int rc = read_set_open(net->loop, net_stream_ready, &net->read_set);
+    return rc ? err_set(err, rc == UV_ENOMEM ? ERR_NOMEM : ERR_IO, "making an epoll set: %s", uv_strerror(rc)) : 0;
+}
+
+struct read_set *net_read_set(const struct net *net) {
+    return net->read_set;
 }
 
 static void on_closed(uv_handle_t *handle) {
@@ -93,6 +123,7 @@ static void on_closed(uv_handle_t *handle) {
 
 static void close_if_unused(struct net *net) {
     if (!net->closing || net->users > 0) return;
+    if (net->read_set) read_set_close(net->read_set);
     uv_close((uv_handle_t *)&net->check, on_closed);
     uv_close((uv_handle_t *)&net->idle, on_closed);
 }

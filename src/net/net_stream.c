@@ -12,6 +12,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "net/net_pace.h"
+#include "net/read_set.h"
 
 #define LISTEN_BACKLOG      4096
 #define KEEPALIVE_S         30
@@ -37,9 +39,9 @@ void net_stream_tune(struct net_stream *s) {
 }
 
 static void stream_ended(struct net_stream *s, int status) {
+    (void)net_stream_read(s, false);
     if (s->ended) return;
     s->ended = status != UV_EOF; /* a write may still fail after the peer has stopped sending */
-    (void)net_stream_read(s, false);
     s->events->ended(s, status);
 }
 
@@ -57,9 +59,35 @@ static void on_read(uv_stream_t *tcp, ssize_t n, const uv_buf_t *buf) {
         stream_ended(s, (int)n);
 }
 
+void net_stream_pace(struct net_stream *s, struct net_task *task) {
+    CHECK(!s->reading);
+    s->paced = task->paced = net_read_set(s->net) != NULL;
+}
+
+void net_stream_ready(void *stream) {
+    struct net_stream *s = stream;
+    uint8_t *data = net_receive_buffer(s->net);
+    uv_os_fd_t fd;
+    CHECK(uv_fileno((uv_handle_t *)&s->tcp, &fd) == 0);
+    ssize_t n = recv(fd, data, NET_RECEIVE_BYTES, MSG_DONTWAIT);
+    if (n > 0)
+        s->events->received(s, data, (size_t)n);
+    else if (n == 0 || (errno != EAGAIN && errno != EINTR))
+        stream_ended(s, n == 0 ? UV_EOF : uv_translate_sys_error(errno));
+}
+
+static int paced_read(struct net_stream *s, bool on) {
+    uv_os_fd_t fd;
+    int rc = uv_fileno((uv_handle_t *)&s->tcp, &fd);
+    if (rc == 0 && on) rc = read_set_add(net_read_set(s->net), fd, s);
+    if (rc == 0 && !on) read_set_remove(net_read_set(s->net), fd, s);
+    return rc;
+}
+
 int net_stream_read(struct net_stream *s, bool on) {
     if (s->reading == on) return 0;
     s->reading = on;
+    if (s->paced) return paced_read(s, on);
     return on ? uv_read_start((uv_stream_t *)&s->tcp, on_alloc, on_read) : uv_read_stop((uv_stream_t *)&s->tcp);
 }
 
@@ -131,6 +159,7 @@ static void on_closed(uv_handle_t *handle) {
 
 void net_stream_close(struct net_stream *s) {
     s->ended = true;
+    if (s->paced) (void)net_stream_read(s, false);
     uv_close((uv_handle_t *)&s->tcp, on_closed);
 }
 
@@ -140,6 +169,21 @@ bool net_stream_peer(const struct net_stream *s, struct address *ret) {
     if (uv_tcp_getpeername(&s->tcp, (struct sockaddr *)&sa, &len)) return false;
     address_from_sockaddr((const struct sockaddr *)&sa, ret);
     return true;
+}
+
+bool net_accepts_allow(struct net *net, struct net_accepts *accepts) {
+    if (!net_read_set(net)) return true;
+    net_defer(net, &accepts->task);
+    if (accepts->count++ < NET_PACE_ACCEPTS) return true;
+    accepts->left = true;
+    return false;
+}
+
+bool net_accepts_due(struct net_accepts *accepts) {
+    bool left = accepts->left;
+    accepts->count = 0;
+    accepts->left = false;
+    return left;
 }
 
 int net_listen(uv_tcp_t *tcp, const struct address *address, uv_connection_cb accepted, struct address *ret_bound,

@@ -27,6 +27,9 @@ void net_release(struct net *net);
 /* NET_RECEIVE_BYTES, shared: consumed inside the callback that filled it. */
 uint8_t *net_receive_buffer(struct net *net);
 
+/* NULL unless the net is paced. */
+struct read_set *net_read_set(const struct net *net);
+
 /* What the filter says about a peer. */
 unsigned net_filter_ask(const struct net *net, const char *peer_host);
 /* Links that net_filter_apply must ask about: `task` is run by it. */
@@ -55,12 +58,17 @@ struct net_stream {
     uint64_t bytes_out; /* given to the kernel, or on the way there */
     bool ended;         /* an error was reported, or net_stream_close */
     bool reading;
+    bool paced; /* it is read through the net's read_set, and not by uv */
 };
 
 /* Makes the handle; 0 or an error of uv. After success net_stream_close is the only way out. */
 int net_stream_init(struct net_stream *s, struct net *net, const struct net_stream_events *events);
 /* TCP_NODELAY, keepalive, TCP_NOTSENT_LOWAT, TCP_USER_TIMEOUT; failures do not matter. */
 void net_stream_tune(struct net_stream *s);
+/* Has the stream and its owner's task paced, if the net is. It must not be read yet. */
+void net_stream_pace(struct net_stream *s, struct net_task *task);
+/* For the read_set: reads once from a paced stream. */
+void net_stream_ready(void *stream);
 /* Starts or stops reading; harmless to repeat. Returns 0 or an error of uv. */
 int net_stream_read(struct net_stream *s, bool on);
 /* Writes all of `out`: what the kernel does not take now is taken over, memory and all, and `sent` follows. `out` is
@@ -76,6 +84,18 @@ size_t net_stream_in_flight(const struct net_stream *s);
 void net_stream_close(struct net_stream *s);
 /* The other side's address; false when it has gone. */
 bool net_stream_peer(const struct net_stream *s, struct address *ret);
+
+/* Counts a server's accepts in a turn. uv takes all connections that wait, up to 4,096, unless one is left with it. */
+struct net_accepts {
+    struct net_task task; /* at the end of a turn with accepts; it must call net_accepts_due */
+    unsigned count;
+    bool left;
+};
+
+/* Whether a connection may be accepted now. If not, it is due at the end of the turn. */
+bool net_accepts_allow(struct net *net, struct net_accepts *accepts);
+/* Begins the next turn's count. True: a connection was left, and must be accepted now. */
+bool net_accepts_due(struct net_accepts *accepts);
 
 /* Binds a listening handle that was inited, and starts it. *ret_bound gets the real port. */
 int net_listen(uv_tcp_t *tcp, const struct address *address, uv_connection_cb accepted, struct address *ret_bound,

@@ -20,6 +20,7 @@
 #include "base/exit_status.h"
 #include "base/log.h"
 #include "base/version.h"
+#include "net/net_pace.h"
 #include "scheduler/api/access.h"
 #include "scheduler/api/api.h"
 #include "scheduler/events/watch.h"
@@ -483,7 +484,8 @@ int master_open(const struct master_config *config, const struct master_process 
     m->admitted = command_batch_new();
     p->net = net_open(loop);
     if (!m->lead.state || !p->net) return err_set(err, ERR_NOMEM, "out of memory");
-    int rc = open_tls(m, err);
+    int rc = net_pace(p->net, err);
+    if (rc == 0) rc = open_tls(m, err);
     if (rc == 0) rc = open_parts(m, err);
     if (rc == 0) rc = open_replica(m, err);
     if (rc == 0) archiver_open(&p->archiver, &m->lead, loop);

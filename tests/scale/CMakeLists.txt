@@ -7,4 +7,5 @@ foreach(symbol link_connect store_masters_set store_agent_id_set store_fence_set
 endforeach()
 
 conclave_pytest(scale test_scale.py 300)
-set_property(TEST scale APPEND PROPERTY ENVIRONMENT "CONCLAVE_EMULATOR=$<TARGET_FILE:emulator>")
+conclave_pytest(pipelined_calls test_calls.py 300)
+set_property(TEST scale pipelined_calls APPEND PROPERTY ENVIRONMENT "CONCLAVE_EMULATOR=$<TARGET_FILE:emulator>")

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "net/http_guard.h"
+#include "net/http_overlap.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/api_diff.h"
 #include "scheduler/api/api_masters.h"
@@ -257,10 +258,20 @@ static const char *member_named(const struct leader *lead, const struct http_req
     return leader_known(lead, &leader, NULL) && !strcmp(leader, host) ? host : NULL;
 }
 
+/* Only calls of frameworks do, and api_scheduler.c says which. */
+static bool may_overlap(const struct http_request *r) {
+    return !r->local && !strcmp(r->path, "/api/v1/scheduler") && !strcmp(r->method, "POST") &&
+           !http_request_header(r, "Conclave-Read");
+}
+
 static void on_request(void *ctx, const struct http_request *r) {
     struct api *api = ctx;
     if (api->stopped) {
         reply_unavailable(r->exchange, "This master is stopping: ask another one");
+        return;
+    }
+    if (http_request_overlaps(r) && (!api->lead->current || replica_handing_over(api->lead->replica))) {
+        http_postpone(r->exchange); /* it would be held or handed on */
         return;
     }
     const struct route *route = request_admit(api, r);
@@ -354,6 +365,7 @@ int api_open(struct master_parts *parts, struct api **ret, struct err *err) {
         api_free(api);
         return err_wrap(err, "HTTP");
     }
+    http_server_overlap(api->server, may_overlap);
     if (parts->tls) http_server_use_tls(api->server, parts->tls);
     CHECK(uv_timer_init(parts->loop, &api->again) == 0);
     api->again.data = api;

@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "net/http_overlap.h"
 #include "scheduler/api/subscription.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/node/launching.h"
@@ -87,6 +88,7 @@ static void done_accepted(void *ctx, int status, const struct outcome *outcome) 
 static void propose_accepted(struct call *call, const struct command *command, uint32_t framework) {
     struct pending *p = pending_new(call, framework);
     int rc = p ? leader_propose(call->lead, call->principal, command, done_accepted, p) : ERR_BUSY;
+    if (rc == 0 && command->type == COMMAND_task_acknowledge) http_overlap(call->x);
     if (rc == 0) return;
     free(p);
     reply_proposal_refused(call->x, rc);
@@ -256,6 +258,7 @@ static void call_accept(struct call *call, const Mesos__V1__Scheduler__Call__Acc
         for (size_t i = 0; i < accept.offer_count; i++)
             offers_accept(call->parts->offers, accept.offers[i]);
         launching_begin(&call->lead->launches, &p->launching, f->number, p->task_ids, p->task_count);
+        http_overlap(call->x);
         return;
     }
     if (p) pending_free(p);
@@ -489,8 +492,30 @@ static const struct framework *call_framework(struct call *call, const Mesos__V1
     return f;
 }
 
+/* Whether an executor is charged depends on the launches before. */
+static bool names_executor(const Mesos__V1__Scheduler__Call__Accept *a) {
+    for (size_t i = 0; i < a->n_operations; i++) {
+        const Mesos__V1__Offer__Operation *op = a->operations[i];
+        for (size_t k = 0; op->launch && k < op->launch->n_task_infos; k++)
+            if (op->launch->task_infos[k]->executor) return true;
+        if (op->launch_group) return true;
+    }
+    return false;
+}
+
+/* Whether a call means the same while ACCEPTs and ACKNOWLEDGEs that came before it on its connection are still in the
+ * log. A RECONCILE would miss their tasks, for example, and a REVIVE their filters. */
+static bool call_may_overlap(const Mesos__V1__Scheduler__Call *c) {
+    return c->type == CALL(ACKNOWLEDGE) || c->type == CALL(DECLINE) ||
+           (c->type == CALL(ACCEPT) && !names_executor(c->accept));
+}
+
 static void scheduler_parsed(struct call *call, Mesos__V1__Scheduler__Call *c, struct arena *arena) {
     enum encoding answer = ENCODING_JSON;
+    if (http_request_overlaps(call->request) && !call_may_overlap(c)) {
+        http_postpone(call->x);
+        return;
+    }
     if ((c->type == CALL(SUBSCRIBE) || c->type == CALL(RECONCILE_OPERATIONS)) &&
         !http_accepts(call->request, &answer)) {
         call_reply_text(call, 406, "Expecting 'Accept' to allow application/json or application/x-protobuf");
