@@ -197,6 +197,7 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         (void)snprintf(m->alarm, sizeof m->alarm, "%s", c->n_alarms ? c->alarms[0]->code : "");
     } else {
         m->pongs++;
+        m->echoed_ping_ms = ((Conclave__Link__Pong *)message)->ping_ms;
     }
     arena_done(&arena);
 }
@@ -224,6 +225,8 @@ static void on_accept(void *ctx, struct link *link) {
 static void ping_cb(uv_timer_t *timer) {
     struct fake_master *m = timer->data;
     Conclave__Link__Ping ping = CONCLAVE__LINK__PING__INIT;
+    ping.has_ping_ms = m->next_ping_ms != 0;
+    ping.ping_ms = m->next_ping_ms;
     if (m->agent && !m->mute && link_is_open(m->agent)) send_message(m->agent, FRAME(PING), &ping.base);
 }
 

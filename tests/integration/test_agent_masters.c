@@ -283,6 +283,15 @@ static void a_silent_leader_is_left_after_five_pings(void **state) {
     AWAIT(master.welcomes, 3); /* welcomed, left, welcomed again */
 }
 
+static void a_ping_changes_the_interval_that_an_agent_expects(void **state) {
+    (void)state;
+    master.next_ping_ms = 60000;
+    AWAIT(master.echoed_ping_ms, 60000);
+    unsigned welcomes = master.welcomes;
+    master.next_ping_ms = 10; /* and the next one comes after 200 ms */
+    AWAIT(master.welcomes, welcomes + 1);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 int main(int argc, char **argv) {
     (void)uv_loop_init(&test_loop);
@@ -299,6 +308,7 @@ int main(int argc, char **argv) {
         T(a_new_leader_gets_its_hello_once_whoever_names_it_first),
         T(a_leader_that_dies_is_left_at_once_and_tasks_go_on),
         T(a_silent_leader_is_left_after_five_pings),
+        T(a_ping_changes_the_interval_that_an_agent_expects),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,7 +12,9 @@
 #include "scheduler/agents/agents.h"
 #include "state_world.h"
 
-#define AGENTS       1100
+#define AGENTS       4100
+#define EVERY_MS     3000 /* between two pings in a cluster of that size */
+#define TICK_MS      50
 #define TURN_MAX     200 /* links that a turn serves: agents.c */
 #define PROPOSED_MAX 500 /* commands that a tick proposes: agents/absent.c */
 
@@ -23,6 +25,10 @@ struct link {
     void *ctx;
     unsigned sent[32]; /* frames by their type */
     bool closed;
+    uint8_t ping[32]; /* the last one */
+    size_t ping_len;
+    unsigned answered;  /* pings */
+    uint64_t pinged_ms; /* in the test's time */
 };
 
 static struct {
@@ -63,8 +69,9 @@ void link_set_context(struct link *link, const struct link_callbacks *callbacks,
 
 int link_send(struct link *link, enum link_lane lane, uint16_t type, const void *a, size_t a_len, const void *b,
               size_t b_len) {
-    (void)lane, (void)a, (void)a_len, (void)b, (void)b_len;
+    (void)lane, (void)b, (void)b_len;
     assert_in_range(type, 0, 31);
+    if (type == CONCLAVE__LINK__FRAME_TYPE__PING) memcpy(link->ping, a, link->ping_len = a_len);
     link->sent[type]++;
     return 0;
 }
@@ -145,6 +152,7 @@ struct bed {
     struct agents *agents;
     struct link links[AGENTS];
     unsigned ready;
+    uint64_t now_ms; /* of the last tick */
 };
 
 static void on_ready(void *ctx, uint32_t agent) {
@@ -275,7 +283,8 @@ static void agents_that_wait_are_welcomed_in_parts(void **state) {
     assert_int_equal(b->ready, AGENTS);
     assert_int_equal(fake.proposed, 0);
 
-    agents_tick(b->agents, clock_mono_ms() + AGENTS_PING_MS);
+    for (unsigned ticks = 0; ticks < AGENTS / 500; ticks++) /* each looks at some of them */
+        agents_tick(b->agents, b->now_ms = clock_mono_ms() + EVERY_MS + TICK_MS);
     all_are_sent(b, CONCLAVE__LINK__FRAME_TYPE__PING);
     agents_members_changed(b->agents);
     all_are_sent(b, CONCLAVE__LINK__FRAME_TYPE__LEADER);
@@ -302,6 +311,149 @@ static void agents_that_stay_away_are_marked_in_parts(void **state) {
     assert_int_equal(fake.proposed, AGENTS); /* each once */
 }
 
+/* ---- pings, in a time that only ticks move ---- */
+
+static void all_welcome(struct bed *b) {
+    leader_become_current(&b->lead);
+    agents_current(b->agents);
+    say_hello(b);
+    assert_int_equal(agents_here_count(b->agents), AGENTS);
+    b->now_ms = clock_mono_ms();
+}
+
+/* An old agent does not echo the interval. */
+static void pong(struct link *link, bool old) {
+    Conclave__Link__Ping *ping = conclave__link__ping__unpack(NULL, link->ping_len, link->ping);
+    Conclave__Link__Pong pong = CONCLAVE__LINK__PONG__INIT;
+    uint8_t packed[64];
+    assert_non_null(ping);
+    pong.sent_ms = ping->sent_ms;
+    pong.has_ping_ms = ping->has_ping_ms && !old;
+    pong.ping_ms = ping->ping_ms;
+    conclave__link__ping__free_unpacked(ping, NULL);
+    size_t len = conclave__link__pong__pack(&pong, packed);
+    link->callbacks->on_frame(link->ctx, link, CONCLAVE__LINK__FRAME_TYPE__PONG, packed, len);
+}
+
+/* A turn that is full plans the next one a millisecond later. */
+static void due_serve(struct bed *b) {
+    for (;; uv_sleep(2)) {
+        unsigned before = sent(b, CONCLAVE__LINK__FRAME_TYPE__PING);
+        (void)uv_run(&b->loop, UV_RUN_NOWAIT);
+        if (sent(b, CONCLAVE__LINK__FRAME_TYPE__PING) - before < TURN_MAX) return;
+    }
+}
+
+struct span {
+    unsigned pings, most_in_a_tick;
+    uint64_t longest_ms; /* between two pings of an agent */
+};
+
+/* Lets time pass. Agent 0 is old, and `silent` answers nothing. */
+static struct span pass(struct bed *b, unsigned ms, const struct link *silent) {
+    struct span span = {0};
+    for (unsigned ticks = 0; ticks < ms / TICK_MS; ticks++) {
+        unsigned pings = 0;
+        agents_tick(b->agents, b->now_ms += TICK_MS);
+        due_serve(b);
+        for (struct link *link = b->links; link < b->links + AGENTS; link++) {
+            if (link->answered == link->sent[CONCLAVE__LINK__FRAME_TYPE__PING]) continue;
+            if (link->pinged_ms && b->now_ms - link->pinged_ms > span.longest_ms)
+                span.longest_ms = b->now_ms - link->pinged_ms;
+            link->answered++;
+            link->pinged_ms = b->now_ms;
+            pings++;
+            if (link != silent) pong(link, link == b->links);
+        }
+        span.pings += pings;
+        if (pings > span.most_in_a_tick) span.most_in_a_tick = pings;
+    }
+    return span;
+}
+
+static void timeout_set(struct bed *b, uint64_t ms) {
+    ((struct config_record *)state_config(b->w.state))->agent_timeout_ms = ms;
+}
+
+static void a_large_cluster_is_pinged_slowly_and_evenly(void **state) {
+    struct bed *b = *state;
+    all_welcome(b);
+    (void)pass(b, 2 * EVERY_MS, NULL);
+    struct span span = pass(b, 2 * EVERY_MS, NULL);
+    assert_int_equal(span.pings, 2 * AGENTS);
+    assert_in_range(span.most_in_a_tick, 1, 2 * AGENTS * TICK_MS / EVERY_MS);
+    assert_in_range(span.longest_ms, EVERY_MS, EVERY_MS + TICK_MS);
+    for (size_t i = 0; i < AGENTS; i++)
+        assert_false(b->links[i].closed);
+}
+
+static void only_agents_that_agree_are_pinged_more_slowly_than_they_were_told(void **state) {
+    struct bed *b = *state;
+    timeout_set(b, 5000); /* it allows no slow pings */
+    all_welcome(b);
+    timeout_set(b, 75000);
+    (void)pass(b, 2 * EVERY_MS, NULL);
+    unsigned old = b->links[0].answered, new = b->links[1].answered;
+    (void)pass(b, 2 * EVERY_MS, NULL);
+    assert_in_range(b->links[0].answered - old, 5, 6);
+    assert_int_equal(b->links[1].answered - new, 2);
+}
+
+static void a_silent_agent_loses_its_link_four_seconds_after_a_ping(void **state) {
+    struct bed *b = *state;
+    struct link *silent = &b->links[7];
+    all_welcome(b);
+    (void)pass(b, 2 * EVERY_MS, NULL);
+    for (unsigned before = silent->answered; silent->answered == before;)
+        (void)pass(b, TICK_MS, silent);
+    (void)pass(b, 3900, silent);
+    assert_false(silent->closed);
+    (void)pass(b, 400, silent);
+    for (size_t i = 0; i < AGENTS; i++)
+        assert_int_equal(b->links[i].closed, &b->links[i] == silent);
+}
+
+static void a_launch_brings_the_next_ping_forward(void **state) {
+    struct bed *b = *state;
+    uint32_t framework = world_framework(&b->w, 0, 0);
+    unsigned early = 0;
+    all_welcome(b);
+    for (uint32_t agent = 1; agent <= 30; agent++) {
+        struct task task = *world_task(&b->w, framework, world_agent(&b->w, (uint8_t)agent), "t");
+        task.agent = agent; /* one with a link: those have no resources */
+        agents_send_launch(b->agents, &task);
+        framework = world_framework(&b->w, 0, 0);
+    }
+    b->now_ms = clock_mono_ms() + AGENTS_PING_MS;
+    (void)pass(b, 10 * TICK_MS, NULL);
+    for (size_t i = 0; i < 30; i++)
+        early += b->links[i].sent[CONCLAVE__LINK__FRAME_TYPE__LAUNCH] && b->links[i].answered;
+    assert_int_equal(early, 30); /* only half of them are due by their moments */
+}
+
+static void a_leader_that_stood_still_takes_nobody_for_silent(void **state) {
+    struct bed *b = *state;
+    all_welcome(b);
+    struct link *unread = &b->links[7]; /* its Pong has come meanwhile */
+    while (unread->answered == 0)
+        (void)pass(b, TICK_MS, unread);
+    b->now_ms += 20000;
+    (void)pass(b, AGENTS_PING_MS, unread);
+    assert_false(unread->closed);
+}
+
+static void a_large_cluster_is_counted_by_the_ticks(void **state) {
+    struct bed *b = *state;
+    all_welcome(b);
+    assert_int_equal(agents_census(b->agents)->here, 0);
+    (void)pass(b, AGENTS_PING_MS, NULL);
+    assert_int_equal(agents_census(b->agents)->here, AGENTS);
+    (void)leader_role_changed(&b->lead, REPLICA_FOLLOWER, 2, 3);
+    agents_leader_changed(b->agents);
+    assert_int_equal(agents_census(b->agents)->here, 0);
+    assert_int_equal(agents_here_count(b->agents), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -309,6 +461,12 @@ int main(void) {
         TEST(agents_that_wait_are_welcomed_in_parts),
         TEST(a_new_leader_is_told_in_parts),
         TEST(agents_that_stay_away_are_marked_in_parts),
+        TEST(a_large_cluster_is_pinged_slowly_and_evenly),
+        TEST(only_agents_that_agree_are_pinged_more_slowly_than_they_were_told),
+        TEST(a_silent_agent_loses_its_link_four_seconds_after_a_ping),
+        TEST(a_launch_brings_the_next_ping_forward),
+        TEST(a_leader_that_stood_still_takes_nobody_for_silent),
+        TEST(a_large_cluster_is_counted_by_the_ticks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

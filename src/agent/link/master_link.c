@@ -277,12 +277,21 @@ static int conn_send(struct conn *c, enum link_lane lane, uint16_t type, const P
     return rc ? rc : link_send(c->link, lane, type, out->data, out->len, NULL, 0);
 }
 
+static bool ping_ms_valid(uint32_t ms) {
+    return ms >= 10 && ms <= 60000;
+}
+
 static void pong_send(struct conn *c, const Conclave__Link__Ping *ping) {
     struct master_link *m = c->owner;
     Conclave__Link__Pong pong = CONCLAVE__LINK__PONG__INIT;
     Conclave__Link__HostUse told = CONCLAVE__LINK__HOST_USE__INIT;
     struct host_use use;
     pong.sent_ms = ping->sent_ms;
+    pong.has_ping_ms = c->state == CONN_WELCOME && ping->has_ping_ms && ping_ms_valid(ping->ping_ms);
+    if (pong.has_ping_ms) {
+        pong.ping_ms = m->ping_ms = ping->ping_ms;
+        main_after(m, (uint64_t)m->ping_ms * SILENT_PINGS);
+    }
     if (!c->watch && m->options.measure && m->options.measure(m->options.ctx, &m->meter, &use)) {
         told.cpu_milli = (uint32_t)use.cpu_milli;
         told.processors = (uint32_t)use.processors;
@@ -456,7 +465,7 @@ static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w) {
     link_established(c->link);
     c->state = CONN_WELCOME;
     m->fence = m->options.store->fence;
-    m->ping_ms = w->ping_ms >= 10 && w->ping_ms <= 60000 ? w->ping_ms : 1000;
+    m->ping_ms = ping_ms_valid(w->ping_ms) ? w->ping_ms : 1000;
     m->leader = c->address;
     m->leader_known = true;
     m->leader_term = m->fence.term;

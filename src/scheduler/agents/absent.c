@@ -17,9 +17,8 @@
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/shutdown.h"
 
-#define LOOK_MS     250   /* between two looks at all agents: no time limit is shorter than a second */
-#define LOOKS_MAX   10000 /* agents that one tick looks at; the next one goes on */
-#define CHANGES_MAX 500   /* commands that it proposes */
+#define LOOK_MS     250 /* between two looks at all agents: no time limit is shorter than a second */
+#define CHANGES_MAX 500 /* commands that one tick proposes */
 
 struct absence { /* its command is in the log */
     struct agents *a;
@@ -102,7 +101,7 @@ void agents_absent_tick(struct agents *a, uint64_t now_ms) {
     if (a->absent_next == 0) a->absent_look_ms = now_ms;
     state_counts(a->lead->state, &counts);
     if (counts.agents_unreachable > counts.agents_active) a->cut_off_ms = now_ms;
-    for (unsigned looks = 0; looks < LOOKS_MAX && changes < CHANGES_MAX; looks++) {
+    for (unsigned looks = 0; looks < AGENTS_PIECE && changes < CHANGES_MAX; looks++) {
         const struct agent *agent = state_agent_next(a->lead->state, a->absent_next);
         a->absent_next = agent ? agent->number : 0;
         if (!agent) return;

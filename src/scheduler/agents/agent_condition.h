@@ -21,7 +21,7 @@ struct agent_condition {
     struct {
         char code[CONDITION_CODE_MAX + 1]; /* capital letters, digits, '_' */
         char text[160], next[160];
-    } alarms[CONDITION_ALARMS_MAX];
+    } alarms[CONDITION_ALARMS_MAX]; /* the last member: a condition that is kept ends behind its `n` alarms */
 };
 
 /* ERR_PARSE; ERR_LIMIT: too many alarms; ERR_INVALID: a malformed code. */

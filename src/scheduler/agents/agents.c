@@ -25,6 +25,13 @@ void agents_forgotten(struct agents *a, uint32_t agent) {
     if (l && l->link) link_close(l->link); /* its next Hello registers it again */
 }
 
+/* A welcome ends with its term. So does a Hello that waits: the agent sends a new one when this master leads again. */
+static void link_follow_term(const struct agents *a, struct agent_link *l) {
+    bool leads = a->lead->role == REPLICA_LEADER && l->term == a->lead->term;
+    if ((l->state == LINK_WAITING && !leads) || (l->state == LINK_WELCOME && !(leads && a->lead->current)))
+        l->state = LINK_STANDBY;
+}
+
 /* ---- frames ---- */
 
 static void frame_hello(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
@@ -145,8 +152,7 @@ void agents_on_message(struct agents *a, agents_message_take take, void *ctx) {
 static void frame_pong(struct agent_link *l, const uint8_t *payload, size_t len, struct arena *arena) {
     ProtobufCMessage *message = NULL;
     if (protobuf_parse(&conclave__link__pong__descriptor, payload, len, 0, arena, &message, NULL)) return;
-    uint64_t sent_ms = ((Conclave__Link__Pong *)message)->sent_ms;
-    if (sent_ms <= l->last_ping_ms) l->answered_ms = sent_ms; /* it echoes what we sent */
+    agents_pong_take(l->owner, l, (Conclave__Link__Pong *)message);
     const Conclave__Link__HostUse *use = ((Conclave__Link__Pong *)message)->use;
     if (use)
         agents_use_set(l->owner, l, (struct host_use){use->cpu_milli, use->processors, use->mem_used_mb, use->mem_mb});
@@ -190,9 +196,10 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
     struct agents *a = l->owner;
     struct arena arena;
     (void)link;
-    l->last_in_ms = clock_mono_ms();
+    agents_heard(l, uv_now(a->turn.loop));
+    link_follow_term(a, l);
     arena_init(&arena, AGENTS_ARENA_MAX);
-    bool ours = l->state == LINK_WELCOME && a->lead->current && l->term == a->lead->term;
+    bool ours = l->state == LINK_WELCOME;
     if (type == FRAME(HELLO))
         frame_hello(a, l, payload, len, &arena);
     else if (type == FRAME(CONDITION) && l->state != LINK_NEW)
@@ -226,6 +233,7 @@ static void on_close(void *ctx, struct link *link, enum link_reason reason, cons
     l->link = NULL;
     queue_remove(&l->on_list);
     queue_remove(&l->on_due);
+    queue_remove(&l->pings.on_wheel);
     a->link_count--;
     buf_done(&l->list);
     if (agents_link_here(a, l->agent) == l) {
@@ -265,7 +273,7 @@ static void on_accept(void *ctx, struct link *link) {
     l->magic = AGENT_LINK_MAGIC;
     l->owner = a;
     l->link = link;
-    l->last_in_ms = clock_mono_ms();
+    queue_init(&l->pings.on_wheel);
     buf_init(&l->hello, 2u << 20);
     buf_init(&l->list, 32u << 20);
     buf_init(&l->volumes.report, COMMAND_BYTES_MAX);
@@ -278,16 +286,33 @@ static void on_accept(void *ctx, struct link *link) {
 /* ---- what links are due ---- */
 
 static void all_due(struct agents *a, enum due due) {
-    for (struct queue *q = a->links.next; q != &a->links; q = q->next)
-        agents_link_due(a, QUEUE_ENTRY(q, struct agent_link, on_list), due);
+    a->sweep_due = (queue_empty(&a->unswept) ? 0 : a->sweep_due) | due;
+    agents_list_join(&a->unswept, &a->links);
+    if (!queue_empty(&a->unswept)) agents_turn_plan(a);
+}
+
+/* Returns the link that is served next, or NULL. Those that are due something of their own go before the sweep. */
+static struct agent_link *due_take(struct agents *a) {
+    if (queue_empty(&a->due) && !queue_empty(&a->unswept)) {
+        struct agent_link *swept = QUEUE_ENTRY(a->unswept.next, struct agent_link, on_list);
+        queue_remove(&swept->on_list);
+        queue_push(&a->links, &swept->on_list);
+        swept->due |= a->sweep_due;
+        return swept;
+    }
+    if (queue_empty(&a->due)) return NULL;
+    struct agent_link *l = QUEUE_ENTRY(a->due.next, struct agent_link, on_due);
+    queue_remove(&l->on_due);
+    return l;
 }
 
 static void link_serve(struct agents *a, struct agent_link *l) {
     unsigned due = l->due;
     l->due = 0;
+    link_follow_term(a, l);
     if ((due & DUE_HELLO) && l->state == LINK_WAITING) agents_hello_serve(a, l, false);
     if ((due & DUE_LEADER) && (l->state == LINK_STANDBY || l->state == LINK_WAITING)) agents_send_leader(a, l);
-    if (l->state != LINK_WELCOME || !a->lead->current || l->term != a->lead->term) return;
+    if (l->state != LINK_WELCOME) return;
     if (due & DUE_MEMBERS) agents_send_members(a, l);
     if (due & DUE_NAMES) agents_send_names(a, l);
     if ((due & DUE_VOLUMES) || ((due & DUE_PING) && l->volumes.again)) agents_volumes_serve(a, l);
@@ -296,39 +321,39 @@ static void link_serve(struct agents *a, struct agent_link *l) {
     if (due & DUE_PING) agents_ping(a, l, clock_mono_ms());
 }
 
-/* An agent with many tasks costs more: their digest is compared with the log. So does one with many volumes. */
-static int work_of(const struct agents *a, const struct agent_link *l) {
-    const struct agent *agent = l->agent ? state_agent(a->lead->state, l->agent) : NULL;
-    return 1 + (agent ? (int)(agent->task_count / 50) : 0) + (int)(l->volumes.report.len / 2048);
+/* A Hello costs more, as it is parsed and the digest of its agent's tasks is compared with the log. So do volumes. */
+static int work_of(const struct agents *a, const struct agent_link *l, bool had_hello) {
+    const struct agent *agent = had_hello ? state_agent(a->lead->state, l->agent) : NULL;
+    return 1 + (agent ? 2 + (int)(agent->task_count / 20) : 0) + (int)(l->volumes.report.len / 2048);
 }
 
 static void on_turn(uv_timer_t *timer) {
     struct agents *a = timer->data;
-    a->turn_planned = false;
-    for (int work = AGENTS_TURN_WORK; work > 0 && !queue_empty(&a->due);) {
-        struct agent_link *l = QUEUE_ENTRY(a->due.next, struct agent_link, on_due);
+    struct agent_link *l;
+    for (int work = AGENTS_TURN_WORK; work > 0 && (l = due_take(a));) {
         CHECK_MAGIC(l, AGENT_LINK_MAGIC);
-        queue_remove(&l->on_due);
+        bool had_hello = l->state == LINK_WAITING;
         link_serve(a, l);
-        work -= work_of(a, l);
+        work -= work_of(a, l, had_hello);
     }
-    if (queue_empty(&a->due) || a->turn_planned) return;
-    a->turn_planned = true;
-    CHECK(uv_timer_start(&a->turn, on_turn, 1, 0) == 0); /* 0 would be this turn of the loop again */
+    a->turn_planned = !queue_empty(&a->due) || !queue_empty(&a->unswept);
+    if (a->turn_planned)
+        CHECK(uv_timer_start(&a->turn, on_turn, 1, 0) == 0); /* 0 would be this turn of the loop again */
 }
 
 /* ---- terms and time ---- */
 
+/* Forgets all agents at once. Their links notice it when they are next used: see link_follow_term. */
+static void soft_drop(struct agents *a) {
+    slab_done(&a->soft);
+    a->here_count = 0;
+    a->use_sum = (struct host_use){0};
+    a->census = (struct agents_census){0};
+    agents_census_restart(a);
+}
+
 void agents_leader_changed(struct agents *a) {
-    for (struct queue *q = a->links.next; q != &a->links; q = q->next) {
-        struct agent_link *l = QUEUE_ENTRY(q, struct agent_link, on_list);
-        if (l->state == LINK_WELCOME && (!a->lead->current || l->term != a->lead->term)) {
-            agents_here_end(a, l);
-            l->state = LINK_STANDBY;
-        }
-        /* The Hello that waited is outdated: the agent sends a new one when this master leads. */
-        if (l->state == LINK_WAITING && a->lead->role != REPLICA_LEADER) l->state = LINK_STANDBY;
-    }
+    if (!a->lead->current) soft_drop(a);
     all_due(a, DUE_LEADER);
 }
 
@@ -348,29 +373,18 @@ void agents_volumes_changed(struct agents *a, uint32_t agent) {
 void agents_current(struct agents *a) {
     a->volumes_known = false;
     random_bytes(a->volume_secret, sizeof a->volume_secret);
-    slab_done(&a->soft);
+    soft_drop(a);
     memset(a->twins, 0, sizeof a->twins);
-    a->here_count = 0;
-    a->use_sum = (struct host_use){0};
+    a->volumes_known_to = 0;
     a->absent_next = 0;
     a->soft_since_ms = clock_mono_ms();
     all_due(a, DUE_HELLO);
 }
 
-static void tick_link(struct agents *a, struct agent_link *l, uint64_t now_ms) {
-    if (l->state != LINK_WELCOME || !l->link || now_ms < l->last_ping_ms + AGENTS_PING_MS) return;
-    if (now_ms > l->last_in_ms + AGENTS_SILENT_PINGS * AGENTS_PING_MS && l->last_ping_ms > l->last_in_ms)
-        link_close(l->link);
-    else
-        agents_link_due(a, l, DUE_PING);
-}
-
 void agents_tick(struct agents *a, uint64_t now_ms) {
+    agents_census_tick(a, now_ms);
     if (!a->lead->current) return;
-    for (struct queue *q = a->links.next, *next; q != &a->links; q = next) {
-        next = q->next;
-        tick_link(a, QUEUE_ENTRY(q, struct agent_link, on_list), now_ms);
-    }
+    agents_pings_tick(a, now_ms);
     agents_absent_tick(a, now_ms);
     agents_moves_watch(a, now_ms);
 }
@@ -400,6 +414,9 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     a->links_max = lead->config->shared_links ? SHARES_LINKS_MAX : given->links_max;
     queue_init(&a->links);
     queue_init(&a->due);
+    queue_init(&a->unswept);
+    for (size_t i = 0; i < AGENTS_SLOTS; i++)
+        queue_init(&a->wheel[i]);
     slab_init(&a->soft, sizeof(struct agent_soft));
     buf_init(&a->out, 4u << 20);
     struct link_server_options options;
@@ -409,6 +426,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     options.link.tls = given->tls;
     options.link.tls_peer.role = TLS_AGENT;
     options.on_failed = on_failed;
+    options.paced = true;
     options.channels = lead->config->shared_links;
     int rc = link_server_open(given->net, given->listen, &options, on_accept, a, &a->server, err);
     if (rc) {

@@ -20,7 +20,8 @@
 #include "scheduler/node/issuer.h"
 #include "scheduler/node/leader.h"
 
-#define AGENTS_PING_MS 1000
+#define AGENTS_PING_MS    1000 /* in a small cluster; see pings.c */
+#define AGENTS_LISTED_MAX 16   /* agents whose alarms are listed one by one */
 
 struct agents; /* opaque */
 
@@ -78,6 +79,17 @@ struct host_use agents_use(const struct agents *a, uint32_t agent);
 struct host_use agents_use_sum(const struct agents *a);
 uint32_t agents_here_count(const struct agents *a);
 uint32_t agents_links_count(const struct agents *a);
+
+struct agents_census {
+    uint32_t sharing_certificate; /* active agents; all other counts are 0 unless this master is current */
+    uint32_t here, taking_tasks;  /* active ones; the second are neither drained nor full */
+    uint32_t behind_the_ca;
+    uint32_t overcommitted, first_overcommitted;
+    uint32_t alarmed, first_alarmed[AGENTS_LISTED_MAX]; /* they report alarms of their own */
+};
+
+/* Returns exact counts for up to 1,000 agents. Beyond that they are a second old, or one for each 20,000 agents. */
+const struct agents_census *agents_census(struct agents *a);
 /* Adds the alarms about agents; only a current leader has any. Their codes are valid until the next frame of an
  * agent. */
 void agents_alarms(struct agents *a, struct alarms *ret);

@@ -5,28 +5,23 @@
 #include "scheduler/agents/private.h"
 
 /* One alarm for all of them: a bad rollout of flags touches every agent at once. */
-static void alarms_of_overcommitted(const struct agents *a, struct alarms *ret) {
-    const struct agent *first = NULL;
-    uint32_t count = 0;
-    for (const struct agent *agent = NULL; (agent = state_agent_next(a->lead->state, agent ? agent->number : 0));) {
-        if (agent->status != AGENT_ACTIVE || !agent_overcommitted(agent)) continue;
-        if (!first) first = agent;
-        count++;
-    }
-    if (count == 0) return;
+static void alarms_of_overcommitted(const struct agents *a, const struct agents_census *census, struct alarms *ret) {
+    const struct agent *first = census->overcommitted ? state_agent(a->lead->state, census->first_overcommitted) : NULL;
+    if (!first) return;
     alarms_add(ret, "OVERCOMMITTED", 0,
                "conclave agent ls names them; give them what they had (--resources), or end tasks there",
                "the tasks of %" PRIu32
                " agents use more than these have since they came back with less; one is %.60s on "
                "%.60s",
-               count, first->id, first->hostname);
+               census->overcommitted, first->id, first->hostname);
 }
 
 void agents_alarms(struct agents *a, struct alarms *ret) {
     if (!a->lead->current) return;
+    const struct agents_census *census = agents_census(a);
     agents_fence_alarms(a, ret);
-    alarms_of_overcommitted(a, ret);
+    alarms_of_overcommitted(a, census, ret);
     agents_twins_alarms(a, ret);
-    agents_identity_alarms(a, ret);
-    agents_condition_alarms(a, ret);
+    agents_identity_alarms(a, census, ret);
+    agents_condition_alarms(a, census, ret);
 }

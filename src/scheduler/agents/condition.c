@@ -2,13 +2,12 @@
  * The condition that agents report of themselves. It follows each Hello and ends with the link. An agent that can start
  * nothing gets no offers, and an alarm says so. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "scheduler/agents/agent_condition.h"
 #include "scheduler/agents/private.h"
-
-#define AGENTS_LISTED_MAX 16 /* agents whose alarms are listed one by one */
 
 static bool offers_nothing(const struct agent_link *l) {
     return l->condition && l->condition->offers_nothing;
@@ -37,12 +36,13 @@ void agents_condition_take(struct agents *a, struct agent_link *l, const uint8_t
         return;
     }
     bool before = offers_nothing(l);
-    if (!l->condition) l->condition = malloc(sizeof *l->condition);
-    if (!l->condition) {
+    size_t size = offsetof(struct agent_condition, alarms) + now.n * sizeof *now.alarms; /* most have none */
+    struct agent_condition *kept = realloc(l->condition, size);
+    if (!kept) {
         agents_refuse(a, l, "out of memory", false); /* its next Hello says it again */
         return;
     }
-    *l->condition = now;
+    l->condition = memcpy(kept, &now, size);
     agents_shutdown_follow(a, l); /* at once, because an agent without tasks is about to end */
     if (now.offers_nothing == before) return;
     l->condition_ms = clock_mono_ms();
@@ -59,18 +59,14 @@ uint32_t agents_tasks_max(struct agents *a, uint32_t agent) {
     return l && l->condition ? l->condition->tasks_max : 0;
 }
 
-void agents_condition_alarms(struct agents *a, struct alarms *ret) {
-    unsigned listed = 0, more = 0;
-    const struct agent *agent = NULL;
-    while (a->lead->current && (agent = state_agent_next(a->lead->state, agent ? agent->number : 0))) {
-        const struct agent_link *l = agents_link_of(a, agent->number);
+void agents_condition_alarms(struct agents *a, const struct agents_census *census, struct alarms *ret) {
+    unsigned more = census->alarmed > AGENTS_LISTED_MAX ? census->alarmed - AGENTS_LISTED_MAX : 0;
+    for (unsigned listed = 0; listed < census->alarmed - more; listed++) {
+        const struct agent *agent = state_agent(a->lead->state, census->first_alarmed[listed]);
+        const struct agent_link *l = agent ? agents_link_of(a, agent->number) : NULL;
         const struct agent_condition *c = l ? l->condition : NULL;
         char host[64];
-        if (!c || c->n == 0) continue;
-        if (listed++ >= AGENTS_LISTED_MAX) {
-            more++;
-            continue;
-        }
+        if (!c) continue;
         printable_copy(host, sizeof host, agent->hostname);
         for (size_t i = 0; i < c->n; i++)
             alarms_add(ret, c->alarms[i].code, l->condition_ms, c->alarms[i].next, "agent %s%s: %s", host,

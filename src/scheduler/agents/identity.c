@@ -80,16 +80,17 @@ void agents_certificate_take(struct agents *a, struct agent_link *l, const uint8
     (void)agents_send(a, l->link, LINK_BULK, FRAME(CERTIFICATE_NEW), &answer.base);
 }
 
-static bool is_behind(const struct agents *a, const struct agent_link *l) {
+bool agents_certificate_behind(const struct agents *a, const struct agent_link *l) {
     return l->state == LINK_WELCOME && l->trust && a->issuer->ca && l->trust != a->issuer->ca->trust;
 }
 
 void agents_certificate_remind(struct agents *a, struct agent_link *l) {
     Conclave__Link__CertificateNew reminder = CONCLAVE__LINK__CERTIFICATE_NEW__INIT;
-    if (is_behind(a, l)) (void)agents_send(a, l->link, LINK_BULK, FRAME(CERTIFICATE_NEW), &reminder.base);
+    if (agents_certificate_behind(a, l))
+        (void)agents_send(a, l->link, LINK_BULK, FRAME(CERTIFICATE_NEW), &reminder.base);
 }
 
-void agents_identity_alarms(const struct agents *a, struct alarms *ret) {
+void agents_identity_alarms(const struct agents *a, const struct agents_census *census, struct alarms *ret) {
     const struct impostor *other = &a->impostor;
     const struct agent *agent = other->last_ms ? state_agent(a->lead->state, other->agent) : NULL;
     if (agent && clock_mono_ms() < other->last_ms + IMPOSTOR_MS)
@@ -98,11 +99,8 @@ void agents_identity_alarms(const struct agents *a, struct alarms *ret) {
                    "--work-dir",
                    "%s was refused: it claims to be agent %.50s, with the certificate of %s", other->from, agent->id,
                    *other->name ? other->name : "all agents");
-    uint32_t behind = 0;
-    for (const struct queue *q = a->links.next; q != &a->links; q = q->next)
-        behind += is_behind(a, QUEUE_ENTRY(q, struct agent_link, on_list));
-    if (behind)
+    if (census->behind_the_ca)
         alarms_add(ret, "CA_CHANGING", 0,
                    "wait before the next step; an agent that cannot follow logs certificate_not_renewed",
-                   "%" PRIu32 " agents have not followed the change of the CA yet", behind);
+                   "%" PRIu32 " agents have not followed the change of the CA yet", census->behind_the_ca);
 }

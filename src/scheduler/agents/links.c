@@ -55,7 +55,9 @@ void agents_here_end(struct agents *a, struct agent_link *l) {
     struct agent_soft *soft = agents_soft(a, l->agent);
     agents_use_set(a, l, (struct host_use){0});
     soft->here = NULL;
-    soft->away_since_ms = clock_mono_ms();
+    /* Slow pings notice silence late, and that must not lengthen agent_timeout_ms. */
+    uint64_t now_ms = clock_mono_ms(), silent_ms = l->pings.heard_ms + AGENTS_SILENT_PINGS * AGENTS_PING_MS;
+    soft->away_since_ms = l->pings.unanswered && silent_ms < now_ms ? silent_ms : now_ms;
     soft->asked_ms = 0;
     a->here_count--;
 }
@@ -81,9 +83,22 @@ void agents_link_due(struct agents *a, struct agent_link *l, enum due due) {
     if (!l->link) return;
     l->due |= due;
     if (queue_empty(&l->on_due)) queue_push(&a->due, &l->on_due);
+    agents_turn_plan(a);
+}
+
+void agents_turn_plan(struct agents *a) {
     if (a->turn_planned) return;
     a->turn_planned = true;
     CHECK(uv_timer_start(&a->turn, a->on_turn, 0, 0) == 0);
+}
+
+void agents_list_join(struct queue *to, struct queue *from) {
+    if (queue_empty(from)) return;
+    from->next->prev = to->prev;
+    to->prev->next = from->next;
+    from->prev->next = to;
+    to->prev = from->prev;
+    queue_init(from);
 }
 
 void agents_link_drop(struct agent_link *l) {

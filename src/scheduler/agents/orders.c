@@ -74,12 +74,6 @@ void agents_refuse_for(struct agents *a, struct agent_link *l, const char *why, 
     refuse(a, l, &refused);
 }
 
-void agents_ping(struct agents *a, struct agent_link *l, uint64_t now_ms) {
-    Conclave__Link__Ping ping = CONCLAVE__LINK__PING__INIT;
-    ping.sent_ms = l->last_ping_ms = now_ms;
-    (void)agents_send(a, l->link, LINK_CONTROL, FRAME(PING), &ping.base);
-}
-
 void agents_send_leader(struct agents *a, struct agent_link *l) {
     Conclave__Link__Leader leader = CONCLAVE__LINK__LEADER__INIT;
     const char *address = NULL;
@@ -154,6 +148,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.drain_ms = task->in_slot ? drain_ms_of(a->lead->state, task) : 0;
     (void)agents_send(a, l->link, LINK_BULK, FRAME(LAUNCH), &launch.base);
     conclave__log__resources__free_unpacked(resources, NULL);
+    agents_expect(a, l);
     /* The agent answers when it has read all this. The merge then sends the launches that were held back. */
     if (link_backlog(l->link) > LAUNCH_BACKLOG_MAX) agents_list_ask(a, l);
 }

@@ -11,8 +11,10 @@
  *   lookup.c     where the copies of a service are, for DNS
  *   permit.c     whether an agent may answer an HTTP request
  *   volumes.c    what an agent reports of its volumes, and what it is told to do with them
+ *   census.c     what alarms and metrics count over all agents
  *   absent.c     what time does to agents: those that stay away, and drained ones
  *   orders.c     refusals, orders, who leads
+ *   pings.c      when an agent is pinged, and when it is silent
  *   links.c      which agent is on which link
  *
  * Each connection has one struct agent_link:
@@ -36,6 +38,9 @@
 #define AGENTS_LIST_MAX       100000 /* tasks in one complete list */
 #define AGENTS_LIST_ARENA_MAX (128u << 20)
 #define AGENTS_SILENT_PINGS   5
+#define AGENTS_PIECE          1000 /* agents that one tick looks at in each of its walks; the next one goes on */
+#define AGENTS_SLOT_MS        50   /* of the wheel of pings */
+#define AGENTS_SLOTS          2048
 #define AGENTS_SPARE_WAITING  4096
 #define AGENTS_OUTSIDERS_MAX  64
 #define AGENTS_LOOKUP_CURSORS 1024
@@ -66,6 +71,18 @@ struct link_volumes {  /* of volumes.c, for one Welcome */
     uint32_t target;   /* the agent at which its search for a machine has ended */
 };
 
+struct link_pings {        /* of pings.c, for one Welcome */
+    struct queue on_wheel; /* in the slot of look_ms */
+    uint64_t look_ms;      /* when the link is looked at next */
+    uint64_t next_ms;      /* when its next regular ping is due */
+    uint64_t sent_ms;      /* of the last ping */
+    uint64_t heard_ms;     /* of the last frame */
+    uint32_t known_ms;     /* the longest interval that its agent is sure to accept */
+    uint8_t strikes;       /* looks while `unanswered` */
+    bool unanswered;       /* nothing has come since a ping */
+    bool expects;          /* nothing has come since a launch */
+};
+
 struct agent_link {
     uint32_t magic;
     struct agents *owner;
@@ -76,8 +93,8 @@ struct agent_link {
     bool ephemeral; /* of its Hello */
     bool merging;   /* its complete list is awaited: no launch or kill goes out before that is merged */
     uint32_t agent; /* number; 0 until known */
-    uint64_t term;  /* of its welcome */
-    uint64_t last_in_ms, last_ping_ms;
+    uint64_t term;  /* of its welcome, or of the Hello that waits */
+    struct link_pings pings;
     uint64_t names_sent;   /* hash of the http_names and the feature level in its last Welcome */
     uint64_t capabilities; /* of its Hello */
     struct link_volumes volumes;
@@ -90,9 +107,9 @@ struct agent_link {
     char containment[48];              /* of its Hello; "" if it said none */
     struct buf hello;                  /* its Hello, kept while it waits */
     struct buf list;                   /* TASK_LIST frames gathered so far */
-    struct queue on_list;
-    unsigned due;        /* enum due bits */
-    struct queue on_due; /* of owner->due, while there are any */
+    struct queue on_list;              /* owner->links, or owner->unswept */
+    unsigned due;                      /* enum due bits */
+    struct queue on_due;               /* of owner->due, while there are any */
 };
 
 /* What the leader of this term knows of an agent besides the log. It is dropped with the agent's record. */
@@ -133,7 +150,14 @@ struct agents {
     agents_message_take message_take;
     void *message_ctx;
     unsigned links_max;
-    struct queue links, due; /* struct agent_link: all, and those that are due something */
+    struct queue links, due; /* struct agent_link: all but `unswept`, and those that are due something */
+    struct queue unswept;    /* links that have still to get `sweep_due`, which is for all */
+    unsigned sweep_due;
+    struct queue wheel[AGENTS_SLOTS];      /* welcome links, by when pings.c looks at them */
+    uint64_t wheel_slot;                   /* the last one that was served, counted from the clock's beginning */
+    struct agents_census census, counting; /* the last complete one, and the one under way */
+    uint32_t counted_last;                 /* the agent behind which that goes on; 0: none is under way */
+    uint64_t counting_ms;                  /* when it began */
     uv_timer_t turn;
     uv_timer_cb on_turn; /* serves the links that are due something */
     bool turn_planned;
@@ -152,6 +176,7 @@ struct agents {
     uint64_t signing_paid_ms; /* when the certificates signed so far are within their rate again */
     struct impostor impostor;
     bool volumes_known;        /* in this term, every agent has reported them that can */
+    uint32_t volumes_known_to; /* or at least those up to this one */
     uint8_t volume_secret[16]; /* from which the tokens of this term's moves follow */
     uint64_t move_ended_ms;    /* when a VolumeStay was last proposed */
     struct buf out;
@@ -179,8 +204,33 @@ void agents_here_end(struct agents *a, struct agent_link *l);
 void agents_use_set(struct agents *a, const struct agent_link *l, struct host_use use);
 /* Notes what must be sent on the link, and plans the turn that does it. */
 void agents_link_due(struct agents *a, struct agent_link *l, enum due due);
+/* Plans the turn that serves the links that are due something. */
+void agents_turn_plan(struct agents *a);
+/* Moves all links of `from` to the end of `to`. */
+void agents_list_join(struct queue *to, struct queue *from);
 /* Frees the link once its connection is closed and no proposal of it is under way. */
 void agents_link_drop(struct agent_link *l);
+
+/* ---- pings.c ---- */
+
+/* Returns the interval that suits the cluster's size. */
+uint32_t agents_ping_ms(const struct agents *a);
+/* The link is about to get its Welcome, which must name l->pings.known_ms. */
+void agents_pings_begin(struct agents *a, struct agent_link *l);
+/* Makes pings due, and closes silent links. */
+void agents_pings_tick(struct agents *a, uint64_t now_ms);
+/* Pings one agent now. */
+void agents_ping(struct agents *a, struct agent_link *l, uint64_t now_ms);
+void agents_pong_take(struct agents *a, struct agent_link *l, const Conclave__Link__Pong *pong);
+/* Any frame has come. */
+void agents_heard(struct agent_link *l, uint64_t now_ms);
+/* An order went out that a living agent answers soon. */
+void agents_expect(struct agents *a, struct agent_link *l);
+
+/* ---- census.c ---- */
+
+void agents_census_tick(struct agents *a, uint64_t now_ms);
+void agents_census_restart(struct agents *a);
 
 /* ---- absent.c ---- */
 
@@ -207,7 +257,7 @@ void agents_merge(struct agents *a, struct agent_link *l, Conclave__Link__TaskKe
 /* A CONDITION frame, in any state of the link behind its Hello. */
 void agents_condition_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len);
 /* Adds the alarms that agents report of themselves. */
-void agents_condition_alarms(struct agents *a, struct alarms *ret);
+void agents_condition_alarms(struct agents *a, const struct agents_census *census, struct alarms *ret);
 
 /* ---- volumes.c ---- */
 
@@ -246,7 +296,10 @@ void agents_certificate_take(struct agents *a, struct agent_link *l, const uint8
                              struct arena *arena);
 /* Tells the agent to renew its certificate, if the CA has changed since it was made. */
 void agents_certificate_remind(struct agents *a, struct agent_link *l);
-void agents_identity_alarms(const struct agents *a, struct alarms *ret);
+void agents_identity_alarms(const struct agents *a, const struct agents_census *census, struct alarms *ret);
+
+/* Whether the agent has not followed a change of the CA yet. */
+bool agents_certificate_behind(const struct agents *a, const struct agent_link *l);
 
 /* ---- twins.c ---- */
 
@@ -266,8 +319,6 @@ void agents_refuse(struct agents *a, struct agent_link *l, const char *why, bool
 void agents_refuse_gone(struct agents *a, struct agent_link *l);
 /* The same for a passing reason: the agent tries again after `wait_ms`. */
 void agents_refuse_for(struct agents *a, struct agent_link *l, const char *why, uint32_t wait_ms);
-/* Pings one agent now. */
-void agents_ping(struct agents *a, struct agent_link *l, uint64_t now_ms);
 /* Sends the term and the leader's address, if one is known. */
 void agents_send_leader(struct agents *a, struct agent_link *l);
 /* The fence's cluster id is borrowed from the configuration. */

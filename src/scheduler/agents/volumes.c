@@ -121,7 +121,8 @@ void agents_volumes_serve(struct agents *a, struct agent_link *l) {
 bool agents_volumes_unknown(struct agents *a) {
     const struct state *state = a->lead->state;
     if (a->volumes_known || !state_keeps_volumes(state)) return false;
-    for (const struct agent *agent = NULL; (agent = state_agent_next(state, agent ? agent->number : 0));) {
+    for (const struct agent *agent; (agent = state_agent_next(state, a->volumes_known_to));
+         a->volumes_known_to = agent->number) {
         if (agent->status != AGENT_ACTIVE || agent_keeps_volumes(agent)) continue;
         const struct agent_link *l = agents_link_here(a, agent->number);
         if (!l || (l->capabilities & CAPABILITY_KEEPS_VOLUMES)) return true;

@@ -121,7 +121,7 @@ static void welcome_send(struct agents *a, struct agent_link *l, const struct ag
     const struct config_record *config = state_config(a->lead->state);
     welcome.agent_id = agent->id;
     welcome.fence = &fence;
-    welcome.ping_ms = AGENTS_PING_MS;
+    welcome.ping_ms = l->pings.known_ms;
     welcome.agent_timeout_ms = config->agent_timeout_ms;
     welcome.has_level = config->level > 1;
     welcome.level = config->level;
@@ -181,6 +181,7 @@ static void link_welcome(struct agents *a, struct agent_link *l, const Conclave_
     l->state = LINK_WELCOME;
     l->term = a->lead->term;
     agents_here_set(a, l);
+    agents_pings_begin(a, l);
     log_event(LOG_INFO, "agent_here", "agent=%s tasks=%" PRIu32 " ms=%" PRIu64, agent->id, agent->task_count,
               leader_current_for_ms(a->lead));
     welcome_send(a, l, agent);
@@ -246,6 +247,7 @@ void agents_hello_serve(struct agents *a, struct agent_link *l, bool registered)
     if (l->state == LINK_REGISTERING) return;
     if (!a->lead->current || l->watch_only) {
         l->state = l->watch_only || a->lead->role != REPLICA_LEADER ? LINK_STANDBY : LINK_WAITING;
+        l->term = a->lead->term;
         agents_send_leader(a, l);
         return;
     }
@@ -272,4 +274,5 @@ void agents_hello_serve(struct agents *a, struct agent_link *l, bool registered)
     else
         link_welcome(a, l, h);
     arena_done(&arena);
+    if (l->state == LINK_WELCOME) buf_done(&l->hello);
 }

@@ -10,7 +10,6 @@
 #include "scheduler/api/volume_advice.h"
 #include "scheduler/agents/agents.h"
 #include "scheduler/frameworks/events.h"
-#include "scheduler/state/agent_identity.h"
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
@@ -99,13 +98,6 @@ static void note_add(struct arena *arena, Conclave__Admin__Status *status, const
     if (copy) status->notes[status->n_notes++] = copy;
 }
 
-static bool agents_share_certificate(const struct state *state) {
-    for (const struct agent *agent = NULL; (agent = state_agent_next(state, agent ? agent->number : 0));)
-        if (agent->status == AGENT_ACTIVE && *agent->certificate && !agent_identity_named(agent->certificate))
-            return true;
-    return false;
-}
-
 /* What each feature level brings, for an operator whose cluster is below it. */
 static const char *level_gain(uint32_t level) {
     return level == 2 ? "keep named volumes: a copy stays with its data, and has no second writer"
@@ -131,7 +123,7 @@ static void notes_collect(const struct call *call, Conclave__Admin__Status *ret)
     (void)snprintf(text, sizeof text, "the cluster is open: whoever reaches port %u is root on every agent",
                    call->lead->config->http_listen.port);
     if (config->open && !state_access_on(call->lead->state)) note_add(call->arena, ret, text);
-    if (call->parts->tls && agents_share_certificate(call->lead->state))
+    if (call->parts->tls && agents_census(call->parts->agents)->sharing_certificate)
         note_add(call->arena, ret, "agents share a certificate: each can pose as another, none is revocable");
     level_note(call, ret);
 }

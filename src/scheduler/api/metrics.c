@@ -10,7 +10,6 @@
 #include "scheduler/api/relay.h"
 #include "scheduler/api/metrics.h"
 #include "scheduler/api/subscribers.h"
-#include "scheduler/state/drain.h"
 #include "wire/prometheus.h"
 #include "wire/resources_use.h"
 
@@ -250,13 +249,11 @@ static void own_metrics(const struct call *call) {
 static void figures_connections(struct figures *f, const struct master_parts *parts) {
     const struct state *state = parts->lead->state;
     struct state_counts c;
-    uint32_t here = 0, active = 0, connected = sessions_count(parts->sessions), known = 0;
+    const struct agents_census *census = agents_census(parts->agents);
+    uint32_t connected = sessions_count(parts->sessions), known = 0;
     state_counts(state, &c);
-    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
-        if (a->status != AGENT_ACTIVE || !agents_here(parts->agents, a->number)) continue;
-        here++;
-        active += !agent_drains(a) && agents_offerable(parts->agents, a->number);
-    }
+    uint32_t here = census->here < c.agents_active ? census->here : c.agents_active; /* the census may be older */
+    uint32_t active = census->taking_tasks < here ? census->taking_tasks : here;
     for (const struct framework *one = NULL; (one = state_framework_next(state, one ? one->number : 0));) {
         known += one->status != FRAMEWORK_REMOVED;
         connected += one->status == FRAMEWORK_INNER;

@@ -9,7 +9,7 @@
 
 #include "scheduler/state/state.h"
 
-#define CAPACITY_PIECE 10000u /* agents: some 2 ms of CPU time */
+#define CAPACITY_PIECE 2000u /* agents: less than 1 ms of CPU time */
 
 struct capacity { /* begins as all zero */
     struct resources total, used;

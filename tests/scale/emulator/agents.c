@@ -59,8 +59,9 @@ static int make_hello(void *ctx, bool watch_only, struct buf *ret) {
     hello.resources = resources_to_log(a->resources, &arena.allocator);
     hello.info = (ProtobufCBinaryData){.data = info.data, .len = info.len};
     hello.version = (char *)"emulated";
-    hello.has_protocol = hello.has_process = hello.has_watch_only = 1;
+    hello.has_protocol = hello.has_capabilities = hello.has_process = hello.has_watch_only = 1;
     hello.protocol = CONCLAVE__LINK__PROTOCOL__CURRENT;
+    hello.capabilities = CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES;
     hello.process = a->process;
     hello.watch_only = watch_only;
     if (!watch_only) tasks_hello(a, &arena, digest, &hello);
@@ -88,6 +89,11 @@ static void on_welcome(void *ctx) {
     welcome_count++;
     welcomed_ms = now_ms();
     tasks_report_again(ctx);
+}
+
+static void on_level(void *ctx, uint32_t level) {
+    Conclave__Link__Volumes none = CONCLAVE__LINK__VOLUMES__INIT;
+    if (level >= 2) (void)master_link_send(((struct agent *)ctx)->masters, LINK_BULK, FRAME(VOLUMES), &none.base);
 }
 
 static void on_lost(void *ctx) {
@@ -138,6 +144,7 @@ static struct agent *agent_open(uint64_t number, const struct resources *resourc
                                                 .measure = measure,
                                                 .on_welcome = on_welcome,
                                                 .on_lost = on_lost,
+                                                .on_level = on_level,
                                                 .on_order = on_order,
                                                 .on_writable = on_writable,
                                                 .on_gone = on_gone,

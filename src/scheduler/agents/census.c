@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What alarms and metrics count over all agents. A small cluster is counted whenever somebody asks. A large one is
+ * counted a piece at each tick, and questions get the last complete count, so they cost nothing. */
+#include "scheduler/agents/agent_condition.h"
+#include "scheduler/agents/private.h"
+#include "scheduler/state/agent_identity.h"
+#include "scheduler/state/drain.h"
+
+static void count(struct agents *a, const struct agent *agent, struct agents_census *c) {
+    const struct agent_link *l = agents_link_of(a, agent->number);
+    if (l && l->condition && l->condition->n && c->alarmed++ < AGENTS_LISTED_MAX)
+        c->first_alarmed[c->alarmed - 1] = agent->number;
+    c->behind_the_ca += l && agents_certificate_behind(a, l);
+    if (agent->status != AGENT_ACTIVE) return;
+    c->here += l != NULL;
+    c->taking_tasks += l && !agent_drains(agent) && !(l->condition && l->condition->offers_nothing);
+    c->sharing_certificate += *agent->certificate && !agent_identity_named(agent->certificate);
+    if (a->lead->current && agent_overcommitted(agent) && c->overcommitted++ == 0)
+        c->first_overcommitted = agent->number;
+}
+
+/* Counts one piece, and ends the pass if that was the last. */
+static void count_on(struct agents *a) {
+    for (unsigned n = 0; n <= AGENTS_PIECE; n++) {
+        const struct agent *agent = state_agent_next(a->lead->state, a->counted_last);
+        if (!agent) {
+            a->census = a->counting;
+            agents_census_restart(a);
+            return;
+        }
+        count(a, agent, &a->counting);
+        a->counted_last = agent->number;
+    }
+}
+
+static bool is_small(const struct agents *a) {
+    struct state_counts counts;
+    state_counts(a->lead->state, &counts);
+    return counts.agents_active + counts.agents_unreachable + counts.agents_gone <= AGENTS_PIECE;
+}
+
+void agents_census_restart(struct agents *a) {
+    a->counting = (struct agents_census){0};
+    a->counted_last = 0;
+}
+
+void agents_census_tick(struct agents *a, uint64_t now_ms) {
+    if (a->counted_last == 0 && (now_ms < a->counting_ms + AGENTS_PING_MS || is_small(a))) return;
+    if (a->counted_last == 0) a->counting_ms = now_ms;
+    count_on(a);
+}
+
+const struct agents_census *agents_census(struct agents *a) {
+    if (is_small(a)) {
+        agents_census_restart(a);
+        count_on(a);
+    }
+    return &a->census;
+}

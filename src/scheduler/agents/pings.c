@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * When the leader pings an agent, and when it takes one for silent.
+ *
+ * A ping costs two system calls, so the pace slows as the cluster grows: see agents_ping_ms. Each agent has its own
+ * moment within the interval. A slow pace delays only the first ping that goes unanswered. From then on the link is
+ * looked at every second, and the fourth look closes it. A launch brings that first ping forward, so a dead machine
+ * attracts work for no longer than in a small cluster.
+ *
+ * An agent leaves a leader that is silent for five of the intervals that it knows. So a link slows down only after its
+ * agent has confirmed the new interval, and agents that never do keep that of their Welcome. */
+#include "base/clock.h"
+#include "scheduler/agents/private.h"
+
+#define PINGS_PER_S 2000  /* for all agents together, as long as agent_timeout_ms allows it */
+#define PING_MAX_MS 60000 /* that an agent accepts */
+#define STRIKES_MAX 4
+
+uint32_t agents_ping_ms(const struct agents *a) {
+    struct state_counts counts;
+    state_counts(a->lead->state, &counts);
+    uint64_t wanted_s = (counts.agents_active + PINGS_PER_S - 1) / PINGS_PER_S;
+    /* An agent that hears nothing has a third of the timeout left to find the next leader. */
+    uint64_t most_s = state_config(a->lead->state)->agent_timeout_ms * 2 / 3 / AGENTS_SILENT_PINGS / 1000;
+    uint64_t ms = (wanted_s < most_s ? wanted_s : most_s) * 1000;
+    return ms < AGENTS_PING_MS ? AGENTS_PING_MS : ms > PING_MAX_MS ? PING_MAX_MS : (uint32_t)ms;
+}
+
+/* ---- the wheel ---- */
+
+static void look_at(struct agents *a, struct agent_link *l, uint64_t at_ms) {
+    uint64_t slot = (at_ms + AGENTS_SLOT_MS - 1) / AGENTS_SLOT_MS;
+    l->pings.look_ms = at_ms;
+    queue_remove(&l->pings.on_wheel);
+    queue_push(&a->wheel[(slot > a->wheel_slot ? slot : a->wheel_slot + 1) % AGENTS_SLOTS], &l->pings.on_wheel);
+}
+
+/* The work on volumes goes on with each ping, and must not slow down. */
+static uint32_t interval_ms(const struct agents *a, const struct agent_link *l) {
+    const struct agent *agent = state_agent(a->lead->state, l->agent);
+    return l->volumes.again || (agent && agent->move_volumes) ? AGENTS_PING_MS : l->pings.known_ms;
+}
+
+/* Returns the agent's first moment after `after_ms`. */
+static uint64_t moment_after(const struct agent_link *l, uint32_t every_ms, uint64_t after_ms) {
+    uint32_t fraction = l->agent * UINT32_C(0x9e3779b9); /* of the golden ratio: neighbours lie far apart */
+    return after_ms + every_ms - (after_ms + ((uint64_t)fraction * every_ms >> 32)) % every_ms;
+}
+
+/* Looks are counted, and not the time, because the leader itself may have stood still. */
+static void look(struct agents *a, struct agent_link *l, uint64_t now_ms) {
+    struct link_pings *p = &l->pings;
+    if (p->unanswered && ++p->strikes >= STRIKES_MAX) {
+        link_close(l->link);
+        return;
+    }
+    bool due = now_ms >= p->next_ms, asks = due || (p->expects && !p->unanswered);
+    if (due) p->next_ms = moment_after(l, interval_ms(a, l), now_ms);
+    if (asks) agents_link_due(a, l, DUE_PING);
+    look_at(a, l, asks || p->unanswered ? now_ms + AGENTS_PING_MS : p->next_ms);
+}
+
+void agents_pings_tick(struct agents *a, uint64_t now_ms) {
+    uint64_t last = now_ms / AGENTS_SLOT_MS;
+    if (a->wheel_slot + AGENTS_SLOTS < last) a->wheel_slot = last - AGENTS_SLOTS;
+    for (unsigned looks = 0; a->wheel_slot < last && looks < AGENTS_PIECE;) {
+        struct queue due;
+        queue_init(&due);
+        agents_list_join(&due, &a->wheel[++a->wheel_slot % AGENTS_SLOTS]);
+        for (; !queue_empty(&due); looks++) {
+            struct agent_link *l = QUEUE_ENTRY(due.next, struct agent_link, pings.on_wheel);
+            queue_remove(&l->pings.on_wheel);
+            if (agents_link_of(a, l->agent) != l) continue; /* it was welcome in an earlier term */
+            if (now_ms < l->pings.look_ms)
+                look_at(a, l, l->pings.look_ms);
+            else
+                look(a, l, now_ms);
+        }
+    }
+}
+
+/* ---- what happens on a link ---- */
+
+void agents_pings_begin(struct agents *a, struct agent_link *l) {
+    uint64_t now_ms = clock_mono_ms();
+    uint32_t every_ms = agents_ping_ms(a);
+    queue_remove(&l->pings.on_wheel);
+    l->pings = (struct link_pings){.known_ms = every_ms, .heard_ms = now_ms};
+    queue_init(&l->pings.on_wheel);
+    /* A small cluster hears at once what its agents measure. */
+    l->pings.next_ms = every_ms == AGENTS_PING_MS ? now_ms : moment_after(l, every_ms, now_ms);
+    look_at(a, l, l->pings.next_ms);
+}
+
+void agents_ping(struct agents *a, struct agent_link *l, uint64_t now_ms) {
+    Conclave__Link__Ping ping = CONCLAVE__LINK__PING__INIT;
+    struct link_pings *p = &l->pings;
+    uint32_t wanted_ms = agents_ping_ms(a);
+    ping.sent_ms = p->sent_ms = now_ms;
+    ping.has_ping_ms = wanted_ms != p->known_ms;
+    ping.ping_ms = wanted_ms;
+    if (wanted_ms < p->known_ms) {
+        p->known_ms = wanted_ms;
+        p->next_ms = moment_after(l, wanted_ms, now_ms);
+    }
+    p->unanswered = true;
+    (void)agents_send(a, l->link, LINK_CONTROL, FRAME(PING), &ping.base);
+}
+
+void agents_pong_take(struct agents *a, struct agent_link *l, const Conclave__Link__Pong *pong) {
+    struct link_pings *p = &l->pings;
+    if (pong->sent_ms <= p->sent_ms) l->answered_ms = pong->sent_ms; /* it echoes what we sent */
+    if (pong->has_ping_ms && pong->sent_ms == p->sent_ms && pong->ping_ms == agents_ping_ms(a))
+        p->known_ms = pong->ping_ms;
+}
+
+void agents_heard(struct agent_link *l, uint64_t now_ms) {
+    l->pings.heard_ms = now_ms;
+    l->pings.unanswered = l->pings.expects = false;
+    l->pings.strikes = 0;
+}
+
+void agents_expect(struct agents *a, struct agent_link *l) {
+    if (l->pings.expects || l->pings.known_ms == AGENTS_PING_MS) return;
+    uint64_t at_ms = clock_mono_ms() + AGENTS_PING_MS;
+    l->pings.expects = true;
+    if (at_ms < l->pings.look_ms) look_at(a, l, at_ms);
+}
