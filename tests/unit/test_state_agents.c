@@ -117,6 +117,14 @@ static void a_record_belongs_to_one_name_and_a_revoked_name_stays_out(void **unu
     assert_int_equal(register_as(&w, 4, "conclave://c/agent/a"), OUTCOME_REFUSED);
     assert_int_equal(world_apply(&w, make_packed(COMMAND(agent_forget, .agent_id = id)->message)), OUTCOME_REFUSED);
     assert_true(agent_forget_at(w.state, state_agent(w.state, 1)) == UINT64_MAX);
+
+    struct buf snapshot;
+    buf_init(&snapshot, 1u << 20);
+    assert_int_equal(state_snapshot(w.state, &snapshot), 0);
+    assert_int_equal(state_restore(w.state, snapshot.data, snapshot.len, &w.err), 0);
+    assert_int_equal(register_as(&w, 4, "conclave://c/agent/a"), OUTCOME_REFUSED);
+    assert_int_equal(register_as(&w, 4, "conclave://c/agent/b"), OUTCOME_OK);
+    buf_done(&snapshot);
     world_close(&w);
 }
 

@@ -27,10 +27,21 @@ static int leader_check(const struct state *state, const Conclave__Log__LeaderSt
     return 0;
 }
 
+/* The index of tasks is too large for the caches. While the other commands of the entry are admitted, the place that
+ * this one will look up can be fetched. */
+static void task_prefetch(const struct state *state, const Conclave__Log__Command *command) {
+    const Conclave__Log__TaskReport *report = command->task_report;
+    const Conclave__Log__TaskAcknowledge *ack = command->task_acknowledge;
+    const struct framework *framework = report ? framework_find(state, report->framework_id) : NULL;
+    if (framework) map_prefetch(&state->task_ids, task_key_hash(framework->number, report->task_id));
+    if (ack) map_prefetch(&state->task_ids, task_key_hash(ack->framework, ack->task_id));
+}
+
 int state_admit(const struct state *state, struct command_batch *batch, const uint8_t *data, size_t len,
                 struct err *err) {
     const struct command *command = NULL;
     int rc = command_batch_add(batch, data, len, &command, err);
+    if (rc == 0) task_prefetch(state, command->message);
     uint32_t level = rc == 0 ? level_given(state, command->message) : 0;
     if (level > level_max())
         rc = err_set(err, ERR_INCOMPATIBLE,

@@ -241,6 +241,7 @@ enum outcome_code apply_agent_revoke(struct apply *a, const Conclave__Log__Agent
         if (strcmp(at->certificate, named->certificate) != 0) continue;
         struct agent *agent = agent_get(a->state, at->number);
         agent_give_up(a, agent);
+        if (!agent->revoked) revoked_index(a->state, agent);
         agent->revoked = true;
     }
     return OUTCOME_OK;

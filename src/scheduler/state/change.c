@@ -162,6 +162,7 @@ struct agent *agent_put(struct state *state, uint32_t number) {
 void agent_index(struct state *state, struct agent *agent) {
     map_put(&state->agent_ids, hash64_of(agent->id, strlen(agent->id)), agent->number);
     map_put(&state->agent_uuids, hash64_of(agent->uuid, sizeof agent->uuid), agent->number);
+    if (agent->revoked) revoked_index(state, agent);
     state->agents_by_status[agent->status]++;
     agent_touch(state, agent);
 }
@@ -397,6 +398,7 @@ void agent_forget(struct state *state, struct agent *agent) {
     state->bytes -= agent->record_bytes;
     CHECK(map_drop(&state->agent_ids, hash64_of(agent->id, strlen(agent->id)), agent->number));
     CHECK(map_drop(&state->agent_uuids, hash64_of(agent->uuid, sizeof agent->uuid), agent->number));
+    if (agent->revoked) revoked_unindex(state, agent);
     uint32_t number = agent->number;
     agent_done(agent);
     slab_drop(&state->agents, number);

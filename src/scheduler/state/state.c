@@ -59,6 +59,7 @@ static void state_done(struct state *state) {
     slab_done(&state->agents);
     map_done(&state->agent_ids);
     map_done(&state->agent_uuids);
+    map_done(&state->revoked_agents);
     map_done(&state->framework_ids);
     map_done(&state->role_names);
     map_done(&state->task_ids);

@@ -65,6 +65,7 @@ struct state {
     struct queue removed; /* struct framework.in_removed, oldest first */
 
     /* derived */
+    struct map revoked_agents; /* by certificate, which several may share */
     struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids, service_names, slot_tasks, principal_names;
     struct map volume_places, volume_families, volume_homes, claim_keys; /* volumes.c */
     struct slab_table volumes_moving;                                    /* has the numbers of those in VOLUME_MOVING */
@@ -152,6 +153,9 @@ void task_status_complete(struct state *state, struct task *task);
 /* Puts the zeroed record of `number` into its table with empty queues; the caller fills it and then calls *_index. */
 struct agent *agent_put(struct state *state, uint32_t number);
 void agent_index(struct state *state, struct agent *agent);
+/* Adds a revoked agent to the index of their certificates, or takes it out. */
+void revoked_index(struct state *state, const struct agent *agent);
+void revoked_unindex(struct state *state, const struct agent *agent);
 struct framework *framework_put(struct state *state, uint32_t number);
 void framework_index(struct state *state, struct framework *framework);
 struct task *task_put(struct state *state, uint64_t number);
