@@ -22,6 +22,14 @@ def test_a_killed_leader_loses_no_task(tmp_path, per_link, tls):
         assert rig.metrics(rig.leader())["conclave_agents_connected"] == wanted.agents
 
 
+def test_a_page_of_machines_is_a_part_of_the_whole_list(tmp_path):
+    with Rig(Setup(masters=1, where=tmp_path)) as rig:
+        rig.add_agents(60)
+        for offset, limit in (0, 1), (0, 7), (5, 4), (20, 30), (58, 9):
+            page = rig.get(f"machines?order=name&offset={offset}&limit={limit}")["machines"]
+            assert [one["hostname"] for one in page] == [f"e{n + 1}" for n in range(60)][offset : offset + limit]
+
+
 def test_a_figure_is_judged_by_its_bounds_and_not_by_its_aim():
     verdicts = [Figure("share", value, least=45, most=55).verdict for value in (44.9, 45, 55, 55.1, math.nan)]
     assert verdicts == ["MISSED", "ok", "ok", "MISSED", "MISSED"]

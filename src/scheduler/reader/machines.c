@@ -100,6 +100,25 @@ static bool is_asked(const struct question *q, const struct agent *a) {
     return question_finds(q, a->hostname) || question_finds(q, a->id) || question_finds(q, a->http);
 }
 
+/* Sorts the first `wanted` of all into their places, and leaves the others behind them in any order. Most machines are
+ * compared only once, with the last of those that are kept so far. */
+static void first_sort(struct ranked *all, size_t n, size_t wanted) {
+    size_t kept = 2 * wanted;
+    if (wanted == 0) return;
+    qsort(all, kept < n ? kept : n, sizeof *all, ranked_order);
+    if (kept >= n) return;
+    for (size_t i = kept, end = wanted; i < n; i++) {
+        if (ranked_order(&all[i], &all[wanted - 1]) < 0) {
+            const struct ranked better = all[i];
+            all[i] = all[end];
+            all[end++] = better;
+        }
+        if (end < kept && i + 1 < n) continue;
+        qsort(all, end, sizeof *all, ranked_order);
+        end = wanted;
+    }
+}
+
 void machines_write(struct json_writer *w, const struct question *q, const struct view *view) {
     struct page page = question_page(q);
     size_t n = 0;
@@ -113,7 +132,7 @@ void machines_write(struct json_writer *w, const struct question *q, const struc
     n = 0;
     for (const struct agent *a = NULL; (a = state_agent_next(view->state, a ? a->number : 0));)
         if (is_asked(q, a)) all[n++] = (struct ranked){a, rank_of(q, view, a)};
-    qsort(all, n, sizeof *all, ranked_order);
+    first_sort(all, n, q->offset < n && q->limit < n ? q->offset + q->limit : n);
     member_bool(w, "from_leader", view->soft->current);
     member_array(w, "machines");
     for (size_t i = 0; i < n && view_goes_on(view, w); i++)

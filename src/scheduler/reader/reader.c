@@ -59,13 +59,14 @@ struct reader {
     uv_timer_t timer;
     bool closing;
 
-    struct queue waiting; /* requests, the oldest first */
-    struct queue asked;   /* those that `job` answers */
-    struct copy_job *job; /* NULL: none is under way */
-    bool job_given;       /* the copy has it; else its soft state is being copied */
-    size_t held;          /* bytes of answers */
-    struct buf spare;     /* of an answer that was sent: new memory costs page by page */
-    uint64_t used_ms;     /* last answer */
+    struct queue waiting;  /* requests, the oldest first */
+    struct queue asked;    /* those that `job` answers */
+    struct copy_job *job;  /* NULL: none is under way */
+    bool job_given;        /* the copy has it; else its soft state is being copied */
+    size_t held;           /* bytes of answers */
+    struct buf spare;      /* of an answer that was sent: new memory costs page by page */
+    struct soft last_soft; /* of the last job that had agents, for soft_inherit */
+    uint64_t used_ms;      /* last answer */
 
     reader_listener listener;
     void *listener_ctx;
@@ -221,7 +222,12 @@ static void asked_again(struct reader *r) {
 }
 
 static void job_free(struct reader *r) {
-    soft_done(&r->job->soft);
+    if (r->job->soft.agent_count && r->stage == STAGE_READY) {
+        soft_done(&r->last_soft);
+        r->last_soft = r->job->soft;
+    } else {
+        soft_done(&r->job->soft);
+    }
     buf_done(&r->job->body);
     free(r->job);
     r->job = NULL;
@@ -255,7 +261,10 @@ static void job_begin(struct reader *r) {
     r->job = calloc(1, sizeof *r->job);
     if (!r->job) return; /* tried again in the next turn */
     r->job->question = oldest->question;
-    if (soft_begin(&r->job->soft, &r->from, answer_parts(&oldest->question))) job_free(r);
+    if (soft_begin(&r->job->soft, &r->from, answer_parts(&oldest->question)))
+        job_free(r);
+    else
+        soft_inherit(&r->job->soft, &r->last_soft);
 }
 
 /* Whoever asks the same at this moment shares the answer. */
@@ -334,6 +343,7 @@ static void on_ended(void *ctx, const struct err *err) {
     body_free(r, &r->spare);
     r->copy = NULL;
     r->stage = STAGE_NONE;
+    soft_done(&r->last_soft);
     on_happened(r, NULL);
     if (err->code) {
         log_event(err->code == ERR_NOMEM ? LOG_WARN : LOG_ERROR, "reader_failed", "why=\"%s\"", err->text);

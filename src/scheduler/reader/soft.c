@@ -7,7 +7,9 @@
 #include "base/check.h"
 #include "base/clock.h"
 
-#define AT_ONCE 32 /* records between two looks at the clock */
+#define AT_ONCE         32 /* records between two looks at the clock */
+#define INHERITED_LEAST 2000
+#define AGENTS_A_MS     50
 
 /* A follower's state has only the time of the last command. Its clock says how long the leader has led since. */
 static uint64_t cluster_ms_guess(const struct leader *lead, uint64_t wall_ms) {
@@ -68,6 +70,19 @@ void soft_done(struct soft *s) {
     free(s->agents);
     free(s->frameworks);
     *s = (struct soft){0};
+}
+
+void soft_inherit(struct soft *to, struct soft *from) {
+    if (!(to->parts & SOFT_AGENTS) || to->term != from->term || from->agent_count < INHERITED_LEAST) return;
+    if (clock_mono_ms() > from->agents_ms + from->agent_count / AGENTS_A_MS) return;
+    free(to->agents);
+    to->agents = from->agents;
+    to->agent_count = from->agent_count;
+    to->agents_ms = from->agents_ms;
+    memcpy(to->containments, from->containments, sizeof to->containments);
+    to->parts &= ~(unsigned)SOFT_AGENTS;
+    from->agents = NULL;
+    from->agent_count = 0;
 }
 
 static uint8_t containment_place(struct soft *s, const char *text) {
@@ -136,6 +151,7 @@ static bool one_copy(struct soft *s, const struct soft_sources *from) {
                                           : offer_copy(s, from);
     if (more) return true;
     s->parts &= ~part;
+    if (part == SOFT_AGENTS) s->agents_ms = clock_mono_ms();
     if (part == SOFT_FRAMEWORKS) s->parts |= SOFT_OFFERS;
     s->next_number = 0;
     return s->parts != 0;

@@ -51,6 +51,7 @@ struct soft {
     struct soft_agent *agents; /* by number */
     struct soft_framework *frameworks;
     uint32_t agent_count, agent_room, framework_count, framework_room;
+    uint64_t agents_ms;   /* private: when the copying of `agents` ended */
     unsigned parts;       /* private: still to be copied */
     uint64_t next_number; /* private: of the record or offer that comes next */
 };
@@ -60,6 +61,10 @@ int soft_begin(struct soft *s, const struct soft_sources *from, unsigned parts);
 /* Copies on until `until_us`; true: all is there. What was copied in an older term must be thrown away. */
 bool soft_more(struct soft *s, const struct soft_sources *from, uint64_t until_us);
 void soft_done(struct soft *s);
+/* Copying the agents of a large cluster for each answer would keep the state thread busy. So one answer may leave them
+ * to the next: `to` takes them from `from` if it wants agents, and if they are of its term and recent. That means 1 ms
+ * for each 50 agents, and never with fewer than 2,000. `to` must be just begun. */
+void soft_inherit(struct soft *to, struct soft *from);
 
 /* Never NULL: whoever is not in the lists is not connected, and is offered nothing. */
 const struct soft_agent *soft_agent(const struct soft *s, uint32_t number);
