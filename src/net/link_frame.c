@@ -6,7 +6,8 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 
-#define KEEP_BYTES 65536 /* memory for a partial frame up to this is kept for the next one */
+#define KEEP_BYTES     65536        /* memory for a partial frame up to this is kept for the next one */
+#define KEEP_BYTES_MAX (512u << 10) /* and up to this until a frame comes in one piece, as entries follow each other */
 
 /* All but the checksum. Returns that of the header's own bytes. */
 static uint32_t header_begin(uint8_t header[LINK_HEADER_BYTES], uint8_t flags, uint16_t type, size_t a_len,
@@ -80,8 +81,8 @@ static size_t partial_wants(const struct link_decoder *d) {
     return link_frame_bytes(d->partial.data) - d->partial.len;
 }
 
-static void partial_drop(struct link_decoder *d) {
-    if (d->partial.cap > KEEP_BYTES)
+static void partial_drop(struct link_decoder *d, size_t kept) {
+    if (d->partial.cap > kept)
         buf_done(&d->partial);
     else
         buf_clear(&d->partial);
@@ -98,6 +99,7 @@ int link_decoder_feed(struct link_decoder *d, const uint8_t *data, size_t len,
             if (rc) return rc;
             size_t whole = link_frame_bytes(data);
             if (whole <= len) { /* the usual case: nothing is copied */
+                partial_drop(d, KEEP_BYTES);
                 rc = deliver(d, data, frame, ctx, &go, err);
                 data += whole, len -= whole;
                 continue;
@@ -112,7 +114,7 @@ int link_decoder_feed(struct link_decoder *d, const uint8_t *data, size_t len,
         if (!had_header) rc = header_check(d, d->partial.data, err);
         if (rc == 0 && partial_wants(d) == 0) {
             rc = deliver(d, d->partial.data, frame, ctx, &go, err);
-            partial_drop(d);
+            partial_drop(d, KEEP_BYTES_MAX);
         }
     }
     return rc;

@@ -10,6 +10,7 @@ void proposals_init(struct proposals *p, struct local *local, struct applier *ap
     queue_init(&p->waiting);
     queue_init(&p->in_flight);
     queue_init(&p->lost);
+    entry_builder_init(&p->spare);
 }
 
 bool proposals_idle(const struct proposals *p) {
@@ -24,6 +25,13 @@ static struct batch *first_of(const struct queue *batches) {
     return QUEUE_ENTRY(batches->next, struct batch, queue);
 }
 
+/* A new batch takes the memory of the last one, which is large enough and still in the caches. */
+static void batch_begin(struct proposals *p, struct batch *batch) {
+    batch->begun_us = clock_mono_us();
+    batch->builder = p->spare;
+    entry_builder_init(&p->spare);
+}
+
 int proposals_add(struct proposals *p, const uint8_t *command, size_t len, void *ticket) {
     CHECK(len > 0 && len <= REPLICA_COMMAND_MAX);
     uint64_t most = p->local->config.waiting_bytes ? p->local->config.waiting_bytes : PROPOSALS_BYTES_MAX;
@@ -33,7 +41,7 @@ int proposals_add(struct proposals *p, const uint8_t *command, size_t len, void 
         rc = batch_add(QUEUE_ENTRY(p->waiting.prev, struct batch, queue), command, len, ticket);
     if (rc == ERR_BUSY) {
         struct batch *batch = batch_new(p);
-        if (batch) batch->begun_us = clock_mono_us();
+        if (batch) batch_begin(p, batch);
         rc = batch ? batch_add(batch, command, len, ticket) : ERR_NOMEM;
         if (rc == 0)
             queue_push(&p->waiting, &batch->queue);
@@ -89,7 +97,9 @@ static bool submit(struct proposals *p, struct batch *batch) {
         if (rc != ERR_NOT_LEADER && rc != ERR_BUSY) local_fail(p->local, 1, "proposing: %s", err_text(rc));
         return false;
     }
-    entry_builder_done(&batch->builder);
+    entry_builder_done(&p->spare);
+    p->spare = copy; /* which is empty now */
+    entry_builder_init(&batch->builder);
     CHECK(p->waiting_commands >= batch->count && p->waiting_bytes >= batch->bytes);
     p->waiting_commands -= batch->count;
     p->waiting_bytes -= batch->bytes;
@@ -127,5 +137,6 @@ void proposals_close(struct proposals *p, struct queue *unapplied) {
     while (!queue_empty(unapplied))
         lose(p, first_of(unapplied));
     CHECK(queue_empty(&p->in_flight));
+    entry_builder_done(&p->spare);
     proposals_return_lost(p);
 }

@@ -17,6 +17,7 @@
 
 #include "base/latency.h"
 #include "base/queue.h"
+#include "consensus/log/entry.h"
 #include "consensus/replica/applier.h"
 #include "consensus/replica/local.h"
 
@@ -30,6 +31,7 @@ struct proposals {
     struct queue waiting, in_flight, lost; /* of struct batch */
     unsigned in_flight_count;
     uint64_t waiting_commands, waiting_bytes;
+    struct entry_builder spare;
     struct latency commits; /* of entries, from their first command on */
 };
 
