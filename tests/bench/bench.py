@@ -17,6 +17,9 @@ from etcd import Etcd
 from figures import Printer, talk
 from machine import TOP, CannotMeasure, file_system, revision
 
+sys.path.insert(0, str(TOP / "tests" / "lib"))
+import releases  # noqa: E402
+
 PEERS = ("conclave", "etcd")
 
 
@@ -37,7 +40,8 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--nomad", type=os.path.abspath, metavar="BINARY", help="nomad, headline: this program, instead of one that micromamba fetches")
     parser.add_argument("--only", choices=PEERS, help="measure one cluster alone")
     parser.add_argument("--dir", type=os.path.abspath, default=str(TOP / "build" / "bench"), help="where the data goes: a directory on a disk")
-    parser.add_argument("--against", type=os.path.abspath, metavar="BINARY", help="start: another program, whose agent starts tasks in turns with ours")
+    parser.add_argument("--against", metavar="BINARY|COMMIT", help="start, commit: another program or a release, in turns with ours")
+    parser.add_argument("--election-ms", type=int, default=300, help="commit: of our masters (300); longer for a busy machine")
     parser.add_argument("--tls", action="store_true", help="commit, failover, volume: our links and the load's with TLS; the figures say so")
     parser.add_argument("--rehearsal", action="store_true", help="allow a tree with changes; the figures say so")
     options = parser.parse_args()
@@ -46,6 +50,7 @@ def arguments() -> argparse.Namespace:
             parser.error(f"--{name} is at least {least}")
     if options.bench == "headline" and (options.json or options.tls):
         parser.error("headline prints rows of a table, and has neither --json nor --tls")
+    options.against = options.against and releases.named(options.against)
     return options
 
 
@@ -82,7 +87,11 @@ def run_failover(options: argparse.Namespace, names: list, printer: Printer) -> 
 
 def run_commit(options: argparse.Namespace, names: list, printer: Printer) -> int:
     with contextlib.ExitStack() as stack:
-        peers = [stack.enter_context(make_peer(name, options.dir, snapshot_mb=commit.SNAPSHOT_MB, tls=options.tls)) for name in names]
+        ours = {"snapshot_mb": commit.SNAPSHOT_MB, "tls": options.tls, "election_ms": options.election_ms}
+        peers = [stack.enter_context(make_peer(name, options.dir, **ours)) for name in names]
+        if options.against:
+            from conclave import Conclave
+            peers.append(stack.enter_context(Conclave(options.dir, options.against, name="release", **ours)))
         for peer in peers:
             talk(f"{peer.name}: filling {options.standing} standing tasks")
             peer.fill(options.standing)

@@ -40,7 +40,6 @@ def measure(peers: list, turns: int, seconds: int, loads=LOADS) -> dict:
 
 def report(printer, peers: list, rows: dict) -> None:
     ours = next((peer for peer in peers if peer.name == "conclave"), None)
-    theirs = next((peer for peer in peers if peer.name == "etcd"), None)
     for connections, depth in LOADS:
         in_flight = connections * depth
         for peer in peers:
@@ -53,9 +52,9 @@ def report(printer, peers: list, rows: dict) -> None:
             printer.figure(f"{prefix}transitions_per_s_{in_flight}", "1/s", row["per_s"], **facts)
             if in_flight == 1:
                 printer.figure(f"{prefix}commit_ms_1", "ms", row["p50_ms"], p99_of_turns=row["p99_ms"], **facts)
-        if ours and theirs:
+        for theirs in (peer for peer in peers if ours and peer is not ours):
             row, other = rows[(ours.name, in_flight)], rows[(theirs.name, in_flight)]
             ratio = statistics.median(row["per_s"]) / max(statistics.median(other["per_s"]), 1e-9)
-            printer.figure(f"transitions_vs_etcd_{in_flight}", "ratio", [a / max(b, 1e-9) for a, b in zip(row["per_s"], other["per_s"])],
+            printer.figure(f"transitions_vs_{theirs.name}_{in_flight}", "ratio", [a / max(b, 1e-9) for a, b in zip(row["per_s"], other["per_s"])],
                            peer=theirs.name, timers=theirs.timers, ratio=ratio,
                            other_cpu=statistics.mean(row["other_cpu"] + other["other_cpu"]))

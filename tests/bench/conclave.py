@@ -35,16 +35,20 @@ class Conclave(Peer):
     timers = f"{HEARTBEAT_MS}/{ELECTION_MS}"
 
     def __init__(self, where: str, binary: str = None, w01: list = (), snapshot_mb: int = 64,
-                 tls: bool = False):
+                 tls: bool = False, name: str = "conclave", election_ms: int = ELECTION_MS):
+        """A cluster of another name is a release's, and has the load program that lies beside its binary."""
+        self.name, self._election_ms, self.timers = name, election_ms, f"{HEARTBEAT_MS}/{election_ms}"
         self._binary = pathlib.Path(binary or os.environ.get("CONCLAVE_BIN") or TOP / "build" / "conclave")
         self._w01_flags = list(w01)
         self._snapshot_mb = snapshot_mb
         self._load_program = pathlib.Path(os.environ.get("CONCLAVE_COMMIT_LOAD") or self._binary.parent / "tests" / "bench" / "commit_load")
+        if name != "conclave":
+            self._load_program = self._binary.parent / "commit_load"
         if not self._binary.exists():
             raise CannotMeasure(f"{self._binary} is missing: ./dev bench builds it")
         super().__init__(where)
         net = f"127.{64 + os.getpid() // 256 % 128}.{os.getpid() % 256}"
-        self._masters = [f"{net}.{11 + index}" for index in range(MEMBERS)]
+        self._masters = [f"{net}.{(11 if name == 'conclave' else 111) + index}" for index in range(MEMBERS)]
         self._agents = [f"{net}.{21 + index}" for index in range(AGENTS)]
         self._cluster_id = secrets.token_hex(16)
         self._certificates = Certificates(self._binary, f"{self.members.dir}/tls", self._cluster_id) if tls else None
@@ -59,7 +63,7 @@ class Conclave(Peer):
         self.members.spawn(str(index), [
             str(self._binary), "master", "--data-dir", f"{self.members.dir}/m{index}", "--cluster-id", self._cluster_id,
             "--node", str(index + 1), "--peers", peers, "--agent-timeout-ms", "86400000",
-            "--heartbeat-ms", str(HEARTBEAT_MS), "--election-ms", str(ELECTION_MS), "--snapshot-mb", str(self._snapshot_mb),
+            "--heartbeat-ms", str(HEARTBEAT_MS), "--election-ms", str(self._election_ms), "--snapshot-mb", str(self._snapshot_mb),
             *(self._certificates.master(index + 1) if self._certificates else []), *more])
 
     def reinstall(self, index: int) -> None:

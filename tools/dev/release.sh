@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # tools/dev/release.sh COMMIT: prints the path of the program of a released commit (docs/FORMATS.md lists them). The
 # first call builds it from this repository's history, which takes about a minute; after that it is kept in
-# build/releases/COMMIT. With --optimised after COMMIT it is compiled as users got it, for figures.
+# build/releases/COMMIT. With --optimised after COMMIT it is compiled as users got it, for figures, and
+# its own commit_load is kept beside it.
 set -euo pipefail
 CONCLAVE_TOP=${CONCLAVE_TOP:-$(cd -P "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)}
 cd "$CONCLAVE_TOP"
@@ -37,6 +38,12 @@ if [ ! -x "$kept/conclave" ]; then
         tail -n 40 "$kept/build.log" >&2
         die "building the release $commit failed; the whole output is in ${kept#"$CONCLAVE_TOP"/}/build.log"
     fi
-    mv "$work/build/out/conclave" "$kept/conclave"
+    mv "$work/build/out/conclave" "$work/conclave"
+    if [ $# -eq 2 ]; then
+        { cmake -DCONCLAVE_TESTS=ON "$work/build/out" && cmake --build "$work/build/out" --target commit_load --parallel "$jobs"; } \
+            >>"$kept/build.log" 2>&1 || die "building the load of $commit failed; see ${kept#"$CONCLAVE_TOP"/}/build.log"
+        mv "$work/build/out/tests/bench/commit_load" "$kept/commit_load"
+    fi
+    mv "$work/conclave" "$kept/conclave"
 fi
 printf '%s\n' "$kept/conclave"
