@@ -5,9 +5,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
 #include "base/check.h"
 #include "net/link_private.h"
+#include "net/net_pace.h"
 
 #define RESOLVE_MS           12000 /* the C library gives each silent name server 5 s before it asks the next */
 #define HANDSHAKE_DEFAULT_MS 5000
@@ -416,6 +418,14 @@ size_t link_backlog(const struct link *link) {
     if (link->carrier) link = link->carrier;
     size_t in_flight = link->state == LINK_OPEN ? net_stream_in_flight(&link->stream) : 0;
     return link->lanes[LINK_CONTROL].bytes + link->lanes[LINK_BULK].bytes + link->tls_out.len + in_flight;
+}
+
+bool link_input_waits(const struct link *link) {
+    uv_os_fd_t fd;
+    int bytes = 0;
+    if (link->carrier) link = link->carrier;
+    return link->state == LINK_OPEN && link->stream.reading &&
+           !uv_fileno((const uv_handle_t *)&link->stream.tcp, &fd) && ioctl(fd, FIONREAD, &bytes) == 0 && bytes > 0;
 }
 
 bool link_is_connecting(const struct link *link) {

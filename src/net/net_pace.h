@@ -9,6 +9,8 @@
 #ifndef CONCLAVE_NET_NET_PACE_H
 #define CONCLAVE_NET_NET_PACE_H
 
+#include <stdbool.h>
+
 #include "base/err.h"
 #include "net/net.h"
 
@@ -19,5 +21,9 @@
 /* From now on the connections of HTTP servers are paced, and those of link servers with the option `paced`. Call it
  * before any server is opened. ERR_IO, ERR_NOMEM. */
 int net_pace(struct net *net, struct err *err);
+
+struct link;
+/* Whether bytes have arrived for an open link that were not read yet: then it is this process that is silent. */
+bool link_input_waits(const struct link *link);
 
 #endif

@@ -85,6 +85,7 @@ static void hello_take(struct fake_master *m, struct link *link, const Conclave_
         tell_leader(m, link);
         return;
     }
+    if (m->busy_elsewhere) return;
     m->busy = h->n_busy;
     m->has_digest = h->has_digest;
     if (h->has_digest) memcpy(m->digest, h->digest.data, 16);

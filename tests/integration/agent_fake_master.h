@@ -46,6 +46,7 @@ struct fake_master {
     uint32_t ping_ms;                  /* told in Welcome */
     uint32_t next_ping_ms;             /* told in each Ping; 0: nothing is */
     uint32_t echoed_ping_ms;           /* of the last Pong */
+    bool busy_elsewhere;               /* answers no Hello */
     bool mute;                         /* does not ping */
     bool names;                        /* itself in its Welcome, as the cluster's one master */
     uint32_t level;                    /* told in Welcome; 0: none */

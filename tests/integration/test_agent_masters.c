@@ -292,6 +292,18 @@ static void a_ping_changes_the_interval_that_an_agent_expects(void **state) {
     AWAIT(master.welcomes, welcomes + 1);
 }
 
+static void an_agent_waits_longer_after_a_hello_without_an_answer(void **state) {
+    (void)state;
+    (void)agent_end(agent, SIGKILL);
+    loop_for(50);
+    master.busy_elsewhere = true;
+    master.hellos = master.watch_hellos = 0;
+    uint64_t before = uv_hrtime();
+    agent = agent_start(&master, NULL, NULL);
+    AWAIT(master.hellos - master.watch_hellos, 3);
+    assert_true((uv_hrtime() - before) / 1000000u >= 2900); /* 1 s, and then 2 s */
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 int main(int argc, char **argv) {
     (void)uv_loop_init(&test_loop);
@@ -308,6 +320,7 @@ int main(int argc, char **argv) {
         T(a_new_leader_gets_its_hello_once_whoever_names_it_first),
         T(a_leader_that_dies_is_left_at_once_and_tasks_go_on),
         T(a_silent_leader_is_left_after_five_pings),
+        T(an_agent_waits_longer_after_a_hello_without_an_answer),
         T(a_ping_changes_the_interval_that_an_agent_expects),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

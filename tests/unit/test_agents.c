@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "conclave/link.pb-c.h"
+#include "net/net_pace.h"
 #include "scheduler/agents/agents.h"
 #include "state_world.h"
 
@@ -24,7 +25,7 @@ struct link {
     const struct link_callbacks *callbacks;
     void *ctx;
     unsigned sent[32]; /* frames by their type */
-    bool closed;
+    bool closed, unread;
     uint8_t ping[32]; /* the last one */
     size_t ping_len;
     unsigned answered;  /* pings */
@@ -79,6 +80,10 @@ int link_send(struct link *link, enum link_lane lane, uint16_t type, const void 
 size_t link_backlog(const struct link *link) {
     (void)link;
     return 0;
+}
+
+bool link_input_waits(const struct link *link) {
+    return link->unread;
 }
 
 void link_established(struct link *link) {
@@ -431,7 +436,7 @@ static void a_launch_brings_the_next_ping_forward(void **state) {
     assert_int_equal(early, 30); /* only half of them are due by their moments */
 }
 
-static void a_leader_that_stood_still_takes_nobody_for_silent(void **state) {
+static void a_leader_that_is_behind_takes_nobody_for_silent(void **state) {
     struct bed *b = *state;
     all_welcome(b);
     struct link *unread = &b->links[7]; /* its Pong has come meanwhile */
@@ -440,6 +445,12 @@ static void a_leader_that_stood_still_takes_nobody_for_silent(void **state) {
     b->now_ms += 20000;
     (void)pass(b, AGENTS_PING_MS, unread);
     assert_false(unread->closed);
+    unread->unread = true;
+    (void)pass(b, 2 * EVERY_MS, unread);
+    assert_false(unread->closed);
+    unread->unread = false;
+    (void)pass(b, AGENTS_PING_MS + 2 * TICK_MS, unread);
+    assert_true(unread->closed);
 }
 
 static void a_large_cluster_is_counted_by_the_ticks(void **state) {
@@ -465,7 +476,7 @@ int main(void) {
         TEST(only_agents_that_agree_are_pinged_more_slowly_than_they_were_told),
         TEST(a_silent_agent_loses_its_link_four_seconds_after_a_ping),
         TEST(a_launch_brings_the_next_ping_forward),
-        TEST(a_leader_that_stood_still_takes_nobody_for_silent),
+        TEST(a_leader_that_is_behind_takes_nobody_for_silent),
         TEST(a_large_cluster_is_counted_by_the_ticks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -131,6 +131,8 @@ static void a_crowd_is_served_in_parts_and_holds_up_no_other_link(void **state) 
         say(&rig.dialled[i], 1);
     (void)reach(&rig.accepted[LINKS].frames, 1);
     assert_true(rig.frames < LINKS / 2);
+    assert_true(link_input_waits(rig.accepted[LINKS - 1].link));
+    assert_false(link_input_waits(rig.accepted[LINKS].link));
     link_close(rig.accepted[LINKS - 1].link); /* while it waits for its turn */
     assert_in_range(reach(&rig.frames, LINKS), 1, NET_PACE_READ_US / WORK_US);
     for (size_t i = 0; i < LINKS - 1; i++)

@@ -18,6 +18,7 @@
 #define BACKOFF_FIRST_MS 20
 #define BACKOFF_MAX_MS   500
 #define ASKED_MS         1000 /* a master that does not answer a Hello is left */
+#define TIMEOUTS_MAX     2    /* that double that time: see patience_ms */
 #define REDIRECT_MS      250  /* a master that does not know the leader is left, after this */
 #define CURRENT_MS       5000 /* a leader that is not current yet is waited for */
 #define WATCH_RETRY_MS   200
@@ -62,6 +63,7 @@ struct master_link {
     struct fence fence; /* of the last Welcome */
     uint32_t ping_ms;
     unsigned backoff_ms;    /* 0: the next dial is at once */
+    unsigned timeouts;      /* of main links since the last Welcome, up to TIMEOUTS_MAX */
     unsigned refused_ms;    /* how long the last refusal was waited out; 0: welcome since */
     uint64_t refused_until; /* no master is asked before; a newer term ends that */
     struct search search;   /* logs why there is no leader */
@@ -143,6 +145,16 @@ static void main_after(struct master_link *m, uint64_t ms) {
     if (!m->closing) (void)uv_timer_start(&m->main_timer, on_main_timer, ms, 0);
 }
 
+/* How long a handshake or a Hello may take. After an election a leader has a queue of agents, and would serve none if
+ * all left before their turn. */
+static unsigned patience_ms(const struct master_link *m) {
+    return ASKED_MS << m->timeouts;
+}
+
+static void timeout_count(struct master_link *m) {
+    if (m->timeouts < TIMEOUTS_MAX) m->timeouts++;
+}
+
 static void main_retry(struct master_link *m) {
     uint64_t wait = m->backoff_ms ? m->backoff_ms / 2 + rng_below(&m->rng, m->backoff_ms) : 0;
     m->backoff_ms = m->backoff_ms == 0                   ? BACKOFF_FIRST_MS
@@ -167,7 +179,7 @@ static struct conn *conn_open(struct master_link *m, const struct address *addre
     options.frame_bytes_max = options.frame_bytes_max_new = FRAME_BYTES_MAX; /* a leader's orders, from the first */
     options.connect_timeout_ms = ASKED_MS;
     options.establish_timeout_ms = 0; /* our own timers watch over the answer */
-    options.handshake_timeout_ms = ASKED_MS;
+    options.handshake_timeout_ms = patience_ms(m);
     options.bind_host = m->options.bind_host;
     options.tls = m->options.tls;
     options.tls_peer.role = TLS_MASTER;
@@ -255,6 +267,7 @@ static void on_main_timer(uv_timer_t *timer) {
         log_event(LOG_WARN, "leader_silent", "leader=%s ms=%" PRIu64, address_format(&c->address, text), quiet);
         m->leader_known = false;
     } else if (c->state != CONN_DIALING) {
+        if (c->state == CONN_ASKED) timeout_count(m);
         bool leaderless = c->state == CONN_REDIRECTED && !m->leader_known;
         search_failed(&m->search, &c->address, leaderless ? SEARCH_LEADERLESS : SEARCH_SILENT, LINK_LOCAL, NULL,
                       clock_mono_ms());
@@ -321,7 +334,7 @@ static void hello_send(struct conn *c) {
         return;
     }
     c->state = CONN_ASKED;
-    if (!c->watch) main_after(m, ASKED_MS);
+    if (!c->watch) main_after(m, patience_ms(m));
 }
 
 /* `from` says that the master which main has asked leads now. As a follower it has dropped our Hello, so it gets
@@ -470,6 +483,7 @@ static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w) {
     m->leader_known = true;
     m->leader_term = m->fence.term;
     m->backoff_ms = 0;
+    m->timeouts = 0;
     m->refused_ms = 0;
     search_end(&m->search);
     m->stats.welcomes++;
@@ -626,6 +640,7 @@ static void on_close(void *ctx, struct link *link, enum link_reason reason, cons
         (void)uv_timer_start(&m->watch_timer, on_watch_timer, c->refused ? WATCH_REFUSED_MS : WATCH_RETRY_MS, 0);
     } else if (!c->abandoned) {
         m->main = NULL;
+        if (c->state == CONN_DIALING && reason == LINK_TIMEOUT) timeout_count(m);
         if (c->state != CONN_WELCOME && reason != LINK_TLS) /* TLS was logged above */
             search_failed(&m->search, &c->address, SEARCH_CLOSED, reason, err, clock_mono_ms());
         if (c->state == CONN_WELCOME || c->state == CONN_DIALING)

@@ -8,9 +8,9 @@
  *   watch: the same with watch_only, never WELCOME
  *
  * A LEADER frame of a newer term, on either link, moves main to the leader that it names. A leader that is lost, or
- * silent for 5 pings, is left at once. Then masters are tried in turn, after 0, 20, 40 .. 500 ms with jitter. A refusal
- * that is not permanent is waited out, 0.5 s at first, 30 s at most, or until there is a newer leader. Tasks notice
- * nothing of this. */
+ * silent for 5 pings, is left at once. Then masters are tried in turn, after 0, 20, 40 .. 500 ms with jitter. Each has
+ * 1 s to answer, and after timeouts 2 s and 4 s. A refusal that is not permanent is waited out, 0.5 s at first, 30 s at
+ * most, or until there is a newer leader. Tasks notice nothing of this. */
 #ifndef CONCLAVE_AGENT_LINK_MASTER_LINK_H
 #define CONCLAVE_AGENT_LINK_MASTER_LINK_H
 

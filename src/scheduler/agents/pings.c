@@ -9,6 +9,7 @@
  * An agent leaves a leader that is silent for five of the intervals that it knows. So a link slows down only after its
  * agent has confirmed the new interval, and agents that never do keep that of their Welcome. */
 #include "base/clock.h"
+#include "net/net_pace.h"
 #include "scheduler/agents/private.h"
 
 #define PINGS_PER_S 2000  /* for all agents together, as long as agent_timeout_ms allows it */
@@ -46,10 +47,12 @@ static uint64_t moment_after(const struct agent_link *l, uint32_t every_ms, uint
     return after_ms + every_ms - (after_ms + ((uint64_t)fraction * every_ms >> 32)) % every_ms;
 }
 
-/* Looks are counted, and not the time, because the leader itself may have stood still. */
+/* Looks are counted, and not the time, because the leader itself may have stood still. Nor may an overloaded leader
+ * close links whose answers it has only not read: their Hellos would add to its load. */
 static void look(struct agents *a, struct agent_link *l, uint64_t now_ms) {
     struct link_pings *p = &l->pings;
-    if (p->unanswered && ++p->strikes >= STRIKES_MAX) {
+    if (p->unanswered && p->strikes < STRIKES_MAX) p->strikes++;
+    if (p->strikes == STRIKES_MAX && !link_input_waits(l->link)) {
         link_close(l->link);
         return;
     }
