@@ -66,6 +66,7 @@ static const struct verb commands[] = {
     {"inspect", NULL, inspect_main, "SERVICE",
      .help = "print the settings of a service as a file that conclave up takes"},
     {"why", NULL, why_main, "SERVICE", .help = "explain why copies fail, or find no machine",
+     .about = "The name or id of a framework in place of SERVICE explains why that gets offers or none.",
      .like = "describe explain"},
     {"scale", NULL, scale_main, "SERVICE [COUNT]", .help = "change the number of copies",
      .about = "SERVICE=COUNT means the same."},
@@ -78,6 +79,9 @@ static const struct verb commands[] = {
      .surplus = "; --to VERSION names a version"},
     {"restart", NULL, restart_main, "[SERVICE...]", .help = "replace all copies, or start what is stopped",
      .about = OF_THE_FILE, .like = "start"},
+    {"rebalance", NULL, rebalance_main, "[SERVICE...]", .help = "spread copies anew, if they are crowded or misplaced",
+     .about = "It replaces all copies of such a service, one at a time, as restart does. Others are left "
+              "alone.\n" OF_THE_FILE},
     {"stop", NULL, stop_main, "[SERVICE...]", .help = "end all copies, and keep the service or job",
      .about = OF_THE_FILE, .like = "cancel"},
     {"history", NULL, history_main, "SERVICE", .help = "list the versions of a service, and what each changed"},
@@ -158,6 +162,8 @@ static const struct verb commands[] = {
                   "conclave help agent lists the commands that show, drain and forget agents."},
     {"framework", "ls", framework_ls_main, .help = "list the frameworks, and how many tasks each has",
      .like = "frameworks schedulers"},
+    {"role", "ls", role_ls_main, .help = "list the roles, and their shares of the cluster", .like = "roles shares"},
+    {"role", "show", role_show_main, "ROLE", .help = "show who uses a role, and who wants more"},
     {"init", NULL, init_main, .help = "begin a cluster, with a master and an agent on this host",
      .about = "It makes the CA and the user admin, fills in /etc/conclave/conclave.conf, starts the units, and prints\n"
               "how other hosts join. If it is interrupted, run it again. A data directory that is there is used.",

@@ -38,6 +38,7 @@ struct master {
     struct frameworks frameworks;
     struct master_process process;
     struct api *api;
+    struct pool *pool;              /* of parts.offers */
     struct command_batch *admitted; /* the commands of the entry that is being applied */
     struct outcome outcome;         /* scratch of apply */
     struct effects effects;         /* scratch of apply */
@@ -64,8 +65,8 @@ static void master_first_command(void *ctx, uint64_t term, struct buf *ret) {
 static void master_term_ended(struct master *m) {
     api_term_ended(m->api);
     sessions_reset(m->parts.sessions);
-    offers_reset(m->parts.offers);
     planning_reset(m->parts.planning);
+    offers_reset(m->parts.offers);
 }
 
 static void master_role_changed(void *ctx, enum replica_role role, uint64_t term, uint64_t leader_id) {
@@ -127,7 +128,6 @@ static void effect_follow(struct master *m, const struct effect *e) {
         break;
     case EFFECT_AGENT_CHANGED: {
         const struct agent *agent = state_agent(m->lead.state, e->agent);
-        offers_drop_agent(m->parts.offers, e->agent); /* what may be offered of it is another amount now, or nothing */
         if (agent && agent->status == AGENT_GONE_STATUS) agents_gone(m->parts.agents, e->agent);
         if (!agent || agent->status == AGENT_FORGOTTEN_STATUS) agents_forgotten(m->parts.agents, e->agent);
         break;
@@ -151,7 +151,6 @@ static void master_follow_effects(struct master *m) {
     if (!m->lead.current) return;
     for (size_t i = 0; i < m->effects.count; i++)
         effect_follow(m, &m->effects.items[i]);
-    if (m->effects.count) offers_wake(m->parts.offers);
 }
 
 static void master_fatal(void *ctx, int exit_status, const char *why) {
@@ -188,6 +187,8 @@ static void master_apply(void *ctx, uint64_t term, struct position at, const uin
     m->parts.applied.commands++;
     event_watch_after(&m->watch, m->lead.state, at.index, at.n, command->message, &m->outcome);
     reader_applied(m->parts.reader, at, data, len);
+    pool_follow(m->pool, &m->effects);
+    planner_follow(planning_planner(m->parts.planning));
     if (state_leader(m->lead.state)->index != leader_before) master_leader_applied(m, command);
     master_follow_effects(m);
     if (ticket) leader_proposed(&m->lead, ticket, 0, &m->outcome);
@@ -201,7 +202,9 @@ static void master_entry_applied(void *ctx, uint64_t index) {
     event_ring_reach(&m->parts.events, index);
     archiver_applied(&m->parts.archiver, index);
     reader_entry_applied(m->parts.reader, index, hash);
+    if (!m->lead.current) return; /* a follower catches up at its tick */
     planning_wake(m->parts.planning);
+    offers_wake(m->parts.offers);
 }
 
 static bool master_hash_at(void *ctx, uint64_t index, uint8_t ret[16]) {
@@ -262,6 +265,8 @@ static void master_loaded(void *ctx, void *loader) {
     struct master *m = ctx;
     reader_state_replaced(m->parts.reader);
     state_loader_swap(loader, m->lead.state);
+    pool_state_replaced(m->pool);
+    planner_state_replaced(planning_planner(m->parts.planning));
     applied_forget(&m->parts.applied);
     event_ring_restart(&m->parts.events, state_applied_index(m->lead.state));
     master_entry_applied(m, state_applied_index(m->lead.state));
@@ -371,10 +376,10 @@ void master_tick(struct master *m, uint64_t now_ms) {
     api_tick(m->api, now_ms);
     master_check_exposure(m);
     if (m->stopping) master_stop_step(m, now_ms);
-    if (!m->lead.current) return;
-    sessions_tick(p->sessions, now_ms);
     planning_tick(p->planning, now_ms);
     offers_tick(p->offers, now_ms);
+    if (!m->lead.current) return;
+    sessions_tick(p->sessions, now_ms);
     if (members_tick(p->members, now_ms)) agents_members_changed(p->agents);
     frameworks_tick(&m->frameworks);
 }
@@ -427,6 +432,7 @@ static int open_parts(struct master *m, struct err *err) {
     if (p->shares.memory / 8 < m->reads.spare_bytes) m->reads.spare_bytes = p->shares.memory / 8;
     rc = reader_new(p->loop, &soft, &m->reads, &p->reader);
     if (rc) return err_set(err, rc, "out of memory");
+    m->pool = offers_pool(p->offers);
     m->lead.listener = offers_listener(p->offers);
     m->frameworks.lead = &m->lead;
     return api_open(p, &m->api, err);

@@ -25,6 +25,58 @@ bool resources_need_gpu_framework(const struct resources *free_now) {
     return resources_amount(free_now, "gpus") > 0;
 }
 
+bool resources_have_scalars(const struct resources *r) {
+    return r->count > 0 && r->parts[0].kind == RESOURCE_SCALAR;
+}
+
+struct resources_size resources_size(const struct resources *r) {
+    struct resources_size size = {{0}};
+    for (uint32_t i = 0; i < r->count && r->parts[i].kind == RESOURCE_SCALAR; i++) {
+        const struct resource *part = &r->parts[i];
+        if (!memcmp(part->name, "cpus", sizeof "cpus")) size.milli[AXIS_PROCESSORS] = part->amount.milli;
+        if (!memcmp(part->name, "mem", sizeof "mem")) size.milli[AXIS_MEMORY] = part->amount.milli;
+        if (!memcmp(part->name, "gpus", sizeof "gpus")) size.milli[AXIS_DEVICES] = part->amount.milli;
+    }
+    return size;
+}
+
+void resources_raise(struct resources *most, const struct resources *r) {
+    for (uint32_t i = 0; i < r->count && r->parts[i].kind == RESOURCE_SCALAR; i++) {
+        struct resource more = r->parts[i];
+        more.amount.milli -= resources_amount(most, more.name);
+        if (more.amount.milli > 0 && (most->count < RESOURCES_PARTS_MAX || resources_amount(most, more.name)))
+            resources_sum_add(most, &(struct resources){&more, 1});
+    }
+}
+
+static uint64_t fraction_up(uint64_t amount, struct resources_share fraction) {
+    uint64_t whole = (uint64_t)fraction.whole;
+    return (uint64_t)(((unsigned __int128)amount * (uint64_t)fraction.part + whole - 1) / whole);
+}
+
+static int64_t scalar_cut(const struct resource *part, struct resources_share fraction, const struct resources *unit) {
+    int64_t step = resources_amount(unit, part->name), has = part->amount.milli;
+    if (step == 0) step = !strcmp(part->name, "cpus") ? 100 : !strcmp(part->name, "mem") ? MEM_LEAST : 1000;
+    int64_t steps = ((int64_t)fraction_up((uint64_t)has, fraction) + step - 1) / step;
+    int64_t cut = (steps ? steps : 1) * step;
+    return cut < has ? cut : has;
+}
+
+/* Each range gives its lower part, so that a port of a service's own stays with the first offer. */
+static void ranges_shorten(struct amount *list, struct resources_share fraction) {
+    for (struct range *range = list->ranges; range < list->ranges + list->count; range++)
+        range->end = range->begin + fraction_up(range->end - range->begin, fraction);
+}
+
+void resources_cut(const struct resources *whole, struct resources_share fraction, const struct resources *unit,
+                   struct resources *ret) {
+    resources_copy(ret, whole);
+    for (struct resource *part = ret->parts; part < ret->parts + ret->count; part++) {
+        if (part->kind == RESOURCE_SCALAR) part->amount.milli = scalar_cut(part, fraction, unit);
+        if (part->kind == RESOURCE_RANGES) ranges_shorten(&part->amount, fraction);
+    }
+}
+
 static bool is_named(const struct resources_named *named, const char *name) {
     for (size_t i = 0; i < named->count; i++)
         if (strlen(name) == named->names[i].len && memcmp(name, named->names[i].text, named->names[i].len) == 0)

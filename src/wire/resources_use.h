@@ -24,6 +24,28 @@ bool resources_worth_offering(const struct resources *free_now);
 /* Whether it is offered only to frameworks with the capability GPU_RESOURCES. */
 bool resources_need_gpu_framework(const struct resources *free_now);
 
+bool resources_have_scalars(const struct resources *r);
+
+/* The amounts that decide nearly every question of fit, in thousandths. They compare without a look at any name. */
+enum resources_axis { AXIS_PROCESSORS, AXIS_MEMORY, AXIS_DEVICES, AXES };
+struct resources_size {
+    int64_t milli[AXES];
+};
+struct resources_size resources_size(const struct resources *r);
+static inline bool resources_size_within(const struct resources_size *part, const struct resources_size *whole) {
+    return part->milli[AXIS_PROCESSORS] <= whole->milli[AXIS_PROCESSORS] &&
+           part->milli[AXIS_MEMORY] <= whole->milli[AXIS_MEMORY] &&
+           part->milli[AXIS_DEVICES] <= whole->milli[AXIS_DEVICES];
+}
+
+/* Raises each scalar of `most` to that of `r`. */
+void resources_raise(struct resources *most, const struct resources *r);
+/* Cuts a fraction of 0 to 1 out of `whole`. A scalar is rounded up to a multiple of what `unit` has of it, so that at
+ * least one such task fits. Devices stay whole, ranges are cut from below, and sets are not cut. `ret` is initialised.
+ */
+void resources_cut(const struct resources *whole, struct resources_share fraction, const struct resources *unit,
+                   struct resources *ret);
+
 /* What an agent finds on its host. */
 struct resources_host {
     uint64_t processors, memory_mb, disk_mb;

@@ -37,9 +37,9 @@ principal    501 GET    /maintenance/status,/machine,/weights,/quota,/system/sta
 principal    501 POST   /reserve,/unreserve,/create-volumes,/destroy-volumes
 own-list     200 GET    /state,/master/state.json,/state-summary,/frameworks,/tasks,/v2/apps,/metrics/services
 own-list     200 GET    /tasks?task_id=victim-task,/frameworks?framework_id=$framework
-own-list     200 GET    frameworks,frameworks?find=$framework,tasks,tasks?find=vic,services?copies=1,overview,http_sd,events?follow=0
+own-list     200 GET    frameworks,frameworks?find=$framework,frameworks/why?framework=$framework,tasks,tasks?find=vic,services?copies=1,overview,http_sd,events?follow=0
 own-by-name  200 GET    services/victim-web,services/victim-web/why,services/victim-web/endpoints,/v2/apps/victim-web
-view         200 GET    /metrics,/metrics/snapshot,/flags,/roles,demand,config,members,hash,read,snapshots
+view         200 GET    /metrics,/metrics/snapshot,/flags,/roles,roles,roles?role=*,demand,config,members,hash,read,snapshots
 view         405 GET    commands/agent_gone
 own-inside   409 POST   exec?task=victim-task,exec?task=victim-web.1.1 {"type": "ATTACH_CONTAINER_OUTPUT", "attach_container_output": {"container_id": {"value": ""}}}
 own-figures  200 GET    stats?task=victim-task

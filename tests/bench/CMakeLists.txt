@@ -14,6 +14,12 @@ target_link_libraries(turn_bench PRIVATE conclave_scheduler conclave_command_mak
 add_executable(planner_bench planner_bench.c)
 target_link_libraries(planner_bench PRIVATE conclave_state_world)
 
+# measure the pool: its costs by the size of the cluster, and how tightly it packs a trace
+foreach(name pool_bench pool_trace)
+  add_executable(${name} ${name}.c)
+  target_link_libraries(${name} PRIVATE conclave_state_world)
+endforeach()
+
 # The loads of the benches; run by tests/bench/bench.py, never by ctest.
 foreach(load commit_load register_load soak_load)
   add_executable(${load} ${load}.c load_hello.c)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * turn_bench [AGENTS]: the longest pieces of the leader's own work on the thread that also replicates. One line a
- * figure: CPU time of one piece in microseconds, the longest of several. None should take more than 10 ms. */
+ * figure: CPU time of one piece in microseconds, the longest of several. None should take more than 10 ms.
+ * pool_bench has the pieces of the allocator. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +12,6 @@
 #include "base/log.h"
 #include "command_make.h"
 #include "fake_stream.h"
-#include "scheduler/allocator/offer_round.h"
 #include "scheduler/frameworks/frameworks.h"
 #include "scheduler/frameworks/sessions.h"
 #include "wire/json.h"
@@ -19,16 +19,14 @@
 
 #define FRAMEWORKS 100
 #define NAMES      20000 /* of one RECONCILE */
-#define ROUNDS     30
+#define OFFERS     512   /* of one event */
 
 struct bench {
     struct state *state;
     struct outcome *outcome;
     struct effects effects;
     uint64_t index;
-    struct offer_book book;
     struct sessions *sessions;
-    uint32_t frameworks; /* that take offers */
 };
 
 static void apply(struct bench *b, struct made m) {
@@ -48,71 +46,22 @@ static void print(const char *what, uint64_t us) {
 
 /* ---- offers ---- */
 
-static bool subscribed(void *ctx, uint32_t framework) {
-    return framework <= ((const struct bench *)ctx)->frameworks;
-}
-
-static bool here(void *ctx, uint32_t agent) {
-    (void)ctx, (void)agent;
-    return true;
-}
-
-static uint32_t tasks_max(void *ctx, uint32_t agent) {
-    (void)ctx, (void)agent;
-    return 1000;
-}
-
-static void taken_back(void *ctx, const struct offer *offer) {
-    (void)ctx, (void)offer;
-}
-
-/* Rounds at the pace of the master; in each every offer of before is declined for a while, or kept. */
-static void bench_rounds(struct bench *b, const char *what, uint32_t frameworks, bool decline) {
-    const struct offer_view view = {.state = b->state,
-                                    .ctx = b,
-                                    .subscribed = subscribed,
-                                    .here = here,
-                                    .tasks_max = tasks_max,
-                                    .taken_back = taken_back};
-    uint64_t round_us = 0, tick_us = 0, decline_us = 0;
-    size_t most = 0;
-    b->frameworks = frameworks;
-    book_clear(&b->book);
-    for (uint64_t now_ms = 5000; now_ms < 5000 + ROUNDS * 1000; now_ms += 50) {
-        uint64_t next = b->book.next_number, begun = clock_cpu_us();
-        book_tick(&b->book, now_ms);
-        tick_us = longest(tick_us, begun);
-        begun = clock_cpu_us();
-        offer_round(&b->book, &view, now_ms);
-        round_us = longest(round_us, begun);
-        size_t made = b->book.count - book_place(&b->book, next);
-        if (made > most) most = made;
-        begun = clock_cpu_us();
-        for (size_t i = b->book.count; decline && i-- > 0;) {
-            struct offer *offer = b->book.items[i];
-            book_answered(&b->book, offer->framework);
-            book_refuse(&b->book, offer->framework, offer->role, offer->agent, &offer->resources, 20000, now_ms);
-            book_end(&b->book, offer);
-        }
-        decline_us = longest(decline_us, begun);
-    }
-    printf("%s: at most %zu offers a round, %zu outstanding\n", what, most, b->book.count);
-    print("  one round", round_us);
-    print("  dropping filters that ran out", tick_us);
-    if (decline) print("  declining all of a round", decline_us);
-}
-
 /* The largest OFFERS event. */
 static void bench_event(struct bench *b) {
     struct http_exchange stream = {.room = SIZE_MAX};
     uint64_t us = 0;
-    size_t count = b->book.count < 512 ? b->book.count : 512;
+    static struct offer offers[OFFERS], *list[OFFERS];
+    size_t count = 0;
+    for (const struct agent *a = NULL; count < OFFERS && (a = state_agent_next(b->state, a ? a->number : 0)); count++) {
+        offers[count] = (struct offer){.number = count, .framework = 1, .agent = a->number, .resources = a->total};
+        list[count] = &offers[count];
+    }
     sessions_subscribed(b->sessions, 1, &stream, ENCODING_JSON, NULL);
     while (!sessions_take_offers(b->sessions, 1))
         (void)uv_run(uv_default_loop(), UV_RUN_ONCE);
     for (unsigned i = 0; i < 10; i++) {
         uint64_t begun = clock_cpu_us();
-        (void)sessions_offers(b->sessions, 1, b->book.items, count);
+        (void)sessions_offers(b->sessions, 1, list, count);
         us = longest(us, begun);
     }
     printf("an event of %zu offers\n", count);
@@ -185,7 +134,6 @@ int main(int argc, char **argv) {
     CHECK(b.state && b.outcome && sessions_new(&lead, uv_default_loop(), &b.sessions) == 0);
     lead.listener = (struct leader_listener){
         .on_framework_ready = ignore, .on_framework_gone = ignore, .on_agent_ready = ignore, .on_agent_away = ignore};
-    book_init(&b.book);
     apply(&b, make_leader(1, "0123456789abcdef"));
     for (unsigned i = 0; i < FRAMEWORKS; i++)
         apply(&b, make_subscribe(NULL, 0, 0));
@@ -199,10 +147,6 @@ int main(int argc, char **argv) {
     CHECK(uv_timer_init(uv_default_loop(), &beat) == 0 && uv_timer_start(&beat, on_beat, 1, 1) == 0);
     log_setup(LOG_ERROR, NULL);
     printf("%u agents, CPU time of one piece\n", agents);
-    bench_rounds(&b, "1 framework that declines all", 1, true);
-    bench_rounds(&b, "100 frameworks that decline all", FRAMEWORKS, true);
-    bench_rounds(&b, "1 framework that keeps its offers", 1, false);
-    b.frameworks = 1;
     bench_event(&b);
     bench_reconcile(&b);
     return 0;

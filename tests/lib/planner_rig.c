@@ -6,6 +6,8 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "pool_judged.h"
+#include "pool_oracle.h"
 #include "wire/json.h"
 
 struct proposal {
@@ -25,7 +27,9 @@ enum outcome_code rig_apply(struct rig *rig, struct made command) {
     rig->commands++;
     for (size_t i = 0; i < rig->w.effects.count; i++) {
         const struct effect *e = &rig->w.effects.items[i];
-        if (e->type == EFFECT_LAUNCH || e->type == EFFECT_KILL)
+        const struct task *task =
+            e->type == EFFECT_LAUNCH || e->type == EFFECT_KILL ? state_task(rig->w.state, e->task) : NULL;
+        if (task && state_framework(rig->w.state, task->framework)->status != FRAMEWORK_CONNECTED)
             assert_int_equal(buf_append_u64(&rig->orders, e->task), 0);
     }
     if (rig->watch) rig->watch(rig);
@@ -75,16 +79,22 @@ static bool linked(void *ctx, uint32_t agent) {
 }
 
 static uint32_t places(void *ctx, uint32_t agent) {
-    return linked(ctx, agent) && agent != ((const struct rig *)ctx)->full ? UINT32_MAX : 0;
+    const struct rig *rig = ctx;
+    if (!linked(ctx, agent) || agent == rig->full) return 0;
+    return rig->tasks_max ? rig->tasks_max : UINT32_MAX;
 }
 
-static void rescind(void *ctx, uint32_t agent) {
+static void rescinded(void *ctx, const struct offer *offer, bool unanswered) {
     struct rig *rig = ctx;
-    for (size_t i = rig->book.count; i-- > 0;) {
-        if (rig->book.items[i]->agent != agent || rig->book.items[i]->accepting) continue;
-        book_end(&rig->book, rig->book.items[i]);
-        rig->rescinded++;
-    }
+    (void)offer;
+    rig->rescinded++;
+    rig->unanswered += unanswered;
+}
+
+static void applied(struct world *w) {
+    struct rig *rig = QUEUE_ENTRY(w, struct rig, w);
+    pool_follow(rig->pool, &w->effects);
+    planner_follow(rig->planner);
 }
 
 static bool utc(void *ctx, const char *name, const struct zone **ret) {
@@ -105,7 +115,7 @@ static void proposals_commit(struct rig *rig) {
     size_t count = rig->proposed.len / sizeof *all;
     for (size_t i = 0; i < count; i++) {
         (void)rig_apply(rig, all[i].command);
-        planner_settle(rig->planner, &rig->book, all[i].ticket, rig->w.outcome, rig->now_ms);
+        planner_settle(rig->planner, all[i].ticket, rig->w.outcome);
     }
     for (size_t i = 0; i < count; i++) {
         if (rig->forgetful) (void)rig_apply(rig, all[i].command);
@@ -113,46 +123,87 @@ static void proposals_commit(struct rig *rig) {
     }
     buf_clear(&rig->proposed);
     if (!rig->forgetful || count == 0) return;
-    planner_free(rig->planner);
-    rig->planner = planner_new();
+    planner_lead(rig->planner, false);
+    pool_term_ended(rig->pool);
+    planner_lead(rig->planner, true);
 }
 
-static void tick(struct rig *rig) {
-    const struct planner_view view = {.state = rig->w.state,
-                                      .book = &rig->book,
-                                      .cluster_ms = rig->now_ms,
-                                      .mono_ms = rig->now_ms,
-                                      .wall_s = RIG_WALL_S + rig->now_ms / 1000,
-                                      .clock_agreed = !rig->clock_wrong,
-                                      .ctx = rig,
-                                      .linked = linked,
-                                      .places = places,
-                                      .rescind = rescind,
-                                      .zone = utc,
-                                      .propose = propose};
-    make_time(rig->now_ms, view.wall_s * 1000);
+static void links_follow(struct rig *rig) {
+    const uint32_t away[] = {rig->silent, rig->full};
+    for (size_t i = 0; i < 2; i++) {
+        if (rig->away[i] == away[i]) continue;
+        pool_agent_changed(rig->pool, rig->away[i]);
+        pool_agent_changed(rig->pool, rig->away[i] = away[i]);
+    }
+}
+
+void pool_offer_wrong(const char *why) {
+    fail_msg("%s", why);
+}
+
+static void all_check(struct rig *rig) {
+    struct err *err = &rig->w.err;
+    if (pool_check(rig->pool, err) || planner_check(rig->planner, err))
+        fail_msg("at %llu ms: %s", (unsigned long long)rig->now_ms, err->text);
+    if (!pool_oracle_rests(rig->pool, err))
+        rig->restless_ms = rig->now_ms;
+    else if (rig->now_ms > rig->restless_ms + ORACLE_GRACE_MS)
+        fail_msg("at %llu ms: %s", (unsigned long long)rig->now_ms, err->text);
+}
+
+void rig_tick(struct rig *rig) {
+    const struct planner_now now = {.cluster_ms = rig->now_ms,
+                                    .mono_ms = rig->now_ms,
+                                    .wall_s = RIG_WALL_S + rig->now_ms / 1000,
+                                    .clock_agreed = !rig->clock_wrong};
+    make_time(rig->now_ms, now.wall_s * 1000);
+    pool_time(rig->pool, rig->now_ms);
+    planner_time(rig->planner, &now);
+    links_follow(rig);
     for (size_t at = 0; at < rig->orders.len; at += sizeof(uint64_t))
         order_obey(rig, state_task(rig->w.state, load_u64(rig->orders.data + at)));
     buf_clear(&rig->orders);
-    for (bool more = true; more;) {
+    while (planner_busy(rig->planner) || pool_busy(rig->pool)) {
         uint64_t begun_us = clock_cpu_us();
-        more = planner_run(rig->planner, &view);
+        if (planner_busy(rig->planner))
+            planner_run(rig->planner);
+        else
+            pool_run(rig->pool);
         longest_note(&rig->piece_us_max, begun_us);
-        proposals_commit(rig);
+        if (rig->proposed.len / sizeof(struct proposal) >= PLANNER_UNDER_WAY_MAX) proposals_commit(rig);
     }
+    if (rig->w.checked) all_check(rig);
+    proposals_commit(rig);
 }
 
 void rig_run(struct rig *rig, uint64_t ms) {
     for (uint64_t end_ms = rig->now_ms + ms; rig->now_ms < end_ms;) {
         rig->now_ms += RIG_TICK_MS;
-        tick(rig);
+        rig_tick(rig);
     }
 }
 
 void rig_open(struct rig *rig, uint32_t agents, struct make_amount each) {
-    *rig = (struct rig){.planner = planner_new(), .now_ms = 1000};
-    world_start(&rig->w);
-    book_init(&rig->book);
+    make_time(1000, 1000);
+    rig_open_with(rig, make_leader(1, WORLD_CLUSTER), agents, each);
+}
+
+void rig_open_with(struct rig *rig, struct made leader, uint32_t agents, struct make_amount each) {
+    *rig = (struct rig){.now_ms = 1000};
+    world_open(&rig->w);
+    assert_int_equal(world_apply(&rig->w, leader), OUTCOME_OK);
+    rig->pool =
+        pool_new(&(struct pool_view){.state = rig->w.state, .ctx = rig, .places = places, .rescinded = rescinded});
+    rig->planner = planner_new(&(struct planner_view){.state = rig->w.state,
+                                                      .pool = rig->pool,
+                                                      .ctx = rig,
+                                                      .linked = linked,
+                                                      .places = places,
+                                                      .zone = utc,
+                                                      .propose = propose});
+    rig->w.applied = applied;
+    pool_time(rig->pool, rig->now_ms);
+    planner_lead(rig->planner, true);
     buf_init(&rig->proposed, 1u << 24);
     buf_init(&rig->orders, 1u << 24);
     rig->w.checked = agents < 10;
@@ -165,7 +216,7 @@ void rig_open(struct rig *rig, uint32_t agents, struct make_amount each) {
 
 void rig_close(struct rig *rig) {
     planner_free(rig->planner);
-    book_done(&rig->book);
+    pool_free(rig->pool);
     buf_done(&rig->proposed);
     buf_done(&rig->orders);
     world_close(&rig->w);

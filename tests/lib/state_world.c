@@ -28,6 +28,7 @@ int world_try(struct world *w, struct made command) {
     int rc = made_apply(w->state, ++w->index, 0, command, w->outcome, &w->effects, &w->err);
     if (w->checked && state_check(w->state, &w->err))
         fail_msg("state_check at %llu: %s", (unsigned long long)w->index, w->err.text);
+    if (rc == 0 && w->applied) w->applied(w);
     return rc;
 }
 

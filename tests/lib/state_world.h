@@ -14,7 +14,8 @@ struct world {
     struct effects effects;
     uint64_t index; /* of the last command */
     struct err err;
-    bool checked; /* state_check after each command; true at first */
+    bool checked;                     /* state_check after each command; true at first */
+    void (*applied)(struct world *w); /* after each command; may be NULL */
 };
 
 void world_open(struct world *w);  /* an empty state */

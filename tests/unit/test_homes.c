@@ -142,11 +142,12 @@ static int set_up(void **unused) {
 static int set_up_at_level_1(void **unused) {
     Conclave__Log__Config seed = CONCLAVE__LOG__CONFIG__INIT;
     (void)set_up(unused);
-    world_close(&rig.w);
-    world_open(&rig.w);
+    rig_close(&rig);
+    make_time(1000, 1000);
     seed.has_level = true;
     seed.level = 1;
-    assert_int_equal(world_apply(&rig.w, make_leader_seeded(1, WORLD_CLUSTER, &seed)), OUTCOME_OK);
+    rig_open_with(&rig, make_leader_seeded(1, WORLD_CLUSTER, &seed), 0, machine);
+    rig.watch = one_writer;
     for (uint8_t i = 1; i <= AGENTS; i++)
         assert_int_equal(world_apply(&rig.w, make_agent(i, machine)), OUTCOME_OK);
     return 0;

@@ -298,16 +298,15 @@ static void the_one_machine_that_fits_is_found_among_many(void **unused) {
 static void offers_are_rescinded_after_a_second_unless_services_have_their_share(void **unused) {
     (void)unused;
     uint32_t framework = world_framework(&rig.w, 0, 0);
-    for (uint32_t agent = 1; agent <= 3; agent++) {
-        const struct resources *all = &state_agent(rig.w.state, agent)->total;
-        assert_non_null(book_lend(&rig.book, framework, 0, agent, all, rig.now_ms));
-        resources_sum_add(&rig.book.total, all);
-    }
-    put(2, "{'command':'v1','resources':'cpus:4'}", 1000);
+    pool_subscribed(rig.pool, framework);
+    pool_answered(rig.pool, framework);
+    rig_tick(&rig);
+    assert_int_equal(pool_figures(rig.pool).offers, 3);
+    put(2, "{'command':'v1','resources':'cpus:4'}", 950);
     assert_true(rig.rescinded == 0 && live() == 0);
     rig_run(&rig, 200);
     assert_true(rig.rescinded == 2 && live() == 2);
-    put(3, "{'command':'v1','resources':'cpus:4'}", 29000);
+    put(3, "{'command':'v1','resources':'cpus:4'}", 28000);
     assert_int_equal(live(), 2);
     rig_run(&rig, 2000);
     assert_int_equal(live(), 3);

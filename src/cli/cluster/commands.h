@@ -20,6 +20,8 @@ int members_transfer_main(int argc, char **argv);
 int agent_ls_main(int argc, char **argv);
 int agent_demand_main(int argc, char **argv);
 int framework_ls_main(int argc, char **argv);
+int role_ls_main(int argc, char **argv);
+int role_show_main(int argc, char **argv);
 int doctor_main(int argc, char **argv);
 int bundle_main(int argc, char **argv);
 int upgrade_check_main(int argc, char **argv);

@@ -14,6 +14,7 @@ int scale_main(int argc, char **argv);
 int update_main(int argc, char **argv);
 int rollback_main(int argc, char **argv);
 int restart_main(int argc, char **argv);
+int rebalance_main(int argc, char **argv);
 int stop_main(int argc, char **argv);
 int history_main(int argc, char **argv);
 int job_run_main(int argc, char **argv);

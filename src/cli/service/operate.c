@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * conclave scale, restart, rollback and stop each make one change to a service, and wait for its effect. */
+ * conclave scale, restart, rebalance, rollback and stop each make one change to a service, and wait for its effect. */
 #include <inttypes.h>
 
 #include "base/number.h"
@@ -31,7 +31,21 @@ static void rollback_tell(const struct service_client *c, const ServiceView *bef
     buf_done(&changes);
 }
 
-static int operate(enum change_kind kind, int argc, char **argv) {
+/* Leaves only the services whose copies a restart would move. */
+static void balanced_drop(const struct service_client *c, struct service_names *names, ServiceView **views) {
+    size_t kept = 0;
+    for (size_t i = 0; i < names->count; i++) {
+        if (!views[i]->services[0]->unbalanced) {
+            service_say(c, "%s: no copy would move to a better machine, so nothing is restarted", names->items[i]);
+            continue;
+        }
+        names->items[kept] = names->items[i];
+        views[kept++] = views[i];
+    }
+    names->count = kept;
+}
+
+static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **argv) {
     struct service_client c = {0};
     struct service_change change = {.kind = kind};
     struct waiting waiting = {0};
@@ -54,6 +68,7 @@ static int operate(enum change_kind kind, int argc, char **argv) {
         if (rc == 0) rc = service_source_check(&c, before[i], names.source, "name the services that you mean");
     }
     if (rc && names.count > 1) rc = err_wrap(&c.err, "nothing was changed");
+    if (rc == 0 && if_unbalanced) balanced_drop(&c, &names, before);
     for (size_t i = 0; i < names.count && rc == 0; i++) {
         awaited[i] = (struct awaited){.name = names.items[i]};
         change.before = before[i];
@@ -72,17 +87,21 @@ static int operate(enum change_kind kind, int argc, char **argv) {
 }
 
 int scale_main(int argc, char **argv) {
-    return operate(CHANGE_SCALE, argc, argv);
+    return operate(CHANGE_SCALE, false, argc, argv);
 }
 
 int restart_main(int argc, char **argv) {
-    return operate(CHANGE_RESTART, argc, argv);
+    return operate(CHANGE_RESTART, false, argc, argv);
+}
+
+int rebalance_main(int argc, char **argv) {
+    return operate(CHANGE_RESTART, true, argc, argv);
 }
 
 int rollback_main(int argc, char **argv) {
-    return operate(CHANGE_ROLLBACK, argc, argv);
+    return operate(CHANGE_ROLLBACK, false, argc, argv);
 }
 
 int stop_main(int argc, char **argv) {
-    return operate(CHANGE_STOP, argc, argv);
+    return operate(CHANGE_STOP, false, argc, argv);
 }

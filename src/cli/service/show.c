@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "cli/client/lookup.h"
 #include "cli/service/commands.h"
+#include "cli/service/framework_why.h"
 #include "cli/service/logs.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
@@ -447,6 +448,7 @@ int why_main(int argc, char **argv) {
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     int rc = service_need_of(&c, argv[rest], &view);
+    if ((rc == ERR_NOT_FOUND || rc == ERR_INVALID) && framework_why(&c, argv[rest])) return service_client_end(&c, 0);
     if (rc) return service_client_end(&c, rc);
     buf_init(&path, 4096);
     (void)buf_printf(&path, SERVICES_PATH "/%s/why?limit=%" PRIu64 "&offset=%" PRIu64 "%s", view->services[0]->name,

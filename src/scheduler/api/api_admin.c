@@ -329,3 +329,22 @@ static void demand_here(struct call *call) {
 void admin_demand(struct call *call) {
     relay_read(call, demand_here);
 }
+
+static void roles_here(struct call *call) {
+    struct question q = {.kind = QUESTION_ROLE_SHARES};
+    bool given = false;
+    if (query_id(call, "role", q.role, &given)) call_answer(call, &q);
+}
+
+void admin_roles(struct call *call) {
+    relay_read(call, roles_here);
+}
+
+static void framework_why_here(struct call *call) {
+    struct question q = {.kind = QUESTION_FRAMEWORK_WHY};
+    if (query_id(call, "framework", q.framework, &q.by_framework)) call_answer(call, &q);
+}
+
+void admin_framework_why(struct call *call) {
+    relay_read(call, framework_why_here);
+}

@@ -22,6 +22,7 @@
 #include "wire/executor_info.h"
 #include "wire/json.h"
 #include "wire/protobuf.h"
+#include "wire/resources_mesos.h"
 
 #define CALL(name)          MESOS__V1__SCHEDULER__CALL__TYPE__##name
 #define ACCEPT_TASKS_MAX    OUTCOME_TASKS_MAX
@@ -153,10 +154,9 @@ static int accept_make(const struct call *call, const Mesos__V1__Scheduler__Call
 /* The command is applied: what it used is in the state now, the rest of its offers is free again. */
 static void accept_release(const struct pending *p, bool launched) {
     struct offers *offers = p->parts->offers;
-    const struct offer *first = p->offer_count ? book_offer(offers_book(offers), p->offers[0]) : NULL;
     bool same_stream = sessions_find(p->parts->sessions, p->framework) &&
                        state_framework(p->parts->lead->state, p->framework)->subscribed == p->subscribed;
-    if (first && same_stream) offers_refuse(offers, p->framework, first->role, first->agent, &p->left, p->refuse_ms);
+    if (p->offer_count && same_stream) offers_refuse_rest(offers, p->offers[0], &p->left, p->refuse_ms);
     for (size_t i = 0; i < p->offer_count; i++)
         offers_settle(offers, p->offers[i], launched);
 }
@@ -374,6 +374,22 @@ static void call_suppress(struct call *call, const struct framework *f, size_t n
         f->number);
 }
 
+/* Only the first request counts, in the role of its allocation_info or else the framework's first. Mesos answers any
+ * REQUEST with 202, so one that cannot be read asks for nothing. */
+static void call_request(struct call *call, const Mesos__V1__Scheduler__Call__Request *r, const struct framework *f) {
+    const Mesos__V1__Request *first = r->n_requests ? r->requests[0] : NULL;
+    struct resources wanted = {0};
+    int role = 0;
+    if (first && first->n_resources && resources_from_mesos(first->n_resources, first->resources, &wanted, NULL) == 0) {
+        const Mesos__V1__Resource__AllocationInfo *allocation = first->resources[0]->allocation_info;
+        if (allocation && allocation->role) role = framework_role(f, allocation->role);
+    }
+    for (uint32_t i = 0; i < f->role_count; i++)
+        offers_request(call->parts->offers, f->number, i, (int)i == role ? &wanted : &(struct resources){0});
+    resources_done(&wanted);
+    reply_accepted(call->x);
+}
+
 /* A command task has no executor's record, but its statuses name an executor with the task's own id. */
 static bool is_command_task(const struct task *task, struct arena *arena) {
     struct bytes kept = task_view(task);
@@ -450,9 +466,11 @@ static void call_dispatch(struct call *call, Mesos__V1__Scheduler__Call *c, cons
     case CALL(TEARDOWN):
         call_teardown(call, f);
         return;
-    /* The allocator ignores REQUEST, as in Mesos. No inverse offer and no operation ever awaits an answer. */
-    case CALL(ACKNOWLEDGE_OPERATION_STATUS):
     case CALL(REQUEST):
+        call_request(call, c->request, f);
+        return;
+    /* No inverse offer and no operation ever awaits an answer. */
+    case CALL(ACKNOWLEDGE_OPERATION_STATUS):
     case CALL(ACCEPT_INVERSE_OFFERS):
     case CALL(DECLINE_INVERSE_OFFERS):
         reply_accepted(call->x);

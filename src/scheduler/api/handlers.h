@@ -50,6 +50,8 @@ void admin_frameworks(struct call *call);
 void admin_tasks(struct call *call);
 void admin_machines(struct call *call);
 void admin_demand(struct call *call);
+void admin_roles(struct call *call);
+void admin_framework_why(struct call *call);
 void admin_masters(struct call *call); /* api_masters.c */
 void admin_series(struct call *call);  /* series.c */
 void admin_diff(struct call *call);    /* api_diff.c */

@@ -106,6 +106,18 @@ static void metrics_clients(const struct metrics *m, const struct master_parts *
         (double)offers_outstanding(parts->offers));
 }
 
+static void metrics_pool(const struct metrics *m, const struct master_parts *parts) {
+    const struct pool_figures pool = pool_figures(offers_pool(parts->offers));
+    put(m, "conclave_pool_leaves{state=\"hungry\"}", NULL, "gauge", "roles of frameworks that take offers, by state",
+        (double)pool.hungry);
+    put(m, "conclave_pool_leaves{state=\"sated\"}", NULL, NULL, NULL, (double)pool.sated);
+    put(m, "conclave_pool_leaves{state=\"silent\"}", NULL, NULL, NULL, (double)pool.silent);
+    put(m, "conclave_pool_held_agents", NULL, "gauge", "agents that are held for large tasks", (double)pool.held);
+    put(m, "conclave_pool_rooms", NULL, "gauge", "rooms that slots keep between two copies", (double)pool.rooms);
+    put(m, "conclave_pool_repairs_total", NULL, "counter", "offers and launches that only the slow audit has made",
+        (double)pool.repairs);
+}
+
 static void metrics_tasks(const struct metrics *m, const struct state_counts *c) {
     static const struct {
         uint32_t state;
@@ -222,6 +234,7 @@ static void metrics_write(const struct metrics *m, const struct call *call) {
     metrics_latencies(m, parts->lead->replica);
     replica_counters(parts->lead->replica, metrics_loop, (void *)m);
     metrics_clients(m, parts, &counts);
+    metrics_pool(m, parts);
     metrics_tasks(m, &counts);
     put(m, "conclave_services", NULL, "gauge", "services and jobs; /metrics/services has each one",
         (double)state_service_count(parts->lead->state));

@@ -5,7 +5,7 @@
 #define CONCLAVE_SCHEDULER_FRAMEWORKS_EVENTS_H
 
 #include "mesos/v1/scheduler.pb-c.h"
-#include "scheduler/allocator/offer_book.h"
+#include "scheduler/pool/offer.h"
 #include "scheduler/node/leader.h"
 #include "scheduler/node/master_info.h"
 #include "wire/arena.h"

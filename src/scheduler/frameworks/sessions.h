@@ -25,7 +25,7 @@
 #include "conclave/link.pb-c.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "net/http.h"
-#include "scheduler/allocator/offer_book.h"
+#include "scheduler/pool/offer.h"
 #include "scheduler/node/leader.h"
 #include "wire/encoding.h"
 

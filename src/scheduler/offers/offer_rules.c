@@ -59,10 +59,6 @@ static int role_index(const struct offer_rules *r, const char *name) {
     return -1;
 }
 
-int offer_rules_role_after(const struct offer_rules *before, uint32_t role, const struct offer_rules *after) {
-    return role < before->role_count ? role_index(after, before->roles[role].name) : -1;
-}
-
 static void charge(struct offer_rules *r) {
     size_t verdicts = slab_memory(&r->verdicts);
     if (r->arena.held && verdicts < SLAB_BYTES) verdicts = SLAB_BYTES;
@@ -296,4 +292,20 @@ bool offer_rules_want(struct offer_rules *r, uint32_t role, const struct agent *
         charge(r);
     }
     return verdict->roles >> role & 1;
+}
+
+/* The list is in reverse, so the set that the framework named first is the last. */
+struct resources offer_rules_least(const struct offer_rules *r, uint32_t role) {
+    struct resources least = {0};
+    struct buf text;
+    buf_init(&text, OFFER_RULES_BYTES_MAX);
+    for (const struct quantity *q = role < r->role_count ? r->roles[role].quantities : NULL; q; q = q->next) {
+        (void)buf_printf(&text, "%s%s:", text.len ? ";" : "", q->name);
+        resources_print_milli(&text, q->milli);
+        if (q->ends_group && q->next) buf_clear(&text);
+    }
+    if (buf_append_byte(&text, '\0') || resources_parse_text((const char *)text.data, &least, NULL))
+        least = (struct resources){0}; /* no agent has such a name */
+    buf_done(&text);
+    return least;
 }

@@ -14,7 +14,7 @@
 /* What the rules of all frameworks share. It outlives them. */
 struct offer_rules_budget {
     int64_t bytes;  /* of memory left. Without any, new constraints and filters are refused */
-    int64_t steps;  /* left for judging agents; the owner refills it for each round */
+    int64_t steps;  /* left for judging agents; the owner refills it for each piece of work */
     bool postponed; /* an agent was not judged for lack of steps */
 };
 
@@ -29,7 +29,7 @@ void offer_rules_free(struct offer_rules *rules);
  * postponed, the answer is false. */
 bool offer_rules_want(struct offer_rules *rules, uint32_t role, const struct agent *agent,
                       const struct resources *free_now);
-/* Returns the index that a role of `before` has in `after`, or -1. */
-int offer_rules_role_after(const struct offer_rules *before, uint32_t role, const struct offer_rules *after);
+/* Returns one set of the role's min_allocatable_resources, or nothing. The caller owns it. */
+struct resources offer_rules_least(const struct offer_rules *rules, uint32_t role);
 
 #endif

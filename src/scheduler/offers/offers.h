@@ -1,25 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The directory scheduler/offers runs the allocator and the planner during a term of leadership.
+ * The directory scheduler/offers runs the pool and the planner, which are pure, on a master.
  *
- * Offers: free resources of the agents that are here in this term, lent to frameworks for a while.
- *
- * Everything here belongs to the leader's term and ends with it. On each agent, used (in the state) + offered (here) <=
- * total. Only what is neither used nor offered is offered. What an ACCEPT uses stays reserved until its command is
- * applied (invariants no_overcommit and offer_is_used_once).
- *
- *   allocator/offer_book.c   keeps the books: offers, filters, who does not answer       pure
- *   allocator/offer_round.c  one round: what is taken back, who gets what                pure
- *   offers.c                 when a round is due, and the events to frameworks           this shell */
+ * This is the shell of the pool (pool/pool.h): it has the clock and the timer, asks links and streams, and sends the
+ * events to frameworks. Offers belong to the leader's term and end with it. What an ACCEPT uses stays reserved until
+ * its command is applied (invariants no_overcommit and offer_is_used_once). */
 #ifndef CONCLAVE_SCHEDULER_OFFERS_OFFERS_H
 #define CONCLAVE_SCHEDULER_OFFERS_OFFERS_H
 
 #include <uv.h>
 
 #include "base/latency.h"
-#include "scheduler/allocator/offer_book.h"
 #include "scheduler/agents/agents.h"
 #include "scheduler/node/leader.h"
 #include "scheduler/offers/offer_rules.h"
+#include "scheduler/pool/pool.h"
 #include "scheduler/frameworks/sessions.h"
 
 struct offers; /* opaque */
@@ -29,16 +23,18 @@ int offers_new(const struct leader *lead, uv_loop_t *loop, struct sessions *sess
                struct offers **ret);
 /* Returns the functions by which those two report changes: for leader->listener. */
 struct leader_listener offers_listener(struct offers *o);
-/* Stops all rounds. The loop must run once more before offers_free. */
+/* Stops all work. The loop must run once more before offers_free. */
 void offers_close(struct offers *o);
 void offers_free(struct offers *o);
 /* Forgets all offers and filters, because the term has ended. */
 void offers_reset(struct offers *o);
 
-/* Asks for a round soon, because something was freed, returned or subscribed. */
+/* Has the pool run soon, if it has something to do. */
 void offers_wake(struct offers *o);
-/* Drops filters that ran out, and asks for a round at least once a second. */
+/* Every master calls it, because followers keep the pool's table of agents too. */
 void offers_tick(struct offers *o, uint64_t now_ms);
+/* Returns the pool, with its clock set. Whoever changes it calls offers_wake. */
+struct pool *offers_pool(struct offers *o);
 
 /* Returns the framework's outstanding offer with this id ("<master id>-O<n>"), or NULL. */
 struct offer *offers_find(struct offers *o, const char *id, uint32_t framework);
@@ -51,31 +47,25 @@ void offers_accept(struct offers *o, struct offer *offer);
 /* Ends that offer, because the ACCEPT is applied. `launched`: it started at least one task. An offer of an earlier term
  * has ended already, and nothing happens. */
 void offers_settle(struct offers *o, uint64_t number, bool launched);
-/* Keeps the agent from the framework's role for refuse_ms, unless more than `refused` is free on it. */
-void offers_refuse(struct offers *o, uint32_t framework, uint32_t role, uint32_t agent, const struct resources *refused,
-                   uint64_t refuse_ms);
+/* Keeps the agent of that offer from its role for refuse_ms, unless more than `rest` is free on it. */
+void offers_refuse_rest(struct offers *o, uint64_t number, const struct resources *rest, uint64_t refuse_ms);
 
 /* Returns the budget for offer_rules_new. */
 struct offer_rules_budget *offers_rules_budget(struct offers *o);
-/* Takes over the rules of a SUBSCRIBE or UPDATE_FRAMEWORK that was applied. Offers to roles that it left are
- * rescinded. */
+/* Takes over the rules of a SUBSCRIBE or UPDATE_FRAMEWORK that was applied. */
 void offers_rules_set(struct offers *o, uint32_t framework, struct offer_rules *rules);
 
 /* Ends the framework's offers without an event, because its stream ended or it was removed. */
 void offers_drop_framework(struct offers *o, uint32_t framework);
 /* Ends the decline filters of the framework's roles in `roles` (bits), for REVIVE. The call counts as an answer. */
 void offers_revive(struct offers *o, uint32_t framework, uint32_t roles);
-/* Rescinds all offers of an agent, because its link ended or its resources changed. */
-void offers_drop_agent(struct offers *o, uint32_t agent);
+/* Takes a REQUEST: an agent may be held for the role until it has these resources. An empty set withdraws it. */
+void offers_request(struct offers *o, uint32_t framework, uint32_t role, const struct resources *wanted);
 
-/* Returns the book, in which the planner of services reserves what it launches. */
-struct offer_book *offers_book(struct offers *o);
 uint64_t offers_outstanding(const struct offers *o);
-/* Sums up what is offered of one agent now. The caller owns the result (resources_done). */
-void offers_of_agent(const struct offers *o, uint32_t agent, struct resources *ret);
 /* Returns the outstanding offer with this number or the next higher one, or NULL. */
 const struct offer *offers_from(const struct offers *o, uint64_t number);
-/* Returns how long the rounds of this process took. */
+/* Returns how long the pieces of work of this process took. */
 const struct latency *offers_rounds(const struct offers *o);
 /* Returns the milliseconds from `current` to the first offer of this term, or -1. */
 int64_t offers_first_ms(const struct offers *o);

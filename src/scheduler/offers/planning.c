@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/offers/planning.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "scheduler/agents/agent_condition.h"
 #include "scheduler/planner/planner.h"
 
-#define GAP_MS           5    /* between two passes, at least */
-#define BUSY_PAUSE       4    /* times the last piece: planning takes a fifth of the thread at most */
-#define IDLE_PAUSE       50   /* times the last pass, while nothing changes */
-#define IDLE_PAUSE_MS    1000 /* but no longer than this */
-#define AGENTS_RETURN_MS 500  /* a new leader waits so long for all agents before it places copies */
+#define GAP_MS           2   /* between two pieces, at least */
+#define BUSY_PAUSE       4   /* times the last piece: planning takes a fifth of the thread at most */
+#define AGENTS_RETURN_MS 500 /* a new leader waits so long for all agents before it places copies */
 #define ZONE_ALARM_MS    90000
+#define AUDIT_MS         1000 /* between two services, and one more for each of its slots */
+#define SUSPECTS_LISTED  8
 
 struct planning {
     struct leader *lead;
@@ -20,12 +22,11 @@ struct planning {
     struct offers *offers;
     struct zones *zones;
     struct planner *planner;
-    uint64_t resets; /* tells the proposals of this planner from those of an earlier one */
+    uint64_t resets; /* tells the proposals of this term from those of an earlier one */
     uv_timer_t timer;
-    bool planned, passing, stale; /* the timer is set; a pass is under way; the state changed during the pass */
-    uint64_t ended_ms;            /* when the last piece ended */
-    uint64_t piece_us, pass_us;
-    uint64_t zone_failed_ms;
+    bool planned, closed;
+    uint64_t next_ms; /* the next piece does not begin earlier */
+    uint64_t audit_ms, zone_failed_ms;
     struct err zone_error;
 };
 
@@ -42,8 +43,9 @@ static void on_proposed(void *ctx, int status, const struct outcome *outcome) {
     struct planning *p = done.planning;
     free(ctx);
     if (done.resets != p->resets) return;
-    planner_settle(p->planner, offers_book(p->offers), done.ticket, status ? NULL : outcome, clock_mono_ms());
-    if (done.ticket.agent) offers_wake(p->offers);
+    planner_settle(p->planner, done.ticket, status ? NULL : outcome);
+    planning_wake(p);
+    offers_wake(p->offers);
 }
 
 static int view_propose(void *ctx, const struct command *command, struct planner_ticket ticket) {
@@ -66,10 +68,6 @@ static uint32_t view_places(void *ctx, uint32_t agent) {
     return agents_tasks_max(agents, agent) ? agents_tasks_max(agents, agent) : UINT32_MAX;
 }
 
-static void view_rescind(void *ctx, uint32_t agent) {
-    offers_drop_agent(((struct planning *)ctx)->offers, agent);
-}
-
 static bool view_zone(void *ctx, const char *name, const struct zone **ret) {
     struct planning *p = ctx;
     if (zones_find(p->zones, name, ret, &p->zone_error) == 0) return true;
@@ -77,67 +75,63 @@ static bool view_zone(void *ctx, const char *name, const struct zone **ret) {
     return false;
 }
 
-/* ---- pieces and passes ---- */
+/* ---- pieces of work ---- */
 
-static void piece_run(struct planning *p) {
-    uint64_t begun_us = clock_mono_us(), wall_ms = clock_wall_ms();
+static void time_tell(struct planning *p) {
+    uint64_t wall_ms = clock_wall_ms();
+    struct planner_now now = {.mono_ms = clock_mono_ms(), .wall_s = wall_ms / 1000};
     struct state_counts counts;
-    state_counts(p->lead->state, &counts);
-    const struct planner_view view = {.state = p->lead->state,
-                                      .book = offers_book(p->offers),
-                                      .cluster_ms = leader_cluster_ms(p->lead),
-                                      .mono_ms = clock_mono_ms(),
-                                      .wall_s = wall_ms / 1000,
-                                      .clock_agreed = replica_clock_agreed(p->lead->replica, wall_ms),
-                                      .agents_return = leader_current_for_ms(p->lead) < AGENTS_RETURN_MS &&
-                                                       agents_here_count(p->agents) < counts.agents_active,
-                                      .volumes_unknown = agents_volumes_unknown(p->agents),
-                                      .ctx = p,
-                                      .linked = view_linked,
-                                      .places = view_places,
-                                      .rescind = view_rescind,
-                                      .zone = view_zone,
-                                      .propose = view_propose};
-    if (!p->passing) {
-        p->stale = false;
-        p->pass_us = 0;
+    if (p->lead->current && state_service_count(p->lead->state) > 0) {
+        state_counts(p->lead->state, &counts);
+        now.cluster_ms = leader_cluster_ms(p->lead);
+        now.clock_agreed = replica_clock_agreed(p->lead->replica, wall_ms);
+        now.agents_return =
+            leader_current_for_ms(p->lead) < AGENTS_RETURN_MS && agents_here_count(p->agents) < counts.agents_active;
+        now.volumes_unknown = agents_volumes_unknown(p->agents);
     }
-    p->passing = planner_run(p->planner, &view);
-    p->ended_ms = clock_mono_ms();
-    p->piece_us = clock_mono_us() - begun_us;
-    p->pass_us += p->piece_us;
-}
-
-static void on_timer(uv_timer_t *timer);
-
-static void piece_plan(struct planning *p) {
-    if (p->planned || !p->lead->current) return;
-    uint64_t now_ms = clock_mono_ms();
-    uint64_t next_ms = p->ended_ms + (p->passing ? 1 : GAP_MS) + BUSY_PAUSE * p->piece_us / 1000;
-    p->planned = true;
-    (void)uv_timer_start(&p->timer, on_timer, next_ms > now_ms ? next_ms - now_ms : 0, 0);
+    planner_time(p->planner, &now);
 }
 
 static void on_timer(uv_timer_t *timer) {
     struct planning *p = timer->data;
+    uint64_t begun_us = clock_mono_us();
     p->planned = false;
-    if (!p->lead->current) return;
-    piece_run(p);
-    if (p->passing || p->stale) piece_plan(p);
+    time_tell(p);
+    (void)offers_pool(p->offers); /* a demand counts its wait from now */
+    planner_run(p->planner);
+    p->next_ms = clock_mono_ms() + GAP_MS + BUSY_PAUSE * (clock_mono_us() - begun_us) / 1000;
+    planning_wake(p);
+    offers_wake(p->offers);
 }
 
 void planning_wake(struct planning *p) {
-    if (state_service_count(p->lead->state) == 0) return;
-    p->stale = true;
-    piece_plan(p);
+    if (p->planned || p->closed || !planner_busy(p->planner)) return;
+    uint64_t now_ms = clock_mono_ms();
+    p->planned = true;
+    (void)uv_timer_start(&p->timer, on_timer, p->next_ms > now_ms ? p->next_ms - now_ms : 0, 0);
 }
 
 void planning_tick(struct planning *p, uint64_t now_ms) {
-    uint64_t pause_ms = IDLE_PAUSE * p->pass_us / 1000;
-    if (!p->passing && now_ms >= p->ended_ms + (pause_ms < IDLE_PAUSE_MS ? pause_ms : IDLE_PAUSE_MS)) planning_wake(p);
+    time_tell(p);
+    if (now_ms >= p->audit_ms) p->audit_ms = now_ms + AUDIT_MS + planner_audit(p->planner);
+    planning_wake(p);
+}
+
+struct planner *planning_planner(const struct planning *p) {
+    return p->planner;
 }
 
 void planning_alarms(const struct planning *p, struct alarms *ret) {
+    struct suspect suspects[SUSPECTS_LISTED];
+    size_t count = p->lead->current ? planner_suspects(p->planner, suspects, SUSPECTS_LISTED) : 0;
+    for (const struct suspect *s = suspects; s < suspects + count; s++) {
+        char host[64];
+        printable_copy(host, sizeof host, s->agent->hostname);
+        alarms_add(ret, "WORK_FAILS", 0,
+                   "read conclave logs NAME --previous; mend the machine and restart its agent, or drain it",
+                   "agent %s: %s has failed there %" PRIu32 " times in a row, and succeeds elsewhere", host,
+                   s->service->name, s->failures);
+    }
     if (p->zone_failed_ms && clock_mono_ms() - p->zone_failed_ms < ZONE_ALARM_MS)
         alarms_add(ret, "TIME_ZONE", 0, "install or update tzdata on every master; the latest missed run is made up",
                    "a job does not run, because on the leader %.180s", p->zone_error.text);
@@ -149,7 +143,14 @@ int planning_new(struct leader *lead, uv_loop_t *loop, struct agents *agents, st
                  struct zones *zones, struct planning **ret) {
     struct planning *p = malloc(sizeof *p);
     if (!p) return ERR_NOMEM;
-    *p = (struct planning){.lead = lead, .agents = agents, .offers = offers, .zones = zones, .planner = planner_new()};
+    *p = (struct planning){.lead = lead, .agents = agents, .offers = offers, .zones = zones};
+    p->planner = planner_new(&(struct planner_view){.state = lead->state,
+                                                    .pool = offers_pool(offers),
+                                                    .ctx = p,
+                                                    .linked = view_linked,
+                                                    .places = view_places,
+                                                    .zone = view_zone,
+                                                    .propose = view_propose});
     CHECK(uv_timer_init(loop, &p->timer) == 0);
     p->timer.data = p;
     uv_unref((uv_handle_t *)&p->timer);
@@ -158,14 +159,13 @@ int planning_new(struct leader *lead, uv_loop_t *loop, struct agents *agents, st
 }
 
 void planning_reset(struct planning *p) {
-    planner_free(p->planner);
-    p->planner = planner_new();
+    planner_lead(p->planner, p->lead->current);
     p->resets++;
-    p->passing = false;
-    p->zone_failed_ms = p->piece_us = p->pass_us = 0;
+    p->zone_failed_ms = p->next_ms = 0;
 }
 
 void planning_close(struct planning *p) {
+    p->closed = true;
     uv_close((uv_handle_t *)&p->timer, NULL);
 }
 

@@ -23,8 +23,8 @@ static bool attribute_is(const Mesos__V1__AgentInfo *info, const char *key, cons
     return false;
 }
 
-/* Returns the first constraint that the agent does not meet, or NULL. */
-static const char *constraint_broken(const Conclave__Services__Spec *spec, const struct agent *agent) {
+const char *placement_unmet(const struct version *version, const struct agent *agent) {
+    const Conclave__Services__Spec *spec = version->parsed;
     struct arena arena;
     ProtobufCMessage *info = NULL;
     const char *broken = NULL;
@@ -45,17 +45,12 @@ static const char *constraint_broken(const Conclave__Services__Spec *spec, const
 }
 
 /* Copies that have their home on one machine do not keep room from each other, or two could wait for ever. */
-void placement_free(const struct state *state, const struct version *version, const struct agent *agent,
-                    struct resources *ret) {
-    agent_free_resources(agent, ret);
-    if (!agent_has_volume_of(state, agent, version)) homes_keep_room(state, agent, ret);
-}
-
 static const char *free_short(const struct state *state, const struct version *version, const struct agent *agent,
                               const struct task *leaving) {
     const struct resources_need *need = &version->policy.need;
     struct resources free_now = {0};
-    placement_free(state, version, agent, &free_now);
+    agent_free_resources(agent, &free_now);
+    if (!agent_has_volume_of(state, agent, version)) homes_keep_room(state, agent, &free_now);
     if (leaving && leaving->holds && !agent_overcommitted(agent)) {
         struct resources freed = task_resources(leaving);
         (void)resources_add(&free_now, &freed);
@@ -66,23 +61,30 @@ static const char *free_short(const struct state *state, const struct version *v
     return missing;
 }
 
-static struct placement judge(const struct state *state, const struct version *version, const struct agent *agent,
-                              bool drained, bool ready, const struct task *leaving) {
+struct placement placement_beside(const struct state *state, const struct version *version, const struct agent *agent,
+                                  int more) {
     uint32_t most = version->parsed->max_per_machine;
-    const char *what;
-    if (agent->status != AGENT_ACTIVE) return (struct placement){MISFIT_UNREACHABLE, NULL};
-    if ((what = constraint_broken(version->parsed, agent))) return (struct placement){MISFIT_CONSTRAINT, what};
-    if ((what = resources_need_short(&version->policy.need, &agent->total)))
-        return (struct placement){MISFIT_TOO_SMALL, what};
-    if (drained) return (struct placement){MISFIT_DRAINED, NULL};
     const struct obstacle obstacle = volumes_obstacle(state, version, agent);
     if (obstacle.kind == OBSTACLE_UNREPORTED) return (struct placement){MISFIT_TOO_OLD, NULL};
     if (obstacle.kind == OBSTACLE_EPHEMERAL) return (struct placement){MISFIT_EPHEMERAL, NULL};
     if (obstacle.kind != OBSTACLE_NONE)
         return (struct placement){MISFIT_VOLUME,
                                   obstacle.volume ? obstacle.volume->name : version->policy.mounts->name};
-    if (most && service_copies_on(state_service(state, version->service), agent->number) - (leaving != NULL) >= most)
+    if (most && service_copies_on(state_service(state, version->service), agent->number) + more >= most)
         return (struct placement){MISFIT_PER_MACHINE, NULL};
+    return (struct placement){MISFIT_NONE, NULL};
+}
+
+static struct placement judge(const struct state *state, const struct version *version, const struct agent *agent,
+                              bool drained, bool ready, const struct task *leaving) {
+    const char *what;
+    if (agent->status != AGENT_ACTIVE) return (struct placement){MISFIT_UNREACHABLE, NULL};
+    if ((what = placement_unmet(version, agent))) return (struct placement){MISFIT_CONSTRAINT, what};
+    if ((what = resources_need_short(&version->policy.need, &agent->total)))
+        return (struct placement){MISFIT_TOO_SMALL, what};
+    if (drained) return (struct placement){MISFIT_DRAINED, NULL};
+    const struct placement beside = placement_beside(state, version, agent, leaving ? -1 : 0);
+    if (beside.misfit != MISFIT_NONE) return beside;
     if ((what = free_short(state, version, agent, leaving))) return (struct placement){MISFIT_FULL, what};
     return (struct placement){ready ? MISFIT_NONE : MISFIT_NOT_READY, NULL};
 }
@@ -108,7 +110,7 @@ struct home placement_home(const struct state *state, const struct slot *slot) {
     if (state_keeps_volumes(state)) return slot_home(state, slot);
     const struct task *last = version->policy.writes ? last_task(state, slot) : NULL;
     const struct agent *agent = last ? state_agent(state, last->agent) : NULL;
-    if (!agent || agent_given_up(agent) || constraint_broken(version->parsed, agent) ||
+    if (!agent || agent_given_up(agent) || placement_unmet(version, agent) ||
         resources_need_short(&version->policy.need, &agent->total))
         return (struct home){.kind = HOME_ANY};
     return (struct home){.kind = HOME_AT, .agent = agent, .claimed = true};

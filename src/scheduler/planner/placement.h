@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Says whether a copy of a service fits a machine, and if not, why. Pure.
  *
- * The planner and `conclave why` both ask this function. So the two cannot disagree, and no reason has to be stored.
- * machines.h chooses among the machines that fit. */
+ * The planner and `conclave why` both ask here. So the two cannot disagree, and no reason has to be stored. The pool
+ * chooses among the machines that fit. */
 #ifndef CONCLAVE_SCHEDULER_PLANNER_PLACEMENT_H
 #define CONCLAVE_SCHEDULER_PLANNER_PLACEMENT_H
 
@@ -21,6 +21,8 @@ enum misfit {
     MISFIT_EPHEMERAL,   /* it must not become a volume's home */
     MISFIT_VOLUME,      /* volumes_obstacle says more; `what` is the volume */
     MISFIT_SHUT_DOWN,   /* how readers explain MISFIT_UNREACHABLE and MISFIT_NOT_READY, if that is the cause */
+    MISFIT_KEPT,        /* what is free is the room of other slots. Only readers say this and the next */
+    MISFIT_HELD,        /* for a large task of another leaf */
     MISFIT_ELSEWHERE    /* the slot's home is another machine; `what` is the volume. placement_judge never says it */
 };
 
@@ -37,9 +39,12 @@ struct placement placement_judge(const struct state *state, const struct version
 struct placement placement_of_slot(const struct state *state, const struct slot *slot, const struct agent *agent,
                                    bool ready, const struct task *leaving);
 
-/* Computes what a copy of the version may take of the agent, if nothing is on offer. `ret` is initialised. */
-void placement_free(const struct state *state, const struct version *version, const struct agent *agent,
-                    struct resources *ret);
+/* Two parts of that judgement, for the pool, which judges resources itself. Returns the first constraint that the agent
+ * does not meet, or NULL. */
+const char *placement_unmet(const struct version *version, const struct agent *agent);
+/* Judges what the service has on the agent: its volumes, and its copies with `more` besides. */
+struct placement placement_beside(const struct state *state, const struct version *version, const struct agent *agent,
+                                  int more);
 
 /* Returns the slot's home. Below feature level 2 the state has none, so this is the machine of the slot's last task, as
  * long as that could ever take the version. `volume` is NULL then. */

@@ -16,6 +16,7 @@
 #include "scheduler/reader/rows.h"
 #include "scheduler/reader/discovery.h"
 #include "scheduler/reader/service_rows.h"
+#include "scheduler/reader/shares.h"
 #include "scheduler/reader/summary.h"
 #include "scheduler/reader/volume_rows.h"
 #include "wire/prometheus.h"
@@ -133,6 +134,8 @@ static const struct {
     [QUESTION_ENDPOINTS] = {endpoints_write, 0, NULL},
     [QUESTION_TARGETS] = {targets_write, 0, "application/json"},
     [QUESTION_APPS] = {apps_write, 0, NULL},
+    [QUESTION_ROLE_SHARES] = {role_shares_write, SOFT_FRAMEWORKS, NULL},
+    [QUESTION_FRAMEWORK_WHY] = {framework_why_write, SOFT_AGENTS | SOFT_FRAMEWORKS, NULL},
     [QUESTION_DEMAND] = {demand_write, SOFT_AGENTS, NULL},
 };
 

@@ -52,7 +52,7 @@ static bool has_room(const struct view *view, struct waiting *w, int64_t *budget
         const struct soft_agent *soft = soft_agent(view->soft, a->number);
         enum misfit misfit = placement_judge(view->state, w->version, a, !soft->here || soft->offerable, NULL).misfit;
         --*budget;
-        if (misfit == MISFIT_NONE) return true;
+        if (misfit == MISFIT_NONE && misfit_promised(view, w->version, a) == MISFIT_NONE) return true;
         bool alike = misfit != MISFIT_UNREACHABLE && misfit != MISFIT_CONSTRAINT && misfit != MISFIT_TOO_SMALL;
         if (!w->like && alike && !(a->ephemeral && w->version->policy.writes)) w->like = a;
     }
@@ -73,6 +73,7 @@ static bool waiting_next(const struct question *q, const struct view *view, int6
         w->like = NULL;
         for (const struct slot *slot = NULL; (slot = service_slot_after(w->service, slot));)
             w->copies += slot->version == w->version->number && slot_lacks_machine(view, w->service, slot);
+        if (w->copies) w->copies += copies_without_slot(w->service, w->version->number);
         if (w->copies && new_machine_helps(view->state, w) && !has_room(view, w, budget)) return true;
     }
 }

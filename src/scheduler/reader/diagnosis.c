@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "scheduler/reader/spread.h"
 #include "scheduler/reader/volume_reasons.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/service_steps.h"
@@ -30,6 +31,7 @@ struct exam {
     struct diagnosis *d;
     int64_t *budget;
     struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable, overdue, homebound, halting;
+    struct spread spread;
     bool has_home; /* a copy on a silent machine has, so it will not start elsewhere */
     uint32_t alive, finished;
     const struct slot *last_ended; /* the newest run with an end of its own */
@@ -55,6 +57,13 @@ static const struct task *halting_copy(const struct state *state, const struct s
 static bool is_crashing(const struct exam *e, const struct slot *slot) {
     if (!slot->ready_ms) return slot->failures > 0 && !slot->stop_ms;
     return slot->failures > 1 && e->view->soft->cluster_ms < slot->ready_ms + SETTLED_MS;
+}
+
+uint32_t copies_without_slot(const struct service *service, uint64_t version) {
+    bool grows = !service->stopped && service->count > service->slot_count;
+    return grows && version == (service->proven ? service->version : service->previous)
+               ? service->count - service->slot_count
+               : 0;
 }
 
 bool slot_fits_in_old_place(const struct state *state, const struct slot *slot) {
@@ -288,6 +297,17 @@ static const char *last_run_trouble(const struct exam *e) {
     return e->service->open ? "running" : e->wanted->parsed->schedule->cron ? "failing" : "failed";
 }
 
+static const char *misplaced_trouble(const struct exam *e) {
+    if (!e->spread.misplaced) return NULL;
+    say_who(e, e->spread.misplaced, "runs on", "run on machines such as");
+    SAY(e, " %.64s, which no longer meets %.100s: ", e->spread.misplaced_on->hostname, e->spread.constraint);
+    if (e->wanted->policy.writes)
+        SAY(e, "a copy stays with its volume, which conclave volume move takes elsewhere");
+    else
+        SAY(e, "conclave rebalance %s moves the copies", e->service->name);
+    return "running";
+}
+
 /* ---- without trouble ---- */
 
 static const char *job_status(const struct exam *e) {
@@ -332,16 +352,19 @@ static const char *service_status(const struct exam *e) {
         say_who(e, e->unchecked.count, "has not passed its health check yet", "have not passed their health check yet");
     } else if (!complete) {
         say_who(e, s->count - e->d->ready - e->finished, "is starting", "are starting");
+    } else if (e->spread.crowded) {
+        SAY(e, "%" PRIu32 " copies are on %.64s, although %.64s has room: conclave rebalance %s spreads them",
+            service_copies_on(s, e->spread.crowded->number), e->spread.crowded->hostname, e->spread.roomy->hostname,
+            s->name);
     }
     return !complete ? "starting" : e->finished && e->finished == s->count ? "finished" : "running";
 }
 
 static const char *status_of(const struct exam *e) {
-    static const char
-        *(*const troubles[])(
-            const struct exam *) = {home_trouble,    stuck_trouble,   update_trouble,      room_trouble,
-                                    placing_trouble, failing_trouble, unreachable_trouble, clock_trouble,
-                                    last_run_trouble}; /* the first one that applies is told */
+    static const char *(*const troubles[])(
+        const struct exam *) = {home_trouble,     stuck_trouble,    update_trouble,      room_trouble,
+                                placing_trouble,  failing_trouble,  unreachable_trouble, clock_trouble,
+                                last_run_trouble, misplaced_trouble}; /* the first one that applies is told */
     if (e->service->removed) return "removing";
     if (e->service->stopped) return e->alive ? "stopping" : "stopped";
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
@@ -368,6 +391,9 @@ void diagnose(const struct view *view, const struct service *service, int64_t *b
     buf_init(&ret->reason, REASON_BYTES);
     for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));)
         slot_examine(&e, slot);
+    if (e.unplaced.example) e.unplaced.count += copies_without_slot(service, e.unplaced.example->version);
+    e.spread = spread_of(view, service, budget);
+    ret->unbalanced = e.spread.crowded || (e.spread.misplaced && !e.wanted->policy.writes);
     ret->unhealthy = e.unhealthy.count;
     ret->status = status_of(&e);
     if (service->phase != SERVICE_STEADY) ret->status = service_phase_name(service->phase);

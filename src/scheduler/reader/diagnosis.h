@@ -13,6 +13,7 @@ struct diagnosis { /* borrows from the view */
     const char *status; /* as Service in catalog.proto lists them */
     bool trouble;
     bool stuck;                   /* its update or rollback has no end in sight */
+    bool unbalanced;              /* conclave rebalance would move a copy */
     struct buf reason;            /* empty: there is nothing to say */
     const struct task *witness;   /* whose output explains the reason; NULL: none */
     const struct version *failed; /* of the last update; NULL: it has not failed */
@@ -24,6 +25,8 @@ struct diagnosis { /* borrows from the view */
 void diagnose(const struct view *view, const struct service *service, int64_t *budget, struct diagnosis *ret);
 void diagnosis_done(struct diagnosis *d);
 
+/* Returns how many copies of this version have no slot yet. The planner makes none while others wait for room. */
+uint32_t copies_without_slot(const struct service *service, uint64_t version);
 /* The planner then stops the old copy first, so the new one does not lack a machine. */
 bool slot_fits_in_old_place(const struct state *state, const struct slot *slot);
 /* Says why the state has no room for another copy of the version, or returns NULL. */

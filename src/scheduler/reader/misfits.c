@@ -25,6 +25,10 @@ static const struct {
     [MISFIT_VOLUME] = {"volume", "cannot take a copy because of its directory of ",
                        "cannot take a copy because of their directories of "},
     [MISFIT_SHUT_DOWN] = {"shut-down", "is shut down", "are shut down"},
+    [MISFIT_KEPT] = {"kept", "keeps its room for a copy that is about to start again",
+                     "keep their room for copies that are about to start again"},
+    [MISFIT_HELD] = {"held", "is held for a large task that has waited longer",
+                     "are held for large tasks that have waited longer"},
     [MISFIT_ELSEWHERE] = {"elsewhere", "does not have the volume ", "do not have the volume "},
 };
 
@@ -40,16 +44,32 @@ static struct home home_of(const struct state *state, const struct version *vers
                                                                                : (struct home){.kind = HOME_ANY};
 }
 
-static struct placement judge(const struct view *view, const struct misfits *m, const struct agent *agent) {
-    const struct version *version = m->version;
-    if (m->home.kind == HOME_AT && m->home.agent != agent)
-        return (struct placement){MISFIT_ELSEWHERE, m->home.volume->name};
+enum misfit misfit_promised(const struct view *view, const struct version *version, const struct agent *agent) {
+    const struct soft_agent *soft = soft_agent(view->soft, agent->number);
+    struct resources free_now = {0};
+    if (soft->held_for && soft->held_for != state_service(view->state, version->service)->framework) return MISFIT_HELD;
+    if (!soft->kept_for || soft->kept_for >> version->service % 64 & 1) return MISFIT_NONE;
+    agent_free_resources(agent, &free_now);
+    resources_remain(&free_now, &soft->kept);
+    bool lacks = resources_need_short(&version->policy.need, &free_now) != NULL;
+    resources_done(&free_now);
+    return lacks ? MISFIT_KEPT : MISFIT_NONE;
+}
+
+struct placement misfit_of(const struct view *view, const struct version *version, const struct agent *agent) {
     bool ready = !view->soft->current || soft_agent(view->soft, agent->number)->offerable;
     struct placement why = placement_judge(view->state, version, agent, ready, NULL);
     if (agent->shutdown_wall_ms && (why.misfit == MISFIT_UNREACHABLE || why.misfit == MISFIT_NOT_READY))
         why.misfit = MISFIT_SHUT_DOWN;
+    if (why.misfit == MISFIT_NONE) why.misfit = misfit_promised(view, version, agent);
     if (!why.what) why.what = "";
     return why;
+}
+
+static struct placement judge(const struct view *view, const struct misfits *m, const struct agent *agent) {
+    if (m->home.kind == HOME_AT && m->home.agent != agent)
+        return (struct placement){MISFIT_ELSEWHERE, m->home.volume->name};
+    return misfit_of(view, m->version, agent);
 }
 
 static void kind_count(struct misfits *m, struct placement why, const struct agent *agent) {

@@ -34,4 +34,9 @@ void misfit_machine_write(struct json_writer *w, const struct view *view, const 
 /* Returns what is said of one such machine: "is drained". The placement's `what` follows it. */
 const char *misfit_words(enum misfit misfit);
 
+/* Judges one machine, with what only the leader knows. */
+struct placement misfit_of(const struct view *view, const struct version *version, const struct agent *agent);
+/* For a machine that fits by the state: MISFIT_KEPT or MISFIT_HELD if the pool has promised it to others. */
+enum misfit misfit_promised(const struct view *view, const struct version *version, const struct agent *agent);
+
 #endif

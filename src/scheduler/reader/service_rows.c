@@ -10,6 +10,7 @@
 #include "scheduler/reader/demand.h"
 #include "scheduler/reader/diagnosis.h"
 #include "scheduler/reader/machines.h"
+#include "scheduler/reader/shares.h"
 #include "scheduler/reader/volume_rows.h"
 #include "services/compose.h"
 #include "wire/prometheus.h"
@@ -70,6 +71,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     member_string(w, "status", d->status);
     member_bool(w, "trouble", d->trouble);
     member_text(w, "reason", &d->reason);
+    if (d->unbalanced) member_bool(w, "unbalanced", true);
     if (d->witness) member_string(w, "reason_task", d->witness->id);
     member_u64(w, "revision", s->revision);
     member_u64(w, "version", wanted->ordinal);
@@ -304,5 +306,6 @@ void service_metrics_write(struct json_writer *w, const struct question *q, cons
     job_metrics_write(w, &l);
     volume_metrics_write(w, view);
     demand_metrics_write(w, q, view);
+    role_metrics_write(w, view);
     listing_done(&l);
 }

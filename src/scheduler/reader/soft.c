@@ -59,12 +59,15 @@ static void framework_done(struct soft_framework *f) {
     for (size_t i = 0; i < f->offer_count; i++)
         resources_done(&f->offers[i].resources);
     free(f->offers);
+    free(f->roles);
     resources_done(&f->offered);
 }
 
 void soft_done(struct soft *s) {
-    for (uint32_t i = 0; i < s->agent_count; i++)
+    for (uint32_t i = 0; i < s->agent_count; i++) {
         resources_done(&s->agents[i].offered);
+        resources_done(&s->agents[i].kept);
+    }
     for (uint32_t i = 0; i < s->framework_count; i++)
         framework_done(&s->frameworks[i]);
     free(s->agents);
@@ -106,7 +109,12 @@ static bool agent_copy(struct soft *s, const struct soft_sources *from) {
     copy->offerable = agents_offerable(from->agents, agent->number);
     copy->containment = containment_place(s, agents_containment(from->agents, agent->number));
     copy->use = agents_use(from->agents, agent->number);
-    offers_of_agent(from->offers, agent->number, &copy->offered);
+    struct pool_agent lent;
+    pool_agent_read(offers_pool(from->offers), agent->number, &lent);
+    copy->offered = lent.offered;
+    copy->kept = lent.kept;
+    copy->kept_for = lent.kept_for;
+    copy->held_for = lent.held_for;
     return true;
 }
 
@@ -114,8 +122,14 @@ static bool framework_copy(struct soft *s, const struct soft_sources *from) {
     const struct framework *f = state_framework_next(from->lead->state, (uint32_t)s->next_number);
     if (!f || s->framework_count == s->framework_room) return false;
     s->next_number = f->number;
-    if (f->status == FRAMEWORK_CONNECTED && sessions_find(from->sessions, f->number))
-        s->frameworks[s->framework_count++] = (struct soft_framework){.number = f->number, .connected = true};
+    if (f->status != FRAMEWORK_CONNECTED || !sessions_find(from->sessions, f->number)) return true;
+    struct soft_framework *copy = &s->frameworks[s->framework_count++];
+    *copy = (struct soft_framework){
+        .number = f->number, .connected = true, .roles = calloc(f->role_count + 1, sizeof *copy->roles)};
+    CHECK(copy->roles);
+    while (copy->role_count < f->role_count &&
+           pool_bidder_read(offers_pool(from->offers), f->number, copy->role_count, &copy->roles[copy->role_count]))
+        copy->role_count++;
     return true;
 }
 

@@ -149,8 +149,8 @@ static struct task *task_make(const struct accept *accept, const Conclave__Log__
     task->launch = (struct launch_id){a->index, a->n, accept->k};
     task->state = task->latest_state = (uint8_t)verdict->state;
     task->mesos_reason = (int16_t)verdict->mesos_reason;
-    task->message = verdict->reason ? pool_text(&state->pool, verdict->reason) : NULL;
-    task->view = pool_get(&state->pool, launch->view.data, launch->view.len);
+    task->message = verdict->reason ? interned_text(&state->interned, verdict->reason) : NULL;
+    task->view = interned_get(&state->interned, launch->view.data, launch->view.len);
     task->created_wall_ms = task->changed_wall_ms = a->wall_ms;
     if (verdict->launch) {
         task_sent_set(state, task, launch->info.data, launch->info.len);

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "scheduler/state/bounds.h"
+#include "scheduler/state/holdings.h"
 #include "scheduler/state/state_private.h"
 
 /* ---- touched records ---- */
@@ -215,6 +216,7 @@ static void task_hold(struct state *state, struct task *task, uint32_t role, con
     CHECK(resources_add(&agent->used, taken) == 0);
     resources_sum_add(&framework_get(state, task->framework)->used, taken);
     role_hold(state, role, taken);
+    holdings_add(state, task->framework, role, taken);
     agent->port_ranges += resources_range_count(taken);
 }
 
@@ -226,6 +228,7 @@ bool task_release(struct state *state, struct task *task) {
     CHECK(resources_sub(&agent->used, &taken) == 0);
     resources_sum_sub(&framework_get(state, task->framework)->used, &taken);
     role_release(state, task_role(task), &taken);
+    holdings_sub(state, task->framework, task_role(task), &taken);
     agent->port_ranges -= resources_range_count(&taken);
     resources_done(&taken);
     task->holds = false;
@@ -302,7 +305,7 @@ void task_set_state(struct state *state, struct task *task, uint32_t new_state, 
     }
     task->state = (uint8_t)new_state;
     task->mesos_reason = MESOS_REASON_NONE;
-    pool_put(&state->pool, task->message);
+    interned_put(&state->interned, task->message);
     task->message = NULL;
     task->changed_wall_ms = wall_ms;
     if (new_state == TASK_RUNNING && task->started_wall_ms == 0) task->started_wall_ms = wall_ms;
@@ -312,7 +315,7 @@ void task_set_generated(struct state *state, struct task *task, uint32_t new_sta
                         const char *reason_text, uint64_t wall_ms) {
     task_set_state(state, task, new_state, wall_ms);
     task->mesos_reason = (int16_t)mesos_reason;
-    task->message = reason_text ? pool_text(&state->pool, reason_text) : NULL;
+    task->message = reason_text ? interned_text(&state->interned, reason_text) : NULL;
     if (task->confirmed) task_sent_done(state, task); /* the status; a TaskInfo is needed still */
     /* Agents report health only when it changes, so a copy that may be taken back keeps its last verdict. */
     if (!task->in_slot || task_state_terminal(new_state)) task->has_healthy = task->healthy = false;

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "scheduler/state/holdings.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/service_change.h"
@@ -399,6 +400,7 @@ int state_check(const struct state *state, struct err *err) {
         rc = task_check(state, t, &totals, err);
     for (const struct role *r = state_role_next(state, 0); r && rc == 0; r = state_role_next(state, r->number))
         rc = role_check(state, r, &totals, err);
+    if (rc == 0 && !holdings_sound(state)) rc = broken(err, "holdings", 0, "not the sums of the tasks");
     if (rc == 0) rc = services_check(state, &totals, err);
     if (rc == 0) rc = state_check_orders(state, err);
     if (rc == 0) rc = totals_check(state, &totals, err);

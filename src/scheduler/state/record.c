@@ -96,9 +96,9 @@ static void message_put(struct packer *p, uint32_t number, struct bytes message)
 
 static void view_put(struct packer *p, uint32_t number, const uint8_t *view) {
     if (p->hashed && view)
-        hash_put(p, number, pool_hash(view), pool_len(view));
+        hash_put(p, number, interned_hash(view), interned_len(view));
     else
-        bytes_put(p, number, view, pool_len(view));
+        bytes_put(p, number, view, interned_len(view));
 }
 
 static void resources_put(struct packer *p, uint32_t number, const struct resources *r) {
@@ -358,7 +358,7 @@ static int16_t reason_take(struct unpacker *u, uint32_t number) {
 
 static char *reason_text_take(struct unpacker *u, uint32_t number) {
     if (!key_take(&u->c, number << 3 | 2)) return NULL;
-    return pool_text(&u->state->pool, text_of(u, content_take(u)));
+    return interned_text(&u->state->interned, text_of(u, content_take(u)));
 }
 
 static void task_resources_take(struct unpacker *u, uint32_t number, struct task *task) {
@@ -418,7 +418,7 @@ static void completed_seq_take(struct unpacker *u, uint32_t number, struct task 
 #define TAKE_TASK_STATE(tag, name)       r->name = (uint8_t)number_take(u, tag, TASK_STATES - 1);
 #define TAKE_TASK_VIEW(tag, name)                                                                                      \
     struct bytes name = bytes_take(u, tag);                                                                            \
-    r->name = pool_get(&u->state->pool, name.data, name.len);
+    r->name = interned_get(&u->state->interned, name.data, name.len);
 #define TAKE_REASON(tag, name)         r->name = reason_take(u, tag);
 #define TAKE_TASK_ROLE(tag, name)      u->role = (uint32_t)number_take(u, tag, UINT32_MAX);
 #define TAKE_TASK_RESOURCES(tag, name) task_resources_take(u, tag, r);

@@ -23,6 +23,11 @@ static bool all_slots_updated(const struct state *state, const struct service *s
     return state_version(state, service->version)->slots == service->slot_count;
 }
 
+bool service_rolled_out(const struct state *state, const struct service *service) {
+    bool rolling = service->phase == SERVICE_UPDATING || service->phase == SERVICE_ROLLING_BACK;
+    return rolling && service->replacing == 0 && all_slots_updated(state, service);
+}
+
 /* ---- a slot ---- */
 
 struct look {
@@ -298,7 +303,40 @@ enum step service_step(const struct state *state, const struct service *service,
         bool over = once && service->open == 0 && cluster_ms >= time_add(service->progress_ms, JOB_ONCE_KEPT_MS);
         return over ? STEP_expire : STEP_none;
     }
-    if (!service->stopped && service->slot_count < service->count && !slot_growth_refusal(state)) return STEP_grow;
-    bool rolling = service->phase == SERVICE_UPDATING || service->phase == SERVICE_ROLLING_BACK;
-    return rolling && service->replacing == 0 && all_slots_updated(state, service) ? STEP_complete : STEP_none;
+    bool grows = !service->stopped && service->slot_count < service->count && !slot_growth_refusal(state);
+    /* From level 2 on, an update does not wait for the slots of copies that have no room. */
+    if (service_rolled_out(state, service) && (!grows || state_config(state)->level >= 2)) return STEP_complete;
+    return grows ? STEP_grow : STEP_none;
+}
+
+/* ---- what a step waits for ---- */
+
+bool service_may_begin(const struct state *state, const struct service *service, uint64_t cluster_ms) {
+    return may_begin(&(struct look){.state = state, .service = service, .now = slot_time(cluster_ms)});
+}
+
+bool slot_awaits_turn(const struct state *state, const struct slot *slot) {
+    const struct look l = {.state = state, .service = state_service(state, slot->service), .slot = slot};
+    if (l.service->job) return slot->result == SLOT_OPEN;
+    if (slot->replace_ms || !slot_wanted(l.service, slot)) return false;
+    return slot->version != l.service->version || on_drained_machine(&l, slot->task);
+}
+
+static uint64_t sooner(uint64_t next_ms, uint64_t at_ms, uint64_t now_ms) {
+    return at_ms > now_ms && at_ms < next_ms ? at_ms : next_ms;
+}
+
+uint64_t slot_next_ms(const struct state *state, const struct slot *slot, uint64_t cluster_ms) {
+    uint64_t now = slot_time(cluster_ms), next = sooner(UINT64_MAX, slot->not_before_ms, now);
+    next = sooner(sooner(next, slot->stop_ms, now), slot->old_stop_ms, now);
+    if (!slot->replace_ms) return next;
+    const struct rollout *rollout = service_rollout(state, state_service(state, slot->service));
+    if (slot->ready_ms) return sooner(next, time_add(slot->ready_ms, rollout->monitor_ms), now);
+    return sooner(next, time_add(slot->replace_ms, rollout->deadline_ms), now);
+}
+
+uint64_t service_next_ms(const struct state *state, const struct service *service, uint64_t cluster_ms) {
+    if (!service->job && !service->progress_ms) return UINT64_MAX;
+    uint64_t pause_ms = service->job ? JOB_ONCE_KEPT_MS : service_rollout(state, service)->delay_ms;
+    return sooner(UINT64_MAX, time_add(service->progress_ms, pause_ms), cluster_ms);
 }

@@ -55,6 +55,17 @@ const char *step_name(enum step step);
 enum step slot_step(const struct state *state, const struct slot *slot, uint64_t cluster_ms);
 enum step service_step(const struct state *state, const struct service *service, uint64_t cluster_ms);
 
+/* A step becomes due by a change of the records, by time, or because the service lets its next slot go on. These
+ * functions tell the last two, so that the planner need not ask again and again. UINT64_MAX: at no time. */
+uint64_t slot_next_ms(const struct state *state, const struct slot *slot, uint64_t cluster_ms);
+uint64_t service_next_ms(const struct state *state, const struct service *service, uint64_t cluster_ms);
+/* Whether the slot waits for others of its service: to be replaced, or behind earlier runs. */
+bool slot_awaits_turn(const struct state *state, const struct slot *slot);
+/* Whether one more replacement may begin. */
+bool service_may_begin(const struct state *state, const struct service *service, uint64_t cluster_ms);
+/* Whether an update or rollback is under way and has reached every slot that there is. */
+bool service_rolled_out(const struct state *state, const struct service *service);
+
 /* Returns the rules by which the service's copies are replaced now. */
 const struct rollout *service_rollout(const struct state *state, const struct service *service);
 /* Returns a slot that the service needs no more, or NULL. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/holdings.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/volume_change.h"
 
@@ -48,6 +49,7 @@ static void state_done(struct state *state) {
         agent_done(a);
     for (struct role *r = slab_next(&state->roles, 0, &number); r; r = slab_next(&state->roles, number + 1, &number))
         role_done(r);
+    holdings_done(state);
     volumes_done(state);
     services_done(state);
     principals_done(state);
@@ -63,7 +65,7 @@ static void state_done(struct state *state) {
     map_done(&state->framework_ids);
     map_done(&state->role_names);
     map_done(&state->task_ids);
-    pool_done(&state->pool);
+    interned_done(&state->interned);
     blobs_done(&state->blobs);
     state_snapshot_end(state);
     command_arena_done(&state->arena);

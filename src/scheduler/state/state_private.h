@@ -14,7 +14,7 @@
 #include "base/slab.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/join_tokens.h"
-#include "scheduler/state/pool.h"
+#include "scheduler/state/interned.h"
 #include "scheduler/state/principals.h"
 #include "scheduler/state/services.h"
 #include "scheduler/state/state.h"
@@ -50,6 +50,11 @@ struct epoch {
     size_t ready_at;               /* what is handed out of it */
 };
 
+struct holdings { /* holdings.c */
+    struct map index;
+    struct holding *first;
+};
+
 struct state {
     GLOBALS_RECORD(RECORD_FIELD_MEMBER)
     struct leader_record leader;
@@ -68,7 +73,8 @@ struct state {
     struct map revoked_agents; /* by certificate, which several may share */
     struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids, service_names, slot_tasks, principal_names;
     struct map volume_places, volume_families, volume_homes, claim_keys; /* volumes.c */
-    struct slab_table volumes_moving;                                    /* has the numbers of those in VOLUME_MOVING */
+    struct holdings holdings;
+    struct slab_table volumes_moving; /* has the numbers of those in VOLUME_MOVING */
     uint32_t agents_by_status[AGENT_STATUSES], frameworks_by_status[FRAMEWORK_STATUSES];
     uint64_t tasks_now[TASK_STATES];
     uint64_t tasks_live, tasks_completed;
@@ -79,7 +85,7 @@ struct state {
     struct epoch epoch;
 
     /* memory */
-    struct pool pool;
+    struct interned interned;
     struct blobs blobs; /* what tasks own: task_storage.c */
     struct command_arena arena;
     struct scratch *scratch; /* apart, so that readers of a const state may use it */

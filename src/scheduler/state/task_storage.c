@@ -5,7 +5,7 @@
  *    canonical bytes of its resources from the first port on, behind their length; both numbers as varints;
  *  - until it is confirmed its TaskInfo, then its last status (task_status.c): a varint with its length, the bytes.
  *
- * The pool has the message and the view. A third entry there has the name with its NUL, and the bytes of the resources
+ * Message and view are interned. A third such entry has the name with its NUL, and the bytes of the resources
  * before the first port. Copies of a service have all that in common. */
 #include <stdlib.h>
 #include <string.h>
@@ -47,7 +47,7 @@ static struct bytes own_bytes(const struct task *task) {
 
 void task_resources_bytes(const struct task *task, struct bytes *ret_shared, struct bytes *ret_own) {
     size_t name = strlen(task->name) + 1;
-    *ret_shared = (struct bytes){(uint8_t *)task->name + name, pool_len((uint8_t *)task->name) - name};
+    *ret_shared = (struct bytes){(uint8_t *)task->name + name, interned_len((uint8_t *)task->name) - name};
     *ret_own = own_bytes(task);
 }
 
@@ -59,7 +59,7 @@ void task_launch_set(struct state *state, struct task *task, const char *id, uin
     if (name.len > 0) memcpy(common, name.data, name.len);
     common[name.len] = '\0';
     (void)resources_bytes_put(bytes, resources);
-    task->name = (char *)pool_get(&state->pool, common, name.len + 1 + shared);
+    task->name = (char *)interned_get(&state->interned, common, name.len + 1 + shared);
     task->id = blobs_get(&state->blobs,
                          len + canonical_varint_size(role) + canonical_varint_size(size - shared) + size - shared);
     memcpy(task->id, id, len);
@@ -90,7 +90,7 @@ static void launch_done(struct state *state, struct task *task) {
     if (!task->id) return;
     struct bytes own = own_bytes(task); /* they end the piece that the id begins */
     blobs_put(&state->blobs, task->id, (size_t)(own.data - (uint8_t *)task->id) + own.len);
-    pool_put(&state->pool, task->name);
+    interned_put(&state->interned, task->name);
     task->id = task->name = NULL;
 }
 
@@ -132,7 +132,7 @@ bool task_has_status(const struct task *task) {
 /* ---- all of it ---- */
 
 struct bytes task_view(const struct task *task) {
-    return (struct bytes){task->view, pool_len(task->view)};
+    return (struct bytes){task->view, interned_len(task->view)};
 }
 
 uint64_t task_kill_grace_ms(const struct task *task) {
@@ -146,6 +146,6 @@ uint64_t task_completed_seq(const struct task *task) {
 void task_done(struct state *state, struct task *task) {
     launch_done(state, task);
     task_sent_done(state, task);
-    pool_put(&state->pool, task->message);
-    pool_put(&state->pool, task->view);
+    interned_put(&state->interned, task->message);
+    interned_put(&state->interned, task->view);
 }

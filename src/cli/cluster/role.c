@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave role ls and role show say who has which share of the cluster. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "cli/client/client.h"
+#include "cli/cluster/commands.h"
+#include "cli/term/list.h"
+#include "conclave/roles.pb-c.h"
+#include "scheduler/state/state.h"
+
+static const char *role_share_cell(const void *row, char ret[CELL_BYTES]) {
+    return cell_printf(ret, "%.1f%%", ((const Conclave__Roles__Role *)row)->share * 100);
+}
+
+static const char *leaf_share_cell(const void *row, char ret[CELL_BYTES]) {
+    return cell_printf(ret, "%.1f%%", ((const Conclave__Roles__Leaf *)row)->share * 100);
+}
+
+static const struct column role_columns[] = {
+    {"ROLE", .field = "name"},
+    {"SHARE", .cell = role_share_cell},
+    {"FRAMEWORKS", .field = "frameworks"},
+    {"SERVICES", .field = "services"},
+    {"USED", .field = "used"},
+    {"OFFERED", .field = "offered"},
+    {0},
+};
+
+static const struct column leaf_columns[] = {
+    {"FRAMEWORK", .field = "framework"},
+    {"NAME", .field = "name"},
+    {"STATE", .field = "state"},
+    {"SHARE", .cell = leaf_share_cell},
+    {"OFFERS", .field = "offers"},
+    {"USED", .field = "used"},
+    {0},
+};
+
+static void roles_print(const struct options *o, const Conclave__Roles__Roles *list, bool one) {
+    if (one && o->output != OUTPUT_TABLE) {
+        print_row(&list->base);
+        return;
+    }
+    list_print(o->output, role_columns, list->roles, list->n_roles, NULL);
+    if (!one || list->roles[0]->n_leaves == 0) return;
+    (void)putchar('\n');
+    list_print(OUTPUT_TABLE, leaf_columns, list->roles[0]->leaves, list->roles[0]->n_leaves, NULL);
+}
+
+static int roles_main(bool one, int argc, char **argv) {
+    struct options o = {0};
+    const struct flag table[] = {OPTION_FLAGS(o), {0}};
+    struct err err = {0};
+    struct arena arena;
+    struct buf path;
+    ProtobufCMessage *message = NULL;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    if (one && (!*argv[rest] || strlen(argv[rest]) > STATE_ID_MAX)) {
+        (void)err_set(&err, ERR_INVALID, "the name of a role has 1 to %d bytes", STATE_ID_MAX);
+        return usage_error(&err);
+    }
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    buf_init(&path, 4096);
+    (void)buf_append_str(&path, one ? "/conclave/v1/roles?role=" : "/conclave/v1/roles");
+    if (one) url_component(argv[rest], &path);
+    CHECK(buf_append_byte(&path, '\0') == 0);
+    int rc =
+        client_ask_leader(&o, (const char *)path.data, &conclave__roles__roles__descriptor, &arena, &message, &err);
+    const Conclave__Roles__Roles *list = (const Conclave__Roles__Roles *)message;
+    if (rc == 0 && one && list->n_roles == 0)
+        rc = err_set(&err, ERR_NOT_FOUND, "nobody uses the role '%.80s': conclave role ls lists those in use",
+                     argv[rest]);
+    if (rc == 0) roles_print(&o, list, one);
+    buf_done(&path);
+    arena_done(&arena);
+    return rc ? fail(&err) : 0;
+}
+
+int role_ls_main(int argc, char **argv) {
+    return roles_main(false, argc, argv);
+}
+
+int role_show_main(int argc, char **argv) {
+    return roles_main(true, argc, argv);
+}

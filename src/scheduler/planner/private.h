@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the planner remembers, for the files of this directory. All times here are monotonic. */
+#ifndef CONCLAVE_SCHEDULER_PLANNER_PRIVATE_H
+#define CONCLAVE_SCHEDULER_PLANNER_PRIVATE_H
+
+#include "base/bits.h"
+#include "base/ranking.h"
+#include "base/slab.h"
+#include "scheduler/planner/planner.h"
+#include "scheduler/pool/demand.h"
+
+/* Work is counted, not timed, so that it is the same in the simulator. A look at one slot counts 1. */
+#define WORK_SERVICE 3
+#define WORK_MACHINE 10
+#define WORK_COMMAND 60
+
+#define RETRY_MS 500 /* after a refused command */
+#define POLL_MS  250 /* for what only the leader knows, and no event tells */
+
+struct reminder {
+    struct ranked due;
+    uint64_t service, slot; /* slot 0: the service itself */
+};
+
+/* A slot has a note only while it has a reminder or a want of its own. */
+struct slot_note {
+    struct reminder reminder;
+    struct want *want;
+    uint64_t waiting_ms; /* since when its new copy has waited for a machine; 0: it does not */
+};
+
+struct service_note {
+    uint64_t number;
+    uint64_t revision; /* these three decide the steps of all slots, so a change has them all looked at */
+    uint32_t phase;
+    bool proven;
+
+    struct bits changed; /* slots to look at */
+    bool walking;        /* and all behind `walked` */
+    uint64_t walked;
+    struct bits queued; /* slots that await their turn (slot_awaits_turn) */
+    uint32_t turns;     /* passes over those that are due */
+    uint64_t turn_at;
+
+    struct bits launching; /* slots whose launch is under way */
+    uint32_t commands;     /* others that are under way; it is not visited meanwhile */
+    uint32_t claiming;     /* commands that give a slot its volumes; no other slot may choose one meanwhile */
+    struct queue groups;   /* struct want.in_service: shared by slots */
+    struct queue singles;  /* likewise: of one slot */
+    bool barred;           /* one of those is kept from a machine for a time */
+    uint64_t retry_ms, zone_ms, unbar_ms;
+    struct reminder reminder;
+};
+
+struct planner {
+    struct planner_view view;
+    struct planner_now now;
+    bool leads;
+    int64_t work; /* left in this piece */
+    uint32_t under_way;
+
+    struct slab_table services; /* struct service_note */
+    struct slab_table slots;    /* struct slot_note */
+    struct ranking reminders;
+    struct bits due;      /* services to visit */
+    struct bits mounting; /* services with a version that has volumes */
+    bool volumes_changed;
+    uint64_t volumes_ms; /* when the services are next told of that */
+    uint64_t volumes_mark;
+    uint64_t due_at, audited;
+
+    struct slab_table silent; /* by agent: when it was last seen without a link while it had a new copy */
+    uint32_t probed;          /* all_machines_away goes on behind this agent */
+
+    /* These outlive the term. */
+    bool rooms_stale; /* those behind `room_at` are derived anew */
+    uint64_t room_at;
+    bool rooms_loading; /* likewise those of all slots of the services behind `loaded` */
+    uint64_t loaded, loaded_slot;
+    struct slab_table suspicions; /* suspects.c, by service */
+};
+
+/* planner.c */
+void slot_mark(struct planner *p, struct service_note *note, uint64_t slot);
+struct slot_note *slot_note_make(struct planner *p, uint64_t service, uint64_t slot);
+/* Sets when the slot is looked at again, and drops a note that has no use. UINT64_MAX: when it changes. */
+void slot_remind(struct planner *p, uint64_t service, uint64_t slot, uint64_t at_ms);
+void service_remind(struct planner *p, struct service_note *note, uint64_t at_ms);
+/* False: it is not under way, and the service is visited again later. `command` is NULL if it could not be made. */
+bool planner_propose(struct planner *p, struct service_note *note, const struct command *command,
+                     struct planner_ticket ticket);
+
+/* visit.c */
+void service_visit(struct planner *p, struct service_note *note, const struct service *service);
+
+/* wants.c */
+/* The slot waits for a machine: for `home`, or for any if that is NULL. Returns whether no machine takes it. */
+bool want_join(struct planner *p, struct service_note *note, const struct slot *slot, const struct agent *home);
+void want_leave(struct planner *p, struct service_note *note, uint64_t slot);
+bool want_has(const struct planner *p, const struct service_note *note, uint64_t slot);
+/* Whether some machine would take the successor of the slot's copy. */
+bool want_probe(struct planner *p, struct service_note *note, const struct slot *slot);
+/* Returns how many slots wait that could go to any machine, and replace nothing. */
+uint64_t wants_plain(const struct service_note *note);
+void wants_retry(struct service_note *note);
+/* Frees the groups without a slot, unless `keep`. True: one waits for a time, so the service has to be visited soon. */
+bool wants_tidy(struct planner *p, struct service_note *note, bool keep);
+void wants_drop(struct service_note *note);
+
+/* rooms.c */
+void room_follow(struct planner *p, uint64_t slot);
+void rooms_run(struct planner *p);
+
+/* suspects.c */
+void suspects_init(struct planner *p);
+void suspects_follow(struct planner *p, const struct touched_record *touched);
+/* Whether the job's run should keep away from the agent, because earlier ones have failed there. */
+bool suspects_avoid(const struct planner *p, const struct slot *run, uint32_t agent);
+
+#endif

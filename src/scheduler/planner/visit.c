@@ -1,0 +1,337 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * One visit of a service: it looks at the slots that are due, and proposes their steps in one command. Each slot then
+ * waits for something that will have it looked at again: a change, a time, its turn, or a machine. */
+#include "base/check.h"
+#include "scheduler/planner/job_clock.h"
+#include "scheduler/planner/placement.h"
+#include "scheduler/planner/private.h"
+#include "scheduler/state/service_steps.h"
+#include "scheduler/state/shutdown.h"
+
+#define VISIT_SLOTS    1000
+#define WORK_DUE       10
+#define PROBED_MAX     8     /* machines that one call of all_machines_away looks at */
+#define ZONE_LOOK_MS   60000 /* due times are recomputed at this interval, because tzdata may have changed */
+#define LAST_SECOND_MS 50    /* between two looks in the second before a run is due */
+#define WALL_LOOK_MS   1000  /* the wall clock may jump */
+
+struct visit {
+    struct planner *planner;
+    const struct state *state;
+    const struct service *service;
+    struct service_note *note;
+    unsigned looked, step_count;
+    uint32_t replacing; /* with those that this visit begins */
+    bool claims;        /* a step gives a slot its claims */
+    bool polls;         /* the slot that is looked at has to be looked at again soon */
+    uint64_t probed;    /* the version for which has_nowhere_to_go has asked the pool, and its answer */
+    bool has_place;
+    struct bits stepping;
+    Conclave__Log__Step *steps; /* room for SERVICE_STEP_SLOTS */
+};
+
+static uint32_t places_of(const struct visit *v, uint32_t agent) {
+    return v->planner->view.places(v->planner->view.ctx, agent);
+}
+
+static uint64_t mono_of(const struct planner *p, uint64_t cluster_ms) {
+    return cluster_ms == UINT64_MAX ? cluster_ms : time_add(p->now.mono_ms, cluster_ms - p->now.cluster_ms);
+}
+
+static uint64_t sooner(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+/* ---- commands ---- */
+
+static void step_add(struct visit *v, enum step what, const struct slot *slot) {
+    CHECK(v->step_count < SERVICE_STEP_SLOTS);
+    Conclave__Log__Step *step = &v->steps[v->step_count++];
+    conclave__log__step__init(step);
+    step->what = (char *)step_name(what);
+    step->has_slot = slot != NULL;
+    step->slot = slot ? slot->number : 0;
+    if (slot) (void)bits_add(&v->stepping, slot->number);
+}
+
+static void steps_propose(struct visit *v) {
+    Conclave__Log__Step *steps[SERVICE_STEP_SLOTS];
+    size_t count = v->step_count;
+    if (count == 0) return;
+    for (size_t i = 0; i < count; i++)
+        steps[i] = &v->steps[i];
+    (void)planner_propose(v->planner, v->note,
+                          COMMAND(service_step, .name = v->service->name, .revision = v->service->revision,
+                                  .n_steps = count, .steps = steps),
+                          (struct planner_ticket){.claims = v->claims});
+    bits_add_all(&v->note->changed, &v->stepping); /* a step that is no longer due changes nothing */
+    bits_clear(&v->stepping);
+    v->step_count = 0;
+    v->claims = false;
+}
+
+/* ---- launches ---- */
+
+static bool fits_in_old_place(const struct visit *v, const struct slot *slot) {
+    const struct task *old = slot->old_stop_ms ? NULL : state_task(v->state, slot->old_task);
+    if (!old) return false;
+    v->planner->work -= WORK_MACHINE;
+    return placement_judge(v->state, state_version(v->state, slot->version), state_agent(v->state, old->agent),
+                           places_of(v, old->agent) > 0, old)
+               .misfit == MISFIT_NONE;
+}
+
+static bool home_takes(struct visit *v, const struct slot *slot, const struct home *home) {
+    if (home->kind != HOME_AT) return false;
+    bool ready = home->agent && places_of(v, home->agent->number) > 0;
+    v->planner->work -= WORK_MACHINE;
+    return placement_at_home(v->state, slot, home, ready).misfit == MISFIT_NONE;
+}
+
+/* Has the slot wait for a machine. Its old copy makes room if that is the only place for the new one. */
+static enum step machine_await(struct visit *v, const struct slot *slot, const struct agent *home) {
+    struct planner *p = v->planner;
+    bool parked = want_join(p, v->note, slot, home);
+    if (!slot->old_task || slot->old_stop_ms) return STEP_launch;
+    struct slot_note *own = slot_note_make(p, slot->service, slot->number);
+    if (!own->waiting_ms) own->waiting_ms = p->now.mono_ms;
+    v->polls = true;
+    bool patient = p->now.mono_ms < own->waiting_ms + PLANNER_PATIENCE_MS;
+    return !patient && parked && fits_in_old_place(v, slot) ? STEP_make_room : STEP_launch;
+}
+
+/* Returns STEP_launch if the slot now waits in the pool. Below feature level 2, a launch is due while the old copy
+ * still writes, and only the planner holds it back. */
+static enum step launch_plan(struct visit *v, const struct slot *slot) {
+    const struct planner_now *now = &v->planner->now;
+    if (now->agents_return) return STEP_none;
+    if (state_version(v->state, slot->version)->policy.mount_count == 0) return machine_await(v, slot, NULL);
+    const struct home home = placement_home(v->state, slot);
+    if (slot->old_task && slot_writes_alone(v->state, slot))
+        return !slot->old_stop_ms && (home.kind == HOME_ANY || home_takes(v, slot, &home)) ? STEP_make_room : STEP_none;
+    if (!home.claimed && (now->volumes_unknown || v->claims || v->note->claiming)) return STEP_none;
+    if (home.kind == HOME_ANY) return machine_await(v, slot, NULL);
+    return home.kind == HOME_AT && home.agent ? machine_await(v, slot, home.agent) : STEP_none;
+}
+
+/* ---- what only the leader knows ---- */
+
+/* Whether a step would end a copy whose successor could not start, or take a copy away from its volume. */
+static bool home_holds(struct visit *v, const struct slot *slot, enum step step) {
+    const struct state *state = v->state;
+    if (step != STEP_withdraw && step != STEP_begin && step != STEP_give_up) return false;
+    const struct home home = placement_home(state, slot);
+    if (home.kind == HOME_ANY) return false;
+    if (step == STEP_withdraw)
+        return !slot->task && !task_volume_moves(state, state_task(state, slot->old_task), slot->old_version) &&
+               !home_takes(v, slot, &home);
+    if (state_keeps_volumes(state)) return false; /* slot_step has seen to the other two */
+    return step == STEP_give_up || slot->version == v->service->version || v->service->phase == SERVICE_PAUSED;
+}
+
+/* Notes that the machine of a new copy is silent. An agent that is on its way to a new leader does not count. */
+static void silence_note(struct visit *v, const struct slot *slot) {
+    struct planner *p = v->planner;
+    const struct task *task = slot->replace_ms && !slot->ready_ms ? state_task(v->state, slot->task) : NULL;
+    v->polls |= task != NULL;
+    if (!task || p->now.agents_return || p->view.linked(p->view.ctx, task->agent)) return;
+    uint64_t *silent_ms = slab_get(&p->silent, task->agent);
+    *(silent_ms ? silent_ms : (uint64_t *)slab_put(&p->silent, task->agent)) = p->now.mono_ms;
+}
+
+/* A silent machine says nothing about a version. If it is lost, the copy starts elsewhere. If it returns, its agent
+ * needs time to check the copy and to report it. */
+static bool verdict_missing(const struct visit *v, const struct slot *slot) {
+    const struct planner *p = v->planner;
+    const struct task *task = state_task(v->state, slot->task);
+    if (!task) return false;
+    const uint64_t *silent_ms = slab_get(&p->silent, task->agent);
+    return !p->view.linked(p->view.ctx, task->agent) || (silent_ms && p->now.mono_ms < *silent_ms + PLANNER_RETURN_MS);
+}
+
+/* A drain does not stop a copy first while no machine could take its successor. One search serves the whole visit. */
+static bool has_nowhere_to_go(struct visit *v, const struct slot *slot) {
+    if (slot->task || slot->old_version != slot->version) return false;
+    if (v->probed != slot->version) {
+        v->has_place = want_probe(v->planner, v->note, slot);
+        v->planner->work -= VISIT_SLOTS;
+    }
+    v->probed = slot->version;
+    return !v->has_place;
+}
+
+/* A copy is given up only when some machine could go on in its place. */
+static bool all_machines_away(struct visit *v, const struct slot *slot) {
+    struct planner *p = v->planner;
+    const struct task *copy =
+        state_task(v->state, copy_unreachable(v->state, slot->task) ? slot->task : slot->old_task);
+    for (unsigned n = 0; n < PROBED_MAX; n++, p->work--) {
+        const struct agent *agent = state_agent_next(v->state, p->probed);
+        if (agent && agent->status == AGENT_ACTIVE && places_of(v, agent->number) > 0 &&
+            !placement_awaits_return(v->state, copy, agent, p->now.cluster_ms))
+            return false;
+        p->probed = agent ? agent->number : 0;
+    }
+    return true;
+}
+
+static bool step_waits(struct visit *v, const struct slot *slot, enum step step) {
+    if (home_holds(v, slot, step)) return true;
+    if (step == STEP_give_up) return all_machines_away(v, slot);
+    if (step == STEP_time_out) return verdict_missing(v, slot);
+    return step == STEP_withdraw && has_nowhere_to_go(v, slot);
+}
+
+/* ---- slots ---- */
+
+static bool may_begin_more(const struct visit *v) {
+    return v->replacing < service_rollout(v->state, v->service)->parallelism;
+}
+
+/* Returns the step that is to be proposed for the slot; STEP_launch if it waits in the pool. */
+static enum step slot_plan(struct visit *v, const struct slot *slot) {
+    enum step due = slot_step(v->state, slot, v->planner->now.cluster_ms), step = due;
+    silence_note(v, slot);
+    /* A copy that goes down with its host serves nobody any more, so it need not wait for its turn. */
+    bool halts = v->service->phase == SERVICE_STEADY && copy_halts(v->state, state_task(v->state, slot->task));
+    if (due == STEP_begin && !may_begin_more(v) && !halts) return STEP_none;
+    if (due == STEP_launch)
+        step = launch_plan(v, slot);
+    else if (step_waits(v, slot, due))
+        step = STEP_none;
+    v->polls |= step == STEP_none && due != STEP_none;
+    return step;
+}
+
+static void slot_look(struct visit *v, uint64_t number) {
+    struct planner *p = v->planner;
+    const struct slot *slot = state_slot(v->state, number);
+    v->looked++;
+    p->work--;
+    (void)bits_drop(&v->note->changed, number);
+    if (bits_has(&v->stepping, number) || bits_has(&v->note->launching, number)) return;
+    v->polls = false;
+    room_follow(p, number);
+    enum step step = slot ? slot_plan(v, slot) : STEP_none;
+    if (step != STEP_launch) want_leave(p, v->note, number);
+    if (step != STEP_launch && step != STEP_none) step_add(v, step, slot);
+    v->replacing += step == STEP_begin;
+    v->claims |= step == STEP_pin;
+    if (slot && slot_awaits_turn(v->state, slot))
+        (void)bits_add(&v->note->queued, number);
+    else
+        (void)bits_drop(&v->note->queued, number);
+    uint64_t next_ms = slot ? mono_of(p, slot_next_ms(v->state, slot, p->now.cluster_ms)) : UINT64_MAX;
+    slot_remind(p, v->note->number, number, v->polls ? sooner(next_ms, p->now.mono_ms + POLL_MS) : next_ms);
+}
+
+static bool has_room(const struct visit *v) {
+    return v->looked < VISIT_SLOTS && v->step_count < SERVICE_STEP_SLOTS;
+}
+
+static void queued_look(struct visit *v) {
+    struct service_note *note = v->note;
+    bool open = v->service->job || service_may_begin(v->state, v->service, v->planner->now.cluster_ms);
+    while (note->turns > 0 && has_room(v) && v->looked < VISIT_SLOTS / 2) {
+        if (!open || (!v->service->job && !may_begin_more(v))) {
+            note->turns = 0;
+            note->turn_at = 0;
+            return;
+        }
+        note->turn_at = bits_next(&note->queued, note->turn_at);
+        if (note->turn_at)
+            slot_look(v, note->turn_at);
+        else
+            note->turns--;
+    }
+}
+
+/* A slot that was dropped was the last of its service, or an old run, so the walk begins anew without much loss. */
+static void slots_walk(struct visit *v) {
+    struct service_note *note = v->note;
+    const struct slot *slot = state_slot(v->state, note->walked);
+    while (note->walking && has_room(v)) {
+        slot = service_slot_after(v->service, slot);
+        note->walking = slot != NULL;
+        note->walked = slot ? slot->number : 0;
+        if (slot) slot_look(v, slot->number);
+    }
+}
+
+/* ---- the service ---- */
+
+/* Returns when the job has to be visited again. */
+static uint64_t job_plan(struct visit *v) {
+    struct planner *p = v->planner;
+    const struct service *job = v->service;
+    const Conclave__Services__Schedule *schedule = state_version(v->state, job->version)->parsed->schedule;
+    const struct zone *zone = NULL;
+    struct cron cron;
+    struct job_due due;
+    if (!schedule->cron || job->stopped) return UINT64_MAX;
+    uint64_t next_ms = p->now.mono_ms + (job->next_due > p->now.wall_s ? WALL_LOOK_MS : POLL_MS);
+    if (job->next_due == p->now.wall_s + 1) next_ms = p->now.mono_ms + LAST_SECOND_MS;
+    if (!p->now.clock_agreed || (job->next_due > p->now.wall_s && p->now.mono_ms < v->note->zone_ms)) return next_ms;
+    p->work -= WORK_COMMAND;
+    v->note->zone_ms = p->now.mono_ms + ZONE_LOOK_MS;
+    if (cron_read(schedule->cron, &cron, NULL) || !p->view.zone(p->view.ctx, schedule->zone, &zone))
+        return p->now.mono_ms + RETRY_MS;
+    if (!job_clock(job, &cron, zone, p->now.wall_s, &due)) return next_ms;
+    p->work -= WORK_DUE * (int64_t)due.command.missed;
+    if (!due.command.label || !slot_growth_refusal(v->state))
+        (void)planner_propose(p, v->note, COMMAND_OF(job_run, &due.command), (struct planner_ticket){0});
+    return next_ms;
+}
+
+/* Copies that have no room are a number, so a service gets more slots only when most of its slots have a copy. But a
+ * later slot may have a volume of its own to return to, and below level 2 an update ends only with all slots. */
+static bool should_grow(const struct visit *v) {
+    const struct service_note *note = v->note;
+    if (v->planner->now.agents_return || note->walking || note->changed.count >= SERVICE_STEP_SLOTS) return false;
+    return wants_plain(note) < SERVICE_STEP_SLOTS || state_version(v->state, v->service->version)->policy.writes ||
+           service_rolled_out(v->state, v->service);
+}
+
+static void slots_visit(struct visit *v, bool grows) {
+    struct planner *p = v->planner;
+    struct service_note *note = v->note;
+    uint64_t number;
+    queued_look(v);
+    while (has_room(v) && v->looked < VISIT_SLOTS * 3 / 4 && (number = bits_next(&note->changed, 0)))
+        slot_look(v, number);
+    slots_walk(v);
+    bool more = note->turns > 0 || note->changed.count > 0 || note->walking;
+    steps_propose(v);
+    if (grows && should_grow(v)) step_add(v, STEP_grow, NULL);
+    steps_propose(v);
+    uint64_t next_ms = mono_of(p, service_next_ms(v->state, v->service, p->now.cluster_ms));
+    if (v->service->job) next_ms = sooner(next_ms, job_plan(v));
+    /* It waits for agents that return, or for room in the state. */
+    bool lacks = !v->service->stopped && v->service->slot_count < v->service->count && (!grows || p->now.agents_return);
+    if (wants_tidy(p, note, grows || more || v->probed) || lacks) next_ms = sooner(next_ms, p->now.mono_ms + POLL_MS);
+    service_remind(p, note, next_ms);
+    if (more && note->commands == 0) (void)bits_add(&p->due, note->number);
+}
+
+void service_visit(struct planner *p, struct service_note *note, const struct service *service) {
+    if (note->commands > 0) return;
+    if (p->now.mono_ms < note->retry_ms) {
+        service_remind(p, note, note->retry_ms);
+        return;
+    }
+    Conclave__Log__Step steps[SERVICE_STEP_SLOTS];
+    struct visit v = {.planner = p,
+                      .state = p->view.state,
+                      .service = service,
+                      .note = note,
+                      .replacing = service->replacing,
+                      .steps = steps};
+    note->retry_ms = 0;
+    enum step step = service_step(v.state, service, p->now.cluster_ms);
+    if (step == STEP_none || step == STEP_grow) {
+        slots_visit(&v, step == STEP_grow);
+        return;
+    }
+    step_add(&v, step, NULL);
+    steps_propose(&v);
+}

@@ -1,0 +1,312 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * A want is a demand in the pool, with the slots that it stands for. Slots that may go anywhere share one with the
+ * others of their version and kind. A slot that has a home or a room has one of its own.
+ *
+ * A copy stands best where its service has the fewest copies, and a tie goes to a machine where it did not last fail.
+ * From the second failure in a row on, the machines of the last failures come last. Behind them come only machines on
+ * which the copy would write the volume of another file. The pool decides what that leaves open. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "scheduler/planner/copy_launch.h"
+#include "scheduler/planner/placement.h"
+#include "scheduler/planner/private.h"
+#include "scheduler/state/bounds.h"
+#include "scheduler/state/service_steps.h"
+#include "wire/resources_use.h"
+
+#define RANK_AVOIDED (UINT64_C(1) << 40)
+#define RANK_FOREIGN (UINT64_C(1) << 41)
+
+enum want_kind {
+    WANT_PLAIN,
+    WANT_SUCCESSOR, /* of a copy that is being replaced */
+    WANT_STAND_IN   /* for a copy on an unreachable machine */
+};
+
+struct want {
+    struct planner *planner;
+    struct service_note *note;
+    struct demand *demand;
+    const struct version *version; /* wants end with the revision, before a version can be dropped */
+    enum want_kind kind;
+    uint32_t claim;
+    bool pinned;
+    bool barred; /* a machine has refused it for a time */
+    struct bits slots;
+    uint64_t cursor; /* the next slot is the one behind it */
+    uint64_t own;    /* the slot, if it is not shared */
+    struct queue in_service;
+};
+
+static const struct slot *next_slot(const struct want *w) {
+    uint64_t number = bits_next(&w->slots, w->cursor);
+    return state_slot(w->planner->view.state, number ? number : bits_next(&w->slots, 0));
+}
+
+/* ---- where ---- */
+
+static bool want_meets(void *ctx, const struct agent *agent) {
+    return !placement_unmet(((const struct want *)ctx)->version, agent);
+}
+
+/* Whether a copy would share a directory there with the service of another file. */
+static bool has_foreign_volume(const struct want *w, const struct service *service, const struct agent *agent) {
+    const struct state *state = w->planner->view.state;
+    const struct policy *policy = &w->version->policy;
+    for (uint32_t i = 0; i < policy->mount_count; i++) {
+        const struct volume *volume =
+            state_volume_at(state, service_role(state, service), policy->mounts[i].name, agent->uuid);
+        if (volume && policy->mounts[i].writes && volume_foreign_writer(state, volume, service->source)) return true;
+    }
+    return false;
+}
+
+/* A copy that fails repeatedly tries other machines, even at the cost of an even spread. One may lack its program. */
+static uint64_t failures_rank(const struct want *w, const struct slot *slot, const struct agent *agent) {
+    for (unsigned i = 0; i < slot->failures && i < SLOT_ENDS; i++) {
+        const struct task *end = slot_end(w->planner->view.state, slot, i);
+        if (end && end->agent == agent->number) return slot->failures > 1 ? RANK_AVOIDED | (i == 0) : RANK_MINOR;
+    }
+    return w->version->parsed->schedule && suspects_avoid(w->planner, slot, agent->number) ? RANK_AVOIDED : 0;
+}
+
+static bool home_refuses(const struct state *state, const struct slot *slot, const struct agent *agent) {
+    enum misfit misfit = placement_of_slot(state, slot, agent, true, NULL).misfit;
+    return (misfit != MISFIT_NONE && misfit != MISFIT_FULL) || slot_earlier_writer(state, slot, agent);
+}
+
+static uint64_t want_rank(void *ctx, const struct agent *agent) {
+    struct want *w = ctx;
+    const struct planner *p = w->planner;
+    const struct state *state = p->view.state;
+    const struct service *service = state_service(state, w->note->number);
+    const struct slot *slot = next_slot(w); /* NULL for a probe */
+    uint32_t promised = pool_promised(p->view.pool, service->number, agent->number, w->own);
+    if (placement_beside(state, w->version, agent, (int)promised).misfit != MISFIT_NONE) return RANK_NEVER;
+    if (!slot) return 0;
+    if (w->version->policy.mount_count &&
+        (w->pinned ? home_refuses(state, slot, agent) : !slot_may_start_at(state, slot, agent)))
+        return RANK_NEVER;
+    const struct task *unreachable = state_task(state, slot->task), *old = state_task(state, slot->old_task);
+    if (unreachable && placement_awaits_return(state, unreachable, agent, p->now.cluster_ms)) {
+        if (!w->barred) (void)bits_add(&w->planner->due, w->note->number);
+        w->barred = w->note->barred = true;
+        return RANK_NEVER;
+    }
+    uint64_t staying = service_copies_on(service, agent->number) + promised - (old && old->agent == agent->number);
+    return staying << 1 | failures_rank(w, slot, agent) | (has_foreign_volume(w, service, agent) ? RANK_FOREIGN : 0);
+}
+
+/* ---- the launch ---- */
+
+/* The slot was last looked at some commands ago. */
+static bool is_still_due(const struct want *w, const struct slot *slot, const struct agent *agent, bool *ret_claims) {
+    const struct planner *p = w->planner;
+    if (p->now.mono_ms < w->note->retry_ms || slot_step(p->view.state, slot, p->now.cluster_ms) != STEP_launch)
+        return false;
+    if (w->version->policy.mount_count == 0) return true;
+    const struct home home = placement_home(p->view.state, slot);
+    *ret_claims = home.kind == HOME_AT && !home.claimed;
+    if (!home.claimed && (p->now.volumes_unknown || w->note->claiming)) return false;
+    return w->pinned ? home.kind == HOME_AT && home.agent == agent : home.kind == HOME_ANY;
+}
+
+/* The resources stay reserved until the command is applied, as those of any ACCEPT (invariant no_overcommit). */
+static void launch_propose(struct want *w, const struct slot *slot, const struct agent *agent,
+                           const struct resources *taken, bool claims) {
+    struct planner *p = w->planner;
+    const struct state *state = p->view.state;
+    struct accept_walk walk = {0};
+    struct arena arena;
+    arena_init(&arena, COPY_LAUNCH_ARENA_BYTES);
+    Conclave__Log__Accept *accept = copy_launch(state, slot, agent, taken, &arena);
+    bool has_room = agent_fits(agent, taken) && !growth_refusal(state, state_framework(state, accept->framework),
+                                                                growth_of_launch(accept_next(accept, &walk)));
+    const struct planner_ticket ticket = {
+        .slot = slot->number, .offer = pool_next_offer(p->view.pool), .claims = claims};
+    if (planner_propose(p, w->note, has_room ? COMMAND_OF(accept, accept) : NULL, ticket))
+        CHECK(pool_reserve(w->demand, slot->service, agent->number, taken)->number == ticket.offer);
+    arena_done(&arena);
+}
+
+/* Each attempt gets other ports. So a client with an old address does not reach another service. And a port that a
+ * foreign process holds does not fail every attempt. */
+static bool want_grant(void *ctx, const struct agent *agent, const struct resources *free_now) {
+    struct want *w = ctx;
+    struct planner *p = w->planner;
+    struct service_note *note = w->note;
+    const struct slot *slot = next_slot(w);
+    const uint64_t seed[] = {slot->number, slot->attempt};
+    struct resources taken = {0};
+    bool claims = false;
+    if (p->under_way >= PLANNER_UNDER_WAY_MAX) return false;
+    bool due = is_still_due(w, slot, agent, &claims);
+    if (due && resources_need_take_from(&w->version->policy.need, free_now, hash64_of(seed, sizeof seed), &taken))
+        launch_propose(w, slot, agent, &taken, claims);
+    else if (due)
+        (void)planner_propose(p, note, NULL, (struct planner_ticket){0});
+    resources_done(&taken);
+    want_leave(p, note, slot->number);
+    if (!bits_has(&note->launching, slot->number)) slot_mark(p, note, slot->number);
+    return true;
+}
+
+/* ---- coming and going ---- */
+
+/* What spec_read gives a copy that states neither processors nor memory is only a guess. */
+static bool states_size(const struct version *version) {
+    struct resources_need usual;
+    CHECK(resources_need_of(NULL, 0, &usual, NULL) == 0);
+    const struct resources_size a = resources_size(&usual.amounts), b = resources_size(&version->policy.need.amounts);
+    resources_need_done(&usual);
+    return memcmp(&a, &b, sizeof a) != 0;
+}
+
+static uint64_t constraints_hash(const Conclave__Services__Spec *spec) {
+    uint64_t hash = 0;
+    for (size_t i = 0; i < spec->n_constraints; i++) {
+        const uint64_t words[] = {hash, hash64_of(spec->constraints[i], strlen(spec->constraints[i]))};
+        hash = hash64_of(words, sizeof words) | 1;
+    }
+    return hash;
+}
+
+static struct want *want_new(struct planner *p, struct service_note *note, const struct want *like) {
+    static const struct demand_owner owner = {want_meets, want_rank, want_grant};
+    struct want *w = malloc(sizeof *w);
+    CHECK(w);
+    *w = *like;
+    w->planner = p;
+    w->note = note;
+    const struct demand_terms terms = {.framework = state_service(p->view.state, note->number)->framework,
+                                       .need = &w->version->policy.need,
+                                       .constraints = constraints_hash(w->version->parsed),
+                                       .packed = states_size(w->version),
+                                       .claim = w->claim,
+                                       .room = w->own,
+                                       .pinned = w->pinned};
+    w->demand = demand_new(p->view.pool, &terms, &owner, w);
+    queue_push(w->own ? &note->singles : &note->groups, &w->in_service);
+    p->work -= WORK_MACHINE;
+    return w;
+}
+
+static void want_free(struct want *w) {
+    struct slot_note *own = w->own ? slab_get(&w->planner->slots, w->own) : NULL;
+    if (own) own->want = NULL;
+    if (own && !ranked_is_in(&own->reminder.due)) slab_drop(&w->planner->slots, w->own);
+    demand_free(w->demand);
+    queue_remove(&w->in_service);
+    bits_clear(&w->slots);
+    free(w);
+}
+
+static struct want *group_make(struct planner *p, struct service_note *note, const struct want *like) {
+    for (struct queue *q = note->groups.next; q != &note->groups; q = q->next) {
+        struct want *w = QUEUE_ENTRY(q, struct want, in_service);
+        if (w->version == like->version && w->kind == like->kind) return w;
+    }
+    return want_new(p, note, like);
+}
+
+static struct want *want_of(const struct planner *p, const struct service_note *note, uint64_t slot) {
+    const struct slot_note *own = slab_get(&p->slots, slot);
+    if (own && own->want) return own->want;
+    for (const struct queue *q = note->groups.next; q != &note->groups; q = q->next)
+        if (bits_has(&QUEUE_ENTRY(q, struct want, in_service)->slots, slot))
+            return QUEUE_ENTRY(q, struct want, in_service);
+    return NULL;
+}
+
+bool want_has(const struct planner *p, const struct service_note *note, uint64_t slot) {
+    return want_of(p, note, slot) != NULL;
+}
+
+void want_leave(struct planner *p, struct service_note *note, uint64_t slot) {
+    struct want *w = want_of(p, note, slot);
+    struct slot_note *own = slab_get(&p->slots, slot);
+    if (own) own->waiting_ms = 0;
+    if (!w) return;
+    (void)bits_drop(&w->slots, slot);
+    demand_count(w->demand, (uint32_t)w->slots.count);
+    if (w->own) want_free(w);
+}
+
+bool want_join(struct planner *p, struct service_note *note, const struct slot *slot, const struct agent *home) {
+    struct want like = {.version = state_version(p->view.state, slot->version),
+                        .kind = slot->task         ? WANT_STAND_IN
+                                : slot->replace_ms ? WANT_SUCCESSOR
+                                                   : WANT_PLAIN,
+                        .claim = home ? home->number : pool_room_agent(p->view.pool, slot->number),
+                        .pinned = home != NULL};
+    struct want *w = want_of(p, note, slot->number);
+    if (w && w->version == like.version && w->kind == like.kind && w->claim == like.claim && w->pinned == like.pinned)
+        return demand_parked(w->demand);
+    want_leave(p, note, slot->number);
+    like.own = like.claim ? slot->number : 0;
+    w = like.own ? want_new(p, note, &like) : group_make(p, note, &like);
+    if (like.own) slot_note_make(p, note->number, slot->number)->want = w;
+    (void)bits_add(&w->slots, slot->number);
+    demand_count(w->demand, (uint32_t)w->slots.count);
+    return demand_parked(w->demand);
+}
+
+bool want_probe(struct planner *p, struct service_note *note, const struct slot *slot) {
+    const struct want like = {.version = state_version(p->view.state, slot->version), .kind = WANT_SUCCESSOR};
+    return demand_has_place(group_make(p, note, &like)->demand);
+}
+
+/* ---- all of a service ---- */
+
+uint64_t wants_plain(const struct service_note *note) {
+    uint64_t count = 0;
+    for (const struct queue *q = note->groups.next; q != &note->groups; q = q->next) {
+        const struct want *w = QUEUE_ENTRY(q, struct want, in_service);
+        if (w->kind == WANT_PLAIN) count += w->slots.count;
+    }
+    return count;
+}
+
+void wants_retry(struct service_note *note) {
+    struct queue *lists[] = {&note->groups, &note->singles};
+    for (size_t i = 0; i < 2; i++)
+        for (struct queue *q = lists[i]->next; q != lists[i]; q = q->next)
+            demand_retry(QUEUE_ENTRY(q, struct want, in_service)->demand);
+}
+
+/* A barred want tries again with its next slot, whose machine may have been lost at another time. */
+static bool bar_lift(const struct planner *p, struct want *w) {
+    if (!w->barred || p->now.mono_ms < w->note->unbar_ms) return w->barred;
+    w->barred = false;
+    w->cursor = w->slots.count ? next_slot(w)->number : 0;
+    demand_retry(w->demand);
+    return false;
+}
+
+bool wants_tidy(struct planner *p, struct service_note *note, bool keep) {
+    bool barred = false;
+    for (struct queue *q = note->groups.next, *next; q != &note->groups; q = next) {
+        struct want *w = QUEUE_ENTRY(q, struct want, in_service);
+        next = q->next;
+        if (w->slots.count == 0 && !keep)
+            want_free(w);
+        else
+            barred |= bar_lift(p, w);
+    }
+    for (struct queue *q = note->singles.next; note->barred && q != &note->singles; q = q->next)
+        barred |= bar_lift(p, QUEUE_ENTRY(q, struct want, in_service));
+    note->barred = barred;
+    if (p->now.mono_ms >= note->unbar_ms) note->unbar_ms = p->now.mono_ms + POLL_MS;
+    return barred;
+}
+
+void wants_drop(struct service_note *note) {
+    struct queue *lists[] = {&note->groups, &note->singles};
+    for (size_t i = 0; i < 2; i++)
+        for (struct queue *q = lists[i]->next, *next; q != lists[i]; q = next) {
+            next = q->next;
+            want_free(QUEUE_ENTRY(q, struct want, in_service));
+        }
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * How services use the pool. The planner says what is wanted, and the pool says where and when. Pure.
+ *
+ * A demand is a number of equal copies that wait for a machine. The demands of one role are one leaf of the tree, and
+ * take turns in it. Demands with equal needs and constraints have one shape, and are judged together. */
+#ifndef CONCLAVE_SCHEDULER_POOL_DEMAND_H
+#define CONCLAVE_SCHEDULER_POOL_DEMAND_H
+
+#include "scheduler/pool/pool.h"
+#include "wire/resources_need.h"
+
+#define RANK_NEVER UINT64_MAX
+#define RANK_MINOR 1 /* The lowest bit of a rank weighs less than an offer that would have to be rescinded. */
+
+struct demand; /* opaque */
+
+struct demand_owner {
+    /* Whether the agent meets the constraints. The answer is kept until the agent registers again. */
+    bool (*meets)(void *ctx, const struct agent *agent);
+    /* How well the next copy would stand there, apart from resources: 0 is best. The highest bit must be 0. */
+    uint64_t (*rank)(void *ctx, const struct agent *agent);
+    /* The next copy may take what it needs of `free_now`, by pool_reserve. The owner must lower the count, and may free
+     * the demand. Or it returns false and changes nothing, because it cannot launch anything at the moment. */
+    bool (*grant)(void *ctx, const struct agent *agent, const struct resources *free_now);
+};
+
+struct demand_terms {
+    uint32_t framework; /* the inner one of the role */
+    const struct resources_need *need;
+    uint64_t constraints; /* equal for equal constraints; 0: there are none */
+    bool packed;          /* false: the need is only a guess, so the copy goes where the measured use is lowest */
+    /* With a claim it has the first turn on that agent, also if that is held, and may use the room of that number. */
+    uint32_t claim;
+    uint64_t room;
+    bool pinned; /* it goes nowhere else, and may use what homes_keep_room keeps there */
+};
+
+/* The count is 0 at first. The need is copied. */
+struct demand *demand_new(struct pool *pool, const struct demand_terms *terms, const struct demand_owner *owner,
+                          void *ctx);
+void demand_free(struct demand *demand);
+void demand_count(struct demand *demand, uint32_t count);
+/* Searches again, because `rank` may have changed although no agent has. */
+void demand_retry(struct demand *demand);
+/* Whether no machine takes a copy, and no offer is awaited. */
+bool demand_parked(const struct demand *demand);
+
+/* Whether some machine would take a copy. It takes nothing. A long search says no, and goes on at the next call. */
+bool demand_has_place(struct demand *demand);
+
+/* Reserves resources for a launch, until pool_return. `service` is for pool_promised. */
+struct offer *pool_reserve(struct demand *demand, uint64_t service, uint32_t agent, const struct resources *taken);
+
+/* Keeps room on an agent for a slot. That replaces the earlier room of this number. It outlives the term. */
+void pool_room_keep(struct pool *pool, uint64_t room, uint64_t service, uint32_t agent,
+                    const struct resources_need *need);
+void pool_room_end(struct pool *pool, uint64_t room);             /* there need not be one */
+uint32_t pool_room_agent(const struct pool *pool, uint64_t room); /* 0: there is none */
+bool pool_room_holds(const struct pool *pool, uint64_t room, const struct resources *amounts);
+uint64_t pool_room_after(const struct pool *pool, uint64_t room); /* 0 begins, and 0 is the end */
+/* Returns how many reservations and rooms the service has on the agent, without the room `except` and younger ones. */
+uint32_t pool_promised(const struct pool *pool, uint64_t service, uint32_t agent, uint64_t except);
+
+#endif

@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copies that wait for a machine. A new demand seeks: it searches the index, and takes what nobody else has wanted. If
+ * it fits nowhere it is parked, and is tried only on agents that change, in its leaf's turn. */
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "scheduler/pool/private.h"
+
+#define PROBE_WORK 8000
+#define YOUNG_MS   60000 /* after which the measured use of a machine knows a copy */
+
+/* ---- demands ---- */
+
+static void await_end(struct demand *d) {
+    timer_stop(d->pool, &d->awaits);
+    d->awaited_ms = 0;
+}
+
+static void seek_set(struct demand *d, bool seeks) {
+    struct services_leaf *leaf = d->shape->leaf;
+    queue_remove(&d->in_seekers);
+    if (seeks) queue_push(&leaf->seekers, &d->in_seekers);
+    if (queue_empty(&leaf->seekers))
+        queue_remove(&leaf->in_seeking);
+    else if (queue_empty(&leaf->in_seeking))
+        queue_push(&d->pool->seeking, &leaf->in_seeking);
+}
+
+/* Puts a waiting demand behind all others of its leaf, or takes it out. A pinned one stands only at its machine. */
+static void turn_set(struct demand *d, bool waits) {
+    struct shape *shape = d->shape;
+    queue_remove(&d->on_machine);
+    if (waits && d->claim) queue_push(&d->claim->claimants, &d->on_machine);
+    if (d->pinned) return;
+    queue_remove(&d->in_turn);
+    if (waits) queue_push(&shape->demands, &d->in_turn);
+    if (waits || queue_empty(&shape->demands)) queue_remove(&shape->in_turn);
+    if (waits) queue_push(&shape->leaf->shapes, &shape->in_turn);
+    leaf_want(&shape->leaf->node, !queue_empty(&shape->leaf->shapes));
+}
+
+struct demand *demand_new(struct pool *pool, const struct demand_terms *terms, const struct demand_owner *owner,
+                          void *ctx) {
+    struct demand *d = pool_alloc(sizeof *d);
+    CHECK(terms->claim || !terms->pinned);
+    *d = (struct demand){.pool = pool,
+                         .shape = shape_use(pool, terms),
+                         .owner = owner,
+                         .ctx = ctx,
+                         .claim = terms->claim ? machine_make(pool, terms->claim) : NULL,
+                         .room = terms->room,
+                         .packed = terms->packed,
+                         .pinned = terms->pinned};
+    if (d->claim) d->claim->claims++;
+    wish_init(&d->wish, &d->shape->leaf->node);
+    d->wish.need = &d->shape->need;
+    d->wish.size = d->shape->size;
+    queue_init(&d->in_turn);
+    queue_init(&d->in_seekers);
+    queue_init(&d->on_machine);
+    return d;
+}
+
+void demand_free(struct demand *demand) {
+    if (!demand) return;
+    demand_count(demand, 0);
+    if (demand->claim) demand->claim->claims--;
+    if (demand->claim) machine_touch(demand->pool, demand->claim);
+    shape_release(demand->pool, demand->shape);
+    bits_clear(&demand->seen);
+    free(demand);
+}
+
+void demand_count(struct demand *demand, uint32_t count) {
+    struct pool *pool = demand->pool;
+    bool waited = demand->wish.count > 0;
+    pool->waiting += (uint64_t)count - demand->wish.count;
+    wish_count(pool, &demand->wish, count);
+    if (waited == (count > 0)) return;
+    await_end(demand);
+    demand->seen_unfit = false;
+    turn_set(demand, count > 0);
+    seek_set(demand, count > 0);
+}
+
+void demand_retry(struct demand *demand) {
+    if (demand->wish.count == 0 || !queue_empty(&demand->in_seekers)) return;
+    demand->seen_unfit = false;
+    seek_set(demand, true);
+}
+
+bool demand_parked(const struct demand *demand) {
+    return demand->wish.count > 0 && queue_empty(&demand->in_seekers) && !ranked_is_in(&demand->awaits.due);
+}
+
+/* ---- placing ---- */
+
+static void on_awaited(struct pool *pool, struct timer *timer) {
+    (void)pool;
+    demand_retry(QUEUE_ENTRY(timer, struct demand, awaits));
+}
+
+/* Rescinds the machine's offers, but waits a moment for a young one. That is likely to be answered, and its ACCEPT
+ * would fail. */
+static bool offers_yield(struct pool *pool, struct demand *demand, struct machine *m) {
+    uint64_t due_ms = 0;
+    for (const struct queue *q = m->loans.next; q != &m->loans; q = q->next) {
+        const struct offer *offer = &QUEUE_ENTRY(q, struct loan, on_machine)->offer;
+        if (!offer->accepting) due_ms = offer->made_ms + POOL_PATIENCE_MS;
+    }
+    if (!demand->awaited_ms) demand->awaited_ms = pool->now_ms;
+    if (due_ms > demand->awaited_ms + POOL_PATIENCE_MS) due_ms = demand->awaited_ms + POOL_PATIENCE_MS;
+    if (due_ms > pool->now_ms) {
+        timer_set(pool, &demand->awaits, due_ms, on_awaited);
+        return false;
+    }
+    book_rescind_machine(pool, m);
+    machine_refresh(pool, m);
+    return true;
+}
+
+static enum answer grant(struct pool *pool, struct demand *demand, struct machine *m) {
+    struct resources free_now = {0};
+    bool held = m->holder == &demand->wish;
+    machine_available(pool, m, demand, false, &free_now);
+    if (held) hold_release(pool, m);
+    if (!held) demand->wish.since_ms = pool->now_ms;
+    await_end(demand);
+    turn_set(demand, true);
+    seek_set(demand, true);
+    pool->work -= WORK_GRANT;
+    bool taken = demand->owner->grant(demand->ctx, machine_agent(pool, m), &free_now); /* it may free the demand */
+    resources_done(&free_now);
+    if (!taken) return ANSWER_LATER;
+    m->young = pool->now_ms < m->young_ms ? m->young + 1 : 1;
+    m->young_ms = pool->now_ms + YOUNG_MS;
+    return ANSWER_YES;
+}
+
+enum answer demand_place(struct pool *pool, struct demand *demand, struct machine *seed, bool at_once) {
+    struct choice choice;
+    if (!packing_choose(pool, demand, seed, at_once, &choice)) return ANSWER_LATER;
+    if (choice.machine && (!choice.offered || offers_yield(pool, demand, choice.machine)))
+        return grant(pool, demand, choice.machine);
+    if (!choice.machine) await_end(demand);
+    if (!choice.machine && demand->outbid)
+        timer_set(pool, &demand->awaits, pool->now_ms + POOL_PATIENCE_MS, on_awaited);
+    seek_set(demand, false);
+    return ANSWER_NO;
+}
+
+bool demand_has_place(struct demand *demand) {
+    struct pool *pool = demand->pool;
+    struct choice choice;
+    pool->work = pool->judging = PROBE_WORK;
+    if (!packing_choose(pool, demand, NULL, false, &choice)) return false;
+    if (demand->wish.count == 0) demand->seen_unfit = false; /* it does not hear of agents that change */
+    return choice.machine || demand->outbid;
+}
+
+void demands_seek(struct pool *pool) {
+    while (!queue_empty(&pool->seeking) && pool->work > 0) {
+        struct services_leaf *poorest = NULL;
+        tree_settle(pool);
+        for (struct queue *q = pool->seeking.next; q != &pool->seeking; q = q->next, pool->work -= WORK_LOOK) {
+            struct services_leaf *leaf = QUEUE_ENTRY(q, struct services_leaf, in_seeking);
+            if (!poorest || leaf_poorer(&leaf->node, &poorest->node)) poorest = leaf;
+        }
+        CHECK(poorest);
+        struct demand *demand = QUEUE_ENTRY(poorest->seekers.next, struct demand, in_seekers);
+        if (demand_place(pool, demand, NULL, false) != ANSWER_LATER) continue;
+        seek_set(demand, true); /* a long search does not hold up the others of its leaf */
+        return;
+    }
+}

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Small tasks take each processor as it is freed, so a large one would never start. A wish that has waited for
+ * POOL_STARVING_MS therefore holds a machine, and what ends there is kept for it.
+ *
+ * Tasks have no end time, so nobody knows which machine will fit soonest. A hold is taken where a task has just ended
+ * and the wish had the first turn, unless copies of services stand in the way. So nothing is held while nothing
+ * overtakes the wish. A hold does not move, because each machine needs the time of its longest task; it lapses. */
+#include "base/check.h"
+#include "scheduler/pool/private.h"
+#include "scheduler/state/services.h"
+
+#define HELD_PART      50    /* at most one agent in so many is held, but at least one */
+#define LAPSE_LEAST_MS 30000 /* without progress; as long as the wish has waited, within these bounds */
+#define LAPSE_MOST_MS  3600000
+
+void wish_init(struct wish *wish, struct node *leaf) {
+    *wish = (struct wish){.leaf = leaf};
+    queue_init(&wish->holds);
+}
+
+void hold_release(struct pool *pool, struct machine *m) {
+    if (!m->holder) return;
+    m->holder->held--;
+    m->holder = NULL;
+    pool->held--;
+    queue_remove(&m->in_holds);
+    timer_stop(pool, &m->lapse);
+    machine_wake(pool, m);
+}
+
+void wish_count(struct pool *pool, struct wish *wish, uint32_t count) {
+    if (wish->count == 0) wish->since_ms = pool->now_ms;
+    wish->count = count;
+    while (wish->held > count)
+        hold_release(pool, QUEUE_ENTRY(wish->holds.next, struct machine, in_holds));
+}
+
+static void hold_lapse(struct pool *pool, struct timer *timer) {
+    hold_release(pool, QUEUE_ENTRY(timer, struct machine, lapse));
+}
+
+void hold_progress(struct pool *pool, struct machine *m) {
+    uint64_t wait_ms = pool->now_ms - m->holder->since_ms;
+    wait_ms = wait_ms < LAPSE_LEAST_MS ? LAPSE_LEAST_MS : wait_ms > LAPSE_MOST_MS ? LAPSE_MOST_MS : wait_ms;
+    queue_remove(&m->in_holds);
+    queue_push(&m->holder->holds, &m->in_holds);
+    timer_set(pool, &m->lapse, pool->now_ms + wait_ms, hold_lapse);
+}
+
+bool hold_is_due(const struct pool *pool, const struct wish *wish, const struct machine *m) {
+    if (!m->freed || m->holder || wish->held >= wish->count) return false;
+    return pool->now_ms >= wish->since_ms + POOL_STARVING_MS && resources_size_within(&wish->size, &m->total) &&
+           (pool->held == 0 || pool->held < pool->linked.count / HELD_PART);
+}
+
+/* Whether the wish would fit if all tasks ended but the copies of services, which do not end by themselves. */
+static bool will_fit(struct pool *pool, const struct wish *wish, const struct machine *m) {
+    const struct state *state = pool->view.state;
+    const struct agent *agent = machine_agent(pool, m);
+    struct resources rest = {0};
+    resources_copy(&rest, &agent->total);
+    for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
+        const struct slot *slot = task->holds && task->in_slot ? state_slot_of_task(state, task->number) : NULL;
+        pool->work -= slot ? WORK_REFRESH : WORK_LOOK;
+        if (!slot || task->kill_wanted || state_service(state, slot->service)->job) continue;
+        struct resources taken = task_resources(task);
+        resources_remain(&rest, &taken);
+        resources_done(&taken);
+    }
+    for (const struct queue *q = m->rooms.next; q != &m->rooms; q = q->next)
+        resources_remain(&rest, &QUEUE_ENTRY(q, struct room, on_machine)->need.amounts);
+    bool fits = !resources_need_short(wish->need, &rest);
+    resources_done(&rest);
+    return fits;
+}
+
+bool hold_take(struct pool *pool, struct wish *wish, struct machine *m) {
+    CHECK(!m->holder && wish->need);
+    if (!will_fit(pool, wish, m)) return false;
+    m->holder = wish;
+    wish->held++;
+    pool->held++;
+    hold_progress(pool, m);
+    return true;
+}

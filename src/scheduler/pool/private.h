@@ -1,0 +1,383 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The tables of the pool, for the files of this directory and for the oracle of the tests. */
+#ifndef CONCLAVE_SCHEDULER_POOL_PRIVATE_H
+#define CONCLAVE_SCHEDULER_POOL_PRIVATE_H
+
+#include "base/bits.h"
+#include "base/map.h"
+#include "base/ranking.h"
+#include "base/slab.h"
+#include "scheduler/pool/demand.h"
+#include "wire/resources_use.h"
+
+/* Work is counted and not timed, so that it is the same in the simulator. One unit is some 50 ns. */
+#define WORK_LOOK    1  /* at a leaf or an agent */
+#define WORK_REFRESH 12 /* of a machine or a node */
+#define WORK_JUDGE   40 /* an agent by constraints */
+#define WORK_OFFER   40
+#define WORK_GRANT   300
+
+#define SHARE_ONE (UINT64_C(1) << 40) /* the whole cluster */
+
+struct timer {
+    struct ranked due;
+    void (*fire)(struct pool *pool, struct timer *timer);
+};
+
+/* ---- the tree ---- */
+
+enum node_kind {
+    NODE_ROLE,    /* a role with the roles below it; the root is role 0 */
+    NODE_OWN,     /* the leaves of that very role. As a/. in Mesos, they compete with a/b as one */
+    NODE_BIDDER,  /* a framework in one role */
+    NODE_SERVICES /* the services and jobs of a role */
+};
+
+struct node {
+    enum node_kind kind;
+    uint32_t role, framework; /* numbers; HOLDERS_ALL unless it is a leaf */
+    struct node *parent;
+    uint32_t children;
+    struct ranking wanting;     /* the children below which a leaf wants something, the poorest first */
+    struct ranked in_parent;    /* its key is the share */
+    struct resources_size lent; /* what its offers and reservations count for */
+    uint64_t share;             /* dominant, of SHARE_ONE */
+    struct queue in_stale, in_all;
+};
+
+/* A leaf's claim that it waits for something large. */
+struct wish {
+    const struct resources_need *need; /* NULL: it has none */
+    struct resources_size size;
+    struct node *leaf;
+    uint64_t since_ms;
+    uint32_t count, held; /* tasks, and the machines that are held for them */
+    struct queue holds;   /* struct machine.in_holds, the one with the oldest progress first */
+};
+
+/* ---- agents ---- */
+
+#define REFUSAL_ROWS 4
+
+struct refusal_row { /* the bidders that have refused one amount of a machine */
+    struct resources amount;
+    struct bits bidders;
+    uint64_t until_ms; /* of the longest */
+    bool covers;       /* no more than that is free */
+};
+
+struct machine {
+    uint32_t number;
+    uint64_t registered;      /* of the agent, when its constraints were judged */
+    struct resources counted; /* its part of pool.total */
+    struct resources_size total;
+    struct queue in_stale;
+
+    /* These follow from the rest. They are empty unless it is linked. */
+    bool linked, takes;          /* it can start tasks; it is not drained either */
+    bool open, devices;          /* `free` is worth an offer; it is only for frameworks with GPU_RESOURCES */
+    struct resources free;       /* neither used, nor kept, nor lent */
+    struct resources_size size;  /* of `free` */
+    struct resources_size spare; /* the same with the offers that could be rescinded */
+    uint32_t bucket;             /* in the index, by `spare`; 0: none */
+
+    struct queue loans;     /* struct loan.on_machine */
+    struct queue rooms;     /* struct room.on_machine */
+    struct queue claimants; /* struct demand.on_machine */
+    uint32_t claims;        /* demands that point to it, waiting or not */
+    uint32_t reservations;  /* among the loans */
+    bool freed;             /* a task has ended here since it was last served */
+    bool sated_asked;       /* since then */
+    bool owed;              /* its last offer got no answer, so the next goes to somebody who answers */
+    bool passed_over;       /* for a reason that ends with a task's record, and not with its resources */
+
+    struct refusal_row *rows;
+    uint32_t row_count;
+    struct queue failures; /* filters.c */
+
+    struct wish *holder;
+    struct queue in_holds;
+    struct timer lapse;
+
+    uint32_t busy_milli, memory_milli; /* measured, of 1,000; the first is smoothed */
+    uint32_t young;                    /* copies that the measurement hardly knows yet */
+    uint64_t young_ms;
+};
+
+struct room {
+    uint64_t number, service;
+    struct machine *machine;
+    struct resources_need need;
+    struct queue on_machine;
+};
+
+/* ---- frameworks ---- */
+
+struct subscriber {
+    uint32_t number;
+    bool ready;                     /* its stream takes offers */
+    bool answers;                   /* it has answered an offer, and has let none run out since */
+    bool silent;                    /* it has let one run out, and has not answered since */
+    bool devices;                   /* GPU_RESOURCES */
+    uint64_t answered, answered_ms; /* the number of the offer that it answered last, and when */
+    uint32_t role_count;
+    struct bidder *roles[STATE_ROLES_MAX];
+};
+
+struct bidder {
+    struct node node;
+    struct subscriber *subscriber;
+    uint32_t id;    /* small and dense: its bit in the rows of machines */
+    uint32_t index; /* in the framework's roles */
+    enum mood mood;
+    bool suppressed, sated;
+    bool uncut;               /* it has declined a cut offer, so the next is whole */
+    struct queue in_line;     /* pool.sated or pool.silent */
+    struct queue loans;       /* struct loan.of_bidder */
+    struct queue batches;     /* filters.c */
+    struct resources largest; /* of each scalar, the most that one of its tasks took */
+    struct resources_size last_task;
+    uint64_t launched_ms, asked_ms;
+    struct resources_need least, requested;
+    struct wish wish;
+};
+
+struct loan {
+    struct offer offer;
+    struct machine *machine;
+    struct node *leaf;             /* NULL: that is gone */
+    struct resources_size counted; /* in leaf->lent */
+    uint64_t service;              /* of a reservation; 0: it is an offer */
+    bool cut;
+    struct ranked by_number;
+    struct queue on_machine, of_bidder;
+};
+
+/* ---- services ---- */
+
+struct services_leaf {
+    struct node node;
+    uint32_t uses;        /* shapes and reservations */
+    struct queue shapes;  /* struct shape.in_turn: those with a demand that waits, the next one first */
+    struct queue seekers; /* struct demand.in_seekers */
+    struct queue in_seeking;
+};
+
+struct shape {
+    struct services_leaf *leaf;
+    uint64_t hash, constraints;
+    struct resources_need need;
+    struct resources_size size;
+    struct bits met, unmet; /* agents, by the constraints */
+    uint32_t uses;
+    struct queue demands; /* struct demand.in_turn: those that wait, the next one first */
+    struct queue in_turn, in_constrained;
+};
+
+struct demand {
+    struct pool *pool;
+    struct shape *shape;
+    const struct demand_owner *owner;
+    void *ctx;
+    struct machine *claim;
+    uint64_t room;
+    bool packed, pinned;
+    struct wish wish;    /* has the count */
+    struct bits seen;    /* agents that the sweep over the index has passed */
+    bool seen_unfit;     /* none of them takes a copy */
+    bool outbid;         /* but one would, if a poorer framework had no offer of it */
+    bool crowded;        /* the last search found no machine without a copy of the service */
+    struct timer awaits; /* the end of an offer */
+    uint64_t awaited_ms; /* since when */
+    struct queue in_turn, in_seekers, on_machine;
+};
+
+/* ---- all of it ---- */
+
+#define BUCKETS 481 /* machines.c */
+
+struct pool {
+    struct pool_view view;
+    uint64_t now_ms;
+    int64_t work;    /* left in this part of the piece */
+    int64_t judging; /* left for constraints in the whole piece */
+    struct ranking timers;
+
+    struct node root;
+    struct slab_table roles;       /* struct role_nodes *, by number */
+    struct slab_table subscribers; /* struct subscriber *, by number */
+    struct slab_table services;    /* struct services_leaf *, by number of the inner framework */
+    struct queue nodes, stale_nodes;
+    struct resources total;   /* of the active agents */
+    struct resources divisor; /* of all shares: the total when it last moved by 1 % */
+    struct resources_size divisor_size;
+    bool total_changed;
+
+    struct slab_table machines; /* struct machine, by number */
+    struct slab_table rooms;    /* struct room, by number */
+    struct queue stale_machines;
+    bool loading; /* the agents behind `loaded` have no machine yet */
+    uint32_t loaded;
+    struct bits linked, open;
+    struct bits buckets[BUCKETS], filled, indexed; /* agents; numbers of buckets; the agents of all buckets */
+
+    /* Agents that have to be served. */
+    struct bits changed; /* have more free */
+    struct bits woken;   /* for a hungry framework */
+    struct bits idle;    /* for a sated or silent one */
+    uint64_t changed_at, woken_at, idle_at, audited, rover;
+
+    struct queue sated, silent; /* struct bidder.in_line, the next one first */
+    uint64_t moods[MOOD_BEHIND + 1];
+    int64_t tokens; /* offers that the sated may still get */
+    struct bits spare_ids;
+    uint32_t last_id;
+
+    struct ranking loans;
+    struct queue void_loans; /* struct loan.of_bidder: their framework is gone */
+    uint64_t next_offer;
+    uint64_t look_ms, look_next; /* unanswered.c */
+
+    struct map shapes;
+    struct queue constrained; /* struct shape.in_constrained */
+    struct queue seeking;     /* struct services_leaf.in_seeking */
+    uint64_t waiting, held, repairs;
+    bool auditing;
+};
+
+static inline struct bidder *bidder_of(const struct node *leaf) {
+    return leaf->kind == NODE_BIDDER ? QUEUE_ENTRY(leaf, struct bidder, node) : NULL;
+}
+
+static inline struct services_leaf *services_of(const struct node *leaf) {
+    return leaf->kind == NODE_SERVICES ? QUEUE_ENTRY(leaf, struct services_leaf, node) : NULL;
+}
+
+/* marks.c */
+void *pool_alloc(size_t size); /* zeroed; never NULL */
+struct machine *machine_get(const struct pool *pool, uint64_t agent);
+struct machine *machine_make(struct pool *pool, uint32_t agent);
+const struct agent *machine_agent(const struct pool *pool, const struct machine *m);
+void machine_touch(struct pool *pool, struct machine *m);
+/* The same, and it has to be served. */
+void machine_wake(struct pool *pool, struct machine *m);
+/* Has these agents served for the bidder, if it takes offers. */
+void bidder_wake(struct pool *pool, const struct bidder *bidder, const struct bits *agents);
+void timer_set(struct pool *pool, struct timer *timer, uint64_t due_ms, void (*fire)(struct pool *, struct timer *));
+void timer_stop(struct pool *pool, struct timer *timer);
+
+/* tree.c */
+void tree_init(struct pool *pool);
+void leaf_join(struct pool *pool, struct node *leaf, enum node_kind kind, uint32_t framework, uint32_t role);
+void leaf_leave(struct pool *pool, struct node *leaf);
+void leaf_want(struct node *leaf, bool wants);
+void leaf_lend(struct pool *pool, struct node *leaf, const struct resources_size *size, int sign);
+/* What is used has changed. The leaf may be NULL. */
+void tree_touch(struct pool *pool, uint32_t role, struct node *leaf);
+void tree_settle(struct pool *pool);
+/* Renews the divisor if the total has moved away from it. */
+void tree_follow_total(struct pool *pool);
+uint64_t node_share(const struct pool *pool, const struct node *node);
+/* Walks the leaves that want something, in the fair order. NULL begins, and NULL is the end. */
+struct node *tree_next(const struct pool *pool, const struct node *leaf);
+/* Whether a has the smaller share where the ways to the two part. */
+bool leaf_poorer(const struct node *a, const struct node *b);
+/* The share that the leaf would have if all that want something had equal parts at each level. */
+uint64_t leaf_fair_share(const struct node *leaf);
+
+/* machines.c */
+/* Brings it up to date if it was touched. A machine without an agent goes only with machines_settle. */
+void machine_refresh(struct pool *pool, struct machine *m);
+void machines_settle(struct pool *pool);
+void machines_forget(struct pool *pool);
+/* Computes what could be taken of the machine, by this demand if it is not NULL. `ret` is initialised. */
+void machine_available(const struct pool *pool, const struct machine *m, const struct demand *demand, bool with_offers,
+                       struct resources *ret);
+uint32_t bucket_of(const struct resources_size *size);
+/* Whether a machine of that bucket may have as much as one of the bucket `least`. */
+bool bucket_reaches(uint32_t bucket, uint32_t least);
+
+/* serve.c */
+enum line { LINE_CHANGED, LINE_WOKEN, LINE_IDLE };
+/* Gives out what is free. False: it has to go on in the next piece. */
+bool machine_serve(struct pool *pool, struct machine *m, enum line line);
+/* Whether somebody else could use the offer, with what is free on its agent. */
+enum answer loan_wanted_elsewhere(struct pool *pool, const struct loan *loan, bool by_answering);
+
+/* book.c */
+struct loan *loan_of(const struct offer *offer);
+void book_lend(struct pool *pool, struct bidder *bidder, struct machine *m, const struct resources *resources,
+               bool cut);
+void loan_end(struct pool *pool, struct loan *loan);
+void loan_rescind(struct pool *pool, struct loan *loan, bool unanswered);
+void book_rescind_machine(struct pool *pool, struct machine *m);
+/* The bidder goes. Its offers end soon, and those that an ACCEPT uses when that is applied. */
+void book_leave(struct pool *pool, struct bidder *bidder, bool tell);
+void book_sweep(struct pool *pool);
+
+/* bidders.c */
+struct subscriber *subscriber_get(const struct pool *pool, uint32_t framework);
+struct bidder *bidder_in_role(const struct pool *pool, uint32_t framework, uint32_t role_number);
+void subscriber_follow(struct pool *pool, uint32_t framework);
+void subscriber_lapsed(struct pool *pool, struct subscriber *s);
+void bidder_launched(struct pool *pool, struct bidder *bidder, const struct task *task);
+void bidder_declined(struct pool *pool, struct bidder *bidder, const struct loan *loan);
+void bidder_asked(struct pool *pool, struct bidder *bidder, const struct resources *offered);
+/* `free_now` is m->free, or what it would be without an offer. */
+enum answer bidder_takes(struct pool *pool, const struct bidder *bidder, struct machine *m,
+                         const struct resources *free_now);
+
+/* filters.c */
+void filter_refuse(struct pool *pool, struct bidder *bidder, struct machine *m, const struct resources *refused,
+                   uint64_t refuse_ms);
+void filter_outcome(struct pool *pool, const struct loan *loan, bool launched);
+bool filter_holds(const struct pool *pool, const struct bidder *bidder, const struct machine *m,
+                  const struct resources *free_now);
+void filters_revive(struct pool *pool, struct bidder *bidder);
+uint64_t filters_count(const struct bidder *bidder);
+void filters_refresh(const struct pool *pool, struct machine *m);
+void filters_forget(struct pool *pool, struct machine *m);
+
+/* cut.c: computes the part of what is free that is offered while a rival waits. False: all of it. */
+bool offer_cut(const struct pool *pool, const struct bidder *bidder, const struct machine *m, struct resources *ret);
+
+/* unanswered.c */
+bool unanswered_due(const struct pool *pool);
+void unanswered_take_back(struct pool *pool);
+
+/* shapes.c */
+struct services_leaf *services_get(const struct pool *pool, uint32_t framework);
+void services_release(struct pool *pool, struct services_leaf *leaf);
+void shapes_forget_agent(struct pool *pool, uint32_t agent);
+struct shape *shape_use(struct pool *pool, const struct demand_terms *terms);
+void shape_release(struct pool *pool, struct shape *shape);
+/* Whether the machine would take a copy if it had the resources. */
+enum answer demand_admitted(struct pool *pool, const struct demand *demand, struct machine *m, uint64_t *ret_rank);
+
+/* demands.c */
+/* Places one copy, on the best machine. `seed` is one that takes it, or NULL. With `at_once` it does not wait for a
+ * better one that is on offer. NO: the demand waits. */
+enum answer demand_place(struct pool *pool, struct demand *demand, struct machine *seed, bool at_once);
+void demands_seek(struct pool *pool);
+
+/* packing.c */
+struct choice {
+    struct machine *machine; /* NULL: none fits */
+    bool offered;            /* the copy fits only when its offers end */
+};
+/* False: it has to go on in the next piece. */
+bool packing_choose(struct pool *pool, struct demand *demand, struct machine *seed, bool at_once, struct choice *ret);
+/* Whether a copy fits without an offer being rescinded. */
+bool demand_fits(const struct pool *pool, const struct demand *demand, const struct machine *m);
+
+/* holds.c */
+void wish_init(struct wish *wish, struct node *leaf);
+/* Sets how many tasks wait, and releases the holds beyond that. */
+void wish_count(struct pool *pool, struct wish *wish, uint32_t count);
+/* Whether the wish, which does not fit, would hold the machine. */
+bool hold_is_due(const struct pool *pool, const struct wish *wish, const struct machine *m);
+bool hold_take(struct pool *pool, struct wish *wish, struct machine *m);
+void hold_progress(struct pool *pool, struct machine *m);
+void hold_release(struct pool *pool, struct machine *m);
+
+#endif

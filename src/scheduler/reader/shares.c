@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/shares.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/slab.h"
+#include "scheduler/state/drain.h"
+#include "scheduler/state/holdings.h"
+#include "wire/prometheus.h"
+#include "wire/resources_use.h"
+
+#define TEXT_BYTES (64u << 10)
+#define LEAVES_MAX 10000 /* in one answer */
+
+struct cluster {
+    struct resources total;
+    uint32_t taking, free, free_plain; /* agents: take tasks; could be offered; also without GPU_RESOURCES */
+};
+
+struct tally { /* of a role */
+    struct resources offered;
+    uint32_t frameworks, services;
+    bool subscribed; /* to it, or to a role below it */
+};
+
+static struct cluster cluster_sum(const struct view *view, bool with_free) {
+    struct cluster c = {0};
+    struct resources free_now = {0};
+    for (const struct agent *a = NULL; (a = state_agent_next(view->state, a ? a->number : 0));) {
+        if (a->status != AGENT_ACTIVE) continue;
+        resources_sum_add(&c.total, &a->total);
+        const struct soft_agent *soft = with_free ? soft_agent(view->soft, a->number) : NULL;
+        if (!soft || !soft->offerable || agent_drains(a)) continue;
+        c.taking++;
+        agent_free_resources(a, &free_now);
+        resources_remain(&free_now, &soft->offered);
+        resources_remain(&free_now, &soft->kept);
+        if (soft->held_for || !resources_worth_offering(&free_now)) continue;
+        c.free++;
+        c.free_plain += !resources_need_gpu_framework(&free_now);
+    }
+    resources_done(&free_now);
+    return c;
+}
+
+static double share_of(const struct resources *used, const struct resources *total) {
+    const struct resources_share share = resources_share(used, total);
+    return (double)share.part / (double)share.whole;
+}
+
+static void share_write(struct json_writer *w, const struct resources *used, const struct resources *total) {
+    json_key(w, "share");
+    json_double(w, share_of(used, total));
+}
+
+static void resources_write(struct json_writer *w, const char *key, const struct resources *resources) {
+    struct buf text;
+    buf_init(&text, TEXT_BYTES);
+    (void)resources_print_text(resources, &text);
+    member_text(w, key, &text);
+    buf_done(&text);
+}
+
+/* ---- a leaf ---- */
+
+struct leaf {
+    const struct framework *framework;
+    const struct role *role;
+    const struct pool_bidder *bidder; /* NULL: it has no stream here */
+    uint32_t offers;
+    struct resources offered;
+};
+
+static struct leaf leaf_of(const struct view *view, const struct framework *f, uint32_t index) {
+    const struct soft_framework *soft = soft_framework(view->soft, f->number);
+    struct leaf leaf = {.framework = f,
+                        .role = state_role_by_name(view->state, f->roles[index]),
+                        .bidder = index < soft->role_count ? &soft->roles[index] : NULL};
+    for (size_t i = 0; i < soft->offer_count; i++) {
+        if (soft->offers[i].role != index) continue;
+        leaf.offers += !soft->offers[i].accepting;
+        resources_sum_add(&leaf.offered, &soft->offers[i].resources);
+    }
+    return leaf;
+}
+
+static const char *leaf_state(const struct view *view, const struct leaf *leaf) {
+    static const char *const moods[] = {[MOOD_HUNGRY] = "hungry",
+                                        [MOOD_SATED] = "sated",
+                                        [MOOD_SILENT] = "silent",
+                                        [MOOD_SUPPRESSED] = "suppressed",
+                                        [MOOD_BEHIND] = "behind"};
+    if (leaf->framework->status == FRAMEWORK_INNER) return "services";
+    if (leaf->bidder) return moods[leaf->bidder->mood];
+    return view->soft->current || leaf->framework->status != FRAMEWORK_CONNECTED ? "disconnected" : "unknown";
+}
+
+static void mood_say(enum mood mood, struct buf *ret) {
+    static const char *const texts[] = {
+        [MOOD_HUNGRY] = "It is offered what is freed while its share is the smallest.",
+        [MOOD_SATED] = "It has declined an offer and launched nothing since, so it takes turns with other such "
+                       "frameworks, mostly for what nobody else wants. A launch or a REVIVE ends that; offer "
+                       "constraints spare it the agents that it would decline.",
+        [MOOD_SILENT] = "It has let an offer run out, so it gets only what nobody else can use, until it sends an "
+                        "ACCEPT, DECLINE or REVIVE.",
+        [MOOD_SUPPRESSED] = "It has suppressed this role, and gets no offers until it sends a REVIVE.",
+        [MOOD_BEHIND] = "It does not read its stream of events, and gets no offers until it has caught up."};
+    (void)buf_append_str(ret, texts[mood]);
+}
+
+static void agents_say(const struct leaf *leaf, const struct cluster *c, struct buf *ret) {
+    const struct pool_bidder *b = leaf->bidder;
+    if (leaf->offers) (void)buf_printf(ret, " It has not answered %" PRIu32 " of its offers.", leaf->offers);
+    if (b->held) (void)buf_append_str(ret, " An agent is held for it, until enough tasks have ended there.");
+    if (c->taking == 0)
+        (void)buf_append_str(ret, " No agent takes tasks: conclave agent ls says why.");
+    else if (c->free == 0 && !leaf->offers)
+        (void)buf_append_str(ret, " Nothing is free: every agent is full, held or on offer to others.");
+    else if (c->free > 0 && c->free_plain == 0 && !framework_can(leaf->framework, CAP_GPU_RESOURCES))
+        (void)buf_append_str(ret, " Only agents with GPUs are free, and it lacks the capability GPU_RESOURCES.");
+    if (b->refused)
+        (void)buf_printf(ret, " It has refused %" PRIu64 " of the agents for a time, which a REVIVE ends.", b->refused);
+    if (c->free > b->refused && leaf->framework->constraints.len)
+        (void)buf_append_str(ret, " Its offer constraints may rule out the free agents.");
+    if (c->free > b->refused && b->has_least)
+        (void)buf_append_str(ret, " The free agents may have less than its min_allocatable_resources.");
+}
+
+static void reason_write(struct json_writer *w, const struct view *view, const struct leaf *leaf,
+                         const struct cluster *c) {
+    struct buf text;
+    buf_init(&text, TEXT_BYTES);
+    if (leaf->framework->status == FRAMEWORK_INNER)
+        (void)buf_append_str(&text, "It holds the copies of services, and needs no offers: conclave ps lists them.");
+    else if (leaf->bidder)
+        mood_say(leaf->bidder->mood, &text);
+    else if (view->soft->current)
+        (void)buf_append_str(&text, "It has no stream to the leader, and gets no offers until it subscribes again.");
+    else
+        (void)buf_append_str(&text, "Only a leader knows about offers, and there is none.");
+    if (leaf->bidder && leaf->bidder->mood <= MOOD_SILENT) agents_say(leaf, c, &text);
+    member_text(w, "reason", &text);
+    buf_done(&text);
+}
+
+static void leaf_write(struct json_writer *w, const struct view *view, const struct framework *f, uint32_t index,
+                       const struct cluster *c, bool with_reason) {
+    struct leaf leaf = leaf_of(view, f, index);
+    const struct resources *used = state_holding(view->state, f->number, leaf.role->number);
+    json_begin_object(w);
+    member_string(w, "role", leaf.role->name);
+    member_string(w, "framework", f->id);
+    member_string(w, "name", f->name);
+    member_string(w, "state", leaf_state(view, &leaf));
+    share_write(w, used, &c->total);
+    resources_write(w, "used", used);
+    resources_write(w, "offered", &leaf.offered);
+    member_u64(w, "offers", leaf.offers);
+    member_u64(w, "refused", leaf.bidder ? leaf.bidder->refused : 0);
+    member_u64(w, "held", leaf.bidder ? leaf.bidder->held : 0);
+    if (leaf.bidder && leaf.bidder->asked) member_u64(w, "offered_ago_ms", leaf.bidder->asked_ago_ms);
+    if (with_reason) reason_write(w, view, &leaf, c);
+    json_end_object(w);
+    resources_done(&leaf.offered);
+}
+
+static const struct framework *live_after(const struct state *state, const struct framework *f) {
+    while ((f = state_framework_next(state, f ? f->number : 0)) && f->status == FRAMEWORK_REMOVED) {
+    }
+    return f;
+}
+
+void framework_why_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    struct cluster c = cluster_sum(view, true);
+    struct page page = {.room = LEAVES_MAX};
+    member_array(w, "leaves");
+    for (const struct framework *f = NULL; view_goes_on(view, w) && (f = live_after(view->state, f));) {
+        bool meant = !strcmp(f->id, q->framework) || !strcmp(f->name, q->framework);
+        for (uint32_t i = 0; meant && caller_sees_framework(view->caller, f) && i < f->role_count; i++)
+            if (page_takes(&page)) leaf_write(w, view, f, i, &c, true);
+    }
+    json_end_array(w);
+    member_u64(w, "agents", c.taking);
+    member_u64(w, "free", c.free);
+    resources_done(&c.total);
+}
+
+/* ---- roles ---- */
+
+static struct tally *tally_of(struct slab_table *tallies, uint32_t role) {
+    struct tally *found = slab_get(tallies, role);
+    return found ? found : slab_put(tallies, role);
+}
+
+static void tallies_make(const struct view *view, struct slab_table *ret) {
+    const struct state *state = view->state;
+    slab_init(ret, sizeof(struct tally));
+    for (const struct framework *f = NULL; (f = live_after(state, f));)
+        for (uint32_t i = 0; i < f->role_count; i++) {
+            struct leaf leaf = leaf_of(view, f, i);
+            tally_of(ret, leaf.role->number)->frameworks += f->status != FRAMEWORK_INNER;
+            for (const struct role *r = leaf.role; r; r = state_role(state, r->above)) {
+                tally_of(ret, r->number)->subscribed = true;
+                resources_sum_add(&tally_of(ret, r->number)->offered, &leaf.offered);
+            }
+            resources_done(&leaf.offered);
+        }
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
+        tally_of(ret, state_role_by_name(state, service_role(state, s))->number)->services++;
+}
+
+static void tallies_done(struct slab_table *tallies) {
+    struct tally *tally;
+    for (uint64_t number = 0; (tally = slab_next(tallies, number, &number)); number++)
+        resources_done(&tally->offered);
+    slab_done(tallies);
+}
+
+static bool is_within(const char *name, const char *above) {
+    size_t len = strlen(above);
+    return len == 0 || (!strncmp(name, above, len) && (name[len] == '\0' || name[len] == '/'));
+}
+
+/* A role comes right before those below it. */
+static int role_order(const void *left, const void *right) {
+    const char *a = (*(const struct role *const *)left)->name, *b = (*(const struct role *const *)right)->name;
+    while (*a && *a == *b)
+        a++, b++;
+    return (*a == '/' ? 1 : (unsigned char)*a) - (*b == '/' ? 1 : (unsigned char)*b);
+}
+
+static void role_write(struct json_writer *w, const struct question *q, const struct view *view,
+                       const struct role *role, const struct tally *tally, const struct cluster *c) {
+    struct page page = {.room = LEAVES_MAX};
+    json_begin_object(w);
+    member_string(w, "name", role->name);
+    share_write(w, &role->used, &c->total);
+    resources_write(w, "used", &role->used);
+    resources_write(w, "offered", &tally->offered);
+    member_u64(w, "frameworks", tally->frameworks);
+    member_u64(w, "services", tally->services);
+    member_array(w, "leaves");
+    for (const struct framework *f = NULL; !strcmp(q->role, role->name) && (f = live_after(view->state, f));) {
+        int index = framework_role(f, role->name);
+        if (index >= 0 && page_takes(&page)) leaf_write(w, view, f, (uint32_t)index, c, false);
+    }
+    json_end_array(w);
+    json_end_object(w);
+}
+
+void role_shares_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    struct cluster c = cluster_sum(view, false);
+    struct slab_table tallies;
+    struct buf list;
+    buf_init(&list, STATE_ROLES_USED_MAX * sizeof(struct role *) * 2);
+    tallies_make(view, &tallies);
+    /* The state also keeps the roles of the tasks in its history. */
+    for (const struct role *r = NULL; (r = state_role_next(view->state, r ? r->number : 0));)
+        if (is_within(r->name, q->role) && (tally_of(&tallies, r->number)->subscribed || !resources_empty(&r->used)))
+            (void)buf_append(&list, &r, sizeof(struct role *));
+    const struct role **roles = (const struct role **)(void *)list.data;
+    size_t count = list.len / sizeof(struct role *);
+    if (list.failed) view_fail(w);
+    if (count) qsort(roles, count, sizeof(struct role *), role_order);
+    member_array(w, "roles");
+    for (size_t i = 0; i < count && view_goes_on(view, w); i++)
+        role_write(w, q, view, roles[i], tally_of(&tallies, roles[i]->number), &c);
+    json_end_array(w);
+    resources_write(w, "total", &c.total);
+    buf_done(&list);
+    tallies_done(&tallies);
+    resources_done(&c.total);
+}
+
+void role_metrics_write(struct json_writer *w, const struct view *view) {
+    if (!caller_may(view->caller, RIGHT_VIEW)) return;
+    struct cluster c = cluster_sum(view, false);
+    const char *type = "gauge";
+    for (const struct role *r = NULL; (r = state_role_next(view->state, r ? r->number : 0));) {
+        char name[2 * STATE_ID_MAX + 64];
+        size_t len = (size_t)snprintf(name, sizeof name, "conclave_role_share{role=\"");
+        if (resources_empty(&r->used)) continue;
+        for (const char *at = r->name; *at; at++) {
+            if (*at == '"' || *at == '\\') name[len++] = '\\';
+            name[len++] = *at;
+        }
+        (void)snprintf(name + len, sizeof name - len, "\"}");
+        prometheus_put(w->out, name, type, "the largest part of any resource that a role uses, with those below it",
+                       share_of(&r->used, &c.total));
+        type = NULL;
+    }
+    resources_done(&c.total);
+}

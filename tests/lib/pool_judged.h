@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Has the oracle judge each offer of a small cluster. Link pool_judged.c with --wrap=book_lend. */
+#ifndef CONCLAVE_TESTS_POOL_JUDGED_H
+#define CONCLAVE_TESTS_POOL_JUDGED_H
+
+/* The program defines this. */
+void pool_offer_wrong(const char *why);
+
+#endif

@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What operators see of the pool, with a real master and emulated agents: roles, why for a framework, rebalance."""
+
+import json
+
+import placement
+import pytest
+from rig import Rig, Setup
+
+
+@pytest.fixture(name="rig")
+def one_master(tmp_path):
+    with Rig(Setup(masters=1, where=tmp_path)) as made:
+        yield made
+
+
+def test_roles_show_their_shares_and_why_explains_a_framework(rig):
+    rig.add_agents(2)
+    rig.put_service("web", "shop/web", copies=2, cpus=4)
+    rig.until("the copies run", 60, lambda: rig.count()["launched"] == 2)
+    rig.add_frameworks(1, role="idle", want=0, refuse_ms=3600000)
+    rig.until(
+        "both agents are refused",
+        60,
+        lambda: any(leaf["refused"] == 2 for role in rig.get("roles?role=idle")["roles"] for leaf in role["leaves"]),
+    )
+    roles = json.loads(rig.cli("role", "ls", "-o", "json").stdout)
+    assert [(one["name"], one["share"], one["frameworks"], one["services"]) for one in roles] == [
+        ("idle", 0, 1, 0),
+        ("shop", 0.25, 0, 0),
+        ("shop/web", 0.25, 0, 1),
+    ]
+    assert "25.0%" in rig.cli("role", "ls").stdout
+    assert "sated" in rig.cli("role", "show", "idle").stdout
+    assert "conclave role ls" in rig.cli("role", "show", "nobody", status=1).stderr
+    leaf = rig.get("roles?role=idle")["roles"][0]["leaves"][0]
+    for text in leaf["framework"], leaf["name"]:
+        said = " ".join(rig.cli("why", text).stdout.split())
+        assert "has declined an offer" in said
+        assert "It has refused 2 of the agents" in said
+    assert "no service or job" in rig.cli("why", "nothing", status=1).stderr
+    assert "nothing is restarted" in rig.cli("rebalance", "web").stdout
+    assert rig.get("services/web")["services"][0]["version"] == 1
+
+
+@pytest.mark.parametrize("experiment", [placement.rebalance, placement.attribute])
+def test_copies_that_stand_badly_are_told(rig, experiment):
+    figures = list(experiment(rig))
+    assert figures
+    assert [figure.line(experiment.__name__) for figure in figures if figure.verdict != "ok"] == []
