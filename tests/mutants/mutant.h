@@ -40,7 +40,12 @@
  *   run-missing      missed-untold, clock-believed
  *   run-early        clock-believed
  *   data_stays       home-ignored, home-early, seal-unawaited
- *   one_writer       writers-overlap, lost-writer-ignored */
+ *   one_writer       writers-overlap, lost-writer-ignored
+ *
+ *   pool_follows_state      freed-unseen, share-stale, offer-outlives
+ *   poorest_is_first        richer-first
+ *   pool_rests_empty        expiry-unseen
+ *   planner_misses_nothing  reminder-lost, turn-missed */
 #ifndef CONCLAVE_TESTS_MUTANT_H
 #define CONCLAVE_TESTS_MUTANT_H
 
@@ -72,6 +77,13 @@
     X(LIST_CUT, "list-cut", "a part of an agent's list of tasks is merged as if it were the whole")                    \
     X(UPDATE_DROPPED, "update-dropped", "an agent forgets an update when it is sent, not when it is acknowledged")     \
     X(JOURNAL_UNSYNCED, "journal-unsynced", "an agent starts a task before its journal is on disk")                    \
+    X(FREED_UNSEEN, "freed-unseen", "the pool does not hear that a task has ended")                                    \
+    X(SHARE_STALE, "share-stale", "a share is not computed anew when a task starts or ends")                           \
+    X(RICHER_FIRST, "richer-first", "the second leaf of the tree is asked before the first")                           \
+    X(EXPIRY_UNSEEN, "expiry-unseen", "the end of a refusal wakes no agent")                                           \
+    X(OFFER_OUTLIVES, "offer-outlives", "the offers of an agent stay when its link ends")                              \
+    X(REMINDER_LOST, "reminder-lost", "the planner does not look at a slot again when its time has come")              \
+    X(TURN_MISSED, "turn-missed", "the planner forgets the slots that wait for their turn")                            \
     X(ALL_AT_ONCE, "all-at-once", "an update replaces all copies at the same time")                                    \
     X(DRAIN_SKIPPED, "drain-skipped", "a copy is killed in the moment in which it leaves discovery")                   \
     X(DELAY_SKIPPED, "delay-skipped", "a copy that has failed is launched again at once")                              \

@@ -29,11 +29,12 @@ OFF_SEEDS, OFF_MIN = 2000, {"a": 0.005, "c": 0.10}
 # How a mutant is looked for: (mode, voters, share of the seeds). All must be red within --seeds in all.
 HUNT = [("b", 3, 3), ("a", 3, 1), ("c", 5, 1), ("b", 5, 1)]
 HUNT_TASKS = [("d", 3, 2), ("d", 5, 1)] # those of agents and offers: only mode d has either
-TASKS = ["offer-freed", "offer-kept", "list-cut", "update-dropped", "journal-unsynced"]
+TASKS = ["offer-freed", "offer-kept", "list-cut", "update-dropped", "journal-unsynced",
+         "freed-unseen", "share-stale", "richer-first", "expiry-unseen", "offer-outlives"]
 HUNT_SERVICES = [("e", 3, 2), ("e", 5, 1)]
 SERVICES = ["all-at-once", "drain-skipped", "delay-skipped", "withdrawn-early", "health-ignored", "deadline-ignored",
             "deadline-passes", "run-repeated", "queue-ignored", "missed-untold", "clock-believed", "given-up-early",
-            "first-takes-all"]
+            "first-takes-all", "reminder-lost", "turn-missed"]
 HUNT_VOLUMES = [("f", 3, 2), ("f", 5, 1)]
 VOLUMES = ["home-ignored", "home-early", "seal-unawaited", "writers-overlap", "lost-writer-ignored"]
 # Corrections of the guard that a seed finds soon; the others have their directed test (tests/sim/test_directed.c).

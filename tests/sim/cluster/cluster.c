@@ -107,6 +107,7 @@ static void host_event(struct host *h, const struct event *ev) {
     }
     if (h->up) shim_turn(h);
     if (h->up && h->runs == RUNS_MASTER) judge_host(h);
+    if (h->up && h->runs == RUNS_MASTER) judge_pool(h);
 }
 
 static void dispatch(struct cluster *c, struct event *ev) {

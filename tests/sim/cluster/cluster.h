@@ -189,6 +189,9 @@ struct host {
     struct replica *replica;
     struct peers *peers;
     struct state *state;
+    struct pool *pool; /* these four are of a whole master: judge_pool.c */
+    struct planner *planner;
+    uint64_t restless_us, restless_steps;
     struct command_batch *admitted; /* the commands of the entry that is being applied */
     uint64_t applied;               /* index of the last entry that was applied whole */
     uint64_t entry_index;           /* the one that is being applied */
@@ -419,6 +422,7 @@ bool members_is_voter(const struct host *h, uint64_t id);
 
 /* judge.c */
 void judge_host(struct host *h); /* after every step of a host */
+void judge_pool(struct host *h); /* likewise */
 void judge_command(struct host *h, uint64_t index, uint32_t n, const uint8_t *command, size_t len);
 void judge_entry(struct host *h, uint64_t index);
 void judge_vote(struct host *h, uint64_t term, uint64_t candidate);

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Planted bugs of the pool and the planner: mostly an event that somebody forgot. The linker puts these functions in
+ * front of the real ones (mutants.c). */
+#include "../../mutants/mutant.h"
+#include "scheduler/planner/private.h"
+#include "scheduler/pool/private.h"
+#include "scheduler/state/service_steps.h"
+
+__typeof__(pool_follow) __real_pool_follow, __wrap_pool_follow;
+__typeof__(tree_touch) __real_tree_touch, __wrap_tree_touch;
+__typeof__(tree_next) __real_tree_next, __wrap_tree_next;
+__typeof__(bidder_wake) __real_bidder_wake, __wrap_bidder_wake;
+__typeof__(book_rescind_machine) __real_book_rescind_machine, __wrap_book_rescind_machine;
+__typeof__(slot_next_ms) __real_slot_next_ms, __wrap_slot_next_ms;
+__typeof__(slot_awaits_turn) __real_slot_awaits_turn, __wrap_slot_awaits_turn;
+
+void __wrap_pool_follow(struct pool *pool, const struct effects *effects) {
+    bool frees = effects->count > 0 && effects->items[0].type == EFFECT_RESOURCES_FREED;
+    __real_pool_follow(pool, MUTANT(FREED_UNSEEN) && frees ? &(struct effects){0} : effects);
+}
+
+void __wrap_tree_touch(struct pool *pool, uint32_t role, struct node *leaf) {
+    if (!MUTANT(SHARE_STALE)) __real_tree_touch(pool, role, leaf);
+}
+
+/* It exchanges the first two leaves. */
+struct node *__wrap_tree_next(const struct pool *pool, const struct node *leaf) {
+    struct node *first = MUTANT(RICHER_FIRST) ? __real_tree_next(pool, NULL) : NULL;
+    struct node *second = first ? __real_tree_next(pool, first) : NULL;
+    if (!second) return __real_tree_next(pool, leaf);
+    return !leaf ? second : leaf == second ? first : __real_tree_next(pool, leaf == first ? second : leaf);
+}
+
+void __wrap_bidder_wake(struct pool *pool, const struct bidder *bidder, const struct bits *agents) {
+    if (!MUTANT(EXPIRY_UNSEEN)) __real_bidder_wake(pool, bidder, agents);
+}
+
+void __wrap_book_rescind_machine(struct pool *pool, struct machine *m) {
+    if (!MUTANT(OFFER_OUTLIVES)) __real_book_rescind_machine(pool, m);
+}
+
+uint64_t __wrap_slot_next_ms(const struct state *state, const struct slot *slot, uint64_t cluster_ms) {
+    return MUTANT(REMINDER_LOST) ? UINT64_MAX : __real_slot_next_ms(state, slot, cluster_ms);
+}
+
+bool __wrap_slot_awaits_turn(const struct state *state, const struct slot *slot) {
+    return !MUTANT(TURN_MISSED) && __real_slot_awaits_turn(state, slot);
+}
