@@ -11,7 +11,8 @@
 
 #define OUT_PAUSE_BYTES       ((size_t)256 << 10) /* with this much to send, no further pipelined request is begun */
 #define BODY_FIRST_BYTES      ((size_t)64 << 10)  /* reserved at once for a declared body; more only as it arrives */
-#define FRAMING_PER_BODY_BYTE 8                   /* one-byte chunks cost five */
+#define STEP_BYTES            4096 /* of pipelined requests that one call hands out, so that a turn stays short */
+#define FRAMING_PER_BODY_BYTE 8    /* one-byte chunks cost five */
 
 static int fault(struct http_conn *c, int status, const char *reason) {
     if (c->fault_status == 0) {
@@ -407,7 +408,9 @@ size_t http_conn_in(struct http_conn *c, const uint8_t *data, size_t len) {
             http_conn_set_phase(c, PHASE_HEAD);
         }
         taken += (c->phase == PHASE_HEAD ? head_in : body_in)(c, data + taken, len - taken);
-        if (c->phase <= PHASE_BODY && (c->message_done || upload_is_ready(c))) dispatch(c);
+        if (c->phase > PHASE_BODY || !(c->message_done || upload_is_ready(c))) continue;
+        dispatch(c);
+        if (taken >= STEP_BYTES) break;
     }
     return taken;
 }

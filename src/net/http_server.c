@@ -159,11 +159,8 @@ static bool socket_can_feed(const struct http_socket *sock) {
 }
 
 static void socket_feed_pending(struct http_socket *sock) {
-    while (sock->pending.len > 0 && socket_can_feed(sock) && !sock->closing) {
-        size_t taken = http_conn_in(&sock->conn, sock->pending.data, sock->pending.len);
-        buf_consume(&sock->pending, taken);
-        if (taken == 0) break;
-    }
+    if (sock->pending.len > 0 && socket_can_feed(sock) && !sock->closing) /* socket_settle plans the next step */
+        buf_consume(&sock->pending, http_conn_in(&sock->conn, sock->pending.data, sock->pending.len));
     if (sock->pending.len == 0) buf_done(&sock->pending);
 }
 

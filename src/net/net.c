@@ -44,10 +44,10 @@ static void run_list(struct queue *list) {
     }
 }
 
-/* What the time is too short for stays in front of what is added meanwhile. */
-static void run_paced(struct queue *list) {
+/* What the time is too short for stays in front of what is added meanwhile. False: there was such. */
+static bool run_paced(struct queue *list) {
     struct queue end;
-    if (queue_empty(list)) return;
+    if (queue_empty(list)) return true;
     uint64_t until_us = clock_mono_us() + NET_PACE_WRITE_US;
     queue_push(list, &end);
     do {
@@ -55,7 +55,9 @@ static void run_paced(struct queue *list) {
         queue_remove(&task->queue);
         task->run(task);
     } while (list->next != &end && clock_mono_us() < until_us);
+    bool all = list->next == &end;
     queue_remove(&end);
+    return all;
 }
 
 static void on_idle(uv_idle_t *idle) {
@@ -65,7 +67,7 @@ static void on_idle(uv_idle_t *idle) {
 void net_flush(struct net *net) {
     CHECK_MAGIC(net, NET_MAGIC);
     run_list(&net->tasks);
-    run_paced(&net->paced_tasks);
+    if (net->read_set) read_set_time(net->read_set, NET_PACE_READ_US / (run_paced(&net->paced_tasks) ? 1 : 4));
     if (queue_empty(&net->tasks) && queue_empty(&net->paced_tasks)) {
         uv_check_stop(&net->check);
         uv_idle_stop(&net->idle);
@@ -104,6 +106,7 @@ struct net *net_open(uv_loop_t *loop) {
 int net_pace(struct net *net, struct err *err) {
     CHECK(!net->read_set && net->users == 0);
     int rc = read_set_open(net->loop, net_stream_ready, &net->read_set);
+    if (rc == 0) read_set_time(net->read_set, NET_PACE_READ_US);
     return rc ? err_set(err, rc == UV_ENOMEM ? ERR_NOMEM : ERR_IO, "making an epoll set: %s", uv_strerror(rc)) : 0;
 }
 

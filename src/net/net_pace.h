@@ -5,7 +5,8 @@
  *
  * The loop would read every socket that is ready. So paced sockets are in an epoll set of their own, and the loop
  * watches only that. Those that a turn has no time for wait in the kernel, and are read in the order in which they
- * became ready. Their output waits likewise, behind that of all other connections. */
+ * became ready. Their output waits likewise, behind that of all other connections. While output waits, less is read, so
+ * that work is finished before more is taken. */
 #ifndef CONCLAVE_NET_NET_PACE_H
 #define CONCLAVE_NET_NET_PACE_H
 
@@ -14,8 +15,8 @@
 #include "base/err.h"
 #include "net/net.h"
 
-#define NET_PACE_READ_US  2000 /* a turn, for input and the application's work on it; one read is never cut short */
-#define NET_PACE_WRITE_US 1000 /* each flush */
+#define NET_PACE_READ_US  1000 /* a turn, for input and the application's work on it; one read is never cut short */
+#define NET_PACE_WRITE_US 500  /* each flush */
 #define NET_PACE_ACCEPTS  32   /* connections that a server takes in one turn */
 
 /* From now on the connections of HTTP servers are paced, and those of link servers with the option `paced`. Call it

@@ -9,7 +9,6 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "net/net_pace.h"
 
 #define EVENTS_MAX 64
 
@@ -17,6 +16,7 @@ struct read_set {
     uv_poll_t poll; /* of `fd` */
     int fd;
     void (*ready)(void *member);
+    unsigned turn_us;
     /* What the kernel has named, from `next` on. It has put them behind all others, so they are kept for the next turn
      * if this one ends first. A member that has left is NULL. */
     struct epoll_event events[EVENTS_MAX];
@@ -25,7 +25,7 @@ struct read_set {
 
 static void on_ready(uv_poll_t *poll, int status, int events) {
     struct read_set *set = poll->data;
-    uint64_t until_us = clock_mono_us() + NET_PACE_READ_US;
+    uint64_t until_us = clock_mono_us() + set->turn_us;
     bool more = true; /* the kernel may know of others */
     (void)status, (void)events;
     do {
@@ -67,6 +67,10 @@ static void on_closed(uv_handle_t *handle) {
 
 void read_set_close(struct read_set *set) {
     uv_close((uv_handle_t *)&set->poll, on_closed);
+}
+
+void read_set_time(struct read_set *set, unsigned turn_us) {
+    set->turn_us = turn_us;
 }
 
 int read_set_add(struct read_set *set, int fd, void *member) {

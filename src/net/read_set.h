@@ -12,6 +12,9 @@ int read_set_open(uv_loop_t *loop, void (*ready)(void *member), struct read_set 
 /* The set must be empty. It is freed from the loop. */
 void read_set_close(struct read_set *set);
 
+/* Sets how long each turn reads from now on. It reads once at least. */
+void read_set_time(struct read_set *set, unsigned turn_us);
+
 /* Returns 0 or an error of uv. */
 int read_set_add(struct read_set *set, int fd, void *member);
 /* It must be called before the descriptor is closed. `ready` is not called for the member afterwards. */

@@ -10,7 +10,7 @@
 #include "test_net_loop.h"
 
 #define LINKS   100
-#define WORK_US 500 /* for a frame on a paced link */
+#define WORK_US 250 /* for a frame on a paced link */
 
 struct end {
     struct link *link; /* NULL once it has closed */
