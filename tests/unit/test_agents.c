@@ -251,8 +251,8 @@ static void all_are_sent(struct bed *b, unsigned type) {
     assert_int_equal(before, target);
 }
 
-/* Every agent says a Hello that the log knows already. */
-static void say_hello(struct bed *b) {
+/* The first agents say a Hello that the log knows already. */
+static void some_say_hello(struct bed *b, uint32_t count) {
     uint8_t uuid[16], digest[16] = {0}, packed[512];
     Conclave__Log__Resources nothing = CONCLAVE__LOG__RESOURCES__INIT;
     Conclave__Link__Hello hello = CONCLAVE__LINK__HELLO__INIT;
@@ -266,7 +266,7 @@ static void say_hello(struct bed *b) {
     hello.version = (char *)"0.1.0";
     hello.info = (ProtobufCBinaryData){.len = 10, .data = (uint8_t *)"agent info"};
     hello.resources = &nothing;
-    for (uint32_t i = 0; i < AGENTS; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         struct link *link = &b->links[i];
         uuid_of(i, uuid);
         fake.on_accept(fake.ctx, link);
@@ -274,6 +274,10 @@ static void say_hello(struct bed *b) {
         size_t len = conclave__link__hello__pack(&hello, packed);
         link->callbacks->on_frame(link->ctx, link, CONCLAVE__LINK__FRAME_TYPE__HELLO, packed, len);
     }
+}
+
+static void say_hello(struct bed *b) {
+    some_say_hello(b, AGENTS);
 }
 
 static void agents_that_wait_are_welcomed_in_parts(void **state) {
@@ -380,6 +384,21 @@ static void timeout_set(struct bed *b, uint64_t ms) {
     ((struct config_record *)state_config(b->w.state))->agent_timeout_ms = ms;
 }
 
+static void nobody_is_marked_while_a_crowd_comes_back_late(void **state) {
+    struct bed *b = *state;
+    timeout_set(b, 1);
+    leader_become_current(&b->lead);
+    agents_current(b->agents);
+    uint64_t begun_ms = clock_mono_ms();
+    some_say_hello(b, AGENTS - 1);
+    for (unsigned ticks = 0; ticks < 10; ticks++)
+        agents_tick(b->agents, begun_ms + 4000);
+    assert_int_equal(fake.proposed, 0);
+    for (unsigned ticks = 0; ticks < 10; ticks++)
+        agents_tick(b->agents, clock_mono_ms() + 5100);
+    assert_int_equal(fake.proposed, 1);
+}
+
 static void a_large_cluster_is_pinged_slowly_and_evenly(void **state) {
     struct bed *b = *state;
     all_welcome(b);
@@ -472,6 +491,7 @@ int main(void) {
         TEST(agents_that_wait_are_welcomed_in_parts),
         TEST(a_new_leader_is_told_in_parts),
         TEST(agents_that_stay_away_are_marked_in_parts),
+        TEST(nobody_is_marked_while_a_crowd_comes_back_late),
         TEST(a_large_cluster_is_pinged_slowly_and_evenly),
         TEST(only_agents_that_agree_are_pinged_more_slowly_than_they_were_told),
         TEST(a_silent_agent_loses_its_link_four_seconds_after_a_ping),

@@ -67,7 +67,7 @@ static bool has_vanished(const struct agents *a, const struct agent *agent, uint
 /* Returns whether it has proposed something. */
 static bool absence_look(struct agents *a, const struct agent *agent, uint64_t now_ms) {
     const struct agent_soft *soft = agents_soft(a, agent->number);
-    uint64_t since = soft->away_since_ms > a->soft_since_ms ? soft->away_since_ms : a->soft_since_ms;
+    uint64_t since = agents_away_since(a, soft);
     if (soft->proposing) return false;
     if (soft->here && agents_shutdown_follow(a, soft->here)) return true;
     if (agent_evict_due(agent, leader_cluster_ms(a->lead))) {
@@ -80,6 +80,7 @@ static bool absence_look(struct agents *a, const struct agent *agent, uint64_t n
                         COMMAND(agent_leave, .agent = agent->number, .since = agent->since, .powered_off = 1));
     } else if (agent->status == AGENT_ACTIVE) {
         if (soft->here || now_ms < since + state_config(a->lead->state)->agent_timeout_ms) return false;
+        if (now_ms < a->crowd_until_ms) return false;
         absence_propose(a, agent->number, COMMAND(agent_unreachable, .agent = agent->number, .since = agent->since));
     } else if (soft->here) {
         if (agent->status != AGENT_UNREACHABLE_STATUS) return false;

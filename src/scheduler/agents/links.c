@@ -6,6 +6,9 @@
 #include "base/clock.h"
 #include "scheduler/agents/private.h"
 
+#define CROWD_MS_EACH 20 /* so 50 late agents a second are a crowd */
+#define CROWD_MS_MAX  5000
+
 struct agent_soft *agents_soft(struct agents *a, uint32_t number) {
     struct agent_soft *soft = slab_get(&a->soft, number);
     return soft ? soft : slab_put(&a->soft, number);
@@ -20,9 +23,22 @@ struct agent_link *agents_link_of(struct agents *a, uint32_t agent) {
     return a->lead->current ? agents_link_here(a, agent) : NULL;
 }
 
+uint64_t agents_away_since(const struct agents *a, const struct agent_soft *soft) {
+    return soft->away_since_ms > a->soft_since_ms ? soft->away_since_ms : a->soft_since_ms;
+}
+
+/* While many agents come back late, the others may be waiting for this leader, which computes their handshakes. */
+static void return_note(struct agents *a, const struct agent_soft *soft) {
+    uint64_t now_ms = clock_mono_ms();
+    if (now_ms < agents_away_since(a, soft) + state_config(a->lead->state)->agent_timeout_ms / 2) return;
+    if (a->crowd_until_ms < now_ms) a->crowd_until_ms = now_ms;
+    if (a->crowd_until_ms < now_ms + CROWD_MS_MAX) a->crowd_until_ms += CROWD_MS_EACH;
+}
+
 void agents_here_set(struct agents *a, struct agent_link *l) {
     struct agent_soft *soft = agents_soft(a, l->agent);
     CHECK(!soft->here);
+    return_note(a, soft);
     soft->here = l;
     soft->away_since_ms = 0;
     a->here_count++;

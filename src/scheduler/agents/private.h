@@ -165,6 +165,7 @@ struct agents {
     uint64_t full_logged_ms; /* of a link that was refused for want of room, at most one line a second */
     struct slab_table soft;  /* struct agent_soft by the agent's number */
     uint32_t here_count;
+    uint64_t crowd_until_ms; /* no agent is marked unreachable before: see return_note */
     struct host_use use_sum;
     struct outsider outsiders[AGENTS_OUTSIDERS_MAX]; /* the newest */
     struct twin twins[AGENTS_TWINS_MAX];             /* the newest */
@@ -197,6 +198,8 @@ struct agent_soft *agents_soft(struct agents *a, uint32_t number);
 struct agent_link *agents_link_here(const struct agents *a, uint32_t agent);
 /* The same, but NULL while we are not current. */
 struct agent_link *agents_link_of(struct agents *a, uint32_t agent);
+/* Since when an agent without a link counts as silent: the beginning of this term at the earliest. */
+uint64_t agents_away_since(const struct agents *a, const struct agent_soft *soft);
 /* Makes the link its agent's one in this term, or ends that. */
 void agents_here_set(struct agents *a, struct agent_link *l);
 void agents_here_end(struct agents *a, struct agent_link *l);
