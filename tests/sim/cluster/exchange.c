@@ -9,6 +9,7 @@
 #include "net/http.h"
 #include "net/http_client.h"
 #include "net/http_guard.h"
+#include "net/http_overlap.h"
 #include "world.h"
 
 struct http_server {
@@ -126,6 +127,20 @@ int http_server_open(struct net *net, const struct address *address, const struc
     pipe_listen(PORT_HTTP, accept_call, server);
     *ret_server = server;
     return 0;
+}
+
+/* Each request here has a connection of its own, so none overlaps another. */
+void http_server_overlap(struct http_server *server, bool (*may)(const struct http_request *request)) {
+    (void)server, (void)may;
+}
+
+void http_overlap(struct http_exchange *x) {
+    (void)x;
+}
+
+bool http_request_overlaps(const struct http_request *request) {
+    (void)request;
+    return false;
 }
 
 const struct address *http_server_address(const struct http_server *server) {

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "net/link.h"
+#include "net/net_pace.h"
 #include "world.h"
 
 struct link {
@@ -146,6 +147,11 @@ int link_send(struct link *link, enum link_lane lane, uint16_t type, const void 
 
 size_t link_backlog(const struct link *link) {
     return pipe_backlog(link->pipe);
+}
+
+bool link_input_waits(const struct link *link) {
+    (void)link;
+    return false;
 }
 
 bool link_is_open(const struct link *link) {

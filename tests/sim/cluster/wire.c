@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "consensus/peers/peer_codec.h"
+#include "net/net_pace.h"
 #include "wire_private.h"
 
 int peers_open(const struct peers_config *config, struct peers **ret, struct err *err) {
@@ -33,6 +34,11 @@ const struct peers_counters *peers_counters(const struct peers *p) {
 
 struct net *net_open(uv_loop_t *loop) {
     return (struct net *)loop; /* nobody looks into it */
+}
+
+int net_pace(struct net *net, struct err *err) {
+    (void)net, (void)err;
+    return 0;
 }
 
 void net_flush(struct net *net) {
