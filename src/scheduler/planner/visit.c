@@ -26,7 +26,7 @@ struct visit {
     bool polls;         /* the slot that is looked at has to be looked at again soon */
     uint64_t probed;    /* the version for which has_nowhere_to_go has asked the pool, and its answer */
     bool has_place;
-    struct bits stepping;
+    struct bits stepping; /* slots that are looked at again when the steps are applied */
     Conclave__Log__Step *steps; /* room for SERVICE_STEP_SLOTS */
 };
 
@@ -194,7 +194,12 @@ static enum step slot_plan(struct visit *v, const struct slot *slot) {
     silence_note(v, slot);
     /* A copy that goes down with its host serves nobody any more, so it need not wait for its turn. */
     bool halts = v->service->phase == SERVICE_STEADY && copy_halts(v->state, state_task(v->state, slot->task));
-    if (due == STEP_begin && !may_begin_more(v) && !halts) return STEP_none;
+    if (due == STEP_begin && !may_begin_more(v) && !halts) {
+        if (!slot->task) (void)bits_add(&v->stepping, slot->number); /* once the others have begun, it needs a launch */
+        return STEP_none;
+    }
+    /* The last slots of a rollback finish as soon as all others have begun. */
+    v->polls |= v->service->phase == SERVICE_ROLLING_BACK && slot->replace_ms && !slot->old_task;
     if (due == STEP_launch)
         step = launch_plan(v, slot);
     else if (step_waits(v, slot, due))
