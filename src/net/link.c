@@ -49,13 +49,12 @@ void link_options_default(struct link_options *options) {
 /* When uv has released everything, on_close is called and the memory is freed. */
 static void link_finish(struct link *link) {
     if (link->state != LINK_CLOSING || link->stream_exists || link->resolving || !link->timer_closed) return;
-    if (link->channels && !link_carrier_done(link)) return;
+    if (link->kind->release && !link->kind->release(link)) return;
     struct net *net = link->net;
     net_task_cancel(&link->task);
     net_task_cancel(&link->watch);
     if (link->callbacks.on_close) link->callbacks.on_close(link->ctx, link, link->reason, &link->err);
     if (link->server) link_server_gone(link->server, link);
-    if (link->carrier) link_channel_gone(link);
     uv_freeaddrinfo(link->addresses);
     tls_conn_free(link->tls);
     buf_done(&link->tls_out);
@@ -86,8 +85,7 @@ void link_end(struct link *link, enum link_reason reason, const struct err *err)
     uv_close((uv_handle_t *)&link->timer, on_timer_closed);
     if (link->stream_exists && !uv_is_closing((uv_handle_t *)&link->stream.tcp)) net_stream_close(&link->stream);
     if (link->resolving) (void)uv_cancel((uv_req_t *)&link->resolve);
-    if (link->carrier) link_channel_ending(link);
-    if (link->channels) link_carrier_ending(link);
+    if (link->kind->ending) link->kind->ending(link);
 }
 
 void link_end_text(struct link *link, enum link_reason reason, int code, const char *what) {
@@ -123,7 +121,7 @@ void link_end_uv(struct link *link, int status) {
 static void link_run(struct net_task *task) {
     struct link *link = QUEUE_ENTRY(task, struct link, task);
     CHECK_MAGIC(link, LINK_OBJECT_MAGIC);
-    if (link->carrier) link_channel_run(link);
+    if (link->kind->run) link->kind->run(link);
     link_flush(link);
     if (link->state != LINK_OPEN || !link->writable_due) return;
     if (link->lanes[LINK_CONTROL].bytes > link->options.control_bytes_max / 2) return;
@@ -155,7 +153,7 @@ int link_send(struct link *link, enum link_lane lane, uint16_t type, const void 
               size_t b_len) {
     uint8_t *at;
     if (a_len > SIZE_MAX / 4 || b_len > SIZE_MAX / 4) return ERR_LIMIT;
-    if (link->carrier) return link_channel_send(link, lane, type, a, a_len, b, b_len);
+    if (link->kind->send) return link->kind->send(link, lane, type, a, a_len, b, b_len);
     int rc = link_frame_room(link, lane, LINK_HEADER_BYTES + a_len + b_len, NULL, &at);
     if (rc != 0) return rc;
     link_frame_header(at, lane == LINK_CONTROL ? LINK_FLAG_CONTROL : 0, type, a, a_len, b, b_len);
@@ -259,8 +257,6 @@ void link_ready(struct link *link) {
     if (handshake && !(link->server && link->options.establish_timeout_ms)) establish_timer_start(link);
     if (link->server)
         link_server_ready(link->server, link);
-    else if (link->channels)
-        link_carrier_ready(link);
     else if (link->callbacks.on_open)
         link->callbacks.on_open(link->ctx, link);
 }
@@ -353,7 +349,9 @@ void link_cut(struct link *link, unsigned cut) {
 struct link *link_new(struct net *net, const struct link_options *options) {
     struct link *link = calloc(1, sizeof *link);
     if (!link) return NULL;
+    static const struct link_kind plain;
     link->magic = LINK_OBJECT_MAGIC;
+    link->kind = &plain;
     link->net = net;
     if (options)
         link->options = *options;

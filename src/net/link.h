@@ -164,7 +164,6 @@ struct link_server_options {
     unsigned links_max;       /* 16,384; further connections are closed at once */
     unsigned pending_max;     /* links not established, handshakes included; 1,024; as above */
     bool paced;               /* its links yield to the other links of a paced net (net_pace.h); false */
-    bool channels;            /* a connection may carry many links (link_channel.h); false */
     /* A connection ended in its TLS handshake, before on_accept. ERR_CLOSED: the other side just closed it; else
      * ERR_TIMEOUT, or what was wrong. May be NULL. */
     void (*on_failed)(void *ctx, const struct address *peer, const struct err *err);

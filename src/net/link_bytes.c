@@ -8,10 +8,7 @@
 static bool on_frame(void *ctx, uint16_t type, const uint8_t *payload, size_t len) {
     struct link *link = ctx;
     link->stats.frames_in++;
-    if (link_carries(link, type))
-        link_carrier_frame(link, type, payload, len);
-    else
-        link->callbacks.on_frame(link->ctx, link, type, payload, len);
+    link->callbacks.on_frame(link->ctx, link, type, payload, len);
     return link->state == LINK_OPEN;
 }
 

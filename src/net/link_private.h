@@ -14,6 +14,15 @@
 
 enum link_state { LINK_CONNECTING, LINK_HANDSHAKE, LINK_OPEN, LINK_CLOSING };
 
+/* What a channel or a carrier (link_channel.h) does in addition to a plain link. Each may be NULL. */
+struct link_kind {
+    void (*run)(struct link *link); /* with its task */
+    int (*send)(struct link *link, enum link_lane lane, uint16_t type, const void *a, size_t a_len, const void *b,
+                size_t b_len);          /* in place of link_send */
+    void (*ending)(struct link *link);  /* it is closing */
+    bool (*release)(struct link *link); /* before on_close; false: not yet */
+};
+
 struct link {
     uint32_t magic;
     enum link_state state;
@@ -26,6 +35,7 @@ struct link {
     struct net *net;
     struct link_server *server;     /* NULL when we connected */
     struct queue queue;             /* in server->links, or among the channels of its carrier */
+    const struct link_kind *kind;   /* never NULL */
     struct link *carrier;           /* of a channel (link_channel.h), which has no stream; else NULL */
     uint32_t channel;               /* its number there */
     struct link_channels *channels; /* of a carrier; else NULL */
@@ -78,23 +88,6 @@ void link_flush(struct link *link);
 /* The stream has written what was in flight. */
 void link_flight_done(struct link *link);
 
-/* link_channel.c */
-/* Whether a frame that was received is for link_carrier_frame. */
-bool link_carries(const struct link *link, uint16_t type);
-void link_carrier_frame(struct link *carrier, uint16_t type, const uint8_t *payload, size_t len);
-/* A carrier that we have dialled is open; a carrier is closing. */
-void link_carrier_ready(struct link *carrier);
-void link_carrier_ending(struct link *carrier);
-/* Frees what a closed carrier has for its channels. False: some have not gone yet. */
-bool link_carrier_done(struct link *carrier);
-/* A channel's task; its link_send; it is closing; it is gone. */
-void link_channel_run(struct link *channel);
-int link_channel_send(struct link *channel, enum link_lane lane, uint16_t type, const void *a, size_t a_len,
-                      const void *b, size_t b_len);
-void link_channel_ending(struct link *channel);
-void link_channel_gone(struct link *channel);
-
-bool link_server_takes_channels(const struct link_server *server);
 /* The server's part: an accepted link is ready; has failed before that; is established; is closing; is gone. */
 void link_server_ready(struct link_server *server, struct link *link);
 void link_server_failed(struct link_server *server, const struct link *link, const struct err *err);

@@ -72,10 +72,6 @@ static void server_accept(struct link_server *server) {
     link_opened(link);
 }
 
-bool link_server_takes_channels(const struct link_server *server) {
-    return server->options.channels;
-}
-
 void link_server_ready(struct link_server *server, struct link *link) {
     server->stats.accepted++;
     server->on_accept(server->ctx, link);

@@ -108,15 +108,20 @@ class Rig:
 
     # ---- agents and frameworks ----
 
+    def start_agents(self, most: int) -> None:
+        """Starts as many as may come together."""
+        room = LINKS_A_PROCESS * self.setup.per_link
+        if self.agent_count % room == 0:
+            self.hosts.append(self._emulator())
+        count = min(AT_ONCE, most, room - self.agent_count % room)
+        self.hosts[-1].order("agents", first=self.agent_count + 1, count=count, resources=MACHINE)
+        self.agent_count += count
+
     def add_agents(self, count: int) -> None:
         """Returns when they are all welcome."""
-        room, wanted = LINKS_A_PROCESS * self.setup.per_link, self.agent_count + count
+        wanted = self.agent_count + count
         while self.agent_count < wanted:
-            if self.agent_count % room == 0:
-                self.hosts.append(self._emulator())
-            now = min(AT_ONCE, wanted - self.agent_count, room - self.agent_count % room)
-            self.hosts[-1].order("agents", first=self.agent_count + 1, count=now, resources=MACHINE)
-            self.agent_count += now
+            self.start_agents(wanted - self.agent_count)
             self.until(
                 f"{self.agent_count} agents are welcome", 120, lambda: self.count()["welcome"] == self.agent_count
             )

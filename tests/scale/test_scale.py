@@ -22,6 +22,16 @@ def test_a_killed_leader_loses_no_task(tmp_path, per_link, tls):
         assert rig.metrics(rig.leader())["conclave_agents_connected"] == wanted.agents
 
 
+def test_a_master_takes_shared_links_only_with_the_flag(tmp_path):
+    rig = Rig(Setup(masters=1, per_link=2, where=tmp_path))
+    master = rig.cluster.masters[0]
+    master.arguments.remove("--shared-links")
+    with rig:
+        rig.start_agents(2)
+        rig.until("the master refuses", 60, lambda: "the first frame must be a Hello" in master.log.read_text())
+        assert rig.count()["welcome"] == 0
+
+
 def test_a_page_of_machines_is_a_part_of_the_whole_list(tmp_path):
     with Rig(Setup(masters=1, where=tmp_path)) as rig:
         rig.add_agents(60)

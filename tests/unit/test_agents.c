@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "conclave/link.pb-c.h"
+#include "net/link_channel.h"
 #include "net/net_pace.h"
 #include "scheduler/agents/agents.h"
 #include "state_world.h"
@@ -80,6 +81,11 @@ int link_send(struct link *link, enum link_lane lane, uint16_t type, const void 
 size_t link_backlog(const struct link *link) {
     (void)link;
     return 0;
+}
+
+void link_channels_take(struct link *link, const uint8_t *payload, size_t len) {
+    (void)link, (void)payload, (void)len;
+    fail();
 }
 
 bool link_input_waits(const struct link *link) {

@@ -35,7 +35,10 @@ static void on_open(void *ctx, struct link *link) {
 
 static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t *payload, size_t len) {
     struct end *e = ctx;
-    (void)link, (void)payload, (void)len;
+    if (type == LINK_TYPE_CHANNEL) {
+        link_channels_take(link, payload, len);
+        return;
+    }
     e->frames++;
     e->type = type;
     rig.frames++;
@@ -66,7 +69,7 @@ static struct link_server *server_open(bool paced) {
     struct address any;
     link_server_options_default(&options);
     options.link.establish_timeout_ms = 0;
-    options.paced = options.channels = paced;
+    options.paced = paced;
     assert_int_equal(address_parse("127.0.0.1:0", 0, ADDRESS_PORT_ZERO, &any, NULL), 0);
     assert_int_equal(link_server_open(rig.t.net, &any, &options, on_accept, NULL, &server, NULL), 0);
     return server;
@@ -188,12 +191,13 @@ static void a_malformed_frame_ends_the_carrier(void **state) {
     assert_int_equal(rig.accepted[1].reason, LINK_PROTOCOL);
 }
 
-static void without_the_option_a_server_knows_no_channels(void **state) {
+static void a_channel_that_is_opened_again_is_no_carrier(void **state) {
     (void)state;
-    rig.dialled[0].link = link_channel_open(dial(rig.urgent, &rig.dialled[LINKS]), &callbacks, &rig.dialled[0]);
+    channels_open();
+    say(&rig.dialled[0], CHANNEL_OPEN);
+    say(&rig.dialled[0], 7);
     (void)reach(&rig.frames, 1);
-    assert_int_equal(rig.taken, 1);
-    assert_int_equal(rig.accepted[0].type, LINK_TYPE_CHANNEL);
+    assert_int_equal(rig.accepted[1].type, 7);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -204,7 +208,7 @@ int main(void) {
         TEST(channels_are_links_of_their_own),
         TEST(channels_end_with_their_carrier),
         TEST(a_malformed_frame_ends_the_carrier),
-        TEST(without_the_option_a_server_knows_no_channels),
+        TEST(a_channel_that_is_opened_again_is_no_carrier),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "net/link_channel.h"
 #include "scheduler/agents/hello.h"
 #include "scheduler/node/shares.h"
 #include "wire/arena.h"
@@ -195,7 +196,10 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
     CHECK_MAGIC(l, AGENT_LINK_MAGIC);
     struct agents *a = l->owner;
     struct arena arena;
-    (void)link;
+    if (type == LINK_TYPE_CHANNEL && l->state == LINK_NEW && a->lead->config->shared_links) {
+        link_channels_take(link, payload, len); /* it frees `l` */
+        return;
+    }
     agents_heard(l, uv_now(a->turn.loop));
     link_follow_term(a, l);
     arena_init(&arena, AGENTS_ARENA_MAX);
@@ -427,7 +431,6 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     options.link.tls_peer.role = TLS_AGENT;
     options.on_failed = on_failed;
     options.paced = true;
-    options.channels = lead->config->shared_links;
     int rc = link_server_open(given->net, given->listen, &options, on_accept, a, &a->server, err);
     if (rc) {
         free(a);
