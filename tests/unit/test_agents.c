@@ -71,7 +71,9 @@ void link_set_context(struct link *link, const struct link_callbacks *callbacks,
 
 int link_send(struct link *link, enum link_lane lane, uint16_t type, const void *a, size_t a_len, const void *b,
               size_t b_len) {
-    (void)lane, (void)b, (void)b_len;
+    (void)b, (void)b_len;
+    if (type == CONCLAVE__LINK__FRAME_TYPE__PING) /* the first must not overtake the Welcome */
+        assert_int_equal(lane, link->sent[type] ? LINK_CONTROL : LINK_BULK);
     assert_in_range(type, 0, 31);
     if (type == CONCLAVE__LINK__FRAME_TYPE__PING) memcpy(link->ping, a, link->ping_len = a_len);
     link->sent[type]++;

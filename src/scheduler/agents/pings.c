@@ -98,6 +98,7 @@ void agents_ping(struct agents *a, struct agent_link *l, uint64_t now_ms) {
     Conclave__Link__Ping ping = CONCLAVE__LINK__PING__INIT;
     struct link_pings *p = &l->pings;
     uint32_t wanted_ms = agents_ping_ms(a);
+    enum link_lane lane = p->sent_ms ? LINK_CONTROL : LINK_BULK; /* the first stays behind the Welcome */
     ping.sent_ms = p->sent_ms = now_ms;
     ping.has_ping_ms = wanted_ms != p->known_ms;
     ping.ping_ms = wanted_ms;
@@ -106,7 +107,7 @@ void agents_ping(struct agents *a, struct agent_link *l, uint64_t now_ms) {
         p->next_ms = moment_after(l, wanted_ms, now_ms);
     }
     p->unanswered = true;
-    (void)agents_send(a, l->link, LINK_CONTROL, FRAME(PING), &ping.base);
+    (void)agents_send(a, l->link, lane, FRAME(PING), &ping.base);
 }
 
 void agents_pong_take(struct agents *a, struct agent_link *l, const Conclave__Link__Pong *pong) {
