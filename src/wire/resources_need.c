@@ -61,6 +61,18 @@ void resources_need_done(struct resources_need *need) {
     resources_done(&need->amounts);
 }
 
+void resources_need_raise(struct resources_need *most, const struct resources_need *need) {
+    if (resources_empty(&most->amounts))
+        resources_copy(&most->amounts, &need->amounts);
+    else
+        resources_raise(&most->amounts, &need->amounts);
+    if (most->ports < need->ports) most->ports = need->ports;
+}
+
+bool resources_need_equal(const struct resources_need *a, const struct resources_need *b) {
+    return a->ports == b->ports && resources_equal(&a->amounts, &b->amounts);
+}
+
 /* ---- offers ---- */
 
 static uint64_t ports_count(const struct resources *r) {

@@ -36,6 +36,9 @@ int resources_need_of(const char *all, uint64_t ports, struct resources_need *re
 /* Asks for this very port, in place of one of those that the offer decides. */
 int resources_need_fix_port(struct resources_need *need, uint16_t port, struct err *err);
 void resources_need_done(struct resources_need *need);
+/* Raises `most`, which may be all zero, so that it covers the need too. */
+void resources_need_raise(struct resources_need *most, const struct resources_need *need);
+bool resources_need_equal(const struct resources_need *a, const struct resources_need *b);
 
 /* Makes what the task takes of an offer. False: that has not enough, and *ret is empty. */
 bool resources_need_take(const struct resources_need *need, const struct resources *offer, struct resources *ret);

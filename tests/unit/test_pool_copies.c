@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "pool_players.h"
-#include "scheduler/state/service_steps.h"
 
 #define SECOND      UINT64_C(1000)
 #define SIZED(cpus) "'resources':'cpus:" #cpus ";mem:128'"
@@ -201,7 +200,7 @@ static void copies_that_fit_nowhere_are_a_number_and_jobs_run(void **unused) {
     begin(10);
     put_many(10, 100000, SPEC(100));
     const struct service *job = put("tick", 1, "{'command':'true','schedule':{'cron':'* * * * *'}}", 130 * SECOND);
-    assert_in_range(state_slot_count(rig.w.state), 10, 10 * SERVICE_STEP_SLOTS + 2);
+    assert_in_range(state_slot_count(rig.w.state), 10, 10 * 1000 + 2);
     assert_true(job->slot_count == 2 && job->open == 0);
     assert_false(planner_busy(rig.planner) || pool_busy(rig.pool));
     (void)world_apply(&rig.w, make_agent(99, (struct make_amount){.cpus = 300000, .mem = 1e7}));
@@ -212,10 +211,10 @@ static void copies_that_fit_nowhere_are_a_number_and_jobs_run(void **unused) {
 static void an_update_ends_though_most_copies_wait(void **unused) {
     (void)unused;
     begin(1);
-    (void)put("web", 1000, SPEC(8), SECOND);
-    const struct service *web = put("web", 1000, "{'command':'v2'," SIZED(8) "}", 60 * SECOND);
+    (void)put("web", 5000, SPEC(8), SECOND);
+    const struct service *web = put("web", 5000, "{'command':'v2'," SIZED(8) "}", 60 * SECOND);
     assert_true(web->phase == SERVICE_STEADY && !*state_version(rig.w.state, web->version)->failure);
-    assert_true(copies(web) == 2 && web->slot_count < 1000);
+    assert_true(copies(web) == 2 && web->slot_count < 2000);
 }
 
 /* ---- a machine on which work fails ---- */

@@ -119,6 +119,16 @@ static void an_agent_with_gpus_is_kept_for_frameworks_that_want_them(void **unus
     assert_int_equal(first_offered(), wants);
 }
 
+/* UPDATE_FRAMEWORK */
+static void roles_update(const struct framework *f, char **roles, size_t count) {
+    const struct made made = make_subscribe_roles(f->id, roles, count);
+    Conclave__Log__Command *command = conclave__log__command__unpack(NULL, made.len, made.data);
+    command->framework_subscribe->has_updates = true;
+    command->framework_subscribe->updates = f->subscribed;
+    assert_int_equal(world_apply(&rig.w, make_packed(command)), OUTCOME_OK);
+    conclave__log__command__free_unpacked(command, NULL);
+}
+
 static void a_filter_or_a_suppress_hides_one_role_and_offers_follow_a_role_that_moves(void **unused) {
     char *roles[] = {"a", "b", "c"};
     (void)unused;
@@ -135,9 +145,9 @@ static void a_filter_or_a_suppress_hides_one_role_and_offers_follow_a_role_that_
     (void)world_apply(&rig.w, make_suppress(f->number, "c", false));
     rig_tick(&rig);
     assert_int_equal(offer_held(&rig, f->number)->role, 2);
-    (void)world_apply(&rig.w, make_subscribe_roles(f->id, roles + 1, 2));
+    roles_update(f, roles + 1, 2);
     assert_int_equal(offer_held(&rig, f->number)->role, 1);
-    (void)world_apply(&rig.w, make_subscribe_roles(f->id, roles + 1, 1));
+    roles_update(f, roles + 1, 1);
     assert_true(first_offered() == 0 && rig.rescinded == 1);
 }
 

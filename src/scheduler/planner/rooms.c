@@ -7,7 +7,6 @@
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/state/drain.h"
-#include "wire/resources_use.h"
 
 /* The version that the service returns to if its update fails, or is returning to; NULL: none. */
 static const struct version *way_back(const struct state *state, const struct service *service) {
@@ -16,14 +15,6 @@ static const struct version *way_back(const struct state *state, const struct se
 
 static bool could_run(const struct version *version, const struct agent *agent) {
     return version && !resources_need_short(&version->policy.need, &agent->total) && !placement_unmet(version, agent);
-}
-
-static void need_raise(struct resources_need *room, const struct resources_need *need) {
-    if (resources_empty(&room->amounts))
-        resources_copy(&room->amounts, &need->amounts);
-    else
-        resources_raise(&room->amounts, &need->amounts);
-    if (room->ports < need->ports) room->ports = need->ports;
 }
 
 /* Outside an update a slot keeps no more than it had, and nothing from before its service was last changed. */
@@ -44,8 +35,8 @@ static void between_copies(const struct planner *p, const struct slot *slot, con
     const struct version *version = state_version(state, slot->version);
     const struct version *back = way_back(state, state_service(state, slot->service));
     if (!slot->replace_ms && !had_room(p, slot, &version->policy.need.amounts)) return;
-    if (could_run(version, agent)) need_raise(ret, &version->policy.need);
-    if (back != version && could_run(back, agent)) need_raise(ret, &back->policy.need);
+    if (could_run(version, agent)) resources_need_raise(ret, &version->policy.need);
+    if (back != version && could_run(back, agent)) resources_need_raise(ret, &back->policy.need);
 }
 
 /* Computes what a rollback would need beyond the place of the slot's copy. True: that copy is on the agent. */
@@ -57,7 +48,7 @@ static bool beside_copy(const struct state *state, const struct slot *slot, cons
     if (!back || resources_contains(&version->policy.need.amounts, &back->policy.need.amounts) ||
         !could_run(back, agent))
         return here;
-    need_raise(ret, &back->policy.need);
+    resources_need_raise(ret, &back->policy.need);
     if (here) resources_remain(&ret->amounts, &version->policy.need.amounts);
     return here;
 }

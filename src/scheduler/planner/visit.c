@@ -9,6 +9,7 @@
 #include "scheduler/state/shutdown.h"
 
 #define VISIT_SLOTS    1000
+#define WAITING_SLOTS  1000 /* of one service, while the cluster has few slots; else those of one step */
 #define WORK_DUE       10
 #define PROBED_MAX     8     /* machines that one call of all_machines_away looks at */
 #define ZONE_LOOK_MS   60000 /* due times are recomputed at this interval, because tzdata may have changed */
@@ -26,7 +27,7 @@ struct visit {
     bool polls;         /* the slot that is looked at has to be looked at again soon */
     uint64_t probed;    /* the version for which has_nowhere_to_go has asked the pool, and its answer */
     bool has_place;
-    struct bits stepping; /* slots that are looked at again when the steps are applied */
+    struct bits stepping;       /* slots that are looked at again when the steps are applied */
     Conclave__Log__Step *steps; /* room for SERVICE_STEP_SLOTS */
 };
 
@@ -288,12 +289,13 @@ static uint64_t job_plan(struct visit *v) {
     return next_ms;
 }
 
-/* Copies that have no room are a number, so a service gets more slots only when most of its slots have a copy. But a
+/* Copies that have no room are a number, so a service gets more slots only while few of its slots wait. But a
  * later slot may have a volume of its own to return to, and below level 2 an update ends only with all slots. */
 static bool should_grow(const struct visit *v) {
     const struct service_note *note = v->note;
     if (v->planner->now.agents_return || note->walking || note->changed.count >= SERVICE_STEP_SLOTS) return false;
-    return wants_plain(note) < SERVICE_STEP_SLOTS || state_version(v->state, v->service->version)->policy.writes ||
+    uint64_t most = state_slot_count(v->state) < STATE_SLOTS_MAX / 10 ? WAITING_SLOTS : SERVICE_STEP_SLOTS;
+    return wants_plain(note) < most || state_version(v->state, v->service->version)->policy.writes ||
            service_rolled_out(v->state, v->service);
 }
 

@@ -169,7 +169,7 @@ void subscriber_follow(struct pool *pool, uint32_t framework) {
     struct subscriber *s = subscriber_get(pool, framework);
     struct bidder *roles[STATE_ROLES_MAX];
     if (!s) return;
-    if (!f || f->status == FRAMEWORK_REMOVED) {
+    if (!f || f->status == FRAMEWORK_REMOVED || f->subscribed != s->subscribed) { /* or a new stream takes over */
         pool_unsubscribed(pool, framework);
         return;
     }
@@ -194,7 +194,8 @@ void subscriber_follow(struct pool *pool, uint32_t framework) {
 void pool_subscribed(struct pool *pool, uint32_t framework) {
     if (!subscriber_get(pool, framework)) {
         struct subscriber *made = pool_alloc(sizeof *made);
-        *made = (struct subscriber){.number = framework, .ready = true};
+        *made = (struct subscriber){
+            .number = framework, .subscribed = state_framework(pool->view.state, framework)->subscribed, .ready = true};
         *(struct subscriber **)slab_put(&pool->subscribers, framework) = made;
     }
     subscriber_follow(pool, framework);

@@ -215,14 +215,11 @@ void pool_agent_read(const struct pool *pool, uint32_t agent, struct pool_agent 
 void pool_room_keep(struct pool *pool, uint64_t number, uint64_t service, uint32_t agent,
                     const struct resources_need *need) {
     struct room *room = slab_get(&pool->rooms, number);
-    if (room && room->machine->number == agent && room->need.ports == need->ports &&
-        resources_equal(&room->need.amounts, &need->amounts))
-        return;
+    if (room && room->machine->number == agent && resources_need_equal(&room->need, need)) return;
     pool_room_end(pool, number);
     room = slab_put(&pool->rooms, number);
-    *room = (struct room){
-        .number = number, .service = service, .machine = machine_make(pool, agent), .need.ports = need->ports};
-    resources_copy(&room->need.amounts, &need->amounts);
+    *room = (struct room){.number = number, .service = service, .machine = machine_make(pool, agent)};
+    resources_need_raise(&room->need, need);
     queue_push(&room->machine->rooms, &room->on_machine);
     machine_wake(pool, room->machine);
 }

@@ -115,6 +115,7 @@ struct room {
 
 struct subscriber {
     uint32_t number;
+    uint64_t subscribed;            /* as in its record */
     bool ready;                     /* its stream takes offers */
     bool answers;                   /* it has answered an offer, and has let none run out since */
     bool silent;                    /* it has let one run out, and has not answered since */

@@ -47,7 +47,7 @@ static bool has_terms(const void *ctx, const void *key, uint64_t value) {
     const struct shape *shape = shape_at(value);
     (void)ctx;
     return shape->leaf->node.framework == terms->framework && shape->constraints == terms->constraints &&
-           shape->need.ports == terms->need->ports && resources_equal(&shape->need.amounts, &terms->need->amounts);
+           resources_need_equal(&shape->need, terms->need);
 }
 
 struct shape *shape_use(struct pool *pool, const struct demand_terms *terms) {
@@ -60,9 +60,8 @@ struct shape *shape_use(struct pool *pool, const struct demand_terms *terms) {
         *shape = (struct shape){.leaf = services_use(pool, terms->framework),
                                 .hash = hash,
                                 .constraints = terms->constraints,
-                                .need.ports = terms->need->ports,
                                 .size = size};
-        resources_copy(&shape->need.amounts, &terms->need->amounts);
+        resources_need_raise(&shape->need, terms->need);
         queue_init(&shape->demands);
         queue_init(&shape->in_turn);
         queue_init(&shape->in_constrained);
