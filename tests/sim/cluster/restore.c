@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "kept.h"
+#include "scheduler/planner/planner.h"
 
 #define BACKUP_BYTES_MAX (64u << 20)
 
@@ -46,6 +47,8 @@ void restore_apply(struct host *h, struct position at, const uint8_t *command, s
     CHECK(state_loader_end(loader, NULL) == 0);
     state_loader_swap(loader, h->state);
     state_begin_incarnation(h->state, state_incarnation(h->state) + 1, at.index - 1);
+    pool_state_replaced(h->pool); /* a real master would have been restarted */
+    planner_state_replaced(h->planner);
     if (!first) return;
     kept->restore_due = false;
     h->c->struck[STRIKE_RESTORE] = true;
