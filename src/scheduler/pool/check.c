@@ -47,8 +47,10 @@ static const char *free_fault(const struct pool *pool, const struct machine *m) 
         return "its total";
     if (m->takes) machine_available(pool, m, NULL, false, &free_now);
     if (m->takes) machine_available(pool, m, NULL, true, &spare);
+    bool anything = !resources_empty(&spare) || !resources_empty(&free_now);
+    resources_raise(&spare, &free_now);
     bool same = resources_equal(&free_now, &m->free) && sizes_equal(resources_size(&spare), m->spare);
-    uint32_t bucket = resources_empty(&spare) ? 0 : bucket_of(&m->spare);
+    uint32_t bucket = anything ? bucket_of(&m->spare) : 0;
     resources_done(&free_now);
     resources_done(&spare);
     if (!same) return "what is free";

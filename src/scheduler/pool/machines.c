@@ -125,8 +125,9 @@ void machine_refresh(struct pool *pool, struct machine *m) {
     if (takes && has_offers(m)) {
         struct resources spare = {0};
         machine_available(pool, m, NULL, true, &spare);
-        m->spare = resources_size(&spare);
         anything = !resources_empty(&spare);
+        resources_raise(&spare, &m->free); /* homes_keep_room keeps nothing of what an offer has made too small */
+        m->spare = resources_size(&spare);
         resources_done(&spare);
     }
     bool open = resources_worth_offering(&m->free);
