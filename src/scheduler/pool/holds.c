@@ -10,6 +10,7 @@
 #include "scheduler/state/services.h"
 
 #define HELD_PART      50    /* at most one agent in so many is held, but at least one */
+#define CHOOSY_MS      30000 /* of waiting, in which it counts only on a framework whose task has just ended */
 #define LAPSE_LEAST_MS 30000 /* without progress; as long as the wish has waited, within these bounds */
 #define LAPSE_MOST_MS  3600000
 
@@ -53,16 +54,24 @@ bool hold_is_due(const struct pool *pool, const struct wish *wish, const struct 
            (pool->held == 0 || pool->held < pool->linked.count / HELD_PART);
 }
 
-/* Whether the wish would fit if all tasks ended but the copies of services, which do not end by themselves. */
+/* Copies of services do not end by themselves. Of other tasks, those of some frameworks may not either. */
+static bool may_end(const struct pool *pool, const struct wish *wish, const struct machine *m,
+                    const struct task *task) {
+    const struct slot *slot = task->in_slot ? state_slot_of_task(pool->view.state, task->number) : NULL;
+    if (!task->holds || task->kill_wanted) return true;
+    if (slot) return state_service(pool->view.state, slot->service)->job;
+    return task->framework == m->freed_by || pool->now_ms >= wish->since_ms + CHOOSY_MS;
+}
+
+/* Whether the wish would fit if all tasks ended that may. */
 static bool will_fit(struct pool *pool, const struct wish *wish, const struct machine *m) {
-    const struct state *state = pool->view.state;
     const struct agent *agent = machine_agent(pool, m);
     struct resources rest = {0};
     resources_copy(&rest, &agent->total);
     for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
-        const struct slot *slot = task->holds && task->in_slot ? state_slot_of_task(state, task->number) : NULL;
-        pool->work -= slot ? WORK_REFRESH : WORK_LOOK;
-        if (!slot || task->kill_wanted || state_service(state, slot->service)->job) continue;
+        pool->work -= WORK_LOOK;
+        if (may_end(pool, wish, m, task)) continue;
+        pool->work -= WORK_REFRESH;
         struct resources taken = task_resources(task);
         resources_remain(&rest, &taken);
         resources_done(&taken);

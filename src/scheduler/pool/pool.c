@@ -80,6 +80,7 @@ static void use_follow(struct pool *pool, const struct task *task, bool launched
         machine_touch(pool, m);
     } else {
         m->freed = true;
+        m->freed_by = task->framework;
         machine_wake(pool, m);
     }
 }

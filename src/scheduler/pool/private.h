@@ -86,6 +86,7 @@ struct machine {
     struct queue claimants; /* struct demand.on_machine */
     uint32_t claims;        /* demands that point to it, waiting or not */
     uint32_t reservations;  /* among the loans */
+    uint32_t freed_by;      /* the framework of the last task that has ended here */
     bool freed;             /* a task has ended here since it was last served */
     bool sated_asked;       /* since then */
     bool owed;              /* its last offer got no answer, so the next goes to somebody who answers */
