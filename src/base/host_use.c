@@ -10,9 +10,9 @@
 
 enum { COLUMN_IDLE = 3, COLUMN_IOWAIT = 4, COLUMNS = 8 }; /* of /proc/stat; later ones repeat parts of these */
 
-static uint64_t megabytes(const char *meminfo, const char *key) {
+static uint64_t megabytes(const char *meminfo, const char *key, uint64_t absent) {
     const char *at = strstr(meminfo, key);
-    return at ? strtoull(at + strlen(key), NULL, 10) / 1024 : 0;
+    return at ? strtoull(at + strlen(key), NULL, 10) / 1024 : absent;
 }
 
 bool host_use_read(struct host_meter *meter, const char *stat, const char *meminfo, uint64_t processors,
@@ -28,7 +28,7 @@ bool host_use_read(struct host_meter *meter, const char *stat, const char *memin
         meter->all += ticks;
         if (i != COLUMN_IDLE && i != COLUMN_IOWAIT) meter->busy += ticks;
     }
-    uint64_t total = megabytes(meminfo, "MemTotal:"), available = megabytes(meminfo, "MemAvailable:");
+    uint64_t total = megabytes(meminfo, "MemTotal:", 0), available = megabytes(meminfo, "MemAvailable:", UINT64_MAX);
     if (!before.all || meter->all <= before.all || meter->busy < before.busy || !total || available > total)
         return false;
     uint64_t all = meter->all - before.all, busy = meter->busy - before.busy;

@@ -225,6 +225,23 @@ def an_agent_with_few_files_is_full_before_starts_fail(w: World) -> None:
     check([code for code in w.alarms() if code.startswith("AGENT_")] == ["AGENT_TASKS_MAX"], f"{w.alarms()}")
 
 
+def an_agent_whose_host_is_short_of_memory_is_not_offered(w: World) -> None:
+    """The agent alone sees a /proc/meminfo that the test writes."""
+    meminfo = WHERE / "meminfo"
+    meminfo.write_text("MemTotal: 16777216 kB\nMemAvailable: 102400 kB\n")
+    w.agent.kill()
+    w.agent.reap()
+    w.agent.arguments[:0] = ["unshare", "--mount", "sh", "-ec", 'mount --bind "$0" /proc/meminfo; exec "$@"', str(meminfo)]
+    w.agent.start()
+    alarm = wait_until("the alarm", 30, lambda: w.alarms().get("AGENT_MEMORY_SHORT"))
+    check("agent a2 gets no offers: 100 of its host's 16384 MB" in alarm["text"], f"{alarm}")
+    w.worker.catch_up()
+    check(not w.worker.offered("a2"), f"it is on offer: {w.worker.offers}")
+    meminfo.write_text("MemTotal: 16777216 kB\nMemAvailable: 8388608 kB\n")
+    w.worker.until("it is offered again", lambda: w.worker.offered("a2"))
+    check("AGENT_MEMORY_SHORT" not in w.alarms(), "the alarm outlives its cause")
+
+
 def main() -> int:
     need_root("agent_room", "a tmpfs")
     WHERE.mkdir(parents=True)
@@ -233,7 +250,8 @@ def main() -> int:
     try:
         claims = [output_keeps_its_newest_part, a_task_over_its_disk_is_killed_with_both_figures, old_sandboxes_go_when_room_is_short,
                   what_cannot_be_removed_is_named_and_tried_again, a_full_agent_is_told_of, a_full_agent_among_good_ones_swallows_no_jobs, with_room_again_it_gets_work,
-                  an_agent_at_tasks_max_swallows_no_jobs, an_agent_with_few_files_is_full_before_starts_fail]
+                  an_agent_at_tasks_max_swallows_no_jobs, an_agent_with_few_files_is_full_before_starts_fail,
+                  an_agent_whose_host_is_short_of_memory_is_not_offered]
         status = run([(claim.__name__, lambda claim=claim: claim(world)) for claim in claims])
         if status:
             print(world.cluster.tails(40))

@@ -48,6 +48,24 @@ static void a_small_disk_is_not_full_from_the_beginning(void **state) {
     assert_true(room_judge(&r, &f));
 }
 
+static void short_memory_ends_at_twice_what_it_began_at(void **state) {
+    (void)state;
+    struct room r = {0};
+    struct room_facts f = facts();
+    f.memory_mb = 64000, f.memory_free_mb = 256;
+    assert_false(room_judge(&r, &f));
+    f.memory_free_mb = 255;
+    assert_true(room_judge(&r, &f) && room_full(&r));
+    f.memory_free_mb = 511;
+    assert_false(room_judge(&r, &f));
+    f.memory_free_mb = 512;
+    assert_true(room_judge(&r, &f) && !room_full(&r));
+    f.memory_mb = 500, f.memory_free_mb = 25; /* a small host is not short from the beginning */
+    assert_false(room_judge(&r, &f));
+    f.memory_free_mb = 24;
+    assert_true(room_judge(&r, &f) && room_full(&r));
+}
+
 static void tasks_max_leaves_room_for_launches_under_way(void **state) {
     (void)state;
     struct room r = {0};
@@ -122,6 +140,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_full_disk_ends_at_twice_the_room_that_it_began_at),
         cmocka_unit_test(a_small_disk_is_not_full_from_the_beginning),
+        cmocka_unit_test(short_memory_ends_at_twice_what_it_began_at),
         cmocka_unit_test(tasks_max_leaves_room_for_launches_under_way),
         cmocka_unit_test(starts_that_fail_are_held_off_ever_longer),
         cmocka_unit_test(what_cannot_be_made_is_lacking),

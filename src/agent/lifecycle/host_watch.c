@@ -13,6 +13,7 @@
 #include "agent/task/supervisor.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/host_use.h"
 #include "base/log.h"
 
 #define DISK_FAST_SECONDS 60 /* a disk that will be full within these is measured without pauses */
@@ -22,6 +23,7 @@ struct host_watch {
     struct host_watch_options options;
     struct room room;
     struct room_facts facts;
+    struct host_meter meter;
     char kill_stays[ROOM_TEXT_MAX]; /* the facts point to it */
 };
 
@@ -66,6 +68,13 @@ static void disk_read(struct host_watch *h) {
     f->disk_free = (uint64_t)disk.f_bavail * disk.f_frsize;
     f->inodes_total = disk.f_files;
     f->inodes_free = disk.f_favail;
+}
+
+static void memory_read(struct host_watch *h) {
+    struct host_use use;
+    if (!host_use_measure(&h->meter, &use)) return;
+    h->facts.memory_mb = use.mem_mb;
+    h->facts.memory_free_mb = use.mem_mb - use.mem_used_mb;
 }
 
 static int text_order(const void *a, const void *b) {
@@ -140,6 +149,7 @@ void host_watch_removed(struct host_watch *h, const char *stays) {
 bool host_watch_tick(struct host_watch *h) {
     uint64_t before = h->facts.disk_free;
     disk_read(h);
+    memory_read(h);
     h->facts.process_errno = process_try();
     h->facts.descriptor_errno = descriptors_try(h->options.store->work_fd);
     h->facts.now_ms = clock_mono_ms();

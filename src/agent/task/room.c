@@ -13,6 +13,8 @@ static const struct {
     [ROOM_SHUTDOWN] = {"AGENT_HOST_SHUTS_DOWN", "nothing; but if the host stays on, restart its agent"},
     [ROOM_HALT] = {"AGENT_STOPS_TASKS", "nothing; it takes tasks again when the last one has ended"},
     [ROOM_DISK] = {"AGENT_DISK_FULL", "free space on the file system of its --work-dir"},
+    [ROOM_MEMORY] = {"AGENT_MEMORY_SHORT",
+                     "end what uses memory on that host, or have its services reserve what they use"},
     [ROOM_TASKS] = {"AGENT_TASKS_MAX",
                     "end tasks, let frameworks acknowledge updates, or raise the limit that is named"},
     [ROOM_PROCESSES] = {"AGENT_NO_PROCESSES", "end processes on that host, or raise its limit of processes (pids.max, "
@@ -68,6 +70,13 @@ static bool disk_judge(struct room *r, const struct room_facts *f) {
                f->disk_free >> 20, f->disk_total >> 20);
 }
 
+/* Reservations do not tell this: other programs use the host too, and a task may use more than it has reserved. */
+static bool memory_judge(struct room *r, const struct room_facts *f) {
+    uint64_t wanted_mb = least(ROOM_MEMORY_MB, f->memory_mb / 20) * (r->lacks[ROOM_MEMORY] ? 2 : 1);
+    return set(r, ROOM_MEMORY, f->memory_free_mb < wanted_mb,
+               "%" PRIu64 " of its host's %" PRIu64 " MB of memory are available", f->memory_free_mb, f->memory_mb);
+}
+
 static bool tasks_full(const struct room *r, const struct room_facts *f) {
     /* A twentieth is for launches that are under way already; a tenth must be free before it goes on. */
     size_t spare = f->tasks_max / (r->lacks[ROOM_TASKS] ? 10 : 20);
@@ -101,6 +110,7 @@ bool room_judge(struct room *r, const struct room_facts *f) {
     changed |= set(r, ROOM_SHUTDOWN, halt_ends_host(f->halt), "its host shuts down%s",
                    f->halt == HALT_REBOOT ? " for a reboot" : "");
     changed |= set(r, ROOM_HALT, f->halt == HALT_TASKS, "somebody on its host stops all tasks");
+    changed |= memory_judge(r, f);
     changed |= tasks_judge(r, f);
     changed |=
         set(r, ROOM_PROCESSES, f->process_errno != 0, "it cannot make a process: %s", strerror(f->process_errno));

@@ -15,6 +15,7 @@
 #define ROOM_DISK_FULL   (64ull << 20) /* free bytes below which nothing is offered; a twentieth if that is less */
 #define ROOM_DISK_SHORT  (1ull << 30)  /* below which old sandboxes go; a tenth if that is less */
 #define ROOM_INODES_FULL 1000          /* a twentieth if that is less */
+#define ROOM_MEMORY_MB   256           /* available, below which nothing is offered; a twentieth if that is less */
 #define ROOM_HOLD_MIN_MS 5000          /* without starts after one that failed; doubles each time */
 #define ROOM_HOLD_MAX_MS 300000
 #define ROOM_TEXT_MAX    256
@@ -25,6 +26,7 @@ enum room_lack {
     ROOM_SHUTDOWN,    /* the host shuts down */
     ROOM_HALT,        /* all tasks are being stopped for another reason */
     ROOM_DISK,        /* free space or inodes of the work directory's file system */
+    ROOM_MEMORY,      /* the host's real memory, whoever uses it */
     ROOM_TASKS,       /* The agent holds at least 95% of --tasks-max. */
     ROOM_PROCESSES,   /* no further process can be made */
     ROOM_DESCRIPTORS, /* no further file can be opened */
@@ -40,6 +42,7 @@ struct room_facts {
     uint64_t now_ms;
     enum halt halt;
     uint64_t disk_total, disk_free, inodes_total, inodes_free; /* a total of 0: not known */
+    uint64_t memory_mb, memory_free_mb;                        /* likewise */
     size_t tasks, tasks_max;
     bool few_files;     /* engine.h */
     const char *holder; /* the framework with most ended tasks that it has not acknowledged; NULL: none */
