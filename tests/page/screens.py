@@ -288,7 +288,7 @@ class Screens:
             harmless("task?id=" + urllib.parse.quote(task), f"{shown} \\x1b[2J", "more characters)", "the end", f"{shown}0 B")
             harmless("history?type=task", task)
             for screen in ("frameworks", "tasks?live=1"):
-                harmless(screen, shown)
+                harmless(screen, shown, *(("Roles", "Offered") if screen == "frameworks" else ()))
                 self._accessible()
             self.tab.click(task, "link")
             self.tab.sees("the end", ".log")
