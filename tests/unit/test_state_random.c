@@ -166,6 +166,17 @@ static void a_snapshot_in_slices_is_the_state_when_it_began(void **unused) {
     world_close(&w);
 }
 
+/* Chance seldom gives up an agent that has a live task. Returns such an agent if that has not happened yet, or 0. */
+static uint32_t agent_to_give_up(const struct state *state) {
+    struct state_counts counts;
+    state_counts(state, &counts);
+    if (counts.tasks_ever[TASK_GONE_BY_OPERATOR] > 0) return 0;
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));)
+        for (const struct task *task = agent_task_first(a); task; task = agent_task_after(a, task))
+            if (task->holds) return a->number;
+    return 0;
+}
+
 static void a_random_history_keeps_every_invariant_and_replicas_agree(void **unused) {
     (void)unused;
     uint64_t seed = number_of("STATE_RANDOM_SEED", 20261123), steps = number_of("STATE_RANDOM_STEPS", 200000);
@@ -178,7 +189,8 @@ static void a_random_history_keeps_every_invariant_and_replicas_agree(void **unu
     world_open(&w);
     world_open(&follower);
     for (uint64_t step = 0; step < steps; step++) {
-        struct made command = service_random(&draw, w.state);
+        uint32_t doomed = step > steps / 2 && step % 1000 == 0 ? agent_to_give_up(w.state) : 0;
+        struct made command = doomed ? make_gone(doomed) : service_random(&draw, w.state);
         w.checked = step < 40000 || step % 100 == 0;
         assert_int_equal(world_try(&w, command), 0);
         coverage_note(&coverage, &w);
