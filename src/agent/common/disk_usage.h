@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What a sandbox takes of the disk. The walk counts allocated blocks, so holes in sparse files are free. A file's
  * blocks are divided among its hard links, so it counts once. Other file systems and what links point at do not count.
+ * Nor does the room that XFS sets aside behind the end of a growing file, unless the file's owner has asked for room.
  *
  * A walk can rest between any two entries, so that one over a million files keeps nobody waiting. It goes to any depth
  * with two descriptors and bounded memory, and finds its way back by "..". If the task moves the directory that the
