@@ -71,13 +71,13 @@ int spec_container_check(const Conclave__Services__Spec *spec, struct err *err) 
     int rc = container_request_read(NULL, &r, err);
     if (spec->image) rc = judge("image", spec->image, image_name_fault(spec->image), err);
     if (rc == 0 && spec_user_of_image(spec))
-        rc = judge("user", spec->user, docker_parameter_read(&r, "user", spec->user), err);
+        rc = judge("user", spec->user, docker_parameter_read_stored(&r, "user", spec->user), err);
     if (rc == 0 && spec->network_mode && !container_name_valid(spec->network_mode, "._-", 128))
         rc = judge("network_mode", spec->network_mode, "must be host, bridge, none or the name of a CNI network", err);
     for (size_t i = 0; rc == 0 && i < spec->n_volumes; i++)
-        rc = judge("volumes", spec->volumes[i], docker_parameter_read(&r, "volume", spec->volumes[i]), err);
+        rc = judge("volumes", spec->volumes[i], docker_parameter_read_stored(&r, "volume", spec->volumes[i]), err);
     for (size_t i = 0; rc == 0 && i < spec->n_tmpfs; i++)
-        rc = judge("tmpfs", spec->tmpfs[i], docker_parameter_read(&r, "tmpfs", spec->tmpfs[i]), err);
+        rc = judge("tmpfs", spec->tmpfs[i], docker_parameter_read_stored(&r, "tmpfs", spec->tmpfs[i]), err);
     for (size_t i = 0; rc == 0 && i < spec->n_port_names; i++)
         rc = judge(RESOURCES_PORTS_KEY, spec->port_names[i], port_fault(spec, i), err);
     return rc;

@@ -13,6 +13,7 @@
 #define CAPABILITIES_DEFAULT                                                                                           \
     (BIT(CHOWN) | BIT(DAC_OVERRIDE) | BIT(FOWNER) | BIT(FSETID) | BIT(KILL) | BIT(SETGID) | BIT(SETUID) |              \
      BIT(SETPCAP) | BIT(NET_BIND_SERVICE) | BIT(SYS_CHROOT) | BIT(AUDIT_WRITE) | BIT(SETFCAP))
+#define CPU_PERIOD_US        100000 /* Docker's default */
 #define DOCKER_NETWORK(name) MESOS__V1__CONTAINER_INFO__DOCKER_INFO__NETWORK__##name
 
 /* Turns a fault into an error that names the field. Returns 0 if there is no fault. */
@@ -29,18 +30,6 @@ const char *container_image(const Mesos__V1__ContainerInfo *info) {
     return info->docker ? info->docker->image : NULL;
 }
 
-static const char *port_add(struct container_request *r, uint32_t host, uint32_t inside, const char *protocol) {
-    bool udp = protocol && !strcasecmp(protocol, "udp");
-    if (!udp && protocol && *protocol && strcasecmp(protocol, "tcp") != 0) return "needs the protocol tcp or udp";
-    if (!host || !inside || host > UINT16_MAX || inside > UINT16_MAX) return "needs ports from 1 to 65535";
-    for (size_t i = 0; i < r->port_n; i++)
-        if (r->mappings[i].host == host && r->mappings[i].udp == udp)
-            return r->mappings[i].inside == inside ? NULL : "maps one host port to two ports";
-    if (r->port_n == CONTAINER_LIST_MAX) return "has more than 128 ports";
-    r->mappings[r->port_n++] = (struct container_port){(uint16_t)host, (uint16_t)inside, udp};
-    return NULL;
-}
-
 static const char *driver_fault(const char *driver) {
     return driver && *driver && strcmp(driver, "local") != 0 ? "needs the volume driver 'local', which is the only one"
                                                              : NULL;
@@ -54,11 +43,16 @@ static int docker_read(const Mesos__V1__ContainerInfo__DockerInfo *d, struct con
     if (d->network == DOCKER_NETWORK(NONE)) r->network = NETWORK_NONE;
     for (size_t i = 0; rc == 0 && i < d->n_port_mappings; i++) {
         const Mesos__V1__ContainerInfo__DockerInfo__PortMapping *m = d->port_mappings[i];
-        rc = judge("docker.port_mappings", NULL, port_add(r, m->host_port, m->container_port, m->protocol), err);
+        rc = judge("docker.port_mappings", NULL, container_port_add(r, m->host_port, m->container_port, m->protocol),
+                   err);
     }
     for (size_t i = 0; rc == 0 && i < d->n_parameters; i++) {
         const Mesos__V1__Parameter *p = d->parameters[i];
         rc = judge("docker.parameters", p->key, docker_parameter_read(r, p->key, p->value), err);
+    }
+    if (r->cpu_quota_us && !r->cpu_milli) {
+        uint64_t period_us = r->cpu_period_us ? r->cpu_period_us : CPU_PERIOD_US;
+        r->cpu_milli = (r->cpu_quota_us * 1000 + period_us - 1) / period_us;
     }
     if (rc == 0 && d->network == DOCKER_NETWORK(USER) && !r->network)
         rc = judge("docker.network", NULL, "is USER, so 'network_infos' must name a network", err);
@@ -83,7 +77,7 @@ static const char *network_read(const Mesos__V1__NetworkInfo *n, struct containe
     }
     for (size_t i = 0; !fault && i < n->n_port_mappings; i++) {
         const Mesos__V1__NetworkInfo__PortMapping *m = n->port_mappings[i];
-        fault = port_add(r, m->host_port, m->container_port, m->protocol);
+        fault = container_port_add(r, m->host_port, m->container_port, m->protocol);
     }
     return fault;
 }
@@ -94,6 +88,8 @@ static int network_check(struct container_request *r, struct err *err) {
         return judge("network_infos.name", r->network, "must consist of letters, digits and ._-", err);
     if (r->port_n && (!r->network || !strcmp(r->network, NETWORK_NONE)))
         return err_set(err, ERR_INVALID, "Task's 'port_mappings' need the network BRIDGE or a named network");
+    if (r->network_sysctl && !r->network)
+        return judge("docker.parameters", "sysctl", "of net.* needs a network of the task's own, such as BRIDGE", err);
     if (r->hostname && !container_name_valid(r->hostname, "._-", 64))
         return judge("hostname", r->hostname, "must consist of at most 64 letters, digits and ._-", err);
     return 0;
@@ -200,8 +196,9 @@ const char *container_needs_host(const struct container_request *r) {
     return NULL;
 }
 
-/* An image's own /etc/passwd can give any name the number 0. A capability such as SETUID leads there too. */
+/* An image's own /etc/passwd can give any name the number 0. A capability such as SETUID leads there too, and
+ * so does a group such as disk. */
 bool container_counts_as_root(const struct container_request *r, const Mesos__V1__CommandInfo *command) {
     bool named = command && command->user && *command->user;
-    return r->granted || r->privileged || (r->image && (r->user || !named));
+    return r->granted || r->privileged || (r->image && (r->user || r->groups.n || !named));
 }

@@ -26,9 +26,11 @@ struct container_volume {
     const char *source; /* a path or a name; NULL for a tmpfs */
     const char *target; /* absolute, or relative to the sandbox */
     bool read_only;
-    bool no_exec;   /* of a tmpfs */
-    uint64_t bytes; /* of a tmpfs; 0: only the task's memory limits it */
-    bool of_parent; /* a VOLUME_SANDBOX that lies in the default executor's sandbox */
+    bool no_exec;                 /* of a tmpfs */
+    uint64_t bytes;               /* of a tmpfs; 0: only the task's memory limits it */
+    const char *mode, *uid, *gid; /* of a tmpfs, as mount(8) takes them; NULL: the default */
+    bool no_copy;                 /* a new VOLUME_NAMED is not filled from the image */
+    bool of_parent;               /* a VOLUME_SANDBOX that lies in the default executor's sandbox */
 };
 
 struct container_port {
@@ -50,16 +52,21 @@ struct container_texts {
 struct container_request {
     const char *image;
     bool docker; /* the command follows the rules of `docker run` */
-    bool force_pull, privileged, read_only, unconfined;
+    bool force_pull, privileged, read_only, unconfined, no_new_privs;
     const char *network; /* NULL: the host's */
     const char *hostname, *user, *working_dir, *entrypoint;
-    bool capabilities_set;                              /* a plain command keeps all capabilities otherwise */
-    uint64_t bounding;                                  /* one bit for each capability that any process can have */
-    uint64_t granted;                                   /* those that a user other than root has too */
-    uint64_t added, dropped;                            /* by parameters; `bounding` includes their effect */
+    bool capabilities_set;                /* a plain command keeps all capabilities otherwise */
+    uint64_t bounding;                    /* one bit for each capability that any process can have */
+    uint64_t granted;                     /* those that a user other than root has too */
+    uint64_t added, dropped;              /* by parameters; `bounding` includes their effect */
+    uint64_t mem_bytes, cpu_milli;        /* limits by parameters; 0: none */
+    uint64_t cpu_quota_us, cpu_period_us; /* `cpu_milli` includes their effect */
+    int stop_signal;                      /* 0: the image's */
+    const char *domainname;
+    bool network_sysctl;                                /* one of `sysctls` is of the network */
     uint64_t shm_bytes, pids;                           /* 0: the default */
     struct container_rlimit rlimits[CONTAINER_RLIMITS]; /* indexed by RLIMIT_* */
-    struct container_texts env, hosts, dns, dns_search;
+    struct container_texts env, hosts, dns, dns_search, dns_options, groups, sysctls;
     size_t volume_n, port_n, text_len;
     struct container_volume volumes[CONTAINER_LIST_MAX];
     struct container_port mappings[CONTAINER_LIST_MAX];

@@ -1,9 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "wire/container_values.h"
 
+#include <signal.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/resource.h>
+
+#include "base/number.h"
+
+#define REALTIME_FIRST 34 /* as in Docker and glibc, whatever the C library of the image says */
+#define REALTIME_LAST  64
 
 #define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
@@ -33,6 +39,46 @@ const char *image_name_fault(const char *image) {
     return "must be [REGISTRY/]NAME[:TAG], oci:DIR:TAG, oci-archive:FILE or docker-archive:FILE";
 }
 
+bool image_name_moves(const char *image) {
+    return image_disk_path(image) || !strchr(image, '@');
+}
+
+bool image_digest_valid(const char *digest) {
+    const size_t prefix = strlen(IMAGE_DIGEST_PREFIX);
+    return strlen(digest) == prefix + IMAGE_DIGEST_DIGITS && !strncmp(digest, IMAGE_DIGEST_PREFIX, prefix) &&
+           strspn(digest + prefix, "0123456789abcdef") == IMAGE_DIGEST_DIGITS;
+}
+
+/* `rest` follows RTMIN or RTMAX. */
+static int realtime_number(int base, char sign, const char *rest) {
+    uint64_t offset = 0;
+    if (*rest && (*rest != sign || !number_parse(rest + 1, strlen(rest + 1), REALTIME_LAST - REALTIME_FIRST, &offset)))
+        return 0;
+    return sign == '+' ? base + (int)offset : base - (int)offset;
+}
+
+int signal_number(const char *name) {
+#define ROW(name)                                                                                                      \
+    { #name, SIG##name }
+    static const struct {
+        const char *name;
+        int number;
+    } signals[] = {ROW(ABRT), ROW(ALRM), ROW(BUS),    ROW(CHLD),  ROW(CLD),  ROW(CONT),   ROW(FPE),
+                   ROW(HUP),  ROW(ILL),  ROW(INT),    ROW(IO),    ROW(IOT),  ROW(KILL),   ROW(PIPE),
+                   ROW(POLL), ROW(PROF), ROW(PWR),    ROW(QUIT),  ROW(SEGV), ROW(STKFLT), ROW(STOP),
+                   ROW(SYS),  ROW(TERM), ROW(TRAP),   ROW(TSTP),  ROW(TTIN), ROW(TTOU),   ROW(URG),
+                   ROW(USR1), ROW(USR2), ROW(VTALRM), ROW(WINCH), ROW(XCPU), ROW(XFSZ)};
+#undef ROW
+    uint64_t number;
+    if (number_parse(name, strlen(name), REALTIME_LAST, &number)) return (int)number;
+    if (!strncasecmp(name, "SIG", 3)) name += 3;
+    if (!strncasecmp(name, "RTMIN", 5)) return realtime_number(REALTIME_FIRST, '+', name + 5);
+    if (!strncasecmp(name, "RTMAX", 5)) return realtime_number(REALTIME_LAST, '-', name + 5);
+    for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
+        if (!strcasecmp(name, signals[i].name)) return signals[i].number;
+    return 0;
+}
+
 bool volume_name_valid(const char *name) {
     return container_name_valid(name, "._-", VOLUME_NAME_MAX);
 }
@@ -54,6 +100,18 @@ const char *container_volume_add(struct container_request *r, struct container_v
         if (!strcmp(r->volumes[i].target, volume.target)) return "has the same path in the container as another volume";
     r->volumes[r->volume_n++] = volume;
     return source_fault(&volume);
+}
+
+const char *container_port_add(struct container_request *r, uint32_t host, uint32_t inside, const char *protocol) {
+    bool udp = protocol && !strcasecmp(protocol, "udp");
+    if (!udp && protocol && *protocol && strcasecmp(protocol, "tcp") != 0) return "needs the protocol tcp or udp";
+    if (!host || !inside || host > UINT16_MAX || inside > UINT16_MAX) return "needs ports from 1 to 65535";
+    for (size_t i = 0; i < r->port_n; i++)
+        if (r->mappings[i].host == host && r->mappings[i].udp == udp)
+            return r->mappings[i].inside == inside ? NULL : "maps one host port to two ports";
+    if (r->port_n == CONTAINER_LIST_MAX) return "has more than 128 ports";
+    r->mappings[r->port_n++] = (struct container_port){(uint16_t)host, (uint16_t)inside, udp};
+    return NULL;
 }
 
 const char *container_rlimit_set(struct container_request *r, const char *name, uint64_t soft, uint64_t hard) {

@@ -4,6 +4,8 @@
 #include <math.h>
 #include <string.h>
 
+#include "wire/container_request.h"
+
 #define LIMIT_MAX 1e9 /* cpus or MB; anything above is no limit */
 
 static double requested(const Mesos__V1__TaskInfo *task, const char *name) {
@@ -14,8 +16,20 @@ static double requested(const Mesos__V1__TaskInfo *task, const char *name) {
     return sum;
 }
 
+/* A fault of the container is named where that is checked. */
+static void parameters_read(const Mesos__V1__ContainerInfo *container, struct task_limits *ret) {
+    struct container_request r;
+    if (container_request_read(container, &r, NULL) == 0) *ret = (struct task_limits){r.cpu_milli, r.mem_bytes};
+}
+
 int task_limits_read(const Mesos__V1__TaskInfo *task, struct task_limits *ret, struct err *err) {
     *ret = (struct task_limits){0};
+    if (task->container && task->container->docker && task->container->docker->n_parameters)
+        parameters_read(task->container, ret);
+    if (ret->mem_bytes && (double)ret->mem_bytes / (1 << 20) + 1 <= requested(task, "mem"))
+        return err_set(err, ERR_INVALID,
+                       "Task's 'container.docker.parameters': 'memory' must be at least the %g MB of its resources",
+                       requested(task, "mem"));
     for (size_t i = 0; i < task->n_limits; i++) {
         const char *name = task->limits[i]->key ? task->limits[i]->key : "";
         double value = task->limits[i]->value ? task->limits[i]->value->value : 0, request = requested(task, name);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "wire/docker_parameters.h"
 #include "wire/message_field.h"
 
 #define PATH_BYTES 160
@@ -201,15 +202,28 @@ static bool is_empty(const ProtobufCMessage *m, const ProtobufCFieldDescriptor *
     return f->type == PROTOBUF_C_TYPE_BYTES && ((const ProtobufCBinaryData *)field_slot(m, f))->len == 0;
 }
 
-static void warn(struct walk *w) {
-    char path[PATH_BYTES];
-    path_write(w->at, path);
+static void warn_of(struct walk *w, const char *path) {
     if (strstr(w->warning, path)) return; /* of another element */
     int n = snprintf(w->warning + w->len, w->size - w->len, "%s%s", w->len ? ", " : "The task runs without ", path);
     if (n > 0 && (size_t)n < w->size - w->len)
         w->len += (size_t)n;
     else
         w->warning[w->len] = '\0';
+}
+
+static void warn(struct walk *w) {
+    char path[PATH_BYTES];
+    path_write(w->at, path);
+    warn_of(w, path);
+}
+
+static void parameters_warn(struct walk *w, const Mesos__V1__ContainerInfo__DockerInfo *docker) {
+    for (size_t i = 0; docker && i < docker->n_parameters; i++) {
+        const Mesos__V1__Parameter *p = docker->parameters[i];
+        char name[PATH_BYTES];
+        (void)snprintf(name, sizeof name, "the parameter '%.40s'", p->key);
+        if (docker_parameter_rule(p->key, p->value) == DOCKER_WARNED) warn_of(w, name);
+    }
 }
 
 static int walk_message(struct walk *w, const struct task_field_type *type, const ProtobufCMessage *m);
@@ -273,4 +287,5 @@ void task_fields_warn(const Mesos__V1__TaskInfo *task, char *ret, size_t size) {
     struct walk w = {.warning = ret, .size = size};
     ret[0] = '\0';
     (void)walk_message(&w, &types[0], &task->base);
+    if (task->container) parameters_warn(&w, task->container->docker);
 }

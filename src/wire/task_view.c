@@ -49,6 +49,6 @@ void task_view_conceal(Mesos__V1__Task *view) {
     }
     for (size_t i = 0; container->docker && i < container->docker->n_parameters; i++) {
         Mesos__V1__Parameter *parameter = container->docker->parameters[i];
-        if (!strcmp(parameter->key, "env")) parameter->value = (char *)"(hidden)";
+        if (!strcmp(parameter->key, "env") || !strcmp(parameter->key, "log-opt")) parameter->value = (char *)"(hidden)";
     }
 }

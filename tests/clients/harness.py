@@ -13,7 +13,7 @@ cluster does not know of; the round is judged on the ledgers and on what the dri
   lost       tasks whose ACCEPT was answered 202 and that were then told another end than TASK_FINISHED, or none
   refused    tasks whose ACCEPT was never answered 202 and that were told LOST; none has a start
 
-Operators' tools and executors have rounds of other kinds: operator_tools.py and executor_rounds.py.
+Operators' tools, executors and frameworks have rounds of other kinds: operator_tools.py, executor_rounds.py and framework_rounds.py.
 """
 import argparse
 import collections
@@ -37,6 +37,7 @@ sys.path.append(str(HERE.parents[1] / "tools" / "dev"))
 import lanes  # noqa: E402
 from cluster import TOP, Cluster, Timeout, wait_until  # noqa: E402
 from executor_rounds import EXECUTORS, ExecutorRound  # noqa: E402
+from framework_rounds import FRAMEWORKS, FrameworkRound  # noqa: E402
 from images import Registry, own_network  # noqa: E402
 from operator_tools import INSTALLED, PYTHON, TOOLS, ZK_PORT, ToolRound  # noqa: E402
 
@@ -63,6 +64,7 @@ CLIENTS = {
     "pymesos-zk": ("0.3.15", [PYTHON, str(HERE / "pymesos" / "scheduler.py"), "--zookeeper"]),
     "avmesos": ("0.4.2", [PYTHON, str(HERE / "avmesos" / "scheduler.py")]),
 }
+ALL = CLIENTS | TOOLS | EXECUTORS | FRAMEWORKS
 
 
 class Failure(Exception):
@@ -364,7 +366,7 @@ class ImageRound(Round):
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests/clients/run", description="Clients of others through two kills of the leader.")
     parser.add_argument("--rounds", type=int, default=1, metavar="N", help="rounds of each client (1)")
-    parser.add_argument("--client", action="append", choices=sorted(CLIENTS | TOOLS | EXECUTORS), help="this client only; may be repeated")
+    parser.add_argument("--client", action="append", choices=sorted(ALL), help="this client only; may be repeated")
     parser.add_argument("--json", action="store_true", help="JSON lines alone on stdout")
     parser.add_argument("--keep", action="store_true", help="keep the directories of rounds that passed")
     parser.add_argument("--record", action="store_true", help="write what each client took to tests/costs.tsv")
@@ -386,7 +388,7 @@ def side_by_side(options: argparse.Namespace) -> int:
             elif line.startswith('{"client": ') and options.json:
                 print(line, file=sys.__stdout__, flush=True)
 
-    programs = [program_of(name) for name in dict.fromkeys(options.client or CLIENTS | TOOLS | EXECUTORS)]
+    programs = [program_of(name) for name in dict.fromkeys(options.client or ALL)]
     with contextlib.redirect_stdout(sys.stderr if options.json else sys.stdout):
         return lanes.run_area("clients", programs, LANES_PER_PROCESSOR * len(os.sched_getaffinity(0)), options.record, pass_on)
 
@@ -398,10 +400,11 @@ def main() -> int:
     talk = sys.stderr if options.json else sys.stdout
     base = TOP / "build" / "clients-run" / os.urandom(3).hex()      # process ids repeat in namespaces
     passed = failed = 0
-    for name in options.client or CLIENTS | TOOLS | EXECUTORS:
-        version, sums = (CLIENTS | TOOLS | EXECUTORS)[name][0], collections.Counter()
+    for name in options.client or ALL:
+        version, sums = ALL[name][0], collections.Counter()
         for number in range(1, options.rounds + 1):
             kind = ToolRound if name in TOOLS else ExecutorRound if name in EXECUTORS else ImageRound if name == "avmesos" else Round
+            kind = FrameworkRound if name in FRAMEWORKS else kind
             one = kind(name, base / f"{name}-{number}")
             head = f"{name} {version} round {number}"
             try:

@@ -131,7 +131,7 @@ def an_invalid_task_fails_alone(w):
         ("scheme", {"health_check": {"http": http | {"scheme": "ftp"}}}),
         ("delay_seconds", {"health_check": {"http": http, "delay_seconds": -1}}),
         ("docker", {"container": {"type": "DOCKER"}}),
-        ("docker", {"container": {"type": "DOCKER", "docker": {"image": "i", "parameters": [{"key": "name", "value": "n"}]}}}),
+        ("docker", {"container": {"type": "DOCKER", "docker": {"image": "i", "parameters": [{"key": "link", "value": "n"}]}}}),
         ("no value", {"command": {"value": "true", "environment": {"variables": [{"name": "A"}]}}}),
         ("volume", {"container": mesos | {"volumes": [{"mode": "RO", "container_path": "c", "host_path": "/tmp", "source": {
             "type": "HOST_PATH", "host_path": {"path": "/tmp"}}}]}}),

@@ -8,6 +8,8 @@ conclave_test(test_wire_protobuf SOURCES test_wire_protobuf.c wire_random.c LIBS
 conclave_test(test_wire_roundtrip SOURCES test_wire_roundtrip.c wire_random.c LIBS conclave_wire)
 conclave_test(test_wire_prometheus SOURCES test_wire_prometheus.c LIBS conclave_wire)
 conclave_test(test_wire_recordio SOURCES test_wire_recordio.c LIBS conclave_wire)
+conclave_test(test_docker_parameters SOURCES test_docker_parameters.c LIBS conclave_wire)
+target_compile_definitions(test_docker_parameters PRIVATE "CONCLAVE_PARAMETERS_MD=\"${PROJECT_SOURCE_DIR}/docs/DOCKER-PARAMETERS.md\"")
 conclave_test(test_task_fields SOURCES test_task_fields.c LIBS conclave_wire)
 target_compile_definitions(test_task_fields PRIVATE "CONCLAVE_TASKINFO_MD=\"${PROJECT_SOURCE_DIR}/docs/TASKINFO.md\"")
 conclave_test(test_health_check SOURCES test_health_check.c LIBS conclave_wire)

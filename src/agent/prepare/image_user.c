@@ -78,3 +78,15 @@ const char *image_user_home(int root_fd, uid_t uid) {
     const struct passwd *entry = passwd_find(root_fd, NULL, uid);
     return entry && entry->pw_dir && *entry->pw_dir ? text_of("%s", entry->pw_dir) : "/";
 }
+
+int image_groups_add(int root_fd, const struct container_texts *groups, struct job_user *user, struct err *err) {
+    for (size_t i = 0; i < groups->n; i++) {
+        struct job_user found = {0};
+        if (!id_parse(groups->items[i], &found.gid) && !groups_find(root_fd, groups->items[i], NULL, &found))
+            return err_set(err, ERR_NOT_FOUND, "the image has no group '%.100s'", groups->items[i]);
+        if (user->group_n == JOB_GROUPS_MAX)
+            return err_set(err, ERR_LIMIT, "its user would be in more than %d groups", JOB_GROUPS_MAX);
+        user->groups[user->group_n++] = found.gid;
+    }
+    return 0;
+}

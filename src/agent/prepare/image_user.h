@@ -9,5 +9,7 @@
 int image_user_find(int root_fd, const char *text, struct job_user *ret, struct err *err);
 /* Returns the user's home directory, or "/". */
 const char *image_user_home(int root_fd, uid_t uid);
+/* Adds further groups, each by its number or by its name in the image. */
+int image_groups_add(int root_fd, const struct container_texts *groups, struct job_user *user, struct err *err);
 
 #endif

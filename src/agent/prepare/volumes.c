@@ -31,9 +31,13 @@ int mounts_add(struct mounts *mounts, int source, const char *target, uint64_t a
     return mount_keep(mounts, fd, target, attributes, err);
 }
 
-static int tmpfs_make(uint64_t bytes) {
+static int tmpfs_make(const struct container_volume *v) {
+    const char *const options[][2] = {
+        {"size", v->bytes ? text_of("%" PRIu64, v->bytes) : NULL}, {"mode", v->mode}, {"uid", v->uid}, {"gid", v->gid}};
     int fs = sys_fsopen("tmpfs", FSOPEN_CLOEXEC);
-    if (fs < 0 || (bytes && sys_fsconfig(fs, FSCONFIG_SET_STRING, "size", text_of("%" PRIu64, bytes)) != 0)) return -1;
+    if (fs < 0) return -1;
+    for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+        if (options[i][1] && sys_fsconfig(fs, FSCONFIG_SET_STRING, options[i][0], options[i][1]) != 0) return -1;
     return sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL) == 0 ? sys_fsmount(fs, FSMOUNT_CLOEXEC, 0) : -1;
 }
 
@@ -52,7 +56,8 @@ static int volume_open(const struct job *job, const struct container_volume *v, 
     bool devices = v->kind == VOLUME_DEVICE || job->request.privileged;
     uint64_t attributes = (v->read_only ? MOUNT_ATTR_RDONLY : 0) | (v->no_exec ? MOUNT_ATTR_NOEXEC : 0) |
                           (devices ? 0 : MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID);
-    if (v->kind == VOLUME_TMPFS) return mount_keep(mounts, tmpfs_make(v->bytes), v->target, attributes, err);
+    if (v->kind == VOLUME_TMPFS) return mount_keep(mounts, tmpfs_make(v), v->target, attributes, err);
+    if (v->no_copy) image = NULL;
     int source = v->kind == VOLUME_NAMED ? named_volume_open(job, v, image, err) : source_open(job, v, err);
     return source < 0 ? source : mounts_add(mounts, source, v->target, attributes, err);
 }

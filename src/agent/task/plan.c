@@ -284,6 +284,7 @@ static void container_plan(const Mesos__V1__CommandInfo *command, const struct c
                            const struct plan_host *host, struct arena *arena, struct spec *ret) {
     ret->prepare = plan_prepares(command, r);
     ret->own_network = r->network != NULL;
+    if (!ret->stop_signal) ret->stop_signal = r->stop_signal;
     if (r->hostname)
         ret->hostname = arena_strndup(arena, r->hostname, strlen(r->hostname));
     else if (r->network)
