@@ -15,6 +15,7 @@ NOT_DURABLE = {
     "common/embedded.c": "write",                           # a file in memory
     "host/spawn.c": "write", "host/tasks_scope.c": "write", # control groups
     "lifecycle/host_watch.c": "posix_spawn",                # tries whether a process can be made, and runs no program
+    "names/watch.c": "posix_spawn",                         # the relay keeps nothing, and the next agent starts one
     "shim/output_trim.c": "pwrite ftruncate fallocate",     # the task's own output, which recovery does not read
     "common/tree.c": "renameat",                            # inside a directory that is being removed
 }

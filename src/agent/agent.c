@@ -17,6 +17,7 @@
 #include "agent/host/strays.h"
 #include "agent/lifecycle/network_release.h"
 #include "agent/link/uplink.h"
+#include "agent/names/watch.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/descriptors.h"
@@ -68,6 +69,7 @@ struct agent_process {
     struct net *net;
     struct http_server *http;
     struct uplink *uplink;
+    struct relay_watch relay;
     struct volumes *volumes;
     struct engine *engine;
     struct agent_api *api;
@@ -110,6 +112,7 @@ static void agent_stop(struct agent_process *a, int status) {
     uv_close((uv_handle_t *)&a->hup_signal, NULL);
     uv_close((uv_handle_t *)&a->upkeep_timer, NULL);
     uv_close((uv_handle_t *)&a->strays_timer, NULL);
+    relay_watch_close(&a->relay, !a->gone && engine_live(a->engine) > 0);
     halt_watch_close(a->halt);
     agent_api_close(a->api);
     engine_close(a->engine);
@@ -199,6 +202,7 @@ static void on_upkeep_timer(uv_timer_t *timer) {
     notify_alive(&a->notify, clock_mono_ms());
     tls_poll(a->tls, clock_mono_ms(), false);
     uplink_tick(a->uplink, clock_mono_ms());
+    if (engine_live(a->engine) > 0) relay_watch_tick(&a->relay);
     halt_watch_tick(a->halt);
     if (a->signal) notify_needs_time(&a->notify);
 }
@@ -489,6 +493,7 @@ static int parts_open(struct agent_process *a, struct err *err) {
     if (rc) goto close_engine;
     rc = api_start(a, err);
     if (rc) goto close_links;
+    if (*a->containment.resolv_conf) relay_watch_open(&a->relay, &a->store, &a->scope.shims);
     halt_start(a);
     signals_open(a);
     return 0;

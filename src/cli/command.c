@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/agent.h"
+#include "agent/names/relay.h"
 #include "base/exit_status.h"
 #include "base/nearest.h"
 #include "base/version.h"
@@ -278,6 +279,7 @@ static const struct verb commands[] = {
     {"manual", NULL, manual_main, "DIR", .help = "write the man pages into a directory",
      .about = "man finds them in /usr/local/share/man/man1.", .like = "man"},
     {"complete", NULL, complete_main, .help = NULL}, /* for the scripts of conclave completion */
+    {RELAY_COMMAND, NULL, relay_main, .help = NULL}, /* for agents only */
     {"shim", NULL, shim_main, .help = NULL},         /* for agents only, which start one for each task */
     {"release-networks", NULL, release_networks_main, .help = NULL}, /* for the removal of the package */
 };

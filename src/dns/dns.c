@@ -15,7 +15,7 @@
 struct dns {
     struct dns_options options;
     struct dns_listener listener;
-    struct dns_forwarder forwarder;
+    struct dns_forwarder forwarder, to_agent;
     struct dns_cache cache;
     struct queue held; /* requests that wait for the leader */
     unsigned held_count;
@@ -91,6 +91,8 @@ static void on_request(void *ctx, struct dns_request *request) {
     } else if (!*name.service) {
         dns->stats.fresh++;
         answer(dns, request, NULL, CACHE_FRESH_MS / 1000, false);
+    } else if (dns->options.agent) {
+        dns_forward(&dns->to_agent, request);
     } else if (!service_try(dns, request, dns->held_count < DNS_HELD_MAX)) {
         queue_push(&dns->held, &request->on_list);
         if (dns->held_count++ == 0) (void)uv_timer_start(&dns->timer, on_timer, TICK_MS, TICK_MS);
@@ -131,7 +133,9 @@ int dns_open(const struct dns_options *options, struct dns **ret, struct err *er
         return rc;
     }
     const char *own = options->address.port == DNS_PORT ? dns->listener.address.host : "";
-    dns_forwarder_init(&dns->forwarder, options->loop, own, options->sockets_max / 2);
+    unsigned forwards_max = options->sockets_max / (options->agent ? 4 : 2);
+    dns_forwarder_init(&dns->forwarder, options->loop, options->agent ? options->agent : own, NULL, forwards_max);
+    dns_forwarder_init(&dns->to_agent, options->loop, own, options->agent, forwards_max);
     dns_cache_init(&dns->cache, clock_mono_ms());
     queue_init(&dns->held);
     (void)uv_timer_init(options->loop, &dns->timer);
@@ -146,6 +150,7 @@ void dns_close(struct dns *dns) {
     dns_linked(dns, false);
     held_try(dns, false);
     dns_forwarder_close(&dns->forwarder);
+    dns_forwarder_close(&dns->to_agent);
     dns_listener_close(&dns->listener);
     uv_close((uv_handle_t *)&dns->timer, NULL);
 }

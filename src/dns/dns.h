@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * An agent's name server. It answers for services (domain.h) with what the leader says (cache.h), and passes other
  * names on to the host's servers (forwarder.h). It does that only for clients on loopback or at its own address, so it
- * is no open resolver. Tasks with a network of their own are not among them: their resolv.conf has further servers. */
+ * is no open resolver.
+ *
+ * The same server runs in the agent's relay (agent/names/relay.h). There it passes services' names on to the agent. */
 #ifndef CONCLAVE_DNS_DNS_H
 #define CONCLAVE_DNS_DNS_H
 
@@ -21,6 +23,7 @@ struct dns_options {
     unsigned sockets_max; /* for connections of clients and for forwarding, half each */
     void (*ask)(void *ctx, const Conclave__Link__Lookup *lookup); /* sends it to the leader; it may get lost */
     void *ctx;
+    const char *agent; /* in a relay, instead of `ask`: the agent's host; borrowed, and its text may change */
 };
 
 struct dns_stats { /* queries */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/rng.h"
 #include "base/text_file.h"
 #include "dns/channel.h"
@@ -13,6 +14,8 @@
 #define REQUESTS_MAX 1024
 #define TIMEOUT_MS   4500 /* for all servers together; resolvers wait 5 s */
 #define REREAD_MS    1000
+#define RETRY_MS     100
+#define ONLY_MS      1500 /* for one attempt at the only server, which may hold a query for 1 s */
 
 struct forward {
     struct dns_forwarder *owner;
@@ -22,7 +25,8 @@ struct forward {
     size_t len;
     struct resolv_servers servers;
     unsigned tried;
-    struct dns_channel *channel; /* of the attempt */
+    uint64_t until_ms;
+    struct dns_channel *channel; /* of the attempt; NULL: it waits for the next one */
     uint16_t id;
 };
 
@@ -59,20 +63,43 @@ static int socket_connect(const char *host, bool stream) {
 
 static void on_response(void *ctx, uint8_t *data, size_t len);
 
-static void attempt_next(struct forward *f) {
+static bool attempt_begin(struct forward *f, const char *host, uint64_t timeout_ms) {
     uint8_t bytes[DNS_QUERY_MAX];
+    int fd = socket_connect(host, f->query.stream);
+    if (fd >= 0) f->channel = dns_channel_open(f->owner->loop, fd, f->query.stream, on_response, f);
+    if (!f->channel) return false;
+    random_bytes(&f->id, sizeof f->id);
+    memcpy(bytes, f->bytes, f->len);
+    dns_store16(bytes, f->id);
+    dns_channel_exchange(f->channel, bytes, f->len, timeout_ms);
+    return true;
+}
+
+static void on_retry(uv_timer_t *timer) {
+    struct dns_forwarder *owner = timer->data;
+    uint64_t now_ms = clock_mono_ms();
+    for (struct queue *q = owner->forwards.next; q != &owner->forwards;) {
+        struct forward *f = QUEUE_ENTRY(q, struct forward, on_list);
+        q = q->next;
+        if (f->channel) continue;
+        if (now_ms >= f->until_ms)
+            forward_end(f, NULL, 0);
+        else if (!attempt_begin(f, owner->only, ONLY_MS))
+            (void)uv_timer_start(timer, on_retry, RETRY_MS, 0);
+    }
+}
+
+static void attempt_next(struct forward *f) {
+    struct dns_forwarder *owner = f->owner;
     dns_channel_close(f->channel);
     f->channel = NULL;
-    while (f->tried < f->servers.count) {
-        int fd = socket_connect(f->servers.hosts[f->tried++], f->query.stream);
-        if (fd >= 0) f->channel = dns_channel_open(f->owner->loop, fd, f->query.stream, on_response, f);
-        if (!f->channel) continue;
-        random_bytes(&f->id, sizeof f->id);
-        memcpy(bytes, f->bytes, f->len);
-        dns_store16(bytes, f->id);
-        dns_channel_exchange(f->channel, bytes, f->len, TIMEOUT_MS / f->servers.count);
+    if (owner->only) {
+        if (f->tried++ == 0 && attempt_begin(f, owner->only, ONLY_MS)) return;
+        if (!uv_is_active((uv_handle_t *)&owner->retry)) (void)uv_timer_start(&owner->retry, on_retry, RETRY_MS, 0);
         return;
     }
+    while (f->tried < f->servers.count)
+        if (attempt_begin(f, f->servers.hosts[f->tried++], TIMEOUT_MS / f->servers.count)) return;
     forward_end(f, NULL, 0);
 }
 
@@ -106,7 +133,8 @@ static struct forward *forward_for(struct dns_forwarder *owner, const struct dns
     struct forward *f = owner->sockets < owner->sockets_max ? malloc(sizeof *f) : NULL;
     if (!f) return NULL;
     *f = wanted;
-    f->servers = *servers_now(owner, request->begun_ms);
+    if (!owner->only) f->servers = *servers_now(owner, request->begun_ms);
+    f->until_ms = request->begun_ms + TIMEOUT_MS - RETRY_MS;
     owner->sockets++;
     queue_init(&f->requests);
     queue_push(&owner->forwards, &f->on_list);
@@ -124,12 +152,16 @@ void dns_forward(struct dns_forwarder *owner, struct dns_request *request) {
     if (!f->channel) attempt_next(f);
 }
 
-void dns_forwarder_init(struct dns_forwarder *owner, uv_loop_t *loop, const char *own, unsigned sockets_max) {
-    *owner = (struct dns_forwarder){.loop = loop, .own = own, .sockets_max = sockets_max};
+void dns_forwarder_init(struct dns_forwarder *owner, uv_loop_t *loop, const char *own, const char *only,
+                        unsigned sockets_max) {
+    *owner = (struct dns_forwarder){.loop = loop, .own = own, .only = only, .sockets_max = sockets_max};
+    (void)uv_timer_init(loop, &owner->retry);
+    owner->retry.data = owner;
     queue_init(&owner->forwards);
 }
 
 void dns_forwarder_close(struct dns_forwarder *owner) {
+    uv_close((uv_handle_t *)&owner->retry, NULL);
     for (struct queue *q = owner->forwards.next; q != &owner->forwards;) {
         struct forward *f = QUEUE_ENTRY(q, struct forward, on_list);
         q = q->next;

@@ -52,18 +52,14 @@ static void values_append(struct word key, const char *except, struct buf *ret) 
         if (!word_is(word, except)) (void)buf_printf(ret, " %.*s", word.len, word.at);
 }
 
-void resolv_conf_for_tasks(const char *text, const char *own, struct buf *ret) {
-    struct resolv_servers servers;
+void resolv_conf_for_tasks(const char *text, const char *agent, const char *relay, struct buf *ret) {
     struct word search = word_at("");
-    resolv_conf_servers(text, own, &servers);
-    (void)buf_printf(ret, "nameserver %s\n", own);
-    for (unsigned i = 0; i < servers.count && i + 1 < RESOLV_SERVERS_MAX; i++)
-        (void)buf_printf(ret, "nameserver %s\n", servers.hosts[i]);
+    (void)buf_printf(ret, "nameserver %s\nnameserver %s\n", agent, relay);
     for (struct word key = word_at(text); *key.at; key = line_after(key)) {
         if (word_is(key, "search") || word_is(key, "domain")) search = key;
         if (!word_is(key, "options")) continue;
         (void)buf_append_str(ret, "options");
-        values_append(key, "rotate", ret); /* the agent must be asked first */
+        values_append(key, "rotate", ret); /* It would only add a detour through the relay. */
         (void)buf_append_byte(ret, '\n');
     }
     (void)buf_append_str(ret, "search");

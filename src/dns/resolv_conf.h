@@ -16,8 +16,8 @@ struct resolv_servers {
 
 /* Lists the name servers other than `own`. As in the C library, a text that names none means 127.0.0.1. */
 void resolv_conf_servers(const char *text, const char *own, struct resolv_servers *ret);
-/* Appends a text that puts `own` before the host's servers, and our domain behind the host's search list.
- * The host's first two servers stay, so that tasks still find other names while their agent is down. */
-void resolv_conf_for_tasks(const char *text, const char *own, struct buf *ret);
+/* Appends a text with the servers `agent` and `relay`, and with our domain behind the host's search list. None of the
+ * host's servers stays, because a resolver may ask any server first, and believe that it knows no service. */
+void resolv_conf_for_tasks(const char *text, const char *agent, const char *relay, struct buf *ret);
 
 #endif

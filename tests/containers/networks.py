@@ -165,7 +165,7 @@ class Networks(Tasks):
         self.fails("lacks the CNI plugin 'absent'", "true", plain(network_infos=[{"name": "half"}]))
         nothing_is_left()
 
-    def the_bridge_reaches_a_name_server_that_is_not_on_loopback(self):
+    def the_bridge_reaches_an_agents_name_server_that_is_not_on_loopback(self):
         tool("ip", "address", "add", "10.1.1.1/32", "dev", "lo")
         self.restart_agent("--dns", "--dns-listen", "10.1.1.1")
         check("NXDOMAIN" in self.output("nslookup -type=a absent.conclave. || true", docker(self.image, network="BRIDGE")), "the agent answers")
@@ -176,14 +176,13 @@ class Networks(Tasks):
         (resolved / "stub-resolv.conf").write_text("nameserver 127.0.0.53\n")
         (resolved / "resolv.conf").write_text("nameserver 10.1.1.3\n")
         tool("mount", "--bind", resolved / "stub-resolv.conf", "/etc/resolv.conf")
-        for address in "10.1.1.2", "10.1.1.3":
-            tool("ip", "address", "add", f"{address}/32", "dev", "lo")
-        self.restart_agent("--dns", "--dns-listen", "10.1.1.2")
+        tool("ip", "address", "add", "10.1.1.3/32", "dev", "lo")
+        self.restart_agent()
         with socketserver.UDPServer(("10.1.1.3", 53), Upstream) as server:
             threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
             found = self.output("getent ahostsv4 www.example. | head -1; cat /etc/resolv.conf", plain(network_infos=[{"name": "bridge"}]))
             server.shutdown()
-        equal(found, "192.0.2.7 STREAM www.example nameserver 10.1.1.2 nameserver 10.1.1.3 search conclave")
+        equal(found, "192.0.2.7 STREAM www.example nameserver 10.1.1.3")
 
     def _mapped(self, port: int) -> dict:
         """Returns the status of a running task that has an address and a mapped port."""

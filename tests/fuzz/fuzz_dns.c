@@ -17,10 +17,10 @@ static void as_resolv_conf(const uint8_t *data, size_t len) {
     char *text = fuzz_text((const char *)data, len);
     CHECK(text);
     buf_init(&out, 2 * len + 256);
-    resolv_conf_for_tasks(text, "::1", &out);
+    resolv_conf_for_tasks(text, "::1", "::2", &out);
     CHECK(buf_append_byte(&out, 0) == 0);
     resolv_conf_servers((char *)out.data, "", &servers);
-    CHECK(servers.count > 0 && !strcmp(servers.hosts[0], "::1"));
+    CHECK(servers.count == 2 && !strcmp(servers.hosts[0], "::1"));
     buf_done(&out);
     free(text);
 }

@@ -142,6 +142,7 @@ class Other:
 class Service:
     """The claims for any kind of manager."""
     framework = None
+    FLAGS, BESIDE = (), []      # of the agent, and the processes that they add
 
     def __init__(self, cluster: Cluster, manager, number: int):
         self.cluster, self.manager = cluster, manager
@@ -151,7 +152,7 @@ class Service:
     def begins(self) -> None:
         links = ",".join(f"{master.host}:{LINK}" for master in self.cluster.masters)
         self.manager.start(["agent", "--masters", links, "--work-dir", str(self.manager.WORK), "--listen", f"{self.host}:{HTTP}",
-                            "--resources", "cpus:4;mem:512;disk:512;ports:[31000-31099]"])
+                            "--resources", "cpus:4;mem:512;disk:512;ports:[31000-31099]", *self.FLAGS])
         self._launch("long")
 
     def _subscribe(self) -> None:
@@ -182,7 +183,7 @@ class Service:
         check(self.framework.call("KILL", {"task_id": {"value": "long"}}) == 202, "KILL was refused")
         self.framework.update("long", "TASK_KILLED")
         check(not processes(self.word), "the task's process lives on")
-        wait_until("its groups are empty", 5, lambda: self.manager.names() == self.manager.AT_REST)
+        wait_until("its groups are empty", 5, lambda: self.manager.names() == sorted(self.manager.AT_REST + self.BESIDE))
 
     def stops(self) -> None:
         self.manager.stop()
@@ -228,10 +229,22 @@ class SystemdService(Service):
         check(told == "Command exited with status 0: its host was shut down", told)
 
 
+class SystemdServiceWithRelay(SystemdService):
+    """The relay of DNS lives among the tasks, also in a scope that was made again."""
+    FLAGS, BESIDE = ("--dns", "--dns-listen", "127.64.0.60"), ["conclave-relay"]
+
+    def restart_touches_no_task(self) -> None:
+        wait_until("the relay is in the scope", 30,
+                   lambda: any("conclave-relay" in names_in(scope) for scope in self.manager.group.glob("conclave-tasks-*")))
+        relay = processes("dns-relay")
+        super().restart_touches_no_task()
+        check(processes("dns-relay") == relay, "the relay was ended")
+
+
 def claims_of(cluster: Cluster, root: str) -> dict:
     """Service to its claims, in their order."""
     always = ("begins", "restart_touches_no_task", "kill_leaves_nothing")
-    new = SystemdService(cluster, Systemd(root, 2), 2)
+    new = SystemdServiceWithRelay(cluster, Systemd(root, 2), 2)
     claims = {Service(cluster, Other(), 1): (*always, "stops"),
               new: (*always[:2], "restart_of_a_unit_that_spares_tasks_itself", always[2], "journal_has_priorities_and_one_time",
                     "scope_that_was_ended_is_made_again",

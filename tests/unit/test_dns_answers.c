@@ -187,19 +187,34 @@ static void a_response_must_repeat_id_and_question(void **state) {
 static void for_tasks(const char *host, const char *wanted) {
     struct buf text;
     buf_init(&text, 1000);
-    resolv_conf_for_tasks(host, "::1", &text);
+    resolv_conf_for_tasks(host, "::1", "::8", &text);
     assert_int_equal(buf_append_byte(&text, 0), 0);
     assert_string_equal((char *)text.data, wanted);
     buf_done(&text);
 }
 
-static void tasks_ask_the_agent_first(void **state) {
+static void tasks_ask_only_the_agent_and_its_relay(void **state) {
     (void)state;
-    for_tasks("", "nameserver ::1\nnameserver 127.0.0.1\nsearch conclave\n");
-    for_tasks("nameserver ::1", "nameserver ::1\nsearch conclave\n");
+    for_tasks("", "nameserver ::1\nnameserver ::8\nsearch conclave\n");
+    for_tasks("nameserver ::1", "nameserver ::1\nnameserver ::8\nsearch conclave\n");
     for_tasks("#nameserver ::9\n\nnameserver\t::2 # two\nnameserver\nnameserver ::3\r\nnameserver ::4\nnameserver ::5\n"
               "domain x\nsearch a conclave b\noptions rotate ndots:2",
-              "nameserver ::1\nnameserver ::2\nnameserver ::3\noptions ndots:2\nsearch a b conclave\n");
+              "nameserver ::1\nnameserver ::8\noptions ndots:2\nsearch a b conclave\n");
+}
+
+static void the_hosts_servers_are_the_first_three_but_our_own(void **state) {
+    struct resolv_servers found;
+    (void)state;
+    resolv_conf_servers("#nameserver ::9\n\nnameserver\t::2 # two\nnameserver\nnameserver ::1\nnameserver ::3\r\n"
+                        "nameserver ::4\nnameserver ::5\n",
+                        "::1", &found);
+    assert_int_equal(found.count, 3);
+    assert_string_equal(found.hosts[0], "::2");
+    assert_string_equal(found.hosts[1], "::3");
+    assert_string_equal(found.hosts[2], "::4");
+    resolv_conf_servers("", "::1", &found);
+    assert_int_equal(found.count, 1);
+    assert_string_equal(found.hosts[0], "127.0.0.1");
 }
 
 int main(void) {
@@ -210,7 +225,8 @@ int main(void) {
         cmocka_unit_test(what_does_not_fit_is_truncated),
         cmocka_unit_test(hostile_queries_get_an_error_or_nothing),
         cmocka_unit_test(a_response_must_repeat_id_and_question),
-        cmocka_unit_test(tasks_ask_the_agent_first),
+        cmocka_unit_test(tasks_ask_only_the_agent_and_its_relay),
+        cmocka_unit_test(the_hosts_servers_are_the_first_three_but_our_own),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

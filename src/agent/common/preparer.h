@@ -25,6 +25,7 @@
 #define PREPARER_NETWORK     "network"     /* exists from before the first CNI ADD until the last DEL has succeeded */
 #define PREPARER_WAIT        "wait"        /* by the agent: another task writes its volume; the text says which */
 #define PREPARER_ADDRESS     "address"     /* the container's IP address */
+#define PREPARER_NAMES       "names"       /* empty: the relay is to answer DNS in the container's network */
 #define PREPARER_STOP_SIGNAL "stop-signal" /* the number of the image's stop signal */
 #define RUNTIME_BUNDLE       "bundle" /* a tmpfs in the shim's namespace, with the OCI bundle and the runtime's state */
 #define RUNTIME_PID          RUNTIME_BUNDLE "/pid"
@@ -32,7 +33,12 @@
 #define RUNTIME_CONSOLE      RUNTIME_BUNDLE "/console"   /* the socket that gets the task's terminal */
 #define RUNTIME_TEMPLATE     RUNTIME_BUNDLE "/exec.json" /* the task's OCI process without `args` */
 
-/* Leads a runtime to the container's directory, whose real path may be too long for the address of a socket. */
+/* In meta/ of the work directory. A datagram with the container's path in the work directory asks the relay to listen
+ * in its network. The answer is the address, or the reason of a failure. A relay may be older than its agent. */
+#define RELAY_SOCKET "relay.socket"
+
+/* Leads a runtime to the container's directory, whose real path may be too long for the address of a socket. It may
+ * also have a colon, which crun misreads in --log, or a comma, which runc refuses in the path of a namespace. */
 #define SHIM_DIRECTORY "/proc/1/cwd/"
 /* Every command of a runtime begins with the same words, and ends with its name for the container. */
 #define RUNTIME_COMMON_ARGS 3

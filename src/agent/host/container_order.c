@@ -10,6 +10,7 @@
 #include "agent/common/sealed.h"
 #include "conclave/prepare.pb-c.h"
 #include "wire/protobuf.h"
+#include "wire/utf8.h"
 
 #define CHECK_PROCESS "check.json"
 #define INFO_PROCESS  "info-check.json"
@@ -131,7 +132,7 @@ static void exec_plan(const struct container_order *o, const struct spec *spec, 
 }
 
 static void runtime_plan(const struct container_order *o, struct spec *spec, struct arena *arena) {
-    const char *const run[] = {join(arena, "--log=", o->directory, "/" RUNTIME_LOG),
+    const char *const run[] = {"--log=" SHIM_DIRECTORY RUNTIME_LOG,
                                "run",
                                "--detach",
                                join(arena, "--bundle=", o->directory, "/" RUNTIME_BUNDLE),
@@ -147,6 +148,9 @@ static void runtime_plan(const struct container_order *o, struct spec *spec, str
 int container_order_make(const struct container_order *order, struct spec *spec, struct arena *arena, struct buf *ret,
                          struct err *err) {
     static const uint8_t head[SEALED_HEAD];
+    if (order->runtime && !utf8_text_valid((const uint8_t *)order->work, strlen(order->work)))
+        return err_set(err, ERR_INVALID,
+                       "This agent cannot run images, because its --work-dir is not UTF-8, which OCI runtimes need");
     (void)buf_append(ret, head, sizeof head);
     order_print(order, spec, arena, ret);
     if (order->runtime) runtime_plan(order, spec, arena);

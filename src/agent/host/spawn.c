@@ -114,7 +114,7 @@ static int network_join(int pid_fd) {
 
 static const char *steps_take(const struct child *child) {
     const struct spawn *s = child->spawn;
-    char *const envp[] = {s->mark, crash_point_variable(), NULL};
+    char *const envp[] = {s->mark, s->network_mark, crash_point_variable(), NULL};
     if (setsid() < 0) return "making a session";
     if (groups_enter(child->groups, child->in_v2) != 0) return "entering the control group of shims";
     if (s->containment->user_namespace && user_map(child) != 0) return "mapping the user";

@@ -28,7 +28,8 @@ struct spawn {                             /* all borrowed; paths are absolute *
     const char *directory;                 /* of the launch, in the work directory: the shim's working directory */
     const char *sandbox;                   /* the same directory or one in it: what the task sees of them */
     const char *tmp;                       /* becomes the task's /tmp and /var/tmp */
-    char *mark;                            /* its one variable (strays.h); NULL: none */
+    const char *resolv_conf;               /* covers the host's; NULL: as `containment` says */
+    char *mark, *network_mark;             /* its two variables (strays.h); NULL: none */
     int program_fd;                        /* the shim's program */
     int preparer_fd;                       /* the preparer's program; 0: the container needs no preparation */
     bool volumes;                          /* the container has named volumes */

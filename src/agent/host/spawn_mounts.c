@@ -52,8 +52,8 @@ const char *spawn_mounts_make(const struct spawn *s) {
     if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0) return "making the mounts slaves of the host's";
     if (s->containment->own_proc && mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) != 0)
         return "mounting /proc";
-    if (*s->containment->resolv_conf &&
-        mount(s->containment->resolv_conf, "/etc/resolv.conf", NULL, MS_BIND, NULL) != 0)
+    const char *resolv_conf = s->resolv_conf ? s->resolv_conf : s->containment->resolv_conf;
+    if (*resolv_conf && mount(resolv_conf, "/etc/resolv.conf", NULL, MS_BIND, NULL) != 0)
         return "mounting /etc/resolv.conf";
     if (s->containment->tmp && tmp_cover(s->tmp, "/tmp", SHIM_FD_TMP) != 0) return "mounting /tmp";
     if (s->containment->var_tmp && tmp_cover(s->tmp, "/var/tmp", SHIM_FD_VAR_TMP) != 0) return "mounting /var/tmp";

@@ -2,7 +2,7 @@
  * What a task sees of its host's files. The shim's process makes these mounts in its own namespace before the exec:
  *
  *   /proc              its own processes
- *   /etc/resolv.conf   one that names the agent's name server, with --dns
+ *   /etc/resolv.conf   one that names the agent's name server, with --dns; in an executor's network, the executor's
  *   /tmp, /var/tmp     Both are the directory .tmp of its sandbox.
  *   /dev/shm           a file system of its own, whose pages count in the task's memory and go with it
  *   work directory     empty but for the path to the task's own sandbox; files of the agent and of other tasks are not

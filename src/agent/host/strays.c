@@ -4,12 +4,15 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "agent/common/preparer.h"
 #include "agent/store/container_dir.h"
 #include "agent/store/container_launch.h"
 #include "base/text_file.h"
@@ -21,6 +24,13 @@ int stray_mark_print(const char *endpoint, const struct resources *taken, struct
     (void)buf_printf(ret, STRAY_MARK "%s ", endpoint);
     int rc = resources_print_text(taken, ret);
     return rc ? rc : buf_append_byte(ret, 0);
+}
+
+void stray_network_print(const char *pid, char ret[STRAY_NETWORK_MAX]) {
+    char path[300];
+    struct stat st;
+    (void)snprintf(path, sizeof path, "/proc/%s/ns/net", pid);
+    (void)snprintf(ret, STRAY_NETWORK_MAX, STRAY_NETWORK "%ju", stat(path, &st) == 0 ? (uintmax_t)st.st_ino : 0);
 }
 
 bool stray_mark_read(const char *text, const char *endpoint, struct resources *ret) {
@@ -78,11 +88,23 @@ static enum whose shim_whose(const struct store *s, int proc_fd, const char *pid
     return faccessat(s->work_fd, lock, F_OK, AT_SYMLINK_NOFOLLOW) == 0 ? COPIED : UNLOCKED;
 }
 
+/* `variable` is the shim's second. A shim of e321a4b has none, and is judged by the network that it is in. If that
+ * cannot be seen, or is the container's own, it counts: to offer too little is the smaller harm. */
+static bool is_of_our_network(int proc_fd, const char *pid, const char *variable) {
+    char ours[STRAY_NETWORK_MAX], its[STRAY_NETWORK_MAX], record[320];
+    stray_network_print("self", ours);
+    if (strncmp(variable, STRAY_NETWORK, sizeof STRAY_NETWORK - 1) == 0) return strcmp(variable, ours) == 0;
+    stray_network_print(pid, its);
+    (void)snprintf(record, sizeof record, "%s/cwd/" PREPARER_NETWORK, pid);
+    return !strcmp(its, ours) || !strcmp(its, STRAY_NETWORK "0") || faccessat(proc_fd, record, F_OK, 0) == 0;
+}
+
 static void stray_count(int proc_fd, const char *pid, const char *directory, const char *endpoint, struct strays *ret) {
-    char mark[MARK_BYTES_MAX];
+    char mark[MARK_BYTES_MAX] = {0};
     struct resources taken = {0};
-    if (!proc_load(proc_fd, pid, "environ", mark, sizeof mark)) return;
+    if (!proc_load(proc_fd, pid, "environ", mark, sizeof mark - 1)) return;
     if (strncmp(mark, STRAY_MARK, sizeof STRAY_MARK - 1) != 0 ||
+        !is_of_our_network(proc_fd, pid, mark + strlen(mark) + 1) ||
         !stray_mark_read(mark + sizeof STRAY_MARK - 1, endpoint, &taken))
         return;
     (void)resources_add(&ret->used, &taken); /* ports that two of them have are counted with the first */

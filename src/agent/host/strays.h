@@ -4,7 +4,8 @@
  * the host's resources until they end.
  *
  * A shim carries one variable by which it is known without its directory: STRAY_MARK "HOST:PORT RESOURCES". Agents with
- * other addresses are other agents of this host, and their tasks are their own. */
+ * other addresses are other agents of this host, and their tasks are their own. An address means something only in its
+ * network namespace, so a second variable names the agent's. The shim itself may be in another one. */
 #ifndef CONCLAVE_AGENT_HOST_STRAYS_H
 #define CONCLAVE_AGENT_HOST_STRAYS_H
 
@@ -15,7 +16,9 @@
 #include "base/buf.h"
 #include "wire/resources.h"
 
-#define STRAY_MARK "CONCLAVE_SHIM="
+#define STRAY_MARK        "CONCLAVE_SHIM="
+#define STRAY_NETWORK     "CONCLAVE_SHIM_NETWORK="
+#define STRAY_NETWORK_MAX 64
 
 struct strays {
     size_t n;
@@ -26,6 +29,8 @@ struct strays {
 
 /* Appends the variable with its NUL. */
 int stray_mark_print(const char *endpoint, const struct resources *taken, struct buf *ret);
+/* Writes the second variable for the network namespace of the process /proc/`pid`. */
+void stray_network_print(const char *pid, char ret[STRAY_NETWORK_MAX]);
 /* Parses the text after STRAY_MARK. Returns false if it is malformed or names another address. On success the caller
  * owns `ret`. */
 bool stray_mark_read(const char *text, const char *endpoint, struct resources *ret);

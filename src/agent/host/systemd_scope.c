@@ -112,7 +112,7 @@ int systemd_scope_open(const char *unit, const char *directory, char *ret_group,
     (void)snprintf(name, sizeof name, "--unit=%s", unit);
     /* Such a name would have to be quoted in systemd's way; nearly always its mount is that of the root directory. */
     (void)snprintf(mounts, sizeof mounts, "--property=RequiresMountsFor=\"%s\"",
-                   strpbrk(directory, "\"\\") ? "/" : directory);
+                   strpbrk(directory, "\"\\\n") ? "/" : directory);
     const char *const argv[] = {
         "systemd-run",
         own_manager(),

@@ -199,6 +199,15 @@ static int preparer_load(struct runner *r, struct err *err) {
     return 0;
 }
 
+/* A task in its executor's network needs the name servers of that network. Returns `ret`, or NULL if there is none. */
+static const char *resolv_conf_find(const struct runner *r, const struct instance *executor, char *ret, size_t size) {
+    char directory[TASK_PATH_MAX];
+    if (!executor) return NULL;
+    task_dir_path(executor->path, executor->key.task_id, directory);
+    (void)snprintf(ret, size, "%s/%s/resolv.conf", r->work, directory);
+    return access(ret, F_OK) == 0 && access("/etc/resolv.conf", F_OK) == 0 ? ret : NULL;
+}
+
 /* The shim writes to `notice_fd` when the command runs. */
 static int shim_start(struct runner *r, const struct instance *task, int notice_fd, pid_t *ret_pid, int *ret_pid_fd,
                       struct err *err) {
@@ -215,14 +224,18 @@ static int shim_start(struct runner *r, const struct instance *task, int notice_
     if (rc) return rc;
     int fd = fcntl(notice_fd, F_DUPFD_CLOEXEC, SPAWN_FD_MIN);
     if (fd < 0) return err_sys(err, errno, "starting the shim");
+    char resolv_conf[sizeof sandbox], network_mark[STRAY_NETWORK_MAX];
     struct buf mark;
+    stray_network_print("self", network_mark);
     buf_init(&mark, 65536);
     bool marked = stray_mark_print(r->endpoint, &task->resources, &mark) == 0;
     const struct spawn spawn = {.work = r->work,
                                 .directory = directory,
                                 .sandbox = sandbox,
                                 .tmp = tmp,
+                                .resolv_conf = resolv_conf_find(r, task->network_of, resolv_conf, sizeof resolv_conf),
                                 .mark = marked ? (char *)mark.data : NULL,
+                                .network_mark = network_mark,
                                 .program_fd = r->program_fd,
                                 .preparer_fd = task->prepared ? r->preparer_fd : 0,
                                 .volumes = volumes_task_claims(task),

@@ -8,17 +8,19 @@
 #include <unistd.h>
 
 #include "agent/common/sealed.h"
+#include "agent/names/relay.h"
 #include "base/log.h"
 #include "base/text_file.h"
 #include "dns/resolv_conf.h"
 
 static int resolv_conf_give(const char *server, const struct store *store, struct containment *containment,
                             struct err *err) {
-    char host[RESOLV_CONF_MAX];
+    char host[RESOLV_CONF_MAX], relay[RELAY_ADDRESS_MAX];
     struct buf text;
     (void)text_file_read(AT_FDCWD, RESOLV_CONF_PATH, host, sizeof host);
     buf_init(&text, 2 * sizeof host);
-    resolv_conf_for_tasks(host, server, &text);
+    relay_address(store->uuid_text, relay);
+    resolv_conf_for_tasks(host, server, relay, &text);
     int rc = text.failed ? err_set(err, ERR_NOMEM, "out of memory")
                          : file_replace(store->meta_fd, "resolv.conf", text.data, text.len, false, err);
     buf_done(&text);

@@ -10,7 +10,7 @@ if(CONCLAVE_ASAN OR CONCLAVE_TSAN)
 endif()
 
 add_executable(conclave_preparer preparer.c bundle.c cni.c etc_files.c image_store.c image_user.c named_volume.c oci_process.c
-  seccomp.c volumes.c)
+  relay_request.c seccomp.c sysctl.c volumes.c)
 target_link_libraries(conclave_preparer PRIVATE conclave_prepare_common conclave_volume_disk PkgConfig::JANSSON)
 add_dependencies(conclave_preparer conclave_fetcher)
 set_source_files_properties(preparer.c PROPERTIES

@@ -121,8 +121,8 @@ static int volumes_add(const struct job *job, const struct mounts *mounts, json_
 
 static json_t *linux_make(const struct job *job) {
     const struct container_request *r = &job->request;
-    json_t *object = json_pack("{s[{ss}{ss}{ss ss+}]}", "namespaces", "type", "mount", "type", "cgroup", "type", "pid",
-                               "path", job->order->directory, "/" RUNTIME_PID_NAMESPACE);
+    json_t *object = json_pack("{s[{ss}{ss}{ss ss}]}", "namespaces", "type", "mount", "type", "cgroup", "type", "pid",
+                               "path", SHIM_DIRECTORY RUNTIME_PID_NAMESPACE);
     if (r->privileged) return object;
     int rc = json_object_set_new(object, "maskedPaths",
                                  words("/proc/acpi /proc/kcore /proc/keys /proc/latency_stats /proc/timer_list "

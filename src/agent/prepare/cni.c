@@ -2,9 +2,10 @@
 #include "agent/prepare/cni.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <jansson.h>
 #include <linux/sockios.h>
 #include <net/if.h>
@@ -14,6 +15,7 @@
 #include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -23,10 +25,13 @@
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
 #include "base/clock.h"
+#include "base/text_file.h"
 
 #define INTERFACE     "eth0"
 #define BRIDGE        "conclave0"
 #define LEASES        "/run/conclave-bridge" /* All agents of a host share the bridge, and so its addresses. */
+#define NAMESPACES    "/run/conclave-netns"  /* a link to its network for each container of a named one */
+#define SHIM_NETWORK  "/proc/1/ns/net"
 #define LOCK_WAIT_MS  10000
 #define LOCK_PAUSE_MS 10
 
@@ -49,12 +54,25 @@ static int rules_lock(struct err *err) {
 
 /* ---- networks ---- */
 
+static int is_configuration(const struct dirent *e) {
+    const char *dot = strrchr(e->d_name, '.');
+    return dot && *e->d_name != '.' && (!strcmp(dot, ".conflist") || !strcmp(dot, ".conf") || !strcmp(dot, ".json"));
+}
+
+/* Lists come first, then the files that end in .conf, and then those in .json. */
+static int by_precedence(const struct dirent **a, const struct dirent **b) {
+    const char *x = strrchr((*a)->d_name, '.'), *y = strrchr((*b)->d_name, '.');
+    int by_kind = (strcmp(y, ".conflist") == 0) - (strcmp(x, ".conflist") == 0);
+    if (by_kind == 0) by_kind = strcmp(x, y);
+    return by_kind ? by_kind : strcmp((*a)->d_name, (*b)->d_name);
+}
+
 /* Returns the configuration list with this name, or NULL. */
 static json_t *network_load(const char *directory, const char *name) {
-    glob_t files;
-    if (glob(text_of("%s/*.{conflist,conf,json}", directory), GLOB_BRACE, NULL, &files) != 0) return NULL;
-    for (size_t i = 0; i < files.gl_pathc; i++) {
-        json_t *config = json_load_file(files.gl_pathv[i], 0, NULL);
+    struct dirent **files;
+    int n = scandir(directory, &files, is_configuration, by_precedence);
+    for (int i = 0; i < n; i++) {
+        json_t *config = json_load_file(text_of("%s/%s", directory, files[i]->d_name), 0, NULL);
         if (strcmp(text_at(config, "name"), name) != 0) continue;
         if (json_object_get(config, "plugins")) return config;
         return json_pack("{ss ss s[o]}", "name", name, "cniVersion", text_at(config, "cniVersion"), "plugins", config);
@@ -175,9 +193,79 @@ static const char *address_of(const json_t *network) {
     return text_of("%.*s", (int)strcspn(cidr, "/"), cidr);
 }
 
-int cni_add(const struct job *job, const char **ret_address, struct err *err) {
+/* Only a single word may go into resolv.conf. */
+static void word_take(const json_t *value, struct container_texts *list) {
+    const char *word = json_string_value(value), *at = word;
+    while (at && isgraph((unsigned char)*at))
+        at++;
+    if (at != word && !*at && list->n < CONTAINER_LIST_MAX) list->items[list->n++] = word;
+}
+
+static void words_take(const json_t *array, struct container_texts *list) {
+    for (size_t i = 0; i < json_array_size(array); i++)
+        word_take(json_array_get(array, i), list);
+}
+
+/* A later plugin's settings replace those of an earlier one. Many plugins pass none on, which replaces nothing. */
+static void dns_take(const json_t *network, struct cni_result *ret) {
+    const json_t *dns = json_object_get(json_object_get(network, "result"), "dns");
+    if (json_object_size(dns) == 0) return;
+    ret->servers.n = ret->search.n = ret->options.n = 0;
+    words_take(json_object_get(dns, "nameservers"), &ret->servers);
+    words_take(json_object_get(dns, "search"), &ret->search);
+    if (!ret->search.n) word_take(json_object_get(dns, "domain"), &ret->search);
+    words_take(json_object_get(dns, "options"), &ret->options);
+}
+
+static int plugins_add(const struct job *job, json_t *network, const char *namespace, struct cni_result *ret,
+                       struct err *err) {
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < json_array_size(json_object_get(network, "plugins")); i++) {
+        rc = plugin_run(network, i, "ADD", namespace, err);
+        if (rc == 0) rc = network_save(job, network, err);
+        if (rc == 0) dns_take(network, ret);
+    }
+    return rc;
+}
+
+/* Returns the shim's pid as the host knows it, or 0. The host's /proc lies under ours. */
+static long shim_host_pid(void) {
+    char status[4096];
+    if (umount2("/proc", MNT_DETACH) != 0) return 0;
+    (void)text_file_read(AT_FDCWD, "/proc/self/status", status, sizeof status);
+    const char *parent = strstr(status, "\nPPid:");
+    if (mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) != 0 || !parent) return 0;
+    return strtol(parent + strlen("\nPPid:"), NULL, 10);
+}
+
+/* A plugin may hand the namespace's path to a daemon, which sees the host's /proc. The plugin itself needs the /proc of
+ * its own PID namespace. So the path is a link that each of the two sees in a form of its own. */
+static int namespace_publish(const char *path, struct err *err) {
+    long shim = shim_host_pid();
+    if (shim <= 0) return err_sys(err, errno, "finding its process on the host");
+    (void)mkdir(NAMESPACES, 0700);
+    (void)unlink(path);
+    if (symlink(text_of("/proc/%ld/ns/net", shim), path) != 0 ||
+        mount("netns", NAMESPACES, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0700") != 0 || symlink(SHIM_NETWORK, path) != 0)
+        return err_sys(err, errno, "making %s", path);
+    return 0;
+}
+
+/* The plugins get a mount namespace of their own, so that the task sees nothing of this. */
+static int plugins_add_published(const struct job *job, json_t *network, struct cni_result *ret, struct err *err) {
+    const char *path = text_of(NAMESPACES "/%s", job->order->container_id);
+    int before = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
+    if (before < 0 || unshare(CLONE_NEWNS) != 0) return err_sys(err, errno, "making a mount namespace");
+    int rc = namespace_publish(path, err);
+    if (rc == 0) rc = plugins_add(job, network, path, ret, err);
+    if (setns(before, CLONE_NEWNS) == 0 && fchdir(job->dir_fd) == 0) return rc;
+    return err_sys(err, errno, "returning to the container's mounts");
+}
+
+int cni_add(const struct job *job, struct cni_result *ret, struct err *err) {
     const Conclave__Prepare__Order *o = job->order;
     json_t *network = network_load(o->cni_config, job->request.network);
+    bool configured = network != NULL; /* The plugins of our own bridge have no daemon. */
     int rc = 0;
     if (!network && !strcmp(job->request.network, NETWORK_BRIDGE))
         rc = bridge_open(o->bridge_subnet, &network, err);
@@ -191,12 +279,10 @@ int cni_add(const struct job *job, const char **ret_address, struct err *err) {
     if (job->request.port_n) ports_add(&job->request, plugins);
     (void)json_object_update_new(network, json_pack("{ss ss}", "container", o->container_id, "path", o->cni_plugins));
     rc = network_save(job, network, err);
-    for (size_t i = 0; rc == 0 && i < json_array_size(plugins); i++) {
-        rc = plugin_run(network, i, "ADD", "/proc/1/ns/net", err);
-        if (rc == 0) rc = network_save(job, network, err);
-    }
-    *ret_address = address_of(network);
-    return rc ? rc : file_replace(job->dir_fd, PREPARER_ADDRESS, *ret_address, strlen(*ret_address), false, err);
+    if (rc) return rc;
+    rc = configured ? plugins_add_published(job, network, ret, err) : plugins_add(job, network, SHIM_NETWORK, ret, err);
+    ret->address = address_of(network);
+    return rc ? rc : file_replace(job->dir_fd, PREPARER_ADDRESS, ret->address, strlen(ret->address), false, err);
 }
 
 /* ---- release ---- */
@@ -233,6 +319,7 @@ int cni_release(struct err *err) {
     json_t *network = json_loadfd(fd, 0, NULL);
     int rc = network ? stand_in_make(network, &namespace, err) : err_set(err, ERR_CORRUPT, "its record is damaged");
     if (rc) return rc;
+    (void)unlink(text_of(NAMESPACES "/%s", text_at(network, "container")));
     for (size_t i = json_array_size(json_object_get(network, "plugins")); i-- > 0;) {
         int one = plugin_run(network, i, "DEL", namespace, err);
         if (one && one != ERR_NOT_FOUND) rc = one; /* A missing plugin has added nothing. */

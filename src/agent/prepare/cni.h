@@ -8,8 +8,13 @@
 
 #include "agent/prepare/job.h"
 
-/* Connects the shim's network namespace. *ret_address is the container's IP address, or "". */
-int cni_add(const struct job *job, const char **ret_address, struct err *err);
+struct cni_result {
+    const char *address;                             /* the container's; "": it has none */
+    struct container_texts servers, search, options; /* for its resolv.conf */
+};
+
+/* Connects the shim's network namespace. `ret` must be zeroed. */
+int cni_add(const struct job *job, struct cni_result *ret, struct err *err);
 /* Undoes cni_add for the container in the working directory, whose shim is gone. It may be repeated. */
 int cni_release(struct err *err);
 

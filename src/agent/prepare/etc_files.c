@@ -10,12 +10,12 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
-#include "base/text_file.h"
+#include "agent/prepare/relay_request.h"
 
 struct names {
     const struct container_request *request;
-    const char *address;
-    bool covered; /* /etc/resolv.conf names the agent's name server */
+    const struct cni_result *network;
+    const char *relay; /* its address in the container's network; NULL: it does not listen there */
     char host[HOST_NAME_MAX + 1];
 };
 
@@ -37,8 +37,12 @@ static bool is_server(const char *line) {
     return !strncmp(line, "nameserver", strlen("nameserver"));
 }
 
+static bool is_search(const char *line) {
+    return !strncmp(line, "search", strlen("search")) || !strncmp(line, "domain", strlen("domain"));
+}
+
 static bool is_option(const char *line) {
-    return !is_server(line);
+    return !is_server(line) && !is_search(line);
 }
 
 /* A container in a network of its own cannot reach the host's loopback. */
@@ -48,38 +52,47 @@ static bool is_remote_server(const char *line) {
            strcmp(address, "::1") != 0;
 }
 
-/* With --dns the first line names the agent. */
-static bool agent_is_remote(const struct names *names) {
-    char text[128];
-    return names->covered && text_file_read(AT_FDCWD, "/etc/resolv.conf", text, sizeof text) && is_remote_server(text);
-}
-
-/* The agent refuses to pass names on for another network, so such a container needs a server beside it. */
+/* Servers of different sources are never mixed, because a resolver may ask any of them first. */
 static void servers_print(const struct names *names, FILE *to) {
-    bool own_network = names->request->network;
-    unsigned found = lines_copy("/etc/resolv.conf", own_network ? is_remote_server : is_server, to);
-    if (!found && names->covered && umount2("/etc/resolv.conf", MNT_DETACH) == 0)
-        found = lines_copy("/etc/resolv.conf", is_remote_server, to);
-    else if (found == 1 && own_network && agent_is_remote(names))
-        found = 0;
-    if (!found) (void)lines_copy("/run/systemd/resolve/resolv.conf", is_remote_server, to);
+    const struct container_request *r = names->request;
+    const struct container_texts *given = r->dns.n ? &r->dns : &names->network->servers;
+    for (size_t i = 0; i < given->n; i++)
+        (void)fprintf(to, "nameserver %s\n", given->items[i]);
+    if (given->n) return;
+    if (names->relay)
+        (void)fprintf(to, "nameserver %s\n", names->relay);
+    else if (!lines_copy("/etc/resolv.conf", r->network ? is_remote_server : is_server, to))
+        (void)lines_copy("/run/systemd/resolve/resolv.conf", is_remote_server, to);
 }
 
+/* Prints no line without words. As in Docker, the word "." only stands for an empty list. */
+static void words_print(const char *key, const struct container_texts *words, FILE *to) {
+    unsigned n = 0;
+    for (size_t i = 0; i < words->n; i++)
+        if (strcmp(words->items[i], ".") != 0) (void)fprintf(to, "%s %s", n++ ? "" : key, words->items[i]);
+    if (n) (void)fputc('\n', to);
+}
+
+/* The task's parameters go before the network's result, and that before the host's file. */
 static void resolv_conf_print(const struct names *names, FILE *to) {
     const struct container_request *r = names->request;
-    for (size_t i = 0; i < r->dns.n; i++)
-        (void)fprintf(to, "nameserver %s\n", r->dns.items[i]);
-    if (!r->dns.n) servers_print(names, to);
-    (void)lines_copy("/etc/resolv.conf", is_option, to);
-    for (size_t i = 0; i < r->dns_search.n; i++)
-        (void)fprintf(to, "%s %s%s", i ? "" : "search", r->dns_search.items[i], i + 1 == r->dns_search.n ? "\n" : "");
+    const struct container_texts *search = r->dns_search.n ? &r->dns_search : &names->network->search;
+    const struct container_texts *options = r->dns_options.n ? &r->dns_options : &names->network->options;
+    servers_print(names, to);
+    if (!search->n) (void)lines_copy("/etc/resolv.conf", is_search, to);
+    words_print("search", search, to);
+    if (!options->n) (void)lines_copy("/etc/resolv.conf", is_option, to);
+    words_print("options", options, to);
 }
 
 static void hosts_print(const struct names *names, FILE *to) {
     const struct container_request *r = names->request;
     if (r->network || !lines_copy("/etc/hosts", NULL, to)) (void)fputs("127.0.0.1 localhost\n::1 localhost\n", to);
-    if (r->network || r->hostname)
-        (void)fprintf(to, "%s %s\n", *names->address ? names->address : "127.0.1.1", names->host);
+    const char *address = *names->network->address ? names->network->address : "127.0.1.1";
+    if (r->domainname)
+        (void)fprintf(to, "%s %s.%s %s\n", address, names->host, r->domainname, names->host);
+    else if (r->network || r->hostname)
+        (void)fprintf(to, "%s %s\n", address, names->host);
     for (size_t i = 0; i < r->hosts.n; i++) {
         int len = (int)strcspn(r->hosts.items[i], ":");
         (void)fprintf(to, "%s %.*s\n", r->hosts.items[i] + len + 1, len, r->hosts.items[i]);
@@ -90,15 +103,21 @@ static void hostname_print(const struct names *names, FILE *to) {
     (void)fprintf(to, "%s\n", names->host);
 }
 
-int etc_files_add(const struct job *job, const char *address, struct mounts *mounts, struct err *err) {
+static bool needs_relay(const struct job *job, const struct cni_result *network) {
+    const struct container_request *r = &job->request;
+    return job->order->own_resolv_conf && r->network && strcmp(r->network, NETWORK_NONE) != 0 && !r->dns.n &&
+           !network->servers.n;
+}
+
+int etc_files_add(const struct job *job, const struct cni_result *network, struct mounts *mounts, struct err *err) {
     static const struct {
         const char *path;
         void (*print)(const struct names *names, FILE *to);
     } files[] = {
         {"/etc/hosts", hosts_print}, {"/etc/hostname", hostname_print}, {"/etc/resolv.conf", resolv_conf_print}};
-    struct names names = {.request = &job->request, .address = address, .covered = job->order->own_resolv_conf};
+    struct names names = {.request = &job->request, .network = network};
     bool writable = job->request.image && !job->request.read_only;
-    int rc = 0;
+    int rc = needs_relay(job, network) ? relay_request(job, &names.relay, err) : 0;
     (void)gethostname(names.host, sizeof names.host);
     for (size_t i = 0; rc == 0 && i < sizeof files / sizeof *files; i++) {
         if (!job->request.image && access(files[i].path, F_OK) != 0) continue;

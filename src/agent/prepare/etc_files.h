@@ -3,9 +3,9 @@
 #ifndef CONCLAVE_AGENT_PREPARE_ETC_FILES_H
 #define CONCLAVE_AGENT_PREPARE_ETC_FILES_H
 
+#include "agent/prepare/cni.h"
 #include "agent/prepare/volumes.h"
 
-/* `address` is the container's own, or "". */
-int etc_files_add(const struct job *job, const char *address, struct mounts *mounts, struct err *err);
+int etc_files_add(const struct job *job, const struct cni_result *network, struct mounts *mounts, struct err *err);
 
 #endif

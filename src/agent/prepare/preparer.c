@@ -27,6 +27,7 @@
 #include "agent/prepare/image_user.h"
 #include "agent/prepare/oci_process.h"
 #include "agent/prepare/paths.h"
+#include "agent/prepare/sysctl.h"
 #include "agent/prepare/tool.h"
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
@@ -95,6 +96,7 @@ static int image_read(struct preparer *p, struct err *err) {
     if (!whole) return err_set(err, ERR_PARSE, "its configuration is not valid JSON");
     const char *user = job->request.user ? job->request.user : json_string_value(json_object_get(config, "User"));
     if (job->request.user || !job->order->user) rc = image_user_find(root, user ? user : "", &job->user, err);
+    if (rc == 0) rc = image_groups_add(root, &job->request.groups, &job->user, err);
     if (rc == 0 && chown(job->order->sandbox, job->user.uid, job->user.gid) != 0)
         rc = err_sys(err, errno, "giving the sandbox to its user");
     if (rc == 0) rc = stop_signal_save(job, json_string_value(json_object_get(config, "StopSignal")), err);
@@ -130,15 +132,15 @@ static int uris_fetch(struct preparer *p, struct err *err) {
 
 static int network_join(struct preparer *p, struct err *err) {
     const struct container_request *r = &p->job.request;
-    const char *address = "";
+    struct cni_result network = {.address = ""};
     if (r->network && strcmp(r->network, NETWORK_NONE) != 0) {
         p->job.step = text_of("join the network %s", r->network);
         job_progress(&p->job, text_of("Joining the network %s", r->network));
-        int rc = cni_add(&p->job, &address, err);
+        int rc = cni_add(&p->job, &network, err);
         if (rc) return rc;
     }
     p->job.step = "write the container's files in /etc";
-    return r->image || r->network || r->hostname ? etc_files_add(&p->job, address, &p->mounts, err) : 0;
+    return r->image || r->network || r->hostname ? etc_files_add(&p->job, &network, &p->mounts, err) : 0;
 }
 
 static int task_view_finish(struct preparer *p, struct err *err) {
@@ -157,6 +159,7 @@ static int prepare(struct preparer *p, struct err *err) {
     if (rc == 0 && p->job.order->command->n_uris) rc = uris_fetch(p, err);
     if (rc || !mounts) return rc;
     rc = network_join(p, err);
+    if (rc == 0) rc = sysctls_set(&p->job, err);
     if (rc == 0) rc = mounts_open(&p->job, p->image, &p->mounts, err);
     if (rc) return rc;
     p->job.step = "set up the container";

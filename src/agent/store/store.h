@@ -15,6 +15,7 @@
  *   meta/tls          is there once the agent has run with TLS
  *   meta/groups       the control groups that its tasks stand in, one a line: for who removes the directory
  *   meta/resolv.conf  that of tasks, written at each start with --dns
+ *   meta/relay.*      the lock and the socket of the relay (agent/names/relay.h)
  *   meta/halt         a request to stop all tasks (agent/halt/request.h); empty: there is none
  *   meta/launches     the journal (journal.h)
  *   containers/...    container_dir.h

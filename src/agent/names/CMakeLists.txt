@@ -1,0 +1,1 @@
+conclave_directory(conclave_agent_names LIBS conclave_agent_host conclave_dns)
