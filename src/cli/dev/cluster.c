@@ -16,6 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/names/relay.h"
 #include "agent/shim/shim.h"
 #include "base/clock.h"
 #include "cli/client/client.h"
@@ -205,23 +206,28 @@ int dev_wait_ready(const struct dev_cluster *c, unsigned agents, unsigned timeou
                    timeout_ms / 1000, c->dir);
 }
 
-/* Tells whether the process is "conclave shim --dir DIRECTORY" with a directory inside the cluster's. */
-static bool shim_is_ours(const struct dev_cluster *c, long pid) {
+/* Tells whether the process is "conclave shim --dir DIRECTORY", or the same of a relay, and that directory is an
+ * agent's of this cluster or one of its containers. Another cluster may lie inside this one's directory. */
+static bool process_is_ours(const struct dev_cluster *c, long pid) {
     char path[64], text[4096];
     (void)snprintf(path, sizeof path, "/proc/%ld/cmdline", pid);
     FILE *f = fopen(path, "re");
     if (!f) return false;
-    size_t n = fread(text, 1, sizeof text - 1, f), len = strlen(c->dir);
+    size_t n = fread(text, 1, sizeof text - 1, f);
     (void)fclose(f);
     text[n] = '\0';
     const char *const head[] = {"conclave", "shim", "--dir"};
     const char *at = text;
     for (int i = 0; i < 3; i++) {
-        if (strcmp(at, head[i])) return false;
+        if (strcmp(at, head[i]) && (i != 1 || strcmp(at, RELAY_COMMAND))) return false;
         at += strlen(at) + 1;
         if (at >= text + n) return false;
     }
-    return !strncmp(at, c->dir, len) && at[len] == '/';
+    for (unsigned i = DEV_MASTERS; i < DEV_NODES; i++) {
+        size_t len = strlen(c->nodes[i].dir);
+        if (!strncmp(at, c->nodes[i].dir, len) && (at[len] == '/' || !at[len])) return true;
+    }
+    return false;
 }
 
 unsigned dev_end_tasks(const struct dev_cluster *c, bool by_force) {
@@ -233,7 +239,7 @@ unsigned dev_end_tasks(const struct dev_cluster *c, bool by_force) {
         /* The process is held before it is looked at, so that the signal reaches no other. */
         int fd = pid > 1 ? (int)syscall(SYS_pidfd_open, (pid_t)pid, 0) : -1;
         if (fd < 0) continue;
-        if (shim_is_ours(c, pid)) {
+        if (process_is_ours(c, pid)) {
             found++;
             (void)syscall(SYS_pidfd_send_signal, fd, by_force ? SIGKILL : SHIM_FORCE, NULL, 0);
         }

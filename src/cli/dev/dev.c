@@ -325,9 +325,13 @@ static void groups_remove(const struct dev_node *agent) {
 }
 
 static void volumes_name(const struct dev_node *agent) {
-    char pattern[600];
+    char pattern[2 * sizeof agent->dir + 32], *end = pattern;
     glob_t found;
-    (void)snprintf(pattern, sizeof pattern, "%s/volumes/*/*/", agent->dir);
+    for (const char *at = agent->dir; *at; at++) {
+        if (strchr("*?[\\", *at)) *end++ = '\\';
+        *end++ = *at;
+    }
+    (void)snprintf(end, sizeof pattern - (size_t)(end - pattern), "/volumes/*/*/");
     if (glob(pattern, 0, NULL, &found) != 0) return;
     for (size_t i = 0; i < found.gl_pathc; i++)
         fprintf(stderr, "conclave: deleting the volume %s\n", found.gl_pathv[i]);
@@ -405,6 +409,8 @@ static int dev_verb(int (*run)(struct dev *d, const char *node), int argc, char 
     if (options_parse(table, &d.o, argc, argv, &rest, &code)) return code;
     dev_default_dir(dir, sizeof dir);
     if (dev_load(d.dir ? d.dir : dir, &d.cluster, &err)) return fail(&err);
+    bool by_pids = run == dev_status || (d.dir && (run == dev_down || run == dev_clean)); /* These work from outside. */
+    if (!by_pids && dev_network_check(&d.cluster, &err)) return fail(&err);
     dev_connect(&d.cluster);
     return run(&d, rest < argc ? argv[rest] : NULL);
 }

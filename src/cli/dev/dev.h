@@ -9,7 +9,8 @@
  *   DIR/a1 a2 a3      work directories of the agents, likewise
  *
  * dev.c has the verbs, directory.c the directory, cluster.c the processes, ports.c the addresses, and
- * tls.c the certificates. limits.c gets the agents control groups, and fault.c has the faults with their timeline. */
+ * tls.c the certificates. limits.c gets the agents control groups, and fault.c has the faults with their timeline.
+ * starts.c counts the starts of tasks for it. */
 #ifndef CONCLAVE_CLI_DEV_DEV_H
 #define CONCLAVE_CLI_DEV_DEV_H
 
@@ -40,6 +41,8 @@ void dev_tls_paths(const struct dev_cluster *c, const struct dev_node *node, str
 void dev_node_http(const struct dev_node *node, char ret[HOST_PORT_MAX]);
 /* Returns ERR_BUSY if another process listens on an address of a node that is down. The text names both. */
 int dev_addresses_free(const struct dev_cluster *c, struct err *err);
+/* Returns ERR_BUSY if a node runs in another network namespace, where its addresses mean something else. */
+int dev_network_check(const struct dev_cluster *c, struct err *err);
 bool dev_port_taken(const char *host, uint16_t port);
 /* Returns ERR_BUSY. The text names the process or the dev cluster that listens there. */
 int dev_address_taken(const char *host, uint16_t port, struct err *err);
@@ -55,13 +58,16 @@ void dev_scope_exec(char *const *argv);
 void dev_limits_tell(const struct dev_cluster *c);
 /* Signals the process that was started, and no other. ERR_NOT_FOUND: it has ended. */
 int dev_node_signal(const struct dev_node *node, int signal, struct err *err);
-/* Ends all tasks whose shims run in the cluster's directory, and returns how many there were. `by_force` kills the
- * shims themselves, which helps when one does not obey. */
+/* Ends all tasks and relays of the cluster's agents, and returns how many there were. `by_force` kills the shims
+ * themselves, which helps when one does not obey. */
 unsigned dev_end_tasks(const struct dev_cluster *c, bool by_force);
 /* Returns the master with this id, or the first one if there is none. */
 const struct dev_node *dev_master(const struct dev_cluster *c, uint64_t id);
 /* Waits until a leader is ready and `agents` agents are connected to it. */
 int dev_wait_ready(const struct dev_cluster *c, unsigned agents, unsigned timeout_ms, struct err *err);
+
+/* Counts the starts of all task ids beyond their first. Returns a negative code if it cannot. */
+int64_t dev_starts_repeated(const struct dev_cluster *c, struct err *err);
 
 enum dev_fault_kind { DEV_FAULT_KILL, DEV_FAULT_PAUSE, DEV_FAULT_STOP }; /* SIGKILL, SIGSTOP, SIGTERM */
 /* Does the fault to one node, given by its name or as "leader". Measures how the cluster recovers, prints the timeline

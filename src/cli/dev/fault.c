@@ -2,19 +2,18 @@
  * Does one fault and measures how the cluster recovers. The clock starts before the signal. "first commit" is the time
  * of the answer to a durable write that was sent after the signal. Lost and restarted tasks are found by comparing the
  * state before and after, and tasks that started twice by the start markers in the agents' directories. */
-#include <dirent.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "cli/client/client.h"
 #include "cli/dev/dev.h"
+#include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "cli/cluster/status.h"
 #include "conclave/admin.pb-c.h"
@@ -61,36 +60,24 @@ static const Conclave__Admin__Task *run_newest(Conclave__Admin__Task *task, cons
     return newest;
 }
 
-/* Counts the starts of all task ids beyond their first, by the start markers in the agents' directories. */
-static uint64_t starts_repeated(const struct dev_cluster *c) {
-    char command[4096];
-    uint64_t repeated = 0;
-    int n = snprintf(command, sizeof command, "find");
-    for (unsigned i = DEV_MASTERS; i < DEV_NODES; i++)
-        n += snprintf(command + n, sizeof command - (size_t)n, " '%s/containers'", c->nodes[i].dir);
-    (void)snprintf(command + n, sizeof command - (size_t)n,
-                   " -mindepth 3 -maxdepth 4 -printf '%%P\\n' 2>/dev/null | awk -F/ '{ c = $1 FS $2 } "
-                   "NF == 3 && $3 == \"started\" { starts[c]++ } NF == 4 && $3 == \"tasks\" { task[c] = $1 FS $4 } "
-                   "END { for (c in starts) if (c in task) n += starts[c] - !seen[task[c]]++; print n + 0 }'");
-    FILE *f = popen(command, "re");
-    if (f) {
-        if (fscanf(f, "%" SCNu64, &repeated) != 1) repeated = 0;
-        (void)pclose(f);
-    }
-    return repeated;
-}
-
 /* Compares the tasks that were live before with those after. A task is lost if its record is gone or says so. It was
  * restarted if its id has another launch. */
 static void tasks_compare(Conclave__Admin__Tasks *before, Conclave__Admin__Tasks *after,
                           Conclave__Admin__DevTasks *ret) {
     static const char *const bad[] = {"TASK_LOST", "TASK_GONE", "TASK_DROPPED", "TASK_ERROR"};
-    if (!before || !after) return;
+    ret->has_before = before != NULL;
+    ret->has_lost = ret->has_restarted = before && after;
+    for (size_t i = 0; before && i < before->n_tasks; i++)
+        ret->before += !before->tasks[i]->completed;
+    if (!before || !after) {
+        fprintf(stderr, "conclave: lost and restarted tasks were not counted, because no leader listed the tasks %s\n",
+                before ? "afterwards" : "before");
+        return;
+    }
     qsort(after->tasks, after->n_tasks, sizeof *after->tasks, task_order);
     for (size_t i = 0; i < before->n_tasks; i++) {
         Conclave__Admin__Task *task = before->tasks[i];
         if (task->completed) continue;
-        ret->before++;
         const Conclave__Admin__Task *found = run_newest(task, after);
         bool lost = !found;
         for (size_t k = 0; found && k < sizeof bad / sizeof bad[0]; k++)
@@ -98,6 +85,16 @@ static void tasks_compare(Conclave__Admin__Tasks *before, Conclave__Admin__Tasks
         ret->lost += lost;
         ret->restarted += found && strcmp(found->launch, task->launch) != 0;
     }
+}
+
+/* A framework may use the id of an ended task again, so only repeats since `before` count. That is negative if it
+ * could not be counted, and `why` then has the reason. */
+static void doubled_count(const struct dev_cluster *c, int64_t before, struct err *why,
+                          Conclave__Admin__DevTasks *ret) {
+    int64_t after = before < 0 ? before : dev_starts_repeated(c, why);
+    ret->has_doubled = after >= 0;
+    ret->doubled = after > before ? (uint64_t)(after - before) : 0;
+    if (after < 0) fprintf(stderr, "conclave: doubled tasks were not counted: %s\n", why->text);
 }
 
 struct fault {
@@ -175,9 +172,15 @@ static bool fault_look(struct fault *f) {
     return false;
 }
 
+static const char *count_text(bool counted, uint64_t count, char cell[CELL_BYTES]) {
+    return counted ? cell_printf(cell, "%" PRIu64, count) : "unknown";
+}
+
 static void tasks_print(const Conclave__Admin__DevTasks *t) {
-    printf("  tasks: %" PRIu64 " before, lost: %" PRIu64 ", doubled: %" PRIu64 ", restarted: %" PRIu64 "\n", t->before,
-           t->lost, t->doubled, t->restarted);
+    char cells[4][CELL_BYTES];
+    printf("  tasks: %s before, lost: %s, doubled: %s, restarted: %s\n", count_text(t->has_before, t->before, cells[0]),
+           count_text(t->has_lost, t->lost, cells[1]), count_text(t->has_doubled, t->doubled, cells[2]),
+           count_text(t->has_restarted, t->restarted, cells[3]));
 }
 
 /* The masters have nothing to recover from, so there is nothing to time. */
@@ -258,7 +261,8 @@ int dev_fault(struct dev_cluster *c, const char *target, enum dev_fault_kind kin
         char leader[HOST_PORT_MAX];
         dev_node_http(dev_master(c, s->leader ? s->leader->id : 0), leader);
         Conclave__Admin__Tasks *before = tasks_get(leader, &arena);
-        uint64_t reused = starts_repeated(c); /* a framework may use the id of an ended task again */
+        struct err uncounted = {0};
+        int64_t repeated = dev_starts_repeated(c, &uncounted);
         f.t0_ms = clock_mono_ms();
         rc = dev_node_signal(f.node,
                              kind == DEV_FAULT_KILL   ? SIGKILL
@@ -276,12 +280,12 @@ int dev_fault(struct dev_cluster *c, const char *target, enum dev_fault_kind kin
             (void)usleep(200000); /* for reports of the agents that are on their way */
             Conclave__Admin__Tasks *after = f.leader >= 0 ? tasks_get(f.survivors[f.leader], &arena) : NULL;
             tasks_compare(before, after, &f.tasks);
-            uint64_t repeated = starts_repeated(c);
-            f.tasks.doubled = repeated > reused ? repeated - reused : 0;
+            doubled_count(c, repeated, &uncounted, &f.tasks);
         }
     }
     bool complete = f.ms.has_gone && f.ms.has_elected && f.ms.has_first_commit && f.ms.has_agents_back;
-    bool harmless = f.tasks.lost == 0 && f.tasks.doubled == 0 && f.tasks.restarted == 0;
+    bool harmless =
+        f.tasks.has_lost && f.tasks.has_doubled && f.tasks.lost == 0 && f.tasks.doubled == 0 && f.tasks.restarted == 0;
     if (rc == 0 && output != OUTPUT_TABLE)
         print_row(&f.out.base);
     else if (rc == 0 && complete && !f.node->master)

@@ -10,8 +10,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/buf.h"
 #include "base/text_file.h"
 #include "cli/dev/dev.h"
 
@@ -77,9 +79,23 @@ static bool cluster_find(const char *command, size_t len, char ret[PATH_MAX]) {
     return false;
 }
 
+/* The advice is typed into a shell. A name that is too long is left out, because a part would be another name. */
+static void word_quote(const char *text, char *ret, size_t size) {
+    struct buf word;
+    bool plain = !text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-")];
+    buf_init(&word, size);
+    (void)buf_append_str(&word, plain ? "" : "'");
+    for (const char *at = text; *at; at++)
+        (void)(*at == '\'' ? buf_append_str(&word, "'\\''") : buf_append_byte(&word, (uint8_t)*at));
+    (void)buf_append_str(&word, plain ? "" : "'");
+    (void)buf_append_byte(&word, 0);
+    (void)snprintf(ret, size, "%s", word.failed ? "DIR" : (const char *)word.data);
+    buf_done(&word);
+}
+
 int dev_address_taken(const char *host, uint16_t port, struct err *err) {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(port)};
-    char path[64], command[4096], dir[PATH_MAX];
+    char path[64], command[4096], dir[PATH_MAX], word[160];
     (void)inet_pton(AF_INET, host, &at.sin_addr);
     long pid = owner_find(listener_find(&at));
     if (pid == 0)
@@ -87,10 +103,12 @@ int dev_address_taken(const char *host, uint16_t port, struct err *err) {
     (void)snprintf(path, sizeof path, "/proc/%ld/cmdline", pid);
     size_t len = text_file_read(AT_FDCWD, path, command, sizeof command - 1);
     command[len] = command[len + 1] = '\0';
-    if (cluster_find(command, len, dir))
+    if (cluster_find(command, len, dir)) {
+        word_quote(dir, word, sizeof word);
         return err_set(err, ERR_BUSY,
-                       "%s:%u is taken by another dev cluster: stop it first, conclave dev down --dir %.150s", host,
-                       port, dir);
+                       "%s:%u is taken by another dev cluster: stop it first, conclave dev down --dir %s", host, port,
+                       word);
+    }
     for (size_t i = 0; i + 1 < len; i++)
         if (command[i] == '\0') command[i] = ' ';
     return err_set(err, ERR_BUSY, "%s:%u is taken by process %ld (%.100s): it must end first", host, port, pid,
@@ -98,6 +116,21 @@ int dev_address_taken(const char *host, uint16_t port, struct err *err) {
 }
 
 /* ---- before a start ---- */
+
+int dev_network_check(const struct dev_cluster *c, struct err *err) {
+    struct stat ours, its;
+    if (stat("/proc/self/ns/net", &ours) != 0) return 0;
+    for (const struct dev_node *n = c->nodes; n < c->nodes + DEV_NODES; n++) {
+        char path[64];
+        (void)snprintf(path, sizeof path, "/proc/%ld/ns/net", (long)n->pid);
+        if (dev_node_state(n) != DEV_DOWN && stat(path, &its) == 0 && its.st_ino != ours.st_ino)
+            return err_set(err, ERR_BUSY,
+                           "the dev cluster in %.100s runs in another network namespace: give --dir another directory, "
+                           "or go there by nsenter --net --target %ld",
+                           c->dir, (long)n->pid);
+    }
+    return 0;
+}
 
 int dev_addresses_free(const struct dev_cluster *c, struct err *err) {
     static const uint16_t master[] = {MASTER_HTTP_PORT, MASTER_PEER_PORT, MASTER_LINK_PORT, 0};
