@@ -176,6 +176,7 @@ def test_the_daemon_of_dhcp_gets_a_lease_inside_the_tasks_network(named, image):
         wait_until("the daemon listens", PATIENCE, pathlib.Path("/run/cni/dhcp.sock").exists)
         found = named.output("ip -4 -o address show eth0", docker(image, "net=lan"))
     assert "10.96.0.50/24" in found
+    assert "network_not_released" not in named.agent.log.read_text()
     assert list(pathlib.Path("/run/conclave-netns").iterdir()) == []
 
 

@@ -116,7 +116,7 @@ def an_agent_that_stays_away_is_forgotten_and_comes_back_as_another() -> None:
 def a_lost_work_directory_does_not_overcommit_the_host() -> None:
     with World("lost") as w:
         w.launch(stray=3)
-        pid = w.pid("stray")
+        pid = wait_until("its process", 30, lambda: w.pid("stray"))      # during an exec it shows no environment
         w.agent.kill()
         w.agent.reap()
         shutil.rmtree(w.agent.dir)
@@ -144,7 +144,7 @@ def twin(w: World, *prefix) -> Node:
 def a_copied_directory_whose_tasks_run_here_is_not_started() -> None:
     with World("copied") as w:
         w.launch(task=1)
-        pid = w.pid("task")
+        pid = wait_until("its process", 30, lambda: w.pid("task"))      # during an exec it shows no environment
         copy = twin(w)
         copy.start()
         check(copy.reap() == 4, "it runs, or ended otherwise")
@@ -160,7 +160,7 @@ def of_two_agents_on_one_directory_the_first_stays() -> None:
     """A machine cloned with its machine id: they took turns, and each had the other's tasks told as failed."""
     with World("cloned") as w:
         w.launch(task=1)
-        pid = w.pid("task")
+        pid = wait_until("its process", 30, lambda: w.pid("task"))      # during an exec it shows no environment
         copy = twin(w, *ELSEWHERE, 'mount -t tmpfs none /sys/fs/cgroup; exec "$@"', "elsewhere")
         copy.start()
         text = wait_until("the alarm", 15, lambda: w.alarms().get("TWO_AGENTS"))

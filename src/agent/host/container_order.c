@@ -132,7 +132,7 @@ static void exec_plan(const struct container_order *o, const struct spec *spec, 
 }
 
 static void runtime_plan(const struct container_order *o, struct spec *spec, struct arena *arena) {
-    const char *const run[] = {"--log=" SHIM_DIRECTORY RUNTIME_LOG,
+    const char *const run[] = {join(arena, "--log=", SHIM_DIRECTORY, RUNTIME_LOG),
                                "run",
                                "--detach",
                                join(arena, "--bundle=", o->directory, "/" RUNTIME_BUNDLE),

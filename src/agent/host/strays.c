@@ -89,13 +89,13 @@ static enum whose shim_whose(const struct store *s, int proc_fd, const char *pid
 }
 
 /* `variable` is the shim's second. A shim of e321a4b has none, and is judged by the network that it is in. If that
- * cannot be seen, or is the container's own, it counts: to offer too little is the smaller harm. */
+ * cannot be seen, or may be the container's own, it counts: to offer too little is the smaller harm. */
 static bool is_of_our_network(int proc_fd, const char *pid, const char *variable) {
     char ours[STRAY_NETWORK_MAX], its[STRAY_NETWORK_MAX], record[320];
     stray_network_print("self", ours);
     if (strncmp(variable, STRAY_NETWORK, sizeof STRAY_NETWORK - 1) == 0) return strcmp(variable, ours) == 0;
     stray_network_print(pid, its);
-    (void)snprintf(record, sizeof record, "%s/cwd/" PREPARER_NETWORK, pid);
+    (void)snprintf(record, sizeof record, "%s/cwd/" PREPARER_ORDER, pid);
     return !strcmp(its, ours) || !strcmp(its, STRAY_NETWORK "0") || faccessat(proc_fd, record, F_OK, 0) == 0;
 }
 

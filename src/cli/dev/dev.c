@@ -345,8 +345,10 @@ static int dev_clean(struct dev *d, const char *node) {
     bool others;
     if (!dev_there(d, &err)) return fail(&err);
     dev_stop_all(d);
-    for (int i = 0; i < 50 && dev_end_tasks(&d->cluster, i >= DEV_OBEY_ROUNDS); i++)
+    unsigned left;
+    for (int i = 0; (left = dev_end_tasks(&d->cluster, i >= DEV_OBEY_ROUNDS)) > 0 && i < 50; i++)
         (void)usleep(100000);
+    if (left) fprintf(stderr, "conclave: %u processes were killed, but have not ended yet\n", left);
     for (unsigned i = DEV_MASTERS; i < DEV_NODES; i++) {
         (void)network_release_all(d->cluster.nodes[i].dir);
         groups_remove(&d->cluster.nodes[i]);
