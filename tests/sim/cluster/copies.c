@@ -4,7 +4,7 @@
  * A red seed names the rule that it broke:
  *
  *   too-many      A slot has one process that the log has not given up. One slot has two while its copy is
- *                 replaced.
+ *                 replaced, and so has each slot of web whose host shuts down.
  *   sick-listed   Discovery names no copy that has never been healthy.
  *   gap           An update that starts new copies first never leaves fewer in discovery.
  *   undrained     A healthy copy is killed only when it has been out of discovery for its drain time.
@@ -38,10 +38,11 @@ struct copy *copy_find(struct world *w, const char *task_id) {
 /* ---- on the hosts ---- */
 
 static bool counts(const struct copy *copy, enum owned of) {
-    return copy->of == of && copy->runs && !copy->over;
+    return copy->of == of && copy->runs && !copy->over && !(of == OWNED_WEB && copy->halts);
 }
 
-/* Returns how many processes share their slot with an earlier one. Those that the log has given up do not count. */
+/* Returns how many processes share their slot with an earlier one. Those that the log has given up do not count. Nor do
+ * copies of web that go down with their host, because those are all replaced at once. */
 static unsigned surplus(struct copies *all, enum owned of) {
     unsigned pairs = 0;
     EACH_COPY(copy, all) {
@@ -141,8 +142,8 @@ static void judge_copy(struct cluster *c, const struct state *state, struct copy
     judge_loss(c, state, copy, task, slot);
     if (task->state == TASK_FAILED && !copy->killed && !copy->leaves) copy->failed_ms = now_ms;
     copy->leaves = slot->task != copy->task || slot_copy_phase(slot) == SLOT_LEAVING;
-    bool agent_drains_it = task->latest_state == TASK_KILLING; /* at a shutdown, whatever the leader orders */
-    if (task->kill_wanted && !copy->killed && by_planner && task->healthy && !agent_drains_it &&
+    copy->halts = task->latest_state == TASK_KILLING; /* its agent drains it then, whatever the leader orders */
+    if (task->kill_wanted && !copy->killed && by_planner && task->healthy && !copy->halts &&
         !state_service(state, slot->service)->stopped && copy->unlisted_ms > 0 &&
         now_ms < copy->unlisted_ms + COPIES_DRAIN_MS)
         cluster_red(c, "undrained", "%s is killed %" PRIu64 " ms after it left discovery", copy->id,

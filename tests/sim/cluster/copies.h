@@ -32,6 +32,7 @@ struct copy {
     /* in the log; the times are cluster time */
     bool over;   /* it has ended, or is lost */
     bool leaves; /* it is being replaced or retired */
+    bool halts;  /* its agent has said that its host shuts down */
     bool killed, listed;
     bool awaited; /* if its machine is unreachable, only a replacement may take its slot */
     uint64_t unlisted_ms, failed_ms;
