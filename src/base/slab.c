@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/buf.h"
 #include "base/check.h"
 
 #define NODE_BITS   9
@@ -190,6 +191,13 @@ static struct slab *slab_from(void *tree, unsigned level, uint64_t base, uint64_
     return NULL;
 }
 
+/* The first used slot from `slot` on, or per_slab. The flags are padded, so eight can be read at a time. */
+static uint32_t slot_from(const struct slab_table *table, const struct slab *slab, uint32_t slot) {
+    while (slot < table->per_slab && !slab->bytes[slot])
+        slot += slot % 8 == 0 && load_u64(slab->bytes + slot) == 0 ? 8 : 1;
+    return slot < table->per_slab ? slot : table->per_slab;
+}
+
 void *slab_next(const struct slab_table *table, uint64_t from, uint64_t *ret_number) {
     uint64_t index = index_of(table, from);
     uint32_t slot = slot_of(table, from);
@@ -198,9 +206,8 @@ void *slab_next(const struct slab_table *table, uint64_t from, uint64_t *ret_num
         if (index > table->reach) return NULL;
         struct slab *slab = slab_from(table->root, table->height, 0, &index);
         if (!slab) return NULL;
-        if (index != wanted) slot = 0;
-        for (; slot < table->per_slab; slot++) {
-            if (!slab->bytes[slot]) continue;
+        slot = slot_from(table, slab, index == wanted ? slot : 0);
+        if (slot < table->per_slab) {
             *ret_number = index * table->per_slab + slot;
             return slab_item(table, slab, slot);
         }
