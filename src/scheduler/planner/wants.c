@@ -214,9 +214,10 @@ static struct want *group_make(struct planner *p, struct service_note *note, con
 static struct want *want_of(const struct planner *p, const struct service_note *note, uint64_t slot) {
     const struct slot_note *own = slab_get(&p->slots, slot);
     if (own && own->want) return own->want;
-    for (const struct queue *q = note->groups.next; q != &note->groups; q = q->next)
-        if (bits_has(&QUEUE_ENTRY(q, struct want, in_service)->slots, slot))
-            return QUEUE_ENTRY(q, struct want, in_service);
+    for (const struct queue *q = note->groups.next; q != &note->groups; q = q->next) {
+        struct want *w = QUEUE_ENTRY(q, struct want, in_service);
+        if (w->slots.count > 0 && bits_has(&w->slots, slot)) return w;
+    }
     return NULL;
 }
 

@@ -74,6 +74,7 @@ struct offer *pool_reserve(struct demand *demand, uint64_t service, uint32_t age
 void loan_end(struct pool *pool, struct loan *loan) {
     if (loan->leaf) leaf_lend(pool, loan->leaf, &loan->counted, -1);
     if (loan->service) {
+        CHECK(loan->leaf); /* a reservation keeps its leaf alive */
         loan->machine->reservations--;
         services_release(pool, services_of(loan->leaf));
     }
