@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave log grep finds commands by their JSON, as conclave log show prints it. */
-#include <regex.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/log/bounded_regex.h"
 #include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/log/lookup.h"
@@ -26,11 +26,12 @@ static bool on_item(void *ctx, const struct log_item *item) {
     buf_clear(&g->line);
     if (log_item_text(item, &g->line) || buf_append_byte(&g->line, '\0')) return true;
     const char *line = (const char *)g->line.data;
-    bool match = g->is_regex      ? regexec(&g->regex, line, 0, NULL, 0) == 0
+    bool match = g->is_regex      ? bounded_regex_matches(&g->regex, line)
                  : g->ignore_case ? strcasestr(line, g->text) != NULL
                                   : strstr(line, g->text) != NULL;
     if (!match) return true;
     log_rows_item(&g->rows, item);
+    if (g->is_regex) (void)fflush(stdout);
     return --g->left > 0;
 }
 
@@ -52,9 +53,8 @@ int log_grep_main(int argc, char **argv) {
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     g.text = argv[rest];
-    int flags = REG_EXTENDED | REG_NOSUB | (g.ignore_case ? REG_ICASE : 0);
-    if (g.is_regex && regcomp(&g.regex, g.text, flags) != 0) {
-        fprintf(stderr, "conclave: '%.80s' is not an extended regular expression\n", g.text);
+    if (g.is_regex && bounded_regex_compile(&g.regex, g.text, g.ignore_case, &err) != 0) {
+        fprintf(stderr, "conclave: %s\n", err.text);
         return EXIT_USAGE;
     }
     interrupt_catch();
@@ -67,7 +67,7 @@ int log_grep_main(int argc, char **argv) {
         buf_done(&g.line);
         log_source_close(source);
     }
-    if (g.is_regex) regfree(&g.regex);
+    if (g.is_regex) bounded_regex_free(&g.regex);
     if (rc) return fail(&err);
     if (interrupted()) return EXIT_INTERRUPTED;
     return g.rows.shown ? 0 : 1;
