@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|nomad|headline: measures Conclave beside etcd and Nomad on this machine's disk; see docs/CAMPAIGNS.md.
+"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|nomad|headline: measures Conclave beside etcd and Nomad on this machine's disk; see docs/CAMPAIGNS.md.
 
 Exit 0: measured. Exit 1: could not run, or a correctness counter is not 0.
 """
@@ -25,9 +25,9 @@ PEERS = ("conclave", "etcd")
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench", description=__doc__.split("\n", 1)[0])
-    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start", "page", "access", "volume", "nomad", "headline"))
+    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start", "page", "access", "volume", "logs", "nomad", "headline"))
     parser.add_argument("--json", action="store_true", help="JSON Lines on stdout")
-    parser.add_argument("--rounds", type=int, help="failover: kills (100); commit: turns (3); access: turns (7); handover: hand-overs (50); start: tasks each (200); volume, nomad, headline: turns (3)")
+    parser.add_argument("--rounds", type=int, help="failover: kills (100); commit: turns (3); access, logs: turns (7); handover: hand-overs (50); start: tasks each (200); volume, nomad, headline: turns (3)")
     parser.add_argument("--freezes", type=int, help="failover: SIGSTOPs (20); headline: the same (9)")
     parser.add_argument("--seconds", type=int, help="commit: length of one load (10); headline: the same (5); snapshot: of each of two (30); reads: the same (300)")
     parser.add_argument("--tasks", type=int, help="snapshot: in the state (1,000,000); reads: the same (100,000); soak: in all (10,000,000); start: alive on one agent (1,000)")
@@ -42,7 +42,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--dir", type=os.path.abspath, default=str(TOP / "build" / "bench"), help="where the data goes: a directory on a disk")
     parser.add_argument("--against", metavar="BINARY|COMMIT", help="start, commit: another program or a release, in turns with ours")
     parser.add_argument("--election-ms", type=int, default=300, help="commit: of our masters (300); longer for a busy machine")
-    parser.add_argument("--tls", action="store_true", help="commit, failover, volume: our links and the load's with TLS; the figures say so")
+    parser.add_argument("--tls", action="store_true", help="commit, failover, volume, logs: our links and the load's with TLS; the figures say so")
     parser.add_argument("--rehearsal", action="store_true", help="allow a tree with changes; the figures say so")
     options = parser.parse_args()
     for name, least in (("rounds", 1), ("freezes", 0), ("seconds", 1), ("tasks", 1), ("rate", 1), ("mib", 1), ("snapshot_mb", 1), ("agents", 1)):
@@ -135,6 +135,11 @@ def run_access(options: argparse.Namespace, _names: list, printer: Printer) -> i
     return access.run(options, printer)
 
 
+def run_logs(options: argparse.Namespace, _names: list, printer: Printer) -> int:
+    import logs     # of our own cluster
+    return logs.run(options, printer)
+
+
 def run_volume(options: argparse.Namespace, _names: list, printer: Printer) -> int:
     import volume     # of our own cluster
     return volume.run(options, printer)
@@ -160,7 +165,7 @@ def main() -> int:
         names = [options.only] if options.only else list(PEERS)
         return {"failover": run_failover, "commit": run_commit, "snapshot": run_snapshot, "reads": run_reads, "catchup": run_endurance,
                 "soak": run_endurance, "handover": run_handover, "start": run_start, "page": run_page, "access": run_access,
-                "volume": run_volume, "nomad": run_nomad, "headline": run_headline}[options.bench](options, names, printer)
+                "volume": run_volume, "logs": run_logs, "nomad": run_nomad, "headline": run_headline}[options.bench](options, names, printer)
     except (CannotMeasure, TimeoutError) as error:
         talk(f"./dev bench: {error}")
         return 1

@@ -18,7 +18,7 @@
 #define SUCCESSOR_MS 50                  /* between two looks for a leader */
 #define LONG_READ_MS 65000               /* a master answers a long list within a minute, or says why not */
 #define CONNECT_MS   3000                /* a host that is off does not even refuse: then the next master is asked */
-#define DOWNLOAD_MS  600000L             /* masters pass files on at a limited rate */
+#define SINK_BYTES   (256L << 10)        /* that are read from the socket at a time */
 #define WATCH_MS     900                 /* without an answer, until other masters are asked who leads */
 #define NO_LEADER    "No leader elected" /* as Mesos says it */
 #define LINE_BYTES   (1u << 20)
@@ -64,8 +64,8 @@ static CURL *easy_new(const char *host_port, const struct request *r, struct ans
     }
     *a = (struct answer){.size = UINT64_MAX};
     buf_init(&a->body, CLIENT_ANSWER_MAX);
-    curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, r->download ? DOWNLOAD_MS : (long)r->timeout_ms);
-    curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, r->download ? 1L : 0L);
+    curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, r->sink ? 0L : (long)r->timeout_ms);
+    curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, r->sink ? 1L : 0L);
     curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, (long)r->timeout_ms / 1000);
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)(r->timeout_ms < CONNECT_MS ? r->timeout_ms : CONNECT_MS));
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
@@ -134,10 +134,33 @@ static int on_watch_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_
     return replaced;
 }
 
+struct sinking {
+    CURL *easy;
+    const struct body_sink *sink;
+    struct answer *answer;
+    uint64_t at;
+};
+
+static size_t on_sink_body(char *data, size_t size, size_t n, void *ctx) {
+    struct sinking *s = ctx;
+    long status = 0;
+    curl_easy_getinfo(s->easy, CURLINFO_RESPONSE_CODE, &status);
+    if (status != 200) return on_body(data, size, n, s->answer);
+    if (!s->sink->take(s->sink->ctx, s->answer, s->at, (const uint8_t *)data, size * n)) return 0;
+    s->at += size * n;
+    return size * n;
+}
+
 int client_request(const char *host_port, const struct request *r, struct answer *ret) {
     struct leader_watch watch = {r->watched, host_port, clock_mono_ms() + WATCH_MS};
     struct curl_slist *headers;
     CURL *easy = easy_new(host_port, r, ret, &headers);
+    struct sinking sinking = {.easy = easy, .sink = r->sink, .answer = ret};
+    if (r->sink) {
+        curl_easy_setopt(easy, CURLOPT_BUFFERSIZE, SINK_BYTES);
+        curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_sink_body);
+        curl_easy_setopt(easy, CURLOPT_WRITEDATA, &sinking);
+    }
     if (r->watched) {
         curl_easy_setopt(easy, CURLOPT_XFERINFOFUNCTION, on_watch_progress);
         curl_easy_setopt(easy, CURLOPT_XFERINFODATA, &watch);

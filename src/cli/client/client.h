@@ -28,6 +28,13 @@ void answer_done(struct answer *a);
 /* Whether credentials or a right are missing, or the server is not trusted. *err then says what to do. */
 bool answer_refused(const struct answer *a, struct err *err);
 
+/* Takes the body of a 200 answer as it arrives, so that it may have any length. */
+struct body_sink {
+    /* `at` counts from the beginning of this answer's body, and `head` has its headers. False ends the request. */
+    bool (*take)(void *ctx, const struct answer *head, uint64_t at, const uint8_t *data, size_t len);
+    void *ctx;
+};
+
 struct request {
     const char *method; /* "GET" */
     const char *path;   /* "/conclave/v1/status" */
@@ -36,10 +43,10 @@ struct request {
     size_t byte_count;
     const char *headers[4]; /* additional headers; NULL ends them */
     unsigned timeout_ms;
-    bool unverified; /* by HTTPS, from a server whose certificate cannot be checked yet (ca_fetch.h) */
-    bool anonymous;  /* by plain HTTP without credentials, to see whether an agent answers at all */
-    bool download;   /* the time limit is that for silence */
-    bool follow;     /* follow up to 5 redirects */
+    bool unverified;              /* by HTTPS, from a server whose certificate cannot be checked yet (ca_fetch.h) */
+    bool anonymous;               /* by plain HTTP without credentials, to see whether an agent answers at all */
+    bool follow;                  /* follow up to 5 redirects */
+    const struct body_sink *sink; /* for client_request and client_ask, or NULL; the time limit is that for silence */
     /* Only for reads, or NULL. While no answer begins, these masters are asked who leads, and client_leader_first
      * reorders them. The request is given up if another master leads. They must not be the options of client_ask. */
     struct options *watched;

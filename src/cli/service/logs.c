@@ -9,14 +9,14 @@
 #include "base/number.h"
 #include "cli/service/commands.h"
 #include "cli/term/interrupt.h"
-#include "cli/term/plain.h"
+#include "cli/client/task_output.h"
+#include "cli/service/log_lines.h"
 #include "cli/service/names.h"
 #include "scheduler/state/state.h"
 #include "services/compose_tree.h"
 
 #define SLOTS_MAX     100              /* whose output is shown */
 #define SOURCES_MAX   (10 * SLOTS_MAX) /* two copies and three ends of each slot, in two looks */
-#define LINE_BYTES    65536            /* of a line that is held back until it is complete */
 #define TAIL_BYTES    4096             /* that are read for each line of --tail */
 #define TAIL_ALL      UINT64_MAX
 #define LAST_LINES    5
@@ -56,7 +56,7 @@ struct logs {
 /* ---- the output of one task ---- */
 
 static int file_ask(const struct logs *l, const struct source *s, size_t stream, const char *verb, int64_t offset,
-                    struct answer *ret) {
+                    const struct body_sink *sink, struct answer *ret) {
     struct buf path;
     buf_init(&path, CLIENT_ANSWER_MAX);
     (void)buf_printf(&path, "/conclave/v1/files/%s?path=%s&offset=%" PRId64 "&task=", verb, streams[stream], offset);
@@ -67,7 +67,7 @@ static int file_ask(const struct logs *l, const struct source *s, size_t stream,
     const struct request request = {.method = "GET",
                                     .path = (const char *)path.data,
                                     .timeout_ms = s->silent ? SILENT_ASK_MS : ASK_MS,
-                                    .download = true,
+                                    .sink = sink,
                                     .watched = &l->c->o};
     struct options asked = l->c->o;
     if (s->silent) asked.master_count = 1;
@@ -78,87 +78,99 @@ static int file_ask(const struct logs *l, const struct source *s, size_t stream,
     return rc;
 }
 
-/* Moves the offset near the end, so that a few lines do not cost the whole file. */
-static int tail_seek(const struct logs *l, struct source *s, size_t stream) {
+/* Finds an offset near the end, so that a few lines do not cost the whole file. */
+static int tail_seek(const struct logs *l, const struct source *s, size_t stream, uint64_t *ret_offset) {
     static const struct tree_bounds bounds = {4096, 64, 64};
     const struct tree *json = NULL;
     struct answer answer;
-    uint64_t size = 0, wanted = s->tail * TAIL_BYTES + LINE_BYTES;
-    int rc = file_ask(l, s, stream, "read", -1, &answer);
+    uint64_t size = 0, wanted = s->tail * TAIL_BYTES + LOG_LINE_BYTES;
+    int rc = file_ask(l, s, stream, "read", -1, NULL, &answer);
     if (rc) return rc;
     rc = tree_read(answer.body.data, answer.body.len, &bounds, &l->c->arena, &json, &l->c->err);
     answer_done(&answer);
     const struct tree_item *item = rc ? NULL : tree_find(json, "offset");
     if (item && item->value->text) (void)number_parse(item->value->text, strlen(item->value->text), INT64_MAX, &size);
-    s->offsets[stream] = size > wanted ? size - wanted : 0;
+    *ret_offset = size > wanted ? size - wanted : 0;
     return rc;
 }
 
-/* Returns where the last lines of the text begin. */
-static size_t tail_begin(const struct buf *text, uint64_t lines) {
-    size_t at = text->len;
-    for (; at > 0 && lines > 0; lines--) {
-        const uint8_t *newline = memrchr(text->data, '\n', at - 1);
-        at = newline ? (size_t)(newline - text->data) + 1 : 0;
-    }
-    return at;
+struct reading { /* of one stream of a task */
+    const struct logs *l;
+    struct source *s;
+    size_t stream;
+    struct task_output output;
+    struct log_lines lines;
+    uint64_t *begins; /* a ring with the offsets of the last `tail` lines, while those are looked for */
+    uint64_t count;   /* of the lines that have begun */
+    bool in_line;
+};
+
+static int download(void *ctx, uint64_t offset, const struct body_sink *sink, struct answer *ret) {
+    const struct reading *r = ctx;
+    return file_ask(r->l, r->s, r->stream, "download", (int64_t)offset, sink, ret);
 }
 
-static void line_print(const struct logs *l, const char *task, size_t stream, const char *text, size_t len) {
-    struct json_writer w;
-    struct buf line;
-    buf_init(&line, SIZE_MAX / 2);
-    if (l->excerpt) {
-        char cut[400];
-        (void)snprintf(cut, sizeof cut, "%.*s", (int)len, text);
-        text_plain(cut);
-        (void)buf_printf(&line, "  %s | %s", task, cut);
-    } else if (l->c->o.output == OUTPUT_TABLE) {
-        (void)buf_printf(&line, "%s | ", task);
-        (void)buf_append(&line, text, len);
-    } else {
-        json_writer_init(&w, &line);
-        json_begin_object(&w);
-        json_key(&w, "task"), json_string(&w, task);
-        json_key(&w, "stream"), json_string(&w, streams[stream]);
-        json_key(&w, "text"), json_string_len(&w, text, len);
-        json_end_object(&w);
+static bool lines_print(void *ctx, const uint8_t *data, size_t len) {
+    return log_lines_add(&((struct reading *)ctx)->lines, data, len) && !interrupted();
+}
+
+static bool lines_count(void *ctx, const uint8_t *data, size_t len) {
+    struct reading *r = ctx;
+    for (size_t at = 0; at < len && r->s->tail > 0;) {
+        const uint8_t *newline = memchr(data + at, '\n', len - at);
+        if (!r->in_line) r->begins[r->count++ % r->s->tail] = r->output.offset + at;
+        r->in_line = !newline;
+        at = newline ? (size_t)(newline - data) + 1 : len;
     }
-    CHECK(buf_append_byte(&line, '\n') == 0);
-    (void)fwrite(line.data, 1, line.len, l->out);
-    buf_done(&line);
+    return !interrupted();
+}
+
+static void on_deleted(void *ctx, uint64_t bytes) {
+    struct reading *r = ctx;
+    if (r->begins) return;
+    log_lines_break(&r->lines);
+    fprintf(stderr, "conclave: %s: the agent has deleted %" PRIu64 " bytes of older %s\n", r->s->task, bytes,
+            streams[r->stream]);
+}
+
+static void on_emptied(void *ctx) {
+    struct reading *r = ctx;
+    log_lines_break(&r->lines);
+    fprintf(stderr, "conclave: %s: its %s was emptied, so lines may be missing\n", r->s->task, streams[r->stream]);
+}
+
+/* Finds where the last lines begin and end. They are read again to print them, so that they need not be held. */
+static int tail_find(struct reading *r) {
+    uint64_t wanted = r->s->tail, begin = 0;
+    int rc = tail_seek(r->l, r->s, r->stream, &r->output.offset);
+    if (rc) return rc;
+    r->begins = calloc(wanted + 1, sizeof *r->begins);
+    CHECK(r->begins);
+    r->output.take = lines_count;
+    rc = task_output_read(&r->output);
+    if (wanted > 0) begin = r->begins[r->count < wanted ? 0 : r->count % wanted];
+    r->output.until = r->output.offset;
+    if (r->count > 0) r->output.offset = begin;
+    free(r->begins);
+    r->begins = NULL;
+    return rc;
 }
 
 /* Prints what is new. An unfinished line is left for the next read. A missing file counts as empty. */
 static int stream_copy(const struct logs *l, struct source *s, size_t stream) {
-    uint64_t *offset = &s->offsets[stream];
-    bool tail = s->tail != TAIL_ALL && *offset == 0;
-    struct answer answer;
-    int rc = tail ? tail_seek(l, s, stream) : 0;
-    if (rc == 0) rc = file_ask(l, s, stream, "download", (int64_t)*offset, &answer);
-    if (rc) return rc == ERR_NOT_FOUND ? 0 : rc;
-    if (answer.size < *offset) {
-        fprintf(stderr, "conclave: %s: its %s was emptied, so lines may be missing\n", s->task, streams[stream]);
-        answer_done(&answer);
-        *offset = 0;
-        s->tail = TAIL_ALL;
-        return stream_copy(l, s, stream); /* only once, because no size is below 0 */
-    }
-    if (answer.gone > *offset && !tail)
-        fprintf(stderr, "conclave: %s: the agent has deleted %" PRIu64 " bytes of older %s\n", s->task,
-                answer.gone - *offset, streams[stream]);
-    if (answer.gone > *offset) *offset = answer.gone;
-    size_t at = tail ? tail_begin(&answer.body, s->tail) : 0;
-    while (at < answer.body.len) {
-        const char *text = (const char *)answer.body.data + at, *newline = memchr(text, '\n', answer.body.len - at);
-        size_t len = newline ? (size_t)(newline - text) : answer.body.len - at;
-        if (!newline && l->follow && !s->ended && len < LINE_BYTES) break;
-        line_print(l, s->task, stream, text, len);
-        at += len + (newline != NULL);
-    }
-    *offset += at;
-    answer_done(&answer);
-    return 0;
+    enum log_form form = l->excerpt ? LOG_FORM_EXCERPT : l->c->o.output == OUTPUT_TABLE ? LOG_FORM_TEXT : LOG_FORM_JSON;
+    struct reading r = {.l = l, .s = s, .stream = stream};
+    bool tail = s->tail != TAIL_ALL && s->offsets[stream] == 0;
+    r.output = (struct task_output){
+        .offset = s->offsets[stream], .ctx = &r, .ask = download, .on_deleted = on_deleted, .on_emptied = on_emptied};
+    log_lines_init(&r.lines, l->out, form, s->task, streams[stream]);
+    int rc = tail ? tail_find(&r) : 0;
+    bool found = rc == 0;
+    r.output.take = lines_print;
+    if (found && (!tail || r.output.offset < r.output.until)) rc = task_output_read(&r.output);
+    size_t unfinished = log_lines_done(&r.lines, l->follow && (!s->ended || rc));
+    if (found) s->offsets[stream] = r.output.offset - unfinished;
+    return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
 static void source_copy(struct logs *l, struct source *s) {

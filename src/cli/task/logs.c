@@ -12,6 +12,7 @@
 #include "cli/client/connection.h"
 #include "cli/term/interrupt.h"
 #include "cli/client/lookup.h"
+#include "cli/client/task_output.h"
 #include "cli/term/plain.h"
 #include "cli/cluster/status.h"
 #include "conclave/admin.pb-c.h"
@@ -22,65 +23,81 @@
 #define LEADER_MS 3000
 #define SILENT_MS 30000 /* without an answer of its agent, until it gives up */
 
-/* Uses the download endpoint, because /files/read answers text only. ERR_BUSY: the file begins anew. */
-static int download(const char *server, const char *framework_id, const char *task_id, const char *file,
-                    struct output_copy *at, FILE *out, struct err *err) {
+struct copying {
+    const char *server, *framework_id, *task_id, *file;
+    struct output_copy *at;
+    FILE *out;
+    struct err *err;
+};
+
+/* Uses the download endpoint, because /files/read answers text only. */
+static int download(void *ctx, uint64_t offset, const struct body_sink *sink, struct answer *ret) {
+    const struct copying *c = ctx;
     struct buf path;
-    struct answer answer;
-    if (!server || !*server)
-        return err_set(err, ERR_NOT_FOUND, "the task's agent is not known any more, so its output cannot be read");
     bool direct = connection_is_plain();
     buf_init(&path, 8192);
     (void)buf_append_str(&path,
                          direct ? "/files/download?path=/frameworks/" : "/conclave/v1/files/download?framework=");
-    url_component(framework_id, &path);
+    url_component(c->framework_id, &path);
     (void)buf_append_str(&path, direct ? "/executors/" : "&task=");
-    url_component(task_id, &path);
-    (void)buf_printf(&path, "%s%s&offset=%" PRIu64, direct ? "/runs/latest/" : "&path=", file, at->offset);
+    url_component(c->task_id, &path);
+    (void)buf_printf(&path, "%s%s&offset=%" PRIu64, direct ? "/runs/latest/" : "&path=", c->file, offset);
     (void)buf_append_byte(&path, '\0');
-    const struct request request = {.method = "GET", .path = (char *)path.data, .timeout_ms = 10000, .download = true};
-    int rc = path.failed ? ERR_LIMIT : client_request(server, &request, &answer);
+    const struct request request = {.method = "GET", .path = (char *)path.data, .timeout_ms = 10000, .sink = sink};
+    int rc = path.failed ? ERR_LIMIT : client_request(c->server, &request, ret);
     buf_done(&path);
-    if (rc == ERR_LIMIT) return err_set(err, ERR_INVALID, "the id of the task or framework is too long");
-    at->missing = answer.status == 404;
-    if (rc) {
-        (void)err_set(err, rc, "the task's agent does not answer (%.150s); conclave agent ls shows its state",
-                      answer.err.text);
-    } else if (answer.status == 404) {
-        rc = 0;
-    } else if (answer_refused(&answer, err)) {
+    if (rc == ERR_LIMIT) return err_set(c->err, ERR_INVALID, "the id of the task or framework is too long");
+    c->at->missing = ret->status == 404;
+    if (ret->status == 200) return 0;
+    if (rc)
+        (void)err_set(c->err, rc, "the task's agent does not answer (%.150s); conclave agent ls shows its state",
+                      ret->err.text);
+    else if (ret->status == 404)
+        rc = ERR_NOT_FOUND;
+    else if (answer_refused(ret, c->err))
         rc = ERR_FORBIDDEN;
-    } else if (answer.status != 200) {
-        rc = err_set(err, ERR_IO, "%s: HTTP %d: %.*s", server, answer.status, (int)answer.body.len,
-                     answer.body.len ? (const char *)answer.body.data : "");
-    } else if (answer.size < at->offset) {
-        (void)fprintf(stderr,
-                      "conclave: note: the task's %s was emptied, so lines may be missing; >/dev/%s does that, and "
-                      ">>/dev/%s does not\n",
-                      file, file, file);
-        at->offset = 0;
-        rc = ERR_BUSY;
-    } else {
-        if (answer.gone > at->offset) {
-            (void)fprintf(stderr, "conclave: note: the agent has deleted %" PRIu64 " bytes of older %s\n",
-                          answer.gone - at->offset, file);
-            at->offset = answer.gone;
-            at->skipped = true;
-        }
-        (void)fwrite(answer.body.data, 1, answer.body.len, out);
-        (void)fflush(out);
-        at->offset += answer.body.len;
-    }
-    answer_done(&answer);
+    else
+        rc = err_set(c->err, ERR_IO, "%s: HTTP %d: %.*s", c->server, ret->status, (int)ret->body.len,
+                     ret->body.len ? (const char *)ret->body.data : "");
+    answer_done(ret);
     return rc;
+}
+
+static bool on_bytes(void *ctx, const uint8_t *data, size_t len) {
+    const struct copying *c = ctx;
+    return fwrite(data, 1, len, c->out) == len;
+}
+
+static void on_deleted(void *ctx, uint64_t bytes) {
+    const struct copying *c = ctx;
+    (void)fprintf(stderr, "conclave: note: the agent has deleted %" PRIu64 " bytes of older %s\n", bytes, c->file);
+    c->at->skipped = true;
+}
+
+static void on_emptied(void *ctx) {
+    const char *file = ((const struct copying *)ctx)->file;
+    (void)fprintf(stderr,
+                  "conclave: note: the task's %s was emptied, so lines may be missing; >/dev/%s does that, and "
+                  ">>/dev/%s does not\n",
+                  file, file, file);
 }
 
 /* With credentials the file comes through `master`, so that no agent ever sees the secret. */
 int task_logs_copy(const char *master, const char *agent_http, const char *framework_id, const char *task_id,
                    const char *file, struct output_copy *at, FILE *out, struct err *err) {
-    const char *server = connection_is_plain() ? agent_http : master;
-    int rc = download(server, framework_id, task_id, file, at, out, err);
-    return rc == ERR_BUSY ? download(server, framework_id, task_id, file, at, out, err) : rc;
+    struct copying c = {connection_is_plain() ? agent_http : master, framework_id, task_id, file, at, out, err};
+    struct task_output output = {.offset = at->offset,
+                                 .ctx = &c,
+                                 .ask = download,
+                                 .take = on_bytes,
+                                 .on_deleted = on_deleted,
+                                 .on_emptied = on_emptied};
+    if (!c.server || !*c.server)
+        return err_set(err, ERR_NOT_FOUND, "the task's agent is not known any more, so its output cannot be read");
+    int rc = task_output_read(&output);
+    at->offset = output.offset;
+    (void)fflush(out);
+    return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
 /* Finds the newest task of that id, or the one whose id begins so. `framework` may be NULL. */
