@@ -64,7 +64,10 @@ struct credential credential_parse(const char *header) {
     const char *value = header + strcspn(header, " ");
     value += strspn(value, " ");
     if (!strncasecmp(header, "Basic ", 6)) basic_take(value, &ret);
-    if (!strncasecmp(header, "Bearer ", 7) && strlen(value) > NAME_AT)
+    /* Prometheus 2.42 and 2.46 leave the default scheme out when they discover targets by HTTP. */
+    bool bare = !*value && !strncmp(header, PREFIX, strlen(PREFIX));
+    if (bare) value = header;
+    if ((bare || !strncasecmp(header, "Bearer ", 7)) && strlen(value) > NAME_AT)
         pair_take(CREDENTIAL_BEARER, value + NAME_AT, value, &ret);
     return ret;
 }

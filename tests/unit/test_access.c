@@ -68,8 +68,8 @@ static void networks_contain_exactly_their_addresses(void **state) {
 
 static void a_header_gives_a_name_and_a_hash_or_nothing(void **state) {
     static const char *const bad[] = {
-        "",           "Basic",    "Basic ====", "Basic YWRh", "Basic Ong=", "Basic YTpiAGM=",
-        "Basic !!!!", "Bearer x", "Digest YTpi"};
+        "",           "Basic",    "Basic ====",  "Basic YWRh", "Basic Ong=", "Basic YTpiAGM=",
+        "Basic !!!!", "Bearer x", "Digest YTpi", "cvt_",       "cvt_x y"};
     const struct credential basic = credential_parse("basic  YTpi");
     (void)state;
     assert_string_equal(basic.name, "a");

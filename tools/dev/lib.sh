@@ -84,6 +84,7 @@ at_fixed_addresses() {
 # fetch_for_integration: downloads what the integration tests need, because they have no network in their namespaces.
 fetch_for_integration() {
     bash tools/dev/promtool.sh >/dev/null
+    bash tools/dev/promtool.sh prometheus >/dev/null
     bash tools/dev/compose_schema.sh >/dev/null
     bash tools/dev/release.sh e321a4b >/dev/null
     bash tests/page/install.sh
