@@ -305,6 +305,7 @@ static int open_store(struct replica *r, const struct replica_config *config, st
     int rc = disk_file_open(config->data_dir, r->loop, &r->disk, err);
     if (rc != 0) return rc;
     r->directory.disk = r->disk;
+    disk_file_describe(r->disk, r->stall.disk);
     rc = open_identity(r, config, err);
     if (rc == 0) rc = admission_open(&r->admission, r->disk, config->reinstall, err);
     if (rc == 0) rc = history_open(&r->history, r->disk, &r->admission.known_nodes.identity, err);
@@ -314,6 +315,20 @@ static int open_store(struct replica *r, const struct replica_config *config, st
     memcpy(store.cluster_id, config->cluster_id, sizeof store.cluster_id);
     replica_listen_to_store(r, &store);
     return store_open(&store, &r->local.store, err);
+}
+
+/* Where we are, and where the others may be. */
+static void addresses_give(const struct replica_config *config, struct peers_config *ret) {
+    const char *own = moves_own_address(config);
+    _Static_assert(PEER_ADDRESS_MAX == REPLICA_ADDRESS_MAX, "one length of an address");
+    if (own) memcpy(ret->own.peer, own, strlen(own) + 1);
+    memcpy(ret->own.http, config->http, sizeof ret->own.http);
+    memcpy(ret->own.link, config->link, sizeof ret->own.link);
+    ret->given.n = config->member_count;
+    for (unsigned i = 0; i < config->member_count; i++) {
+        ret->given.items[i].id = config->members[i].id;
+        memcpy(ret->given.items[i].address, config->members[i].address, PEER_ADDRESS_MAX);
+    }
 }
 
 static int open_peers(struct replica *r, const struct replica_config *config, struct err *err) {
@@ -330,6 +345,7 @@ static int open_peers(struct replica *r, const struct replica_config *config, st
     memcpy(peers.cluster_id, config->cluster_id, sizeof peers.cluster_id);
     _Static_assert(sizeof peers.program_version == REPLICA_VERSION_MAX, "one length of a version");
     memcpy(peers.program_version, config->program_version, sizeof peers.program_version);
+    addresses_give(config, &peers);
     replica_listen_to_peers(r, &peers);
     return peers_open(&peers, &r->local.peers, err);
 }
@@ -410,17 +426,17 @@ static void init(struct replica *r, uv_loop_t *loop, const struct replica_config
     membership_init(&r->membership, l);
     member_change_init(&r->change, l, &r->directory, &r->healths, &r->proposals);
     disk_space_init(&r->space, l, &r->healths, &r->change);
-    disk_stall_init(&r->stall, l, &r->change);
+    disk_stall_init(&r->stall, l, &r->healths, &r->change);
     replica_listen_to_io(r);
 }
 
-/* Who the members are is written in the log; what we were started with counts only while there is none. */
+/* Who the members are is written in the log; another address in our settings counts once it works (moves.h). */
 static void compare_members(const struct replica *r, const struct replica_config *config) {
     for (unsigned i = 0; i < config->member_count; i++) {
         const struct replica_member *given = &config->members[i];
         const struct raft_server *server = core_member(&r->local.core, given->id);
         if (server && strcmp(server->address, given->address) != 0)
-            log_event(LOG_WARN, "member_address_ignored", "node=%" PRIu64 " given=%s in_log=%s", given->id,
+            log_event(LOG_WARN, "member_address_differs", "node=%" PRIu64 " given=%s in_log=%s", given->id,
                       given->address, server->address);
     }
 }

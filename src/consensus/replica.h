@@ -102,6 +102,7 @@ uint64_t replica_highest_id(const struct replica *replica);
 struct replica_peer_status {
     uint64_t id;
     char address[REPLICA_ADDRESS_MAX];
+    char http[REPLICA_ADDRESS_MAX], link[REPLICA_ADDRESS_MAX]; /* as it has told us since our start; else "" */
     bool voter;
     bool connected;               /* an open connection from us to it */
     uint64_t match_index;         /* leader only */
@@ -121,6 +122,7 @@ struct replica_status {
     int64_t leader_since_ms; /* how long this leader has been known here; -1 while none is */
     uint64_t log_bytes, disk_free_bytes;
     uint64_t disk_soft_bytes; /* with less free than this, the alarm DISK_SOFT stands */
+    bool disk_copies;         /* a write into the log needs new room, so a full disk ends the process */
     enum replica_space space;
     uint64_t writes, fsync_p99_us; /* durable writes since start, and what 99 of 100 took at most */
     uint64_t pending_commands, pending_bytes;

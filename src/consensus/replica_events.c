@@ -107,7 +107,7 @@ static void on_ping(void *ctx, struct peer_health *ret) {
     ret->memory_bytes = r->local.config.memory_bytes;
     ret->wall_ms = clock_wall_ms();
     ret->hash_kind = r->local.config.hash_kind;
-    ret->status = admission_status(&r->admission);
+    ret->status = admission_status(&r->admission) | disk_stall_status(&r->stall);
     ret->held = history_held(&r->history);
     peer_healths_marks(&r->healths, ret->marks);
 }

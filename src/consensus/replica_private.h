@@ -14,7 +14,7 @@
  *   healths        what the members tell of themselves; whether their states agree
  *   membership     who the members are;  change: changes of that
  *   space          room on the disk, and what is not done without it
- *   stall          whether the disk still finishes writes
+ *   stall          whether the disk finishes writes in time
  *
  * The parts only note the callbacks of the core, the store and the network. on_turn (replica.c) acts on them in a fixed
  * order, once a loop turn, after the poll (uv_check). So the application is never called from inside the core, and all

@@ -6,14 +6,18 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "consensus/log/disk_file.h"
 #include "consensus/replica_private.h"
 
 static void status_peer(const struct replica *r, const struct raft_server *server, const struct guard_status *guard,
                         struct replica_peer_status *ret) {
     *ret = (struct replica_peer_status){.id = server->id, .voter = server->role == RAFT_VOTER, .contact_ms = -1};
     (void)snprintf(ret->address, sizeof ret->address, "%s", server->address);
-    struct peers_status peer;
+    struct peers_status peer = {0};
     if (server->id == r->local.id) {
+        const char *own = moves_own_address(&r->local.config);
+        if (own && guard->view.leader_id == 0) /* it may have moved, and the others have not found it */
+            (void)snprintf(ret->address, sizeof ret->address, "%s", own);
         ret->connected = true;
         ret->program_level = r->local.config.program_level;
         memcpy(ret->program_version, r->local.config.program_version, sizeof ret->program_version);
@@ -22,6 +26,8 @@ static void status_peer(const struct replica *r, const struct raft_server *serve
     } else if (peers_status(r->local.peers, server->id, &peer)) {
         ret->connected = peer.connected;
         ret->contact_ms = peer.contact_ms;
+        memcpy(ret->http, peer.told.http, sizeof ret->http);
+        memcpy(ret->link, peer.told.link, sizeof ret->link);
         ret->refused = admission_refusal(&r->admission, server->id);
         (void)snprintf(ret->fault, sizeof ret->fault, "%s", peer.fault);
         ret->program_level = peer.program_level;
@@ -56,6 +62,7 @@ void replica_status(struct replica *r, struct replica_status *ret) {
         if (store.sync_latency) ret->fsync_p99_us = latency_at(store.sync_latency, 990);
         ret->disk_free_bytes = r->space.found.free_bytes;
         ret->disk_soft_bytes = r->space.found.soft_bytes;
+        ret->disk_copies = disk_file_copies(r->disk);
         ret->space = r->space.level;
     }
     uint64_t changing = core_members_uncommitted_index(&r->local.core);

@@ -461,6 +461,8 @@ static int open_replica(struct master *m, struct err *err) {
     replica.net = m->parts.net;
     replica.hash_kind = STATE_HASH_KIND;
     replica.tls = m->parts.tls;
+    memcpy(replica.http, m->lead.config->http_advertise, sizeof replica.http);
+    memcpy(replica.link, m->lead.config->link_advertise, sizeof replica.link);
     replica.program_level = level_max();
     replica.memory_bytes = m->parts.shares.memory;
     replica.waiting_bytes = m->parts.shares.waiting;

@@ -191,6 +191,22 @@ static void alarm_of_silent(Conclave__Admin__Status *s, const struct views *v, c
         alarm_add(s, arena, "MASTER_SILENT", text, "check its HTTP port, and the network between here and there");
 }
 
+/* Adds an alarm for a master that answers us, and has another address than the one at which `s` looks for it. */
+static void alarm_of_moved(Conclave__Admin__Status *s, const struct views *v, const Conclave__Admin__Member *m,
+                           struct arena *arena) {
+    char text[400];
+    for (size_t i = 0; i < v->count && !m->connected && m->peer; i++) {
+        const Conclave__Admin__Member *own = v->items[i]->node == m->id ? member_of(v->items[i], m->id) : NULL;
+        if (!own || !own->peer || !strcmp(own->peer, m->peer)) continue;
+        (void)snprintf(text, sizeof text,
+                       "master %" PRIu64 " is at %s by its settings, and master %" PRIu64 " knows it at %s", m->id,
+                       own->peer, s->node, m->peer);
+        alarm_add(s, arena, "MASTER_MOVED", text,
+                  "name all masters at their present addresses in the setting peers of each, and let them reach one "
+                  "another: see Give masters other addresses in OPERATING.md");
+    }
+}
+
 /* A back-up may have been restored while its cluster still runs. The status describes only one of the two then. */
 static void alarm_of_rival(Conclave__Admin__Status *s, const struct views *v, struct arena *arena) {
     char text[320];
@@ -230,9 +246,10 @@ static void health_judge(Conclave__Admin__Status *s, const struct views *v, stru
     alarm_of_rival(s, v, arena);
     for (size_t i = 0; i < s->n_members; i++) {
         const Conclave__Admin__Member *m = s->members[i];
-        size_t before = s->n_alarms;
         voters += !strcmp(m->role, "voter");
         down += is_down(m) && !strcmp(m->role, "voter");
+        alarm_of_moved(s, v, m, arena);
+        size_t before = s->n_alarms;
         if (is_down(m)) {
             alarm_of_down(s, m, arena);
             alarm_since(s, before, m->contact_ms);

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "consensus/peers/peer_codec.h"
 #include "consensus/peers/peer_members.h"
+#include "consensus/peers/peer_whereabouts.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -16,6 +17,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         peer_hello_encode(&hello, again);
         CHECK(memcmp(again, data, sizeof again) == 0); /* what a later program says behind it is not read */
     }
+    struct peer_whereabouts told, retold;
+    uint8_t whereabouts[PEER_WHEREABOUTS_MAX];
+    peer_whereabouts_decode(data, size, &told);
+    peer_whereabouts_decode(whereabouts, peer_whereabouts_encode(&told, whereabouts), &retold);
+    CHECK(told.dialled == retold.dialled && strcmp(told.peer, retold.peer) == 0);
     struct peer_health health;
     uint64_t number;
     if (peer_ping_decode(data, size, &number, &health) == 0) {

@@ -28,12 +28,12 @@ packages_of() {
     up) echo python3 ;; # for the first service; tasks do not have the PATH of the caller
     unit) echo libcmocka-dev procps ;;
     lint) echo clang clang-format clang-tidy cppcheck shellcheck git binutils iproute2 util-linux ;;
-    integration) echo python3-pytest python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs ;;
+    integration) echo python3-pytest python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ;;
     sanitizers) echo clang lld libclang-rt-14-dev binutils python3-pytest util-linux mount iproute2 ca-certificates ;;
     clients) echo ca-certificates curl procps ;;
     containers) echo crun runc skopeo umoci containernetworking-plugins iptables iproute2 docker-registry busybox-static zstd ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
-    bench) echo chromium etcd-server nghttp2-client util-linux procps git ;;
+    bench) echo chromium etcd-server nghttp2-client curl util-linux procps git ;;
     java) echo openjdk-17-jdk-headless maven ca-certificates binutils openssl iproute2 procps util-linux ;;
     releases) echo libsmartcols-dev lz4 procps iproute2 git ;; # to build and run 5b80e55
     roots) echo mmdebstrap debootstrap debian-archive-keyring mount ;;

@@ -95,9 +95,14 @@ static void fsync_check(const struct survey *s, struct findings *f) {
 }
 
 static void disk_check(const struct survey *s, struct findings *f) {
-    double least = -1, free_bytes, reserve;
+    double least = -1, free_bytes, reserve, copies;
     for (size_t i = 0; i < s->masters; i++) {
         const struct surveyed *node = &s->nodes[i];
+        if (metric(node, "conclave_disk_copy_on_write", &copies) && copies > 0)
+            findings_add(f, VERDICT_PROBLEM,
+                         "on btrfs or XFS make room and restart it; otherwise give it a directory on ext4 or XFS",
+                         "the file system of %s copies on write, so that master ends when its disk is full",
+                         node->name);
         if (!metric(node, "conclave_disk_free_bytes", &free_bytes) ||
             !metric(node, "conclave_disk_reserve_bytes", &reserve))
             continue;

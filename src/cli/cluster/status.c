@@ -15,21 +15,32 @@
 
 _Static_assert(MASTERS_MAX <= VIEWS_MAX, "each master has a view");
 
-/* Reads one master's status, or notes that it accepts no more connections. */
-static int view_take(struct views *v, const char *http, const struct answer *answer, struct arena *arena,
+struct gathering {
+    struct views views;
+    const char *accepting;             /* a master that has taken our credentials */
+    const char *refusing[MASTERS_MAX]; /* masters that run, but cannot check them or do not know them */
+    size_t n_refusing;
+};
+
+/* Reads one master's status, or notes why it gives none. */
+static int view_take(struct gathering *g, const char *http, const struct answer *answer, struct arena *arena,
                      struct err *err) {
     static const char full[] = "too many connections";
+    struct views *v = &g->views;
     ProtobufCMessage *message = NULL;
     const struct buf *body = &answer->body;
     if (answer->status == 503 && body->len >= sizeof full - 1 && !memcmp(body->data, full, sizeof full - 1)) {
         v->full[v->n_full++] = http;
         return err_set(err, ERR_BUSY, "%s accepts no more connections: find who keeps them open", http);
     }
+    if ((answer->status == 503 || answer->status == 401) && g->n_refusing < MASTERS_MAX)
+        g->refusing[g->n_refusing++] = http;
     if (answer->status == 404)
         return err_set(err, ERR_NOT_FOUND, "%s answers, but it is no master; masters usually listen at port %d", http,
                        MASTER_HTTP_PORT);
     int rc = answer_message(answer, &conclave__admin__status__descriptor, arena, &message, err);
     if (rc == 0) v->items[v->count++] = (Conclave__Admin__Status *)message;
+    if (rc == 0) g->accepting = http;
     return rc;
 }
 
@@ -40,35 +51,66 @@ static bool is_asked(const struct options *o, const char *http) {
 }
 
 /* Asks members that are not in the options, because they joined after --master was written. */
-static void others_ask(const struct options *o, struct views *v, const Conclave__Admin__Status *best,
+static void others_ask(const struct options *o, struct gathering *g, const Conclave__Admin__Status *best,
                        const struct request *request, struct arena *arena) {
+    const struct views *v = &g->views;
     for (size_t i = 0; i < best->n_members && v->count < MASTERS_MAX; i++) {
         const char *http = best->members[i]->http;
         struct answer answer;
         struct err err;
         if (!http || is_asked(o, http)) continue;
         if (client_request(http, request, &answer) == 0 && v->n_full < MASTERS_MAX)
-            (void)view_take(v, http, &answer, arena, &err);
+            (void)view_take(g, http, &answer, arena, &err);
         answer_done(&answer);
+    }
+}
+
+static bool has_refused(const struct gathering *g, const Conclave__Admin__Member *m) {
+    bool refused = false;
+    for (size_t i = 0; m->http && i < g->n_refusing; i++)
+        refused |= !strcmp(g->refusing[i], m->http);
+    for (size_t i = 0; i < g->views.count; i++)
+        refused &= g->views.items[i]->node != m->id;
+    return refused;
+}
+
+/* Asks the members that have refused us through one that has not. They have the alarms that matter most. */
+static void refusing_ask(struct gathering *g, const Conclave__Admin__Status *best, unsigned timeout_ms,
+                         struct arena *arena) {
+    for (size_t i = 0; i < best->n_members && g->views.count < MASTERS_MAX; i++) {
+        char path[64];
+        const struct request request = {.method = "GET", .path = path, .timeout_ms = timeout_ms};
+        ProtobufCMessage *message = NULL;
+        struct answer answer;
+        struct err err;
+        if (!has_refused(g, best->members[i])) continue;
+        (void)snprintf(path, sizeof path, "/conclave/v1/status?master=%" PRIu64, best->members[i]->id);
+        if (client_request(g->accepting, &request, &answer) == 0)
+            (void)answer_message(&answer, &conclave__admin__status__descriptor, arena, &message, &err);
+        answer_done(&answer);
+        Conclave__Admin__Status *view = (Conclave__Admin__Status *)message;
+        /* An older master does not know the parameter, and answers for itself. */
+        if (view && view->node == best->members[i]->id) g->views.items[g->views.count++] = view;
     }
 }
 
 Conclave__Admin__Status *status_gather(const struct options *o, unsigned timeout_ms, struct arena *arena,
                                        struct err *err) {
     struct answer answers[MASTERS_MAX];
-    struct views v = {.count = 0};
+    struct gathering g = {.n_refusing = 0};
     const struct request request = {.method = "GET", .path = "/conclave/v1/status", .timeout_ms = timeout_ms};
     client_request_all(o, &request, answers);
     (void)masters_silent(o, "", err);
     for (size_t i = 0; i < o->master_count; i++) {
         if (answers[i].status || answers[i].err.code == ERR_FORBIDDEN)
-            (void)view_take(&v, o->masters[i], &answers[i], arena, err);
+            (void)view_take(&g, o->masters[i], &answers[i], arena, err);
         answer_done(&answers[i]);
     }
-    Conclave__Admin__Status *best = views_best(&v);
+    Conclave__Admin__Status *best = views_best(&g.views);
     if (!best) return NULL;
-    others_ask(o, &v, best, &request, arena);
-    return views_merge(&v, arena);
+    others_ask(o, &g, best, &request, arena);
+    refusing_ask(&g, best, timeout_ms, arena);
+    return views_merge(&g.views, arena);
 }
 
 int status_exit(const Conclave__Admin__Status *s) {

@@ -158,10 +158,8 @@ static int address_take(struct this_host *h, const char *known, const struct add
             "--advertise: other hosts cannot reach this one at %s. Give another address, or leave the flag out",
             h->address.host);
     if (h->node && known && strcmp(known, h->address.host) != 0)
-        return err_set(
-            err, ERR_EXISTS,
-            "this master has the address %.100s, which cannot change: see Remove Conclave from a host in INSTALL.md",
-            known);
+        return err_set(err, ERR_EXISTS,
+                       "this master has the address %.100s: see Give masters other addresses in OPERATING.md", known);
     if (own_address_lacks(&h->address))
         fprintf(stderr, "conclave: note: no interface here has the address %s, so it must be forwarded to this host\n",
                 h->address.host);

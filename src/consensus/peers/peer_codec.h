@@ -7,8 +7,8 @@
  * rules for recv: entries of one request share one batch, all of raft_malloc, each entry at a multiple of 8.
  *
  * Frames:
- *   HELLO    first on a connection, from the dialling side    struct peer_hello
- *   WELCOME  the other side's answer                          struct peer_hello
+ *   HELLO    first on a connection, from the dialling side    struct peer_hello, then peer_whereabouts.h
+ *   WELCOME  the other side's answer                          the same
  *   REFUSED  or this; the connection ends after it            u32 reason (enum peer_refusal), and to a non-member u64
  *            index of the newest committed configuration that the refuser has, 0: it does not say
  *   MEMBERS  may come before a HELLO                          see peer_members.h
@@ -104,10 +104,11 @@ struct peer_mark {
     uint8_t hash[16]; /* of the state after it */
 };
 
-/* Whether the sender may vote: bits of peer_health.status. */
+/* Whether the sender may vote, and would lead well: bits of peer_health.status. */
 #define PEER_STATUS_ADMITTED     1u /* enough of the others know its directory (known_nodes.h) */
 #define PEER_STATUS_NON_VOTING   2u /* it was reinstalled and has not caught up (reinstall.h) */
 #define PEER_STATUS_NO_DIRECTORY 4u /* its data directory was deleted or moved while it runs (data_directory.h) */
+#define PEER_STATUS_SLOW_WRITES  8u /* a recent write of its log was slow (disk_stall.h) */
 
 struct peer_health {
     uint32_t space;      /* enum replica_space, or a higher number of a later program */

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/crc32c.h"
 #include "base/log.h"
 #include "base/rng.h"
 #include "consensus/raft/guard.h"
@@ -119,16 +120,33 @@ int peers_open(const struct peers_config *config, struct peers **ret, struct err
     return 0;
 }
 
+void peer_address_next(struct peer *peer) {
+    const struct peer_member *given = peer_members_find(&peer->peers->config.given, peer->id);
+    const char *const known[] = {peer->logged, peer->told.peer, given ? given->address : ""};
+    const unsigned count = sizeof known / sizeof *known;
+    for (unsigned i = 0; i < count; i++) {
+        const char *text = known[++peer->turn % count];
+        if (strcmp(text, peer->text) == 0 || !peer_address_usable(text)) continue;
+        CHECK(address_parse(text, 0, 0, &peer->address, NULL) == 0);
+        memcpy(peer->text, text, strlen(text) + 1);
+        return;
+    }
+}
+
 int peers_member_set(struct peers *p, uint64_t id, const char *address, struct err *err) {
     CHECK_MAGIC(p, PEERS_MAGIC);
     if (id == p->config.node_id) return 0;
     struct peer *peer = peers_find(p, id);
-    if (peer && strcmp(peer->text, address) == 0) return 0;
+    if (peer && strcmp(peer->logged, address) == 0) return 0;
     struct address parsed;
     int rc = address_parse(address, 0, 0, &parsed, err);
     if (rc != 0) return err_wrap(err, "address of member %" PRIu64, id);
     if (strlen(address) >= sizeof p->slots[0].text)
         return err_set(err, ERR_LIMIT, "address of member %" PRIu64 " is too long", id);
+    if (peer && peer->welcomed && strcmp(peer->text, peer->told.peer) == 0) { /* it was found ahead of our log */
+        strcpy(peer->logged, address);
+        return 0;
+    }
     if (peer) peer_forget(peer);
     for (unsigned i = 0; !peer && i < PEERS_MAX; i++)
         if (p->slots[i].id == 0) peer = &p->slots[i];
@@ -136,6 +154,9 @@ int peers_member_set(struct peers *p, uint64_t id, const char *address, struct e
     peer->id = id;
     peer->address = parsed;
     strcpy(peer->text, address);
+    strcpy(peer->logged, address);
+    peer->told = (struct peer_whereabouts){0};
+    peer->turn = 0;
     peer->nonce = 0;
     peer->program_level = 0;
     peer->program_version[0] = '\0';
@@ -227,6 +248,10 @@ bool peers_status(const struct peers *p, uint64_t id, struct peers_status *ret) 
         ret->contact_ms = peer->contact_ms == 0 ? -1 : (int64_t)(peers_now(p) - peer->contact_ms);
         ret->program_level = peer->program_level;
         memcpy(ret->program_version, peer->program_version, sizeof ret->program_version);
+        const char *own = p->config.own.peer;
+        ret->told = peer->told;
+        ret->reached_as_told = peer->welcomed && strcmp(peer->text, peer->told.peer) == 0;
+        ret->reaches_as_told = peer->in && *own && peer->in->dialled == crc32c(0, own, strlen(own));
         ret->queued = peer->welcomed ? link_backlog(peer->out) : 0;
         return true;
     }

@@ -18,6 +18,9 @@
  * refused and it has no connection to us. It is also dead if a process with another nonce answers under its id. on_dead
  * is then called once. After silence or the same nonce, the election timer decides.
  *
+ * A member may have moved. So while it does not answer, up to three addresses are dialled in turn: that of the log, the
+ * one that it has named in its last hello, and the one in our own settings. What answers is checked like any peer.
+ *
  * Bounds: 16 MiB of messages waiting for a peer, then they are refused (the core sends again); one snapshot at a time
  * to each peer, and one from all of them (the newest term's); a sender is at most PEERS_SNAPSHOT_WINDOW bytes ahead of
  * what its receiver has dealt with; a peer that does not answer a PING for max(2 s, 4 x election timeout) is dialled
@@ -34,6 +37,7 @@
 #include "base/err.h"
 #include "consensus/peers/peer_codec.h"
 #include "consensus/peers/peer_members.h"
+#include "consensus/peers/peer_whereabouts.h"
 #include "net/net.h"
 
 #define PEERS_MAX               15u         /* members other than ourselves */
@@ -75,7 +79,9 @@ struct peers_config {
     const char *listen; /* HOST:PORT, numeric; read by peers_open only */
     struct tls *tls;    /* of both directions; NULL: none. A hello's `from` must be the node of its certificate */
     unsigned election_ms;
-    void *ctx; /* first argument of the callbacks */
+    struct peer_whereabouts own; /* told in our hellos */
+    struct peer_members given;   /* where our settings expect the members */
+    void *ctx;                   /* first argument of the callbacks */
     /* A message arrived. What it points to (entries, their batch, snapshot data, configuration) becomes the receiver's,
      * the struct and the address do not. Never called inside a function of this header. */
     void (*on_message)(void *ctx, struct raft_message *message);
@@ -135,6 +141,9 @@ struct peers_status {
     uint64_t queued;        /* bytes waiting for it */
     uint32_t program_level; /* of the process that last said hello or welcome; 0 none yet */
     char program_version[PEER_VERSION_BYTES];
+    struct peer_whereabouts told; /* in its last hello */
+    bool reached_as_told;         /* our connection goes to `told.peer` */
+    bool reaches_as_told;         /* its connection has come to the address that we tell */
 };
 /* false: not a member. */
 bool peers_status(const struct peers *peers, uint64_t id, struct peers_status *ret);

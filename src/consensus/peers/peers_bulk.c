@@ -79,9 +79,9 @@ static void transfer_pump(struct transfer *t) {
 static void on_transfer_open(void *ctx, struct link *link) {
     struct transfer *t = ctx;
     if (!t->peer) return;
-    uint8_t hello[PEER_HELLO_BYTES];
-    peer_hello_for(t->peer, PEER_STREAM_BULK, hello);
-    (void)link_send(link, LINK_CONTROL, PEER_FRAME_HELLO, hello, sizeof hello, NULL, 0);
+    uint8_t hello[PEER_HELLO_MAX];
+    size_t hello_len = peer_hello_for(t->peer, PEER_STREAM_BULK, hello);
+    (void)link_send(link, LINK_CONTROL, PEER_FRAME_HELLO, hello, hello_len, NULL, 0);
 }
 
 static void on_transfer_frame(void *ctx, struct link *link, uint16_t type, const uint8_t *payload, size_t len) {

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/crc32c.h"
 #include "base/log.h"
 #include "consensus/raft/guard.h"
 
@@ -21,7 +22,7 @@
 #define PLAIN_LOG_MS 30000u /* between two lines that we lack TLS */
 #define ATTEMPTS_MAX 10u    /* counted; pauses and patience have reached their ends by then */
 
-void peer_hello_for(const struct peer *peer, enum peer_stream stream, uint8_t ret[PEER_HELLO_BYTES]) {
+size_t peer_hello_for(const struct peer *peer, enum peer_stream stream, uint8_t ret[PEER_HELLO_MAX]) {
     const struct peers *p = peer->peers;
     struct peer_hello hello = {.protocol = PEER_PROTOCOL,
                                .stream = stream,
@@ -34,6 +35,14 @@ void peer_hello_for(const struct peer *peer, enum peer_stream stream, uint8_t re
     memcpy(hello.program_version, p->config.program_version, sizeof hello.program_version);
     memcpy(hello.cluster_id, p->config.cluster_id, sizeof hello.cluster_id);
     peer_hello_encode(&hello, ret);
+    struct peer_whereabouts own = p->config.own;
+    own.dialled = crc32c(0, peer->text, strlen(peer->text));
+    return PEER_HELLO_BYTES + peer_whereabouts_encode(&own, ret + PEER_HELLO_BYTES);
+}
+
+/* Only of a hello that was accepted. */
+static void whereabouts_note(struct peer *peer, const uint8_t *hello, size_t len) {
+    peer_whereabouts_decode(hello + PEER_HELLO_BYTES, len - PEER_HELLO_BYTES, &peer->told);
 }
 
 static void report_dead(struct peer *peer) {
@@ -76,9 +85,9 @@ static void on_out_open(void *ctx, struct link *link) {
         peer_members_encode(&p->members, &p->scratch);
         (void)link_send(link, LINK_CONTROL, PEER_FRAME_MEMBERS, p->scratch.data, p->scratch.len, NULL, 0);
     }
-    uint8_t hello[PEER_HELLO_BYTES];
-    peer_hello_for(peer, PEER_STREAM_MESSAGES, hello);
-    (void)link_send(link, LINK_CONTROL, PEER_FRAME_HELLO, hello, sizeof hello, NULL, 0);
+    uint8_t hello[PEER_HELLO_MAX];
+    size_t len = peer_hello_for(peer, PEER_STREAM_MESSAGES, hello);
+    (void)link_send(link, LINK_CONTROL, PEER_FRAME_HELLO, hello, len, NULL, 0);
 }
 
 /* How a hello is refused after on_hello; 0: it is not answered with a refusal. */
@@ -112,6 +121,7 @@ static void welcome(struct peer *peer, const uint8_t *payload, size_t len) {
         return;
     }
     link_established(peer->out);
+    whereabouts_note(peer, payload, len);
     peer->welcomed = true;
     peer->pings = 0;
     peer->failure_logged = false;
@@ -185,6 +195,7 @@ static void on_out_closed(void *ctx, struct link *link, enum link_reason reason,
         if (tls) peer->attempts = ATTEMPTS_MAX;    /* a certificate does not change in a millisecond */
         if (peer->welcomed && peers_now(p) - peer->opened_ms >= LASTED_MS) peer->attempts = 0;
         peer->refused = reason == LINK_REFUSED;
+        if (!peer->welcomed) peer_address_next(peer);
         peer->out = NULL;
         peer->welcomed = false;
         judge(peer);
@@ -220,6 +231,7 @@ void peer_dial(struct peer *peer) {
         return;
     }
     log_event(LOG_WARN, "peer_dial_failed", "peer=%" PRIu64 " text=\"%s\"", peer->id, err.text);
+    peer_address_next(peer);
     CHECK(uv_timer_start(&peer->redial, peer_on_redial, PEERS_REDIAL_MAX_MS, 0) == 0);
 }
 
@@ -313,9 +325,11 @@ static void inbound_hello(struct inbound *in, const uint8_t *payload, size_t len
         link_close(in->link);
         return;
     }
-    uint8_t answer[PEER_HELLO_BYTES];
-    peer_hello_for(peer, hello.stream, answer);
-    (void)link_send(in->link, LINK_CONTROL, PEER_FRAME_WELCOME, answer, sizeof answer, NULL, 0);
+    uint8_t answer[PEER_HELLO_MAX];
+    size_t answer_len = peer_hello_for(peer, hello.stream, answer);
+    (void)link_send(in->link, LINK_CONTROL, PEER_FRAME_WELCOME, answer, answer_len, NULL, 0);
+    whereabouts_note(peer, payload, len);
+    in->dialled = peer->told.dialled;
     inbound_adopt(in, peer, hello.stream);
     peer_meet(peer, &hello);
     /* The other process is alive, so it is dialled at once: the timer may run long, and an older dial may have been

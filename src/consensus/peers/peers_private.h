@@ -20,8 +20,11 @@ struct transfer;
 
 struct peer {
     struct peers *peers;
-    uint64_t id; /* 0: the slot is free */
-    char text[PEER_ADDRESS_MAX];
+    uint64_t id;                   /* 0: the slot is free */
+    char logged[PEER_ADDRESS_MAX]; /* its address in the log */
+    struct peer_whereabouts told;  /* in its last hello */
+    unsigned turn;                 /* which of its addresses was taken last (peer_address_next) */
+    char text[PEER_ADDRESS_MAX];   /* the address that is dialled */
     struct address address;
     uv_timer_t redial;
     unsigned attempts;           /* dials since the last connection that lasted */
@@ -51,6 +54,7 @@ struct inbound {
     struct link *link;
     struct peer *peer; /* whose, or NULL before its hello and after it was replaced */
     uint32_t stream;   /* enum peer_stream, once known */
+    uint32_t dialled;  /* of its hello (peer_whereabouts.h) */
     bool installing;   /* a snapshot comes: `install`, without its data */
     struct raft_message install;
     uint64_t size, received;    /* of its file, in all and so far */
@@ -96,6 +100,8 @@ void peers_release(struct peers *p);
 /* At most one line a second about what outsiders do. */
 bool peers_may_log(struct peers *p);
 void peers_link_options(const struct peers *p, struct link_options *ret, size_t bulk_bytes);
+/* Has the next dial go to another address of the peer, if one is known. */
+void peer_address_next(struct peer *peer);
 
 /* peers_conn.c */
 void peers_accept(void *ctx, struct link *link);
@@ -103,7 +109,8 @@ void peers_handshake_failed(void *ctx, const struct address *from, const struct 
 void peer_dial(struct peer *peer); /* unless a connection stands or is being made */
 void peer_on_redial(uv_timer_t *timer);
 void peer_forget(struct peer *peer);
-void peer_hello_for(const struct peer *peer, enum peer_stream stream, uint8_t ret[PEER_HELLO_BYTES]);
+/* Returns the length of the hello. */
+size_t peer_hello_for(const struct peer *peer, enum peer_stream stream, uint8_t ret[PEER_HELLO_MAX]);
 /* Another process has spoken under the peer's id, or the same again. */
 void peer_meet(struct peer *peer, const struct peer_hello *hello);
 /* The connection breaks the protocol: counted, logged, cut. */

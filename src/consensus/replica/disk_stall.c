@@ -6,26 +6,46 @@
 #include "base/log.h"
 #include "consensus/log/store.h"
 
-#define LOOK_MS 100u
+#define LOOK_MS       100u
+#define DEBT_WRITE_MS 2500u /* the most that one write adds */
+#define DEBT_SLOW_MS  4000u /* from here on the disk is slow */
+#define DEBT_FAST_MS  1000u /* and below this it is not any more */
+#define DEBT_MAX_MS   6000u
+#define FORGET_MS     20000u /* without a slow write, until the alarm ends: a quiet log shows no fast ones either */
+#define HUNG_MS       10000u /* beyond its last slow write; then a slow disk is better than ours */
 
-void disk_stall_init(struct disk_stall *s, struct local *local, struct member_change *change) {
-    *s = (struct disk_stall){.local = local, .change = change};
+void disk_stall_init(struct disk_stall *s, struct local *local, const struct peer_healths *healths,
+                     struct member_change *change) {
+    *s = (struct disk_stall){.local = local, .healths = healths, .change = change};
 }
 
 bool disk_stalled(const struct disk_stall *s) {
     return s->waited_ms >= DISK_STALL_MS;
 }
 
-/* Returns a voter that has stored entries for which our disk still waits, or 0. If all disks hang, nobody would lead
- * better. */
-static uint64_t voter_ahead(const struct disk_stall *s) {
+uint32_t disk_stall_status(const struct disk_stall *s) {
+    return s->debt_ms + s->waited_ms >= DISK_SLOW_WRITE_MS ? PEER_STATUS_SLOW_WRITES : 0;
+}
+
+/* ---- handing over ---- */
+
+/* A master with a full disk would hand back at once. */
+static bool leads_better(const struct disk_stall *s, uint64_t id) {
+    const struct peer_health *health = peer_healths_of(s->healths, id);
+    if (!health || !member_change_is_level(s->change, id) || (health->status & PEER_STATUS_NON_VOTING)) return false;
+    if (s->waited_ms >= HUNG_MS + s->slow_write_ms) return true;
+    return !(health->status & PEER_STATUS_SLOW_WRITES) && health->space < REPLICA_SPACE_HARD;
+}
+
+/* Returns the voter that has stored most, or 0. It must have all that we have, and more if our disk hangs. */
+static uint64_t heir(const struct disk_stall *s) {
     struct guard_status status;
     guard_status(s->local->guard, &status);
-    uint64_t best = 0, stored = status.stored_index;
+    uint64_t best = 0, needed = status.stored_index + (s->slow_since_ms == 0);
     for (unsigned i = 0; i < status.peer_count; i++) {
         const struct guard_peer_status *peer = &status.peers[i];
-        if (!peer->voter || peer->match_index <= stored || !member_change_is_level(s->change, peer->id)) continue;
-        stored = peer->match_index;
+        if (!peer->voter || peer->match_index < needed || !leads_better(s, peer->id)) continue;
+        needed = peer->match_index + 1;
         best = peer->id;
     }
     return best;
@@ -33,8 +53,31 @@ static uint64_t voter_ahead(const struct disk_stall *s) {
 
 static void hand_over(struct disk_stall *s, uint64_t now_ms) {
     if (!local_leads(s->local) || now_ms - s->handed_ms < DISK_STALL_MS) return;
-    struct replica_change change = {.type = REPLICA_TRANSFER, .id = voter_ahead(s)};
+    struct replica_change change = {.type = REPLICA_TRANSFER, .id = heir(s)};
     if (change.id != 0 && member_change_ask(s->change, &change, NULL, NULL, NULL) == 0) s->handed_ms = now_ms;
+}
+
+/* ---- watching the writes ---- */
+
+static uint64_t least(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+/* A look is much shorter than a slow write, so at most one of these writes was slow. */
+static void debt_note(struct disk_stall *s, uint64_t writes, uint64_t took_ms, uint64_t now_ms) {
+    if (took_ms >= DISK_SLOW_WRITE_MS) {
+        s->debt_ms = least(s->debt_ms + least(took_ms, DEBT_WRITE_MS), DEBT_MAX_MS);
+        s->slow_write_ms = took_ms;
+        s->slow_write_at_ms = now_ms;
+    } else {
+        for (; writes > 0 && s->debt_ms > 0; writes--)
+            s->debt_ms = s->debt_ms * 3 / 4;
+    }
+    if (s->debt_ms == 0) s->slow_write_ms = 0;
+    bool was_slow = s->slow_since_ms != 0,
+         slow = s->debt_ms >= (was_slow ? DEBT_FAST_MS : DEBT_SLOW_MS) && now_ms - s->slow_write_at_ms < FORGET_MS;
+    if (slow && !was_slow) log_event(LOG_WARN, "disk_slow", "write_ms=%" PRIu64, s->slow_write_ms);
+    if (slow != was_slow) s->slow_since_ms = slow ? now_ms : 0;
 }
 
 /* It counts looks instead of reading the clock, so that a process that was paused does not blame its disk. */
@@ -43,18 +86,26 @@ void disk_stall_tick(struct disk_stall *s, uint64_t now_ms) {
     struct store_stats store;
     store_stats(s->local->store, &store);
     bool was_stalled = disk_stalled(s), waits = store.pending_bytes > 0 && store.groups == s->writes;
+    uint64_t writes_us = store.sync_latency ? store.sync_latency->sum_us : 0;
     if (was_stalled && !waits) log_event(LOG_INFO, "disk_resumed", "waited_ms=%" PRIu64, s->waited_ms);
+    debt_note(s, store.groups - s->writes, (writes_us - s->writes_us) / 1000, now_ms);
     s->waited_ms = waits ? s->waited_ms + LOOK_MS : 0;
     s->writes = store.groups;
+    s->writes_us = writes_us;
     s->looked_ms = now_ms;
-    if (!disk_stalled(s)) return;
-    if (!was_stalled) log_event(LOG_WARN, "disk_stalled", "waiting_bytes=%" PRIu64, store.pending_bytes);
-    hand_over(s, now_ms);
+    if (disk_stalled(s) && !was_stalled)
+        log_event(LOG_WARN, "disk_stalled", "waiting_bytes=%" PRIu64, store.pending_bytes);
+    if (disk_stalled(s) || s->slow_since_ms != 0) hand_over(s, now_ms);
 }
 
 void disk_stall_alarms(const struct disk_stall *s, struct alarms *ret) {
-    if (!disk_stalled(s)) return;
-    alarms_add(ret, "DISK_STALLED", s->looked_ms - s->waited_ms,
-               "check the disk of its data directory (dmesg, iostat); the master resumes when the disk does",
-               "its disk has finished no write of the log for %" PRIu64 " s", s->waited_ms / 1000);
+    if (disk_stalled(s))
+        alarms_add(ret, "DISK_STALLED", s->looked_ms - s->waited_ms,
+                   "check the disk of its data directory (dmesg, iostat); the master resumes when the disk does",
+                   "its disk has finished no write of the log for %" PRIu64 " s: %s", s->waited_ms / 1000, s->disk);
+    else if (s->slow_since_ms != 0)
+        alarms_add(ret, "DISK_SLOW", s->slow_since_ms,
+                   "check that disk (dmesg, iostat) and other work on it; a master with a faster one leads, if there "
+                   "is any",
+                   "its disk takes %" PRIu64 " ms for a write of the log: %s", s->slow_write_ms, s->disk);
 }

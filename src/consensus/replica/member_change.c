@@ -9,9 +9,11 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "consensus/peers/peer_codec.h"
+#include "consensus/raft/readdress.h"
 #include "net/address.h"
 
-#define ALIVE_MIN_MS 1000u /* a member that was heard this lately counts as alive, or 4 election timeouts */
+#define ALIVE_MIN_MS  1000u /* a member that was heard this lately counts as alive, or 4 election timeouts */
+#define MOVES_LOOK_MS 100u
 
 void member_change_init(struct member_change *c, struct local *local, const struct data_directory *directory,
                         const struct peer_healths *healths, const struct proposals *proposals) {
@@ -20,7 +22,7 @@ void member_change_init(struct member_change *c, struct local *local, const stru
 
 /* Of replica.h. */
 const char *replica_change_name(enum replica_change_type type) {
-    static const char *const names[] = {"add", "promote", "demote", "remove", "transfer"};
+    static const char *const names[] = {"add", "promote", "demote", "remove", "transfer", "move"};
     return (unsigned)type < sizeof names / sizeof *names ? names[type] : "none";
 }
 
@@ -233,6 +235,7 @@ static int check(const struct member_change *c, const struct replica_change *cha
         return err_set(err, ERR_BUSY, "the leader has yet to commit what came before: try again in a moment");
     view_take(l, &view);
     *ret_id = change->id;
+    CHECK(change->type != REPLICA_MOVE);
     if (change->type == REPLICA_ADD) return check_add(c, change, err);
     if (change->type == REPLICA_TRANSFER) return check_transfer(c, &view, change->force, ret_id, err);
     const struct raft_server *server = core_member(&l->core, change->id);
@@ -297,6 +300,18 @@ static void on_transferred(struct raft_transfer *request) {
     answered(request->data, 0); /* says only that it is over */
 }
 
+static int core_move(struct member_change *c) {
+    const struct raft_configuration *members = core_members(&c->local->core);
+    const char *addresses[GUARD_MEMBERS_MAX] = {0};
+    for (unsigned i = 0; i < members->n; i++) {
+        const struct raft_server *server = &members->servers[i];
+        addresses[i] = c->moves.addresses[i];
+        if (strcmp(server->address, addresses[i]) != 0)
+            log_event(LOG_INFO, "member_moved", "member=%llu from=%s to=%s", server->id, server->address, addresses[i]);
+    }
+    return core_readdress(&c->local->core, &c->request, addresses, on_changed);
+}
+
 static int core_ask(struct member_change *c) {
     struct raft *core = &c->local->core;
     c->request = (struct raft_change){.data = c};
@@ -311,6 +326,8 @@ static int core_ask(struct member_change *c) {
         return raft_assign(core, &c->request, c->id, RAFT_STANDBY, on_changed);
     case REPLICA_REMOVE:
         return raft_remove(core, &c->request, c->id, on_changed);
+    case REPLICA_MOVE:
+        return core_move(c);
     default:
         return raft_transfer(core, &c->transfer, c->id, on_transferred);
     }
@@ -358,9 +375,20 @@ static void add_resume(struct member_change *c) {
     }
 }
 
+static void move_open(struct member_change *c) {
+    const struct local *l = c->local;
+    uint64_t now_ms = clock_mono_ms();
+    if (now_ms - c->moves_looked_ms < MOVES_LOOK_MS) return;
+    c->moves_looked_ms = now_ms;
+    if (!guard_can_change(l->guard) || core_members_uncommitted_index(&l->core) != 0) return;
+    uint64_t moved = core_is_voter(&l->core, l->id) ? moves_find(l, &c->moves) : 0;
+    if (moved != 0) change_open(c, REPLICA_MOVE, moved);
+}
+
 void member_change_turn(struct member_change *c) {
     bool leads = local_leads(c->local) && core_leads(&c->local->core);
     if (leads && !c->busy) add_resume(c);
+    if (leads && !c->busy) move_open(c);
     if (!c->busy) return;
     if (c->step == CHANGE_CORE) {
         if (c->answered) core_answered(c);

@@ -5,6 +5,7 @@
  * raft_assign, raft_remove or raft_transfer, each followed by guard_settle. The core calls back from inside itself, so
  * the end is noted and told in the next turn. Adding is two entries: the core adds a node as one that gets no log
  * (spare), and then it is made a learner (standby). A new leader that finds a spare writes the second entry.
+ * A leader that finds members at other addresses (moves.h) writes all of those in one entry.
  *
  * Handing over: new proposals are refused and what is under way is committed first, for at most REPLICA_DRAIN_MS.
  * Then the other gets the rest of the log, and TimeoutNow. Only what is still uncommitted has an unknown outcome. */
@@ -19,6 +20,7 @@
 #include "consensus/replica/types.h"
 #include "consensus/replica/data_directory.h"
 #include "consensus/replica/local.h"
+#include "consensus/replica/moves.h"
 #include "consensus/replica/peer_healths.h"
 #include "consensus/replica/proposals.h"
 
@@ -35,6 +37,8 @@ struct member_change {
     enum replica_change_type type;
     uint64_t id;
     char address[REPLICA_ADDRESS_MAX];
+    struct moves moves; /* MOVE */
+    uint64_t moves_looked_ms;
     uint64_t since_ms;
     struct raft_change request;
     struct raft_transfer transfer;

@@ -87,8 +87,9 @@ struct replica_config {
     uint8_t cluster_id[16];                             /* all masters of a cluster are given the same */
     uint64_t node_id;                                   /* ours, one of members */
     const char *listen;                                 /* HOST:PORT of our peer port */
-    struct replica_member members[REPLICA_MEMBERS_MAX]; /* the voters a pristine directory is bootstrapped with */
+    struct replica_member members[REPLICA_MEMBERS_MAX]; /* the first voters; later, where to look for members */
     unsigned member_count;
+    char http[REPLICA_ADDRESS_MAX], link[REPLICA_ADDRESS_MAX]; /* of the application, told to the others; or "" */
     /* A pristine directory is not bootstrapped: the node waits until the cluster has added it (replica_change) and its
      * leader calls. `members` may then be just ourselves. The directory remembers it. */
     bool join;
@@ -116,7 +117,8 @@ enum replica_change_type {
     REPLICA_PROMOTE, /* a learner becomes a voter, once it has caught up */
     REPLICA_DEMOTE,  /* a voter becomes a learner */
     REPLICA_REMOVE,
-    REPLICA_TRANSFER /* another voter becomes the leader */
+    REPLICA_TRANSFER, /* another voter becomes the leader */
+    REPLICA_MOVE      /* members get other addresses; only a leader itself begins this (moves.h) */
 };
 
 struct replica_change {

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 
@@ -38,6 +39,15 @@ static bool is_member(const struct leader *lead, const struct tls_identity *iden
     return false;
 }
 
+/* A master in hold has not read its log, and a reinstalled one may have none yet. Neither knows the members, so
+ * each tells its status to any master of the cluster. That has its alarms, and nothing of the state. */
+static bool is_master_asking_status(const struct leader *lead, const struct http_request *r) {
+    struct replica_status status;
+    if (r->identity.role != TLS_MASTER || strcmp(r->path, "/conclave/v1/status") != 0) return false;
+    replica_status(lead->replica, &status);
+    return status.peer_count == 0;
+}
+
 static void master_identify(const struct leader *lead, const struct http_request *r, struct caller *ret) {
     const char *name = http_request_header(r, CREDENTIAL_ACTING_FOR);
     const struct principal *p = name ? state_principal(lead->state, name) : NULL;
@@ -63,6 +73,10 @@ bool access_identify(const struct master_parts *parts, const struct http_request
     }
     if (is_member(lead, &r->identity)) {
         master_identify(lead, r, &pass->caller);
+        return true;
+    }
+    if (is_master_asking_status(lead, r)) {
+        caller_init(&pass->caller, "", "view");
         return true;
     }
     if (!access_ready(parts))

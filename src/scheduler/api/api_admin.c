@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  * /conclave/v1/...: the API of the CLI. Every master answers for itself; changes need the leader.
  *
- *   GET  status                              how this master sees the cluster
+ *   GET  status[?master=ID]                  how this master, or that one, sees the cluster
  *   GET  hash[?index=N]                      its state hash at an applied position
  *   GET  log[?from=N&count=M]                committed entries of its log, raw
  *   GET  agents, frameworks, tasks[?find=&task=&framework=&live=1&limit=]
  *
  * More of them are in api_files.c, api_members.c, api_config.c and api_operate.c. */
+#include "scheduler/api/access.h"
 #include "scheduler/api/alarms.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/handlers.h"
+#include "scheduler/api/relay.h"
 #include "scheduler/api/status.h"
 
 #include <inttypes.h>
@@ -183,9 +185,27 @@ int admin_status_make(const struct call *call, Conclave__Admin__Status *ret) {
     return 0;
 }
 
+/* A master that has no current state cannot check a user, and its alarms say why. But it knows the other masters. */
+static void status_of_other(struct call *call, uint64_t id) {
+    struct replica_status r;
+    struct member_view views[REPLICA_MEMBERS_MAX];
+    if (!call_require(call, RIGHT_VIEW)) return;
+    replica_status(call->lead->replica, &r);
+    for (unsigned i = 0, n = members_view(call->lead, &r, views); i < n; i++) {
+        if (views[i].id != id) continue;
+        relay_member(call, views[i].http, "/conclave/v1/status");
+        return;
+    }
+    call_reply_text(call, 404, "No master has this id: conclave members ls lists them");
+}
+
 void admin_status(struct call *call) {
     Conclave__Admin__Status s;
-    if (admin_status_make(call, &s))
+    uint64_t other = 0;
+    if (!call_query_u64(call, "master", &other)) return;
+    if (other)
+        status_of_other(call, other);
+    else if (admin_status_make(call, &s))
         reply_unavailable(call->x, "Out of memory");
     else
         reply_message(call->x, &s.base);

@@ -46,6 +46,7 @@ static void metrics_replica(const struct metrics *m, const struct master_parts *
     put(m, "conclave_disk_free_bytes", NULL, "gauge", "room on the log's file system", (double)r.disk_free_bytes);
     put(m, "conclave_disk_reserve_bytes", NULL, "gauge", "with less room, no new work is taken",
         (double)r.disk_soft_bytes);
+    put(m, "conclave_disk_copy_on_write", NULL, "gauge", "1 if the log needs new room for each write", r.disk_copies);
     put(m, "conclave_log_writes_total", NULL, "counter", "durable writes of the log", (double)r.writes);
     put(m, "conclave_pending_commands", NULL, "gauge", "proposed and not yet applied", (double)r.pending_commands);
     put(m, "conclave_commands_applied_total", NULL, "counter", "commands applied", (double)parts->applied.commands);

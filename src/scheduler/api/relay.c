@@ -18,6 +18,7 @@
 #define EXEC_MS          86400000 /* for a command in a task to end, or to take its input */
 #define RELAYS_MAX       64u      /* of each kind */
 #define VOLUMES_MAX      4u
+#define FILES_FAST_MAX   8u /* With more reads under way, a further one has a limited rate. */
 #define FILE_BYTES_PER_S (4u << 20)
 #define FIELDS_MAX       12
 #define CHANGE_MAX       (256u << 10) /* bytes of a request, and of a whole answer */
@@ -36,6 +37,7 @@ struct relay {
     char host[128];                            /* of an agent's file */
     char disposition[FILES_DISPOSITION_BYTES]; /* empty unless it is a download */
     bool streaming, verbatim, records;
+    bool for_itself; /* the request names no principal */
 };
 
 struct relays *relays_new(void) {
@@ -127,8 +129,8 @@ static bool relay_start(const struct relay *wanted, const struct http_client_req
     r->call.arena = NULL;
     for (size_t i = 0; i < plain->field_n; i++)
         fields[i + 1] = plain->fields[i];
-    request.fields = fields;
-    request.field_n++;
+    request.fields = fields + wanted->for_itself;
+    request.field_n += !wanted->for_itself;
     request.tls = parts->tls;
     r->client = http_client_start(parts->net, &request, on_answer, r);
     if (!r->client) {
@@ -193,6 +195,20 @@ void relay_read(struct call *call, void (*here)(struct call *call)) {
         here(call);
 }
 
+/* ---- to another master ---- */
+
+static void member_failed(struct relay *r, const struct http_client_answer *answer) {
+    call_reply_format(&r->call, 502, "That master does not answer (%s)", answer->err.text);
+}
+
+void relay_member(const struct call *call, const char *member, const char *target) {
+    const struct relay relay = {
+        .call = *call, .count = &call->modules->relays->reads, .failed = member_failed, .for_itself = true};
+    const struct http_client_request request = {
+        .address = member, .target = target, .timeout_ms = READ_MS, .answer_bytes_max = ANSWER_MAX};
+    if (!relay_start(&relay, &request)) reply_unavailable(call->x, "Too many reads go through this master: try again");
+}
+
 /* ---- from the admin socket to any master ---- */
 
 /* Without an answer the connection is cut, as it would be if the client had asked that master itself. */
@@ -249,7 +265,7 @@ void relay_agent(const struct call *call, const struct agent *agent, const char 
                                           .timeout_ms = PATIENCE_MS,
                                           .piece = on_piece,
                                           .expect = agent_expected(agent),
-                                          .bytes_per_s = FILE_BYTES_PER_S};
+                                          .bytes_per_s = *relay.count < FILES_FAST_MAX ? 0 : FILE_BYTES_PER_S};
     (void)snprintf(relay.host, sizeof relay.host, "%s", agent->hostname);
     if (file_name) files_disposition(file_name, relay.disposition);
     if (!relay_start(&relay, &request))

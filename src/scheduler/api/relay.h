@@ -20,6 +20,8 @@ bool relay_brought(const struct http_request *request);
 void relay_change(const struct call *call, const char *leader);
 /* Hands a read to the leader. Calls `here` instead, now or later, if this master leads or no leader answers. */
 void relay_read(struct call *call, void (*here)(struct call *call));
+/* Gets `target` from another master in this master's own name, which has the right to view; or answers 502. */
+void relay_member(const struct call *call, const char *member, const char *target);
 /* Hands any request of the admin socket to another master, and its answer back unchanged, also a stream. */
 void relay_local(const struct call *call, const char *member);
 /* Gets `target` from an agent, or answers 502. With a file name the answer is a download of any length. */

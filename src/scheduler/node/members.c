@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/crc32c.h"
+
 #define LOOK_MS  200u   /* between two looks at the configuration */
 #define SWEEP_MS 10000u /* a record without a member belongs to one that is being added, or that never joined */
 
@@ -12,6 +14,7 @@ struct members {
     struct leader *lead;
     bool changing;      /* a call that changes them is under way */
     uint64_t announced; /* the configuration that agents know */
+    uint32_t addresses; /* a checksum of the members' addresses that they know */
     uint64_t look_ms, sweep_ms;
 };
 
@@ -65,10 +68,13 @@ unsigned members_view(const struct leader *lead, const struct replica_status *st
         if (peer->id == status->node_id) {
             text_take(lead->config->http_advertise, ret[i].http);
             text_take(lead->config->link_advertise, ret[i].link);
+        } else if (*peer->http && *peer->link) {
+            text_take(peer->http, ret[i].http);
+            text_take(peer->link, ret[i].link);
         } else if (leader->index && leader->node == peer->id) {
             text_take(leader->http, ret[i].http);
             text_take(leader->link, ret[i].link);
-        } else if (record) {
+        } else if (record && strcmp(record->peer, peer->address) == 0) {
             text_take(record->http, ret[i].http);
             text_take(record->link, ret[i].link);
         } else {
@@ -152,12 +158,22 @@ static void promote_joined(struct members *members, const struct replica_status 
     if (replica_change(lead->replica, &change, on_promoted, members, &err)) members_change_end(members);
 }
 
+static uint32_t addresses_sum(const struct leader *lead, const struct replica_status *status) {
+    struct member_view views[REPLICA_MEMBERS_MAX];
+    uint32_t sum = 0;
+    for (unsigned i = 0, n = members_view(lead, status, views); i < n; i++)
+        sum = crc32c(crc32c(sum, views[i].http, strlen(views[i].http)), views[i].link, strlen(views[i].link));
+    return sum;
+}
+
 bool members_tick(struct members *members, uint64_t now_ms) {
     struct replica_status status;
     if (now_ms < members->look_ms) return false;
     members->look_ms = now_ms + LOOK_MS;
     replica_status(members->lead->replica, &status);
-    bool others = status.configuration_index != members->announced;
+    uint32_t addresses = addresses_sum(members->lead, &status);
+    bool others = status.configuration_index != members->announced || addresses != members->addresses;
+    members->addresses = addresses;
     members->announced = status.configuration_index;
     if (others) members->sweep_ms = now_ms + SWEEP_MS;
     if (status.change_ms < 0 && !members->changing) promote_joined(members, &status);

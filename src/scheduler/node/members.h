@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The masters and their addresses. The log's configuration names the members and their peer addresses. The state has
- * the HTTP and link addresses of the leader and of members that were added later. For the first members they are
- * guessed: the host of the peer address with this master's own ports. */
+ * The masters and their addresses. The log's configuration names the members and their peer addresses. Each member
+ * tells its HTTP and link addresses when it connects. Until then, the state has those of the leader and of members that
+ * were added and have not moved. The others are guessed: the host of the peer address with this master's own ports. */
 #ifndef CONCLAVE_SCHEDULER_NODE_MEMBERS_H
 #define CONCLAVE_SCHEDULER_NODE_MEMBERS_H
 

@@ -1,0 +1,4 @@
+# Bad days of the masters and of those who read from them: disks, other addresses, large outputs, a real Prometheus.
+foreach(name master_disks master_moves reading prometheus)
+  conclave_pytest(test_${name} test_${name}.py 400)
+endforeach()
