@@ -305,7 +305,7 @@ static int open_store(struct replica *r, const struct replica_config *config, st
     int rc = disk_file_open(config->data_dir, r->loop, &r->disk, err);
     if (rc != 0) return rc;
     r->directory.disk = r->disk;
-    disk_file_describe(r->disk, r->stall.disk);
+    memcpy(r->stall.disk, r->disk->description, sizeof r->stall.disk);
     rc = open_identity(r, config, err);
     if (rc == 0) rc = admission_open(&r->admission, r->disk, config->reinstall, err);
     if (rc == 0) rc = history_open(&r->history, r->disk, &r->admission.known_nodes.identity, err);

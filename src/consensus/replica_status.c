@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "consensus/log/disk_file.h"
 #include "consensus/replica_private.h"
 
 static void status_peer(const struct replica *r, const struct raft_server *server, const struct guard_status *guard,
@@ -62,7 +61,7 @@ void replica_status(struct replica *r, struct replica_status *ret) {
         if (store.sync_latency) ret->fsync_p99_us = latency_at(store.sync_latency, 990);
         ret->disk_free_bytes = r->space.found.free_bytes;
         ret->disk_soft_bytes = r->space.found.soft_bytes;
-        ret->disk_copies = disk_file_copies(r->disk);
+        ret->disk_copies = r->disk->copies;
         ret->space = r->space.level;
     }
     uint64_t changing = core_members_uncommitted_index(&r->local.core);

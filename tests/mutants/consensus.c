@@ -29,7 +29,7 @@ static int lazy_write_sync(struct disk *d, const char *name, uint64_t offset, co
 
 int __wrap_vote_write(struct disk *disk, const struct identity *identity, const struct vote *vote, struct err *err) {
     static const struct disk_ops ops = {.write_sync = lazy_write_sync};
-    struct lazy_disk lazy = {{&ops}, disk};
+    struct lazy_disk lazy = {{.ops = &ops}, disk};
     return __real_vote_write(MUTANT(VOTE_UNSYNCED) ? &lazy.face : disk, identity, vote, err);
 }
 

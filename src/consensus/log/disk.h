@@ -17,6 +17,7 @@
 #ifndef CONCLAVE_CONSENSUS_DISK_H
 #define CONCLAVE_CONSENSUS_DISK_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -24,6 +25,8 @@
 
 #define DISK_BLOCK    4096u /* unit of `write`: offset, length and address are multiples of it */
 #define DISK_NAME_MAX 64u   /* bytes of a file name, the NUL included */
+
+#define DISK_DESCRIPTION_BYTES 160u
 
 struct disk;
 
@@ -77,6 +80,9 @@ struct disk_ops {
 
 struct disk {
     const struct disk_ops *ops;
+    /* As found when it was opened for writing. */
+    bool copies; /* a write into an allocated file needs new room all the same (in_place.h) */
+    char description[DISK_DESCRIPTION_BYTES]; /* for people: "/var/lib/conclave on sda1" */
 };
 
 /* These wrappers call the functions of disk_ops. */

@@ -51,7 +51,6 @@ struct disk_file {
     struct disk face; /* first */
     uint32_t magic;
     bool readonly;
-    bool copies; /* the file system does not overwrite all files in place */
     int dir, lock;
     char *path; /* of the directory, as given; NULL: readonly */
     uv_loop_t *loop;
@@ -512,6 +511,16 @@ static void failed_open_free(struct disk_file *d) {
     free(d);
 }
 
+static void describe(struct disk_file *d) {
+    char link[64], target[512] = "";
+    struct stat st = {0};
+    (void)fstat(d->dir, &st);
+    (void)snprintf(link, sizeof link, "/sys/dev/block/%u:%u", major(st.st_dev), minor(st.st_dev));
+    const char *slash = readlink(link, target, sizeof target - 1) > 0 ? strrchr(target, '/') : NULL;
+    (void)snprintf(d->face.description, sizeof d->face.description, "%.120s%s%.32s", d->path, slash ? " on " : "",
+                   slash ? slash + 1 : "");
+}
+
 int disk_file_open(const char *path, uv_loop_t *loop, struct disk **ret, struct err *err) {
     if (mkdir(path, 0700) != 0 && errno != EEXIST) return fail(err, "create", path);
     struct disk_file *d = disk_file_new(false);
@@ -520,13 +529,14 @@ int disk_file_open(const char *path, uv_loop_t *loop, struct disk **ret, struct 
     int rc = d->path ? directory_open(d, path, err) : err_set(err, ERR_NOMEM, "out of memory");
     if (rc == 0) rc = directory_lock(d, path, err);
     if (rc == 0) rc = op_list(&d->face, temps_remove_one, d, err);
-    if (rc == 0) d->copies = !in_place_arrange(d->dir, &renewed);
+    if (rc == 0) d->face.copies = !in_place_arrange(d->dir, &renewed);
     if (renewed) rc = dir_sync(d, err); /* before anything is written into the new files */
     if (rc == 0 && uv_async_init(loop, &d->wake, woken) != 0) rc = err_set(err, ERR_IO, "uv_async_init failed");
     if (rc != 0) {
         failed_open_free(d);
         return rc;
     }
+    describe(d);
     (void)vote_target(d);
     d->loop = loop;
     d->wake.data = d;
@@ -547,20 +557,6 @@ int disk_file_open_readonly(const char *path, struct disk **ret, struct err *err
     }
     *ret = &d->face;
     return 0;
-}
-
-bool disk_file_copies(struct disk *face) {
-    return self(face)->copies;
-}
-
-void disk_file_describe(struct disk *face, char ret[DISK_DESCRIPTION_BYTES]) {
-    const struct disk_file *d = self(face);
-    char link[64], target[512] = "";
-    struct stat st = {0};
-    (void)fstat(d->dir, &st);
-    (void)snprintf(link, sizeof link, "/sys/dev/block/%u:%u", major(st.st_dev), minor(st.st_dev));
-    const char *slash = readlink(link, target, sizeof target - 1) > 0 ? strrchr(target, '/') : NULL;
-    (void)snprintf(ret, DISK_DESCRIPTION_BYTES, "%.120s%s%.32s", d->path, slash ? " on " : "", slash ? slash + 1 : "");
 }
 
 bool disk_file_in_use(struct disk *face) {

@@ -23,13 +23,6 @@ int disk_file_open(const char *path, uv_loop_t *loop, struct disk **ret, struct 
  * returns ERR_FORBIDDEN; `write` and `run` must not be used. No loop and no threads. */
 int disk_file_open_readonly(const char *path, struct disk **ret, struct err *err);
 
-/* Whether a write into an allocated file needs new room all the same, as found at the opening (in_place.h). */
-bool disk_file_copies(struct disk *d);
-
-#define DISK_DESCRIPTION_BYTES 160u
-/* Writes the path and, if the kernel names one, the device: "/var/lib/conclave on sda1". Not for a read-only disk. */
-void disk_file_describe(struct disk *d, char ret[DISK_DESCRIPTION_BYTES]);
-
 /* Whether a process holds the lock of the directory now. */
 bool disk_file_in_use(struct disk *d);
 

@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 #include "base/alarms.h"
-#include "consensus/log/disk_file.h"
+#include "consensus/log/disk.h"
 #include "consensus/replica/local.h"
 #include "consensus/replica/member_change.h"
 #include "consensus/replica/peer_healths.h"
