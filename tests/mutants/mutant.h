@@ -20,7 +20,7 @@
  *   forgotten        bar-ignored
  *   admitted         directory-ignored
  *   state            resources-kept
- *   lent-twice       offer-freed
+ *   lent-twice       offer-freed, unless pool_follows_state sees the second offer before a framework does
  *   lent             offer-kept
  *   overcommitted    list-cut
  *   update-lost      update-dropped

@@ -193,7 +193,7 @@ static void planted_bugs_are_found_by_the_invariant_that_is_meant_for_them(void 
         {MUTANT_BATCH_HALF, MODE_MIX, "diverged"},
         {MUTANT_LEARNER_COMMITS, MODE_MIX, "commit-quorum"},
         {MUTANT_RESTORE_SKIPPED, MODE_MIX, "diverged"},
-        {MUTANT_OFFER_FREED, MODE_TASKS, "lent-twice"},
+        {MUTANT_OFFER_FREED, MODE_TASKS, "pool_follows_state lent-twice"},
         {MUTANT_UPDATE_DROPPED, MODE_TASKS, "update-lost vanished"},
         {MUTANT_FREED_UNSEEN, MODE_TASKS, "pool_follows_state"},
         {MUTANT_RICHER_FIRST, MODE_TASKS, "poorest_is_first"},
