@@ -282,7 +282,6 @@ void role_metrics_write(struct json_writer *w, const struct view *view) {
     for (const struct role *r = NULL; (r = state_role_next(view->state, r ? r->number : 0));) {
         char name[2 * STATE_ID_MAX + 64];
         size_t len = (size_t)snprintf(name, sizeof name, "conclave_role_share{role=\"");
-        if (resources_empty(&r->used)) continue;
         for (const char *at = r->name; *at; at++) {
             if (*at == '"' || *at == '\\') name[len++] = '\\';
             name[len++] = *at;
