@@ -68,17 +68,17 @@ static void room_subtract(const struct room *room, struct resources *from) {
 void machine_available(const struct pool *pool, const struct machine *m, const struct demand *demand, bool with_offers,
                        struct resources *ret) {
     const struct agent *agent = machine_agent(pool, m);
-    bool claims = demand && demand->claim == m;
+    const struct demand *claimant = demand && demand->claim == m ? demand : NULL;
     agent_free_resources(agent, ret);
     for (const struct queue *q = m->loans.next; q != &m->loans; q = q->next) {
         const struct offer *offer = &QUEUE_ENTRY(q, struct loan, on_machine)->offer;
         if (offer->accepting || !with_offers) resources_remain(ret, &offer->resources);
     }
     /* Copies that have their home on one machine do not keep room from each other, or two could wait for ever. */
-    if (!claims || !demand->pinned) homes_keep_room(pool->view.state, agent, ret);
+    if (!claimant || !claimant->pinned) homes_keep_room(pool->view.state, agent, ret);
     for (const struct queue *q = m->rooms.next; q != &m->rooms; q = q->next) {
         const struct room *room = QUEUE_ENTRY(q, struct room, on_machine);
-        if (claims && room->number == demand->room) break; /* the same holds for rooms: the older one comes first */
+        if (claimant && room->number == claimant->room) break; /* likewise with rooms: the older one comes first */
         room_subtract(room, ret);
     }
 }
