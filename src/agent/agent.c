@@ -32,6 +32,8 @@
 #include "net/http_upload.h"
 #include "net/tls_clock.h"
 #include "operator/files.h"
+#include "wire/resources_use.h"
+#include "wire/task_state.h"
 
 #define LISTEN_TRIES    50 /* of 100 ms: the address of an agent that is just being replaced */
 #define LISTEN_PAUSE_MS 100
@@ -52,6 +54,7 @@ struct agent_process {
     char cgroup_self[8192]; /* the text of /proc/self/cgroup when it started */
     char scope_id[9];
     struct tasks_scope scope;
+    bool memory_unbound; /* the kernel has refused the limit of all tasks, and that was logged */
     struct containment containment;
     struct host_file *host_file; /* tells commands on this host where the masters are */
     struct notify notify;
@@ -197,6 +200,20 @@ static void on_hangup(uv_signal_t *handle, int signum) {
     uplink_renew(a->uplink, clock_mono_ms());
 }
 
+/* An agent that came back with less memory leaves its tasks what they have reserved. */
+static void memory_bound(struct agent_process *a) {
+    const struct task_table *tasks = engine_tasks(a->engine);
+    uint64_t own = resources_limits(&a->config.resources).mem_bytes, reserved = 0;
+    for (const struct instance *t = NULL; (t = task_table_next(tasks, t));)
+        if (!task_state_terminal(t->updates.latest)) reserved += resources_limits(&t->resources).mem_bytes;
+    struct err err = {0};
+    bool failed = own && cgroup_host_bound(&a->scope.groups, own > reserved ? own : reserved, &err) != 0;
+    if (failed && !a->memory_unbound)
+        log_event(LOG_WARN, "memory_not_bound", "%s; until that succeeds, tasks together may exceed the agent's memory",
+                  err.text);
+    a->memory_unbound = failed;
+}
+
 static void on_upkeep_timer(uv_timer_t *timer) {
     struct agent_process *a = timer->data;
     notify_alive(&a->notify, clock_mono_ms());
@@ -204,6 +221,7 @@ static void on_upkeep_timer(uv_timer_t *timer) {
     uplink_tick(a->uplink, clock_mono_ms());
     if (engine_live(a->engine) > 0) relay_watch_tick(&a->relay);
     halt_watch_tick(a->halt);
+    memory_bound(a);
     if (a->signal) notify_needs_time(&a->notify);
 }
 
@@ -488,6 +506,7 @@ static int parts_open(struct agent_process *a, struct err *err) {
     if (rc) goto close_uplink;
     rc = engine_start(a, err);
     if (rc) goto close_volumes;
+    memory_bound(a);
     volumes_recovered(a->volumes);
     rc = uplink_connect(a->uplink, a->engine, a->volumes, err);
     if (rc) goto close_engine;

@@ -11,6 +11,7 @@
 #include "services/compose_time.h"
 #include "services/compose_tree.h"
 #include "services/compose_variables.h"
+#include "services/spec_defaults.h"
 #include "wire/resources_compose.h"
 #include "wire/utf8.h"
 
@@ -144,6 +145,12 @@ static int restart_read(struct reader *r, char *text) {
                    : 0;
 }
 
+/* `text` NULL restores the default. */
+static int amount_set(struct reader *r, const char *name, const char *text) {
+    spec_memory_note(r->service->spec, resources_compose_is_memory(name), text != NULL);
+    return resources_compose_set(&r->service->spec->resources, name, text, r->arena, r->err);
+}
+
 static int single_read(struct reader *r, const struct compose_key *key, const struct tree *node, ProtobufCMessage *to) {
     protobuf_c_boolean disable;
     char *text = NULL;
@@ -151,7 +158,10 @@ static int single_read(struct reader *r, const struct compose_key *key, const st
     if (rc) return rc;
     switch (key->kind) {
     case KEY_AMOUNT:
-        return resources_compose_set(&r->service->spec->resources, key->field, text, r->arena, r->err);
+        return amount_set(r, key->field, text);
+    case KEY_RESOURCES:
+        spec_memory_note(r->service->spec, true, true);
+        return field_read(r, key->kind, text, key_place(to, key->field));
     case KEY_COUNT:
         r->service->has_count = true;
         return number_read(r, text, SERVICE_COUNT_MAX, &r->service->count);
@@ -513,8 +523,7 @@ int compose_file_names(const void *text, size_t len, struct arena *arena, struct
 static int key_unset(struct reader *r, const struct compose_key *key, ProtobufCMessage *from) {
     int rc = 0;
     if (key->kind == KEY_COMMAND || key->kind == KEY_TEST) return command_read(r, &(struct tree){0}, from);
-    if (key->kind == KEY_AMOUNT)
-        return resources_compose_set(&r->service->spec->resources, key->field, NULL, r->arena, r->err);
+    if (key->kind == KEY_AMOUNT) return amount_set(r, key->field, NULL);
     for (const struct compose_key *inner = key->keys; key->kind == KEY_GROUP && inner->name && rc == 0; inner++)
         rc = key_unset(r, inner, from);
     if (key->field && key->kind != KEY_REFUSED && key->kind != KEY_ENV_FILE) field_unset(key_place(from, key->field));

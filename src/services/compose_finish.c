@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "services/compose_variables.h"
+#include "services/spec_defaults.h"
 
 #define SHELL_PLAIN "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-+=.,:/@%"
 
@@ -91,6 +92,7 @@ int compose_finish(struct compose_service *service, struct arena *arena, struct 
     if (spec->schedule && service->has_count && service->count > 1)
         return err_set(err, ERR_INVALID, "deploy.replicas: each run of a job is one task");
     if (spec->schedule) service->has_count = false;
+    spec_defaults_mark(spec);
     /* As in Compose, the words of a simple line go to the image's entrypoint. */
     if (spec->image && spec->command && words_split(spec->command, arena, &spec->arguments, &spec->n_arguments))
         spec->command = NULL;

@@ -95,6 +95,7 @@ const struct compose_key compose_keys[] = {
     {"restart", KEY_RESTART, .field = "restart"},
     {"deploy", KEY_GROUP, .keys = deploy},
     {"x-drain", KEY_TIME, .field = "drain_ms"},
+    {"x-stop-scope", KEY_TEXT, .field = "stop_scope"},
     {"x-role", KEY_ROLE, .field = NULL},
     {"x-schedule", KEY_MESSAGE, "schedule", schedule},
     {"volumes", KEY_LIST, .field = "volumes"},

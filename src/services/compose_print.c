@@ -59,6 +59,7 @@ static void number_print(struct printer *p, const struct compose_key *key, struc
 
 static void amount_print(struct printer *p, const struct compose_key *key) {
     struct buf text;
+    if (p->service->spec->memory_unstated && resources_compose_is_memory(key->field)) return;
     buf_init(&text, 64);
     resources_compose_print(p->service->spec->resources, key->field, &text);
     if (text.len) json_string_len(key_print(p, key), (const char *)text.data, text.len);

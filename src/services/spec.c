@@ -136,6 +136,7 @@ static void process_read(struct reading *r, const Conclave__Services__Spec *spec
             "must be an absolute path");
     require(r, !spec->stop_signal || label_signal(spec->stop_signal) > 0, "stop_signal",
             "must be one of " LABEL_SIGNALS);
+    require(r, !spec->stop_scope || label_scope(spec->stop_scope), "x-stop-scope", "must be first or all");
     ports_read(r, spec);
     if (r->rc == 0) r->rc = spec_container_check(spec, r->err);
     ret->stop_grace_ms = time_read(r, "stop_grace_period", OR_DEFAULT(spec, stop_grace_ms, 10000), 0);
@@ -233,6 +234,7 @@ static void need_read(struct reading *r, const Conclave__Services__Spec *spec, s
             require(r, false, "resources", cause.text);
     if (resources_compose_limits(spec->cpu_limit, spec->memory_limit, &ret->need.amounts, ret->limits, &cause))
         require(r, false, "resources.limits", cause.text);
+    if (spec->image && spec->memory_unstated) resources_compose_unlimit(ret->limits);
 }
 
 static bool names_volume(const char *volume, const char *name) {

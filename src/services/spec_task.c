@@ -111,6 +111,7 @@ static Mesos__V1__Labels *labels_of(struct arena *arena, const Conclave__Service
         label_add(arena, ret, spec->labels[i]->key, spec->labels[i]->value);
     label_add(arena, ret, LABEL_WORKING_DIR, spec->working_dir);
     label_add(arena, ret, LABEL_STOP_SIGNAL, spec->stop_signal);
+    if (spec->stop_scope && !spec->image) label_add(arena, ret, LABEL_STOP_SCOPE, spec->stop_scope);
     if (spec->health && (spec->health->http || spec->health->tcp)) /* clients are sent to that address */
         label_add(arena, ret, LABEL_CHECK_ADDRESS, (char *)LABEL_ADVERTISED);
     return ret->n_labels ? ret : NULL;
@@ -184,6 +185,8 @@ static Mesos__V1__ContainerInfo__DockerInfo *docker_of(struct arena *arena, cons
     if (spec->n_entrypoint) parameter_add(arena, ret, "entrypoint", spec->entrypoint[0]);
     if (spec_user_of_image(spec)) parameter_add(arena, ret, "user", spec->user);
     if (spec->read_only) parameter_add(arena, ret, "read-only", (char *)"true");
+    if (spec->stop_scope ? label_scope(spec->stop_scope) == SCOPE_ALL : !spec->image_defaults)
+        parameter_add(arena, ret, "label", (char *)PARAMETER_STOP_ALL);
     for (size_t i = 0; i < spec->n_tmpfs; i++)
         parameter_add(arena, ret, "tmpfs", spec->tmpfs[i]);
     return ret;

@@ -96,6 +96,14 @@ int resources_compose_limits(const char *cpu, const char *memory, const struct r
     return rc ? rc : limit_read("mem", memory, reserved, &ret[1], err);
 }
 
+void resources_compose_unlimit(struct resource_limit limits[RESOURCE_LIMITS]) {
+    if (!limits[1].name) limits[1] = (struct resource_limit){"mem", RESOURCE_UNLIMITED};
+}
+
+bool resources_compose_is_memory(const char *name) {
+    return strcmp(name, "mem") == 0;
+}
+
 bool resources_compose_suffices(const char *resources) {
     struct resources parsed;
     struct buf text;
@@ -125,6 +133,10 @@ void resources_compose_print(const char *resources, const char *name, struct buf
 
 bool resources_asked_any(const struct resources_asked *asked) {
     return asked->cpus || asked->mem || asked->disk || asked->all || asked->ports;
+}
+
+bool resources_asked_memory(const struct resources_asked *asked) {
+    return asked->mem || asked->all;
 }
 
 int resources_compose_flags(char **resources, const struct resources_asked *asked, struct arena *arena,

@@ -22,6 +22,18 @@ bool label_working_dir_valid(const char *path) {
     return *path == '/' && strlen(path) <= PATH_BYTES_MAX;
 }
 
+enum label_scope label_scope(const char *name) {
+    return !strcmp(name, "first") ? SCOPE_FIRST : !strcmp(name, "all") ? SCOPE_ALL : SCOPE_UNSET;
+}
+
+static bool parameter_stops_all(const Mesos__V1__ContainerInfo *container) {
+    const Mesos__V1__ContainerInfo__DockerInfo *docker = container ? container->docker : NULL;
+    for (size_t i = 0; docker && i < docker->n_parameters; i++)
+        if (!strcmp(docker->parameters[i]->key, "label") && !strcmp(docker->parameters[i]->value, PARAMETER_STOP_ALL))
+            return true;
+    return false;
+}
+
 /* Returns what is wrong with the label, or NULL. */
 static const char *label_read(const char *key, const char *value, struct task_labels *ret) {
     if (!strcmp(key, LABEL_WORKING_DIR)) {
@@ -34,13 +46,19 @@ static const char *label_read(const char *key, const char *value, struct task_la
         ret->stop_signal = label_signal(value);
         return ret->stop_signal ? NULL : "must be one of " LABEL_SIGNALS;
     }
+    if (!strcmp(key, LABEL_STOP_SCOPE)) {
+        if (ret->stop_scope) return "is set twice";
+        ret->stop_scope = label_scope(value);
+        return ret->stop_scope ? NULL : "must be first or all";
+    }
     if (!strcmp(key, LABEL_CHECK_ADDRESS)) {
         if (ret->check_advertised) return "is set twice";
         ret->check_advertised = true;
         return strcmp(value, LABEL_ADVERTISED) ? "must be " LABEL_ADVERTISED : NULL;
     }
     if (strncmp(key, LABEL_PREFIX, strlen(LABEL_PREFIX)) != 0) return NULL;
-    return "is not known: use " LABEL_WORKING_DIR ", " LABEL_STOP_SIGNAL ", " LABEL_CHECK_ADDRESS " or another prefix";
+    return "is not known: use " LABEL_WORKING_DIR ", " LABEL_STOP_SIGNAL ", " LABEL_STOP_SCOPE ", " LABEL_CHECK_ADDRESS
+           " or another prefix";
 }
 
 int task_labels_read(const Mesos__V1__TaskInfo *task, struct task_labels *ret, struct err *err) {
@@ -50,5 +68,6 @@ int task_labels_read(const Mesos__V1__TaskInfo *task, struct task_labels *ret, s
         const char *wrong = label_read(label->key, label->value ? label->value : "", ret);
         if (wrong) return err_set(err, ERR_INVALID, "Task's label '%.80s' %s", label->key, wrong);
     }
+    if (!ret->stop_scope && parameter_stops_all(task->container)) ret->stop_scope = SCOPE_ALL;
     return 0;
 }

@@ -11,6 +11,7 @@
 #define LABEL_PREFIX        "conclave."
 #define LABEL_WORKING_DIR   LABEL_PREFIX "working_dir"   /* where its command begins, instead of its sandbox */
 #define LABEL_STOP_SIGNAL   LABEL_PREFIX "stop_signal"   /* what asks it to end, instead of SIGTERM */
+#define LABEL_STOP_SCOPE    LABEL_PREFIX "stop_scope"    /* which of its processes get that signal */
 #define LABEL_CHECK_ADDRESS LABEL_PREFIX "check_address" /* where HTTP and TCP checks connect, instead of loopback */
 
 #define LABEL_ADVERTISED "advertised" /* its only value: the agent's address */
@@ -20,9 +21,17 @@
 int label_signal(const char *name);
 bool label_working_dir_valid(const char *path);
 
+enum label_scope { SCOPE_UNSET, SCOPE_FIRST, SCOPE_ALL };
+/* Reads "first" or "all". Anything else is SCOPE_UNSET. */
+enum label_scope label_scope(const char *name);
+/* The value of a Docker parameter `label` that means SCOPE_ALL. The last release refuses an unknown label with our
+ * prefix, but it passes over this parameter, and signals all processes anyway. */
+#define PARAMETER_STOP_ALL LABEL_STOP_SCOPE "=all"
+
 struct task_labels {
     const char *working_dir; /* borrowed; NULL: the sandbox */
     int stop_signal;         /* 0: SIGTERM */
+    enum label_scope stop_scope;
     bool check_advertised;
 };
 

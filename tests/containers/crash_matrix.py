@@ -48,6 +48,8 @@ SCRIPT = f"echo $MESOS_TASK_ID >>{LEDGER}/starts; until test -e {LEDGER}/gate; d
 COMMON = {"launch", "spec", "journal", "journal sync", "shim", "room for exit", "updates", "removal"}
 # The executor's own container starts as a plain task's does. These are the writes for the task that it gets.
 OF_EXECUTORS = {"launch", "journal", "journal sync", "token", "started", "updates"}
+# These give a container the two files beside its spec.
+BESIDE_SPEC = {"limits": {"mem": {"value": "Infinity"}}, "labels": {"labels": [{"key": "conclave.stop_scope", "value": "all"}]}}
 EXECUTOR = pathlib.Path(__file__).with_name("one_task_executor.py")
 ORDER = ("TASK_STARTING", "TASK_RUNNING", *ENDS)
 
@@ -152,7 +154,7 @@ class Matrix:
         self.scenarios = {
             "plain": (SCRIPT,), "kill": (SCRIPT,), "recovery": (SCRIPT,),
             "fetch": ({"value": f"grep whole a && {SCRIPT}", "uris": [{"value": "http://127.0.0.1/a.tgz", "cache": True}]},),
-            "image": (SCRIPT, docker(image, volumes=[volume(LEDGER, str(LEDGER))])),
+            "image": (SCRIPT, docker(image, volumes=[volume(LEDGER, str(LEDGER))]), 0, BESIDE_SPEC),
             "network": (SCRIPT, plain(network_infos=[{"name": "bridge", "port_mappings": ports}]), 31000),
             "executor": ("", None, 0, {"command": None, "executor": executor_info("one", f"exec {sys.executable} -S {LEDGER}/executor {LEDGER}")}),
             "nested": (SCRIPT,), "registration": (SCRIPT,)}

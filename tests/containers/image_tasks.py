@@ -74,7 +74,7 @@ class ImageTasks(Tasks):
         equal(self.output("cat /name", docker(image)), "closed")
 
     def the_store_keeps_its_bound_and_images_in_use(self):
-        task = self.launch("trap 'cat /name; exit' USR1; echo ready; sleep 600", docker(self.registry.push("held", config=("stopsignal=SIGUSR1",))))
+        task = self.launch("trap 'cat /name; exit' USR1; echo ready; sleep 600 & wait", docker(self.registry.push("held", config=("stopsignal=SIGUSR1",))))
         wait_until("its trap", PATIENCE, lambda: self.file(task))
         for name in "ab":
             self.output("true", docker(self.registry.push(name, entry("zeros", bytes(5 << 20)))))

@@ -94,6 +94,27 @@ def test_the_limit_of_memory_binds(host):
     run(host, "--mem 64", hog(40))
 
 
+def test_an_image_without_a_setting_shares_the_agents_memory_and_goes_first(fresh_host):
+    host = fresh_host
+    host.run("systemctl set-environment CONCLAVE_RESOURCES=mem:200 && systemctl restart conclave-agent")
+    image = f"--image {host.busybox_image()}"
+    run(host, image, hog(60))
+    holds = "dd if=/dev/zero bs=120M count=1 | (head -c1 >/dev/null; touch /srv/holds; sleep 600)"
+    large = start(host, "large", "--mem 140", holds)
+    host.until("test -e /srv/holds")
+    said = run(host, image, hog(110), status=137).err
+    assert "together ran out of their 200 MB, and this one used more than the 32 MB" in said
+    host.until("conclave ps large | grep -E ' 12[0-9]M/140M '")
+    assert host.json("conclave ps large -o json")["copies"][0]["task"] == large
+
+
+@pytest.mark.parametrize("with_runtime", RUNTIMES, indirect=True)
+def test_an_image_logs_through_pipes_that_its_own_group_copies(with_runtime):
+    line = "echo a; echo b >/dev/stdout; echo c >/proc/1/fd/1; cat /proc/1/cgroup"
+    printed = run(with_runtime, f"--image {with_runtime.busybox_image()} -u 7", line)
+    assert printed.out.split() == ["a", "b", "c", "0::/"]
+
+
 def test_the_limits_of_cpu_and_processes_bind(host):
     spin = """group=/sys/fs/cgroup$(cut -d : -f 3 /proc/self/cgroup)
         sample() { echo $(cut -d ' ' -f 1 /proc/uptime) $(sed -n 's/^usage_usec //p' $group/cpu.stat) >>/srv/cpu; }

@@ -209,6 +209,7 @@ static void limits_set(const struct shown *s, Mesos__V1__ResourceStatistics *ret
     uint64_t mem_bytes = own.mem_bytes ? own.mem_bytes : asked.mem_bytes;
     SET(ret, cpus_limit, cpu_milli != UINT64_MAX, (double)cpu_milli / 1000);
     SET(ret, mem_limit_bytes, mem_bytes != 0 && mem_bytes != UINT64_MAX, mem_bytes);
+    SET(ret, mem_soft_limit_bytes, asked.mem_bytes != 0, asked.mem_bytes);
     SET(ret, disk_limit_bytes, asked.disk_bytes != 0, asked.disk_bytes);
 }
 
@@ -226,6 +227,7 @@ bool shown_measure(const struct shown *s, Mesos__V1__ResourceStatistics *ret) {
     SET(ret, cpus_user_time_secs, true, usage.user_s);
     SET(ret, cpus_system_time_secs, true, usage.system_s);
     SET(ret, mem_rss_bytes, true, usage.rss_bytes);
+    SET(ret, mem_anon_bytes, true, usage.held_bytes);
     SET(ret, mem_total_bytes, usage.total_bytes != 0, usage.total_bytes);
     limits_set(s, ret);
     SET(ret, disk_used_bytes, s->row->disk_measured, s->row->disk_used);

@@ -107,12 +107,15 @@ static void group_number(const char *base, const char *group, const char *file, 
 
 static void group_measure(const struct cgroup_host *groups, const char *id, struct task_usage *ret) {
     bool unified = groups->version == 2;
+    uint64_t shared = 0;
     for (size_t i = 0; i < groups->n; i++) {
         const char *base = groups->base[i].dir;
         if (!unified && strcmp(groups->base[i].controller, "memory") != 0) continue;
         group_number(base, id, "memory.stat", unified ? "\nanon " : "\ntotal_rss ", &ret->rss_bytes);
+        group_number(base, id, "memory.stat", unified ? "\nshmem " : "\ntotal_shmem ", &shared);
         group_number(base, id, unified ? "memory.current" : "memory.usage_in_bytes", "\n", &ret->total_bytes);
     }
+    ret->held_bytes = ret->rss_bytes + shared;
 }
 
 static uint64_t ticks_since(uint64_t now, uint64_t before) {

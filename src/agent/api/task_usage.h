@@ -10,6 +10,7 @@ struct task_usage {
     uint32_t processes, threads;
     double user_s, system_s; /* also of processes that have ended */
     uint64_t rss_bytes;      /* anonymous memory of its control group; without one, the sum over its processes */
+    uint64_t held_bytes;     /* the same with shared memory and tmpfs, which the kernel cannot drop either */
     uint64_t total_bytes;    /* of its control group, with the page cache; 0: it has none */
 };
 

@@ -133,6 +133,47 @@ static pid_t v2_fork(const struct cgroup *c) {
     return pid >= 0 ? pid : v1_fork(c); /* a container's system call filter may forbid clone3 */
 }
 
+pid_t cgroup_clone(const struct cgroup *c, unsigned flags, int *ret_errno) {
+    int fd = c->version == 2 && c->n ? open(c->part[0].dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    const struct clone_args args = {.flags = flags | CLONE_INTO_CGROUP, .exit_signal = SIGCHLD, .cgroup = (uint64_t)fd};
+    pid_t pid = fd < 0 ? -1 : (pid_t)syscall(SYS_clone3, &args, sizeof args);
+    *ret_errno = 0;
+    if (fd >= 0) (void)close(fd);
+    if (pid >= 0) return pid;
+    pid = (pid_t)syscall(SYS_clone, flags | SIGCHLD, NULL, NULL, NULL, NULL);
+    for (size_t i = 0; pid == 0 && i < c->n; i++)
+        if (file_write(c->part[i].dir, c->version == 1 ? "tasks" : "cgroup.procs", "0") != 0) *ret_errno = errno;
+    return pid;
+}
+
+/* Returns the bytes that the kernel cannot drop: anonymous and shared memory, and files in a tmpfs. */
+static uint64_t memory_held(const char *dir, unsigned version) {
+    char text[4096];
+    (void)file_read(dir, "memory.stat", text, sizeof text);
+    return version == 2 ? keyed_number(text, "anon") + keyed_number(text, "shmem")
+                        : keyed_number(text, "total_rss") + keyed_number(text, "total_shmem");
+}
+
+/* Version 2 writes "max" for no limit. */
+static uint64_t memory_limit_read(const char *dir, const char *name) {
+    uint64_t bytes = file_read_u64(dir, name);
+    return bytes ? bytes : INT64_MAX;
+}
+
+/* Counts the times that all tasks together were out of memory. Version 1 counts only how often they met their limit. */
+static uint64_t all_ran_out(const struct cgroup *c) {
+    char text[512];
+    const char *dir = part_dir(c, CGROUP_MEMORY);
+    if (!dir) return 0;
+    if (c->version == 1) return file_read_u64(dir, "../memory.failcnt") + file_read_u64(dir, "../memory.memsw.failcnt");
+    (void)file_read(dir, "../memory.events.local", text, sizeof text);
+    return keyed_number(text, "oom");
+}
+
+static enum cgroup_oom oom_above(const struct cgroup *c) {
+    return all_ran_out(c) > c->all_ran_out ? CGROUP_OOM_AGENT : CGROUP_OOM_HOST;
+}
+
 static bool v1_killed(const struct cgroup *c) {
     char text[512];
     const char *dir = part_dir(c, CGROUP_MEMORY);
@@ -154,7 +195,7 @@ static enum cgroup_oom v1_oom(struct cgroup *c) {
     const char *dir = part_dir(c, CGROUP_MEMORY);
     uint64_t peak = cgroup_memory_peak(c), with_swap = file_read_u64(dir, "memory.memsw.max_usage_in_bytes");
     if (with_swap > peak) peak = with_swap;
-    return peak + LIMIT_NEAR_BYTES >= file_read_u64(dir, "memory.limit_in_bytes") ? CGROUP_OOM_LIMIT : CGROUP_OOM_HOST;
+    return peak + LIMIT_NEAR_BYTES >= file_read_u64(dir, "memory.limit_in_bytes") ? CGROUP_OOM_LIMIT : oom_above(c);
 }
 
 /* `oom_kill` counts the victims of every OOM killer, and `oom` only the times that this group was out of memory. */
@@ -162,7 +203,7 @@ static enum cgroup_oom v2_oom(struct cgroup *c) {
     char text[512];
     (void)file_read(c->part[0].dir, "memory.events", text, sizeof text);
     if (keyed_number(text, "oom_kill") == 0) return CGROUP_OOM_NONE;
-    return keyed_number(text, "oom") > 0 ? CGROUP_OOM_LIMIT : CGROUP_OOM_HOST;
+    return keyed_number(text, "oom") > 0 ? CGROUP_OOM_LIMIT : oom_above(c);
 }
 
 int cgroup_oom_watch(struct cgroup *c) {
@@ -193,6 +234,28 @@ bool cgroup_oom_take(struct cgroup *c) {
 uint64_t cgroup_memory_peak(const struct cgroup *c) {
     const char *dir = part_dir(c, CGROUP_MEMORY);
     return dir ? file_read_u64(dir, c->version == 2 ? "memory.peak" : "memory.max_usage_in_bytes") : 0;
+}
+
+uint64_t cgroup_memory_of_all(const struct cgroup *c) {
+    const char *dir = c->promised[CGROUP_MEMORY] ? part_dir(c, CGROUP_MEMORY) : NULL;
+    return dir ? memory_limit_read(dir, c->version == 2 ? "../memory.max" : "../memory.limit_in_bytes") : 0;
+}
+
+/* The total is far cheaper to read than its parts. */
+bool cgroup_memory_exceeds(const struct cgroup *c, uint64_t bytes) {
+    const char *dir = part_dir(c, CGROUP_MEMORY);
+    return dir && file_read_u64(dir, c->version == 2 ? "memory.current" : "memory.usage_in_bytes") > bytes &&
+           memory_held(dir, c->version) > bytes;
+}
+
+void cgroup_memory_members(const struct cgroup *c, void (*each)(pid_t pid, void *ctx), void *ctx) {
+    char path[CGROUP_PATH_MAX + 64], line[24];
+    const char *dir = part_dir(c, CGROUP_MEMORY);
+    FILE *members = dir && file_path(path, dir, "cgroup.procs") > 0 ? fopen(path, "re") : NULL;
+    if (!members) return;
+    while (fgets(line, sizeof line, members))
+        each((pid_t)strtol(line, NULL, 10), ctx);
+    (void)fclose(members);
 }
 
 bool cgroup_forks_refused(const struct cgroup *c) {
@@ -238,6 +301,11 @@ static uint64_t quota_us(const struct spec *spec) {
     return spec->cpu_milli < 10 ? 1000 : spec->cpu_milli * 100;
 }
 
+/* An image's init is in the group too, and takes none of the task's processes. */
+static uint64_t pids_max(const struct spec *spec) {
+    return spec->pids + (spec->runtime != RUNTIME_NONE);
+}
+
 static uint64_t v2_weight(uint64_t shares) {
     uint64_t weight = 1 + (shares > 2 ? shares - 2 : 0) * 9999 / 262142;
     return weight > 10000 ? 10000 : weight;
@@ -272,7 +340,7 @@ static int v1_limit(const struct cgroup *c, const struct spec *spec, struct err 
          .optional = true},
         {"cpu.shares", spec->cpu_shares, CGROUP_CPU, .wanted = spec->cpu_shares > 0},
         {"cpu.cfs_quota_us", quota_us(spec), CGROUP_CPU, .wanted = spec->cpu_milli > 0},
-        {"pids.max", spec->pids, CGROUP_PIDS, .wanted = spec->pids > 0},
+        {"pids.max", pids_max(spec), CGROUP_PIDS, .wanted = spec->pids > 0},
         {0}};
     return limits_write(c, limits, err);
 }
@@ -284,7 +352,7 @@ static int v2_limit(const struct cgroup *c, const struct spec *spec, struct err 
         {"memory.oom.group", 1, CGROUP_MEMORY, .wanted = true},
         {"cpu.weight", v2_weight(spec->cpu_shares), CGROUP_CPU, .wanted = spec->cpu_shares > 0},
         {"cpu.max", quota_us(spec), CGROUP_CPU, .wanted = spec->cpu_milli > 0},
-        {"pids.max", spec->pids, CGROUP_PIDS, .wanted = spec->pids > 0},
+        {"pids.max", pids_max(spec), CGROUP_PIDS, .wanted = spec->pids > 0},
         {0}};
     return limits_write(c, limits, err);
 }
@@ -339,6 +407,7 @@ int cgroup_open(struct cgroup *c, const struct spec *spec, struct err *err) {
         (void)err_sys(err, sys, "making the control group %.150s", dir);
         return -sys;
     }
+    c->all_ran_out = all_ran_out(c);
     if (c->version == 1) return v1_limit(c, spec, err);
     int rc = v2_limit(c, spec, err);
     if (rc != -ENOENT) return rc;
@@ -363,4 +432,26 @@ int cgroup_resize(const struct spec *spec, struct err *err) {
     const char *dir = part_dir(&c, CGROUP_MEMORY);
     if (dir && spec->mem_bytes) (void)file_write_u64(dir, "memory.memsw.limit_in_bytes", spec->mem_bytes);
     return v1_limit(&c, spec, err);
+}
+
+static const char *memory_base(const struct cgroup_host *h) {
+    for (size_t i = 0; h->use[CGROUP_MEMORY] == CGROUP_USED && i < h->n; i++)
+        if (h->version == 2 || strcmp(h->base[i].controller, "memory") == 0) return h->base[i].dir;
+    return NULL;
+}
+
+/* On version 1 the limit with swap may never be the lower one. So it is tried both before and after. */
+int cgroup_host_bound(const struct cgroup_host *h, uint64_t bytes, struct err *err) {
+    const char *dir = memory_base(h), *name = h->version == 2 ? "memory.max" : "memory.limit_in_bytes";
+    uint64_t before = dir ? memory_limit_read(dir, name) : bytes;
+    if (before == bytes) return 0;
+    uint64_t held = memory_held(dir, h->version), least = held + held / 8;
+    if (bytes < before && least >= before) return 0;
+    if (bytes < before && least > bytes) bytes = least;
+    if (h->version == 2) (void)file_write(dir, "memory.swap.max", "0");
+    if (h->version == 1) (void)file_write(dir, "memory.use_hierarchy", "1"); /* Linux before 5.11 may have 0. */
+    if (h->version == 1) (void)file_write_u64(dir, "memory.memsw.limit_in_bytes", bytes);
+    if (file_write_u64(dir, name, bytes) != 0) return err_sys(err, errno, "writing %s of %.150s", name, dir);
+    if (h->version == 1) (void)file_write_u64(dir, "memory.memsw.limit_in_bytes", bytes);
+    return 0;
 }

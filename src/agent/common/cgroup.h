@@ -7,7 +7,8 @@
  *   v1: one directory each under memory, cpu and pids, where mounted and writable
  *   v2: one directory under the unified mount, with memory.events
  *
- * Memory has a hard limit: the task's mem, but at least 32 MB. Swap counts towards it in v1, and is turned off in v2.
+ * Memory has a hard limit for all tasks together, and usually one for each: its mem, but at least 32 MB. Swap counts
+ * towards them in v1, and is turned off in v2.
  * CPU is a weight, with a quota only if the task's `limits` ask for one. The limit of pids stops fork
  * bombs: one task may have a quarter of the host's process numbers, and all tasks three quarters. */
 #ifndef CONCLAVE_AGENT_COMMON_CGROUP_H
@@ -50,6 +51,10 @@ struct cgroup_host {
  * no controllers. */
 void cgroup_host_find(const char *root, const char *self, const char *name, struct cgroup_host *ret);
 
+/* Limits the memory of all tasks together. It is lowered only as far as what they hold permits, so that it kills none
+ * of them: repeat the call. Returns 0, also without the controller, or an error of the kernel. */
+int cgroup_host_bound(const struct cgroup_host *h, uint64_t bytes, struct err *err);
+
 /* Removes the agent's own parent directories, where no task is left in them, and releases them. */
 void cgroup_host_leave(struct cgroup_host *h);
 /* Releases the directories without removing them. The caller holds other ones instead. */
@@ -70,12 +75,14 @@ struct cgroup { /* of one task, in the shim; the fields are private */
     bool promised[CGROUP_CONTROLLERS]; /* The agent has found this controller, so its limits must be set. */
     int watch_fd;                      /* cgroup_oom_watch */
     bool watch_fired;
+    uint64_t all_ran_out; /* how often all tasks together had met their limit before this one began */
 };
 
 /* Whether the kernel has killed a process of the task for memory, and whose memory it was. */
 enum cgroup_oom {
     CGROUP_OOM_NONE,
     CGROUP_OOM_LIMIT, /* The task has met its own limit. */
+    CGROUP_OOM_AGENT, /* All tasks together have met theirs. */
     CGROUP_OOM_HOST   /* The host has run out, or a group above the task's. */
 };
 
@@ -89,6 +96,10 @@ struct cgroup_ops {
     void (*remove)(struct cgroup *c); /* with the groups that the task made below */
 };
 
+/* As fork(2) with further flags of clone(2). The child enters the group itself, which spares the caller the kernel's
+ * grace period for moving another process. In the child, *ret_errno says whether that has failed. */
+pid_t cgroup_clone(const struct cgroup *c, unsigned flags, int *ret_errno);
+
 /* Version 1 kills only one process for memory. Returns a descriptor that becomes readable just before that, so that the
  * caller can end the rest. Returns -1 elsewhere: version 2 kills the whole group by itself. */
 int cgroup_oom_watch(struct cgroup *c);
@@ -97,6 +108,13 @@ bool cgroup_oom_take(struct cgroup *c);
 
 /* Returns the most bytes that the task has used at a time, or 0 if the host does not say. */
 uint64_t cgroup_memory_peak(const struct cgroup *c);
+
+/* Returns the limit of all tasks together, which is huge if none is set; or 0 without the controller. */
+uint64_t cgroup_memory_of_all(const struct cgroup *c);
+/* Tells whether the task holds more than that of memory which the kernel cannot drop. */
+bool cgroup_memory_exceeds(const struct cgroup *c, uint64_t bytes);
+/* Calls `each` for every process that the memory controller counts as the task's. */
+void cgroup_memory_members(const struct cgroup *c, void (*each)(pid_t pid, void *ctx), void *ctx);
 
 /* Returns whether a limit of processes has refused the task a fork. */
 bool cgroup_forks_refused(const struct cgroup *c);

@@ -43,6 +43,9 @@
 /* Every command of a runtime begins with the same words, and ends with its name for the container. */
 #define RUNTIME_COMMON_ARGS 3
 
-#define RUNTIME_PID_NAMESPACE RUNTIME_BUNDLE "/pid-namespace" /* a link, by the shim (shim/init.h) */
+/* By the shim (shim/init.h): */
+#define RUNTIME_PID_NAMESPACE RUNTIME_BUNDLE "/pid-namespace" /* a link */
+#define RUNTIME_PROC          RUNTIME_BUNDLE "/procfs"        /* the container's /proc */
+#define RUNTIME_OUTPUT        RUNTIME_BUNDLE "/proc/1/fd"     /* the FIFOs 1 and 2 (shim/output_pipes.h) */
 
 #endif

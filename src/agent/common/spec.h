@@ -74,7 +74,15 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     uint64_t cpu_milli;    /* the quota; 0: none */
     uint64_t pids;         /* 0: no limit */
     uint64_t output_bytes; /* what stdout and stderr keep each; 0: all */
+    /* The last release refuses a spec with an unknown key. So each of these is a file beside the spec, with
+     * one number, which exists only if that is not 0. */
+    int reserved_mb;        /* SPEC_RESERVED; 0: the task cannot exceed its reservation */
+    bool stop_scope_turned; /* SPEC_STOP_SCOPE: all processes of an image get the signal, or a plain command's first */
+    int oom_adjustment;     /* not stored: the shim works it out for the processes that it starts */
 };
+
+#define SPEC_RESERVED   "reserved-mb"
+#define SPEC_STOP_SCOPE "stop-scope-turned"
 
 /* Appends the file's bytes. Returns ERR_LIMIT if they are too many. */
 int spec_encode(const struct spec *spec, struct buf *ret, struct err *err);
@@ -90,13 +98,14 @@ enum workload_exit {
     EXIT_LATE        /* of a health check alone: it took too long, and was killed */
 };
 
-#define EXIT_TEXT_MAX 512
+#define EXIT_TEXT_MAX      512
+#define EXIT_MEMORY_ADVICE "; ask for more, as with --mem" /* ends the text of a task that was killed for memory */
 
 /* How the command ended. The shim writes it to a file, and it is handed on whole. */
 struct exit_record {
     enum workload_exit kind;
     int code;
-    bool oom;       /* a process of the task was killed at the task's own limit of memory */
+    bool oom;       /* a process of the task was killed for more memory than the task may count on */
     bool stopped;   /* the shim was told to stop the task before that had ended */
     uint64_t at_ms; /* the host's monotonic clock */
     char text[EXIT_TEXT_MAX];

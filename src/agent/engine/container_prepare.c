@@ -159,6 +159,12 @@ static bool is_writer(const struct launch_task *task) {
     return false;
 }
 
+static int number_write(const struct preparation *p, const char *file, int number, struct err *err) {
+    char text[16];
+    (void)snprintf(text, sizeof text, "%d", number);
+    return number ? container_dir_text_write(p->on->store->work_fd, p->path, file, text, err) : 0;
+}
+
 static int directory_make(struct preparation *p, const struct launch *launch) {
     struct err err = {0};
     struct buf spec, order;
@@ -174,6 +180,8 @@ static int directory_make(struct preparation *p, const struct launch *launch) {
     if (rc == 0 && order.len) rc = container_dir_write(fd, p->path, PREPARER_ORDER, &order, &err);
     if (rc == 0 && is_writer(p->task)) rc = container_dir_text_write(fd, p->path, PREPARER_WAIT, "", &err);
     if (rc == 0 && p->task->executor) rc = executor_files_write(p, &err);
+    if (rc == 0) rc = number_write(p, SPEC_RESERVED, p->spec.reserved_mb, &err);
+    if (rc == 0) rc = number_write(p, SPEC_STOP_SCOPE, p->spec.stop_scope_turned, &err);
     if (rc == 0) rc = container_dir_spec_write(fd, p->path, &spec, &err);
     buf_done(&spec);
     buf_done(&order);

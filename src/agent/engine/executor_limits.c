@@ -22,7 +22,7 @@ static int spec_resize(int work_fd, const char *path, struct resources_limits li
     (void)snprintf(name, sizeof name, "%s/spec", path);
     int rc = file_load(work_fd, name, &before, err);
     if (rc == 0) rc = spec_decode((char *)before.data, before.len, spec, err);
-    bool grows = rc == 0 && limits.mem_bytes > spec->mem_bytes;
+    bool grows = rc == 0 && spec->mem_bytes && limits.mem_bytes > spec->mem_bytes;
     if (grows) spec->mem_bytes = limits.mem_bytes;
     spec->cpu_shares = plan_cpu_shares(limits.cpu_milli);
     bool refused = rc == 0 && cgroup_resize(spec, err) != 0;

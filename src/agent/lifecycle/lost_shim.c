@@ -36,6 +36,7 @@ static void record_write(int work_fd, const struct instance *task, int signal, e
                          struct exit_record *ret) {
     static const char *const causes[] = {[CGROUP_OOM_NONE] = "",
                                          [CGROUP_OOM_LIMIT] = "Memory limit exceeded. ",
+                                         [CGROUP_OOM_AGENT] = "The agent's tasks together ran out of memory. ",
                                          [CGROUP_OOM_HOST] = "The host ran out of memory. "};
     struct err err = {0};
     *ret = (struct exit_record){.kind = EXIT_SHIM_LOST, .at_ms = clock_mono_ms(), .oom = oom == CGROUP_OOM_LIMIT};

@@ -51,7 +51,9 @@ static int root_mount(const struct job *job, const char *image, struct err *err)
 static json_t *system_mounts(const struct job *job) {
     const struct container_request *r = &job->request;
     json_t *list = json_array();
+    /* The first has the runtime check the image's /proc. The second covers it, and has the pipes in /proc/1/fd. */
     mount_add(list, "proc", "proc", "/proc", "nosuid noexec nodev");
+    mount_add(list, "bind", text_of("%s/" RUNTIME_PROC, job->order->directory), "/proc", "rbind nosuid noexec nodev");
     mount_add(list, "sysfs", "sysfs", "/sys", r->privileged ? "nosuid noexec nodev" : "nosuid noexec nodev ro");
     if (r->privileged) {
         mount_add(list, "bind", "/dev", "/dev", "rbind nosuid");

@@ -22,6 +22,7 @@
 
 #include "agent/common/crash_point.h"
 #include "agent/common/mount_calls.h"
+#include "agent/shim/output_pipes.h"
 #include "agent/shim/time_slice.h"
 #include "base/oom_score.h"
 
@@ -41,8 +42,15 @@ static void output_open(const struct spec *spec, const char *name, int as, int s
     (void)close(fd);
 }
 
+/* In an image a process may have changed its user by the time that it opens /dev/stdout. */
+static void pipe_share(const struct spec *spec, int fd) {
+    if (spec->runtime) (void)fchmod(fd, 0666);
+}
+
 /* The user must own its pipes or its terminal, or it could not open /dev/stdout. */
 static void stdio_give(const struct spec *spec, const int stdio[3], int status_fd) {
+    pipe_share(spec, stdio[STDOUT_FILENO]);
+    pipe_share(spec, stdio[STDERR_FILENO]);
     for (int i = 0; i < 3 && spec->switch_user; i++)
         if (fchown(stdio[i], spec->uid, (gid_t)-1) != 0) fail(status_fd, "cannot chown", "input and output", errno);
 }
@@ -135,7 +143,7 @@ static void working_dir_enter(const struct spec *spec, int status_fd) {
 }
 
 static void confine(const struct spec *spec, int status_fd) {
-    oom_score_expose();
+    oom_score_raise(spec->oom_adjustment);
     rlimits_set(spec, status_fd);
     time_slice_set(spec->cpu_shares);
     if (spec->runtime) {
@@ -166,6 +174,7 @@ _Noreturn void shim_child_run(const struct spec *spec, const struct shim_files *
     output_open(spec, "stderr", STDERR_FILENO, status_fd);
     /* The output is open before the preparer puts any file of the task into the sandbox. */
     if (spec->prepare && (send(files->go_fd, &go, 1, 0) != 1 || read(files->go_fd, &go, 1) != 1)) _exit(127);
+    if (spec->runtime && output_pipes_attach() != 0) fail(status_fd, "cannot open", "the pipes for its output", errno);
     if (spec->terminal && !spec->runtime) {
         const int stdio[] = {files->terminal_fd, files->terminal_fd, files->terminal_fd};
         stdio_give(spec, stdio, status_fd);
@@ -188,6 +197,7 @@ _Noreturn void shim_child_check(const struct spec *spec, const struct spec_comma
     sandbox_enter(spec, output_fd);
     if (dup2(output_fd, STDOUT_FILENO) < 0 || dup2(output_fd, STDERR_FILENO) < 0)
         fail(output_fd, "cannot redirect", "the output", errno);
+    pipe_share(spec, output_fd);
     confine(spec, output_fd);
     beside_run(spec, check, output_fd);
 }

@@ -26,11 +26,15 @@
 #include "agent/shim/check.h"
 #include "agent/shim/child.h"
 #include "agent/shim/init.h"
+#include "agent/shim/memory_rank.h"
 #include "agent/shim/nested.h"
 #include "agent/shim/prepare.h"
 #include "agent/common/spec.h"
+#include "agent/shim/stop.h"
 #include "agent/shim/terminal.h"
 #include "base/clock.h"
+
+#define ORPHANS_PAUSE_MS 100 /* An orphan of an image goes to its init, so the shim gets no SIGCHLD for it. */
 
 struct shim {
     bool init; /* of a PID namespace of its own: whatever else runs in it is of the task */
@@ -43,6 +47,7 @@ struct shim {
     bool runtime; /* the child is the OCI runtime, and the command's pid is not known yet */
     struct shim_init image_init;
     struct output_trim output;
+    struct memory_rank rank;
     int lock_fd;
     int signal_fd;
     int oom_fd;    /* cgroup_oom_watch */
@@ -61,6 +66,7 @@ struct shim {
 
 static char spec_bytes[SPEC_BYTES_MAX]; /* static: pages that are not touched cost nothing */
 static struct spec spec;
+static struct stop stop;
 
 static void record_fail(struct shim *s, const char *what, int sys) {
     s->record.kind = EXIT_NOT_RUN;
@@ -100,6 +106,8 @@ static int directory_take(struct shim *s) {
         (void)snprintf(s->record.text, sizeof s->record.text, "damaged spec file: %s", err.text);
         return record_write(s);
     }
+    spec.reserved_mb = shim_number_read(SPEC_RESERVED);
+    spec.stop_scope_turned = shim_number_read(SPEC_STOP_SCOPE) != 0;
     return -1; /* go on */
 }
 
@@ -178,7 +186,7 @@ static bool prepare(struct shim *s, int host_network) {
     if (s->ended) shim_failure_note("The task's process", s->wait_status, -1, &s->record);
     (void)close(errors);
     if (!spec.stop_signal) spec.stop_signal = shim_number_read(PREPARER_STOP_SIGNAL);
-    if (spec.runtime && !s->record.kind && shim_init_start(&s->image_init, s->check.title) != 0)
+    if (spec.runtime && !s->record.kind && shim_init_start(&s->image_init, &s->group, &s->output, s->check.title) != 0)
         record_fail(s, "making the container's PID namespace", errno);
     s->runtime = spec.runtime && !s->record.kind;
     if (s->runtime && spec.terminal) s->console_fd = switchboard_listen(RUNTIME_CONSOLE, SOCK_STREAM);
@@ -230,6 +238,8 @@ static int child_start(struct shim *s) {
     }
     if (!terminal_make(s) || !group_make(s)) return record_write(s);
     s->oom_fd = cgroup_oom_watch(&s->group);
+    memory_rank_open(&s->rank, &s->group, descendants_known() ? (uint64_t)spec.reserved_mb << 20 : 0);
+    spec.oom_adjustment = s->rank.within;
     output_trim_open(&s->output, spec.sandbox, spec.output_bytes, clock_mono_ms());
     for (int i = 0; i < OUTPUT_FILES; i++)
         s->board.logs[i] = s->output.files[i].fd;
@@ -333,6 +343,7 @@ static void children_reap(struct shim *s) {
 
 /* Signals every process of the task. kill(-1) misses none in a PID namespace; outside of one it would end the host. */
 static void task_signal(const struct shim *s, int sig) {
+    if (sig == SIGKILL) shim_init_end(&s->image_init);
     if (s->init && getpid() == 1)
         (void)kill(-1, sig);
     else
@@ -348,6 +359,19 @@ static int stop_signal(void) {
     return spec.stop_signal ? spec.stop_signal : SIGTERM;
 }
 
+static bool stops_first(void) {
+    return (spec.runtime != RUNTIME_NONE) != spec.stop_scope_turned;
+}
+
+static void task_stop(struct shim *s) {
+    s->record.stopped |= !s->ended;
+    s->stopping = true;
+    if (!stops_first())
+        task_signal(s, stop_signal());
+    else if (!s->ended)
+        stop_first(&stop, s->child, stop_signal());
+}
+
 static void signals_take(struct shim *s) {
     struct signalfd_siginfo info;
     while (read(s->signal_fd, &info, sizeof info) == (ssize_t)sizeof info) {
@@ -359,9 +383,7 @@ static void signals_take(struct shim *s) {
             s->record.stopped = info.ssi_signo == SHIM_TERMINATE;
             task_signal(s, SIGKILL);
         } else if (info.ssi_signo == SHIM_TERMINATE && is_order(s, &info)) {
-            s->record.stopped |= !s->ended;
-            s->stopping = true;
-            task_signal(s, stop_signal());
+            task_stop(s);
         } else if (info.ssi_signo == SHIM_FORCE && is_order(s, &info)) {
             s->stopping = false;
             task_signal(s, SIGKILL);
@@ -378,16 +400,33 @@ static bool in_grace(const struct shim *s) {
     return s->stopping && s->others && WIFSIGNALED(s->wait_status) && WTERMSIG(s->wait_status) == stop_signal();
 }
 
+static bool orphans_due(const struct shim *s) {
+    return s->ended && in_grace(s) && stops_first() && stop.signal;
+}
+
+/* Of two times for poll(2), of which -1 means for ever. */
+static int sooner(int a, int b) {
+    return a < 0 || (b >= 0 && b < a) ? b : a;
+}
+
+static int wait_ms(const struct shim *s) {
+    uint64_t now = clock_mono_ms();
+    int looks = sooner(output_trim_wait_ms(&s->output, now), memory_rank_wait_ms(&s->rank, now));
+    return sooner(looks, orphans_due(s) ? ORPHANS_PAUSE_MS : -1);
+}
+
 static void child_wait(struct shim *s) {
     while (!s->ended || s->status_fd >= 0 || in_grace(s)) {
         struct pollfd fds[3 + SWITCHBOARD_POLLS] = {{.fd = s->signal_fd, .events = POLLIN},
                                                     {.fd = s->status_fd, .events = POLLIN},
                                                     {.fd = s->oom_fd, .events = POLLIN}};
-        (void)poll(fds, 3 + switchboard_polls(&s->board, fds + 3), output_trim_wait_ms(&s->output, clock_mono_ms()));
+        (void)poll(fds, 3 + switchboard_polls(&s->board, fds + 3), wait_ms(s));
         output_trim_look(&s->output, clock_mono_ms());
+        memory_rank_look(&s->rank, &s->group, clock_mono_ms());
         if (s->status_fd >= 0 && fds[1].revents) status_take(s);
         if (fds[2].revents && cgroup_oom_take(&s->group)) task_signal(s, SIGKILL);
         if (fds[0].revents) signals_take(s);
+        if (orphans_due(s)) stop_orphans(&stop, s->image_init.pid ? s->image_init.pid : getpid());
         switchboard_serve(&s->board, fds + 3);
     }
 }
@@ -405,6 +444,21 @@ static void rest_end(const struct shim *s) {
     }
 }
 
+/* Only a task that has taken more than its reservation is to blame when all tasks together run out of memory. */
+static void crowding_note(struct shim *s) {
+    unsigned long long peak = cgroup_memory_peak(&s->group) >> 20, all = cgroup_memory_of_all(&s->group) >> 20;
+    char *text = s->record.text;
+    size_t size = sizeof s->record.text;
+    size_t n = (size_t)snprintf(text, size, "the tasks on %s together ran out of their %llu MB", s->host.nodename, all);
+    s->record.oom = spec.reserved_mb && (peak == 0 || peak >= (unsigned)spec.reserved_mb);
+    if (s->record.oom)
+        (void)snprintf(text + n, size - n, ", and this one used more than the %d MB that it has reserved%s",
+                       spec.reserved_mb, EXIT_MEMORY_ADVICE);
+    else
+        (void)snprintf(text + n, size - n,
+                       ", though this one kept to its reservation; look for files in a tmpfs there");
+}
+
 static void end_note(struct shim *s) {
     enum cgroup_oom oom = s->group.ops->oom(&s->group);
     s->record.oom = oom == CGROUP_OOM_LIMIT;
@@ -413,6 +467,7 @@ static void end_note(struct shim *s) {
     if (peak)
         (void)snprintf(s->record.text, sizeof s->record.text, "after using %llu MB, its memory limit was exceeded",
                        (unsigned long long)(peak >> 20));
+    if (oom == CGROUP_OOM_AGENT) crowding_note(s);
     if (oom == CGROUP_OOM_HOST)
         (void)snprintf(s->record.text, sizeof s->record.text,
                        "the host %s ran out of memory and killed a process of the task, which was within its own "
@@ -462,6 +517,7 @@ int shim_main(int argc, char **argv) {
     if (rc >= 0) return rc;
     child_wait(&s);
     rest_end(&s);
+    if (s.image_init.pid) output_pipes_drain(s.image_init.pipes);
     switchboard_drain(&s.board, 0);
     output_trim_look(&s.output, UINT64_MAX); /* what it wrote last */
     end_note(&s);

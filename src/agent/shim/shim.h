@@ -27,7 +27,7 @@
  * reboot the agent's journal, which was synced before the shim was spawned, says that this launch may have started.
  *
  * Orders are signals, which need no connection and so survive the agent:
- *   SIGTERM  pass the task's stop signal, usually SIGTERM, to every process of the task
+ *   SIGTERM  pass the task's stop signal, usually SIGTERM, to its first process (stop.h) or to all of them
  *   SIGUSR1  pass SIGKILL to every process of the task
  *   SIGUSR2  run the task's health check once (check.h)
  *   SIGURG   the same for TaskInfo.check

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/task/plan.h"
 
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -228,6 +229,7 @@ static int labels_plan(const Mesos__V1__TaskInfo *task, struct spec *ret, struct
         return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "%s", err.text);
     ret->working_dir = labels.working_dir;
     ret->stop_signal = labels.stop_signal;
+    ret->stop_scope_turned = labels.stop_scope == (container_image(task->container) ? SCOPE_ALL : SCOPE_FIRST);
     return 0;
 }
 
@@ -274,6 +276,18 @@ static int own_limits_plan(const Mesos__V1__TaskInfo *task, uint64_t pids, const
         refusal, TASK_FAILED, REASON_LAUNCH_FAILED,
         "This agent cannot enforce the task's limit, because it has no control group for %s: leave the limit out",
         missing);
+}
+
+/* An image that says nothing of memory has no limit. A custom executor's grows with its tasks instead. */
+static void reservation_plan(const Mesos__V1__TaskInfo *task, const struct resources *r, const struct plan_host *host,
+                             struct spec *ret) {
+    struct task_limits limits;
+    uint64_t reserved = resources_limits(r).mem_bytes;
+    (void)task_limits_read(task, &limits, NULL);
+    if (container_image(task->container) && !reserved && !limits.mem_bytes && !host->token) ret->mem_bytes = 0;
+    if (reserved < MEM_MIN_BYTES) reserved = MEM_MIN_BYTES;
+    if (ret->mem_bytes == 0 || ret->mem_bytes > reserved)
+        ret->reserved_mb = reserved >> 20 < INT_MAX ? (int)(reserved >> 20) : INT_MAX;
 }
 
 bool plan_prepares(const Mesos__V1__CommandInfo *command, const struct container_request *r) {
@@ -332,5 +346,7 @@ int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, con
         ret->groups[ret->group_n++] = host->groups[i];
     container_plan(task->command, &request, host, arena, ret);
     terminal_plan(task->container, ret);
-    return own_limits_plan(task, request.pids, host, ret, refusal);
+    rc = own_limits_plan(task, request.pids, host, ret, refusal);
+    reservation_plan(task, resources, host, ret);
+    return rc;
 }

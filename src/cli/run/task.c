@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "services/spec_defaults.h"
 
 static void *memory(struct arena *arena, size_t size) {
     void *ret = arena_alloc(arena, size);
@@ -55,6 +56,8 @@ int run_task_fill(struct run_task *t, struct service_flags *flags, struct arena 
     conclave__services__spec__init(&t->spec);
     int rc = service_flags_set(flags, &service, arena, err);
     t->spec.command = (char *)":"; /* It stands in while the other keys are checked. */
+    spec_defaults_mark(&t->spec);
+    spec_memory_note(&t->spec, resources_asked_memory(&flags->resources), true);
     if (rc == 0) rc = spec_read(&t->spec, &t->policy, err);
     if (rc) return rc;
     t->role = service.role;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "services/spec_defaults.h"
 #include "wire/utf8.h"
 
 #define FOR_BOTH (FOR_SERVICE | FOR_JOB)
@@ -199,7 +200,7 @@ static bool looks_like_image(const char *word) {
     return name && (strchr(word, ':') || (word[first] == '/' && memchr(word, '.', first)));
 }
 
-/* The output of a task is a file, so that it needs no process to collect it. A shell empties a file that > opens. */
+/* The output of a plain command is a file, which no process has to collect. A shell empties a file that > opens. */
 static void emptying_tell(const char *word) {
     for (const char *at = word; (at = strchr(at, '>')); at += strspn(at, ">")) {
         const char *target = at + 1 + strspn(at + 1, " ");
@@ -223,8 +224,6 @@ int service_flags_check(const struct service_flags *flags, struct err *err) {
         return err_set(err, ERR_INVALID,
                        "'%.60s' is a line for the shell, and '%.40s' follows it: put flags before the command", first,
                        flags->words[1]);
-    for (size_t i = 0; i < flags->word_count; i++)
-        emptying_tell(flags->words[i]);
     return 0;
 }
 
@@ -233,6 +232,7 @@ int service_flags_check(const struct service_flags *flags, struct err *err) {
 static int resources_set(const struct setting *s, const struct resources_asked *asked) {
     Conclave__Services__Spec *spec = s->service->spec;
     uint64_t count = 0;
+    spec_memory_note(spec, resources_asked_memory(asked), true);
     int rc = resources_compose_flags(&spec->resources, asked, s->arena, &count, s->err);
     if (rc || !count) return rc;
     struct flag_list ports = {.count = count};
@@ -253,6 +253,8 @@ int service_flags_set(const struct service_flags *flags, struct compose_service 
     for (size_t i = 0; i < ROW_COUNT; i++)
         if (flags->values[i].count && rows[i].set(&s, rows[i].key, &flags->values[i]))
             return flag_blame(&rows[i], err->text, err);
+    for (size_t i = 0; !service->spec->image && i < flags->word_count; i++)
+        emptying_tell(flags->words[i]);
     return 0;
 }
 

@@ -28,9 +28,10 @@ const char *service_flags_foreign(const struct service_flags *flags);
 const char *service_flags_last(const struct service_flags *flags, const char *flag);
 /* Returns the values of a flag, named as "name,n", for a caller that uses them itself. It counts as not given then. */
 struct flag_list service_flags_take(struct service_flags *flags, const char *flag);
-/* Checks the command, and warns if it would erase its own output. ERR_INVALID. */
+/* Checks the command. ERR_INVALID. */
 int service_flags_check(const struct service_flags *flags, struct err *err);
-/* Sets the keys of the flags, but neither resources nor the command. ERR_INVALID with a text that names the flag. */
+/* Sets the keys of the flags, but neither resources nor the command. It warns if the command would erase its own
+ * output. ERR_INVALID with a text that names the flag. */
 int service_flags_set(const struct service_flags *flags, struct compose_service *service, struct arena *arena,
                       struct err *err);
 /* Changes the service as the flags say, and checks it. ERR_INVALID with a text that names the flag. */

@@ -4,6 +4,7 @@
 #include "base/rng.h"
 #include "cli/service/commands.h"
 #include "cli/term/print.h"
+#include "services/spec_defaults.h"
 
 bool service_compare(const struct service_client *c, struct compose_service *service, const ServiceView *before,
                      struct buf *ret) {
@@ -14,6 +15,7 @@ bool service_compare(const struct service_client *c, struct compose_service *ser
     const struct compose_service old = service_wanted(before);
     if (!service->spec->user && !service->spec->image)
         service->spec->user = old.spec->image ? (char *)options_user() : old.spec->user;
+    spec_defaults_settle(service->spec, old.spec, SPEC_DEFAULTS_LEVEL);
     if (!service->role) service->role = old.role;
     if (!service->has_count && !service->spec->schedule) service->has_count = old.has_count, service->count = old.count;
     return compose_diff(&old, service, c->show_values, ret) > 0;

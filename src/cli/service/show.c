@@ -9,6 +9,7 @@
 #include "cli/service/commands.h"
 #include "cli/service/framework_why.h"
 #include "cli/service/logs.h"
+#include "cli/service/memory_use.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "wire/resources_need.h"
@@ -164,20 +165,30 @@ static const char *copy_note_cell(const void *row, char ret[CELL_BYTES]) {
 }
 
 static const struct column copy_columns[] = {
-    {"COPY", .cell = copy_cell},       {"STATUS", .cell = status_cell},
-    {"VERSION", .field = "version"},   {"AGE", .cell = age_cell},
-    {"ADDRESS", .cell = address_cell}, {"MACHINE", .cell = machine_cell},
-    {"NOTE", .cell = copy_note_cell},  {0},
+    {"COPY", .cell = copy_cell},         {"STATUS", .cell = status_cell},   {"VERSION", .field = "version"},
+    {"AGE", .cell = age_cell},           {"ADDRESS", .cell = address_cell}, {"MACHINE", .cell = machine_cell},
+    {"MEMORY", .cell = memory_use_cell}, {"NOTE", .cell = copy_note_cell},  {0},
 };
 
+/* The column of memory is left out if no agent was asked, or none has answered. */
+static void copy_columns_choose(const ServiceView *view, struct column *ret) {
+    bool measured = false;
+    for (size_t i = 0; i < view->n_copies; i++)
+        measured |= view->copies[i]->has_memory_used_bytes;
+    for (size_t i = 0; i < sizeof copy_columns / sizeof *copy_columns; i++)
+        if (measured || copy_columns[i].cell != memory_use_cell) *ret++ = copy_columns[i];
+}
+
 void service_copies_print(const ServiceView *view) {
+    struct column columns[sizeof copy_columns / sizeof *copy_columns];
     size_t waiting = 0, n = 0;
+    copy_columns_choose(view, columns);
     if (!view->n_copies) return;
     const CopyRow **shown = calloc(view->n_copies, sizeof(const CopyRow *));
     CHECK(shown);
     for (size_t i = 0; i < view->n_copies; i++)
         if (!copy_waits(view->copies[i]) || waiting++ < WAITING_SHOWN) shown[n++] = view->copies[i];
-    list_print(OUTPUT_TABLE, copy_columns, shown, n, NULL);
+    list_print(OUTPUT_TABLE, columns, shown, n, NULL);
     free(shown);
     if (waiting > WAITING_SHOWN) printf("%zu more copies wait for a machine\n", waiting - WAITING_SHOWN);
 }
@@ -275,10 +286,12 @@ static int list_show(struct service_client *c, bool jobs) {
 static int ps_show(struct service_client *c, ServiceView *view) {
     if (!view) return list_show(c, false);
     bool job = view->services[0]->job;
+    memory_use_ask(c, view);
     if (c->o.output == OUTPUT_TABLE) {
         services_print(view, job, OUTPUT_TABLE);
         if (view->n_copies) (void)putchar('\n');
         if (view->n_copies && job) runs_print(c, view);
+        if (job) memory_use_tell(c, view);
         if (!job) service_copies_print(view);
         reasons_print(c, view);
         (void)service_health_tell(c, view);
@@ -411,6 +424,7 @@ static void why_print(struct service_client *c, const ServiceView *view, const C
     if (s->next_due_wall_ms) service_say(c, "The next run is at %s.", service_time_text(s->next_due_wall_ms, next));
     if (*s->reason) service_say(c, "%s", s->reason);
     (void)service_health_tell(c, view);
+    memory_use_tell(c, view);
     service_last_output(c, s, s->reason_task, stdout);
     (void)putchar('\n');
     print_wide(); /* the reasons are what was asked for */
@@ -420,6 +434,14 @@ static void why_print(struct service_client *c, const ServiceView *view, const C
     for (size_t i = 0; i < why->n_misfits; i++)
         service_say(c, "  %u are like %s: %s", why->misfits[i]->machines, why->misfits[i]->example,
                     why->misfits[i]->text);
+}
+
+static void why_memory_add(struct service_client *c, ServiceView *view, Conclave__Catalog__Why *why) {
+    memory_use_ask(c, view);
+    why->copies = arena_alloc(&c->arena, (view->n_copies + 1) * sizeof(CopyRow *));
+    CHECK(why->copies);
+    for (size_t i = 0; i < view->n_copies; i++)
+        if (view->copies[i]->has_memory_used_bytes) why->copies[why->n_copies++] = view->copies[i];
 }
 
 /* Returns the id of the agent that other commands find by this text. Without one it returns the text. */
@@ -457,6 +479,7 @@ int why_main(int argc, char **argv) {
     CHECK(buf_append_byte(&path, '\0') == 0);
     rc = service_get(&c, (const char *)path.data, &conclave__catalog__why__descriptor, &c.arena, &why);
     buf_done(&path);
+    if (rc == 0) why_memory_add(&c, view, (Conclave__Catalog__Why *)why);
     if (rc == 0 && c.o.output == OUTPUT_TABLE) why_print(&c, view, (const Conclave__Catalog__Why *)why);
     if (rc == 0 && c.o.output != OUTPUT_TABLE) print_row(why);
     return service_client_end(&c, rc);

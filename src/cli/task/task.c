@@ -132,7 +132,7 @@ static int stats(const struct options *o, const Conclave__Admin__Task *task, str
     }
     printf("processes  %u\nthreads    %u\ncpu        %.2f s user, %.2f s system\n", s->processes, s->threads,
            s->cpus_user_time_secs, s->cpus_system_time_secs);
-    bytes_print("memory", s->mem_rss_bytes, s->mem_limit_bytes);
+    bytes_print("memory", s->mem_rss_bytes, s->has_mem_limit_bytes ? s->mem_limit_bytes : s->mem_soft_limit_bytes);
     if (s->has_disk_used_bytes) bytes_print("sandbox", s->disk_used_bytes, s->disk_limit_bytes);
     return 0;
 }

@@ -10,6 +10,7 @@
 #include "scheduler/api/volume_advice.h"
 #include "scheduler/state/services.h"
 #include "services/compose.h"
+#include "services/spec_defaults.h"
 #include "services/zones.h"
 #include "wire/json.h"
 
@@ -99,6 +100,11 @@ static void propose(const struct call *call, struct change *c, const struct comm
     call_reply_not_proposed(call, rc);
 }
 
+static void defaults_settle(const struct state *state, const char *name, Conclave__Services__Spec *spec) {
+    const struct service *known = state_service_by_name(state, name);
+    spec_defaults_settle(spec, known ? state_version(state, known->version)->parsed : NULL, state_config(state)->level);
+}
+
 static void put(const struct call *call, struct change *c) {
     char role[STATE_ID_MAX + 1] = "", source[SERVICE_SOURCE_MAX + 1] = "";
     struct compose_service s = {0};
@@ -114,6 +120,7 @@ static void put(const struct call *call, struct change *c) {
     if (rc) {
         call_reply_text(call, err_http_status(rc), err.text);
     } else {
+        defaults_settle(call->lead->state, c->name, s.spec);
         c->runs = s.spec->schedule && !s.spec->schedule->cron;
         propose(call, c,
                 COMMAND(service_put, OF(c), .spec = s.spec, .source = *source ? source : NULL, .has_count = s.has_count,

@@ -108,6 +108,9 @@
     X(log, agent_drain, 6, 2)                                                                                          \
     X(log, agent_register, 30, 2)                                                                                      \
     X(log, join_token_add, 4, 2)                                                                                       \
+    X(services, spec, 140, 2)                                                                                          \
+    X(services, spec, 141, 2)                                                                                          \
+    X(services, spec, 142, 2)                                                                                          \
     X(services, spec, 39, 2)
 
 enum command_type {
