@@ -32,6 +32,7 @@ packages_of() {
     sanitizers) echo clang lld libclang-rt-14-dev binutils python3-pytest util-linux mount iproute2 ca-certificates ;;
     clients) echo ca-certificates curl procps ;;
     containers) echo crun runc skopeo umoci containernetworking-plugins iptables iproute2 docker-registry busybox-static zstd ;;
+    applications) echo python3-pytest ca-certificates ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
     bench) echo chromium etcd-server nghttp2-client curl util-linux procps git ;;
     java) echo openjdk-17-jdk-headless maven ca-certificates binutils openssl iproute2 procps util-linux ;;
@@ -64,7 +65,7 @@ package_here() {
 tools_of() {
     case $1 in
     build) echo npm-or-pip ;;
-    unit | java) echo python ;;
+    unit | java | applications) echo python ;;
     integration | bench) echo python node ;;
     lint) echo python node go ;;
     clients) echo python node go ;;

@@ -29,7 +29,8 @@ cat <<'TEXT'
   ./dev campaign convert      converts clusters of the real release 5b80e55, and compares every record
   ./dev hosts [SCENARIO...]   the package on Debian's own kernel with systemd and control groups v2, under QEMU (--help)
   ./dev frameworks NAME       spark, singularity, cassandra, hadoop, flink or toil: a job through two killed leaders (--help)
-  ./dev containers NAME       crash_matrix (resumable), or figures: the start of images and the cost of hostile tasks
+  ./dev containers NAME       crash_matrix (resumable); figures: the start of images and the cost of hostile tasks;
+                              applications: nginx, PostgreSQL, Redis and Celery are updated and stopped under load
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page, volume, logs; on this machine's disk
   ./dev bench nomad           start, memory and failover beside Nomad; headline: the README's five figures, in about six minutes
   ./dev scale NAME...         real masters with emulated agents and frameworks: fairness, placement, cost, 50,000 agents (--help)
