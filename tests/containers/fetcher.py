@@ -127,11 +127,14 @@ class Fetcher(Tasks):
 
     def failures_have_reasons(self):
         FILES["/cut"] = b"half"
-        for words, uri in (("404", f"{WEB}/none"), ("redirects", f"{WEB}/loop"), ('Protocol "file"', f"{WEB}/local"), ("with 1 bytes", f"{WEB}/cut"),
-                           ("certificate", "https://127.0.0.1:8443/a"), ("http://127.0.0.1:1/a: Failed to connect", "http://me:secret@127.0.0.1:1/a?token"),
-                           ("Permission denied", "/etc/shadow"), ("not a regular file", "/dev/zero"), ("unpacking", served("bad.zip", b"x" * 999)),
-                           ("answered 302", f"{WEB}/nowhere")):
-            equal(self.fails(words, command("true", uri))["reason"], "REASON_CONTAINER_LAUNCH_FAILED")
+        cases = (("404", f"{WEB}/none"), ("redirects", f"{WEB}/loop"), ('Protocol "file"', f"{WEB}/local"), ("with 1 bytes", f"{WEB}/cut"),
+                 ("certificate", "https://127.0.0.1:8443/a"), ("http://127.0.0.1:1/a: Failed to connect", "http://me:secret@127.0.0.1:1/a?token"),
+                 ("Permission denied", "/etc/shadow"), ("not a regular file", "/dev/zero"), ("unpacking", served("bad.zip", b"x" * 999)),
+                 ("answered 302", f"{WEB}/nowhere"))
+        ends = self.ends(self.launch_all([self.info(command("true", uri)) for _, uri in cases]))      # Some are tried for seconds.
+        for (words, _), end in zip(cases, ends):
+            check(words in end["message"] and end["reason"] == "REASON_CONTAINER_LAUNCH_FAILED", f"{end} lacks {words!r}")
+        equal((ASKED["/none"], ASKED["/cut"]), (1, 4), "only an error that may pass is tried again")
         self.fails("No such file", command("true", f"{self.agent.dir}/meta/agent.id", user="root"))
         self.fails("leaves the temporary directory", command("true", f"/tmp/..{self.agent.dir}/meta/agent.id", user="root"),
                    docker(Registry(WHERE / "registry").push("box")))

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What the preparer reads of an image. The first line is its configuration, and the rest is both its /etc/passwd and
- * its /etc/group. No image gains a capability, lifts no_new_privs, or gets the user number that means "stay root". */
+ * What the preparer reads of an image. The first line is its manifest and its configuration, and the rest is both
+ * its /etc/passwd and its /etc/group. No image gains a capability, lifts no_new_privs, or gets the user number that
+ * means "stay root". */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,10 +9,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/prepare/image_manifest.h"
 #include "agent/prepare/image_user.h"
 #include "agent/prepare/oci_process.h"
 #include "wire/arena.h"
 #include "base/check.h"
+#include "wire/container_values.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -63,12 +66,26 @@ static void image_check(const json_t *config) {
     struct job job = {.order = &order};
     const char *user = json_string_value(json_object_get(config, "User"));
     json_t *process;
+    const char *signal = json_string_value(json_object_get(config, "StopSignal"));
+    CHECK(!signal || (signal_number(signal) >= 0 && signal_number(signal) <= 64));
+    job.request.image = "image";
+    command.user = (char *)"nobody"; /* so its owner need not have the right to run as root */
     if (image_user_find(root_fd, user ? user : "app", &job.user, NULL) != 0) return;
     CHECK(job.user.uid != (uid_t)-1 && job.user.group_n <= JOB_GROUPS_MAX);
     if (oci_process_make(&job, config, image_user_home(root_fd, job.user.uid), &process, NULL) != 0) return;
     CHECK(*json_string_value(json_object_get(process, "cwd")) == '/');
     CHECK(json_is_true(json_object_get(process, "noNewPrivileges")));
     CHECK(json_array_size(json_object_get(json_object_get(process, "capabilities"), "bounding")) == 0);
+}
+
+/* No digest leads out of the layout. */
+static void manifest_check(const json_t *manifest) {
+    const json_t *layers = json_object_get(manifest, "layers");
+    const char *chosen = index_choose(manifest, "amd64");
+    CHECK(!chosen || (manifest_is_index(manifest) && image_digest_valid(chosen)));
+    if (!manifest_is_image(manifest)) return;
+    for (size_t i = 0; i < json_array_size(layers); i++)
+        CHECK(!strchr(descriptor_path(json_array_get(layers, i)), '.'));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -80,7 +97,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     CHECK(written);
     arena_init(&arena, 256u << 20);
     json_set_alloc_funcs(memory_take, memory_leave);
-    image_check(json_loadb((const char *)data, size - len, 0, NULL));
+    const json_t *first = json_loadb((const char *)data, size - len, 0, NULL);
+    manifest_check(first);
+    image_check(first);
     arena_done(&arena);
     return 0;
 }

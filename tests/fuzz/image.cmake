@@ -1,3 +1,4 @@
 set(prepare "${PROJECT_SOURCE_DIR}/src/agent/prepare")
 conclave_fuzzer(fuzz_image SOURCES fuzz_image.c "${prepare}/image_user.c" "${prepare}/oci_process.c" "${prepare}/paths.c"
+  "${prepare}/image_manifest.c"
   "${PROJECT_SOURCE_DIR}/src/wire/arena.c" LIBS conclave_container_request PkgConfig::JANSSON)

@@ -26,6 +26,7 @@
 #define PREPARER_WAIT        "wait"        /* by the agent: another task writes its volume; the text says which */
 #define PREPARER_ADDRESS     "address"     /* the container's IP address */
 #define PREPARER_NAMES       "names"       /* empty: the relay is to answer DNS in the container's network */
+#define PREPARER_DIGEST      "digest"      /* that the name of its image was found to have, if that is known */
 #define PREPARER_STOP_SIGNAL "stop-signal" /* the number of the image's stop signal */
 #define RUNTIME_BUNDLE       "bundle" /* a tmpfs in the shim's namespace, with the OCI bundle and the runtime's state */
 #define RUNTIME_PID          RUNTIME_BUNDLE "/pid"

@@ -1,19 +1,20 @@
 # The preparer and the fetcher are programs of their own, carried inside the binary. So only tasks that need Jansson or
 # libarchive load them. They must not link conclave_wire, whose JSON writer has names that Jansson has too.
-conclave_library(conclave_prepare_common SOURCES cache.c job.c paths.c tool.c
+conclave_library(conclave_prepare_common SOURCES attempts.c cache.c job.c paths.c tool.c
   LIBS conclave_agent_common conclave_container_request PkgConfig::MD)
 
-add_executable(conclave_fetcher fetcher.c budget.c download.c extract.c)
+add_executable(conclave_fetcher fetcher.c budget.c damage.c download.c extract.c)
 target_link_libraries(conclave_fetcher PRIVATE conclave_prepare_common PkgConfig::ARCHIVE PkgConfig::CURL)
 if(CONCLAVE_ASAN OR CONCLAVE_TSAN)
   target_compile_definitions(conclave_fetcher PRIVATE CONCLAVE_SANITIZED)
 endif()
 
 add_executable(conclave_preparer preparer.c bundle.c cni.c etc_files.c image_store.c image_user.c named_volume.c oci_process.c
+  fetcher_program.c image_disk.c image_layers.c image_manifest.c image_pull.c image_registry.c
   relay_request.c seccomp.c sysctl.c volumes.c)
 target_link_libraries(conclave_preparer PRIVATE conclave_prepare_common conclave_volume_disk PkgConfig::JANSSON)
 add_dependencies(conclave_preparer conclave_fetcher)
-set_source_files_properties(preparer.c PROPERTIES
+set_source_files_properties(fetcher_program.c PROPERTIES
   COMPILE_DEFINITIONS "FETCHER_PATH=\"${CMAKE_CURRENT_BINARY_DIR}/conclave_fetcher\""
   OBJECT_DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/conclave_fetcher")
 

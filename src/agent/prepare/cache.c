@@ -90,18 +90,33 @@ uint64_t cache_measure(const struct cache *c, const char *path) {
     return bytes;
 }
 
-int cache_commit(const struct cache *c, const char *path, const char *key, struct err *err) {
+int cache_size_save(const struct cache *c, const char *path, struct err *err) {
     const char *size = text_of("%" PRIu64 "\n", cache_measure(c, path));
     int fd = openat(c->dir_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) return err_sys(err, errno, "opening the new entry of the cache");
     int rc = file_replace(fd, "size", size, strlen(size), true, err);
     (void)close(fd);
+    return rc;
+}
+
+int cache_commit(const struct cache *c, const char *path, const char *key, struct err *err) {
+    int rc = cache_size_save(c, path, err);
     if (rc) return rc;
     if (!lock(c->locks_fd, key, F_RDLCK, F_OFD_SETLKW)) return err_sys(err, errno, "locking the cache");
     if (CRASH_POINT("cache entry", renameat(c->dir_fd, path, c->dir_fd, key)) == 0 || errno == ENOTEMPTY ||
         errno == EEXIST)
         return 0;
     return err_sys(err, errno, "adding an entry to the cache");
+}
+
+int cache_drop(const struct cache *c, const char *key, struct err *err) {
+    const char *aside = text_of("%s.tmp/dropped", key);
+    if (!lock(c->locks_fd, key, F_WRLCK, F_OFD_SETLKW)) return err_sys(err, errno, "locking the cache");
+    int rc = CRASH_POINT("dropped entry", renameat(c->dir_fd, key, c->dir_fd, aside)) == 0 || errno == ENOENT
+                 ? 0
+                 : err_sys(err, errno, "removing an entry of the cache");
+    unlock(c->locks_fd, key);
+    return rc ? rc : tree_remove(c->dir_fd, aside, err);
 }
 
 void cache_end(const struct cache *c, const char *key) {

@@ -30,6 +30,8 @@ bool cache_use(const struct cache *c, const char *key);
 int cache_begin(const struct cache *c, const char *key, struct err *err);
 /* Renames the directory `path`, whose content is on disk, to the entry `key`, and uses it. An existing entry wins. */
 int cache_commit(const struct cache *c, const char *path, const char *key, struct err *err);
+/* Between cache_begin and cache_end: waits until nobody uses the entry, and removes it. */
+int cache_drop(const struct cache *c, const char *key, struct err *err);
 /* Removes what is left of KEY.tmp, and lets the next maker in. */
 void cache_end(const struct cache *c, const char *key);
 
@@ -38,6 +40,8 @@ int cache_turn_take(const struct cache *c, unsigned turns, unsigned *ret_turn, s
 void cache_turn_end(const struct cache *c, unsigned turn);
 
 uint64_t cache_measure(const struct cache *c, const char *path);
+/* Notes the size of an entry that has grown. */
+int cache_size_save(const struct cache *c, const char *path, struct err *err);
 /* Removes what dead makers have left, and the least recently used entries above the bound that nobody uses. */
 void cache_trim(const struct cache *c);
 

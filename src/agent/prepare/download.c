@@ -8,10 +8,12 @@
 #include <linux/openat2.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/prepare/damage.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/tool.h"
 #include "agent/shim/shim.h"
@@ -21,7 +23,9 @@
 
 struct transfer {
     int to, rc;
+    bool as_html; /* the server has said that it is */
     struct budget *budget;
+    struct failure *failure;
     struct err *err;
 };
 
@@ -52,6 +56,44 @@ static size_t on_data(char *data, size_t size, size_t n, void *ctx) {
     return t->rc ? 0 : size * n;
 }
 
+static bool may_pass(const char *url, CURLcode code, long status) {
+    static const CURLcode passing[] = {CURLE_COULDNT_RESOLVE_PROXY,
+                                       CURLE_COULDNT_RESOLVE_HOST,
+                                       CURLE_COULDNT_CONNECT,
+                                       CURLE_PARTIAL_FILE,
+                                       CURLE_OPERATION_TIMEDOUT,
+                                       CURLE_SSL_CONNECT_ERROR,
+                                       CURLE_GOT_NOTHING,
+                                       CURLE_SEND_ERROR,
+                                       CURLE_RECV_ERROR,
+                                       CURLE_HTTP2,
+                                       CURLE_HTTP2_STREAM};
+    for (size_t i = 0; i < sizeof passing / sizeof *passing; i++)
+        if (code == passing[i]) return true;
+    if (code != CURLE_HTTP_RETURNED_ERROR) return !strncasecmp(url, "ftp", 3) && status / 100 == 4;
+    return status == 408 || status == 425 || status == 429 || (status >= 500 && status != 501 && status != 505);
+}
+
+/* `why` is the text of `code`. */
+static int answer_judge(const char *url, CURL *curl, CURLcode code, const char *why, struct transfer *t) {
+    long status = 0;
+    curl_off_t pause_s = 0;
+    char *type = NULL, *scheme = NULL;
+    (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    (void)curl_easy_getinfo(curl, CURLINFO_RETRY_AFTER, &pause_s);
+    (void)curl_easy_getinfo(curl, CURLINFO_CONTENT_TYPE, &type);
+    (void)curl_easy_getinfo(curl, CURLINFO_SCHEME, &scheme);
+    t->as_html = type && strcasestr(type, "html");
+    bool http = scheme && !strncasecmp(scheme, "http", 4);
+    if (code == CURLE_OK && (!http || status == 200 || status == 203)) return 0;
+    bool passes = code == CURLE_OK ? status / 100 == 2 : may_pass(url, code, status);
+    t->failure->kind = passes ? FAILURE_PASSING : FAILURE_LASTING;
+    t->failure->pause_ms = pause_s > 0 && pause_s < UINT32_MAX ? (uint64_t)pause_s * 1000 : 0;
+    if (code != CURLE_OK) return err_set(t->err, ERR_IO, "%s", why);
+    /* curl takes the body of any such answer for the file. */
+    return err_set(t->err, ERR_IO, "the server answered %ld with neither the file nor a Location", status);
+}
+
 static int network_get(const char *url, struct transfer *t) {
     char why[CURL_ERROR_SIZE] = "";
     const char *authorities = getenv("SSL_CERT_FILE");
@@ -72,12 +114,9 @@ static int network_get(const char *url, struct transfer *t) {
     (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, t);
     if (authorities) (void)curl_easy_setopt(curl, CURLOPT_CAINFO, authorities);
     CURLcode code = curl_easy_perform(curl);
-    long status = 0;
-    (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    int rc = t->rc ? t->rc : answer_judge(url, curl, code, *why ? why : curl_easy_strerror(code), t);
     curl_easy_cleanup(curl);
-    if (t->rc == 0 && code == CURLE_OK && status / 100 == 3) /* curl takes the body of such an answer for the file. */
-        return err_set(t->err, ERR_IO, "the server answered %ld with neither the file nor a Location", status);
-    return t->rc || code == CURLE_OK ? t->rc : err_set(t->err, ERR_IO, "%s", *why ? why : curl_easy_strerror(code));
+    return rc;
 }
 
 /* The client writes the file itself, so the kernel enforces the budget. */
@@ -91,8 +130,13 @@ static int hadoop_get(const char *url, const struct transfer *t) {
     return over ? over : rc;
 }
 
-int download(const struct uri *uri, int to, struct budget *budget, struct err *err) {
-    struct transfer t = {.to = to, .budget = budget, .err = err};
+int download(const struct uri *uri, int to, struct budget *budget, struct failure *ret_failure, struct err *err) {
+    struct transfer t = {.to = to, .budget = budget, .failure = ret_failure, .err = err};
+    const struct budget before = *budget; /* A cached archive takes no room in the sandbox, but its content does. */
     if (uri->source == URI_FILE) return file_get(uri->from, &t);
-    return uri->source == URI_NETWORK ? network_get(uri->from, &t) : hadoop_get(uri->from, &t);
+    int rc = uri->source == URI_NETWORK ? network_get(uri->from, &t) : hadoop_get(uri->from, &t);
+    if (rc) return rc;
+    rc = damage_check(uri, to, t.as_html, before, err);
+    if (rc == ERR_PARSE) ret_failure->kind = FAILURE_PASSING;
+    return rc;
 }

@@ -4,9 +4,11 @@
 #ifndef CONCLAVE_AGENT_PREPARE_DOWNLOAD_H
 #define CONCLAVE_AGENT_PREPARE_DOWNLOAD_H
 
+#include "agent/prepare/attempts.h"
 #include "agent/prepare/budget.h"
 #include "wire/uri.h"
 
-int download(const struct uri *uri, int to, struct budget *budget, struct err *err);
+/* Makes one attempt. `to` is an empty file that can also be read, because what has arrived is checked (damage.h). */
+int download(const struct uri *uri, int to, struct budget *budget, struct failure *ret_failure, struct err *err);
 
 #endif

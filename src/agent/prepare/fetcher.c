@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The fetcher's program: `conclave-fetch UID GID` brings a command's URIs into its sandbox. Only this program loads
- * libarchive.
+ * libarchive, so it also decompresses images for the preparer (fetcher_program.h).
  *
  * Its first process keeps the cache and reads no foreign byte. Each download and each unpacking runs in a child, as
  * the task's user, which gets one open file of the cache and no way to the rest. */
@@ -14,26 +14,35 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/common/crash_point.h"
 #include "agent/prepare/cache.h"
+#include "agent/prepare/damage.h"
 #include "agent/prepare/download.h"
 #include "agent/prepare/extract.h"
+#include "agent/prepare/fetcher_program.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/tool.h"
 #include "agent/common/preparer.h"
 #include "agent/shim/shim.h"
+#include "base/clock.h"
 
-#define UNPACK_MEMORY (512u << 20)
+#define NOBODY 65534
+
+struct shared { /* with the children */
+    struct budget budget;
+    struct failure failure;
+    bool damaged; /* the cached file is */
+};
 
 struct fetcher {
     struct job job;
     struct cache cache;
-    struct budget *budget; /* shared with the children */
-    struct uri uri;        /* the current one */
+    struct shared *shared;
+    struct uri uri;  /* the current one */
+    const char *key; /* of that in the cache */
     size_t index;
 };
 
@@ -53,105 +62,173 @@ static int user_become(const struct job *job, struct err *err) {
 static int cache_fill(void *ctx, struct err *err) {
     const struct fetcher *f = ctx;
     int rc = user_become(&f->job, err);
-    return rc ? rc : download(&f->uri, STDOUT_FILENO, f->budget, err);
+    return rc ? rc : download(&f->uri, STDOUT_FILENO, &f->shared->budget, &f->shared->failure, err);
 }
 
 static int unpack(const struct fetcher *f, int fd, struct err *err) {
     const char *single =
         f->uri.packing == URI_GZIP ? text_of("%.*s", (int)(strlen(f->uri.to) - strlen(".gz")), f->uri.to) : NULL;
-#ifndef CONCLAVE_SANITIZED /* A sanitizer maps terabytes. */
-    (void)setrlimit(RLIMIT_DATA, &(struct rlimit){UNPACK_MEMORY, UNPACK_MEMORY});
-#endif
     (void)lseek(fd, 0, SEEK_SET);
-    return extract(fd, single, f->budget, err);
+    return extract(fd, single, &f->shared->budget, err);
 }
 
-/* A child: puts the file into the sandbox. A cached file is its stdin. As in Mesos, a cached archive is not copied. */
-static int sandbox_fill(void *ctx, struct err *err) {
-    const struct fetcher *f = ctx;
+/* Returns the empty file in the sandbox, or an error. */
+static int target_open(const struct fetcher *f, struct err *err) {
     const struct uri *uri = &f->uri;
-    int rc = user_become(&f->job, err);
-    if (rc) return rc;
-    if (uri->cache && uri->packing != URI_PLAIN) return unpack(f, STDIN_FILENO, err);
     int fd = path_make(AT_FDCWD, uri->to, true, &f->job.user);
     if (fd >= 0) fd = path_open(AT_FDCWD, uri->to, O_RDWR | O_TRUNC, RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS);
     if (fd < 0 && errno == ELOOP) return err_set(err, ERR_INVALID, "%.80s leads through a symbolic link", uri->to);
     if (fd < 0 || (uri->executable && fchmod(fd, 0755) != 0)) return err_sys(err, errno, "creating %.80s", uri->to);
-    rc = uri->cache ? budget_copy(f->budget, STDIN_FILENO, fd, err) : download(uri, fd, f->budget, err);
-    return rc || uri->packing == URI_PLAIN ? rc : unpack(f, fd, err);
+    return fd;
+}
+
+/* A child: downloads into the sandbox, and unpacks. */
+static int sandbox_fill(void *ctx, struct err *err) {
+    const struct fetcher *f = ctx;
+    int rc = user_become(&f->job, err), fd = rc ? rc : target_open(f, err);
+    if (fd < 0) return fd;
+    rc = download(&f->uri, fd, &f->shared->budget, &f->shared->failure, err);
+    if (rc) (void)unlink(f->uri.to);
+    return rc || f->uri.packing == URI_PLAIN ? rc : unpack(f, fd, err);
+}
+
+/* A child: puts its stdin, which is a file of the cache, into the sandbox. As in Mesos, an archive is not copied.
+ * The file may have been fetched under a name that promised nothing, or by a program that checked nothing. */
+static int sandbox_copy(void *ctx, struct err *err) {
+    const struct fetcher *f = ctx;
+    int rc = user_become(&f->job, err);
+    if (rc == 0) rc = damage_page_check(&f->uri, STDIN_FILENO, false, err);
+    if (rc == 0 && f->uri.packing != URI_PLAIN) rc = unpack(f, STDIN_FILENO, err);
+    f->shared->damaged = rc == ERR_PARSE;
+    if (rc || f->uri.packing != URI_PLAIN) return rc;
+    int fd = target_open(f, err);
+    return fd < 0 ? fd : budget_copy(&f->shared->budget, STDIN_FILENO, fd, err);
 }
 
 static int progress_tell(void *ctx, struct err *err) {
     const struct fetcher *f = ctx;
     (void)err;
     job_progress(&f->job, text_of("Fetching %s (%zu of %zu): %.1f MB", f->uri.shown, f->index + 1,
-                                  f->job.order->command->n_uris, (double)f->budget->used / MEGABYTE));
+                                  f->job.order->command->n_uris, (double)f->shared->budget.used / MEGABYTE));
     return 0;
 }
 
-static int child_run(struct fetcher *f, int (*run)(void *, struct err *), int input, int output, struct err *err) {
-    return tool_run(&(struct tool){ARGV("the fetcher"), run, progress_tell, f, input, output, TOOL_SECONDS_LONG}, err);
+/* What a child that fails has written is not counted. Its word on the failure is checked, because it read foreign
+ * bytes. */
+static int child_run(struct fetcher *f, int (*run)(void *, struct err *), int input, int output,
+                     struct failure *ret_failure, struct err *err) {
+    const struct budget before = f->shared->budget;
+    *f->shared = (struct shared){.budget = before};
+    (void)progress_tell(f, err);
+    int rc = tool_run(
+        &(struct tool){ARGV("the fetcher"), run, progress_tell, f, input, output, .seconds = TOOL_SECONDS_LONG}, err);
+    const struct failure said = f->shared->failure;
+    if (rc) f->shared->budget = before;
+    if (ret_failure && (said.kind == FAILURE_LASTING || said.kind == FAILURE_PASSING)) *ret_failure = said;
+    return rc;
 }
 
-static int entry_make(struct fetcher *f, const char *key, struct err *err) {
-    const struct budget before = *f->budget;
-    int fd = path_open(f->cache.dir_fd, text_of("%s.tmp/file", key), O_WRONLY | O_CREAT, 0);
+static int direct_attempt(void *ctx, struct failure *ret_failure, struct err *err) {
+    return child_run(ctx, sandbox_fill, 0, 0, ret_failure, err);
+}
+
+static int entry_attempt(void *ctx, struct failure *ret_failure, struct err *err) {
+    struct fetcher *f = ctx;
+    const struct budget before = f->shared->budget;
+    int fd = path_open(f->cache.dir_fd, text_of("%s.tmp/file", f->key), O_RDWR | O_CREAT | O_TRUNC, 0);
     if (fd < 0) return err_sys(err, errno, "creating a file in the cache");
-    int rc = child_run(f, cache_fill, 0, fd, err);
-    *f->budget = before; /* Only what reaches the sandbox stays counted. */
+    int rc = child_run(f, cache_fill, 0, fd, ret_failure, err);
+    f->shared->budget = before; /* Only what reaches the sandbox stays counted. */
     if (rc == 0 && CRASH_POINT("cached file", fdatasync(fd)) != 0) rc = err_sys(err, errno, "writing to the cache");
     (void)close(fd);
-    return rc ? rc : cache_commit(&f->cache, text_of("%s.tmp", key), key, err);
+    return rc ? rc : cache_commit(&f->cache, text_of("%s.tmp", f->key), f->key, err);
 }
 
-/* Returns the open file of the cache, or an error. Users share no entries, because their credentials may differ. */
+/* Returns the open file of the cache, or an error. */
 static int cached_open(struct fetcher *f, bool *ret_new, struct err *err) {
-    const char *key = cache_key(text_of("%u %s", f->job.user.uid, f->uri.from));
-    *ret_new = !cache_use(&f->cache, key);
+    const struct attempts attempts = {
+        .job = &f->job, .key = f->key, .since_ms = clock_wall_ms(), .attempt = entry_attempt, .ctx = f};
+    *ret_new = !cache_use(&f->cache, f->key);
     if (*ret_new) {
-        int rc = cache_begin(&f->cache, key, err);
+        int rc = cache_begin(&f->cache, f->key, err);
         if (rc) return rc;
-        if (!cache_use(&f->cache, key)) rc = entry_make(f, key, err);
-        cache_end(&f->cache, key);
+        if (!cache_use(&f->cache, f->key)) rc = attempts_run(&attempts, err);
+        cache_end(&f->cache, f->key);
         if (rc) return rc;
     }
-    int fd = path_open(f->cache.dir_fd, text_of("%s/file", key), O_RDONLY, 0);
+    int fd = path_open(f->cache.dir_fd, text_of("%s/file", f->key), O_RDONLY, 0);
     return fd >= 0 ? fd : err_sys(err, errno, "opening it in the cache");
 }
 
-/* The lock is given up as soon as the file is open, so even a file above the cache's bound is used once and removed. */
-static int cached_fetch(struct fetcher *f, struct err *err) {
-    bool is_new = false;
+static int locks_open(struct fetcher *f, struct err *err) {
     f->cache.locks_fd = openat(PREPARER_FD_CACHE, CACHE_LOCKS, O_RDWR | O_CLOEXEC);
-    if (f->cache.locks_fd < 0) return err_sys(err, errno, "opening the cache");
-    int fd = cached_open(f, &is_new, err);
+    return f->cache.locks_fd < 0 ? err_sys(err, errno, "opening the cache") : 0;
+}
+
+/* Removes the entry with this open file. If another task has done so already, the file has no name any more. */
+static void cached_drop(struct fetcher *f, int fd) {
+    struct stat st;
+    if (locks_open(f, NULL) != 0) return;
+    if (cache_begin(&f->cache, f->key, NULL) == 0 && fstat(fd, &st) == 0 && st.st_nlink > 0)
+        (void)cache_drop(&f->cache, f->key, NULL);
+    cache_end(&f->cache, f->key);
     (void)close(f->cache.locks_fd);
-    if (is_new) cache_trim(&f->cache);
+}
+
+/* The lock is given up as soon as the file is open, so even a file above the cache's bound is used once and removed. */
+static int cached_use(struct fetcher *f, bool *ret_new, struct err *err) {
+    int rc = locks_open(f, err);
+    if (rc) return rc;
+    int fd = cached_open(f, ret_new, err);
+    (void)close(f->cache.locks_fd);
+    if (*ret_new) cache_trim(&f->cache);
     if (fd < 0) return fd;
-    int rc = child_run(f, sandbox_fill, fd, 0, err);
+    rc = child_run(f, sandbox_copy, fd, 0, NULL, err);
+    if (rc && f->shared->damaged) cached_drop(f, fd);
     (void)close(fd);
     return rc;
+}
+
+/* Users share no entries, because their credentials may differ. */
+static int uri_fetch(struct fetcher *f, struct err *err) {
+    bool is_new = true;
+    if (!f->uri.cache)
+        return attempts_run(&(struct attempts){.job = &f->job, .attempt = direct_attempt, .ctx = f}, err);
+    f->key = cache_key(text_of("%u %s", f->job.user.uid, f->uri.from));
+    int rc = cached_use(f, &is_new, err);
+    return rc && !is_new && f->shared->damaged ? cached_use(f, &is_new, err) : rc;
 }
 
 static int fetch_all(struct fetcher *f, struct err *err) {
     const Conclave__Prepare__Order *o = f->job.order;
-    f->budget = mmap(NULL, sizeof *f->budget, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (f->budget == MAP_FAILED) return err_sys(err, errno, "sharing memory");
-    f->budget->max = o->fetch_bytes;
+    f->shared = mmap(NULL, sizeof *f->shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (f->shared == MAP_FAILED) return err_sys(err, errno, "sharing memory");
+    f->shared->budget.max = o->fetch_bytes;
     int rc = cache_open("files", -1, o->fetch_cache_bytes, &f->cache, err);
     for (; rc == 0 && f->index < o->command->n_uris; f->index++) {
         rc = uri_read(o->command->uris[f->index], &f->uri, err);
         if (rc == 0) rc = progress_tell(f, err);
-        if (rc == 0) rc = f->uri.cache ? cached_fetch(f, err) : child_run(f, sandbox_fill, 0, 0, err);
+        if (rc == 0) rc = uri_fetch(f, err);
     }
     return rc;
+}
+
+static _Noreturn void decompress(void) {
+    struct err err = {0};
+    (void)close_range(STDERR_FILENO + 1, ~0U, 0);
+    int rc = geteuid() == 0 && (setgroups(0, NULL) != 0 || setgid(NOBODY) != 0 || setuid(NOBODY) != 0)
+                 ? err_sys(&err, errno, "giving up the rights of root")
+                 : extract_stream(STDIN_FILENO, STDOUT_FILENO, &err);
+    if (rc) (void)dprintf(STDERR_FILENO, "%s\n", err.text);
+    _exit(rc ? 1 : 0);
 }
 
 int main(int argc, char **argv) {
     static struct fetcher f;
     struct err err = {0};
+    (void)prctl(PR_SET_NAME, FETCHER_NAME);
+    if (argc == 2 && !strcmp(argv[1], FETCHER_DECOMPRESS)) decompress();
     if (argc != 3) return 64;
-    (void)prctl(PR_SET_NAME, "conclave-fetch");
     (void)setlocale(LC_CTYPE, "C.UTF-8"); /* for names in archives */
     int rc = job_open(&f.job, &err);
     f.job.user.uid = (uid_t)strtoul(argv[1], NULL, 10);

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Gets images with skopeo and unpacks them with umoci, into a cache whose keys are the digests of their manifests.
- * Tasks that want the same image wait for one pull. An entry holds `rootfs` and `config.json`. */
+ * Tasks that want the same image wait for one pull. An entry holds `rootfs`, `config.json`, and the layers that
+ * later pulls need not download again. image_pull.h describes the parts of a pull. */
 #ifndef CONCLAVE_AGENT_PREPARE_IMAGE_STORE_H
 #define CONCLAVE_AGENT_PREPARE_IMAGE_STORE_H
 
 #include "agent/prepare/job.h"
 
-/* Returns the absolute path of the entry with the job's image. The entry stays as long as the shim lives. */
+/* Returns the absolute path of the entry with the job's image. The entry stays as long as the shim lives. If the
+ * image was looked up or has a given digest, the container's directory gets PREPARER_DIGEST. */
 int image_store_get(const struct job *job, const char **ret_path, struct err *err);
 
 #endif

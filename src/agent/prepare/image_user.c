@@ -28,6 +28,7 @@ static FILE *table_open(int root_fd, const char *path) {
 
 static bool id_parse(const char *text, uint32_t *ret) {
     uint64_t id;
+    text += *text == '+';
     if (!number_parse(text, strlen(text), INT32_MAX, &id)) return false;
     *ret = (uint32_t)id;
     return true;
@@ -60,8 +61,9 @@ static bool groups_find(int root_fd, const char *group, const char *member, stru
 }
 
 int image_user_find(int root_fd, const char *text, struct job_user *ret, struct err *err) {
-    char *group = text_of("%s", text);
-    const char *name = strsep(&group, ":");
+    char *rest = text_of("%s", text);
+    const char *name = strsep(&rest, ":"), *group = strsep(&rest, ":");
+    if (group && !*group) group = NULL;
     *ret = (struct job_user){0};
     bool numeric = !*name || !strcmp(name, "root") || id_parse(name, &ret->uid);
     const struct passwd *entry = passwd_find(root_fd, numeric ? NULL : name, ret->uid);
@@ -71,6 +73,8 @@ int image_user_find(int root_fd, const char *text, struct job_user *ret, struct 
     if (entry) *ret = (struct job_user){.uid = entry->pw_uid, .gid = entry->pw_gid};
     if (entry && !group) (void)groups_find(root_fd, NULL, entry->pw_name, ret);
     if (!group || id_parse(group, &ret->gid) || groups_find(root_fd, group, NULL, ret)) return 0;
+    ret->gid = 0;
+    if (!strcmp(group, "root")) return 0; /* of an image without the file */
     return err_set(err, ERR_NOT_FOUND, "the image has no group '%.100s'", group);
 }
 

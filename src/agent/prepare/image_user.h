@@ -5,7 +5,8 @@
 
 #include "agent/prepare/job.h"
 
-/* `text` is USER[:GROUP], by names or numbers. Links in the image cannot lead out of `root_fd`. */
+/* `text` is USER[:GROUP], by names or numbers. As in Docker, either may be empty, and further parts are ignored.
+ * Links in the image cannot lead out of `root_fd`. */
 int image_user_find(int root_fd, const char *text, struct job_user *ret, struct err *err);
 /* Returns the user's home directory, or "/". */
 const char *image_user_home(int root_fd, uid_t uid);

@@ -103,6 +103,13 @@ static json_t *rlimits_make(const struct container_request *r) {
     return list;
 }
 
+/* A set-user-ID program or a file capability of the image leads to root. The masters let only those launch a task that
+ * counts as root who may run as root. */
+static bool may_gain_privileges(const struct job *job) {
+    return !job->request.no_new_privs &&
+           (job->order->root_right || container_counts_as_root(&job->request, job->order->command));
+}
+
 int oci_process_make(const struct job *job, const json_t *image, const char *home, json_t **ret, struct err *err) {
     json_t *args = args_make(job, image);
     if (json_array_size(args) == 0)
@@ -111,7 +118,7 @@ int oci_process_make(const struct job *job, const json_t *image, const char *hom
         return err_set(err, ERR_LIMIT, "it sets more than %d environment variables", IMAGE_ENV_MAX);
     *ret = json_pack("{so so ss so so so sb}", "args", args, "env", env_make(job, image, home), "cwd",
                      directory_of(job, image), "user", user_make(&job->user), "capabilities", capabilities_make(job),
-                     "rlimits", rlimits_make(&job->request), "noNewPrivileges", !job->request.privileged);
+                     "rlimits", rlimits_make(&job->request), "noNewPrivileges", !may_gain_privileges(job));
     return *ret ? 0 : err_set(err, ERR_NOMEM, "no memory");
 }
 

@@ -17,12 +17,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/common/crash_point.h"
-#include "agent/common/embedded.h"
 #include "agent/prepare/bundle.h"
 #include "agent/prepare/cache.h"
 #include "agent/prepare/cni.h"
 #include "agent/prepare/etc_files.h"
+#include "agent/prepare/fetcher_program.h"
 #include "agent/prepare/image_store.h"
 #include "agent/prepare/image_user.h"
 #include "agent/prepare/oci_process.h"
@@ -32,10 +31,9 @@
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
 #include "agent/shim/shim.h"
+#include "wire/container_values.h"
 
 #define IMAGE_CONFIG_MAX (1u << 20)
-
-EMBED(fetcher_program, FETCHER_PATH);
 
 struct preparer {
     struct job job;
@@ -74,13 +72,10 @@ static int host_view_enter(struct preparer *p, struct err *err) {
 }
 
 static int stop_signal_save(const struct job *job, const char *name, struct err *err) {
-    if (name && !strncmp(name, "SIG", 3)) name += 3;
-    for (int sig = 1; name && sig < NSIG; sig++) {
-        const char *number = text_of("%d", sig);
-        if (!strcmp(name, number) || (sigabbrev_np(sig) && !strcmp(name, sigabbrev_np(sig))))
-            return file_replace(job->dir_fd, PREPARER_STOP_SIGNAL, number, strlen(number), false, err);
-    }
-    return 0;
+    if (!name || !*name) return 0;
+    if (!signal_number(name)) return err_set(err, ERR_INVALID, "its STOPSIGNAL '%.40s' " SIGNAL_RULE, name);
+    const char *number = text_of("%d", signal_number(name));
+    return file_replace(job->dir_fd, PREPARER_STOP_SIGNAL, number, strlen(number), false, err);
 }
 
 /* Takes user, command and stop signal from the image, and gives the sandbox to that user. */
@@ -111,23 +106,20 @@ static int image_get(struct preparer *p, struct err *err) {
     return image_read(p, err);
 }
 
-static int fetcher_exec(void *ctx, struct err *err) {
+static int fetcher_start(void *ctx, struct err *err) {
     const struct preparer *p = ctx;
-    char *const argv[] = {text_of("conclave-fetch"), text_of("%u", p->job.user.uid), text_of("%u", p->job.user.gid),
-                          NULL};
     const int passed[] = {SHIM_FD_TMP, SHIM_FD_VAR_TMP, PREPARER_FD_CACHE};
     for (size_t i = 0; i < sizeof passed / sizeof *passed; i++)
         (void)fcntl(passed[i], F_SETFD, 0);
-    int program = embedded_open(argv[0], fetcher_program, fetcher_program_end);
-    if (program >= 0 && (p->task_view < 0 || setns(p->task_view, CLONE_NEWNS) == 0) && fchdir(p->job.dir_fd) == 0)
-        (void)CRASH_POINT("fetcher", fexecve(program, argv, environ));
-    return err_sys(err, errno, "starting the fetcher");
+    if ((p->task_view >= 0 && setns(p->task_view, CLONE_NEWNS) != 0) || fchdir(p->job.dir_fd) != 0)
+        return err_sys(err, errno, "starting the fetcher");
+    return fetcher_exec(ARGV(FETCHER_NAME, text_of("%u", p->job.user.uid), text_of("%u", p->job.user.gid)), err);
 }
 
 static int uris_fetch(struct preparer *p, struct err *err) {
     p->job.step = "fetch the task's files";
     return tool_run(
-        &(struct tool){.argv = ARGV("the fetcher"), .run = fetcher_exec, .ctx = p, .seconds = TOOL_SECONDS_LONG}, err);
+        &(struct tool){.argv = ARGV("the fetcher"), .run = fetcher_start, .ctx = p, .seconds = TOOL_SECONDS_LONG}, err);
 }
 
 static int network_join(struct preparer *p, struct err *err) {

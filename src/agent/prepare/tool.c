@@ -29,7 +29,7 @@ static _Noreturn void child_run(const struct tool *tool, int errors) {
         _exit(0);
     }
     (void)dprintf(STDERR_FILENO, "%s\n", err.text);
-    _exit(1);
+    _exit(tool->run ? 1 : TOOL_MISSING);
 }
 
 static int child_watch(const struct tool *tool, pid_t pid, struct err *err) {
@@ -51,6 +51,7 @@ static int child_wait(const struct tool *tool, pid_t pid, int errors, struct err
     int status = 0, rc = child_watch(tool, pid, err);
     if (rc && kill(-pid, SIGKILL) != 0) (void)kill(pid, SIGKILL);
     if (waitpid(pid, &status, 0) != pid) return err_sys(err, errno, "waiting for %s", tool->argv[0]);
+    if (tool->ret_status && WIFEXITED(status)) *tool->ret_status = WEXITSTATUS(status);
     if (rc || status == 0) return rc;
     if (WIFSIGNALED(status))
         return err_set(err, ERR_CLOSED, "%s was ended by signal %s", tool->argv[0], strsignal(WTERMSIG(status)));

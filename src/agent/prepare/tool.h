@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 
+#define TOOL_MISSING      127 /* the exit status if the program cannot be run */
 #define TOOL_SECONDS      120
 #define TOOL_SECONDS_LONG (6 * 3600) /* for downloads, which have a limit on stalls too */
 
@@ -15,6 +16,7 @@ struct tool {
     void *ctx;
     int input, output; /* 0: it inherits ours */
     unsigned seconds;  /* 0: TOOL_SECONDS */
+    int *ret_status;   /* gets its exit status, if it exits; may be NULL */
 };
 
 #define ARGV(...) ((const char *const[]){__VA_ARGS__, NULL})

@@ -303,8 +303,9 @@ static void container_plan(const Mesos__V1__CommandInfo *command, const struct c
         ret->hostname = arena_strndup(arena, r->hostname, strlen(r->hostname));
     else if (r->network)
         ret->hostname = host->container_id;
-    /* A task that chooses its mounts could deceive a set-uid program with its own /etc. */
-    ret->no_new_privs = container_needs_mounts(r) || r->capabilities_set;
+    /* A task that chooses its mounts could deceive a set-uid program with its own /etc. For an image the runtime
+     * sets it (prepare/oci_process.c). */
+    ret->no_new_privs = !r->image && (container_needs_mounts(r) || r->capabilities_set || r->no_new_privs);
     ret->caps_dropped = r->capabilities_set ? ~r->bounding : 0;
     ret->caps_granted = r->granted;
     for (size_t i = 0; i < SPEC_RLIMITS; i++)

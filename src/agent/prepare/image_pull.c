@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/prepare/image_pull.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sha2.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "agent/common/crash_point.h"
+#include "agent/common/sealed.h"
+#include "agent/prepare/fetcher_program.h"
+#include "agent/prepare/tool.h"
+#include "base/text_file.h"
+
+#define STALL_SECONDS  300
+#define FREE_BYTES_MIN (256u << 20) /* a pull leaves this much of the disk to the agent */
+
+/* ---- tools ---- */
+
+static int on_tick(void *ctx, struct err *err) {
+    struct pull *p = ctx;
+    struct statvfs disk;
+    uint64_t bytes = cache_measure(&p->cache, p->tmp);
+    p->stalled = bytes == p->bytes ? p->stalled + 1 : 0;
+    p->bytes = bytes;
+    job_progress(p->job,
+                 text_of("%s the image %.150s: %.1f MB", p->doing, p->job->request.image, (double)bytes / MEGABYTE));
+    if (bytes > p->cache.bytes_max)
+        return err_set(err, ERR_LIMIT, "it needs more than the %.0f MB of the agent's --image-store-mb",
+                       (double)p->cache.bytes_max / MEGABYTE);
+    if (fstatvfs(p->cache.dir_fd, &disk) == 0 && disk.f_bavail * disk.f_frsize < FREE_BYTES_MIN)
+        return err_set(err, ERR_LIMIT, "the agent's disk is nearly full");
+    return p->stalled < STALL_SECONDS ? 0 : err_set(err, ERR_TIMEOUT, "nothing arrived for %d s", STALL_SECONDS);
+}
+
+static int step_run(struct pull *p, const char *doing, const char *output, struct tool tool, struct err *err) {
+    tool.output = open(output, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (tool.output < 0) return err_sys(err, errno, "creating %s", output);
+    tool.tick = on_tick;
+    tool.ctx = p;
+    tool.seconds = TOOL_SECONDS_LONG;
+    p->doing = doing;
+    p->stalled = 0;
+    job_progress(p->job, text_of("%s the image %s", doing, p->job->request.image));
+    int rc = tool_run(&tool, err);
+    (void)close(tool.output);
+    return rc ? rc : on_tick(p, err);
+}
+
+int pull_step(struct pull *p, const char *doing, const char *output, const char *const *argv, struct err *err) {
+    return step_run(p, doing, output, (struct tool){.argv = argv}, err);
+}
+
+/* As in Docker, a registry on this host needs no TLS. */
+static bool on_loopback(const char *image) {
+    struct in_addr address;
+    const char *host = text_of("%.*s", (int)strcspn(image, ":/"), image);
+    if (!strchr(image, '/')) return false;
+    return !strcmp(host, "localhost") ||
+           (inet_pton(AF_INET, host, &address) == 1 && ntohl(address.s_addr) >> 24 == 127);
+}
+
+int pull_copy(struct pull *p, const char *source, bool as_it_is, char ret[IMAGE_DIGEST_TEXT], struct err *err) {
+    const char *argv[16] = {"skopeo",
+                            "--tmpdir=.",
+                            "copy",
+                            "--quiet",
+                            "--remove-signatures",
+                            "--digestfile=digest",
+                            "--dest-oci-accept-uncompressed-layers"};
+    const char **next = argv;
+    while (*next)
+        next++;
+    if (on_loopback(p->job->request.image)) *next++ = "--src-tls-verify=false";
+    if (as_it_is) {
+        *next++ = "--preserve-digests";
+        *next++ = "--multi-arch=index-only";
+    }
+    *next++ = source;
+    *next = "oci:" PULL_IMAGE;
+    int rc = pull_step(p, "Pulling", "/dev/null", argv, err);
+    if (rc) return rc;
+    (void)text_file_read(AT_FDCWD, "digest", ret, IMAGE_DIGEST_TEXT);
+    return image_digest_valid(ret) ? 0 : err_set(err, ERR_PARSE, "skopeo named no SHA-256 digest");
+}
+
+int pull_inspect(struct pull *p, const char *source, json_t **ret, char ret_digest[IMAGE_DIGEST_TEXT],
+                 struct err *err) {
+    const char *tls = on_loopback(p->job->request.image) ? "--tls-verify=false" : NULL;
+    int rc = pull_step(p, "Looking up", "manifest", ARGV("skopeo", "--tmpdir=.", "inspect", "--raw", source, tls), err);
+    if (rc == 0) rc = pull_manifest_load("manifest", ret, err);
+    return rc ? rc : pull_digest_of("manifest", ret_digest, err);
+}
+
+enum packing pull_packing(const char *file) {
+    char head[16] = "";
+    (void)text_file_read(AT_FDCWD, file, head, sizeof head);
+    if (!memcmp(head, "\x1f\x8b\x08", 3)) return PACKING_GZIP;
+    bool zstd =
+        !memcmp(head, "\x28\xb5\x2f\xfd", 4) || ((*head & 0xf0) == 0x50 && !memcmp(head + 1, "\x2a\x4d\x18", 3));
+    bool bzip2 = !memcmp(head, "BZh", 3) && !memcmp(head + 4, "1AY&SY", 6);
+    return zstd || bzip2 || !memcmp(head, "\3757zXZ", 6) ? PACKING_OTHER : PACKING_NONE;
+}
+
+static int decompressor_start(void *ctx, struct err *err) {
+    (void)ctx;
+    return fetcher_exec(ARGV(FETCHER_NAME, FETCHER_DECOMPRESS), err);
+}
+
+int pull_decompress(struct pull *p, const char *from, const char *to, struct err *err) {
+    int input = open(from, O_RDONLY | O_CLOEXEC);
+    if (input < 0) return err_sys(err, errno, "opening %s", from);
+    int rc = step_run(p, "Decompressing", to,
+                      (struct tool){.argv = ARGV("the decompressor"), .run = decompressor_start, .input = input}, err);
+    (void)close(input);
+    return rc;
+}
+
+/* ---- files ---- */
+
+int pull_manifest_load(const char *file, json_t **ret, struct err *err) {
+    struct buf text;
+    buf_init(&text, MANIFEST_BYTES_MAX);
+    int rc = file_load(AT_FDCWD, file, &text, err);
+    if (rc == 0) *ret = json_loadb((const char *)text.data, text.len, 0, NULL);
+    buf_done(&text);
+    return rc || json_is_object(*ret) ? rc : err_set(err, ERR_PARSE, "its manifest is not valid JSON");
+}
+
+int pull_digest_of(const char *file, char ret[IMAGE_DIGEST_TEXT], struct err *err) {
+    return SHA256File(file, stpcpy(ret, IMAGE_DIGEST_PREFIX)) ? 0 : err_sys(err, errno, "reading %s", file);
+}
+
+int pull_layout_tag(const char *layout, const char *digest, const char *type, struct err *err) {
+    struct stat st;
+    if (stat(text_of("%s/" OCI_BLOBS "/%s", layout, DIGEST_HEX(digest)), &st) != 0)
+        return err_sys(err, errno, "opening its manifest");
+    const json_t *index =
+        json_pack("{si s[{ss ss sI s{ss}}]}", "schemaVersion", 2, "manifests", "mediaType", type, "digest", digest,
+                  "size", (json_int_t)st.st_size, "annotations", "org.opencontainers.image.ref.name", "image");
+    if (index && json_dump_file(index, text_of("%s/index.json", layout), JSON_COMPACT) == 0) return 0;
+    return err_sys(err, errno, "writing its index");
+}
+
+/* ---- names ---- */
+
+/* A name is a link to ENTRY, or to the empty file ENTRY/DIGEST. The preparer of e321a4b reads only as far as ENTRY. */
+bool pull_name_use(struct pull *p, const char *key, uint64_t since_ms) {
+    char target[sizeof p->entry + IMAGE_DIGEST_TEXT] = "";
+    const char *digest = target + sizeof p->entry;
+    struct stat st;
+    if (fstatat(p->cache.dir_fd, key, &st, AT_SYMLINK_NOFOLLOW) != 0 ||
+        (uint64_t)st.st_mtim.tv_sec * 1000 + (uint64_t)st.st_mtim.tv_nsec / 1000000 < since_ms ||
+        readlinkat(p->cache.dir_fd, key, target, sizeof target - 1) < IMAGE_DIGEST_DIGITS)
+        return false;
+    bool known = image_digest_valid(digest);
+    if (since_ms && p->job->request.force_pull && !known) return false;
+    target[IMAGE_DIGEST_DIGITS] = '\0';
+    if (!cache_use(&p->cache, target)) return false;
+    memcpy(p->entry, target, sizeof p->entry);
+    if (known) memcpy(p->digest, digest, sizeof p->digest);
+    return true;
+}
+
+int pull_name_set(const struct pull *p, const char *key, uint64_t confirmed_ms, struct err *err) {
+    const char *link = text_of("%s/name", p->tmp);
+    const char *target = *p->digest ? text_of("%s/%s", p->entry, p->digest) : p->entry;
+    const struct timespec at = {(time_t)(confirmed_ms / 1000), (long)(confirmed_ms % 1000 * 1000000)};
+    int fd = p->cache.dir_fd;
+    if ((!*p->digest || mknodat(fd, target, S_IFREG | 0600, 0) == 0 || errno == EEXIST) &&
+        symlinkat(target, fd, link) == 0 &&
+        utimensat(fd, link, (const struct timespec[]){at, at}, AT_SYMLINK_NOFOLLOW) == 0 &&
+        CRASH_POINT("image name", renameat(fd, link, fd, key)) == 0)
+        return 0;
+    return err_sys(err, errno, "saving its name");
+}
+
+const char *pull_build_key(const struct pull *p, const char *digest) {
+    return cache_key(p->repository ? text_of("%s@%s", p->repository, digest)
+                                   : text_of("%s\n%s", DIGEST_HEX(digest), p->source));
+}

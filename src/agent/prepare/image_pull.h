@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * One pull of an image, for the files that carry it out. Each calls only those below it:
+ *
+ *   image_store.c      names, locks, attempts
+ *   image_registry.c   gets an image from a registry     image_disk.c   gets one from the agent's disk
+ *   image_layers.c     makes an entry of the store from it, and keeps its layers for later pulls
+ *   image_pull.c       runs the tools
+ *
+ * The working directory is the pull's own, KEY.tmp in the store. The image arrives there as the OCI layout PULL_LAYOUT.
+ * Tools get relative paths only, because they take a colon in a path for the beginning of a tag. */
+#ifndef CONCLAVE_AGENT_PREPARE_IMAGE_PULL_H
+#define CONCLAVE_AGENT_PREPARE_IMAGE_PULL_H
+
+#include "agent/prepare/attempts.h"
+#include "agent/prepare/cache.h"
+#include "agent/prepare/image_manifest.h"
+#include "wire/container_values.h"
+
+#define PULL_LAYOUT "layout"
+#define PULL_IMAGE  PULL_LAYOUT ":image" /* with its tag */
+
+#define DIGEST_HEX(digest) ((digest) + strlen(IMAGE_DIGEST_PREFIX))
+
+struct pull {
+    const struct job *job;
+    struct cache cache;
+    const char *source;     /* in the syntax of skopeo */
+    const char *repository; /* the same without tag and digest; NULL: the image is on disk */
+    const char *path;       /* of an image on disk, without links */
+    const char *pin;        /* the digest that it must have, or NULL */
+    const char *key, *tmp;  /* of what is wanted */
+
+    char digest[IMAGE_DIGEST_TEXT];      /* that the name has at its source, which may be an index's; "": not known */
+    char entry[IMAGE_DIGEST_DIGITS + 1]; /* its key in the store: the digest of the manifest that has really arrived */
+    bool mended;                         /* the attempt has failed for a reason that is now gone */
+
+    const char *doing;
+    uint64_t bytes;
+    unsigned stalled;
+};
+
+/* ---- image_registry.c and image_disk.c: each uses an entry, and sets `entry` ---- */
+int registry_pull(struct pull *p, struct err *err);
+/* Tells by its text whether an error of registry_pull may pass. */
+enum failure_kind registry_failure(const struct err *err);
+int disk_pull(struct pull *p, struct err *err);
+
+/* ---- image_layers.c ---- */
+/* Puts links to the layers of all images of the store into the layout, so that skopeo does not download them. */
+int layers_offer(struct err *err);
+/* Uses the entry of the layout's manifest with this digest, and makes it if there is none. */
+int layers_unpack(struct pull *p, const char *digest, struct err *err);
+
+/* ---- image_pull.c ---- */
+/* Runs a tool within the store's limits. Its stdout goes into the file `output`. */
+int pull_step(struct pull *p, const char *doing, const char *output, const char *const *argv, struct err *err);
+/* Copies an image into the layout, and returns the digest of its manifest there. With `as_it_is`, nothing is converted,
+ * and of an index only the index is copied. So the digest is the one that the source has. */
+int pull_copy(struct pull *p, const char *source, bool as_it_is, char ret[IMAGE_DIGEST_TEXT], struct err *err);
+/* Gets only the manifest or index, and its digest. */
+int pull_inspect(struct pull *p, const char *source, json_t **ret, char ret_digest[IMAGE_DIGEST_TEXT], struct err *err);
+
+enum packing { PACKING_NONE, PACKING_GZIP, PACKING_OTHER };
+/* Tells by its first bytes how a file is compressed. */
+enum packing pull_packing(const char *file);
+int pull_decompress(struct pull *p, const char *from, const char *to, struct err *err);
+
+int pull_manifest_load(const char *file, json_t **ret, struct err *err);
+int pull_digest_of(const char *file, char ret[IMAGE_DIGEST_TEXT], struct err *err);
+/* Makes the blob with this digest the only image of a layout, under the tag of PULL_IMAGE. */
+int pull_layout_tag(const char *layout, const char *digest, const char *type, struct err *err);
+
+/* Uses the entry that the name `key` leads to, and sets `entry` and `digest`. With `since_ms`, the name must have been
+ * confirmed at that wall time or later. */
+bool pull_name_use(struct pull *p, const char *key, uint64_t since_ms);
+/* Makes the name lead to `entry`, and remember `digest`. */
+int pull_name_set(const struct pull *p, const char *key, uint64_t confirmed_ms, struct err *err);
+/* Returns the name under which the store has this build of the image. */
+const char *pull_build_key(const struct pull *p, const char *digest);
+
+#endif

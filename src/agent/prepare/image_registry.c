@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Registries count requests for manifests, so a pull asks for each once. A look-up of a tag is therefore the pull
+ * itself: it costs no layer that the store has. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/prepare/image_pull.h"
+#include "agent/prepare/tool.h"
+
+#ifdef __aarch64__
+#define ARCHITECTURE "arm64"
+#elif defined(__x86_64__)
+#define ARCHITECTURE "amd64"
+#else
+#define ARCHITECTURE "unnamed" /* skopeo chooses */
+#endif
+
+static bool says_any(const struct err *err, const char *const *phrases) {
+    while (*phrases && !strcasestr(err->text, *phrases))
+        phrases++;
+    return *phrases != NULL;
+}
+
+/* skopeo has one exit status for all errors. It has waited and asked five times before it gives up on a 429. */
+enum failure_kind registry_failure(const struct err *err) {
+    if (says_any(err, ARGV("too many requests", "toomanyrequests", "StatusCode: 429", "HTTP 429")))
+        return FAILURE_THROTTLED;
+    bool server = says_any(err, ARGV("HTTP status: 5", "StatusCode: 5", "from registry 5", "HTTP 408",
+                                     "StatusCode: 408", "service unavailable", "bad gateway", "internal server error"));
+    bool network = says_any(err, ARGV("connection re", "broken pipe", "EOF", "timeout", "no route to host",
+                                      "network is unreachable", "temporary failure", "server misbehaving",
+                                      "stream error", "GOAWAY"));
+    bool damaged = says_any(err, ARGV("did not match", "does not match", "size mismatch", "invalid character",
+                                      "unexpected end of JSON", "manifest is not valid JSON"));
+    return server || network || damaged ? FAILURE_PASSING : FAILURE_LASTING;
+}
+
+static int image_copy(struct pull *p, const char *source, struct err *err) {
+    char arrived[IMAGE_DIGEST_TEXT];
+    int rc = pull_copy(p, source, false, arrived, err);
+    return rc ? rc : layers_unpack(p, arrived, err);
+}
+
+/* Finds the digest that the tag has, and gets that build. For several processors it is the digest of the index. */
+static int tag_look_up(struct pull *p, struct err *err) {
+    json_t *manifest = NULL;
+    int rc = pull_copy(p, p->source, true, p->digest, err);
+    if (rc == 0) {
+        rc = pull_manifest_load(text_of(PULL_LAYOUT "/" OCI_BLOBS "/%s", DIGEST_HEX(p->digest)), &manifest, err);
+        if (rc == 0 && manifest_is_image(manifest)) return layers_unpack(p, p->digest, err);
+    } else if (says_any(err, ARGV("preserve digests", "unknown flag"))) {
+        /* skopeo cannot put a manifest list of Docker into a layout as it is, and before 1.6 it cannot even try. */
+        rc = pull_inspect(p, p->source, &manifest, p->digest, err);
+    }
+    if (rc || pull_name_use(p, pull_build_key(p, p->digest), 0)) return rc;
+    const char *own = index_choose(manifest, ARCHITECTURE);
+    return image_copy(p, text_of("%s@%s", p->repository, own ? own : p->digest), err);
+}
+
+int registry_pull(struct pull *p, struct err *err) {
+    if (*p->job->order->registry_auth) (void)setenv("REGISTRY_AUTH_FILE", p->job->order->registry_auth, 1);
+    int rc = layers_offer(err);
+    if (rc) return rc;
+    return p->job->request.force_pull && !p->pin ? tag_look_up(p, err) : image_copy(p, p->source, err);
+}
