@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "wire/health_check.h"
+#include "wire/container_values.h"
 #include "wire/task_labels.h"
 
 #define LOWER_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
@@ -134,9 +135,8 @@ static void process_read(struct reading *r, const Conclave__Services__Spec *spec
             "user", "must be the name of a user on the agents, without a group");
     require(r, !spec->working_dir || label_working_dir_valid(spec->working_dir), "working_dir",
             "must be an absolute path");
-    require(r, !spec->stop_signal || label_signal(spec->stop_signal) > 0, "stop_signal",
-            "must be one of " LABEL_SIGNALS);
     require(r, !spec->stop_scope || label_scope(spec->stop_scope), "x-stop-scope", "must be first or all");
+    require(r, !spec->stop_signal || signal_number(spec->stop_signal) > 0, "stop_signal", SIGNAL_RULE);
     ports_read(r, spec);
     if (r->rc == 0) r->rc = spec_container_check(spec, r->err);
     ret->stop_grace_ms = time_read(r, "stop_grace_period", OR_DEFAULT(spec, stop_grace_ms, 10000), 0);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "wire/container_values.h"
 #include "wire/resources_mesos.h"
 #include "wire/task_labels.h"
 
@@ -218,6 +219,16 @@ static void entrypoint_arguments_set(struct arena *arena, const Conclave__Servic
         to->arguments[to->n_arguments++] = spec->arguments[i];
 }
 
+/* Every agent understands a digest in the name of a registry's image. For other images the Launch alone has it. */
+static void build_set(struct arena *arena, const struct task_recipe *recipe, Mesos__V1__ContainerInfo__DockerInfo *to) {
+    to->has_force_pull_image = to->force_pull_image = recipe->pull;
+    if (!recipe->digest || image_disk_path(to->image)) return;
+    size_t size = strlen(to->image) + 1 + IMAGE_DIGEST_TEXT;
+    char *name = memory(arena, size);
+    (void)snprintf(name, size, "%s@%s", to->image, recipe->digest);
+    if (!image_name_fault(name)) to->image = name;
+}
+
 static void limits_set(struct arena *arena, const struct resource_limit *limits, Mesos__V1__TaskInfo *to) {
     to->limits = memory(arena, RESOURCE_LIMITS * sizeof *to->limits);
     for (size_t i = 0; i < RESOURCE_LIMITS; i++) {
@@ -241,6 +252,7 @@ Mesos__V1__TaskInfo *spec_task(const struct task_recipe *recipe, struct arena *a
     task->agent_id->value = (char *)recipe->agent_id;
     CHECK(resources_to_mesos(recipe->taken, recipe->allocation_role, arena, &task->n_resources, &task->resources) == 0);
     task->container = container_of(arena, spec, &ports);
+    if (spec->image) build_set(arena, recipe, task->container->docker);
     limits_set(arena, policy->limits, task);
     task->command = command_of(arena, spec->command, spec->arguments, spec->n_arguments);
     if (spec->image && !spec->command) entrypoint_arguments_set(arena, spec, task->command);

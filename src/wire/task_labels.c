@@ -1,21 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "wire/task_labels.h"
 
-#include <signal.h>
 #include <string.h>
+
+#include "wire/container_values.h"
 
 #define PATH_BYTES_MAX 4095
 
-int label_signal(const char *name) {
-    static const struct {
-        const char *name;
-        int number;
-    } signals[] = {{"TERM", SIGTERM}, {"INT", SIGINT},   {"QUIT", SIGQUIT},   {"HUP", SIGHUP},
-                   {"USR1", SIGUSR1}, {"USR2", SIGUSR2}, {"WINCH", SIGWINCH}, {"KILL", SIGKILL}};
+bool label_signal_released(const char *name) {
+    static const char *const names[] = {"TERM", "INT", "QUIT", "HUP", "USR1", "USR2", "WINCH", "KILL"};
     if (!strncmp(name, "SIG", 3)) name += 3;
-    for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
-        if (!strcmp(name, signals[i].name)) return signals[i].number;
-    return 0;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (!strcmp(name, names[i])) return true;
+    return false;
 }
 
 bool label_working_dir_valid(const char *path) {
@@ -43,8 +40,8 @@ static const char *label_read(const char *key, const char *value, struct task_la
     }
     if (!strcmp(key, LABEL_STOP_SIGNAL)) {
         if (ret->stop_signal) return "is set twice";
-        ret->stop_signal = label_signal(value);
-        return ret->stop_signal ? NULL : "must be one of " LABEL_SIGNALS;
+        ret->stop_signal = signal_number(value);
+        return ret->stop_signal ? NULL : SIGNAL_RULE;
     }
     if (!strcmp(key, LABEL_STOP_SCOPE)) {
         if (ret->stop_scope) return "is set twice";

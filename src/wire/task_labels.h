@@ -14,11 +14,11 @@
 #define LABEL_STOP_SCOPE    LABEL_PREFIX "stop_scope"    /* which of its processes get that signal */
 #define LABEL_CHECK_ADDRESS LABEL_PREFIX "check_address" /* where HTTP and TCP checks connect, instead of loopback */
 
-#define LABEL_ADVERTISED "advertised" /* its only value: the agent's address */
-#define LABEL_SIGNALS    "SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH, SIGKILL"
+#define LABEL_ADVERTISED       "advertised" /* its only value: the agent's address */
+#define LABEL_SIGNALS_RELEASED "SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH, SIGKILL"
 
-/* Returns the number of one of those signals, whose "SIG" may be left out; or 0. */
-int label_signal(const char *name);
+/* Tells whether the masters and agents of e321a4b take this name: one of those signals, with or without "SIG". */
+bool label_signal_released(const char *name);
 bool label_working_dir_valid(const char *path);
 
 enum label_scope { SCOPE_UNSET, SCOPE_FIRST, SCOPE_ALL };

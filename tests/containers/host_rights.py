@@ -38,6 +38,16 @@ class HostRights:
             ada.fails("as root", command, container, state="TASK_ERROR")
         equal(ada.output(NOBODY, docker(self.image, f"volume={WHERE}/open:/v")), "65534 open")
 
+    def only_those_who_may_run_as_root_can_gain_privileges_in_an_image(self):
+        line = "grep NoNewPrivs /proc/self/status"
+        for name, flag in ("ada", "1"), ("bob", "0"):
+            equal(self._as(name).output({**NOBODY, "value": line}, docker(self.image)), f"NoNewPrivs: {flag}")
+            self.cluster.cli(self.secrets[name], "run", "-d", "--name", f"flag-{name}", "--role", name, "--user", "nobody",
+                             "--image", self.image, f"{line}; sleep 600")
+            outputs = f"containers/*/*/tasks/flag-{name}.1.1/sandbox/stdout"
+            said = wait_until("its line", PATIENCE, lambda: "".join(path.read_text() for path in self.tasks.agent.dir.glob(outputs)))
+            equal(said.split()[-1], flag, f"in a service of {name}")
+
     def power_over_the_host_needs_its_right(self):
         bob = self._as("bob")
         for container in (docker(self.image, privileged=True), plain(linux_info={"bounding_capabilities": {"capabilities": ["SYS_ADMIN"]}}),

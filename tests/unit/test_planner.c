@@ -633,7 +633,7 @@ static void a_bad_wish_is_refused_with_its_key_and_changes_nothing(void **unused
                                          {"{'command':'x','constraints':['rack = 1']}", "is no constraint"},
                                          {"{'command':'x','update':{'order':'start'}}", "deploy.update_config.order: "},
                                          {"{'command':'x','restart':{'delay_ms':0}}", "restart_policy.delay: "},
-                                         {"{'command':'x','stop_signal':'SIGSTOP'}", "stop_signal: "},
+                                         {"{'command':'x','stop_signal':'SIGNONE'}", "stop_signal: "},
                                          {JOB("x", ""), "web is a service"}};
     put(1, V1, 0);
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {

@@ -8,6 +8,7 @@
 
 #include "base/rng.h"
 #include "volume_random.h"
+#include "scheduler/state/service_change.h"
 #include "scheduler/state/state_private.h"
 #include "scheduler/state/volumes.h"
 #include "state_world.h"
@@ -65,9 +66,11 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     agent->revoked = true;
     text_set(&agent->machine_id, "machine");
     text_set(&framework->principal, "somebody");
-    struct volume *volume = (struct volume *)(uintptr_t)state_volume_next(w.state, 0);
-    text_set(&volume->failure, "The target is full");
-    volume->arrived = true;
+    text_set(&((struct volume *)(uintptr_t)state_volume_next(w.state, 0))->failure, "The target is full");
+    struct version *version = version_change(w.state, state_service_next(w.state, 0)->version);
+    version->pins = version->if_new = version->same_build = version->root_right = true;
+    version->scout = 1;
+    text_set(&version->digest, "sha256:0");
     state_records(w.state, once, met);
     for (enum record_kind kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
         const struct record_field *fields = record_fields(kind);

@@ -361,7 +361,7 @@ static void labels_with_our_prefix_must_be_known_and_right(void **state) {
     assert_said(LABELS_SAID(LABEL("conclave.workdir", "/srv")), "'conclave.workdir' is not known");
     assert_said(LABELS_SAID(LABEL("conclave.working_dir", "srv")), "absolute path");
     assert_said(LABELS_SAID("{\"key\":\"conclave.working_dir\"}"), "absolute path");
-    assert_said(LABELS_SAID(LABEL("conclave.stop_signal", "SIGSTOP")), "one of SIGTERM");
+    assert_said(LABELS_SAID(LABEL("conclave.stop_signal", "SIGNONE")), "must be a signal");
     assert_said(LABELS_SAID(LABEL("conclave.stop_signal", "INT") "," LABEL("conclave.stop_signal", "HUP")), "twice");
 }
 

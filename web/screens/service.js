@@ -59,6 +59,8 @@ function Copies({ service, copies, more }) {
     <//>`;
 }
 
+const shortDigest = ({ digest }) => digest.slice(0, 'sha256:'.length + 12);
+
 function Version({ service, versions, version }) {
   const older = versions.find((one) => one.version === version.from) ?? versions[versions.indexOf(version) + 1];
   const rollBack = () => actions.rollBack(service, versions.find((one) => one.wanted), version);
@@ -74,7 +76,10 @@ function Version({ service, versions, version }) {
             reason_task: version.failed_task }} />
         </p>`}
       <${Difference} fields=${differences(older?.spec ?? {}, version.spec)}
-        same="A restart: the definition is the same." />
+        same=${version.same_build ? 'Its image had no new build, so no copy was replaced.'
+          : 'A restart: the definition is the same.'} />
+      ${version.digest && html`
+        <p>Digest of its image: <code title=${version.digest}>${shortDigest(version)}</code></p>`}
     <//>`;
 }
 
@@ -87,6 +92,7 @@ function Summary(props) {
         Schedule: service.cron && `${service.cron} (${service.zone ?? 'UTC'})`,
         'Next run': service.next_due_wall_ms && moment(service.next_due_wall_ms),
         Version: service.version,
+        Digest: service.digest && html`<code title=${service.digest}>${shortDigest(service)}</code>`,
         'Each task gets': resources(versions.find((one) => one.wanted)?.stored.resources),
         Role: service.role !== '*' && service.role,
         Command: html`<code>${service.command}</code>`,

@@ -128,6 +128,8 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .volumes = p->task->volumes,
                                           .volume_n = p->task->volume_n,
                                           .any_host_path = launch->host_right,
+                                          .root_right = launch->order->root_right,
+                                          .image_digest = launch->order->image_digest,
                                           .disk_bytes = resources_limits(&launch->resources).disk_bytes};
     return container_order_make(&order, &p->spec, &p->arena, ret, err);
 }

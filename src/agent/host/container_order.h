@@ -20,8 +20,9 @@ struct container_order { /* all borrowed; paths are absolute */
     const char *parent_sandbox; /* relative to `work`; NULL: the task is in no group */
     Conclave__Link__VolumeUse *const *volumes;
     size_t volume_n;
-    bool any_host_path;
-    uint64_t disk_bytes; /* 0: the task asked for none */
+    bool any_host_path, root_right;
+    const char *image_digest; /* NULL: any build will do */
+    uint64_t disk_bytes;      /* 0: the task asked for none */
 };
 
 /* Appends the order's file to `ret`. With an image the commands of `spec` become those of the runtime. */

@@ -16,6 +16,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "wire/container_values.h"
 
 #define RESEND_FIRST_MS   5000
 #define RESEND_MAX_MS     60000
@@ -84,6 +85,14 @@ static const char *address_of(const struct reporter *r, const struct instance *t
                                                                                                                : NULL;
 }
 
+static const char *digest_of(const struct reporter *r, const struct instance *task, char *text, size_t size) {
+    return task->prepared && task->path &&
+                   container_dir_text(r->options.store->work_fd, task->path, PREPARER_DIGEST, text, size) == 0 &&
+                   image_digest_valid(text)
+               ? text
+               : NULL;
+}
+
 static bool wait_status_read(const struct store *store, const struct instance *executor, int *ret) {
     struct exit_record end;
     if (!executor->path || container_dir_exit(store->work_fd, executor->path, &end, NULL) != 0) return false;
@@ -94,11 +103,12 @@ static bool wait_status_read(const struct store *store, const struct instance *e
 static int status_of(const struct reporter *r, const struct instance *task, const struct workload_update *update,
                      const uint8_t uuid[16], const Mesos__V1__TaskStatus *given, struct buf *ret) {
     const struct task_parent *parent = task->parent;
-    char address[64];
+    char address[64], digest[2 * IMAGE_DIGEST_TEXT];
     int wait_status = 0;
     bool exited = executor_id_of(task->key.task_id) && wait_status_read(r->options.store, task, &wait_status);
     const struct status_facts facts = {.agent_id = r->options.store->agent_id,
                                        .ip = address_of(r, task, address, sizeof address),
+                                       .digest = digest_of(r, task, digest, sizeof digest),
                                        .wall_ms = clock_wall_ms(),
                                        .check = checkups_check(task),
                                        .pid = task->workload.pid,

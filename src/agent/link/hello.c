@@ -137,7 +137,8 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
     hello.has_protocol = 1;
     hello.protocol = CONCLAVE__LINK__PROTOCOL__CURRENT;
     hello.has_capabilities = 1;
-    hello.capabilities = CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES;
+    hello.capabilities = CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES | CONCLAVE__LINK__CAPABILITY__PINS_IMAGES |
+                         CONCLAVE__LINK__CAPABILITY__ANY_STOP_SIGNAL;
     hello.has_ephemeral = hello.ephemeral = profile->ephemeral;
     hello.has_process = 1;
     hello.process = profile->process;

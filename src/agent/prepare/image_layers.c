@@ -130,8 +130,7 @@ static int entry_make(struct pull *p, const json_t *manifest, struct err *err) {
     if (rc == 0 && mkdir("entry", 0700) != 0) rc = err_sys(err, errno, "making its directory");
     if (rc == 0) rc = manifest_rewrite(p, manifest, err);
     if (rc == 0)
-        rc = pull_step(p, "Unpacking", "entry/config.json", ARGV("skopeo", "inspect", "--config", "oci:" PULL_IMAGE),
-                       err);
+        rc = pull_step(p, "Unpacking", "entry/config.json", ARGV("skopeo", "inspect", "--config", PULL_SOURCE), err);
     if (rc == 0)
         rc = pull_step(p, "Unpacking", "/dev/null",
                        ARGV("umoci", "--log=error", "raw", "unpack", "--image", PULL_IMAGE, "entry/rootfs"), err);

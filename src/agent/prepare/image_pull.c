@@ -81,7 +81,7 @@ int pull_copy(struct pull *p, const char *source, bool as_it_is, char ret[IMAGE_
         *next++ = "--multi-arch=index-only";
     }
     *next++ = source;
-    *next = "oci:" PULL_IMAGE;
+    *next = PULL_SOURCE;
     int rc = pull_step(p, "Pulling", "/dev/null", argv, err);
     if (rc) return rc;
     (void)text_file_read(AT_FDCWD, "digest", ret, IMAGE_DIGEST_TEXT);

@@ -17,7 +17,8 @@
 #include "wire/container_values.h"
 
 #define PULL_LAYOUT "layout"
-#define PULL_IMAGE  PULL_LAYOUT ":image" /* with its tag */
+#define PULL_IMAGE  "layout:image"     /* with its tag */
+#define PULL_SOURCE "oci:layout:image" /* as skopeo names that */
 
 #define DIGEST_HEX(digest) ((digest) + strlen(IMAGE_DIGEST_PREFIX))
 

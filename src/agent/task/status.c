@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "mesos/v1/mesos.pb-c.h"
+#include "wire/container_values.h"
 #include "wire/executor_info.h"
 #include "wire/protobuf.h"
 #include "wire/utf8.h"
@@ -46,6 +47,34 @@ static void given_copy(Mesos__V1__TaskStatus *s, const Mesos__V1__TaskStatus *gi
     if (given->has_timestamp && given->timestamp > 0 && given->timestamp < UINT32_MAX) s->timestamp = given->timestamp;
 }
 
+struct status_labels {
+    Mesos__V1__Labels all;
+    Mesos__V1__Label items[2], *list[2];
+    char exit_status[12];
+};
+
+static void label_add(struct status_labels *l, const char *key, const char *value) {
+    Mesos__V1__Label *label = l->list[l->all.n_labels] = &l->items[l->all.n_labels];
+    mesos__v1__label__init(label);
+    label->key = (char *)unconst(key);
+    label->value = (char *)unconst(value);
+    l->all.n_labels++;
+}
+
+/* Returns the labels, which lie in `room`, or NULL if there are none. */
+static Mesos__V1__Labels *labels_make(const struct workload_update *update, const struct status_facts *facts,
+                                      struct status_labels *room) {
+    mesos__v1__labels__init(&room->all);
+    room->all.labels = room->list;
+    if (update->exit_status || facts->wait_status) {
+        (void)snprintf(room->exit_status, sizeof room->exit_status, "%d",
+                       facts->wait_status ? *facts->wait_status : update->exit_status);
+        label_add(room, facts->wait_status ? EXECUTOR_EXIT_LABEL : TASK_EXIT_LABEL, room->exit_status);
+    }
+    if (facts->digest) label_add(room, IMAGE_DIGEST_LABEL, facts->digest);
+    return room->all.n_labels ? &room->all : NULL;
+}
+
 int status_make(const struct launch_key *key, const struct workload_update *update, const uint8_t uuid[16],
                 const struct status_facts *facts, struct buf *ret) {
     char container[CONTAINER_ID_TEXT];
@@ -61,9 +90,7 @@ int status_make(const struct launch_key *key, const struct workload_update *upda
     Mesos__V1__NetworkInfo__IPAddress address = MESOS__V1__NETWORK_INFO__IPADDRESS__INIT;
     Mesos__V1__NetworkInfo *networks[] = {&network};
     Mesos__V1__NetworkInfo__IPAddress *addresses[] = {&address};
-    Mesos__V1__Label label = MESOS__V1__LABEL__INIT, *label_list[] = {&label};
-    Mesos__V1__Labels labels = MESOS__V1__LABELS__INIT;
-    char exit_status[12];
+    struct status_labels labels;
     Mesos__V1__TaskStatus s = MESOS__V1__TASK_STATUS__INIT;
 
     task_id.value = executor_id.value = (char *)unconst(key->task_id);
@@ -99,15 +126,7 @@ int status_make(const struct launch_key *key, const struct workload_update *upda
     s.healthy = update->health == HEALTH_GOOD;
     char message[sizeof update->text];
     if (update->text[0]) s.message = utf8_repair(memcpy(message, update->text, sizeof message));
-    if (update->exit_status || facts->wait_status) {
-        (void)snprintf(exit_status, sizeof exit_status, "%d",
-                       facts->wait_status ? *facts->wait_status : update->exit_status);
-        label.key = (char *)(facts->wait_status ? EXECUTOR_EXIT_LABEL : TASK_EXIT_LABEL);
-        label.value = exit_status;
-        labels.n_labels = 1;
-        labels.labels = label_list;
-        s.labels = &labels;
-    }
+    s.labels = labels_make(update, facts, &labels);
     if (update->reason != REASON_NONE) {
         s.has_reason = 1;
         s.reason = (Mesos__V1__TaskStatus__Reason)update->reason;

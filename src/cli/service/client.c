@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/nearest.h"
 #include "cli/term/plain.h"
+#include "wire/container_values.h"
 
 #define ANSWER_MS 10000
 #define LEADER_MS 30000 /* without a leader, until a command gives up */
@@ -186,6 +187,17 @@ struct compose_service service_wanted(const ServiceView *view) {
     return (struct compose_service){s->name, s->role, !s->job, s->count, .spec = version->stored};
 }
 
+bool service_can_pull(const ServiceView *before, const char *image) {
+    const char *old = before ? service_wanted(before).spec->image : NULL;
+    if (!image || !old || strcmp(image, old) != 0 || !image_name_moves(image)) return false;
+    if (!before->pins_images)
+        fprintf(stderr,
+                "conclave: note: %s: below feature level 2 a tag is not looked up anew; name another tag or a digest, "
+                "or see conclave upgrade check\n",
+                before->services[0]->name);
+    return before->pins_images;
+}
+
 const char *service_json(struct service_client *c, const struct compose_service *service) {
     struct json_writer w;
     struct buf json;
@@ -225,6 +237,8 @@ static int change_send(struct service_client *c, const struct service_change *ch
     buf_init(&path, CLIENT_ANSWER_MAX);
     (void)buf_printf(&path, SERVICES_PATH "/%s%s?if_revision=%" PRIu64 "%s", change_name(change),
                      routes[change->kind][1], revision_of(change->before), change->dry_run ? "&dry_run=1" : "");
+    if ((change->pull || change->keep_build) && change->before && change->before->pins_images)
+        (void)buf_printf(&path, "&pull=%d", change->pull);
     if (change->source) {
         (void)buf_append_str(&path, "&source=");
         url_component(change->source, &path);
@@ -265,7 +279,7 @@ static bool change_shows(struct service_client *c, const struct service_change *
     CHECK(version && (before || change->put));
     *ret_version = version->version;
     if (change->put)
-        return version_has(c, version, change->put->spec) && !s->stopped &&
+        return version_has(c, version, change->put->spec) && !s->stopped && (added || !change->pull) &&
                (!change->put->has_count || change->put->count == s->count);
     switch (change->kind) {
     case CHANGE_SCALE:

@@ -62,6 +62,9 @@ bool service_copy_ended(const CopyRow *copy);
 const VersionRow *service_version(const ServiceView *view, uint64_t version);
 /* Returns what is wanted of the service now. It borrows from the view. */
 struct compose_service service_wanted(const ServiceView *view);
+/* Tells whether a change of the service can look this image up anew. It prints a note if only the cluster's feature
+ * level prevents that. `before` and `image` may be NULL. */
+bool service_can_pull(const ServiceView *before, const char *image);
 /* Returns the service as JSON in the client's arena. */
 const char *service_json(struct service_client *c, const struct compose_service *service);
 
@@ -74,6 +77,8 @@ struct service_change {
     const char *source;                /* names the file that `put` comes from, or NULL */
     bool dry_run;                      /* the masters only check `put` */
     bool checked;                      /* they have, so their notes were printed */
+    bool pull;                         /* CHANGE_PUT looks the image's tag up anew */
+    bool keep_build;                   /* CHANGE_RESTART does not */
     uint64_t number;                   /* the count of CHANGE_SCALE; the version of CHANGE_ROLLBACK, or 0 */
 };
 /* Returns the version that is wanted after the change. ERR_EXISTS: it was refused, or somebody else came first. */

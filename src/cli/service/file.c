@@ -20,7 +20,8 @@ struct project {
     struct service_client client;
     struct waiting waiting;
     const char *path, *source;
-    bool take_over;
+    bool take_over, pull;
+    bool pulls[COMPOSE_FILE_SERVICES];
     struct compose_file file, whole;        /* the services that are meant, and all of them */
     struct env_line defaults[DEFAULTS_MAX]; /* from the file .env */
     size_t default_count;
@@ -117,6 +118,9 @@ static int service_plan(struct project *p, size_t i, bool plan_only) {
     const ServiceRow *old = p->before[i] ? p->before[i]->services[0] : NULL;
     buf_init(&changes, COMPOSE_FILE_MAX);
     bool differs = service_compare(c, service, p->before[i], &changes);
+    p->pulls[i] = p->pull && service_can_pull(p->before[i], service->spec->image);
+    if (p->pulls[i]) (void)buf_printf(&changes, PULL_LINE, service->spec->image);
+    differs |= p->pulls[i];
     const char *action = !old ? "create" : differs ? "update" : old->stopped ? "start" : "unchanged";
     if (old && old->job != (service->spec->schedule != NULL))
         rc = err_set(&c->err, ERR_EXISTS, "it exists as a %s, and that cannot change; conclave down removes it",
@@ -171,8 +175,8 @@ static int project_up(struct project *p, char **names, int count, bool plan_only
         if (service_plan(p, i, plan_only)) rc = err_wrap(&c->err, "nothing was changed");
     if (rc || plan_only) return rc;
     for (size_t i = 0; i < p->file.count; i++) {
-        const struct service_change change = {CHANGE_PUT, p->before[i], .put = &p->file.services[i],
-                                              .source = p->source, .checked = true};
+        const struct service_change change = {CHANGE_PUT,          p->before[i],    .put = &p->file.services[i],
+                                              .source = p->source, .checked = true, .pull = p->pulls[i]};
         p->awaited[i].name = change.put->name;
         if (service_send(c, &change, &p->awaited[i].version))
             return err_wrap(&c->err, "stopped at %s, after %zu of %zu services", change.put->name, i, p->file.count);
@@ -188,6 +192,7 @@ int up_main(int argc, char **argv) {
         WAITING_FLAGS(p.waiting),
         SHOW_VALUES_FLAG(p.client),
         {"take-over", FLAG_BOOL, &p.take_over, 0, 0, false, "", "also change services of another file"},
+        {"pull", FLAG_BOOL, &p.pull, 0, 0, false, "", "look the tags of the images up anew, and update to new builds"},
         {"plan", FLAG_BOOL, &plan_only, 0, 0, false, "", "only show what would change"},
         {"dry-run", FLAG_ABSENT, .help = "the flag is called --plan"},
         {"file,f", FLAG_ABSENT, .help = "the file needs no flag: conclave up FILE"},

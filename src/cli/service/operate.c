@@ -25,6 +25,8 @@ static void rollback_tell(const struct service_client *c, const ServiceView *bef
     (void)compose_diff(&(struct compose_service){.spec = service_wanted(before).spec},
                        &(struct compose_service){.spec = to->stored}, c->show_values, &changes);
     service_say_lines(c, &changes);
+    const char *digest = before->services[0]->digest;
+    if (to->digest && (!digest || strcmp(digest, to->digest) != 0)) service_say(c, "  digest: %s", to->digest);
     if (!before->services[0]->job)
         service_say(c, "  the count stays %u, because it is no part of a version; conclave scale changes it",
                     before->services[0]->count);
@@ -47,12 +49,22 @@ static void balanced_drop(const struct service_client *c, struct service_names *
 
 static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **argv) {
     struct service_client c = {0};
-    struct service_change change = {.kind = kind};
+    struct service_change change = {.kind = kind, .keep_build = if_unbalanced};
     struct waiting waiting = {0};
     const struct flag to = {"to", FLAG_U64, &change.number, 1, 0, false, "VERSION", "as conclave history lists it"};
+    const struct flag keep = {"no-pull",
+                              FLAG_BOOL,
+                              &change.keep_build,
+                              0,
+                              0,
+                              false,
+                              "",
+                              "keep the build of the image, and do not look its tag up"};
     const struct flag table[] = {OPTION_FLAGS(c.o),
                                  WAITING_FLAGS(waiting),
-                                 kind == CHANGE_ROLLBACK ? to : (struct flag){0},
+                                 kind == CHANGE_ROLLBACK                    ? to
+                                 : kind == CHANGE_RESTART && !if_unbalanced ? keep
+                                                                            : (struct flag){0},
                                  SHOW_VALUES_FLAG(c),
                                  {0}};
     ServiceView *before[COMPOSE_FILE_SERVICES] = {0};
@@ -72,6 +84,8 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
     for (size_t i = 0; i < names.count && rc == 0; i++) {
         awaited[i] = (struct awaited){.name = names.items[i]};
         change.before = before[i];
+        if (kind == CHANGE_RESTART && !change.keep_build)
+            (void)service_can_pull(before[i], service_wanted(before[i]).spec->image);
         rc = service_send(&c, &change, &awaited[i].version);
         if (rc == 0 && kind == CHANGE_ROLLBACK) rollback_tell(&c, before[i], awaited[i].version);
         if (rc == 0 && kind == CHANGE_STOP && awaited[i].version != before[i]->services[0]->version)

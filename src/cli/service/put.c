@@ -21,9 +21,11 @@ bool service_compare(const struct service_client *c, struct compose_service *ser
     return compose_diff(&old, service, c->show_values, ret) > 0;
 }
 
-static int put_and_wait(struct service_put *p, const struct compose_service *service, const ServiceView *before) {
+static int put_and_wait(struct service_put *p, const struct compose_service *service, const ServiceView *before,
+                        bool pull) {
     struct awaited awaited = {.name = service->name};
-    int rc = service_send(&p->client, &(struct service_change){CHANGE_PUT, before, .put = service}, &awaited.version);
+    int rc = service_send(&p->client, &(struct service_change){CHANGE_PUT, before, .put = service, .pull = pull},
+                          &awaited.version);
     if (rc) return rc;
     if (p->name || p->client.o.output != OUTPUT_TABLE) return service_wait(&p->client, &p->waiting, &awaited, 1);
     printf("%s\n", service->name); /* alone on stdout, for scripts */
@@ -68,7 +70,7 @@ int service_make(struct service_put *p, bool job) {
     if (rc) return usage_error(&c->err);
     rc = service_look(c, service.name, &c->arena, &before);
     if (rc == 0) rc = taken_check(c, &service, before);
-    return rc ? rc : put_and_wait(p, &service, before);
+    return rc ? rc : put_and_wait(p, &service, before, false);
 }
 
 /* ---- job run ---- */
@@ -139,10 +141,13 @@ static int update(struct service_put *p) {
     service.name = p->name;
     if (service_flags_apply(&p->flags, &service, &c->arena, &c->err)) return usage_error(&c->err);
     buf_init(&changes, COMPOSE_FILE_MAX);
-    service_say(c, "%s: %s", p->name, service_compare(c, &service, before, &changes) ? "update" : "unchanged");
+    bool pull = service_flags_last(&p->flags, "image") && service_can_pull(before, service.spec->image);
+    bool differs = service_compare(c, &service, before, &changes);
+    if (pull) (void)buf_printf(&changes, PULL_LINE, service.spec->image);
+    service_say(c, "%s: %s", p->name, differs || pull ? "update" : "unchanged");
     service_say_lines(c, &changes);
     buf_done(&changes);
-    return put_and_wait(p, &service, before);
+    return put_and_wait(p, &service, before, pull);
 }
 
 int update_main(int argc, char **argv) {

@@ -6,6 +6,8 @@
 #include "cli/service/flags.h"
 #include "cli/service/wait.h"
 
+#define PULL_LINE "image: %s is looked up anew\n" /* among the changes of an update */
+
 struct service_put {
     struct service_client client;
     struct service_flags flags;

@@ -12,10 +12,13 @@
 #include "cli/service/memory_use.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
+#include "wire/container_values.h"
 #include "wire/resources_need.h"
 
 #define WAITING_SHOWN 5
 #define PROBE_MS      300
+#define DIGEST_SHOWN  12 /* digits, as Docker shows them */
+#define COLUMNS_MAX   16
 
 const char *service_time_text(uint64_t wall_ms, char ret[32]) {
     char *fraction = strrchr(wall_text(wall_ms, ret), '.');
@@ -61,14 +64,45 @@ static void reasons_print(const struct service_client *c, const ServiceView *vie
     }
 }
 
+static const char *digest_text(const char *digest, char ret[CELL_BYTES]) {
+    return digest ? cell_printf(ret, "%.*s", (int)strlen(IMAGE_DIGEST_PREFIX) + DIGEST_SHOWN, digest) : NULL;
+}
+
+static const char *service_digest_cell(const void *row, char ret[CELL_BYTES]) {
+    return digest_text(((const ServiceRow *)row)->digest, ret);
+}
+
+static const char *copy_digest_cell(const void *row, char ret[CELL_BYTES]) {
+    return digest_text(((const CopyRow *)row)->digest, ret);
+}
+
+/* Prints a list whose column DIGEST is left out unless the view has a digest. */
+static void view_list_print(const ServiceView *view, enum output output, const struct column *columns, const void *rows,
+                            size_t count) {
+    struct column shown[COLUMNS_MAX + 1] = {0}, *next = shown;
+    bool digests = false;
+    for (size_t i = 0; i < view->n_services; i++)
+        digests |= view->services[i]->digest != NULL;
+    for (size_t i = 0; i < view->n_copies; i++)
+        digests |= view->copies[i]->digest != NULL;
+    for (; columns->title; columns++)
+        if (digests || strcmp(columns->title, "DIGEST") != 0) *next++ = *columns;
+    list_print(output, shown, rows, count, NULL);
+}
+
 static const char *up_cell(const void *row, char ret[CELL_BYTES]) {
     const ServiceRow *s = row;
     return s->job ? "job" : cell_printf(ret, "%u/%u", s->ready, s->count);
 }
 
 static const struct column service_columns[] = {
-    {"NAME", .field = "name"},       {"UP", .cell = up_cell},         {"STATUS", .field = "status"},
-    {"VERSION", .field = "version"}, {"COMMAND", .field = "command"}, {0},
+    {"NAME", .field = "name"},
+    {"UP", .cell = up_cell},
+    {"STATUS", .field = "status"},
+    {"VERSION", .field = "version"},
+    {"DIGEST", .cell = service_digest_cell},
+    {"COMMAND", .field = "command"},
+    {0},
 };
 
 static const char *zone_cell(const void *row, char ret[CELL_BYTES]) {
@@ -84,12 +118,13 @@ static const struct column job_columns[] = {
     {"NEXT", .field = "next_due_wall_ms", .format = service_time_text},
     {"CRON", .field = "cron"},
     {"ZONE", .cell = zone_cell},
+    {"DIGEST", .cell = service_digest_cell},
     {"COMMAND", .field = "command"},
     {0},
 };
 
 static void services_print(const ServiceView *view, bool jobs, enum output output) {
-    list_print(output, jobs ? job_columns : service_columns, view->services, view->n_services, NULL);
+    view_list_print(view, output, jobs ? job_columns : service_columns, view->services, view->n_services);
 }
 
 /* The task in the row of a copy that waits is an earlier one, so nothing of it is shown. */
@@ -165,9 +200,11 @@ static const char *copy_note_cell(const void *row, char ret[CELL_BYTES]) {
 }
 
 static const struct column copy_columns[] = {
-    {"COPY", .cell = copy_cell},         {"STATUS", .cell = status_cell},   {"VERSION", .field = "version"},
-    {"AGE", .cell = age_cell},           {"ADDRESS", .cell = address_cell}, {"MACHINE", .cell = machine_cell},
-    {"MEMORY", .cell = memory_use_cell}, {"NOTE", .cell = copy_note_cell},  {0},
+    {"COPY", .cell = copy_cell},          {"STATUS", .cell = status_cell},
+    {"VERSION", .field = "version"},      {"AGE", .cell = age_cell},
+    {"ADDRESS", .cell = address_cell},    {"MACHINE", .cell = machine_cell},
+    {"MEMORY", .cell = memory_use_cell},  {"NOTE", .cell = copy_note_cell},
+    {"DIGEST", .cell = copy_digest_cell}, {0},
 };
 
 /* The column of memory is left out if no agent was asked, or none has answered. */
@@ -188,7 +225,7 @@ void service_copies_print(const ServiceView *view) {
     CHECK(shown);
     for (size_t i = 0; i < view->n_copies; i++)
         if (!copy_waits(view->copies[i]) || waiting++ < WAITING_SHOWN) shown[n++] = view->copies[i];
-    list_print(OUTPUT_TABLE, columns, shown, n, NULL);
+    view_list_print(view, OUTPUT_TABLE, columns, shown, n);
     free(shown);
     if (waiting > WAITING_SHOWN) printf("%zu more copies wait for a machine\n", waiting - WAITING_SHOWN);
 }
@@ -214,10 +251,15 @@ static const char *run_note_cell(const void *row, char ret[CELL_BYTES]) {
 }
 
 static const struct column run_columns[] = {
-    {"RUN", .field = "run.label"},   {"RESULT", .cell = result_cell},
-    {"TOOK", .cell = took_cell},     {"MACHINE", .field = "host"},
-    {"NOTE", .cell = run_note_cell}, {"DUE", .field = "run.due_wall_ms", .format = service_time_text},
-    {"TASK", .field = "task"},       {0},
+    {"RUN", .field = "run.label"},
+    {"RESULT", .cell = result_cell},
+    {"TOOK", .cell = took_cell},
+    {"MACHINE", .field = "host"},
+    {"NOTE", .cell = run_note_cell},
+    {"DUE", .field = "run.due_wall_ms", .format = service_time_text},
+    {"TASK", .field = "task"},
+    {"DIGEST", .cell = copy_digest_cell},
+    {0},
 };
 
 /* Makes the row that stands for the runs that were missed before this one. */
@@ -243,7 +285,7 @@ static void runs_print(struct service_client *c, const ServiceView *view) {
         rows[n++] = view->copies[i];
         if (table && view->copies[i]->run->missed) rows[n++] = missed_row(view->copies[i]->run, &c->arena);
     }
-    list_print(c->o.output, run_columns, rows, n, NULL);
+    view_list_print(view, c->o.output, run_columns, rows, n);
     const ServiceRow *job = view->services[0];
     char from[32], until[32];
     if (table && job->unknown_from_wall_ms)
@@ -327,9 +369,12 @@ static void version_print(const struct service_client *c, const ServiceView *vie
                 v->failure ? "  failed: " : "", v->failure ? v->failure : "");
     buf_init(&changes, COMPOSE_FILE_MAX);
     const struct compose_service before = {.spec = base ? base->stored : NULL}, after = {.spec = v->stored};
-    if (!compose_diff(base ? &before : NULL, &after, c->show_values, &changes) && base)
-        service_say(c, "  the same as version %" PRIu64, base->version);
+    bool rebuilt = base && v->digest && (!base->digest || strcmp(base->digest, v->digest) != 0);
+    if (!compose_diff(base ? &before : NULL, &after, c->show_values, &changes) && base && !rebuilt)
+        service_say(c, "  the same as version %" PRIu64 "%s", base->version,
+                    v->same_build ? "; its image had no new build, so no copy was replaced" : "");
     service_say_lines(c, &changes);
+    if (v->digest) service_say(c, "  digest: %s", v->digest);
     buf_done(&changes);
 }
 
@@ -340,7 +385,8 @@ static int history_show(struct service_client *c, ServiceView *view) {
     }
     for (size_t i = 0; i < view->n_versions; i++)
         version_print(c, view, i);
-    if (!view->versions[0]->wanted)
+    if (!view->versions[0]->wanted &&
+        !(view->versions[0]->same_build && view->versions[0]->from == view->services[0]->version))
         service_say(c, "It was rolled back to version %" PRIu64 "; conclave events %s tells when.",
                     view->services[0]->version, view->services[0]->name);
     if (view->services[0]->job) (void)putchar('\n');

@@ -31,6 +31,7 @@ struct watch {
     uint32_t checksum;
     uint64_t probed_ms; /* when a copy was last asked for its health */
     bool update_failed, health_told;
+    bool stays; /* the update has turned out to be needless, and its new copy leaves */
     char said[400];
 };
 
@@ -155,7 +156,7 @@ static enum outcome update_judge(struct watch *w, const ServiceView *view) {
     (void)snprintf(text, sizeof text, "%s version %" PRIu64 ": %u of %u copies done%s%s",
                    strcmp(s->phase, "updating") ? "rolling back to" : "updating to", s->version, s->deployment->done,
                    s->count, *step_text(view) ? "; " : "", step_text(view));
-    progress_say(w, text);
+    if (!w->stays) progress_say(w, text);
     if (!w->how->ms) w->since_ms = clock_mono_ms(); /* each step of an update has a deadline at the masters */
     return time_over(w, 0) ? give_up(w, "the update goes on; conclave ps %s shows it", s->name) : GOES_ON;
 }
@@ -241,6 +242,12 @@ static enum outcome judge(struct watch *w, const ServiceView *view) {
     if (!view || view->services[0]->stopped) return give_up(w, "it is stopped or removed");
     const ServiceRow *s = view->services[0];
     if (s->job) return job_judge(w, view);
+    const VersionRow *ours = service_version(view, w->awaited.version);
+    if (ours && ours->same_build && !ours->wanted && ours->from) {
+        service_say(w->c, "%s: unchanged, because its image has no new build", s->name);
+        w->awaited.version = ours->from;
+        w->stays = true;
+    }
     return s->deployment || s->version != w->awaited.version ? update_judge(w, view) : start_judge(w, view);
 }
 

@@ -8,6 +8,7 @@
 #include "scheduler/agents/private.h"
 #include "scheduler/node/authenticate.h"
 #include "scheduler/agents/volume_orders.h"
+#include "scheduler/state/builds.h"
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/services.h"
 #include "wire/executor_info.h"
@@ -82,19 +83,35 @@ void agents_send_leader(struct agents *a, struct agent_link *l) {
     (void)agents_send(a, l->link, LINK_CONTROL, FRAME(LEADER), &leader.base);
 }
 
-/* Tells whether the task's owner may mount every path of a host. */
-static bool has_host_right(const struct leader *lead, const struct framework *f, const struct task *task) {
-    const struct slot *slot = state_slot_of_task(lead->state, task->number);
-    const struct principal *owner = state_principal(lead->state, f->principal);
-    struct caller caller;
-    if (!access_checked(lead) || strchr(f->principal, ':')) return true; /* local:USER, of the admin socket */
-    if (slot) { /* The right was checked when that version was put. */
-        const struct version *v =
-            state_version(lead->state, task->number == slot->task ? slot->version : slot->old_version);
-        return v && (task->number == slot->task || task->number == slot->old_task) && v->parsed->host;
+_Static_assert(CAPABILITY_PINS_IMAGES == CONCLAVE__LINK__CAPABILITY__PINS_IMAGES &&
+                   CAPABILITY_ANY_STOP_SIGNAL == CONCLAVE__LINK__CAPABILITY__ANY_STOP_SIGNAL,
+               "the state has the numbers of the link");
+
+/* Returns the version of a task that is a copy now, or NULL. */
+static const struct version *version_of(const struct state *state, const struct task *task) {
+    const struct slot *slot = state_slot_of_task(state, task->number);
+    if (!slot || (task->number != slot->task && task->number != slot->old_task)) return NULL;
+    return state_version(state, task->number == slot->task ? slot->version : slot->old_version);
+}
+
+/* Says whether the task's owner may mount every path of a host, and whether it may run as root. */
+static void rights_tell(const struct leader *lead, const struct framework *f, const struct task *task,
+                        Conclave__Link__Launch *to) {
+    if (!access_checked(lead) || strchr(f->principal, ':')) { /* local:USER, of the admin socket */
+        to->host_right = to->root_right = true;
+    } else if (task->in_slot) { /* The rights were checked when that version was made. */
+        const struct version *v = version_of(lead->state, task);
+        to->host_right = v && v->parsed->host;
+        to->root_right = v && v->root_right;
+    } else {
+        const struct principal *owner = state_principal(lead->state, f->principal);
+        struct caller caller;
+        caller_init(&caller, f->principal, owner ? owner->rights : "");
+        to->host_right = caller_may(&caller, RIGHT_HOST);
+        to->root_right = caller_runs(&caller, to->role, "root");
     }
-    caller_init(&caller, f->principal, owner ? owner->rights : "");
-    return caller_may(&caller, RIGHT_HOST);
+    to->has_host_right = to->host_right;
+    to->has_root_right = to->root_right;
 }
 
 /* Nobody waits for the clients of a job's run. */
@@ -143,7 +160,9 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.framework_name = f->name;
     launch.has_framework_info = f->info.len > 0 && (f->info.len <= FRAMEWORK_INFO_SENT_MAX || task->is_executor);
     launch.framework_info = (ProtobufCBinaryData){.len = f->info.len, .data = f->info.data};
-    launch.has_host_right = launch.host_right = has_host_right(a->lead, f, task);
+    rights_tell(a->lead, f, task, &launch);
+    const struct version *version = version_of(a->lead->state, task);
+    if (version && version->pins) launch.image_digest = version->digest; /* "": this copy is to look it up */
     launch.has_drain_ms = task->in_slot;
     launch.drain_ms = task->in_slot ? drain_ms_of(a->lead->state, task) : 0;
     (void)agents_send(a, l->link, LINK_BULK, FRAME(LAUNCH), &launch.base);

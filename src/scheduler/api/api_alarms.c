@@ -100,7 +100,8 @@ static void note_add(struct arena *arena, Conclave__Admin__Status *status, const
 
 /* What each feature level brings, for an operator whose cluster is below it. */
 static const char *level_gain(uint32_t level) {
-    return level == 2 ? "keep named volumes: a copy stays with its data, and has no second writer"
+    return level == 2 ? "keep named volumes: a copy stays with its data, and has no second writer; "
+                        "run one build of an image in all copies, and look its tag up at a restart"
                       : "bring what this version adds";
 }
 

@@ -8,6 +8,7 @@
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/run_rights.h"
 #include "scheduler/api/volume_advice.h"
+#include "scheduler/state/builds.h"
 #include "scheduler/state/services.h"
 #include "services/compose.h"
 #include "services/spec_defaults.h"
@@ -20,7 +21,7 @@ struct change {
     const struct leader *lead;
     struct http_exchange *x;
     char name[SERVICE_NAME_MAX + 1];
-    uint64_t if_revision, dry_run;
+    uint64_t if_revision, dry_run, pull;
     bool conditional; /* it has if_revision */
     bool runs;        /* it may start a run of a job */
     struct volume_notes notes;
@@ -78,6 +79,20 @@ static int rights_check(const struct call *call, const char *name, const struct 
     return run_rights_spec(call->caller, put->role, put->spec, err);
 }
 
+/* Tells a new version that its maker may run as root. That matters only beside an image and a user of the agents. */
+static void root_right_note(const struct call *call, const char *name, Conclave__Log__Command *command) {
+    const struct state *state = call->lead->state;
+    const struct service *known = state_service_by_name(state, name);
+    Conclave__Log__ServicePut *put = command->service_put;
+    Conclave__Log__ServiceRestart *restart = command->service_restart;
+    if (!state_pins_images(state) || (!put && !(restart && known))) return;
+    const Conclave__Services__Spec *spec = put ? put->spec : state_version(state, known->version)->parsed;
+    const char *role = known ? service_role(state, known) : put->role ? put->role : "*";
+    if (!spec->image || !spec->user || !caller_runs(call->caller, role, "root")) return;
+    if (put) put->has_root_right = put->root_right = true;
+    if (restart) restart->has_root_right = restart->root_right = true;
+}
+
 static void propose(const struct call *call, struct change *c, const struct command *command) {
     const Conclave__Log__ServicePut *put = command->message->service_put;
     struct err err;
@@ -86,6 +101,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
         call_reply_text(call, err_http_status(err.code), err.text);
         return;
     }
+    root_right_note(call, c->name, command->message);
     if (command->type == COMMAND_service_scale)
         volume_scale_notes(call->lead->state, command->message->service_scale, &c->notes);
     if (c->dry_run) {
@@ -124,7 +140,8 @@ static void put(const struct call *call, struct change *c) {
         c->runs = s.spec->schedule && !s.spec->schedule->cron;
         propose(call, c,
                 COMMAND(service_put, OF(c), .spec = s.spec, .source = *source ? source : NULL, .has_count = s.has_count,
-                        .count = s.count, .role = *role ? role : (char *)s.role));
+                        .count = s.count, .has_pull = c->pull != 0, .pull = c->pull != 0,
+                        .role = *role ? role : (char *)s.role));
     }
     arena_done(&arena);
 }
@@ -157,7 +174,7 @@ static void verb_serve(const struct call *call, struct change *c, const char *ve
     else if (!strcmp(verb, "scale"))
         propose(call, c, COMMAND(service_scale, OF(c), .count = body.count));
     else if (!strcmp(verb, "restart"))
-        propose(call, c, COMMAND(service_restart, OF(c)));
+        propose(call, c, COMMAND(service_restart, OF(c), .has_keep_build = !c->pull, .keep_build = !c->pull));
     else if (!strcmp(verb, "rollback"))
         propose(call, c, COMMAND(service_rollback, OF(c), .has_version = body.has_version, .version = body.version));
     else if (!strcmp(verb, "stop"))
@@ -172,21 +189,23 @@ static void verb_serve(const struct call *call, struct change *c, const char *ve
 static bool query_known(const char *at) {
     for (; at && *at; at += strcspn(at, "&"), at += *at == '&')
         if (*at != '&' && strncmp(at, "role=", 5) != 0 && strncmp(at, "source=", 7) != 0 &&
-            strncmp(at, "dry_run=", 8) != 0 && strncmp(at, "if_revision=", 12) != 0)
+            strncmp(at, "dry_run=", 8) != 0 && strncmp(at, "if_revision=", 12) != 0 && strncmp(at, "pull=", 5) != 0)
             return false;
     return true;
 }
 
 void service_change_serve(struct call *call, const char *name, const char *verb) {
     const char *method = call->request->method;
-    struct change c = {.lead = call->lead, .x = call->x};
+    struct change c = {.lead = call->lead, .x = call->x, .pull = !strcmp(verb, "restart")};
     (void)snprintf(c.name, sizeof c.name, "%s", name);
     c.conditional = http_query_get(call->request->query, "if_revision", (char[1]){0}, 1) != ERR_NOT_FOUND;
-    if (!call_query_u64(call, "if_revision", &c.if_revision) || !call_query_u64(call, "dry_run", &c.dry_run)) return;
+    if (!call_query_u64(call, "if_revision", &c.if_revision) || !call_query_u64(call, "dry_run", &c.dry_run) ||
+        !call_query_u64(call, "pull", &c.pull))
+        return;
     if (!query_known(call->request->query))
-        call_reply_text(
-            call, 400,
-            "The query has an unknown key: a change takes role=ROLE, source=FILE, dry_run=1 and if_revision=N");
+        call_reply_text(call, 400,
+                        "The query has an unknown key: a change takes role=ROLE, source=FILE, pull=0|1, dry_run=1 and "
+                        "if_revision=N");
     else if (!*verb && !strcmp(method, "PUT"))
         put(call, &c);
     else if (!strcmp(method, *verb ? "POST" : "DELETE"))

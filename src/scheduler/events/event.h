@@ -43,6 +43,7 @@
     X(service_update_done, false, "$k $s now has $d")                                                                  \
     X(service_update_paused, true, "The update of $s is paused$:")                                                     \
     X(service_rolled_back, true, "$k $s is being rolled back to $d")                                                   \
+    X(service_same_build, false, "$k $s stays at $d, because its image has no new build")                              \
     X(service_scaled, false, "$k $s was scaled $d")                                                                    \
     X(service_gave_up, true, "Copy $d of $s is not started again, as its restart policy says")                         \
     X(service_stopped, false, "$k $s was stopped")                                                                     \

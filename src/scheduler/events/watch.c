@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/state/builds.h"
 #include "scheduler/state/homes.h"
 #include "wire/canonical.h"
 
@@ -158,11 +159,15 @@ static void version_events(struct event_watch *w, const struct state *state, con
     bool moved = s->version != s->before.version, turned = s->phase != s->before.phase;
     if (moved && (c->service_rollback || c->service_stop || c->service_remove))
         tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 " by an operator", wanted->ordinal);
+    else if (moved && left && left->same_build && !c->service_put && !c->service_restart)
+        tell_service(w, s, EVENT_service_same_build, "version %" PRIu64, wanted->ordinal);
     else if (moved && left && !c->service_put && !c->service_restart)
         tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 ": %s", wanted->ordinal, left->failure);
     else if (moved)
         tell_service(w, s, EVENT_service_updated, "version %" PRIu64 "%s", wanted->ordinal,
-                     c->service_restart ? ", which only restarts its copies" : "");
+                     !c->service_restart            ? ""
+                     : version_lacks_digest(wanted) ? ", which restarts its copies with the newest build of its image"
+                                                    : ", which only restarts its copies");
     if (turned && s->phase == SERVICE_PAUSED) tell_service(w, s, EVENT_service_update_paused, "%s", wanted->failure);
     if (s->phase == SERVICE_STEADY && (moved || (turned && !s->stopped)))
         tell_service(w, s, EVENT_service_update_done, "version %" PRIu64, wanted->ordinal);

@@ -2,6 +2,7 @@
 #include "scheduler/planner/copy_launch.h"
 
 #include "base/check.h"
+#include "scheduler/state/builds.h"
 #include "services/spec_task.h"
 #include "wire/task_view.h"
 
@@ -50,6 +51,8 @@ static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const str
                                        .agent_id = agent->id,
                                        .taken = taken,
                                        .allocation_role = service_role(state, service),
+                                       .digest = *version->digest ? version->digest : NULL,
+                                       .pull = version_lacks_digest(version),
                                        .copy = &copy};
     Mesos__V1__TaskInfo *task = spec_task(&recipe, arena);
     launch->name = task->name;

@@ -6,8 +6,11 @@
 
 #include "base/check.h"
 #include "mesos/v1/mesos.pb-c.h"
+#include "scheduler/state/builds.h"
 #include "scheduler/state/drain.h"
+#include "wire/container_values.h"
 #include "wire/protobuf.h"
+#include "wire/task_labels.h"
 
 #define INFO_ARENA_BYTES (4u << 20)
 
@@ -61,11 +64,23 @@ static const char *free_short(const struct state *state, const struct version *v
     return missing;
 }
 
+/* Returns what the version needs and the agent cannot do, or NULL. Any agent can pull a digest from a registry. */
+static const char *ability_missing(const struct version *version, const struct agent *agent) {
+    const char *signal = version->parsed->stop_signal;
+    if (*version->digest && image_disk_path(version->parsed->image) && !agent_pins_images(agent))
+        return "check the digest of an image on its disk";
+    return signal && !(agent->capabilities & CAPABILITY_ANY_STOP_SIGNAL) && !label_signal_released(signal)
+               ? "send this stop_signal"
+               : NULL;
+}
+
 struct placement placement_beside(const struct state *state, const struct version *version, const struct agent *agent,
                                   int more) {
     uint32_t most = version->parsed->max_per_machine;
     const struct obstacle obstacle = volumes_obstacle(state, version, agent);
-    if (obstacle.kind == OBSTACLE_UNREPORTED) return (struct placement){MISFIT_TOO_OLD, NULL};
+    const char *missing = ability_missing(version, agent);
+    if (missing) return (struct placement){MISFIT_TOO_OLD, missing};
+    if (obstacle.kind == OBSTACLE_UNREPORTED) return (struct placement){MISFIT_TOO_OLD, "keep volumes"};
     if (obstacle.kind == OBSTACLE_EPHEMERAL) return (struct placement){MISFIT_EPHEMERAL, NULL};
     if (obstacle.kind != OBSTACLE_NONE)
         return (struct placement){MISFIT_VOLUME,
@@ -151,7 +166,7 @@ struct placement placement_of_volume(const struct state *state, const struct vol
     *ret_service = NULL;
     if (agent->status != AGENT_ACTIVE) return (struct placement){MISFIT_UNREACHABLE, NULL};
     if (agent_drains(agent)) return (struct placement){MISFIT_DRAINED, NULL};
-    if (!agent_keeps_volumes(agent)) return (struct placement){MISFIT_TOO_OLD, NULL};
+    if (!agent_keeps_volumes(agent)) return (struct placement){MISFIT_TOO_OLD, "keep volumes"};
     if (agent->ephemeral) return (struct placement){MISFIT_EPHEMERAL, NULL};
     for (uint32_t i = 0, count = volume_companions(state, volume, movers); i < count && why.misfit == MISFIT_NONE; i++)
         why = state_volume_at(state, movers[i]->role, movers[i]->name, agent->uuid) ||

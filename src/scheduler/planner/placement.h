@@ -17,7 +17,7 @@ enum misfit {
     MISFIT_PER_MACHINE, /* it has as many copies as one machine may have */
     MISFIT_FULL,        /* other tasks use it; `what` is the resource */
     MISFIT_NOT_READY,   /* the agent has no link to the leader, or says that it can start nothing */
-    MISFIT_TOO_OLD,     /* it has not reported its volumes */
+    MISFIT_TOO_OLD,     /* its agent lacks a capability, or has not reported it yet */
     MISFIT_EPHEMERAL,   /* it must not become a volume's home */
     MISFIT_VOLUME,      /* volumes_obstacle says more; `what` is the volume */
     MISFIT_SHUT_DOWN,   /* how readers explain MISFIT_UNREACHABLE and MISFIT_NOT_READY, if that is the cause */

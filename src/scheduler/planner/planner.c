@@ -134,6 +134,11 @@ static void service_follow(struct planner *p, const struct service *s) {
     if (p->leads) service_mark(p, note_follow(p, s));
 }
 
+/* The slots that have waited for the version's digest can go on. */
+static void version_follow(struct planner *p, const struct version *version) {
+    if (*version->digest) walk_begin(p, note_follow(p, state_service(p->view.state, version->service)));
+}
+
 void planner_follow(struct planner *p) {
     size_t count;
     const struct touched_record *changed = state_changed(p->view.state, &count);
@@ -141,6 +146,7 @@ void planner_follow(struct planner *p) {
         if (t->kind == RECORD_TASK || t->kind == RECORD_SERVICE) suspects_follow(p, t);
         if (t->kind == RECORD_SLOT) slot_follow(p, t->record);
         if (t->kind == RECORD_SERVICE) service_follow(p, t->record);
+        if (t->kind == RECORD_VERSION && p->leads) version_follow(p, t->record);
         if (t->kind == RECORD_AGENT && p->leads) agent_follow(p, t->record);
         p->volumes_changed |= t->kind == RECORD_VOLUME || t->kind == RECORD_CLAIM;
     }

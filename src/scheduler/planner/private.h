@@ -43,6 +43,7 @@ struct service_note {
     uint64_t turn_at;
 
     struct bits launching; /* slots whose launch is under way */
+    uint64_t scouting;     /* the last of them whose copy is to look an image up */
     uint32_t commands;     /* others that are under way; it is not visited meanwhile */
     uint32_t claiming;     /* commands that give a slot its volumes; no other slot may choose one meanwhile */
     struct queue groups;   /* struct want.in_service: shared by slots */
@@ -94,6 +95,8 @@ bool planner_propose(struct planner *p, struct service_note *note, const struct 
 void service_visit(struct planner *p, struct service_note *note, const struct service *service);
 
 /* wants.c */
+/* Whether the slot's launch waits until another copy has found the digest of its version (builds.h). */
+bool want_awaits_digest(const struct planner *p, const struct service_note *note, const struct slot *slot);
 /* The slot waits for a machine: for `home`, or for any if that is NULL. Returns whether no machine takes it. */
 bool want_join(struct planner *p, struct service_note *note, const struct slot *slot, const struct agent *home);
 void want_leave(struct planner *p, struct service_note *note, uint64_t slot);

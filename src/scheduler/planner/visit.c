@@ -105,7 +105,7 @@ static enum step machine_await(struct visit *v, const struct slot *slot, const s
  * still writes, and only the planner holds it back. */
 static enum step launch_plan(struct visit *v, const struct slot *slot) {
     const struct planner_now *now = &v->planner->now;
-    if (now->agents_return) return STEP_none;
+    if (now->agents_return || want_awaits_digest(v->planner, v->note, slot)) return STEP_none;
     if (state_version(v->state, slot->version)->policy.mount_count == 0) return machine_await(v, slot, NULL);
     const struct home home = placement_home(v->state, slot);
     if (slot->old_task && slot_writes_alone(v->state, slot))

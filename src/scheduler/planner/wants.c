@@ -13,6 +13,7 @@
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/state/bounds.h"
+#include "scheduler/state/builds.h"
 #include "scheduler/state/service_steps.h"
 #include "wire/resources_use.h"
 
@@ -96,16 +97,25 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
         return RANK_NEVER;
     }
     uint64_t staying = service_copies_on(service, agent->number) + promised - (old && old->agent == agent->number);
-    return staying << 1 | failures_rank(w, slot, agent) | (has_foreign_volume(w, service, agent) ? RANK_FOREIGN : 0);
+    bool blind = version_lacks_digest(w->version) && !agent_pins_images(agent); /* it could not tell what it runs */
+    return staying << 1 | (blind ? RANK_AVOIDED : 0) | failures_rank(w, slot, agent) |
+           (has_foreign_volume(w, service, agent) ? RANK_FOREIGN : 0);
 }
 
 /* ---- the launch ---- */
+
+bool want_awaits_digest(const struct planner *p, const struct service_note *note, const struct slot *slot) {
+    const struct version *version = state_version(p->view.state, slot->version);
+    return version_lacks_digest(version) &&
+           (bits_has(&note->launching, note->scouting) || version_awaits_scout(p->view.state, version));
+}
 
 /* The slot was last looked at some commands ago. */
 static bool is_still_due(const struct want *w, const struct slot *slot, const struct agent *agent, bool *ret_claims) {
     const struct planner *p = w->planner;
     if (p->now.mono_ms < w->note->retry_ms || slot_step(p->view.state, slot, p->now.cluster_ms) != STEP_launch)
         return false;
+    if (want_awaits_digest(p, w->note, slot)) return false;
     if (w->version->policy.mount_count == 0) return true;
     const struct home home = placement_home(p->view.state, slot);
     *ret_claims = home.kind == HOME_AT && !home.claimed;
@@ -126,6 +136,7 @@ static void launch_propose(struct want *w, const struct slot *slot, const struct
                                                                 growth_of_launch(accept_next(accept, &walk)));
     const struct planner_ticket ticket = {
         .slot = slot->number, .offer = pool_next_offer(p->view.pool), .claims = claims};
+    if (version_lacks_digest(w->version)) w->note->scouting = agent_pins_images(agent) ? slot->number : 0;
     if (planner_propose(p, w->note, has_room ? COMMAND_OF(accept, accept) : NULL, ticket))
         CHECK(pool_reserve(w->demand, slot->service, agent->number, taken)->number == ticket.offer);
     arena_done(&arena);

@@ -103,7 +103,9 @@ static void copy_write(struct json_writer *w, const struct view *view, const str
     json_begin_object(w);
     member_string(w, "service", service->name);
     member_u64(w, "slot", slot->index);
-    member_u64(w, "version", state_version(state, old ? slot->old_version : slot->version)->ordinal);
+    const struct version *version = state_version(state, old ? slot->old_version : slot->version);
+    member_u64(w, "version", version->ordinal);
+    if (*version->digest) member_string(w, "digest", version->digest);
     member_string(w, "status", copy_status(state, slot, task, old));
     member_bool(w, "ready", task && slot_endpoint(state, slot) == task);
     member_u64(w, "failures", old ? 0 : slot->failures);

@@ -8,6 +8,7 @@
 #include "scheduler/reader/spread.h"
 #include "scheduler/reader/volume_reasons.h"
 #include "scheduler/state/bounds.h"
+#include "scheduler/state/builds.h"
 #include "scheduler/state/service_steps.h"
 #include "scheduler/state/slot_phase.h"
 
@@ -333,6 +334,10 @@ static const char *service_status(const struct exam *e) {
     if (s->phase != SERVICE_STEADY) {
         SAY(e, "The %s to version %" PRIu64 " is under way: %" PRIu32 " of %" PRIu32 " done",
             s->phase == SERVICE_ROLLING_BACK ? "rollback" : "update", e->wanted->ordinal, e->d->updated, s->count);
+    } else if (version_awaits_scout(e->view->state, e->wanted)) {
+        SAY(e, "Its first copy gets the image");
+        say_witness(e, state_task(e->view->state, e->wanted->scout), false);
+        if (s->count > 1) SAY(e, "; the others wait for its digest");
     } else if (e->halting.example) {
         say_who(e, e->halting.count, "is being stopped", "are being stopped");
         say_witness(e, halting_copy(e->view->state, e->halting.example), e->halting.count > 1);

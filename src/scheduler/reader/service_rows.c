@@ -12,6 +12,7 @@
 #include "scheduler/reader/machines.h"
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/volume_rows.h"
+#include "scheduler/state/builds.h"
 #include "services/compose.h"
 #include "wire/prometheus.h"
 
@@ -79,6 +80,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     member_bool(w, "stopped", s->stopped);
     member_bool(w, "job", s->job);
     command_write(w, wanted->parsed);
+    if (*wanted->digest) member_string(w, "digest", wanted->digest);
     if (*s->source) member_string(w, "source", s->source);
     member_string(w, "framework", state_framework(state, s->framework)->id);
     member_u64(w, "created_wall_ms", s->created_wall_ms);
@@ -160,6 +162,8 @@ static void version_write(struct json_writer *w, const struct view *view, const 
     member_u64(w, "copies", (uint64_t)v->slots + v->old_slots);
     member_u64(w, "created_wall_ms", v->created_wall_ms);
     if (*v->failure) member_string(w, "failure", v->failure);
+    if (*v->digest) member_string(w, "digest", v->digest);
+    if (v->same_build) member_bool(w, "same_build", true);
     if (from) member_u64(w, "from", from->ordinal);
     if (failed) member_string(w, "failed_task", failed->id);
     if (spec.n_environment && !caller_owns_framework(view->caller, state_framework(state, s->framework))) {
@@ -181,6 +185,7 @@ void service_write(struct json_writer *w, const struct question *q, const struct
     for (const struct version *v = NULL; s && view_goes_on(view, w) && (v = service_version_before(s, v));)
         version_write(w, view, s, v);
     json_end_array(w);
+    if (state_pins_images(view->state)) member_bool(w, "pins_images", true);
     listing_done(&l);
 }
 

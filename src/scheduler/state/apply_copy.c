@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "scheduler/state/apply_services.h"
+#include "scheduler/state/builds.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/shutdown.h"
 
@@ -98,12 +99,23 @@ static void unreachable_follow(struct apply *a, struct task *task) {
     apply_unreachable(a, task);
 }
 
+static void build_follow(struct apply *a, const struct slot *slot, struct task *task) {
+    enum build_verdict verdict = build_report_take(a, slot, task);
+    if (verdict == BUILD_WRONG && !task->kill_wanted && !task_state_terminal(task->latest_state))
+        (void)apply_kill(a, task, STATE_GRACE_DEFAULT);
+    if (verdict != BUILD_NEEDLESS) return;
+    struct service *service = service_revise(a, slot->service);
+    service->version = service->previous;
+    service_phase_set(a, service, SERVICE_ROLLING_BACK);
+}
+
 static void copy_follow(struct apply *a, struct task *task) {
     const struct slot *found = state_slot_of_task(a->state, task->number);
     bool killed = task->kill_wanted || (task->state == TASK_KILLED && task->mesos_reason != MESOS_REASON_NONE);
     if (task->unacked) apply_acknowledge(a, task);
     if (task->number != found->task && task->number != found->old_task) return;
     if (task->number == found->task && task->state == TASK_RUNNING) slot_volumes_made(a, found, task);
+    build_follow(a, found, task);
     unreachable_follow(a, task);
     struct slot *slot = slot_change(a->state, found->number);
     uint64_t window_ms = state_version(a->state, slot->version)->policy.restart.window_ms;
@@ -165,4 +177,7 @@ void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struc
     slot->not_before_ms = 0;
     slot_changed(a->state, slot);
     slot_bind(a, slot, task);
+    const struct version *version = state_version(a->state, slot->version);
+    if (version_lacks_digest(version) && !version_awaits_scout(a->state, version))
+        version_change(a->state, slot->version)->scout = task->number;
 }

@@ -7,6 +7,9 @@
 #include "base/check.h"
 #include "scheduler/state/apply_services.h"
 #include "scheduler/state/bounds.h"
+#include "scheduler/state/builds.h"
+#include "wire/container_values.h"
+#include "wire/task_labels.h"
 
 #define EXPECTED(c) ((c)->has_if_revision ? &(c)->if_revision : NULL)
 
@@ -33,10 +36,6 @@ static const struct service *service_named(struct apply *a, const char *name, co
 
 /* ---- versions ---- */
 
-static bool spec_equal(struct bytes a, struct bytes b) {
-    return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
-}
-
 static bool text_equal(const char *a, const char *b) {
     return strcmp(a ? a : "", b ? b : "") == 0;
 }
@@ -45,7 +44,7 @@ static void versions_trim(struct state *state, const struct service *service, bo
     const struct version *next = service_version_after(service, NULL);
     for (const struct version *version; (version = next) && service->version_count > SERVICE_VERSIONS;) {
         next = service_version_after(service, version);
-        if (failed_only && !*version->failure) continue;
+        if (failed_only && !*version->failure && !version->same_build) continue;
         bool wanted = version->number == service->version || version->number == service->previous;
         if (!wanted && version->slots == 0 && version->old_slots == 0) version_drop(state, version->number);
     }
@@ -65,7 +64,13 @@ static void version_want(struct apply *a, struct service *service, const struct 
                       service->job || service->stopped || service->slot_count == 0 ? SERVICE_STEADY : phase);
 }
 
-static void version_add(struct apply *a, struct service *service, struct bytes spec) {
+static bool can_pin(const struct state *state, const Conclave__Services__Spec *spec) {
+    return state_pins_images(state) && spec->image && image_name_moves(spec->image);
+}
+
+/* Unless `pull` is set, it keeps the build of the wanted version if the image has the same name. */
+static struct version *version_add(struct apply *a, struct service *service, struct bytes spec, bool pull) {
+    const struct version *before = state_version(a->state, service->version);
     struct version *version = version_put(a->state, ++a->state->version_last);
     version->service = service->number;
     version->from = service->previous ? service->previous : service->version;
@@ -75,10 +80,14 @@ static void version_add(struct apply *a, struct service *service, struct bytes s
     version->created_wall_ms = a->wall_ms;
     bytes_set(&version->spec, spec.data, spec.len);
     CHECK(version_parse(version));
+    version->pins = can_pin(a->state, version->parsed);
+    if (version->pins && !pull && before && text_equal(before->parsed->image, version->parsed->image))
+        text_set(&version->digest, before->digest);
     version_join(a->state, version);
     version_want(a, service, version, SERVICE_UPDATING);
     versions_trim(a->state, service, true); /* failed versions go first, because a rollback needs the others */
     versions_trim(a->state, service, false);
+    return version;
 }
 
 static enum outcome_code room_check(struct apply *a, struct bytes spec) {
@@ -100,6 +109,8 @@ static enum outcome_code put_check(struct apply *a, const Conclave__Log__Service
     bool job = c->spec->schedule != NULL;
     if (service_name_check(c->name, &err) || spec_read(c->spec, &policy, &err)) return apply_refuse(a, "%s", err.text);
     policy_done(&policy);
+    if (c->spec->stop_signal && !label_signal_released(c->spec->stop_signal) && state_config(a->state)->level < 2)
+        return apply_refuse(a, "stop_signal: below feature level 2 it must be one of " LABEL_SIGNALS_RELEASED);
     if (c->source && strlen(c->source) > SERVICE_SOURCE_MAX)
         return apply_refuse(a, "The source of a service has at most %d bytes", SERVICE_SOURCE_MAX);
     if (c->has_count && c->count > 1 && count_check(a, job, c->count) != OUTCOME_OK) return OUTCOME_REFUSED;
@@ -140,7 +151,8 @@ enum outcome_code apply_service_put(struct apply *a, const Conclave__Log__Servic
     enum outcome_code code = put_check(a, c, known);
     if (code != OUTCOME_OK) return code;
     const struct bytes spec = {packed, conclave__services__spec__pack(c->spec, packed)};
-    bool differs = !known || !spec_equal(spec, state_version(a->state, known->version)->spec);
+    bool same = known && spec_equal(spec, state_version(a->state, known->version)->spec);
+    bool differs = !same || (c->pull && can_pin(a->state, c->spec));
     bool counts = c->has_count && !c->spec->schedule, runs = differs && c->spec->schedule && !c->spec->schedule->cron;
     if (!differs && !known->stopped && !(counts && c->count != known->count) &&
         (!c->source || text_equal(c->source, known->source)))
@@ -150,7 +162,11 @@ enum outcome_code apply_service_put(struct apply *a, const Conclave__Log__Servic
     if (!known) known = service_make(a, c);
     if (!known) return OUTCOME_REFUSED;
     struct service *service = service_revise(a, known->number);
-    if (differs) version_add(a, service, spec);
+    if (differs) {
+        struct version *version = version_add(a, service, spec, c->pull);
+        version->if_new = same;
+        version->root_right = c->root_right;
+    }
     if (c->source) text_set(&service->source, c->source);
     if (counts) service->count = c->count;
     service->stopped = false;
@@ -176,15 +192,18 @@ enum outcome_code apply_service_restart(struct apply *a, const Conclave__Log__Se
     enum outcome_code code;
     const struct service *known = service_named(a, c->name, EXPECTED(c), &code);
     if (!known) return code;
-    if (known->stopped) {
+    const struct version *wanted = state_version(a->state, known->version);
+    if (known->stopped && (c->keep_build || !can_pin(a->state, wanted->parsed))) {
         service_revise(a, known->number)->stopped = false;
         return OUTCOME_OK;
     }
-    if (known->job)
+    if (known->job && !known->stopped)
         return apply_refuse(a, "%s is a job, and not stopped: conclave job run starts a run now", known->name);
-    const struct bytes spec = state_version(a->state, known->version)->spec;
-    if (room_check(a, spec) != OUTCOME_OK) return OUTCOME_REFUSED;
-    version_add(a, service_revise(a, known->number), spec);
+    if (room_check(a, wanted->spec) != OUTCOME_OK) return OUTCOME_REFUSED;
+    bool root_right = c->root_right || (c->keep_build && wanted->root_right); /* a new build is the caller's */
+    struct service *service = service_revise(a, known->number);
+    version_add(a, service, wanted->spec, !c->keep_build)->root_right = root_right;
+    service->stopped = false;
     return OUTCOME_OK;
 }
 
@@ -198,7 +217,8 @@ static const struct version *rollback_target(const struct state *state, const st
         return target;
     }
     if (service->previous) return state_version(state, service->previous);
-    while (target && spec_equal(target->spec, wanted->spec))
+    while (target && spec_equal(target->spec, wanted->spec) &&
+           (!*target->digest || text_equal(target->digest, wanted->digest)))
         target = state_version(state, target->from);
     return target;
 }

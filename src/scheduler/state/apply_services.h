@@ -5,13 +5,20 @@
  *   apply_job.c       runs
  *   apply_step.c      the steps of the planner
  *   apply_copy.c      copies begin, turn healthy and end; updates fail
+ *   apply_build.c     versions learn the digests of their images
  *   apply_home.c      slots claim their volumes */
 #ifndef CONCLAVE_SCHEDULER_APPLY_SERVICES_H
 #define CONCLAVE_SCHEDULER_APPLY_SERVICES_H
 
+#include <string.h>
+
 #include "scheduler/state/apply.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/service_steps.h"
+
+static inline bool spec_equal(struct bytes a, struct bytes b) {
+    return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
+}
 
 /* ---- apply_job.c ---- */
 /* Adds a run that an operator asked for. The state has room for it. */
@@ -33,6 +40,15 @@ bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
 void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struct task *task);
 /* Updates the slots whose tasks the command has changed. state_apply calls it after every command. */
 void copies_follow(struct apply *a);
+
+/* ---- apply_build.c ---- */
+enum build_verdict {
+    BUILD_FINE,
+    BUILD_WRONG,   /* the copy has another build than its version */
+    BUILD_NEEDLESS /* the update was to bring a new build, and there is none */
+};
+/* Gives the version of the slot's copy the digest that the copy reports, unless it has one. */
+enum build_verdict build_report_take(struct apply *a, const struct slot *slot, const struct task *task);
 
 /* ---- apply_home.c ---- */
 /* The slot's new copy writes its volumes on that agent. Those that have no record get one. */

@@ -111,6 +111,10 @@
     X(services, spec, 140, 2)                                                                                          \
     X(services, spec, 141, 2)                                                                                          \
     X(services, spec, 142, 2)                                                                                          \
+    X(log, service_put, 130, 2)                                                                                        \
+    X(log, service_put, 131, 2)                                                                                        \
+    X(log, service_restart, 130, 2)                                                                                    \
+    X(log, service_restart, 131, 2)                                                                                    \
     X(services, spec, 39, 2)
 
 enum command_type {

@@ -261,7 +261,13 @@
     X(6, failure, TEXT)        /* why the update to it failed; "": it did not */                                       \
     X(7, failed_task, U64)     /* the copy that made it fail; 0: none. The state may have forgotten it */              \
     X(8, failed_revision, U64) /* of the service, right after that failure */                                          \
-    X(9, from, U64)            /* the last version before it that was not on trial; 0: none. It may be dropped */
+    X(9, from, U64)            /* the last version before it that was not on trial; 0: none. It may be dropped */      \
+    X(130, pins, FLAG)         /* all its copies run one build of its image: builds.h explains these five */           \
+    X(131, digest, TEXT)       /* of that build; "": it has still to be looked up */                                   \
+    X(132, scout, U64)         /* the last copy that was launched to look it up */                                     \
+    X(133, if_new, FLAG)       /* it is wanted only if that build is a new one */                                      \
+    X(134, same_build, FLAG)   /* it was not, so the service has stayed with the version before */                     \
+    X(135, root_right, FLAG)   /* whoever made it may run as root */
 
 #define SLOT_RECORD(X)                                                                                                 \
     X(1, number, U64)                                                                                                  \

@@ -4,6 +4,7 @@
 
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/slot_phase.h"
+#include "wire/container_values.h"
 
 bool slot_label_valid(const char *label) {
     size_t len = strlen(label);
@@ -40,6 +41,9 @@ static const char *version_fault(const struct state *state, const struct version
     if (version->from >= version->number ||
         (state_version(state, version->from) && !version_belongs(state, version->from, version->service)))
         return "the version that a version came from";
+    if (version->pins ? !version->parsed->image || (*version->digest && !image_digest_valid(version->digest))
+                      : *version->digest)
+        return "the digest of a version";
     return strlen(version->failure) > STATE_TEXT_MAX ? "the failure of a version" : NULL;
 }
 

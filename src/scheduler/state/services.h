@@ -2,7 +2,7 @@
  * Services and jobs as records of the state. Pure.
  *
  *   service   has a name, a number of copies and a wanted version. A job is a service with a schedule.
- *   version   is one specification of a service. It never changes.
+ *   version   is one specification of a service, and one build of its image (builds.h). Neither changes.
  *   slot      is the place of one copy, or one run of a job. It outlives its tasks and counts their attempts.
  *
  * A copy is an ordinary task. It belongs to the inner framework of the service's role, to which nobody can subscribe.

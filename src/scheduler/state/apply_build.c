@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * A version learns its build from its copies (builds.h). */
+#include <string.h>
+
+#include "mesos/v1/mesos.pb-c.h"
+#include "scheduler/state/apply_services.h"
+#include "scheduler/state/builds.h"
+#include "wire/container_values.h"
+#include "wire/protobuf.h"
+
+#define STATUS_ARENA_BYTES (4u << 20)
+
+static bool digest_reported(const struct state *state, const struct task *task, char ret[IMAGE_DIGEST_TEXT]) {
+    const struct bytes bytes = task_status(state, task);
+    struct arena arena;
+    bool found = false;
+    if (bytes.len == 0) return false;
+    arena_init(&arena, STATUS_ARENA_BYTES);
+    const Mesos__V1__TaskStatus *status =
+        protobuf_load(&mesos__v1__task_status__descriptor, bytes.data, bytes.len, &arena);
+    for (size_t i = 0; !found && status && status->labels && i < status->labels->n_labels; i++) {
+        const Mesos__V1__Label *label = status->labels->labels[i];
+        found = !strcmp(label->key, IMAGE_DIGEST_LABEL) && label->value && image_digest_valid(label->value);
+        if (found) memcpy(ret, label->value, IMAGE_DIGEST_TEXT);
+    }
+    arena_done(&arena);
+    return found;
+}
+
+/* Whether the version brings nothing new, and the copy that it was to replace first can still stay. */
+static bool is_needless(const struct state *state, const struct version *version, const struct slot *slot) {
+    const struct service *service = state_service(state, version->service);
+    if (!version->if_new || service->phase != SERVICE_UPDATING || service->version != version->number) return false;
+    const struct version *before = state_version(state, service->previous);
+    return !strcmp(before->digest, version->digest) && spec_equal(before->spec, version->spec) &&
+           slot->old_version == before->number && !slot->old_stop_ms;
+}
+
+enum build_verdict build_report_take(struct apply *a, const struct slot *slot, const struct task *task) {
+    const struct version *version =
+        state_version(a->state, task->number == slot->task ? slot->version : slot->old_version);
+    char digest[IMAGE_DIGEST_TEXT];
+    if (!version->pins || !digest_reported(a->state, task, digest)) return BUILD_FINE;
+    if (*version->digest) return strcmp(version->digest, digest) ? BUILD_WRONG : BUILD_FINE;
+    struct version *pinned = version_change(a->state, version->number);
+    text_set(&pinned->digest, digest);
+    pinned->scout = 0;
+    pinned->same_build = is_needless(a->state, pinned, slot);
+    return pinned->same_build ? BUILD_NEEDLESS : BUILD_FINE;
+}
