@@ -84,6 +84,13 @@ static uint32_t places(void *ctx, uint32_t agent) {
     return rig->tasks_max ? rig->tasks_max : UINT32_MAX;
 }
 
+static enum answer wanted(void *ctx, uint32_t framework, uint32_t role, const struct agent *agent,
+                          const struct resources *free_now) {
+    const struct rig *rig = ctx;
+    (void)role, (void)agent;
+    return !rig->wants || rig->wants(framework, free_now) ? ANSWER_YES : ANSWER_NO;
+}
+
 static void rescinded(void *ctx, const struct offer *offer, bool unanswered) {
     struct rig *rig = ctx;
     (void)offer;
@@ -192,8 +199,8 @@ void rig_open_with(struct rig *rig, struct made leader, uint32_t agents, struct 
     *rig = (struct rig){.now_ms = 1000};
     world_open(&rig->w);
     assert_int_equal(world_apply(&rig->w, leader), OUTCOME_OK);
-    rig->pool =
-        pool_new(&(struct pool_view){.state = rig->w.state, .ctx = rig, .places = places, .rescinded = rescinded});
+    rig->pool = pool_new(&(struct pool_view){
+        .state = rig->w.state, .ctx = rig, .places = places, .wanted = wanted, .rescinded = rescinded});
     rig->planner = planner_new(&(struct planner_view){.state = rig->w.state,
                                                       .pool = rig->pool,
                                                       .ctx = rig,

@@ -24,6 +24,8 @@ struct rig {
     uint64_t deaf;                  /* a task that outlasts its kill; 0: none */
     bool forgetful;                 /* a new planner takes over after each piece, and every command is applied twice */
     void (*watch)(struct rig *rig); /* after each command; may be NULL */
+    /* The offer filters of frameworks; NULL: they have none. */
+    bool (*wants)(uint32_t framework, const struct resources *free_now);
     /* measured */
     uint64_t commands, rescinded, unanswered, piece_us_max, apply_us_max;
     /* private */

@@ -272,6 +272,34 @@ static void a_framework_that_requests_a_whole_machine_gets_it_among_small_tasks(
     assert_int_equal(pool_figures(rig.pool).held, 0);
 }
 
+static bool a_task_fits(uint32_t framework, const struct resources *free_now) {
+    const struct player *p = slab_get(&all.by_number, framework);
+    return (double)resources_amount(free_now, "cpus") >= p->task.cpus * 1000;
+}
+
+static void a_young_hold_gives_way_to_a_framework_that_has_nothing(void **unused) {
+    struct resources half = resources_of("cpus:8"), whole = resources_of("cpus:16");
+    (void)unused;
+    begin(10, machine);
+    rig.wants = a_task_fits;
+    (void)ADD(.task = small, .run_ms = 15 * SECOND, .run_more_ms = 5 * SECOND);
+    players_run(&all, 40 * SECOND);
+    struct player *first = ADD(.task = {.cpus = 8, .mem = 128}, .tasks_max = 1, .refuse_ms = 5 * SECOND);
+    pool_least_offer(rig.pool, first->number, 0, &half, false);
+    for (unsigned i = 0; i < 60 && !first->running; i++)
+        players_run(&all, SECOND);
+    assert_int_equal(first->running, 1);
+    players_run(&all, 2 * SECOND);
+    /* The first wants no more, but the pool learns that only when it has held another agent for it. */
+    struct player *second = ADD(.task = {.cpus = 16, .mem = 128}, .tasks_max = 1, .refuse_ms = 5 * SECOND);
+    pool_least_offer(rig.pool, second->number, 0, &whole, false);
+    players_run(&all, 31 * SECOND);
+    assert_int_equal(second->running, 1);
+    assert_in_range(pool_figures(rig.pool).held, 0, 1);
+    resources_done(&half);
+    resources_done(&whole);
+}
+
 static void a_hold_beside_tasks_that_never_end_lapses(void **unused) {
     struct resources least = resources_of("cpus:16");
     (void)unused;
@@ -309,6 +337,7 @@ int main(void) {
         TEST(two_hundred_hungry_frameworks_get_their_share_from_the_start),
         TEST(a_declined_cut_offer_comes_again_whole),
         TEST(a_framework_that_requests_a_whole_machine_gets_it_among_small_tasks),
+        TEST(a_young_hold_gives_way_to_a_framework_that_has_nothing),
         TEST(a_hold_beside_tasks_that_never_end_lapses),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

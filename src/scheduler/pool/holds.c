@@ -24,6 +24,7 @@ void hold_release(struct pool *pool, struct machine *m) {
     m->holder->held--;
     m->holder = NULL;
     pool->held--;
+    if (pool->last_held == m) pool->last_held = NULL;
     queue_remove(&m->in_holds);
     timer_stop(pool, &m->lapse);
     machine_wake(pool, m);
@@ -48,10 +49,21 @@ void hold_progress(struct pool *pool, struct machine *m) {
     timer_set(pool, &m->lapse, pool->now_ms + wait_ms, hold_lapse);
 }
 
+static bool may_hold_more(const struct pool *pool) {
+    return pool->held == 0 || pool->held < pool->linked.count / HELD_PART;
+}
+
+/* A framework that has just got its large task may want no other, and would keep the only hold from a leaf that has
+ * nothing. So a young hold gives way to such a leaf. An older one stays, or a task that needs long would never start. */
+static bool last_gives_way(const struct pool *pool, const struct wish *wish) {
+    return pool->last_held && pool->now_ms < pool->last_held_ms + POOL_STARVING_MS && wish->leaf->share == 0 &&
+           pool->last_held->holder->leaf->share > 0;
+}
+
 bool hold_is_due(const struct pool *pool, const struct wish *wish, const struct machine *m) {
     if (!m->freed || m->holder || wish->held >= wish->count) return false;
     return pool->now_ms >= wish->since_ms + POOL_STARVING_MS && resources_size_within(&wish->size, &m->total) &&
-           (pool->held == 0 || pool->held < pool->linked.count / HELD_PART);
+           (may_hold_more(pool) || last_gives_way(pool, wish));
 }
 
 /* Copies of services do not end by themselves. Of other tasks, those of some frameworks may not either. */
@@ -86,6 +98,9 @@ static bool will_fit(struct pool *pool, const struct wish *wish, const struct ma
 bool hold_take(struct pool *pool, struct wish *wish, struct machine *m) {
     CHECK(!m->holder && wish->need);
     if (!will_fit(pool, wish, m)) return false;
+    if (!may_hold_more(pool) && pool->last_held) hold_release(pool, pool->last_held);
+    pool->last_held = m;
+    pool->last_held_ms = pool->now_ms;
     m->holder = wish;
     wish->held++;
     pool->held++;

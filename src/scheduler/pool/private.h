@@ -241,8 +241,10 @@ struct pool {
     uint64_t look_ms, look_next; /* unanswered.c */
 
     struct map shapes;
-    struct queue constrained; /* struct shape.in_constrained */
-    struct queue seeking;     /* struct services_leaf.in_seeking */
+    struct queue constrained;  /* struct shape.in_constrained */
+    struct queue seeking;      /* struct services_leaf.in_seeking */
+    struct machine *last_held; /* of the youngest hold; NULL: that has ended */
+    uint64_t last_held_ms;
     uint64_t waiting, held, repairs;
     bool auditing;
 };
