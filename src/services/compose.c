@@ -418,6 +418,46 @@ int compose_body_read(const void *text, size_t len, struct arena *arena, struct 
     return rc;
 }
 
+static int revisions_read(const struct tree *revisions, struct compose_file *file, struct err *err) {
+    if (revisions->kind != TREE_MAP) return err_set(err, ERR_PARSE, "if_revision: a mapping is expected here");
+    for (const struct tree_item *item = revisions->first; item; item = item->next) {
+        struct compose_service *s = file->services;
+        while (s < file->services + file->count && strcmp(s->name, item->key) != 0)
+            s++;
+        if (s == file->services + file->count || item->value->kind != TREE_TEXT ||
+            !number_parse(item->value->text, strlen(item->value->text), UINT64_MAX, &s->revision))
+            return err_set(err, ERR_PARSE, "if_revision.%.63s: it must name one of the services, and be a number",
+                           item->key);
+        s->has_revision = true;
+    }
+    return 0;
+}
+
+int compose_bodies_read(const void *text, size_t len, struct arena *arena, struct compose_file *ret, struct err *err) {
+    static const struct tree_bounds bounds = {COMPOSE_FILE_MAX, 100 * COMPOSE_FILE_SERVICES, COMPOSE_FILE_SERVICES};
+    const struct tree *top = NULL;
+    int rc = tree_read(text, len, &bounds, arena, &top, err);
+    if (rc) return rc;
+    const struct tree_item *services = tree_find(top, "services"), *revisions = tree_find(top, "if_revision");
+    if (!services || services->value->kind != TREE_MAP || !services->value->count || top->count > 1u + !!revisions)
+        return err_set(err, ERR_PARSE,
+                       "line 1: the body needs the key services, and may only have if_revision besides");
+    struct compose_file file = {.services = arena_alloc(arena, services->value->count * sizeof *file.services)};
+    size_t text_bytes = 0; /* aliases may repeat texts; the values of pairs count twice */
+    if (!file.services) return err_set(err, ERR_LIMIT, "the body is too large");
+    for (const struct tree_item *item = services->value->first; item; item = item->next) {
+        struct reader r = {.arena = arena, .err = err, .service = &file.services[file.count++], .line = item->line};
+        *r.service = (struct compose_service){.name = item->key, .line = item->line};
+        rc = service_name_check(item->key, err);
+        if (locate(&r, rc ? rc : service_read(&r, item))) return err_wrap(err, "%.63s", item->key);
+        text_bytes += r.text_bytes;
+        if (text_bytes > 2 * (size_t)COMPOSE_FILE_MAX) return err_set(err, ERR_LIMIT, "the body is too large");
+    }
+    rc = revisions ? revisions_read(revisions->value, &file, err) : 0;
+    if (rc == 0) *ret = file;
+    return rc;
+}
+
 /* A named volume is made when it is first used, so x-keep is all that its declaration can say. */
 static bool declares_volumes(const struct tree_item *item) {
     if (strcmp(item->key, "volumes") != 0 || item->value->kind != TREE_MAP) return false;

@@ -27,6 +27,8 @@ struct compose_service {
     uint32_t count; /* deploy.replicas */
     Conclave__Services__Spec *spec;
     unsigned line; /* where it begins */
+    bool has_revision;
+    uint64_t revision; /* only from compose_bodies_read */
 };
 
 struct compose_file {
@@ -54,11 +56,15 @@ int compose_file_names(const void *text, size_t len, struct arena *arena, struct
  * is refused. Its size, depth and number of values are bounded, so that the state thread may call it. */
 int compose_body_read(const void *text, size_t len, struct arena *arena, struct compose_service *ret, struct err *err);
 
+/* Reads several such bodies: {"services": {NAME: BODY}, "if_revision": {NAME: N}}. The second key is optional. */
+int compose_bodies_read(const void *text, size_t len, struct arena *arena, struct compose_file *ret, struct err *err);
+
 /* Writes one JSON object, from which compose_body_read makes the same service again. The name is not part of it. */
 void compose_print(struct json_writer *w, const struct compose_service *service);
 
-/* Appends a file in YAML, from which compose_file_read makes the same service again. ERR_LIMIT. */
-int compose_file_print(const struct compose_service *service, struct buf *ret);
+/* Appends a file in YAML, from which compose_file_read makes the same service again. `name` is that of the
+ * file, or NULL. ERR_LIMIT. */
+int compose_file_print(const struct compose_service *service, const char *name, struct buf *ret);
 
 /* Appends one line for each key that differs: "~ command: a -> b", "+ environment.A: 1" or "- user: www". `before` may
  * be NULL. Variables often hold secrets, so their values appear only with `values`. Returns the number of lines. */

@@ -138,6 +138,7 @@ void compose_print(struct json_writer *w, const struct compose_service *service)
 /* ---- YAML. It is made from the JSON above, whose texts and lists are YAML already. ---- */
 
 #define SURROGATE_PAIR_BYTES 12
+#define SIMPLE_KEY_BYTES     1000 /* YAML wants a question mark before a key of more than 1,024 characters */
 #define PLAIN_KEY            "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
 
 static const char *string_end(const char *at) {
@@ -146,7 +147,8 @@ static const char *string_end(const char *at) {
     return at + 1;
 }
 
-/* Copies a part of the JSON. YAML has no surrogate pairs, so each becomes the character itself. */
+/* Copies a part of the JSON. YAML has no surrogate pairs, so each becomes the character itself. JSON leaves
+ * the character 127 as it is, and YAML does not allow that. */
 static void yaml_copy(const char *at, const char *end, const char *dollar, struct buf *ret) {
     for (size_t len; at < end; at += len) {
         bool pair = !strncasecmp(at, "\\ud", 3) && at[3] >= '8';
@@ -155,6 +157,8 @@ static void yaml_copy(const char *at, const char *end, const char *dollar, struc
         if (pair)
             (void)buf_append(ret, character,
                              json_unescape(&(struct json_text){(const uint8_t *)at, len, true}, character));
+        else if (*at == 0x7f)
+            (void)buf_append_str(ret, "\\x7f");
         else if (*at == '$')
             (void)buf_append_str(ret, dollar);
         else
@@ -178,21 +182,34 @@ static const char *yaml_map(const char *at, int indent, struct buf *ret) {
     while (*at++ != '}') {
         int len = (int)(string_end(at) - at), plain = (int)strspn(at + 1, PLAIN_KEY) == len - 2;
         const char *value = at + len + 1;
-        (void)buf_printf(ret, "\n%*s", indent, "");
+        bool is_long = !plain && len > SIMPLE_KEY_BYTES / 4; /* no byte becomes more than four */
+        (void)buf_printf(ret, "\n%*s%s", indent, "", is_long ? "? " : "");
         yaml_copy(at + plain, at + len - plain, "$", ret);
+        if (is_long) (void)buf_printf(ret, "\n%*s", indent, "");
         (void)buf_append_str(ret, *value == '{' ? ":" : ": ");
         at = *value == '{' ? yaml_map(value, indent + 2, ret) : yaml_value(value, ret);
     }
     return at;
 }
 
-int compose_file_print(const struct compose_service *service, struct buf *ret) {
+static void yaml_name(const char *name, struct buf *ret) {
+    struct buf json;
+    buf_init(&json, COMPOSE_BODY_MAX);
+    (void)buf_append_str(ret, "name: ");
+    if (json_append_string(&json, name, strlen(name)) == 0)
+        yaml_copy((const char *)json.data, (const char *)json.data + json.len, "$", ret);
+    (void)buf_append_byte(ret, '\n');
+    buf_done(&json);
+}
+
+int compose_file_print(const struct compose_service *service, const char *name, struct buf *ret) {
     struct json_writer w;
     struct buf json;
     buf_init(&json, COMPOSE_BODY_MAX);
     json_writer_init(&w, &json);
     compose_print(&w, service);
     bool whole = buf_append_byte(&json, '\0') == 0 && !json.failed;
+    if (name) yaml_name(name, ret);
     (void)buf_printf(ret, "services:\n  %s:", service->name);
     if (whole) (void)yaml_map((const char *)json.data, 4, ret);
     (void)buf_append_byte(ret, '\n');

@@ -165,10 +165,11 @@ static int items_read(struct builder *b, unsigned depth, struct tree *tree) {
     while ((rc = event_next(b)) == 0 && b->event.type != YAML_MAPPING_END_EVENT &&
            b->event.type != YAML_SEQUENCE_END_EVENT) {
         struct tree_item item = {.line = b->line};
+        bool quoted = b->event.type == YAML_SCALAR_EVENT && b->event.data.scalar.style != YAML_PLAIN_SCALAR_STYLE;
         if (tree->kind == TREE_MAP) rc = key_read(b, depth, &item.key);
         if (rc == 0) rc = yaml_node(b, depth, &item.value);
         if (rc) return rc;
-        if (!item.key || strcmp(item.key, "<<") != 0)
+        if (!item.key || quoted || strcmp(item.key, "<<") != 0)
             rc = item_add(b, tree, item.key, item.line, item.value);
         else if (merge.value)
             rc = refuse(b, "<< is given twice; write <<: [*a, *b]");
@@ -213,11 +214,21 @@ static int document_read(struct builder *b, const struct tree **ret) {
     return rc || b->event.type == YAML_STREAM_END_EVENT ? rc : refuse(b, "a second document is not supported");
 }
 
+/* YAML also breaks lines at U+0085, U+2028 and U+2029, and passes over a byte order mark. */
+static bool begins_line(const uint8_t *begin, const uint8_t *at) {
+    static const char *const breaks[] = {"\n", "\r", "\xC2\x85", "\xE2\x80\xA8", "\xE2\x80\xA9", "\xEF\xBB\xBF"};
+    for (size_t i = 0; i < sizeof breaks / sizeof *breaks; i++) {
+        size_t len = strlen(breaks[i]);
+        if ((size_t)(at - begin) >= len && !memcmp(at - len, breaks[i], len)) return true;
+    }
+    return at == begin;
+}
+
 /* libyaml compares each %TAG directive with all earlier ones before it returns an event. */
-static bool has_many_directives(const uint8_t *at, const uint8_t *end) {
+static bool has_many_directives(const uint8_t *begin, const uint8_t *end) {
     unsigned count = 0;
-    for (; (at = memmem(at, (size_t)(end - at), "%TAG", 4)); at += 4)
-        count += at + 4 < end && (at[4] == ' ' || at[4] == '\t');
+    for (const uint8_t *at = begin; (at = memmem(at, (size_t)(end - at), "%TAG", 4)); at += 4)
+        count += at + 4 < end && (at[4] == ' ' || at[4] == '\t') && begins_line(begin, at);
     return count > TAG_DIRECTIVES_MAX;
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Compose files, bodies and env files: each service that is read prints as JSON, and reads back as the same bytes.
+ * Compose files, bodies and env files: each service that is read prints as JSON and as YAML, and reads back as the same
+ * bytes.
  * What follows the first byte 0x01 is the content of every env_file. */
 #include "base/check.h"
 #include "services/compose.h"
@@ -36,6 +37,16 @@ static void round_trip(const struct compose_service *service, const struct compo
     size_t len = conclave__services__spec__pack(service->spec, before);
     CHECK(len == conclave__services__spec__pack(again.spec, after) && !memcmp(before, after, len));
     CHECK(compose_diff(service, &again, false, &text) == 0);
+    struct compose_service named = *service;
+    struct compose_file all;
+    struct buf yaml;
+    named.name = "web";
+    buf_init(&yaml, COMPOSE_FILE_MAX);
+    CHECK(compose_file_print(&named, NULL, &yaml) == 0);
+    CHECK(compose_file_read(yaml.data, yaml.len, &(struct compose_host){.variable = variable}, &arena, &all, &err) ==
+          0);
+    CHECK(len == conclave__services__spec__pack(all.services->spec, after) && !memcmp(before, after, len));
+    buf_done(&yaml);
     (void)compose_diff(other, service, true, &text);
     buf_done(&text);
     arena_done(&arena);
@@ -55,6 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (compose_file_read(data, len, &host, &arena, &all, &err) == 0)
         for (size_t i = 0; i < all.count; i++)
             round_trip(&all.services[i], &all.services[0]);
+    if (compose_bodies_read(data, len, &arena, &all, &err) == 0) round_trip(all.services, NULL);
     arena_done(&arena);
     return 0;
 }

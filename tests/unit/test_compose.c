@@ -65,7 +65,7 @@ static void assert_means(const char *yaml, const char *json) {
     assert_prints(body(json), json);
     struct buf again;
     buf_init(&again, COMPOSE_FILE_MAX);
-    assert_int_equal(compose_file_print(all.services, &again), 0);
+    assert_int_equal(compose_file_print(all.services, NULL, &again), 0);
     if (compose_file_read(again.data, again.len, &host, &arena, &all, &err)) fail_msg("as printed: %s", err.text);
     for (size_t i = 0; i < all.count; i++)
         assert_prints(all.services[i], json);
@@ -226,7 +226,7 @@ static void a_printed_file_keeps_characters_beyond_16_bits(void **state) {
     const char *json = "{`command`:`\\ud83d\\ude00 \\\\ud83d \\ud7a3`,`labels`:{`\\ud83d\\ude00`:`$`}}";
     struct compose_service service = body(json);
     service.name = "web";
-    assert_int_equal(compose_file_print(&service, &text), 0);
+    assert_int_equal(compose_file_print(&service, NULL, &text), 0);
     assert_means(text_take(), json);
 }
 

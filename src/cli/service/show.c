@@ -405,7 +405,7 @@ static int inspect_show(struct service_client *c, ServiceView *view) {
         return 0;
     }
     buf_init(&file, COMPOSE_FILE_MAX);
-    int rc = compose_file_print(&service, &file);
+    int rc = compose_file_print(&service, view->services[0]->source, &file);
     if (rc == 0) (void)fwrite(file.data, 1, file.len, stdout);
     buf_done(&file);
     return rc ? err_set(&c->err, rc, "%s is too large to print", service.name) : 0;
