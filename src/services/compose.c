@@ -418,17 +418,21 @@ int compose_body_read(const void *text, size_t len, struct arena *arena, struct 
     return rc;
 }
 
-static int revisions_read(const struct tree *revisions, struct compose_file *file, struct err *err) {
-    if (revisions->kind != TREE_MAP) return err_set(err, ERR_PARSE, "if_revision: a mapping is expected here");
-    for (const struct tree_item *item = revisions->first; item; item = item->next) {
+/* Reads a key beside `services`, which has a number for some of them. */
+static int numbers_read(const struct tree_item *key, struct compose_file *file, struct err *err) {
+    bool pull = !strcmp(key->key, "pull");
+    if ((!pull && strcmp(key->key, "if_revision") != 0) || key->value->kind != TREE_MAP)
+        return err_set(err, ERR_PARSE, "%.60s: beside services there may only be the mappings if_revision and pull",
+                       key->key);
+    for (const struct tree_item *item = key->value->first; item; item = item->next) {
         struct compose_service *s = file->services;
         while (s < file->services + file->count && strcmp(s->name, item->key) != 0)
             s++;
         if (s == file->services + file->count || item->value->kind != TREE_TEXT ||
-            !number_parse(item->value->text, strlen(item->value->text), UINT64_MAX, &s->revision))
-            return err_set(err, ERR_PARSE, "if_revision.%.63s: it must name one of the services, and be a number",
+            !number_parse(item->value->text, strlen(item->value->text), UINT64_MAX, pull ? &s->pull : &s->revision))
+            return err_set(err, ERR_PARSE, "%s.%.63s: it must name one of the services, and be a number", key->key,
                            item->key);
-        s->has_revision = true;
+        s->has_revision |= !pull;
     }
     return 0;
 }
@@ -438,10 +442,9 @@ int compose_bodies_read(const void *text, size_t len, struct arena *arena, struc
     const struct tree *top = NULL;
     int rc = tree_read(text, len, &bounds, arena, &top, err);
     if (rc) return rc;
-    const struct tree_item *services = tree_find(top, "services"), *revisions = tree_find(top, "if_revision");
-    if (!services || services->value->kind != TREE_MAP || !services->value->count || top->count > 1u + !!revisions)
-        return err_set(err, ERR_PARSE,
-                       "line 1: the body needs the key services, and may only have if_revision besides");
+    const struct tree_item *services = tree_find(top, "services");
+    if (!services || services->value->kind != TREE_MAP || !services->value->count)
+        return err_set(err, ERR_PARSE, "line 1: the body needs the key services, with the name of a service below it");
     struct compose_file file = {.services = arena_alloc(arena, services->value->count * sizeof *file.services)};
     size_t text_bytes = 0; /* aliases may repeat texts; the values of pairs count twice */
     if (!file.services) return err_set(err, ERR_LIMIT, "the body is too large");
@@ -453,7 +456,8 @@ int compose_bodies_read(const void *text, size_t len, struct arena *arena, struc
         text_bytes += r.text_bytes;
         if (text_bytes > 2 * (size_t)COMPOSE_FILE_MAX) return err_set(err, ERR_LIMIT, "the body is too large");
     }
-    rc = revisions ? revisions_read(revisions->value, &file, err) : 0;
+    for (const struct tree_item *key = top->first; key && rc == 0; key = key->next)
+        if (key != services) rc = numbers_read(key, &file, err);
     if (rc == 0) *ret = file;
     return rc;
 }

@@ -26,9 +26,9 @@ struct compose_service {
     bool has_count;
     uint32_t count; /* deploy.replicas */
     Conclave__Services__Spec *spec;
-    unsigned line; /* where it begins */
-    bool has_revision;
-    uint64_t revision; /* only from compose_bodies_read */
+    unsigned line;     /* where it begins */
+    bool has_revision; /* these three come only from compose_bodies_read */
+    uint64_t revision, pull;
 };
 
 struct compose_file {
@@ -56,7 +56,8 @@ int compose_file_names(const void *text, size_t len, struct arena *arena, struct
  * is refused. Its size, depth and number of values are bounded, so that the state thread may call it. */
 int compose_body_read(const void *text, size_t len, struct arena *arena, struct compose_service *ret, struct err *err);
 
-/* Reads several such bodies: {"services": {NAME: BODY}, "if_revision": {NAME: N}}. The second key is optional. */
+/* Reads several such bodies: {"services": {NAME: BODY}, "if_revision": {NAME: N}, "pull": {NAME: 1}}. Only the first
+ * key is required. */
 int compose_bodies_read(const void *text, size_t len, struct arena *arena, struct compose_file *ret, struct err *err);
 
 /* Writes one JSON object, from which compose_body_read makes the same service again. The name is not part of it. */

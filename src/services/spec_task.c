@@ -11,7 +11,7 @@
 #include "wire/task_labels.h"
 
 #define FIRST_CHECK_MS 1000 /* a server gets so long to listen, so that it need not wait a whole interval */
-#define OWN_ENTRIES    4    /* variables or labels that are added to those of the specification */
+#define OWN_ENTRIES    8    /* variables or labels that are added to those of the specification */
 
 static void *memory(struct arena *arena, size_t size) {
     void *ret = arena_alloc(arena, size);
@@ -105,7 +105,8 @@ static void label_add(struct arena *arena, Mesos__V1__Labels *to, const char *ke
     to->labels[to->n_labels++] = label;
 }
 
-static Mesos__V1__Labels *labels_of(struct arena *arena, const Conclave__Services__Spec *spec) {
+static Mesos__V1__Labels *labels_of(struct arena *arena, const Conclave__Services__Spec *spec,
+                                    const struct copy_identity *copy) {
     Mesos__V1__Labels *ret = MESOS(labels);
     ret->labels = memory(arena, (spec->n_labels + OWN_ENTRIES) * sizeof *ret->labels);
     for (size_t i = 0; i < spec->n_labels; i++)
@@ -115,6 +116,7 @@ static Mesos__V1__Labels *labels_of(struct arena *arena, const Conclave__Service
     if (spec->stop_scope && !spec->image) label_add(arena, ret, LABEL_STOP_SCOPE, spec->stop_scope);
     if (spec->health && (spec->health->http || spec->health->tcp)) /* clients are sent to that address */
         label_add(arena, ret, LABEL_CHECK_ADDRESS, (char *)LABEL_ADVERTISED);
+    if (spec->health && copy && copy->spared) label_add(arena, ret, LABEL_UNHEALTHY, (char *)LABEL_REPORT);
     return ret->n_labels ? ret : NULL;
 }
 
@@ -258,7 +260,7 @@ Mesos__V1__TaskInfo *spec_task(const struct task_recipe *recipe, struct arena *a
     if (spec->image && !spec->command) entrypoint_arguments_set(arena, spec, task->command);
     if (!spec_user_of_image(spec)) task->command->user = spec->user;
     task->command->environment = environment_of(arena, spec, recipe->copy, &ports);
-    task->labels = labels_of(arena, spec);
+    task->labels = labels_of(arena, spec, recipe->copy);
     task->health_check = health_of(arena, spec->health, policy, ports.inside[0]);
     if (recipe->copy || spec->has_stop_grace_ms) {
         task->kill_policy = MESOS(kill_policy);

@@ -12,6 +12,7 @@ struct copy_identity { /* A copy finds these in its environment. */
     const char *service;
     uint64_t version, slot;
     uint64_t due; /* It counts only if the specification has a schedule. */
+    bool spared;  /* The masters decide when it ends for its health, and not its agent. */
 };
 
 struct task_recipe {

@@ -12,6 +12,7 @@
 
 #define HEALTH_CHECK_PATH_MAX    2000 /* bytes of an HTTP path */
 #define HEALTH_CHECK_PAUSE_LEAST 100  /* ms between two checks, however short the interval is */
+#define HEALTH_RECHECK_MS        1000 /* at most between two checks of a task that outlives its failures */
 
 enum health_check_kind { HEALTH_CHECK_COMMAND, HEALTH_CHECK_HTTP, HEALTH_CHECK_TCP };
 

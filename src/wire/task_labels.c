@@ -53,6 +53,7 @@ static const char *label_read(const char *key, const char *value, struct task_la
         ret->check_advertised = true;
         return strcmp(value, LABEL_ADVERTISED) ? "must be " LABEL_ADVERTISED : NULL;
     }
+    if (!strcmp(key, LABEL_UNHEALTHY)) ret->spared = !strcmp(value, LABEL_REPORT);
     if (strncmp(key, LABEL_PREFIX, strlen(LABEL_PREFIX)) != 0) return NULL;
     return "is not known: use " LABEL_WORKING_DIR ", " LABEL_STOP_SIGNAL ", " LABEL_STOP_SCOPE ", " LABEL_CHECK_ADDRESS
            " or another prefix";

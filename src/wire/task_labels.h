@@ -14,6 +14,11 @@
 #define LABEL_STOP_SCOPE    LABEL_PREFIX "stop_scope"    /* which of its processes get that signal */
 #define LABEL_CHECK_ADDRESS LABEL_PREFIX "check_address" /* where HTTP and TCP checks connect, instead of loopback */
 
+/* With the value LABEL_REPORT, a task that has used up its `consecutive_failures` is not killed, but reported as
+ * unhealthy again. It lacks the prefix, so an agent that does not know it kills such a task, and does not refuse it. */
+#define LABEL_UNHEALTHY "conclave/unhealthy"
+#define LABEL_REPORT    "report"
+
 #define LABEL_ADVERTISED       "advertised" /* its only value: the agent's address */
 #define LABEL_SIGNALS_RELEASED "SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH, SIGKILL"
 
@@ -33,6 +38,7 @@ struct task_labels {
     int stop_signal;         /* 0: SIGTERM */
     enum label_scope stop_scope;
     bool check_advertised;
+    bool spared; /* LABEL_UNHEALTHY */
 };
 
 /* ERR_INVALID: a label with our prefix is unknown, is repeated, or has a wrong value. */

@@ -46,6 +46,7 @@ own-figures  200 GET    stats?task=victim-task
 own-file     200 GET    files/read?task=victim-task&path=stdout&offset=0,files/browse?task=victim-task&framework=$framework
 own-file     200 GET    files/download?task=victim-task&path=stdout,files/download?task=victim-web.1.1&path=stdout
 owner        200 PUT    services/victim-web?dry_run=1 {"command": "true", "user": "$user"}
+owner        200 PUT    services?dry_run=1 {"services": {"victim-web": {"command": "true", "user": "$user"}}}
 owner        200 DELETE services/victim-web?dry_run=1
 owner        200 POST   services/victim-web/scale?dry_run=1 {"count": 2}
 owner        200 POST   services/victim-web/restart?dry_run=1,services/victim-web/rollback?dry_run=1

@@ -59,6 +59,13 @@ void rig_report(struct rig *rig, const struct task *task, uint32_t state) {
     (void)rig_apply(rig, make_report(task->agent, framework, task->id, task->launch, state, state, (uint8_t)state));
 }
 
+void rig_health(struct rig *rig, const struct task *task, bool healthy) {
+    uint8_t uuid[16] = {!healthy}; /* make_report_uuid takes the health from the first byte */
+    store_u64(uuid + 8, rig->commands);
+    (void)rig_apply(rig, make_report_uuid(task->agent, state_framework(rig->w.state, task->framework)->id, task->id,
+                                          task->launch, TASK_RUNNING, TASK_RUNNING, uuid));
+}
+
 static void order_obey(struct rig *rig, const struct task *task) {
     const struct state *state = rig->w.state;
     if (!task || task->completed || state_agent(state, task->agent)->status != AGENT_ACTIVE) return;
@@ -76,6 +83,11 @@ static void order_obey(struct rig *rig, const struct task *task) {
 
 static bool linked(void *ctx, uint32_t agent) {
     return agent != ((const struct rig *)ctx)->silent;
+}
+
+static bool heard(void *ctx, uint32_t agent, uint64_t since_ms) {
+    (void)since_ms;
+    return linked(ctx, agent) && agent != ((const struct rig *)ctx)->dead;
 }
 
 static uint32_t places(void *ctx, uint32_t agent) {
@@ -205,6 +217,7 @@ void rig_open_with(struct rig *rig, struct made leader, uint32_t agents, struct 
                                                       .pool = rig->pool,
                                                       .ctx = rig,
                                                       .linked = linked,
+                                                      .heard = heard,
                                                       .places = places,
                                                       .zone = utc,
                                                       .propose = propose});

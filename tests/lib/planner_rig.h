@@ -19,6 +19,7 @@ struct rig {
     uint64_t now_ms;
     bool clock_wrong;
     uint32_t silent;                /* an agent that has no link; 0: none. The pool hears of it at the next tick */
+    uint32_t dead;                  /* an agent that is not heard, although its link is still open; 0: none */
     uint32_t full;                  /* an agent that has a link and can start nothing; 0: none */
     uint32_t tasks_max;             /* of every agent; 0: they do not say */
     uint64_t deaf;                  /* a task that outlasts its kill; 0: none */
@@ -43,6 +44,8 @@ enum outcome_code rig_apply(struct rig *rig, struct made command);
 /* `json` is a conclave.services.Spec, with ' for ". */
 enum outcome_code rig_put(struct rig *rig, const char *name, uint32_t count, const char *json);
 void rig_report(struct rig *rig, const struct task *task, uint32_t state);
+/* Reports the result of a health check, as a new update. */
+void rig_health(struct rig *rig, const struct task *task, bool healthy);
 /* Lets time pass. At each tick planner and pool do all that is due, and then their commands are applied. There is no
  * audit, so a missed event shows. A rig of fewer than ten agents is checked after each tick, also by the oracle. */
 void rig_run(struct rig *rig, uint64_t ms);

@@ -16,13 +16,14 @@ static uint32_t below(struct draw *draw, uint32_t n) {
     return draw->below(draw->ctx, n);
 }
 
-static struct made random_put(struct draw *draw, char *name) {
+static struct made random_put(struct draw *draw, char *name, bool newest) {
     static const char *const conditions[] = {NULL, NULL, NULL, "on-failure", "none"};
     static const char *const overlaps[] = {"skip", "queue", "replace"}, *const roles[] = {NULL, NULL, "a/b", "-"};
     Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
     Conclave__Services__Restart restart = CONCLAVE__SERVICES__RESTART__INIT;
     Conclave__Services__Rollout update = CONCLAVE__SERVICES__ROLLOUT__INIT;
     Conclave__Services__Schedule schedule = CONCLAVE__SERVICES__SCHEDULE__INIT;
+    Conclave__Services__Health health = CONCLAVE__SERVICES__HEALTH__INIT;
     spec.has_drain_ms = spec.has_max_per_machine = restart.has_delay_ms = schedule.has_keep = true;
     update.has_monitor_ms = update.has_deadline_ms = update.has_parallelism = true;
     spec.command = (char *)"sleep 1";
@@ -42,18 +43,28 @@ static struct made random_put(struct draw *draw, char *name) {
     spec.update = &update;
     spec.schedule = *name == 'j' ? &schedule : NULL;
     uint32_t count = below(draw, 4);
+    health.command = (char *)"true";
+    if (newest && *name == 'w' && count > 1) spec.health = &health;
+    if (newest && count == 1) {
+        Conclave__Log__ServicePut one = CONCLAVE__LOG__SERVICE_PUT__INIT, other = one, *puts[] = {&one, &other};
+        one.name = name;
+        other.name = ONE_OF(names);
+        one.spec = other.spec = &spec;
+        other.role = ONE_OF(roles);
+        return MAKE(service_put_all, .n_puts = 2, .puts = puts);
+    }
     return MAKE(service_put, .name = name, .spec = &spec, .role = ONE_OF(roles), .source = count == 3 ? name : NULL,
                 .has_count = count > 1, .count = count);
 }
 
-static struct made random_wish(struct draw *draw, char *name) {
+static struct made random_wish(struct draw *draw, const struct state *state, char *name) {
     uint32_t kind = below(draw, 16), number = below(draw, 5);
     if (kind == 0) return MAKE(service_remove, .name = name);
     if (kind == 1) return MAKE(service_stop, .name = name);
     if (kind < 4) return MAKE(service_restart, .name = name, .has_if_revision = number == 1, .if_revision = 1);
     if (kind < 6) return MAKE(service_rollback, .name = name, .has_version = number > 2, .version = number);
     if (kind < 9) return MAKE(service_scale, .name = name, .count = number);
-    return kind == 9 ? MAKE(job_trigger, .name = name) : random_put(draw, name);
+    return kind == 9 ? MAKE(job_trigger, .name = name) : random_put(draw, name, state_config(state)->level >= 2);
 }
 
 static struct made random_run(struct draw *draw, const struct service *job) {
@@ -143,7 +154,7 @@ struct made service_random(struct draw *draw, const struct state *state) {
     if (below(draw, 2) == 0 || !state_leader(state)->index) return command_random(draw, state);
     char *name = ONE_OF(names);
     const struct service *service = state_service_by_name(state, name);
-    if (!service || below(draw, 24) == 0) return random_wish(draw, name);
+    if (!service || below(draw, 24) == 0) return random_wish(draw, state, name);
     if (service->job && below(draw, 10) == 0) return random_run(draw, service);
     enum step step = service_step(state, service, state_cluster_ms(state));
     if (service->slot_count == 0 || (step != STEP_none && below(draw, 2))) return make_step(service, NULL, step);

@@ -71,6 +71,14 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     version->pins = version->if_new = version->same_build = version->root_right = true;
     version->scout = 1;
     text_set(&version->digest, "sha256:0");
+    const struct slot *any = NULL;
+    for (uint64_t number = w.state->slot_last; !any && number > 0; number--)
+        any = state_slot(w.state, number);
+    assert_non_null(any);
+    struct slot *slot = (struct slot *)(uintptr_t)any;
+    struct service *service = (struct service *)(uintptr_t)state_service(w.state, slot->service);
+    slot->spent_ms = slot->move_for = service->turn = service->calm_ms = 1;
+    slot->unhealthy = slot->recovering = slot->rested = service->cycles = true;
     state_records(w.state, once, met);
     for (enum record_kind kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
         const struct record_field *fields = record_fields(kind);

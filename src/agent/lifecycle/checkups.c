@@ -95,8 +95,8 @@ static void check_end(struct checkup *u, const char *why) {
     struct health *h = task->checking.health;
     uint64_t now = clock_mono_ms();
     young_leave(u);
-    (void)uv_timer_start(&u->timer, on_due, h->check.interval_ms, 0);
     enum health_news news = health_take(h, task->workload.up_ms, now, why);
+    (void)uv_timer_start(&u->timer, on_due, health_pause_ms(h), 0);
     if (news != HEALTH_NO_NEWS) c->options.on_changed(c->options.ctx, task);
     if (news == HEALTH_OVER) c->options.on_over(c->options.ctx, task);
     line_move(c);
@@ -222,6 +222,13 @@ bool checkups_take_news(struct instance *task) {
     struct task_check *check = task->checking.check;
     if (!check || !check->untold) return false;
     check->untold = false;
+    return true;
+}
+
+bool checkups_take_spent(struct instance *task) {
+    struct health *h = task->checking.health;
+    if (!h || !h->untold) return false;
+    h->untold = false;
     return true;
 }
 

@@ -47,5 +47,7 @@ const struct health *checkups_health(const struct instance *task);
 const struct task_check *checkups_check(const struct instance *task);
 /* Returns true once for each new result of that check. The caller must report it. */
 bool checkups_take_news(struct instance *task);
+/* Whether it has to be reported that the task is spent (health.h). Each such report is asked for once. */
+bool checkups_take_spent(struct instance *task);
 
 #endif

@@ -94,7 +94,12 @@ void lifecycle_kill_because(struct lifecycle *l, struct instance *task, uint64_t
 void lifecycle_kill(struct lifecycle *l, struct instance *task, uint64_t grace_ms) {
     /* The leader kills a halting copy to replace it, and takes its clients for gone. */
     if (task->workload.kill == KILL_HALT && grace_ms == UINT64_MAX) return;
-    lifecycle_kill_because(l, task, grace_ms, "");
+    const struct health *h = checkups_health(task);
+    struct workload_outcome kill = {.cause = health_spent(h) ? KILL_HEALTH : KILL_ORDER,
+                                    .at_ms = clock_mono_ms(),
+                                    .grace_ms = supervisor_grace(grace_ms, task->grace_ms)};
+    if (health_spent(h)) memcpy(kill.why, h->why, sizeof kill.why);
+    end(l, task, &kill);
 }
 
 void lifecycle_halt(struct lifecycle *l, struct instance *task, enum halt halt, uint64_t grace_ms, bool drains) {

@@ -177,8 +177,9 @@ void reporter_add(struct reporter *r, struct instance *task, const struct worklo
 static void health_report(struct reporter *r, struct instance *task) {
     const struct health *h = checkups_health(task);
     uint8_t uuid[16];
-    if (!h || h->now == HEALTH_UNKNOWN || h->now == updates_health(&task->updates)) return;
+    if (!h || h->now == HEALTH_UNKNOWN) return;
     if (updates_head(&task->updates) || task->updates.latest != TASK_RUNNING) return;
+    if (h->now == updates_health(&task->updates) && !checkups_take_spent(task)) return;
     struct workload_update update = {.state = TASK_RUNNING, .reason = REASON_HEALTH_CHECK, .health = h->now};
     (void)snprintf(update.text, sizeof update.text, "%s", h->now == HEALTH_GOOD ? "Its health check passed" : h->why);
     random_bytes(uuid, sizeof uuid);

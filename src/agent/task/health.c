@@ -18,7 +18,9 @@ struct health *health_new(const Mesos__V1__TaskInfo *task, enum task_health told
     h->check.command = NULL;
     if (path) h->check.path = memcpy(h + 1, check.path, path);
     struct task_labels labels;
-    h->advertised = task_labels_read(task, &labels, NULL) == 0 && labels.check_advertised;
+    bool labelled = task_labels_read(task, &labels, NULL) == 0;
+    h->advertised = labelled && labels.check_advertised;
+    h->spared = labelled && labels.spared;
     h->now = told;
     return h;
 }
@@ -37,11 +39,20 @@ static bool in_grace(const struct health *h, uint64_t up_ms, uint64_t now_ms) {
     return h->now == HEALTH_UNKNOWN && h->check.grace_ms > 0 && now_ms <= up_ms + h->check.grace_ms;
 }
 
+bool health_spent(const struct health *h) {
+    return h && h->spared && h->failed >= h->check.failures_max;
+}
+
+uint64_t health_pause_ms(const struct health *h) {
+    return health_spent(h) && h->check.interval_ms > HEALTH_RECHECK_MS ? HEALTH_RECHECK_MS : h->check.interval_ms;
+}
+
 enum health_news health_take(struct health *h, uint64_t up_ms, uint64_t now_ms, const char *why) {
     enum task_health before = h->now;
     if (!why) {
         h->now = HEALTH_GOOD;
         h->failed = 0;
+        h->untold = false;
         h->why[0] = '\0';
         return before == HEALTH_GOOD ? HEALTH_NO_NEWS : HEALTH_CHANGED;
     }
@@ -50,6 +61,7 @@ enum health_news health_take(struct health *h, uint64_t up_ms, uint64_t now_ms, 
     h->failed++;
     (void)snprintf(h->why, sizeof h->why, "%u health check%s failed: %s", h->failed, h->failed == 1 ? "" : "s in a row",
                    why);
-    if (h->failed >= h->check.failures_max) return HEALTH_OVER;
-    return before == HEALTH_BAD ? HEALTH_NO_NEWS : HEALTH_CHANGED;
+    if (h->failed >= h->check.failures_max && !h->spared) return HEALTH_OVER;
+    h->untold |= health_spent(h) && (h->failed - h->check.failures_max) % HEALTH_REMIND_CHECKS == 0;
+    return before == HEALTH_BAD && !h->untold ? HEALTH_NO_NEWS : HEALTH_CHANGED;
 }

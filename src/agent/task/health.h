@@ -4,18 +4,23 @@
  *
  *   UNKNOWN --passed--> GOOD <--passed / failed--> BAD --too many in a row--> its end is wanted
  *      |                                           ^
- *      +--- failed, behind the grace --------------+ */
+ *      +--- failed, behind the grace --------------+
+ *
+ * A task that is spared (LABEL_UNHEALTHY) stays BAD instead. It is spent then, and its scheduler decides. */
 #ifndef CONCLAVE_AGENT_TASK_HEALTH_H
 #define CONCLAVE_AGENT_TASK_HEALTH_H
 
 #include "agent/task/workload.h"
 #include "wire/health_check.h"
 
-#define HEALTH_SPREAD_MS 10000 /* a restarted agent spreads its first checks over at most this time */
+#define HEALTH_REMIND_CHECKS 30    /* a spent task is reported again after so many, because masters may be restored */
+#define HEALTH_SPREAD_MS     10000 /* a restarted agent spreads its first checks over at most this time */
 
 struct health {
     struct health_check check; /* its path is kept behind this struct; the command is the shim's business */
     bool advertised;           /* it is checked at the agent's address, and not at loopback */
+    bool spared;
+    bool untold; /* it is spent, and that has to be reported */
     enum task_health now;
     uint32_t failed;            /* checks in a row */
     char why[WORKLOAD_WHY_MAX]; /* one line on why the last check failed, also used for the kill */
@@ -29,9 +34,14 @@ struct health *health_new(const Mesos__V1__TaskInfo *task, enum task_health told
  * due while the agent was down. It delays none by more than it is late already, so a delay of 0 means at once. */
 uint64_t health_first_ms(const struct health *h, uint64_t up_ms, uint64_t now_ms, uint32_t random);
 
+/* Whether the task is spared, and would have been killed otherwise. `h` may be NULL. */
+bool health_spent(const struct health *h);
+/* Returns the time from the end of a check to the next. */
+uint64_t health_pause_ms(const struct health *h);
+
 enum health_news {
     HEALTH_NO_NEWS,
-    HEALTH_CHANGED, /* h->now has changed */
+    HEALTH_CHANGED, /* h->now has changed, or h->untold is set */
     HEALTH_OVER     /* it has failed too often: its end is wanted. `now` may have changed too */
 };
 

@@ -4,12 +4,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/crc32c.h"
 #include "cli/client/client.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/agent_drain.h"
 #include "cli/cluster/commands.h"
 #include "cli/service/volume_notes.h"
 #include "cli/term/list.h"
+#include "cli/term/plain.h"
 #include "cli/term/print.h"
 #include "conclave/admin.pb-c.h"
 
@@ -88,7 +90,12 @@ static void drain_tell(const Conclave__Admin__Agent *a, bool has_volumes) {
     if (a->has_evict_in_ms) printf(", to be killed in %s", duration_text(a->evict_in_ms, time));
     if (strcmp(a->status, "active") != 0) printf("; it is %s, so that nobody can end them", a->status);
     printf("\n  copies of services move as in an update, and stay while they fit nowhere else; see conclave ps\n");
-    for (size_t i = 0; i < a->n_staying; i++)
+    for (size_t i = 0; i < a->n_waits; i++) {
+        text_plain(a->waits[i]);
+        printf("  %s\n", a->waits[i]);
+    }
+    if (a->n_waits && a->running > a->n_waits) printf("  and %zu more\n", a->running - a->n_waits);
+    for (size_t i = 0; i < a->n_staying && !a->n_waits; i++) /* an older master tells only of these */
         printf("  %s %s\n", a->staying[i],
                a->move_volumes ? "leaves when its volume is moved"
                                : "stays with its volume; --move-volumes takes both along");
@@ -100,9 +107,10 @@ struct drain {
     const char *id;
     int code; /* the exit status, or -1 while the command goes on */
     bool wait;
-    uint32_t told;     /* the number of tasks in the last line */
-    bool told_volumes; /* whether it had volumes then */
-    unsigned idle;     /* looks in a row at which nothing was left but what stays */
+    uint32_t told;       /* the number of tasks in the last line */
+    uint32_t told_waits; /* a checksum of what they waited for */
+    bool told_volumes;   /* whether it had volumes then */
+    unsigned idle;       /* looks in a row at which nothing was left but what stays */
 };
 
 /* Returns the exit status when the command is over, and -1 until then. */
@@ -112,8 +120,12 @@ static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
     d->idle = a->running == a->n_staying && !a->has_evict_in_ms && !left.moving ? d->idle + 1 : 0;
     bool stuck = !empty && d->idle > (moves ? MOVE_LOOKS + 2 * left.count : 0), over = !d->wait || empty || stuck;
     if (d->o->output != OUTPUT_TABLE && over) print_row(&a->base);
-    if (d->o->output == OUTPUT_TABLE && (d->told != a->running || (a->running == 0 && d->told_volumes && !left.count)))
-        drain_tell(a, left.count > 0);
+    uint32_t waits = 0;
+    for (size_t i = 0; i < a->n_waits; i++)
+        waits = crc32c(waits, a->waits[i], strlen(a->waits[i]));
+    bool news = d->told != a->running || d->told_waits != waits || (a->running == 0 && d->told_volumes && !left.count);
+    if (d->o->output == OUTPUT_TABLE && news) drain_tell(a, left.count > 0);
+    d->told_waits = waits;
     d->told = a->running;
     d->told_volumes = left.count > 0;
     if (!over) return -1;

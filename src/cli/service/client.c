@@ -317,3 +317,69 @@ int service_send(struct service_client *c, const struct service_change *change, 
                        name);
     return rc;
 }
+
+/* ---- several services at once ---- */
+
+static void puts_print(const struct service_change *changes, size_t count, struct buf *ret) {
+    struct json_writer w;
+    json_writer_init(&w, ret);
+    json_begin_object(&w);
+    member_object(&w, "services");
+    for (size_t i = 0; i < count; i++) {
+        json_key(&w, changes[i].put->name);
+        compose_print(&w, changes[i].put);
+    }
+    json_end_object(&w);
+    member_object(&w, "if_revision");
+    for (size_t i = 0; i < count; i++)
+        member_u64(&w, changes[i].put->name, revision_of(changes[i].before));
+    json_end_object(&w);
+    member_object(&w, "pull");
+    for (size_t i = 0; i < count; i++)
+        if (changes[i].pull) member_u64(&w, changes[i].put->name, 1);
+    json_end_object(&w);
+    json_end_object(&w);
+    (void)buf_append_byte(ret, '\0');
+}
+
+/* A request whose answer was lost is refused when it is repeated. Returns 0 if the first one has made the changes. */
+static int puts_show(struct service_client *c, const struct service_change *changes, size_t count,
+                     uint64_t *ret_versions) {
+    const struct err refusal = c->err;
+    for (size_t i = 0; i < count; i++) {
+        ServiceView *now = NULL;
+        int rc = service_look(c, changes[i].put->name, &c->arena, &now);
+        if (rc) return rc;
+        if (!change_shows(c, &changes[i], now, &ret_versions[i]))
+            return err_set(&c->err, refusal.code, "%s", refusal.text);
+    }
+    return 0;
+}
+
+int service_send_all(struct service_client *c, const struct service_change *changes, size_t count,
+                     uint64_t *ret_versions, bool *ret_together) {
+    ProtobufCMessage *message = NULL;
+    struct buf path, body;
+    bool unsure = false;
+    buf_init(&path, CLIENT_ANSWER_MAX);
+    buf_init(&body, COMPOSE_FILE_MAX);
+    (void)buf_printf(&path, SERVICES_PATH "?dry_run=%d%s", changes->dry_run, changes->source ? "&source=" : "");
+    if (changes->source) url_component(changes->source, &path);
+    CHECK(buf_append_byte(&path, '\0') == 0);
+    puts_print(changes, count, &body);
+    const struct request request = {.method = "PUT", .path = (const char *)path.data, .body = (const char *)body.data};
+    int rc = body.failed ? err_set(&c->err, ERR_IO, "the services are too large for one request")
+                         : service_post(c, &request, &conclave__catalog__changed_all__descriptor, &message, &unsure);
+    buf_done(&path);
+    buf_done(&body);
+    const Conclave__Catalog__ChangedAll *answer = (const Conclave__Catalog__ChangedAll *)message;
+    *ret_together = rc == 0 && answer->together;
+    if (changes->dry_run) return rc == ERR_IO ? 0 : rc; /* too large, or the masters have no such route */
+    c->sent |= rc == 0 || unsure;
+    for (size_t i = 0; rc == 0 && i < count && i < answer->n_services; i++)
+        ret_versions[i] = answer->services[i]->version;
+    if (rc == ERR_EXISTS && unsure) return puts_show(c, changes, count, ret_versions);
+    if (rc == ERR_NO_QUORUM && unsure)
+        return err_set(&c->err, rc, "no master leads; either all services have changed or none, so repeat the command");
+    return rc && rc != ERR_NO_QUORUM && !unsure ? err_wrap(&c->err, "nothing was changed") : rc;
+}

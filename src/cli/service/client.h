@@ -83,5 +83,9 @@ struct service_change {
 };
 /* Returns the version that is wanted after the change. ERR_EXISTS: it was refused, or somebody else came first. */
 int service_send(struct service_client *c, const struct service_change *change, uint64_t *ret_version);
+/* Sends several CHANGE_PUT in one request, so that all are made or none. They share `source` and `dry_run`. After a dry
+ * run, *ret_together is false if these masters take them only one by one. */
+int service_send_all(struct service_client *c, const struct service_change *changes, size_t count,
+                     uint64_t *ret_versions, bool *ret_together);
 
 #endif

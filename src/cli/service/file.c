@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave up and conclave down apply and remove the services of a Compose file. All services are checked, here and by
- * the masters, before the first one changes. */
+ * the masters, before the first one changes. From feature level 2 on, up then makes all its changes in one command. */
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -13,6 +13,7 @@
 #include "cli/service/put.h"
 #include "cli/service/volume_notes.h"
 #include "services/compose_variables.h"
+#include "wire/names.h"
 
 #define DEFAULTS_MAX 1024
 
@@ -22,10 +23,13 @@ struct project {
     const char *path, *source;
     bool take_over, pull;
     bool pulls[COMPOSE_FILE_SERVICES];
+    bool differs;                           /* some service does */
     struct compose_file file, whole;        /* the services that are meant, and all of them */
     struct env_line defaults[DEFAULTS_MAX]; /* from the file .env */
     size_t default_count;
     ServiceView *before[COMPOSE_FILE_SERVICES];
+    struct service_change changes[COMPOSE_FILE_SERVICES];
+    uint64_t versions[COMPOSE_FILE_SERVICES];
     struct awaited awaited[COMPOSE_FILE_SERVICES];
 };
 
@@ -121,6 +125,7 @@ static int service_plan(struct project *p, size_t i, bool plan_only) {
     p->pulls[i] = p->pull && service_can_pull(p->before[i], service->spec->image);
     if (p->pulls[i]) (void)buf_printf(&changes, PULL_LINE, service->spec->image);
     differs |= p->pulls[i];
+    p->differs |= differs;
     const char *action = !old ? "create" : differs ? "update" : old->stopped ? "start" : "unchanged";
     if (old && old->job != (service->spec->schedule != NULL))
         rc = err_set(&c->err, ERR_EXISTS, "it exists as a %s, and that cannot change; conclave down removes it",
@@ -128,8 +133,12 @@ static int service_plan(struct project *p, size_t i, bool plan_only) {
     else if (old && strcmp(old->role, service->role) != 0)
         rc =
             err_set(&c->err, ERR_EXISTS, "its role is %s, and that cannot change; conclave down removes it", old->role);
-    else if (differs)
-        rc = service_send(c, &(struct service_change){CHANGE_PUT, p->before[i], service, p->source, .dry_run = true},
+    else if (service->role && !role_valid(service->role)) /* masters of 0.1.0 do not check it in a dry run */
+        rc = err_set(&c->err, ERR_EXISTS, "Role '%.100s' is not valid", service->role);
+    else if (differs || !plan_only) /* who may only view can ask whether all is unchanged */
+        rc = service_send(c,
+                          &(struct service_change){CHANGE_PUT, p->before[i], service, p->source, .dry_run = true,
+                                                   .checked = !differs, .pull = p->pulls[i]},
                           &version);
     if (rc == 0 && differs) rc = volumes_check_orphans(c, &p->whole, p->source, service);
     if (rc) {
@@ -166,21 +175,41 @@ static int project_narrow(struct project *p, char **names, int count) {
     return 0;
 }
 
+/* The services may be too many together, although each has passed. */
+static int project_check(struct project *p, bool plan_only, bool *ret_together) {
+    for (size_t i = 0; i < p->file.count; i++) {
+        if (service_plan(p, i, plan_only)) return p->client.err.code;
+        p->changes[i] =
+            (struct service_change){CHANGE_PUT,      p->before[i],    .put = &p->file.services[i], .source = p->source,
+                                    .dry_run = true, .checked = true, .pull = p->pulls[i]};
+    }
+    if (p->file.count < 2 || (plan_only && !p->differs)) return 0;
+    return service_send_all(&p->client, p->changes, p->file.count, p->versions, ret_together);
+}
+
+static int project_apply(struct project *p, bool together) {
+    struct service_client *c = &p->client;
+    for (size_t i = 0; i < p->file.count; i++)
+        p->changes[i].dry_run = false;
+    if (together) return service_send_all(c, p->changes, p->file.count, p->versions, &together);
+    for (size_t i = 0; i < p->file.count; i++)
+        if (service_send(c, &p->changes[i], &p->versions[i]))
+            return err_wrap(&c->err, "stopped at %s, after %zu of %zu services", p->changes[i].put->name, i,
+                            p->file.count);
+    return 0;
+}
+
 static int project_up(struct project *p, char **names, int count, bool plan_only) {
     struct service_client *c = &p->client;
     int rc = project_read(p, false);
     p->whole = p->file;
     if (rc == 0 && count) rc = project_narrow(p, names, count);
-    for (size_t i = 0; i < p->file.count && rc == 0; i++)
-        if (service_plan(p, i, plan_only)) rc = err_wrap(&c->err, "nothing was changed");
+    bool together = false;
+    if (rc == 0 && project_check(p, plan_only, &together)) rc = err_wrap(&c->err, "nothing was changed");
+    if (rc == 0 && !plan_only) rc = project_apply(p, together);
     if (rc || plan_only) return rc;
-    for (size_t i = 0; i < p->file.count; i++) {
-        const struct service_change change = {CHANGE_PUT,          p->before[i],    .put = &p->file.services[i],
-                                              .source = p->source, .checked = true, .pull = p->pulls[i]};
-        p->awaited[i].name = change.put->name;
-        if (service_send(c, &change, &p->awaited[i].version))
-            return err_wrap(&c->err, "stopped at %s, after %zu of %zu services", change.put->name, i, p->file.count);
-    }
+    for (size_t i = 0; i < p->file.count; i++)
+        p->awaited[i] = (struct awaited){.name = p->file.services[i].name, .version = p->versions[i]};
     return service_wait(c, &p->waiting, p->awaited, p->file.count);
 }
 
@@ -232,6 +261,10 @@ int down_main(int argc, char **argv) {
     if (service_client_begin(c, table, argc, argv, &rest, &code)) return code;
     size_t count = (size_t)(argc - rest);
     int rc = down_find(&p, argv + rest, &count);
+    for (size_t i = 0; i < count && count > 1 && rc == 0; i++)
+        if (p.before[i])
+            rc = service_send(c, &(struct service_change){CHANGE_REMOVE, .before = p.before[i], .dry_run = true},
+                              &version);
     if (rc && count > 1) rc = err_wrap(&c->err, "nothing was removed");
     for (size_t i = 0; i < count && rc == 0; i++)
         if (p.before[i] && strcmp(p.before[i]->services[0]->status, "removing") != 0)

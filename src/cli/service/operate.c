@@ -78,6 +78,10 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
     for (size_t i = 0; i < names.count && rc == 0; i++) {
         rc = service_need(&c, names.items[i], &before[i]);
         if (rc == 0) rc = service_source_check(&c, before[i], names.source, "name the services that you mean");
+        struct service_change trial = change;
+        trial.before = before[i];
+        trial.dry_run = true;
+        if (rc == 0 && names.count > 1) rc = service_send(&c, &trial, &awaited[i].version);
     }
     if (rc && names.count > 1) rc = err_wrap(&c.err, "nothing was changed");
     if (rc == 0 && if_unbalanced) balanced_drop(&c, &names, before);

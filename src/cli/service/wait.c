@@ -16,6 +16,7 @@
 #define LOOK_MS         200
 #define STEADY_MS       1000 /* the same copies must run for so long, because one that exits at once also runs first */
 #define STEADY_AGAIN_MS 3000 /* the same after a copy has failed */
+#define SURPLUS_MS      3000 /* for the leader to hear from the machines of the copies that remain */
 #define EXPLAIN_MS      1000
 #define COPIES_SHOWN    20
 
@@ -166,12 +167,14 @@ static enum outcome update_judge(struct watch *w, const ServiceView *view) {
 struct tally {
     uint32_t checksum, finished;
     bool has_failed, gave_up;
+    bool surplus; /* a copy that was scaled away still serves */
 };
 
 static struct tally copies_tally(const ServiceView *view) {
     struct tally t = {0};
     for (size_t i = 0; i < view->n_copies; i++) {
         const CopyRow *copy = view->copies[i];
+        t.surplus |= copy->slot > view->services[0]->count && copy->ready;
         if (copy->slot > view->services[0]->count) continue;
         if (copy->ready && copy->task) t.checksum = crc32c(t.checksum, copy->task, strlen(copy->task));
         t.finished += !strcmp(copy->status, "finished");
@@ -199,6 +202,8 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     bool all = s->ready + t.finished >= s->count;
     if (all && w->steady_ms && w->checksum == t.checksum) {
         if (now - w->steady_ms < (t.has_failed ? STEADY_AGAIN_MS : STEADY_MS)) return GOES_ON;
+        if (t.surplus && now - w->steady_ms < SURPLUS_MS) return GOES_ON;
+        if (t.surplus) progress_say(w, s->reason);
         service_say(w->c, "%s: %u of %u copies %s (version %" PRIu64 ")", s->name, t.finished ? t.finished : s->count,
                     s->count, t.finished ? "have finished" : "are up", s->version);
         return SUCCEEDED;

@@ -68,6 +68,8 @@ void agents_forgotten(struct agents *a, uint32_t agent);
 
 /* Whether the agent was welcomed in this term and its link is open. */
 bool agents_here(const struct agents *a, uint32_t agent);
+/* Whether it is here, and has sent anything since that time. If not, it is pinged within a second. */
+bool agents_heard_since(struct agents *a, uint32_t agent, uint64_t mono_ms);
 /* Whether its resources may be offered: it is here, and says that it can start tasks. */
 bool agents_offerable(struct agents *a, uint32_t agent);
 /* How many tasks it can hold, with ended ones that nobody has acknowledged. 0: not known. */

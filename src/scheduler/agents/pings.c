@@ -129,3 +129,9 @@ void agents_expect(struct agents *a, struct agent_link *l) {
     l->pings.expects = true;
     if (at_ms < l->pings.look_ms) look_at(a, l, at_ms);
 }
+
+bool agents_heard_since(struct agents *a, uint32_t agent, uint64_t mono_ms) {
+    struct agent_link *l = agents_link_here(a, agent);
+    if (l && l->pings.heard_ms < mono_ms) agents_expect(a, l);
+    return l && l->pings.heard_ms >= mono_ms;
+}

@@ -76,6 +76,8 @@ void admin_services(struct call *call) {
         read_serve(call, &q, verb);
     else if (*q.service)
         service_change_serve(call, q.service, verb);
+    else if (!strcmp(call->request->method, "PUT") && strrchr(call->request->path, '/')[1]) /* not an empty name */
+        services_put_serve(call);
     else
         call_reply_text(call, 405, "A change needs the service's name: PUT services/NAME");
 }

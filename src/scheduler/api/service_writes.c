@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/run_rights.h"
 #include "scheduler/api/volume_advice.h"
@@ -15,7 +16,9 @@
 #include "services/zones.h"
 #include "wire/json.h"
 
-#define CHANGE_BYTES 1024 /* of the body of a verb */
+#define CHANGE_BYTES   1024 /* of the body of a verb */
+#define ENVELOPE_BYTES 1024 /* that leader_propose may add to a command */
+_Static_assert(COMPOSE_FILE_SERVICES <= SERVICE_PUTS_MAX, "a file is one command");
 
 struct change {
     const struct leader *lead;
@@ -49,6 +52,28 @@ static void changed_reply(struct change *c, bool changed) {
     reply_message(c->x, &out.base);
 }
 
+static void refusal_reply(struct http_exchange *x, const struct outcome *outcome) {
+    int status = outcome->code == OUTCOME_NOT_FOUND ? 404 : outcome->code == OUTCOME_CONFLICT ? 412 : 409;
+    http_reply_text(x, status, outcome->reason);
+}
+
+/* Asks all that could refuse these puts after the checks of this file. False: the call is answered. */
+static bool puts_would_pass(const struct call *call, Conclave__Log__ServicePut **puts, size_t count) {
+    int rc = 0;
+    for (size_t i = 0; i < count && rc == 0; i++)
+        rc = leader_would_propose(call->lead, COMMAND_OF(service_put, puts[i]));
+    if (rc) {
+        call_reply_not_proposed(call, rc);
+        return false;
+    }
+    struct outcome *outcome = malloc(sizeof *outcome);
+    CHECK(outcome);
+    bool passes = service_puts_judge(call->lead->state, puts, count, outcome) == OUTCOME_OK;
+    if (!passes) refusal_reply(call->x, outcome);
+    free(outcome);
+    return passes;
+}
+
 static void on_applied(void *ctx, int status, const struct outcome *outcome) {
     struct change *c = ctx;
     if (status)
@@ -56,11 +81,7 @@ static void on_applied(void *ctx, int status, const struct outcome *outcome) {
     else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE)
         changed_reply(c, outcome->code == OUTCOME_OK);
     else
-        http_reply_text(c->x,
-                        outcome->code == OUTCOME_NOT_FOUND  ? 404
-                        : outcome->code == OUTCOME_CONFLICT ? 412
-                                                            : 409,
-                        outcome->reason);
+        refusal_reply(c->x, outcome);
     free(c);
 }
 
@@ -94,7 +115,7 @@ static void root_right_note(const struct call *call, const char *name, Conclave_
 }
 
 static void propose(const struct call *call, struct change *c, const struct command *command) {
-    const Conclave__Log__ServicePut *put = command->message->service_put;
+    Conclave__Log__ServicePut *put = command->message->service_put;
     struct err err;
     if (rights_check(call, c->name, command, &err) ||
         (put && volume_put_check(call->lead->state, put, &c->notes, &err))) {
@@ -105,7 +126,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
     if (command->type == COMMAND_service_scale)
         volume_scale_notes(call->lead->state, command->message->service_scale, &c->notes);
     if (c->dry_run) {
-        changed_reply(c, false);
+        if (!put || puts_would_pass(call, &put, 1)) changed_reply(c, false);
         return;
     }
     struct change *kept = malloc(sizeof *kept);
@@ -186,15 +207,18 @@ static void verb_serve(const struct call *call, struct change *c, const char *ve
 }
 
 /* A mistyped dry_run or if_revision must not make the change that it was to prevent. */
-static bool query_known(const char *at) {
-    for (; at && *at; at += strcspn(at, "&"), at += *at == '&')
-        if (*at != '&' && strncmp(at, "role=", 5) != 0 && strncmp(at, "source=", 7) != 0 &&
-            strncmp(at, "dry_run=", 8) != 0 && strncmp(at, "if_revision=", 12) != 0 && strncmp(at, "pull=", 5) != 0)
-            return false;
+static bool query_has_only(const char *at, const char *const *keys) {
+    for (; at && *at; at += strcspn(at, "&"), at += *at == '&') {
+        const char *const *key = keys;
+        while (*key && strncmp(at, *key, strlen(*key)) != 0)
+            key++;
+        if (*at != '&' && !*key) return false;
+    }
     return true;
 }
 
 void service_change_serve(struct call *call, const char *name, const char *verb) {
+    static const char *const keys[] = {"role=", "source=", "dry_run=", "if_revision=", "pull=", NULL};
     const char *method = call->request->method;
     struct change c = {.lead = call->lead, .x = call->x, .pull = !strcmp(verb, "restart")};
     (void)snprintf(c.name, sizeof c.name, "%s", name);
@@ -202,7 +226,7 @@ void service_change_serve(struct call *call, const char *name, const char *verb)
     if (!call_query_u64(call, "if_revision", &c.if_revision) || !call_query_u64(call, "dry_run", &c.dry_run) ||
         !call_query_u64(call, "pull", &c.pull))
         return;
-    if (!query_known(call->request->query))
+    if (!query_has_only(call->request->query, keys))
         call_reply_text(call, 400,
                         "The query has an unknown key: a change takes role=ROLE, source=FILE, pull=0|1, dry_run=1 and "
                         "if_revision=N");
@@ -212,4 +236,111 @@ void service_change_serve(struct call *call, const char *name, const char *verb)
         verb_serve(call, &c, verb);
     else
         call_reply_text(call, 405, "PUT or DELETE services/NAME, or POST to services/NAME/VERB");
+}
+
+/* ---- several services in one command ---- */
+
+struct batch {
+    const struct leader *lead;
+    struct http_exchange *x;
+    size_t count;
+    char names[][SERVICE_NAME_MAX + 1];
+};
+
+static void batch_reply(const struct batch *b, bool together, bool changed) {
+    const struct state *state = b->lead->state;
+    Conclave__Catalog__ChangedAll out = CONCLAVE__CATALOG__CHANGED_ALL__INIT;
+    Conclave__Catalog__Changed *rows = calloc(b->count, sizeof *rows), *list[SERVICE_PUTS_MAX];
+    CHECK(rows);
+    for (out.services = list; out.n_services < b->count; out.n_services++) {
+        Conclave__Catalog__Changed *row = list[out.n_services] = &rows[out.n_services];
+        const struct service *service = state_service_by_name(state, b->names[out.n_services]);
+        conclave__catalog__changed__init(row);
+        row->name = (char *)b->names[out.n_services];
+        row->changed = changed;
+        row->applied = state_applied_index(state);
+        row->has_revision = row->has_version = service != NULL;
+        row->revision = service ? service->revision : 0;
+        row->version = service ? state_version(state, service->version)->ordinal : 0;
+    }
+    out.together = together;
+    reply_message(b->x, &out.base);
+    free(rows);
+}
+
+static void on_batch_applied(void *ctx, int status, const struct outcome *outcome) {
+    struct batch *b = ctx;
+    if (status)
+        reply_outcome_unknown(b->x);
+    else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE)
+        batch_reply(b, true, outcome->code == OUTCOME_OK);
+    else
+        refusal_reply(b->x, outcome);
+    free(b);
+}
+
+static void batch_propose(const struct call *call, Conclave__Log__ServicePut **puts, size_t count, bool dry_run) {
+    const struct command *command = COMMAND(service_put_all, .n_puts = count, .puts = puts);
+    struct batch *b = malloc(sizeof *b + count * sizeof *b->names);
+    CHECK(b);
+    *b = (struct batch){.lead = call->lead, .x = call->x, .count = count};
+    for (size_t i = 0; i < count; i++)
+        (void)snprintf(b->names[i], sizeof *b->names, "%s", puts[i]->name);
+    if (dry_run && puts_would_pass(call, puts, count)) {
+        bool fits = conclave__log__command__get_packed_size(command->message) + ENVELOPE_BYTES <= COMMAND_BYTES_MAX;
+        batch_reply(b, fits && leader_would_propose(call->lead, command) == 0, false);
+    } else if (!dry_run) {
+        int rc = leader_propose(call->lead, call->principal, command, on_batch_applied, b);
+        if (rc == 0) return;
+        call_reply_not_proposed(call, rc);
+    }
+    free(b);
+}
+
+static int batch_put_make(const struct call *call, const struct compose_service *s, char *source,
+                          Conclave__Log__ServicePut *ret, struct err *err) {
+    struct volume_notes notes;
+    defaults_settle(call->lead->state, s->name, s->spec);
+    conclave__log__service_put__init(ret);
+    ret->name = (char *)s->name;
+    ret->spec = s->spec;
+    ret->role = (char *)s->role;
+    ret->source = *source ? source : NULL;
+    ret->has_count = s->has_count;
+    ret->count = s->count;
+    ret->has_if_revision = s->has_revision;
+    ret->if_revision = s->revision;
+    ret->has_pull = ret->pull = s->pull != 0;
+    root_right_note(call, s->name, COMMAND_OF(service_put, ret)->message);
+    if (s->spec->schedule && zones_check(call->parts->zones, s->spec->schedule, err))
+        err->code = ERR_INVALID;
+    else if (!rights_check(call, s->name, COMMAND_OF(service_put, ret), err) &&
+             !volume_put_check(call->lead->state, ret, &notes, err))
+        return 0;
+    return err_wrap(err, "%s", s->name);
+}
+
+void services_put_serve(struct call *call) {
+    static const char *const keys[] = {"source=", "dry_run=", NULL};
+    Conclave__Log__ServicePut *puts[SERVICE_PUTS_MAX];
+    char source[SERVICE_SOURCE_MAX + 1] = "";
+    struct compose_file file = {0};
+    struct arena arena;
+    struct err err = {0};
+    uint64_t dry_run = 0;
+    if (!call_query_text(call, "source", source, sizeof source) || !call_query_u64(call, "dry_run", &dry_run)) return;
+    arena_init(&arena, COMPOSE_FILE_ARENA);
+    int rc = query_has_only(call->request->query, keys)
+                 ? compose_bodies_read(call->request->body, call->request->body_len, &arena, &file, &err)
+                 : err_set(&err, ERR_INVALID, "The query has an unknown key: this takes source=FILE and dry_run=1");
+    for (size_t i = 0; i < file.count && rc == 0; i++) {
+        puts[i] = arena_alloc(&arena, sizeof **puts);
+        rc = puts[i] ? batch_put_make(call, &file.services[i], source, puts[i], &err)
+                     : err_set(&err, ERR_LIMIT, "The body is too large");
+    }
+    if (rc)
+        call_reply_text(call, err_http_status(rc), err.text);
+    else
+        batch_propose(call, puts, file.count, dry_run != 0);
+    arena_done(&arena);
 }

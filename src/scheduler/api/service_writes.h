@@ -7,5 +7,7 @@
 
 /* `name` is valid, and `verb` is what follows it in the path, or "". The answer follows the commit. */
 void service_change_serve(struct call *call, const char *name, const char *verb);
+/* Answers PUT services, which changes several services in one command. */
+void services_put_serve(struct call *call);
 
 #endif

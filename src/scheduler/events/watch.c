@@ -51,6 +51,7 @@ static const char *stop_reason(const struct state *state, const struct slot *slo
     if (service->stopped) return service->removed ? "its service was removed" : "its service was stopped";
     if (service->job) return "a later run replaces it";
     if (!slot_wanted(service, slot)) return "its service was scaled down";
+    if (task->number == slot->task && slot->spent_ms && !slot->stop_ms) return "it fails its health check";
     if (task_volume_moves(state, task, slot->version)) return "its volume is being moved";
     if (state_agent(state, task->agent)->shutdown_wall_ms) return "its host shuts down";
     return state_agent(state, task->agent)->drained ? "its machine is drained" : "another copy replaces it";
@@ -157,11 +158,12 @@ static void version_events(struct event_watch *w, const struct state *state, con
                            const Conclave__Log__Command *c) {
     const struct version *wanted = state_version(state, s->version), *left = state_version(state, s->before.version);
     bool moved = s->version != s->before.version, turned = s->phase != s->before.phase;
+    bool wished = c->service_put || c->service_put_all || c->service_restart;
     if (moved && (c->service_rollback || c->service_stop || c->service_remove))
         tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 " by an operator", wanted->ordinal);
-    else if (moved && left && left->same_build && !c->service_put && !c->service_restart)
+    else if (moved && left && left->same_build && !wished)
         tell_service(w, s, EVENT_service_same_build, "version %" PRIu64, wanted->ordinal);
-    else if (moved && left && !c->service_put && !c->service_restart)
+    else if (moved && left && !wished)
         tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 ": %s", wanted->ordinal, left->failure);
     else if (moved)
         tell_service(w, s, EVENT_service_updated, "version %" PRIu64 "%s", wanted->ordinal,

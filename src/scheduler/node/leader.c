@@ -94,8 +94,8 @@ static bool command_grows(const struct state *state, const struct command *comma
     if (steps) return steps->n_steps == 1 && strcmp(steps->steps[0]->what, step_name(STEP_grow)) == 0;
     if (!c)
         return command->type == COMMAND_accept || command->type == COMMAND_service_put ||
-               command->type == COMMAND_service_restart || command->type == COMMAND_job_run ||
-               command->type == COMMAND_job_trigger;
+               command->type == COMMAND_service_put_all || command->type == COMMAND_service_restart ||
+               command->type == COMMAND_job_run || command->type == COMMAND_job_trigger;
     return growth_of_subscribe(c->framework_id ? state_framework_by_id(state, c->framework_id) : NULL, c) > 0;
 }
 
@@ -144,11 +144,15 @@ static int level_check(struct leader *lead, const struct command *command) {
     return ERR_LEVEL;
 }
 
-int leader_propose(struct leader *lead, const char *principal, const struct command *command, proposal_done done,
-                   void *ctx) {
+int leader_would_propose(struct leader *lead, const struct command *command) {
     if (!lead->current) return ERR_NOT_LEADER;
     int rc = command_grows(lead->state, command) ? growth_check(lead) : 0;
-    if (rc == 0) rc = level_check(lead, command);
+    return rc ? rc : level_check(lead, command);
+}
+
+int leader_propose(struct leader *lead, const char *principal, const struct command *command, proposal_done done,
+                   void *ctx) {
+    int rc = leader_would_propose(lead, command);
     if (rc) return rc;
     envelope_fill(lead, command, principal, leader_cluster_ms(lead));
     buf_clear(&lead->own->scratch);

@@ -100,6 +100,8 @@ typedef void (*proposal_done)(void *ctx, int status, const struct outcome *outco
  *   ERR_BUSY, ERR_LIMIT */
 int leader_propose(struct leader *lead, const char *principal, const struct command *command, proposal_done done,
                    void *ctx);
+/* Returns 0, or the first of those errors but the last two. It proposes nothing. */
+int leader_would_propose(struct leader *lead, const struct command *command);
 /* Ends a proposal that was applied, or dropped (status), and calls its `done`. The replica gives `ticket` back. */
 void leader_proposed(struct leader *lead, struct ticket *ticket, int status, const struct outcome *outcome);
 /* Packs the first command of a term. */

@@ -62,6 +62,10 @@ static bool view_linked(void *ctx, uint32_t agent) {
     return agents_here(((const struct planning *)ctx)->agents, agent);
 }
 
+static bool view_heard(void *ctx, uint32_t agent, uint64_t since_ms) {
+    return agents_heard_since(((struct planning *)ctx)->agents, agent, since_ms);
+}
+
 static uint32_t view_places(void *ctx, uint32_t agent) {
     struct agents *agents = ((struct planning *)ctx)->agents;
     if (!agents_offerable(agents, agent)) return 0;
@@ -148,6 +152,7 @@ int planning_new(struct leader *lead, uv_loop_t *loop, struct agents *agents, st
                                                     .pool = offers_pool(offers),
                                                     .ctx = p,
                                                     .linked = view_linked,
+                                                    .heard = view_heard,
                                                     .places = view_places,
                                                     .zone = view_zone,
                                                     .propose = view_propose});

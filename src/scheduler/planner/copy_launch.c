@@ -43,7 +43,8 @@ static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const str
     launch->copy_of->revision = service->revision;
     launch->copy_of->version = slot->version;
     launch->copy_of->attempt = slot_next_id(state, slot, launch->task_id);
-    const struct copy_identity copy = {service->name, version->ordinal, slot->index, slot->due};
+    const struct copy_identity copy = {service->name, version->ordinal, slot->index, slot->due,
+                                       .spared = !service->job && state_config(state)->level >= 2};
     const struct task_recipe recipe = {.spec = version->parsed,
                                        .policy = &version->policy,
                                        .name = service->name,

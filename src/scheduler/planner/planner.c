@@ -31,12 +31,6 @@ void planner_free(struct planner *p) {
 
 /* ---- notes ---- */
 
-static void walk_begin(struct planner *p, struct service_note *note) {
-    note->walking = true;
-    note->walked = 0;
-    (void)bits_add(&p->due, note->number);
-}
-
 /* All that the service's slots wait for is forgotten when what is wanted of them changes. */
 static struct service_note *note_follow(struct planner *p, const struct service *service) {
     struct service_note *note = slab_get(&p->services, service->number);
@@ -51,6 +45,7 @@ static struct service_note *note_follow(struct planner *p, const struct service 
     if (note->revision != service->revision) {
         wants_drop(note);
         note->retry_ms = note->zone_ms = 0;
+        note->surplus = (struct surplus){0};
     }
     note->revision = service->revision;
     note->phase = service->phase;
@@ -139,6 +134,11 @@ static void version_follow(struct planner *p, const struct version *version) {
     if (*version->digest) walk_begin(p, note_follow(p, state_service(p->view.state, version->service)));
 }
 
+static void services_mark(struct planner *p) {
+    for (const struct service *s = NULL; p->leads && (s = state_service_next(p->view.state, s ? s->number : 0));)
+        (void)bits_add(&p->due, s->number);
+}
+
 void planner_follow(struct planner *p) {
     size_t count;
     const struct touched_record *changed = state_changed(p->view.state, &count);
@@ -154,6 +154,8 @@ void planner_follow(struct planner *p) {
     uint64_t mark = state_volume_count(p->view.state) << 8 | state_config(p->view.state)->level;
     p->volumes_changed |= mark != p->volumes_mark;
     p->volumes_mark = mark;
+    if (p->level != state_config(p->view.state)->level) services_mark(p);
+    p->level = state_config(p->view.state)->level;
 }
 
 void planner_state_replaced(struct planner *p) {
@@ -174,8 +176,7 @@ void planner_lead(struct planner *p, bool leads) {
     p->reminders = (struct ranking){0};
     p->under_way = 0;
     p->leads = leads;
-    for (const struct service *s = NULL; leads && (s = state_service_next(p->view.state, s ? s->number : 0));)
-        (void)bits_add(&p->due, s->number);
+    services_mark(p);
 }
 
 /* ---- commands ---- */
@@ -311,13 +312,14 @@ int planner_check(const struct planner *p, struct err *err) {
         if (!note) return err_set(err, ERR_CORRUPT, "the planner does not know %s", s->name);
         if (note->commands || (note->retry_ms && ranked_is_in(&note->reminder.due))) continue;
         bool reminded = ranked_is_in(&note->reminder.due);
+        if (reminded && (service_gates(state, s, p->now.cluster_ms) & ~note->gates)) continue; /* opened by time */
         enum step step = service_step(state, s, p->now.cluster_ms);
         if (step != STEP_none && step != STEP_grow && !reminded)
             return err_set(err, ERR_CORRUPT, "the planner has missed the step %s of %s", step_name(step), s->name);
         for (const struct slot *slot = NULL; (slot = service_slot_after(s, slot));) {
             step = slot_step(state, slot, p->now.cluster_ms);
             if (step == STEP_none || slot_is_known(p, note, slot) ||
-                (reminded && bits_has(&note->queued, slot->number)))
+                (reminded && (bits_has(&note->queued, slot->number) || surplus_holds(state, note, slot))))
                 continue;
             return err_set(err, ERR_CORRUPT, "the planner has missed the step %s of %s.%" PRIu64, step_name(step),
                            s->name, slot->index);

@@ -8,6 +8,7 @@
  *   planner.c      follows the state, and knows which services and slots are due
  *   visit.c        what one service needs
  *   wants.c        slots that wait for a machine: their demands in the pool, and their launches
+ *   surplus.c      copies that were scaled away, and serve until the remaining ones do
  *   rooms.c        the room that a slot keeps between two copies
  *   suspects.c     machines on which work fails that succeeds elsewhere
  *   placement.c    says whether a copy fits a machine
@@ -38,8 +39,9 @@ struct planner_view {
     const struct state *state;
     struct pool *pool;
     void *ctx;
-    bool (*linked)(void *ctx, uint32_t agent);     /* it has a link, so it would tell of its tasks */
-    uint32_t (*places)(void *ctx, uint32_t agent); /* as in struct pool_view */
+    bool (*linked)(void *ctx, uint32_t agent);                   /* it has a link, so it would tell of its tasks */
+    bool (*heard)(void *ctx, uint32_t agent, uint64_t since_ms); /* its link has shown life since that mono_ms */
+    uint32_t (*places)(void *ctx, uint32_t agent);               /* as in struct pool_view */
     bool (*zone)(void *ctx, const char *name, const struct zone **ret);
     /* Returns 0 if the command is under way. It is applied, and planner_settle follows, when planner_run or pool_run
      * has returned. */

@@ -29,11 +29,29 @@ struct slot_note {
     uint64_t waiting_ms; /* since when its new copy has waited for a machine; 0: it does not */
 };
 
+struct surplus { /* of one revision of a service; all zeros before the first look */
+    uint64_t since_ms;
+    uint64_t next_ms;  /* of the next pass over the slots */
+    uint64_t limit;    /* copies with a higher index may go; 0: none may yet */
+    uint64_t released; /* and so may that of this slot, to make room */
+    bool over;         /* all may go */
+    bool starving;     /* the last pass has found a reason to make room */
+    struct surplus_pass {
+        uint64_t at; /* the last slot that it has seen; 0: no pass is under way */
+        uint32_t lacking, serving, kept;
+        uint64_t limit;
+        uint64_t starved, in_its_way; /* a remaining slot without a machine, and a surplus one in whose place it fits */
+        bool leaving;                 /* a surplus copy is about to free its place */
+    } pass;
+};
+
 struct service_note {
     uint64_t number;
     uint64_t revision; /* these three decide the steps of all slots, so a change has them all looked at */
     uint32_t phase;
     bool proven;
+    uint32_t gates; /* service_gates at the last visit */
+    struct surplus surplus;
 
     struct bits changed; /* slots to look at */
     bool walking;        /* and all behind `walked` */
@@ -68,6 +86,7 @@ struct planner {
     bool volumes_changed;
     uint64_t volumes_ms; /* when the services are next told of that */
     uint64_t volumes_mark;
+    uint32_t level;
     uint64_t due_at, audited;
 
     struct slab_table silent; /* by agent: when it was last seen without a link while it had a new copy */
@@ -80,6 +99,13 @@ struct planner {
     uint64_t loaded, loaded_slot;
     struct slab_table suspicions; /* suspects.c, by service */
 };
+
+/* Has all slots of the service looked at. */
+static inline void walk_begin(struct planner *p, struct service_note *note) {
+    note->walking = true;
+    note->walked = 0;
+    (void)bits_add(&p->due, note->number);
+}
 
 /* planner.c */
 void slot_mark(struct planner *p, struct service_note *note, uint64_t slot);
@@ -101,6 +127,7 @@ bool want_awaits_digest(const struct planner *p, const struct service_note *note
 bool want_join(struct planner *p, struct service_note *note, const struct slot *slot, const struct agent *home);
 void want_leave(struct planner *p, struct service_note *note, uint64_t slot);
 bool want_has(const struct planner *p, const struct service_note *note, uint64_t slot);
+bool want_is_parked(const struct planner *p, const struct service_note *note, uint64_t slot); /* no machine takes it */
 /* Whether some machine would take the successor of the slot's copy. */
 bool want_probe(struct planner *p, struct service_note *note, const struct slot *slot);
 /* Returns how many slots wait that could go to any machine, and replace nothing. */
@@ -109,6 +136,13 @@ void wants_retry(struct service_note *note);
 /* Frees the groups without a slot, unless `keep`. True: one waits for a time, so the service has to be visited soon. */
 bool wants_tidy(struct planner *p, struct service_note *note, bool keep);
 void wants_drop(struct service_note *note);
+
+/* surplus.c */
+typedef bool (*slot_parked)(const struct planner *p, const struct service_note *note, uint64_t slot);
+/* Goes on judging which copies may go. Returns when it has to be called again; UINT64_MAX: never. */
+uint64_t surplus_judge(struct planner *p, struct service_note *note, const struct service *service, slot_parked parked);
+/* Whether the slot's STEP_retire waits. All slots are looked at when that may have changed. */
+bool surplus_holds(const struct state *state, const struct service_note *note, const struct slot *slot);
 
 /* rooms.c */
 void room_follow(struct planner *p, uint64_t slot);

@@ -5,6 +5,7 @@
 #include "scheduler/planner/job_clock.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
+#include "scheduler/state/drain.h"
 #include "scheduler/state/service_steps.h"
 #include "scheduler/state/shutdown.h"
 
@@ -196,9 +197,12 @@ static enum step slot_plan(struct visit *v, const struct slot *slot) {
     /* A copy that goes down with its host serves nobody any more, so it need not wait for its turn. */
     bool halts = v->service->phase == SERVICE_STEADY && copy_halts(v->state, state_task(v->state, slot->task));
     if (due == STEP_begin && !may_begin_more(v) && !halts) {
-        if (!slot->task) (void)bits_add(&v->stepping, slot->number); /* once the others have begun, it needs a launch */
+        /* Once the others have begun, it needs a launch, or may move. */
+        const struct task *copy = state_task(v->state, slot->task);
+        if (!copy || agent_drains(state_agent(v->state, copy->agent))) (void)bits_add(&v->stepping, slot->number);
         return STEP_none;
     }
+    if (due == STEP_retire && surplus_holds(v->state, v->note, slot)) return STEP_none;
     /* The last slots of a rollback finish as soon as all others have begun. */
     v->polls |= v->service->phase == SERVICE_ROLLING_BACK && slot->replace_ms && !slot->old_task;
     if (due == STEP_launch)
@@ -302,7 +306,10 @@ static bool should_grow(const struct visit *v) {
 static void slots_visit(struct visit *v, bool grows) {
     struct planner *p = v->planner;
     struct service_note *note = v->note;
-    uint64_t number;
+    uint64_t number, surplus_ms = surplus_judge(p, note, v->service, want_is_parked);
+    uint32_t gates = service_gates(v->state, v->service, p->now.cluster_ms);
+    if (gates & ~note->gates) walk_begin(p, note);
+    note->gates = gates;
     queued_look(v);
     while (has_room(v) && v->looked < VISIT_SLOTS * 3 / 4 && (number = bits_next(&note->changed, 0)))
         slot_look(v, number);
@@ -311,7 +318,7 @@ static void slots_visit(struct visit *v, bool grows) {
     steps_propose(v);
     if (grows && should_grow(v)) step_add(v, STEP_grow, NULL);
     steps_propose(v);
-    uint64_t next_ms = mono_of(p, service_next_ms(v->state, v->service, p->now.cluster_ms));
+    uint64_t next_ms = sooner(surplus_ms, mono_of(p, service_next_ms(v->state, v->service, p->now.cluster_ms)));
     if (v->service->job) next_ms = sooner(next_ms, job_plan(v));
     /* It waits for agents that return, or for room in the state. */
     bool lacks = !v->service->stopped && v->service->slot_count < v->service->count && (!grows || p->now.agents_return);
@@ -331,7 +338,7 @@ void service_visit(struct planner *p, struct service_note *note, const struct se
                       .state = p->view.state,
                       .service = service,
                       .note = note,
-                      .replacing = service->replacing,
+                      .replacing = service_turns_taken(service),
                       .steps = steps};
     note->retry_ms = 0;
     enum step step = service_step(v.state, service, p->now.cluster_ms);

@@ -236,6 +236,11 @@ bool want_has(const struct planner *p, const struct service_note *note, uint64_t
     return want_of(p, note, slot) != NULL;
 }
 
+bool want_is_parked(const struct planner *p, const struct service_note *note, uint64_t slot) {
+    const struct want *w = want_of(p, note, slot);
+    return w && demand_parked(w->demand);
+}
+
 void want_leave(struct planner *p, struct service_note *note, uint64_t slot) {
     struct want *w = want_of(p, note, slot);
     struct slot_note *own = slab_get(&p->slots, slot);

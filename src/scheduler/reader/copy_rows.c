@@ -87,9 +87,10 @@ static const char *copy_status(const struct state *state, const struct slot *slo
     bool wanted = slot_wanted(state_service(state, slot->service), slot);
     enum slot_phase phase = slot_copy_phase(slot);
     if (!task && phase == SLOT_ENDED) return slot_result_name(slot->result);
-    if (!task) return !wanted ? "stopped" : slot->failures ? "restarting" : "waiting";
+    if (!task) return !wanted ? "stopped" : slot->failures || slot->not_before_ms ? "restarting" : "waiting";
     bool leaves = old ? phase_old_leaves(slot_phase(slot)) : phase == SLOT_LEAVING;
-    if (!wanted || task->kill_wanted || leaves || task->state == TASK_KILLING) return "stopping";
+    if ((!wanted && slot_endpoint(state, slot) != task) || task->kill_wanted || leaves || task->state == TASK_KILLING)
+        return "stopping";
     if (task->state == TASK_UNREACHABLE) return "unreachable";
     if (task->has_healthy && !task->healthy) return "unhealthy";
     return copy_ready(state, task->number, old ? slot->old_version : slot->version) ? "running" : "starting";

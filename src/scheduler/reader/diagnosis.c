@@ -34,7 +34,8 @@ struct exam {
     struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable, overdue, homebound, halting;
     struct spread spread;
     bool has_home; /* a copy on a silent machine has, so it will not start elsewhere */
-    uint32_t alive, finished;
+    uint32_t alive, finished, resting;
+    uint32_t surplus;              /* copies that were scaled away, and still serve */
     const struct slot *last_ended; /* the newest run with an end of its own */
 };
 
@@ -76,7 +77,7 @@ bool slot_fits_in_old_place(const struct state *state, const struct slot *slot) 
 /* A rollback has nothing to return to, so it does not fail at its deadline. It is only reported as stuck. */
 static bool is_overdue(const struct exam *e, const struct slot *slot) {
     return e->service->phase == SERVICE_ROLLING_BACK && slot->version == e->service->version && slot->replace_ms &&
-           !slot->ready_ms && !slot->old_stop_ms && slot->result != SLOT_FINISHED &&
+           !slot->move_for && !slot->ready_ms && !slot->old_stop_ms && slot->result != SLOT_FINISHED &&
            e->view->soft->cluster_ms >= slot->replace_ms + e->wanted->policy.rollback.deadline_ms;
 }
 
@@ -92,7 +93,11 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
     const struct task *task = state_task(state, slot->task);
     e->alive += slot->task || slot->old_task;
     e->d->running += is_running(task) || is_running(state_task(state, slot->old_task));
-    if (!slot_wanted(e->service, slot)) return;
+    if (!slot_wanted(e->service, slot)) {
+        e->surplus += slot_endpoint(state, slot) != NULL;
+        return;
+    }
+    e->resting += slot->rested && !task;
     e->d->ready += slot_endpoint(state, slot) != NULL;
     e->d->updated += slot->version == e->service->version && !phase_replaces(slot_phase(slot));
     if (is_overdue(e, slot)) finding_add(&e->overdue, slot);
@@ -206,8 +211,19 @@ static const char *unreachable_trouble(const struct exam *e) {
     return "waiting";
 }
 
+static const char *outage_trouble(const struct exam *e) {
+    const struct slot *example = e->unhealthy.example;
+    if (!example || e->service->counts.ailing < 2 || !service_in_outage(e->service)) return NULL;
+    say_who(e, e->unhealthy.count, "is unhealthy", "are unhealthy");
+    say_witness(e, state_task(e->view->state, example->task), e->unhealthy.count > 1);
+    SAY(e, "; most copies fail together, so look for a common cause, such as a database or too short a "
+           "healthcheck.start_period; only one at a time is replaced, and the others serve as soon as they pass");
+    return "failing";
+}
+
 static const char *failing_trouble(const struct exam *e) {
     const struct state *state = e->view->state;
+    if (outage_trouble(e)) return "failing";
     const struct slot *slot = e->crashing.example;
     if (slot) {
         uint64_t wait_ms = view_ms_until(e->view, slot->not_before_ms);
@@ -353,6 +369,9 @@ static const char *service_status(const struct exam *e) {
         SAY(e, "Version %" PRIu64 " was rolled back", e->d->failed->ordinal);
         say_failure(e);
         e->d->trouble = e->view->soft->wall_ms < e->d->failed->created_wall_ms + ROLLED_BACK_MS;
+    } else if (!complete && e->d->ready + e->finished + e->resting >= s->count) {
+        say_who(e, e->resting, "has exited with 0, and starts", "have exited with 0, and start");
+        SAY(e, " again after the delay of the restart policy");
     } else if (!complete && e->unchecked.count && e->wanted->parsed->health) {
         say_who(e, e->unchecked.count, "has not passed its health check yet", "have not passed their health check yet");
     } else if (!complete) {
@@ -402,6 +421,11 @@ void diagnose(const struct view *view, const struct service *service, int64_t *b
     ret->unhealthy = e.unhealthy.count;
     ret->status = status_of(&e);
     if (service->phase != SERVICE_STEADY) ret->status = service_phase_name(service->phase);
+    if (e.surplus) {
+        SAY(&e, "%s", ret->reason.len ? "; " : "");
+        say_who(&e, e.surplus, "that was scaled away serves", "that were scaled away serve");
+        SAY(&e, " until the remaining ones are healthy, and their machines answer");
+    }
     if (ret->reason.len) (void)buf_append_byte(&ret->reason, '.');
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "scheduler/reader/legacy.h"
+#include "scheduler/reader/drain_waits.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/ephemeral.h"
 #include "wire/resources_mesos.h"
@@ -74,6 +75,20 @@ static void amounts_write(struct json_writer *w, const struct resources *total, 
     resources_json_summary(w, allocated);
 }
 
+static void reason_write(struct json_writer *w, const struct view *view, const struct agent *a) {
+    const struct task *awaited = agent_drains(a) && !a->keep_copies ? drain_wait_after(view, a, NULL) : NULL;
+    struct buf text;
+    buf_init(&text, 2 * (size_t)DRAIN_WAIT_BYTES);
+    (void)buf_append_str(&text, reason_of(view, a));
+    if (awaited && text.len) {
+        (void)buf_append_str(&text, " The task ");
+        drain_wait_say(view, awaited, false, &text);
+        (void)buf_append_byte(&text, '.');
+    }
+    member_text(w, "reason", &text);
+    buf_done(&text);
+}
+
 static void machine_write(struct json_writer *w, const struct view *view, const struct agent *a) {
     const struct soft_agent *soft = soft_agent(view->soft, a->number);
     Conclave__Admin__Use use;
@@ -91,7 +106,7 @@ static void machine_write(struct json_writer *w, const struct view *view, const 
     legacy_slave_attributes(w, a);
     amounts_write(w, &a->total, &a->used);
     if (use_message(soft->use, &use)) member_message(w, "use", &use.base);
-    member_string(w, "reason", reason_of(view, a));
+    reason_write(w, view, a);
     json_end_object(w);
 }
 

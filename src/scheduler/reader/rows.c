@@ -10,11 +10,13 @@
 
 #include "conclave/admin.pb-c.h"
 #include "mesos/v1/mesos.pb-c.h"
+#include "scheduler/reader/drain_waits.h"
 #include "scheduler/state/drain.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
 
 #define ROW_ARENA_MAX (4u << 20)
+#define WAITS_MAX     20
 
 struct rows { /* the list opens with its first row: an empty one is left out */
     struct json_writer *w;
@@ -78,7 +80,20 @@ static void staying_list(const struct state *state, const struct agent *a, struc
     }
 }
 
-static void agent_row(struct rows *rows, const struct view *view, const struct agent *a) {
+static void waits_list(const struct view *view, const struct agent *a, struct arena *arena,
+                       Conclave__Admin__Agent *row) {
+    struct buf text;
+    row->waits = arena_alloc(arena, WAITS_MAX * sizeof *row->waits);
+    for (const struct task *t = NULL; row->waits && row->n_waits < WAITS_MAX && (t = drain_wait_after(view, a, t));) {
+        buf_init(&text, DRAIN_WAIT_BYTES);
+        drain_wait_say(view, t, true, &text);
+        row->waits[row->n_waits] = arena_strndup(arena, (const char *)text.data, text.len);
+        row->n_waits += row->waits[row->n_waits] != NULL;
+        buf_done(&text);
+    }
+}
+
+static void agent_row(struct rows *rows, const struct view *view, const struct agent *a, bool named) {
     static const char *const names[AGENT_STATUSES] = {"", "active", "unreachable", "gone", "forgotten"};
     const struct soft_agent *soft = soft_agent(view->soft, a->number);
     Conclave__Admin__Agent row = CONCLAVE__ADMIN__AGENT__INIT;
@@ -96,6 +111,7 @@ static void agent_row(struct rows *rows, const struct view *view, const struct a
     row.has_move_volumes = row.move_volumes = a->move_volumes;
     row.has_ephemeral = row.ephemeral = a->ephemeral;
     if (row.drained) staying_list(view->state, a, &arena, &row);
+    if (row.drained && named) waits_list(view, a, &arena, &row);
     row.has_evict_in_ms = a->evict_ms && !a->evicted;
     row.evict_in_ms = agent_evict_due(a, view->soft->cluster_ms) ? 0 : (int64_t)(a->evict_ms - view->soft->cluster_ms);
     row.resources = resources_text(&a->total, &arena);
@@ -125,7 +141,7 @@ void rows_agents(struct json_writer *w, const struct question *q, const struct v
     for (const struct agent *a = NULL; q->by_agent && (a = state_agent_next(view->state, a ? a->number : 0));)
         if (agent_asked(q, a) > best) best = agent_asked(q, a);
     for (const struct agent *a = NULL; view_goes_on(view, w) && (a = state_agent_next(view->state, a ? a->number : 0));)
-        if (agent_asked(q, a) == best && page_takes(&rows.page)) agent_row(&rows, view, a);
+        if (agent_asked(q, a) == best && page_takes(&rows.page)) agent_row(&rows, view, a, q->by_agent);
     rows_end(&rows);
 }
 

@@ -25,6 +25,9 @@ void effect_agent(struct apply *a, enum effect_type type, const struct agent *ag
 struct framework *apply_framework(struct apply *a, uint32_t number, enum outcome_code *ret_code);
 /* Makes the inner framework of a role and returns its number; or 0, with the reason set. */
 uint32_t apply_inner_framework(struct apply *a, const char *role);
+/* Says whether that would be refused, and changes nothing. *roles and *bytes have what the command has added before,
+ * and are raised. */
+enum outcome_code inner_framework_check(struct apply *a, const char *role, uint64_t *roles, uint64_t *bytes);
 void apply_framework_remove(struct apply *a, struct framework *framework);
 
 /* The task's open update is acknowledged. If it was the last one, the task is completed. */

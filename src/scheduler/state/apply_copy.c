@@ -7,6 +7,9 @@
 #include "scheduler/state/builds.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/shutdown.h"
+#include "wire/health_check.h"
+
+#define CALM_CHECK_MS 5000 /* the longest that calm_begin allows for one check */
 
 /* ---- phases ---- */
 
@@ -44,10 +47,11 @@ static enum slot_result end_of(const struct task *task, bool killed) {
     return killed ? SLOT_CANCELLED : SLOT_FAILED;
 }
 
-static uint64_t restart_delay_ms(const struct policy *policy, uint32_t failures) {
-    uint64_t first = policy->restart.delay_ms, doubled = first << (failures < 20 ? failures : 20);
-    if (first > SPEC_RESTART_DELAY_MS) return first;
-    return doubled < SPEC_RESTART_DELAY_MS ? doubled : SPEC_RESTART_DELAY_MS;
+/* Whether a copy that is to run again has exited with 0 after a real run. */
+static bool work_done(const struct apply *a, const struct slot *slot, const struct task *task, enum slot_result end) {
+    return state_config(a->state)->level >= 2 && end == SLOT_FINISHED && task->started_wall_ms &&
+           a->wall_ms >= time_add(task->started_wall_ms, REAL_RUN_MS) &&
+           state_version(a->state, slot->version)->policy.restart.condition == RESTART_ANY;
 }
 
 /* Decides whether and when the slot launches again. */
@@ -64,15 +68,24 @@ static void restart_decide(const struct state *state, struct slot *slot, const s
     }
     if (!job && (counted == SLOT_LOST || counted == SLOT_CANCELLED))
         return; /* not its fault: it starts again at once */
-    slot->not_before_ms = time_add(state->cluster_ms, restart_delay_ms(policy, slot->failures));
+    /* An unhealthy copy may have spent its delay alive: cure_due in service_steps.c. */
+    uint64_t from_ms = slot->spent_ms ? slot->spent_ms : state->cluster_ms;
+    slot->not_before_ms = time_add(from_ms, restart_delay_ms(policy, slot->failures));
     if (slot->failures < UINT32_MAX) slot->failures++;
 }
 
 static void copy_ended(struct apply *a, struct slot *slot, const struct task *task, bool killed) {
     const struct service *service = state_service(a->state, slot->service);
-    enum slot_result end = end_of(task, killed || slot->stop_ms);
-    bool stays_up = state_version(a->state, slot->version)->policy.restart.condition == RESTART_ANY;
+    const struct version *version = state_version(a->state, slot->version);
+    enum slot_result end = end_of(task, (killed && !slot->spent_ms) || slot->stop_ms);
+    bool stays_up = version->policy.restart.condition == RESTART_ANY, done = work_done(a, slot, task, end);
+    bool on_trial = service->previous && slot->version == service->version;
+    if (done) slot->failures = 0;
     restart_decide(a->state, slot, task, end);
+    if (done) slot->failures = 0; /* It is no failure, and ends a row of them. */
+    /* A new version may exit only if the service is known to work in that way. */
+    slot->rested = done && version->parsed->n_port_names == 0 && (service->cycles || !on_trial);
+    if (slot->rested && !service->cycles) service_change(a->state, service->number)->cycles = true;
     slot->task = slot->stop_ms = 0;
     const struct agent *agent = state_agent(a->state, task->agent);
     if (slot->replace_ms && (!agent || agent->status != AGENT_ACTIVE || copy_halts(a->state, task)))
@@ -80,10 +93,10 @@ static void copy_ended(struct apply *a, struct slot *slot, const struct task *ta
     if (service->job) service_change(a->state, service->number)->progress_ms = slot_time(a->state->cluster_ms);
     if (service->job && end == SLOT_FINISHED) service_change(a->state, service->number)->success_wall_ms = a->wall_ms;
     if (service->phase != SERVICE_UPDATING || slot->version != service->version) return;
-    if (end == SLOT_FAILED || (end == SLOT_FINISHED && stays_up)) {
+    if (end == SLOT_FAILED || (end == SLOT_FINISHED && stays_up && !slot->rested)) {
         char why[STATE_ID_MAX + 64];
         snprintf(why, sizeof why, "%s %s", task->id,
-                 task->has_healthy && !task->healthy ? "failed its health check" : "exited");
+                 slot->spent_ms || (task->has_healthy && !task->healthy) ? "failed its health check" : "exited");
         update_fail(a, service, task->number, why);
     }
 }
@@ -109,9 +122,26 @@ static void build_follow(struct apply *a, const struct slot *slot, struct task *
     service_phase_set(a, service, SERVICE_ROLLING_BACK);
 }
 
+/* An agent reports a copy as unhealthy a second time when it has used up its retries (LABEL_UNHEALTHY). */
+static bool retries_spent(const struct slot *slot, const struct task *task) {
+    return task->number == slot->task && slot->unhealthy && !slot->spent_ms && task->unacked && !task->kill_wanted &&
+           task->state == TASK_RUNNING && task->has_healthy && !task->healthy;
+}
+
+/* A copy has recovered in an outage. Its cause may be gone, so each of the others gets one more check. */
+static void calm_begin(struct apply *a, const struct slot *slot) {
+    uint64_t timeout_ms = state_version(a->state, slot->version)->policy.health.timeout_ms;
+    service_change(a->state, slot->service)->calm_ms =
+        time_add(a->state->cluster_ms, HEALTH_RECHECK_MS + (timeout_ms < CALM_CHECK_MS ? timeout_ms : CALM_CHECK_MS));
+}
+
 static void copy_follow(struct apply *a, struct task *task) {
     const struct slot *found = state_slot_of_task(a->state, task->number);
     bool killed = task->kill_wanted || (task->state == TASK_KILLED && task->mesos_reason != MESOS_REASON_NONE);
+    const struct service *service = state_service(a->state, found->service);
+    bool spent = retries_spent(found, task);
+    bool ails_with_others =
+        (found->unhealthy || found->recovering) && service->counts.ailing > 1 && service_in_outage(service);
     if (task->unacked) apply_acknowledge(a, task);
     if (task->number != found->task && task->number != found->old_task) return;
     if (task->number == found->task && task->state == TASK_RUNNING) slot_volumes_made(a, found, task);
@@ -119,7 +149,8 @@ static void copy_follow(struct apply *a, struct task *task) {
     unreachable_follow(a, task);
     struct slot *slot = slot_change(a->state, found->number);
     uint64_t window_ms = state_version(a->state, slot->version)->policy.restart.window_ms;
-    bool job = state_service(a->state, slot->service)->job; /* a long run that fails must still use up its attempts */
+    bool job = service->job; /* a long run that fails must still use up its attempts */
+    if (spent) slot->spent_ms = slot_time(a->state->cluster_ms);
     if (!job && slot->ready_ms && a->state->cluster_ms >= time_add(slot->ready_ms, window_ms)) slot->failures = 0;
     if (task_state_terminal(task->state)) {
         if (task->number == slot->task)
@@ -132,6 +163,7 @@ static void copy_follow(struct apply *a, struct task *task) {
         slot->replace_ms = slot_time(a->state->cluster_ms); /* a copy that is taken back gets the whole deadline */
     }
     slot_changed(a->state, slot);
+    if (ails_with_others && slot->ready_ms) calm_begin(a, slot);
 }
 
 void copies_follow(struct apply *a) {

@@ -162,10 +162,25 @@ enum outcome_code apply_framework_subscribe(struct apply *a, const Conclave__Log
 }
 
 /* Its user is nobody, so a service runs as root only if it says so. */
+static Conclave__Log__FrameworkSubscribe inner_subscribe(char **role) {
+    return (Conclave__Log__FrameworkSubscribe){
+        .name = (char *)"services", .user = (char *)"nobody", .n_roles = 1, .roles = role};
+}
+
+enum outcome_code inner_framework_check(struct apply *a, const char *role, uint64_t *roles, uint64_t *bytes) {
+    const Conclave__Log__FrameworkSubscribe c = inner_subscribe((char *[]){(char *)role});
+    uint32_t suppressed;
+    if (roles_check(a, &c, &suppressed) != OUTCOME_OK) return OUTCOME_REFUSED;
+    *roles += roles_new(a->state, &c);
+    *bytes += growth_of_subscribe(NULL, &c) + roles_new(a->state, &c) * bounds_count(RECORD_ROLE, 1);
+    if (slab_count(&a->state->roles) + *roles > STATE_ROLES_USED_MAX)
+        return apply_refuse(a, "There are %d roles already", STATE_ROLES_USED_MAX);
+    const char *full = growth_refusal(a->state, NULL, *bytes);
+    return full ? apply_refuse(a, "%s", full) : new_check(a, NULL);
+}
+
 uint32_t apply_inner_framework(struct apply *a, const char *role) {
-    char *roles[] = {(char *)role};
-    const Conclave__Log__FrameworkSubscribe c = {
-        .name = (char *)"services", .user = (char *)"nobody", .n_roles = 1, .roles = roles};
+    const Conclave__Log__FrameworkSubscribe c = inner_subscribe((char *[]){(char *)role});
     if (apply_framework_subscribe(a, &c) != OUTCOME_OK) return 0;
     framework_set_status(a->state, framework_get(a->state, a->outcome->framework), FRAMEWORK_INNER);
     return a->outcome->framework;

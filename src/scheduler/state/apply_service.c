@@ -127,12 +127,21 @@ static enum outcome_code put_check(struct apply *a, const Conclave__Log__Service
     return revision_check(a, known, EXPECTED(c));
 }
 
+static const char *role_of(const Conclave__Log__ServicePut *c) {
+    return c->role ? c->role : "*";
+}
+
+static const struct service *service_of_role(const struct state *state, const char *role) {
+    const struct service *service = state_service_next(state, 0);
+    while (service && strcmp(service_role(state, service), role) != 0)
+        service = state_service_next(state, service->number);
+    return service;
+}
+
 /* NULL: the role is refused. */
 static const struct service *service_make(struct apply *a, const Conclave__Log__ServicePut *c) {
-    const char *role = c->role ? c->role : "*";
-    const struct service *other = state_service_next(a->state, 0);
-    while (other && strcmp(service_role(a->state, other), role) != 0)
-        other = state_service_next(a->state, other->number);
+    const char *role = role_of(c);
+    const struct service *other = service_of_role(a->state, role);
     uint32_t framework = other ? other->framework : apply_inner_framework(a, role);
     if (!framework) return NULL;
     struct service *service = service_put(a->state, ++a->state->service_last);
@@ -172,6 +181,65 @@ enum outcome_code apply_service_put(struct apply *a, const Conclave__Log__Servic
     service->stopped = false;
     if (runs) job_run_now(a, service);
     return OUTCOME_OK;
+}
+
+/* ---- several puts ---- */
+
+struct put_load { /* what the puts so far would add to the state */
+    uint64_t services, roles, runs, bytes;
+};
+
+/* Checks puts[i] as if those before it had been applied. */
+static enum outcome_code put_judge(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t i,
+                                   struct put_load *load) {
+    const Conclave__Log__ServicePut *c = puts[i];
+    const struct state *state = a->state;
+    const struct service *known = state_service_by_name(state, c->name);
+    uint8_t packed[SPEC_PACKED_MAX];
+    bool role_made = known != NULL;
+    for (size_t before = 0; before < i; before++) {
+        if (!strcmp(puts[before]->name, c->name)) return apply_refuse(a, "It is named twice");
+        role_made = role_made || (puts[before]->role && !strcmp(puts[before]->role, role_of(c)));
+    }
+    enum outcome_code code = put_check(a, c, known);
+    if (code != OUTCOME_OK) return code;
+    const struct bytes spec = {packed, conclave__services__spec__pack(c->spec, packed)};
+    if (known && !c->pull && spec_equal(spec, state_version(state, known->version)->spec)) return OUTCOME_OK;
+    if (!known && state_service_count(state) + ++load->services > STATE_SERVICES_MAX)
+        return apply_refuse(a, "There would be more than %d services and jobs: remove some with conclave down",
+                            STATE_SERVICES_MAX);
+    load->bytes += bounds_count(RECORD_VERSION, spec.len);
+    const char *full = growth_refusal(state, NULL, load->bytes);
+    if (!full && c->spec->schedule && !c->spec->schedule->cron) full = slots_growth_refusal(state, ++load->runs);
+    if (full) return apply_refuse(a, "%s", full);
+    if (role_made || service_of_role(state, role_of(c))) return OUTCOME_OK;
+    return inner_framework_check(a, role_of(c), &load->roles, &load->bytes);
+}
+
+enum outcome_code service_puts_judge(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
+                                     struct outcome *ret) {
+    struct apply a = {.state = (struct state *)(uintptr_t)state, .outcome = ret}; /* the checks only read it */
+    struct put_load load = {0};
+    char reason[sizeof ret->reason];
+    if (count > SERVICE_PUTS_MAX)
+        return ret->code = apply_refuse(&a, "A command has at most %d services", SERVICE_PUTS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        ret->code = put_judge(&a, puts, i, &load);
+        if (ret->code == OUTCOME_OK) continue;
+        memcpy(reason, ret->reason, sizeof reason);
+        if (count > 1) (void)apply_refuse(&a, "%.63s: %s", puts[i]->name, reason);
+        return ret->code;
+    }
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_service_put_all(struct apply *a, const Conclave__Log__ServicePutAll *c) {
+    enum outcome_code code = service_puts_judge(a->state, c->puts, c->n_puts, a->outcome);
+    bool changed = false;
+    if (code != OUTCOME_OK) return code;
+    for (size_t i = 0; i < c->n_puts; i++)
+        changed |= apply_service_put(a, c->puts[i]) == OUTCOME_OK;
+    return changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }
 
 /* ---- the others ---- */

@@ -33,6 +33,7 @@ static void failures_forget(struct slot *slot) {
     slot->failures = 0;
     slot->not_before_ms = 0;
     slot->result = SLOT_OPEN;
+    slot->recovering = slot->rested = false;
 }
 
 /* The slot's copy becomes the old one, and `task` takes its place. */
@@ -42,14 +43,16 @@ static void copies_exchange(struct slot *slot, uint64_t task, uint64_t version) 
     slot->old_stop_ms = slot->stop_ms;
     slot->task = task;
     slot->version = version;
-    slot->ready_ms = slot->stop_ms = 0;
+    slot->ready_ms = slot->stop_ms = slot->spent_ms = 0;
+    slot->unhealthy = false;
     failures_forget(slot);
 }
 
 static void slot_finish(struct apply *a, struct slot *slot) {
     struct service *service = service_change(a->state, slot->service);
     slot->replace_ms = 0;
-    if (slot->version != service->version) return;
+    if (slot->move_for) slot->failures = 0; /* they may be those of the other version: version_switch */
+    if (slot->version != service->version || slot->move_for) return;
     service->progress_ms = now_of(a);
     if (service->phase == SERVICE_UPDATING) service->proven = true;
 }
@@ -77,6 +80,31 @@ static void slot_time_out(struct apply *a, const struct service *service, const 
     update_fail(a, service, slot->task, why);
 }
 
+/* The slot's next copy has another version. The failures stay, so the delay goes on growing while two versions fail
+ * in turns. */
+static void version_switch(const struct apply *a, struct slot *slot, uint64_t version) {
+    uint32_t failures = slot->failures;
+    failures_forget(slot);
+    slot->failures = failures;
+    slot->version = version;
+    if (slot->replace_ms) slot->replace_ms = now_of(a);
+}
+
+static void slot_move(const struct apply *a, const struct service *service, struct slot *slot) {
+    if (slot->replace_ms)
+        version_switch(a, slot, slot->old_version);
+    else
+        copies_exchange(slot, 0, slot->version);
+    slot->replace_ms = now_of(a);
+    slot->move_for = service->version;
+}
+
+static void slot_cure(struct apply *a, const struct service *service, struct slot *slot) {
+    (void)apply_kill(a, slab_get(&a->state->tasks, slot->task), STATE_GRACE_DEFAULT);
+    if (!service_turn_holder(a->state, service)) service_change(a->state, service->number)->turn = slot->number;
+    slot->recovering = true;
+}
+
 static void slot_step_take(struct apply *a, const struct service *service, struct slot *slot, enum step step) {
     switch (step) {
     case STEP_begin:
@@ -94,12 +122,19 @@ static void slot_step_take(struct apply *a, const struct service *service, struc
     case STEP_discard:
         copy_leave(a, slot->task, slot->version, true, &slot->stop_ms);
         if (step == STEP_undo) copies_exchange(slot, slot->old_task, slot->old_version);
-        if (!slot->old_task && service->phase == SERVICE_STEADY) slot->replace_ms = 0; /* a drain was called off */
+        if (!slot->old_task && (service->phase == SERVICE_STEADY || slot->move_for))
+            slot->replace_ms = 0; /* a drain was called off */
         break;
     case STEP_retarget:
-        slot->version = service->version;
-        if (slot->replace_ms) slot->replace_ms = now_of(a);
-        failures_forget(slot);
+        if (slot->move_for != service->version) slot->failures = 0;
+        slot->move_for = 0;
+        version_switch(a, slot, service->version);
+        break;
+    case STEP_move:
+        slot_move(a, service, slot);
+        break;
+    case STEP_cure:
+        slot_cure(a, service, slot);
         break;
     case STEP_retire:
         slot_retire(a, service, slot);

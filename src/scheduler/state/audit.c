@@ -75,6 +75,10 @@ void audit_note(const struct apply *a, const struct command *command) {
     const ProtobufCMessage *body = body_of(command->message);
     for (unsigned i = 0; i < body->descriptor->n_fields; i++)
         field_describe(body, &body->descriptor->fields[i], detail);
+    const Conclave__Log__ServicePutAll *all = command->message->service_put_all;
+    for (size_t i = 0; all && i < all->n_puts; i++)
+        detail_add(detail, "name", all->puts[i]->name);
+    if (all && all->n_puts) detail_add(detail, "source", all->puts[0]->source);
     if (command->message->config_set && !*detail) return; /* it only tests whether the leader can commit */
     if (slab_count(&state->audits) >= STATE_AUDITS_MAX) {
         uint64_t oldest = state_audit_after(state, NULL)->number;

@@ -74,6 +74,7 @@
     X(agent_shutdown, AgentShutdown, 2)                                                                                \
     X(agent_inventory, AgentInventory, 2)                                                                              \
     X(agent_leave, AgentLeave, 2)                                                                                      \
+    X(service_put_all, ServicePutAll, 2)                                                                               \
     X(volume_move, VolumeMove, 2)                                                                                      \
     X(volume_stay, VolumeStay, 2)                                                                                      \
     X(volume_choose, VolumeChoose, 2)                                                                                  \

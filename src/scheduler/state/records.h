@@ -250,7 +250,10 @@
     X(19, source, TEXT)         /* names the Compose file that last applied it; "": none did */                        \
     X(20, success_wall_ms, U64) /* when a run last finished; 0: none has */                                            \
     X(21, unknown_from, U64)    /* the first due time after the back-up of the last restore; 0: none */                \
-    X(22, unknown_until, U64)   /* when the job was scheduled again; 0: not yet */
+    X(22, unknown_until, U64)   /* when the job was scheduled again; 0: not yet */                                     \
+    X(160, turn, U64)           /* the slot whose unhealthy copy was last ended; 0: none */                            \
+    X(161, calm_ms, U64)        /* no unhealthy copy is ended before, because others have just recovered */            \
+    X(162, cycles, FLAG)        /* a proven copy has exited with 0 after a real run, and was started again */
 
 #define VERSION_RECORD(X)                                                                                              \
     X(1, number, U64)                                                                                                  \
@@ -295,7 +298,12 @@
     X(23, missed_from, U64)   /* the first of them */                                                                  \
     X(24, cancelled, FLAG)    /* the run is to end */                                                                  \
     X(25, last_attempt, FLAG) /* the run is from before a restore, and is not tried again */                           \
-    X(26, pinned, FLAG)       /* its volumes from before level 2 have records: STEP_pin */
+    X(26, pinned, FLAG)       /* its volumes from before level 2 have records: STEP_pin */                             \
+    X(160, unhealthy, FLAG)   /* the last health check of its copy has failed */                                       \
+    X(161, spent_ms, U64)     /* since when that copy has used up its retries; 0: it has not */                        \
+    X(162, recovering, FLAG)  /* STEP_cure has ended a copy, and none has been ready since */                          \
+    X(163, rested, FLAG)      /* its last copy had no ports, and exited with 0 after a real run */                     \
+    X(164, move_for, U64)     /* the wanted version when STEP_move began its replacement; 0: no move */
 
 /* volumes.h explains these two. */
 #define VOLUME_RECORD(X)                                                                                               \

@@ -21,6 +21,14 @@ static void machine_count(const struct state *state, struct service *service, ui
         map_change(&service->machines, hash, high | before, high | now);
 }
 
+void slot_counts_add(struct slot_counts *counts, const struct slot *slot, int by) {
+    bool stalled = slot->replace_ms && !slot->ready_ms && (slot->failures || slot->result == SLOT_FAILED);
+    if (slot->ready_ms) counts->ready += by;
+    if (slot->unhealthy || slot->recovering) counts->ailing += by;
+    if (slot->move_for) counts->moving += by;
+    if (stalled) *(slot->move_for ? &counts->stalled_moves : &counts->stalled) += by;
+}
+
 /* Counts a slot in (1) or out (-1). */
 static void slot_count(struct state *state, const struct slot *slot, int by) {
     struct service *service = slab_get(&state->services, slot->service);
@@ -31,6 +39,7 @@ static void slot_count(struct state *state, const struct slot *slot, int by) {
     if (old) old->old_slots += by;
     if (slot->replace_ms) service->replacing += by;
     if (slot->result == SLOT_OPEN) service->open += by;
+    slot_counts_add(&service->counts, slot, by);
     machine_count(state, service, slot->task, by);
     machine_count(state, service, slot->old_task, by);
 }
@@ -132,11 +141,24 @@ struct slot *slot_change(struct state *state, uint64_t number) {
     return slot;
 }
 
+/* A state that apply has made says nothing about health, so the slot then keeps what it knows. */
+static void health_follow(const struct state *state, struct slot *slot) {
+    const struct task *task = state_task(state, slot->task);
+    if (!task)
+        slot->unhealthy = false;
+    else if (task->has_healthy && !task->kill_wanted && state_version(state, slot->version)->parsed->health)
+        slot->unhealthy = !task->healthy;
+    if (!slot->unhealthy) slot->spent_ms = 0;
+    if (slot->ready_ms || slot->result != SLOT_OPEN) slot->recovering = false;
+}
+
 void slot_changed(struct state *state, struct slot *slot) {
     if (!copy_ready(state, slot->task, slot->version))
         slot->ready_ms = 0;
     else if (!slot->ready_ms)
         slot->ready_ms = slot_time(state->cluster_ms);
+    if (!slot->replace_ms) slot->move_for = 0;
+    if (state_config(state)->level >= 2) health_follow(state, slot);
     slot_count(state, slot, 1);
 }
 

@@ -35,6 +35,9 @@ struct version *version_change(struct state *state, uint64_t number);
 struct slot *slot_change(struct state *state, uint64_t number);
 void slot_changed(struct state *state, struct slot *slot);
 
+/* Counts a slot in (1) or out (-1). */
+void slot_counts_add(struct slot_counts *counts, const struct slot *slot, int by);
+
 /* Gives the slot a copy that was just launched. Call it between slot_change and slot_changed. */
 void slot_take(struct state *state, struct slot *slot, uint64_t task);
 /* Records the task as the slot's newest ended one, and drops the oldest. It also needs slot_change first. */

@@ -75,6 +75,8 @@ static const char *slot_fault(const struct state *state, const struct service *s
     if (slot->result > (slot->task ? SLOT_OPEN : SLOT_CANCELLED)) return "the result of a slot";
     if ((slot->ready_ms != 0) != copy_ready(state, slot->task, slot->version) || (slot->stop_ms && !slot->task))
         return "the times of a slot";
+    if ((slot->unhealthy && !slot->task) || (slot->spent_ms && !slot->unhealthy)) return "the health of a slot";
+    if (slot->move_for && !replaces) return "the move of a slot";
     return tasks_fault(state, service, slot);
 }
 
@@ -149,6 +151,7 @@ static bool machines_sound(const struct state *state, const struct service *serv
 
 static const char *slots_fault(const struct state *state, const struct service *service) {
     uint32_t count = 0, replacing = 0, open = 0;
+    struct slot_counts counts = {0};
     for (const struct slot *before = NULL, *slot; (slot = service_slot_after(service, before)); before = slot) {
         const char *fault = slot_fault(state, service, slot, before);
         if (fault) return fault;
@@ -156,8 +159,10 @@ static const char *slots_fault(const struct state *state, const struct service *
         count++;
         replacing += slot->replace_ms != 0;
         open += slot->result == SLOT_OPEN;
+        slot_counts_add(&counts, slot, 1);
     }
-    if (count != service->slot_count || replacing != service->replacing || open != service->open)
+    if (count != service->slot_count || replacing != service->replacing || open != service->open ||
+        memcmp(&counts, &service->counts, sizeof counts) != 0)
         return "a service miscounts its slots";
     return machines_sound(state, service) ? NULL : "a service miscounts its copies on a machine";
 }

@@ -23,9 +23,35 @@ static bool all_slots_updated(const struct state *state, const struct service *s
     return state_version(state, service->version)->slots == service->slot_count;
 }
 
+static bool is_rolling(const struct service *service) {
+    return service->phase == SERVICE_UPDATING || service->phase == SERVICE_ROLLING_BACK;
+}
+
+/* A move may wait for a machine for ever, so it holds up no update. */
+uint32_t service_turns_taken(const struct service *service) {
+    return service->replacing - (service->phase == SERVICE_STEADY ? 0 : service->counts.moving);
+}
+
 bool service_rolled_out(const struct state *state, const struct service *service) {
-    bool rolling = service->phase == SERVICE_UPDATING || service->phase == SERVICE_ROLLING_BACK;
-    return rolling && service->replacing == 0 && all_slots_updated(state, service);
+    return is_rolling(service) && service_turns_taken(service) == 0 && all_slots_updated(state, service);
+}
+
+/* Whether one more copy may leave a drained machine without the turn of a replacement. One that stops first does so
+ * only while nothing else goes on, or twice as many copies would be down as `parallelism` allows. */
+static bool may_move(const struct state *state, const struct service *service) {
+    const struct rollout *rollout = service_rollout(state, service);
+    const struct slot_counts *n = &service->counts;
+    bool held_up = n->stalled > 0 && n->stalled == service->replacing - n->moving;
+    if (state_config(state)->level < 2) return false;
+    if (!rollout->stop_first)
+        return n->moving - n->stalled_moves < rollout->parallelism &&
+               (service->phase != SERVICE_STEADY || n->stalled + n->stalled_moves > 0);
+    return n->moving < rollout->parallelism && (service->phase == SERVICE_PAUSED || (is_rolling(service) && held_up));
+}
+
+const struct slot *service_turn_holder(const struct state *state, const struct service *service) {
+    const struct slot *slot = state_slot(state, service->turn);
+    return slot && slot->recovering ? slot : NULL;
 }
 
 /* ---- a slot ---- */
@@ -127,15 +153,20 @@ static enum step overtaken_step(const struct look *l) {
 
 /* Whether the new copy has been ready for the time of `monitor`, or has done its work. */
 static bool new_copy_passed(const struct look *l) {
-    if (l->slot->result == SLOT_FINISHED) return true;
+    if (l->slot->result == SLOT_FINISHED || l->slot->rested) return true;
     return slot_copy_phase(l->slot) == SLOT_SERVING &&
            l->now >= time_add(l->slot->ready_ms, service_rollout(l->state, l->service)->monitor_ms);
 }
 
+static bool deadline_over(const struct look *l) {
+    return l->now >= time_add(l->slot->replace_ms, service_rollout(l->state, l->service)->deadline_ms);
+}
+
 static bool new_copy_overdue(const struct look *l) {
+    if (l->slot->move_for || l->slot->rested) return false;
     if (l->service->phase != SERVICE_UPDATING || l->slot->ready_ms || l->slot->result == SLOT_FINISHED) return false;
     if (copy_halts(l->state, state_task(l->state, l->slot->task))) return false; /* no fault of the version */
-    return l->now >= time_add(l->slot->replace_ms, service_rollout(l->state, l->service)->deadline_ms);
+    return deadline_over(l);
 }
 
 static bool writes_alone(const struct look *l) {
@@ -153,6 +184,14 @@ static bool drain_called_off(const struct look *l) {
            !on_drained_machine(l, slot->old_task) && !goes_with_host(l, slot->old_task);
 }
 
+/* Whether a rollback or a paused update gets no new copy going, while the old one should leave its machine. */
+static bool old_copy_must_move(const struct look *l) {
+    const struct slot *slot = l->slot;
+    if (state_config(l->state)->level < 2 || l->service->phase == SERVICE_UPDATING) return false;
+    return l->phase == SLOT_OLD_ALONE && slot->old_version != slot->version && on_drained_machine(l, slot->old_task) &&
+           (slot->not_before_ms || slot->result != SLOT_OPEN || deadline_over(l));
+}
+
 static enum step old_serves_step(const struct look *l) {
     const struct slot *slot = l->slot;
     bool overdue = new_copy_overdue(l);
@@ -161,6 +200,7 @@ static enum step old_serves_step(const struct look *l) {
     if (l->phase == SLOT_OLD_ALONE && drain_called_off(l)) return STEP_undo;
     if (new_copy_passed(l) || stops_first(l)) return STEP_withdraw;
     if (task_volume_moves(l->state, state_task(l->state, slot->old_task), slot->old_version)) return STEP_withdraw;
+    if (old_copy_must_move(l)) return STEP_move;
     return overdue ? STEP_time_out : launch_step(l);
 }
 
@@ -178,7 +218,33 @@ static enum step old_ended_step(const struct look *l) {
 static bool may_begin(const struct look *l) {
     const struct rollout *rollout = service_rollout(l->state, l->service);
     uint64_t last = l->service->progress_ms;
-    return l->service->replacing < rollout->parallelism && (!last || l->now >= time_add(last, rollout->delay_ms));
+    return service_turns_taken(l->service) < rollout->parallelism &&
+           (!last || l->now >= time_add(last, rollout->delay_ms));
+}
+
+/* Whether a move gets no copy of its own version going, so that the wanted version is tried. */
+static bool move_gives_way(const struct look *l) {
+    const struct slot *slot = l->slot;
+    if (!slot->move_for || slot->task || slot->version == l->service->version || !is_rolling(l->service)) return false;
+    return !new_copy_passed(l) && may_begin(l) &&
+           (slot->not_before_ms ? l->now >= slot->not_before_ms : deadline_over(l));
+}
+
+static uint64_t cure_ms(const struct state *state, const struct slot *slot) {
+    return time_add(slot->spent_ms, restart_delay_ms(&state_version(state, slot->version)->policy, slot->failures));
+}
+
+/* In an outage only one copy is replaced, until one of its successors is healthy. It also spends the delay before its
+ * restart alive. So all copies run when the cause goes, and serve after their next check. */
+static bool cure_due(const struct look *l) {
+    const struct slot *slot = l->slot;
+    if (!slot->spent_ms || slot->stop_ms || !lives_on(l, slot->task)) return false;
+    if (slot->replace_ms) return true; /* `parallelism` bounds these, and an update awaits the verdict */
+    if (l->now < l->service->calm_ms) return false;
+    if (!service_in_outage(l->service)) return true;
+    const struct slot *holder = service_turn_holder(l->state, l->service);
+    if (l->service->counts.ailing > 1 && !slot_restarts(l->state, slot, SLOT_FAILED)) return false;
+    return (!holder || holder == slot) && l->now >= cure_ms(l->state, slot);
 }
 
 /* Slots with a copy try the new version first. An empty slot that finds no machine would fail a good update. */
@@ -190,11 +256,12 @@ static enum step vacant_step(const struct look *l) {
 }
 
 static enum step occupied_step(const struct look *l) {
-    bool rolling = l->service->phase == SERVICE_UPDATING || l->service->phase == SERVICE_ROLLING_BACK;
     /* Such a copy serves nobody any more, so it need not wait for its turn. */
     if (l->service->phase == SERVICE_STEADY && goes_with_host(l, l->slot->task)) return STEP_begin;
-    bool must_go = l->outdated || (!rolling && on_drained_machine(l, l->slot->task));
-    return must_go && may_begin(l) ? STEP_begin : STEP_none;
+    bool drained = on_drained_machine(l, l->slot->task);
+    if ((l->outdated || (drained && !is_rolling(l->service))) && may_begin(l)) return STEP_begin;
+    bool worth_it = l->phase == SLOT_SERVING || !l->outdated;
+    return drained && worth_it && may_move(l->state, l->service) ? STEP_move : STEP_none;
 }
 
 /* An unreachable copy is lost only with the launch of its replacement, unless it holds something up. */
@@ -238,7 +305,8 @@ enum step slot_step(const struct state *state, const struct slot *slot, uint64_t
                            .slot = slot,
                            .phase = slot_phase(slot),
                            .now = slot_time(cluster_ms),
-                           .outdated = slot->version != service->version && service->phase != SERVICE_PAUSED};
+                           .outdated = slot->version != service->version && service->phase != SERVICE_PAUSED &&
+                                       slot->move_for != service->version};
     if (pin_due(&l)) return STEP_pin;
     if (kill_due(&l, slot->task, slot->stop_ms) || kill_due(&l, slot->old_task, slot->old_stop_ms)) return STEP_kill;
     if (!slot_wanted(service, slot)) return unwanted_step(&l);
@@ -246,6 +314,8 @@ enum step slot_step(const struct state *state, const struct slot *slot, uint64_t
     if (vacate_due(&l)) return STEP_vacate;
     if (service->job) return run_step(&l);
     if (l.outdated && phase_replaces(l.phase)) return overtaken_step(&l);
+    if (cure_due(&l)) return STEP_cure;
+    if (move_gives_way(&l)) return STEP_retarget;
     switch (l.phase) {
     case SLOT_EMPTY:
     case SLOT_ENDED:
@@ -289,10 +359,14 @@ const struct slot *service_spare_slot(const struct state *state, const struct se
     return NULL;
 }
 
-const char *slot_growth_refusal(const struct state *state) {
-    if (state_slot_count(state) >= STATE_SLOTS_MAX)
+const char *slots_growth_refusal(const struct state *state, uint64_t count) {
+    if (state_slot_count(state) + count > STATE_SLOTS_MAX)
         return "The cluster has 1,000,000 copies and runs: scale services down, or let jobs keep fewer runs";
-    return growth_refusal(state, NULL, bounds_count(RECORD_SLOT, 1));
+    return growth_refusal(state, NULL, count * bounds_count(RECORD_SLOT, 1));
+}
+
+const char *slot_growth_refusal(const struct state *state) {
+    return slots_growth_refusal(state, 1);
 }
 
 enum step service_step(const struct state *state, const struct service *service, uint64_t cluster_ms) {
@@ -315,10 +389,22 @@ bool service_may_begin(const struct state *state, const struct service *service,
     return may_begin(&(struct look){.state = state, .service = service, .now = slot_time(cluster_ms)});
 }
 
+uint32_t service_gates(const struct state *state, const struct service *service, uint64_t cluster_ms) {
+    bool outage = service_in_outage(service);
+    const bool open[] = {state_config(state)->level >= 2,           may_move(state, service),
+                         slot_time(cluster_ms) >= service->calm_ms, !outage,
+                         !outage || service->counts.ailing == 1,    !outage || !service_turn_holder(state, service)};
+    uint32_t gates = 0;
+    for (unsigned i = 0; i < sizeof open / sizeof *open; i++)
+        gates |= (uint32_t)open[i] << i;
+    return gates;
+}
+
 bool slot_awaits_turn(const struct state *state, const struct slot *slot) {
     const struct look l = {.state = state, .service = state_service(state, slot->service), .slot = slot};
     if (l.service->job) return slot->result == SLOT_OPEN;
-    if (slot->replace_ms || !slot_wanted(l.service, slot)) return false;
+    if (!slot_wanted(l.service, slot)) return false;
+    if (slot->replace_ms) return slot->move_for && slot->version != l.service->version;
     return slot->version != l.service->version || on_drained_machine(&l, slot->task);
 }
 
@@ -329,6 +415,7 @@ static uint64_t sooner(uint64_t next_ms, uint64_t at_ms, uint64_t now_ms) {
 uint64_t slot_next_ms(const struct state *state, const struct slot *slot, uint64_t cluster_ms) {
     uint64_t now = slot_time(cluster_ms), next = sooner(UINT64_MAX, slot->not_before_ms, now);
     next = sooner(sooner(next, slot->stop_ms, now), slot->old_stop_ms, now);
+    if (slot->spent_ms) next = sooner(next, cure_ms(state, slot), now);
     if (!slot->replace_ms) return next;
     const struct rollout *rollout = service_rollout(state, state_service(state, slot->service));
     if (slot->ready_ms) return sooner(next, time_add(slot->ready_ms, rollout->monitor_ms), now);
@@ -336,7 +423,8 @@ uint64_t slot_next_ms(const struct state *state, const struct slot *slot, uint64
 }
 
 uint64_t service_next_ms(const struct state *state, const struct service *service, uint64_t cluster_ms) {
-    if (!service->job && !service->progress_ms) return UINT64_MAX;
+    uint64_t next = sooner(UINT64_MAX, service->calm_ms, cluster_ms);
+    if (!service->job && !service->progress_ms) return next;
     uint64_t pause_ms = service->job ? JOB_ONCE_KEPT_MS : service_rollout(state, service)->delay_ms;
-    return sooner(UINT64_MAX, time_add(service->progress_ms, pause_ms), cluster_ms);
+    return sooner(next, time_add(service->progress_ms, pause_ms), cluster_ms);
 }

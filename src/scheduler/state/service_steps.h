@@ -10,6 +10,7 @@
  *
  * WITHDRAW comes before LAUNCH if the order is stop-first, or if the new copy fits only in the old one's place.
  * From feature level 2 on, a copy that writes a volume stops first too, and stays with that volume (homes.h).
+ * MOVE takes the place of BEGIN where a drain would otherwise wait for other slots. Moves have turns of their own.
  * slot_phase.h draws the phases between these steps.
  * The delay before a restart is not computed here: restart_decide in apply_copy.c sets it when a copy ends. */
 #ifndef CONCLAVE_SCHEDULER_SERVICE_STEPS_H
@@ -38,6 +39,8 @@
     X(time_out)  /* its new copy was not healthy in time, so the update fails */                                       \
     X(pin)       /* the volumes that it has used before feature level 2 get their records */                           \
     X(vacate)    /* its copy goes, because its volume is being moved or lies elsewhere */                              \
+    X(move)      /* its copy leaves a drained machine in its own version, beside an update or a stalled replacement */ \
+    X(cure)      /* its copy has failed its health check too often, and is killed */                                   \
     /* of a service */                                                                                                 \
     X(grow)     /* it gets more slots */                                                                               \
     X(shrink)   /* it drops empty slots, or old runs */                                                                \
@@ -61,6 +64,13 @@ uint64_t slot_next_ms(const struct state *state, const struct slot *slot, uint64
 uint64_t service_next_ms(const struct state *state, const struct service *service, uint64_t cluster_ms);
 /* Whether the slot waits for others of its service: to be replaced, or behind earlier runs. */
 bool slot_awaits_turn(const struct state *state, const struct slot *slot);
+/* Returns bits for the other conditions of the whole service on which steps of its slots depend. When a bit appears,
+ * a step of any slot may have become due. */
+uint32_t service_gates(const struct state *state, const struct service *service, uint64_t cluster_ms);
+/* Returns how many replacements count against `parallelism`. */
+uint32_t service_turns_taken(const struct service *service);
+/* Returns the slot whose copy is being replaced for its health, or NULL. In an outage all others wait for it. */
+const struct slot *service_turn_holder(const struct state *state, const struct service *service);
 /* Whether one more replacement may begin. */
 bool service_may_begin(const struct state *state, const struct service *service, uint64_t cluster_ms);
 /* Whether an update or rollback is under way and has reached every slot that there is. */
@@ -72,5 +82,6 @@ const struct rollout *service_rollout(const struct state *state, const struct se
 const struct slot *service_spare_slot(const struct state *state, const struct service *service);
 /* Returns why the state has no room for one more slot (static text), or NULL. */
 const char *slot_growth_refusal(const struct state *state);
+const char *slots_growth_refusal(const struct state *state, uint64_t count); /* the same for several */
 
 #endif

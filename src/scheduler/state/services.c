@@ -122,12 +122,22 @@ bool slot_restarts(const struct state *state, const struct slot *slot, enum slot
            (!policy->restart.max_attempts || slot->failures < policy->restart.max_attempts);
 }
 
+uint64_t restart_delay_ms(const struct policy *policy, uint32_t failures) {
+    uint64_t first = policy->restart.delay_ms, doubled = first << (failures < 20 ? failures : 20);
+    if (first > SPEC_RESTART_DELAY_MS) return first;
+    return doubled < SPEC_RESTART_DELAY_MS ? doubled : SPEC_RESTART_DELAY_MS;
+}
+
+bool service_in_outage(const struct service *service) {
+    return service->counts.ailing > service->counts.ready;
+}
+
 bool slot_wanted(const struct service *service, const struct slot *slot) {
     return !service->stopped && (service->job ? !slot->cancelled : slot->index <= service->count);
 }
 
 const struct task *slot_endpoint(const struct state *state, const struct slot *slot) {
-    if (!slot_wanted(state_service(state, slot->service), slot)) return NULL;
+    if (state_service(state, slot->service)->stopped || slot->cancelled) return NULL;
     if (phase_old_serves(slot_phase(slot)) && copy_ready(state, slot->old_task, slot->old_version))
         return state_task(state, slot->old_task);
     return slot_copy_phase(slot) == SLOT_SERVING ? state_task(state, slot->task) : NULL;

@@ -11,15 +11,18 @@
 #define CONCLAVE_SCHEDULER_SERVICES_H
 
 #include "base/map.h"
+#include "conclave/log.pb-c.h"
 #include "scheduler/state/state.h"
 #include "services/spec.h"
 
 #define STATE_SERVICES_MAX 10000
 #define STATE_SLOTS_MAX    1000000
-#define SERVICE_VERSIONS   10 /* older versions are dropped unless they are in use */
-#define JOB_QUEUE_MAX      10 /* runs that have not ended; further ones are skipped */
+#define SERVICE_VERSIONS   10   /* older versions are dropped unless they are in use */
+#define JOB_QUEUE_MAX      10   /* runs that have not ended; further ones are skipped */
+#define SERVICE_PUTS_MAX   1000 /* in one command */
 #define SLOT_ENDS          3
 #define SLOT_LABEL_MAX     31
+#define REAL_RUN_MS        500 /* a copy that exits with 0 any sooner has done no work */
 
 enum service_phase {
     SERVICE_STEADY,
@@ -58,6 +61,11 @@ struct service {
     uint32_t slot_count, version_count;
     uint32_t replacing; /* slots whose copy is being replaced */
     uint32_t open;      /* slots without a result */
+    struct slot_counts {
+        uint32_t ready, ailing;          /* ailing: unhealthy or recovering */
+        uint32_t moving;                 /* of `replacing`: with `move_for` */
+        uint32_t stalled, stalled_moves; /* of the others, and of those: a new copy has failed, and none is ready */
+    } counts;
     struct service_before before;
     /* private */
     struct map machines; /* service_copies_on */
@@ -114,13 +122,21 @@ bool copy_ready(const struct state *state, uint64_t task, uint64_t version);
 bool copy_unreachable(const struct state *state, uint64_t task);
 /* Whether the restart policy gives the slot another attempt after such an end. */
 bool slot_restarts(const struct state *state, const struct slot *slot, enum slot_result end);
+/* Returns the pause before the slot's next copy, after so many failures in a row. */
+uint64_t restart_delay_ms(const struct policy *policy, uint32_t failures);
+/* Whether more copies fail their health check than serve. The cause is then likely to lie outside of them. */
+bool service_in_outage(const struct service *service);
 /* Whether the slot is to have a copy: its service is not stopped, and was not scaled below it. */
 bool slot_wanted(const struct service *service, const struct slot *slot);
 /* Returns the one copy of the slot to which clients are sent, or NULL. A new copy takes the place of the old one when
- * it has been healthy for the time of `monitor`. */
+ * it has been healthy for the time of `monitor`. A slot that was scaled away serves until STEP_retire. */
 const struct task *slot_endpoint(const struct state *state, const struct slot *slot);
 /* Returns the i-th last task that has ended in the slot or was lost, from 0; or NULL. */
 const struct task *slot_end(const struct state *state, const struct slot *slot, unsigned i);
+/* Says what apply would decide about these puts in one command, and changes nothing (apply_service.c). OUTCOME_OK: it
+ * would take them all. Otherwise `ret` has the code and the reason. */
+enum outcome_code service_puts_judge(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
+                                     struct outcome *ret);
 /* Writes the id of the slot's next task, and returns its attempt. */
 uint64_t slot_next_id(const struct state *state, const struct slot *slot, char ret[STATE_ID_MAX + 1]);
 

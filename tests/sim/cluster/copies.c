@@ -6,7 +6,7 @@
  *   too-many      A slot has one process that the log has not given up. One slot has two while its copy is
  *                 replaced, and so has each slot of web whose host shuts down.
  *   sick-listed   Discovery names no copy that has never been healthy.
- *   gap           An update that starts new copies first never leaves fewer in discovery.
+ *   gap           An update that starts new copies first never leaves fewer in discovery. Scaling down does.
  *   undrained     A healthy copy is killed only when it has been out of discovery for its drain time.
  *   no-delay      A copy that has failed waits before it is launched again.
  *   bad-kept      A bad update goes back.
@@ -170,7 +170,8 @@ static void judge_service(struct cluster *c, const struct state *state, enum own
         judge_copy(c, state, copy, steps != NULL);
         listed += copy->listed;
     }
-    if (of == OWNED_WEB && steps != NULL && listed < all->listed[of] && !has_step(steps, "make_room"))
+    if (of == OWNED_WEB && steps != NULL && listed < all->listed[of] && !has_step(steps, "make_room") &&
+        !has_step(steps, "retire"))
         cluster_red(c, "gap", "the step %s takes a copy out of discovery, and none takes its place",
                     steps->steps[0]->what);
     const char *command = state_version(state, service->version)->parsed->command;

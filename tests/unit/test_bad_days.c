@@ -1,0 +1,356 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Services while something else is wrong: a database is away, a machine has died, a rollback waits. */
+#include "../lib/cmocka_all.h"
+
+#include "planner_rig.h"
+#include "scheduler/state/service_steps.h"
+
+#define WEB           (char *)"web"
+#define SERVER(more)  "{'port_names':['http']," more "}"
+#define CHECKED(more) SERVER("'command':'v1','health':{'tcp':true}" more)
+#define V1            SERVER("'command':'v1'")
+#define V2            SERVER("'command':'v2'")
+#define EACH_SLOT(s)  for (const struct slot *s = NULL; (s = service_slot_after(web(), s));)
+
+static const struct make_amount machine = {.cpus = 4, .mem = 4000, .port_begin = 31000, .port_end = 31099};
+static struct rig rig;
+
+static int set_up(void **unused) {
+    (void)unused;
+    rig_open(&rig, 3, machine);
+    return 0;
+}
+
+static int tear_down(void **unused) {
+    (void)unused;
+    rig_close(&rig);
+    return 0;
+}
+
+static const struct service *web(void) {
+    return state_service_by_name(rig.w.state, WEB);
+}
+
+/* Counts from 1. */
+static const struct slot *nth(unsigned n) {
+    const struct slot *slot = service_slot_after(web(), NULL);
+    while (--n > 0)
+        slot = service_slot_after(web(), slot);
+    return slot;
+}
+
+static const struct task *copy(unsigned n) {
+    return state_task(rig.w.state, nth(n)->task);
+}
+
+static unsigned serving(void) {
+    unsigned count = 0;
+    EACH_SLOT(slot) count += slot_endpoint(rig.w.state, slot) != NULL;
+    return count;
+}
+
+static uint64_t attempts(void) {
+    uint64_t count = 0;
+    EACH_SLOT(slot) count += slot->attempt;
+    return count;
+}
+
+static void put(uint32_t count, const char *json, uint64_t then_ms) {
+    assert_int_equal(rig_put(&rig, WEB, count, json), OUTCOME_OK);
+    rig_run(&rig, then_ms);
+}
+
+static void scale(uint32_t count, uint64_t then_ms) {
+    assert_int_equal(RIG_DO(&rig, service_scale, .name = WEB, .count = count), OUTCOME_OK);
+    rig_run(&rig, then_ms);
+}
+
+static bool runs(const struct task *task) {
+    return task && task->state == TASK_RUNNING && !task->kill_wanted;
+}
+
+/* ---- health ---- */
+
+/* Each second, the copies up to that task number fail their check, and all later ones pass it. */
+static void checks_fail_up_to(uint64_t last, unsigned seconds) {
+    for (unsigned n = 0; n < seconds; n++) {
+        EACH_SLOT(slot) {
+            const struct task *task = state_task(rig.w.state, slot->task);
+            if (runs(task)) rig_health(&rig, task, task->number > last);
+        }
+        rig_run(&rig, 1000);
+    }
+}
+
+static void at_most_one_is_down(struct rig *unused) {
+    unsigned down = 0;
+    (void)unused;
+    EACH_SLOT(slot) down += !runs(state_task(rig.w.state, slot->task));
+    assert_in_range(down, 0, 1);
+}
+
+static void in_an_outage_one_slot_is_tried_and_all_copies_run_when_it_ends(void **unused) {
+    (void)unused;
+    put(3, CHECKED(""), 500);
+    checks_fail_up_to(0, 2);
+    rig.watch = at_most_one_is_down;
+    checks_fail_up_to(UINT64_MAX, 200);
+    assert_in_range(nth(1)->attempt, 6, 9); /* the delay doubles */
+    assert_int_equal(nth(2)->attempt + nth(3)->attempt, 2);
+    checks_fail_up_to(0, 1);
+    assert_int_equal(serving(), 3);
+}
+
+static void the_last_to_recover_is_not_killed(void **unused) {
+    (void)unused;
+    put(3, CHECKED(""), 500);
+    checks_fail_up_to(UINT64_MAX, 20);
+    uint64_t before = attempts();
+    rig_health(&rig, copy(1), true);
+    rig_health(&rig, copy(2), true);
+    rig_run(&rig, 2000);
+    checks_fail_up_to(0, 20);
+    assert_int_equal(attempts(), before);
+}
+
+static void copies_that_all_hang_are_all_replaced_in_the_end(void **unused) {
+    (void)unused;
+    put(3, CHECKED(""), 500);
+    checks_fail_up_to(0, 2);
+    rig.watch = at_most_one_is_down;
+    uint64_t last = 0;
+    EACH_SLOT(slot) last = slot->task > last ? slot->task : last;
+    checks_fail_up_to(last, 40);
+    assert_int_equal(serving(), 3);
+    assert_int_equal(attempts(), 6);
+}
+
+static void one_sick_copy_among_healthy_ones_is_killed_at_once_and_counts_as_a_failure(void **unused) {
+    (void)unused;
+    put(3, CHECKED(""), 500);
+    checks_fail_up_to(0, 10);
+    rig_health(&rig, copy(2), false);
+    rig_run(&rig, 30000);
+    assert_true(runs(copy(2))); /* it has retries left */
+    rig_health(&rig, copy(2), false);
+    rig_run(&rig, 3 * RIG_TICK_MS);
+    assert_true(!copy(2) && nth(2)->failures == 1);
+}
+
+static void an_outage_ends_no_copy_that_would_not_start_again(void **unused) {
+    (void)unused;
+    put(3, CHECKED(",'restart':{'condition':'none'}"), 500);
+    checks_fail_up_to(UINT64_MAX, 30);
+    checks_fail_up_to(0, 1);
+    assert_int_equal(serving(), 3);
+}
+
+/* ---- clean exits ---- */
+
+/* Each copy exits with 0 when it has run for 2.5 s. */
+static void work_for(uint64_t ms) {
+    for (uint64_t end_ms = rig.now_ms + ms; rig.now_ms < end_ms;) {
+        EACH_SLOT(slot) {
+            if (slot->ready_ms && rig.now_ms >= slot->ready_ms + 2500)
+                rig_report(&rig, state_task(rig.w.state, slot->task), TASK_FINISHED);
+        }
+        rig_run(&rig, 250);
+    }
+}
+
+static void a_worker_keeps_its_pace_and_its_attempts_and_can_be_updated_and_drained(void **unused) {
+    (void)unused;
+    put(2, "{'command':'v1','restart':{'max_attempts':2}}", 500);
+    work_for(60000);
+    assert_in_range(nth(1)->attempt, 15, 18);
+    assert_int_equal(nth(1)->failures, 0);
+    put(2, "{'command':'v2'}", 0);
+    work_for(30000);
+    assert_int_equal(web()->phase, SERVICE_STEADY);
+    assert_int_equal(state_version(rig.w.state, web()->version)->ordinal, 2);
+    while (!runs(copy(1)))
+        work_for(250);
+    uint32_t agent = copy(1)->agent;
+    assert_int_equal(rig_apply(&rig, make_drain(agent, -1)), OUTCOME_OK);
+    work_for(20000);
+    assert_true(service_copies_on(web(), agent) == 0 && web()->replacing == 0);
+}
+
+static void an_exit_at_once_still_lengthens_the_pause(void **unused) {
+    (void)unused;
+    put(1, "{'command':'true'}", 60000);
+    assert_int_equal(nth(1)->attempt, 6);
+}
+
+static void a_new_version_of_a_lasting_service_may_not_exit(void **unused) {
+    (void)unused;
+    put(1, "{'command':'v1'}", 500);
+    put(1, "{'command':'v2'}", 3000);
+    rig_report(&rig, copy(1), TASK_FINISHED);
+    assert_int_equal(web()->phase, SERVICE_ROLLING_BACK);
+}
+
+/* ---- scaling down ---- */
+
+static void machine_is_lost(uint32_t agent) {
+    assert_int_equal(rig_apply(&rig, make_unreachable(agent, state_agent(rig.w.state, agent)->since)), OUTCOME_OK);
+}
+
+static void a_living_copy_serves(struct rig *unused) {
+    unsigned living = 0;
+    (void)unused;
+    EACH_SLOT(slot) living += slot_endpoint(rig.w.state, slot) && slot_endpoint(rig.w.state, slot)->agent != rig.dead;
+    assert_true(living > 0);
+}
+
+static void scale_down_beside_a_dead_machine(const char *json) {
+    put(3, json, 500);
+    rig.dead = copy(1)->agent;
+    rig.watch = a_living_copy_serves;
+    scale(1, 60000);
+    assert_int_equal(serving(), 3);
+    machine_is_lost(rig.dead);
+    rig_run(&rig, 30000);
+    assert_true(web()->slot_count == 1 && serving() == 1);
+}
+
+static void surplus_copies_serve_until_the_remaining_slot_does(void **unused) {
+    (void)unused;
+    scale_down_beside_a_dead_machine(V1);
+}
+
+static void a_surplus_copy_makes_room_for_the_remaining_slot(void **unused) {
+    (void)unused;
+    scale_down_beside_a_dead_machine(SERVER("'command':'v1','max_per_machine':1"));
+}
+
+static void one_bad_slot_keeps_only_a_few_of_many_surplus_copies(void **unused) {
+    (void)unused;
+    put(40, CHECKED(""), 500);
+    checks_fail_up_to(0, 1);
+    rig_health(&rig, copy(1), false);
+    scale(2, 15000);
+    assert_int_equal(web()->slot_count, 11);
+    rig_health(&rig, copy(1), true);
+    rig_run(&rig, 15000);
+    assert_int_equal(web()->slot_count, 2);
+}
+
+/* ---- drains ---- */
+
+/* Every copy that starts in this version exits. */
+static void run_with_broken(uint64_t ordinal, uint64_t ms) {
+    for (uint64_t end_ms = rig.now_ms + ms; rig.now_ms < end_ms;) {
+        rig_run(&rig, RIG_TICK_MS);
+        EACH_SLOT(slot) {
+            if (slot->ready_ms == rig.now_ms && state_version(rig.w.state, slot->version)->ordinal == ordinal)
+                rig_report(&rig, state_task(rig.w.state, slot->task), TASK_FAILED);
+        }
+    }
+}
+
+static void rollback_stalls(const char *v1, const char *v2) {
+    put(3, v1, 500);
+    put(3, v2, 90000);
+    assert_int_equal(RIG_DO(&rig, service_rollback, .name = WEB), OUTCOME_OK);
+    run_with_broken(1, 100000);
+    assert_true(web()->phase == SERVICE_ROLLING_BACK && nth(1)->failures > 3);
+}
+
+static void drain_empties(unsigned n, uint64_t broken, unsigned then_serving) {
+    uint32_t agent = slot_endpoint(rig.w.state, nth(n))->agent;
+    assert_int_equal(rig_apply(&rig, make_drain(agent, -1)), OUTCOME_OK);
+    run_with_broken(broken, 60000);
+    assert_int_equal(service_copies_on(web(), agent), 0);
+    assert_int_equal(serving(), then_serving);
+    assert_int_equal(rig_apply(&rig, make_undrain(agent)), OUTCOME_OK);
+}
+
+static void rollback_ends_once_its_version_works(void) {
+    rig_run(&rig, 400000);
+    assert_true(web()->phase == SERVICE_STEADY && web()->replacing == 0 && serving() == 3);
+    assert_int_equal(state_version(rig.w.state, web()->version)->ordinal, 1);
+}
+
+static void a_drain_moves_each_healthy_copy_while_a_rollback_waits(void **unused) {
+    (void)unused;
+    rollback_stalls(V1, V2);
+    drain_empties(1, 1, 3); /* the one whose successor fails */
+    drain_empties(3, 1, 3);
+    rollback_ends_once_its_version_works();
+}
+
+static void so_it_does_with_stop_first(void **unused) {
+    (void)unused;
+    rollback_stalls(SERVER("'command':'v1','update':{'order':'stop-first'}"), V2);
+    drain_empties(3, 1, 2);
+    rollback_ends_once_its_version_works();
+}
+
+static void so_it_does_while_an_update_is_paused(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    put(3, SERVER("'command':'v2','update':{'failure_action':'pause'}"), 0);
+    run_with_broken(2, 10000);
+    assert_int_equal(web()->phase, SERVICE_PAUSED);
+    drain_empties(3, 2, 3);
+    drain_empties(1, 2, 3);
+}
+
+static void a_move_in_a_broken_version_does_not_hold_a_rollback_up(void **unused) {
+    (void)unused;
+    put(3, V1, 500);
+    put(3, V2, 90000);
+    assert_int_equal(RIG_DO(&rig, service_rollback, .name = WEB), OUTCOME_OK);
+    assert_int_equal(rig_apply(&rig, make_drain(copy(3)->agent, -1)), OUTCOME_OK);
+    run_with_broken(2, 120000);
+    assert_true(web()->phase == SERVICE_STEADY && serving() == 3);
+}
+
+/* ---- several services in one command ---- */
+
+static void a_refused_put_leaves_the_others_of_its_command_unmade(void **unused) {
+    (void)unused;
+    Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
+    Conclave__Log__ServicePut one = CONCLAVE__LOG__SERVICE_PUT__INIT, two = one, *puts[] = {&one, &two};
+    spec.command = (char *)"v1";
+    one.spec = two.spec = &spec;
+    one.name = two.name = WEB;
+    assert_int_equal(RIG_DO(&rig, service_put_all, .n_puts = 2, .puts = puts), OUTCOME_REFUSED);
+    two.name = (char *)"db";
+    two.role = (char *)"..";
+    assert_int_equal(RIG_DO(&rig, service_put_all, .n_puts = 2, .puts = puts), OUTCOME_REFUSED);
+    two.role = (char *)"a/b";
+    two.has_if_revision = true;
+    two.if_revision = 1;
+    assert_int_equal(RIG_DO(&rig, service_put_all, .n_puts = 2, .puts = puts), OUTCOME_CONFLICT);
+    assert_int_equal(state_service_count(rig.w.state), 0);
+    two.has_if_revision = false;
+    assert_int_equal(RIG_DO(&rig, service_put_all, .n_puts = 2, .puts = puts), OUTCOME_OK);
+    assert_int_equal(state_service_count(rig.w.state), 2);
+    assert_int_equal(RIG_DO(&rig, service_put_all, .n_puts = 2, .puts = puts), OUTCOME_NO_CHANGE);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(in_an_outage_one_slot_is_tried_and_all_copies_run_when_it_ends),
+        TEST(the_last_to_recover_is_not_killed),
+        TEST(copies_that_all_hang_are_all_replaced_in_the_end),
+        TEST(one_sick_copy_among_healthy_ones_is_killed_at_once_and_counts_as_a_failure),
+        TEST(an_outage_ends_no_copy_that_would_not_start_again),
+        TEST(a_worker_keeps_its_pace_and_its_attempts_and_can_be_updated_and_drained),
+        TEST(an_exit_at_once_still_lengthens_the_pause),
+        TEST(a_new_version_of_a_lasting_service_may_not_exit),
+        TEST(surplus_copies_serve_until_the_remaining_slot_does),
+        TEST(a_surplus_copy_makes_room_for_the_remaining_slot),
+        TEST(one_bad_slot_keeps_only_a_few_of_many_surplus_copies),
+        TEST(a_drain_moves_each_healthy_copy_while_a_rollback_waits),
+        TEST(so_it_does_with_stop_first),
+        TEST(so_it_does_while_an_update_is_paused),
+        TEST(a_move_in_a_broken_version_does_not_hold_a_rollback_up),
+        TEST(a_refused_put_leaves_the_others_of_its_command_unmade),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
