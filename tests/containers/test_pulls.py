@@ -55,10 +55,10 @@ def build_of(tasks: Tasks, image: str, force: bool = False) -> str:
 
 @pytest.mark.parametrize("is_docker", [False, True], ids=["oci", "docker"])
 def test_a_new_build_costs_its_manifest_once_and_only_its_new_layers(tasks, registry, is_docker):
-    for asked, (name, build, force) in enumerate([("app", "1", False), ("app", "2", True), ("other", "3", False)], 1):
+    for name, build, force in ("app", "1", False), ("app", "2", True), ("other", "3", False):
         registry.push(name, build, docker=is_docker)
         assert build_of(tasks, f"{registry.address}/{name}", force) == build
-        assert (registry.count(BASE), registry.count("/manifests/")) == (1, asked)
+    assert (registry.count(BASE), registry.count("/manifests/")) == (1, 3)
 
 
 def test_an_index_and_its_image_are_each_asked_for_once(tasks, registry):

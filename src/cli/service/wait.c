@@ -32,7 +32,8 @@ struct watch {
     uint32_t checksum;
     uint64_t probed_ms; /* when a copy was last asked for its health */
     bool update_failed, health_told;
-    bool stays; /* the update has turned out to be needless, and its new copy leaves */
+    bool unpinned; /* its version had no digest at the last look */
+    bool stays;    /* the update has turned out to be needless, and its new copy leaves */
     char said[400];
 };
 
@@ -200,6 +201,8 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     const struct tally t = copies_tally(view);
     uint64_t now = clock_mono_ms();
     bool all = s->ready + t.finished >= s->count;
+    if (w->unpinned && s->digest && !w->how->ms) w->since_ms = now; /* the other machines begin their pulls only now */
+    w->unpinned = !s->digest;
     if (all && w->steady_ms && w->checksum == t.checksum) {
         if (now - w->steady_ms < (t.has_failed ? STEADY_AGAIN_MS : STEADY_MS)) return GOES_ON;
         if (t.surplus && now - w->steady_ms < SURPLUS_MS) return GOES_ON;
