@@ -113,7 +113,8 @@ static Mesos__V1__Labels *labels_of(struct arena *arena, const Conclave__Service
         label_add(arena, ret, spec->labels[i]->key, spec->labels[i]->value);
     label_add(arena, ret, LABEL_WORKING_DIR, spec->working_dir);
     label_add(arena, ret, LABEL_STOP_SIGNAL, spec->stop_signal);
-    if (spec->stop_scope && !spec->image) label_add(arena, ret, LABEL_STOP_SCOPE, spec->stop_scope);
+    if (spec->stop_scope && !spec->image && label_scope(spec->stop_scope) == SCOPE_FIRST)
+        label_add(arena, ret, LABEL_STOP_SCOPE, spec->stop_scope);
     if (spec->health && (spec->health->http || spec->health->tcp)) /* clients are sent to that address */
         label_add(arena, ret, LABEL_CHECK_ADDRESS, (char *)LABEL_ADVERTISED);
     if (spec->health && copy && copy->spared) label_add(arena, ret, LABEL_UNHEALTHY, (char *)LABEL_REPORT);

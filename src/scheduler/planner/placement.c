@@ -66,12 +66,12 @@ static const char *free_short(const struct state *state, const struct version *v
 
 /* Returns what the version needs and the agent cannot do, or NULL. Any agent can pull a digest from a registry. */
 static const char *ability_missing(const struct version *version, const struct agent *agent) {
-    const char *signal = version->parsed->stop_signal;
+    const char *signal = version->parsed->stop_signal, *scope = version->parsed->stop_scope;
     if (*version->digest && image_disk_path(version->parsed->image) && !agent_pins_images(agent))
         return "check the digest of an image on its disk";
-    return signal && !(agent->capabilities & CAPABILITY_ANY_STOP_SIGNAL) && !label_signal_released(signal)
-               ? "send this stop_signal"
-               : NULL;
+    if (agent->capabilities & CAPABILITY_ANY_STOP_SIGNAL) return NULL;
+    if (scope && label_scope(scope) == SCOPE_FIRST) return "signal the first process alone";
+    return signal && !label_signal_released(signal) ? "send this stop_signal" : NULL;
 }
 
 struct placement placement_beside(const struct state *state, const struct version *version, const struct agent *agent,
