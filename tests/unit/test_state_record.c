@@ -66,7 +66,6 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     agent->revoked = true;
     text_set(&agent->machine_id, "machine");
     text_set(&framework->principal, "somebody");
-    text_set(&((struct volume *)(uintptr_t)state_volume_next(w.state, 0))->failure, "The target is full");
     struct version *version = version_change(w.state, state_service_next(w.state, 0)->version);
     version->pins = version->if_new = version->same_build = version->root_right = true;
     version->scout = 1;
@@ -79,6 +78,9 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     struct service *service = (struct service *)(uintptr_t)state_service(w.state, slot->service);
     slot->spent_ms = slot->move_for = service->turn = service->calm_ms = 1;
     slot->unhealthy = slot->recovering = slot->rested = service->cycles = true;
+    struct volume *volume = (struct volume *)(uintptr_t)state_volume_next(w.state, 0);
+    text_set(&volume->failure, "The target is full");
+    volume->arrived = true;
     state_records(w.state, once, met);
     for (enum record_kind kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
         const struct record_field *fields = record_fields(kind);
