@@ -8,6 +8,7 @@ source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
 name=${1:-promtool}
 tool=$cache/$name-$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
+[ "$name" != promtool ] || tool=${CONCLAVE_PROMTOOL:-$tool}
 
 mkdir -p "$cache"
 exec 9>"$tool.lock"
