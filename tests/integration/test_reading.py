@@ -69,7 +69,7 @@ def large(cluster):
     return cluster.serve("large", output), output
 
 
-@pytest.mark.parametrize("tail", [None, 1_000_000, 150_000, 2, 0])
+@pytest.mark.parametrize("tail", [None, 1_000_000, 150_000, 5, 2, 0])
 def test_logs_holds_no_file_in_memory(cluster, large, tail):
     task, output = large
     least = cluster.measured("ps")[3]

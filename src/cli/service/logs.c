@@ -17,7 +17,7 @@
 
 #define SLOTS_MAX     100              /* whose output is shown */
 #define SOURCES_MAX   (10 * SLOTS_MAX) /* two copies and three ends of each slot, in two looks */
-#define TAIL_BYTES    4096             /* that are read for each line of --tail */
+#define TAIL_BYTES    4096             /* that are read at first for each line of --tail */
 #define TAIL_ALL      UINT64_MAX
 #define LAST_LINES    5
 #define LOOK_MS       300
@@ -78,19 +78,18 @@ static int file_ask(const struct logs *l, const struct source *s, size_t stream,
     return rc;
 }
 
-/* Finds an offset near the end, so that a few lines do not cost the whole file. */
-static int tail_seek(const struct logs *l, const struct source *s, size_t stream, uint64_t *ret_offset) {
+static int size_ask(const struct logs *l, const struct source *s, size_t stream, uint64_t *ret) {
     static const struct tree_bounds bounds = {4096, 64, 64};
     const struct tree *json = NULL;
     struct answer answer;
-    uint64_t size = 0, wanted = s->tail * TAIL_BYTES + LOG_LINE_BYTES;
+    uint64_t size = 0;
     int rc = file_ask(l, s, stream, "read", -1, NULL, &answer);
     if (rc) return rc;
     rc = tree_read(answer.body.data, answer.body.len, &bounds, &l->c->arena, &json, &l->c->err);
     answer_done(&answer);
     const struct tree_item *item = rc ? NULL : tree_find(json, "offset");
     if (item && item->value->text) (void)number_parse(item->value->text, strlen(item->value->text), INT64_MAX, &size);
-    *ret_offset = size > wanted ? size - wanted : 0;
+    *ret = size;
     return rc;
 }
 
@@ -139,15 +138,22 @@ static void on_emptied(void *ctx) {
     fprintf(stderr, "conclave: %s: its %s was emptied, so lines may be missing\n", r->s->task, streams[r->stream]);
 }
 
-/* Finds where the last lines begin and end. They are read again to print them, so that they need not be held. */
+/* Finds where the last lines begin and end. They are read again to print them, so that they need not be held.
+ * The search begins near the end, so that a few lines do not cost the whole file, and goes back while they are cut. */
 static int tail_find(struct reading *r) {
-    uint64_t wanted = r->s->tail, begin = 0;
-    int rc = tail_seek(r->l, r->s, r->stream, &r->output.offset);
+    uint64_t wanted = r->s->tail, begin = 0, size = 0;
+    int rc = size_ask(r->l, r->s, r->stream, &size);
     if (rc) return rc;
     r->begins = calloc(wanted + 1, sizeof *r->begins);
     CHECK(r->begins);
     r->output.take = lines_count;
-    rc = task_output_read(&r->output);
+    for (uint64_t back = wanted * TAIL_BYTES + LOG_LINE_BYTES;; back *= 8) {
+        r->output.offset = size > back ? size - back : 0;
+        r->count = 0;
+        r->in_line = false;
+        rc = task_output_read(&r->output);
+        if (rc || size <= back || wanted == 0 || r->count > wanted || r->l->excerpt || interrupted()) break;
+    }
     if (wanted > 0) begin = r->begins[r->count < wanted ? 0 : r->count % wanted];
     r->output.until = r->output.offset;
     if (r->count > 0) r->output.offset = begin;
