@@ -103,6 +103,11 @@ def test_a_clean_exit_after_a_real_run_does_not_lengthen_the_pause(make_world):
     assert min(copy["failures"] for copy in seen if len(copy["ends"]) >= 2) == 0
 
 
+def test_a_worker_whose_tasks_never_stay_for_a_second_is_up(make_world):
+    w = make_world(agents=1)
+    assert "1 of 1 copies are up" in w.cli("run", "--name", "worker", "--wait", "1m", "sleep 0.8").stdout
+
+
 def test_scaling_down_beside_a_dead_machine_keeps_the_living_copies(make_world):
     w = make_world(agents=3)
     w.cli("run", "--name", "web", "--count", 3, "--wait", "1m", "exec sleep 1000")

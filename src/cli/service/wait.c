@@ -167,9 +167,15 @@ static enum outcome update_judge(struct watch *w, const ServiceView *view) {
 
 struct tally {
     uint32_t checksum, finished;
+    uint32_t between; /* copies of a worker that are between two pieces of work */
     bool has_failed, gave_up;
     bool surplus; /* a copy that was scaled away still serves */
 };
+
+/* A worker exits with 0 after each piece of work, so its task may never stay for long. */
+static bool has_worked(const CopyRow *copy) {
+    return copy->failures == 0 && copy->n_ends > 0 && !strcmp(copy->ends[0]->state, "TASK_FINISHED");
+}
 
 static struct tally copies_tally(const ServiceView *view) {
     struct tally t = {0};
@@ -177,7 +183,9 @@ static struct tally copies_tally(const ServiceView *view) {
         const CopyRow *copy = view->copies[i];
         t.surplus |= copy->slot > view->services[0]->count && copy->ready;
         if (copy->slot > view->services[0]->count) continue;
-        if (copy->ready && copy->task) t.checksum = crc32c(t.checksum, copy->task, strlen(copy->task));
+        bool works = has_worked(copy) && !service_wanted(view).spec->n_port_names;
+        if (copy->ready && copy->task && !works) t.checksum = crc32c(t.checksum, copy->task, strlen(copy->task));
+        t.between += works && !strcmp(copy->status, "restarting");
         t.finished += !strcmp(copy->status, "finished");
         t.gave_up |= !strcmp(copy->status, "failed");
         t.has_failed |= copy->failures > 0;
@@ -200,7 +208,7 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     const ServiceRow *s = view->services[0];
     const struct tally t = copies_tally(view);
     uint64_t now = clock_mono_ms();
-    bool all = s->ready + t.finished >= s->count;
+    bool all = s->ready + t.finished + t.between >= s->count;
     if (w->unpinned && s->digest && !w->how->ms) w->since_ms = now; /* the other machines begin their pulls only now */
     w->unpinned = !s->digest;
     if (all && w->steady_ms && w->checksum == t.checksum) {
