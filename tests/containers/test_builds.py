@@ -179,6 +179,9 @@ def test_an_image_on_disk_is_pinned_too(site, kind):
         tool("skopeo", "copy", "-q", "--src-tls-verify=false", "--src-creds=ada:secret", source, image)
 
     write("1")
+    if kind == "oci":
+        said = site.typed("run", "--image", f"{image}p", status=None)
+        assert "origin" not in said and "appp" in said
     site.run(kind, image)
     write("2")
     site.typed("scale", "-d", kind, "2")

@@ -74,11 +74,17 @@ static int build_copy(struct pull *p, const char *source, struct err *err) {
     return rc ? rc : layers_unpack(p, arrived, err);
 }
 
+/* skopeo speaks of the link, which the user does not know. */
+static int error_rename(const struct pull *p, const char *source, int rc, struct err *err) {
+    const char *said = text_of("%s", err->text), *at = strstr(said, source);
+    return at ? err_set(err, rc, "%.*s%s%s", (int)(at - said), said, p->job->request.image, at + strlen(source)) : rc;
+}
+
 int disk_pull(struct pull *p, struct err *err) {
     const char *key = p->pin ? NULL : archive_key(p), *source;
     if (key && pull_name_use(p, key, 0)) return 0;
     int rc = origin_open(p, &source, err);
-    if (rc == 0) rc = build_find(p, &source, err);
+    if (rc == 0 && (rc = build_find(p, &source, err))) return error_rename(p, source, rc, err);
     if (rc == 0 && !pull_name_use(p, pull_build_key(p, p->digest), 0)) rc = build_copy(p, source, err);
     return rc || !key ? rc : pull_name_set(p, key, clock_wall_ms(), err);
 }

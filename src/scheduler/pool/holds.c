@@ -54,7 +54,7 @@ static bool may_hold_more(const struct pool *pool) {
 }
 
 /* A framework that has just got its large task may want no other, and would keep the only hold from a leaf that has
- * nothing. So a young hold gives way to such a leaf. An older one stays, or a task that needs long would never start. */
+ * nothing. So a young hold gives way to such a leaf. An older one stays, or a task that needs long never starts. */
 static bool last_gives_way(const struct pool *pool, const struct wish *wish) {
     return pool->last_held && pool->now_ms < pool->last_held_ms + POOL_STARVING_MS && wish->leaf->share == 0 &&
            pool->last_held->holder->leaf->share > 0;
