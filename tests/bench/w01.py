@@ -39,6 +39,7 @@ TASK_SECONDS = (6, 14)
 ACK_DELAY_S = 3.0
 LAUNCH_MAX = 6              # tasks of one ACCEPT: starts are spread over time
 ENDED = {"TASK_FINISHED", "TASK_FAILED", "TASK_KILLED"}     # nobody asks for a kill: TASK_KILLED is counted apart
+TASK_SIZE = {"cpus": 0.01, "mem": 1}
 GONE = {"TASK_LOST", "TASK_GONE", "TASK_DROPPED", "TASK_ERROR", "TASK_UNKNOWN"}
 
 
@@ -83,8 +84,10 @@ class Framework:
         return status == 202
 
     def launch(self, offer: dict) -> None:
+        has = {one["name"]: one["scalar"]["value"] for one in offer["resources"] if "scalar" in one}
+        fit = min(round(has.get(name, 0) * 1000) // round(need * 1000) for name, need in TASK_SIZE.items())
         with self.lock:
-            room = min(LAUNCH_MAX, ALIVE_EACH - len(self.live))
+            room = min(LAUNCH_MAX, ALIVE_EACH - len(self.live), fit)
             ids = [f"{self.name}-{next(self.numbers)}" for _ in range(max(0, room))]
             for task_id in ids:
                 self.live[task_id] = "asked"
@@ -103,7 +106,7 @@ class Framework:
         seconds = random.randint(*TASK_SECONDS)
         ledger = shlex.quote(f"{self.ledger_dir}/{offer['hostname']}")
         command = (f"echo start {task_id} $$ >> {ledger}; sleep {seconds}; echo end {task_id} $$ >> {ledger}")
-        return task_info(offer, task_id, command, cpus=0.01, mem=1)
+        return task_info(offer, task_id, command, **TASK_SIZE)
 
     # ---- events ----
 
