@@ -184,12 +184,14 @@ class Hostile:
             host = self.c.at(self.leader, context=self.c.tls_context(self.c.certificates.master(node)))
             equal(request(host, "GET", USERS, headers={"Conclave-Principal": "admin"})[0], status)
 
-    def a_master_passes_on_64_files_at_4_mib_a_second_each(self):
-        path, begun = "/conclave/v1/files/download?task=big.1.1&path=", time.monotonic()
+    def a_master_passes_on_64_files_and_beyond_8_at_4_mib_a_second_each(self):
+        path = "/conclave/v1/files/download?task=big.1.1&path="
+        streams = [stream_open(self.leader.host, path + "large") for _ in range(8)]
+        begun = time.monotonic()
         equal(len(request(self.leader.host, "GET", path + "small", timeout=60)[2]), 8 << 20)
         print(f"a download ran at {8 / (time.monotonic() - begun):.2f} MiB/s")
         check(time.monotonic() - begun > 1.95, "8 MiB came faster than 4 MiB/s")
-        streams = [stream_open(self.leader.host, path + "large") for _ in range(64)]
+        streams += [stream_open(self.leader.host, path + "large") for _ in range(56)]
         equal(request(self.leader.host, "GET", path + "stdout", timeout=60)[0], 503)
         streams.pop().close()
         wait_until("a free place", 30, lambda: request(self.leader.host, "GET", path + "stdout")[0] == 200)
