@@ -10,13 +10,14 @@ and "end" lines to a ledger that the cluster does not know of. A line of JSON on
   commits     durable calls answered and updates received in the last second: each was committed
   in_flight   updates received and not acknowledged yet
   lost        tasks whose ACCEPT was answered 202 and that were then told LOST, GONE, DROPPED or ERROR
-  refused     tasks whose ACCEPT was never answered and that were not launched
+  refused     tasks that were not launched, because their ACCEPT was never answered or crossed a RESCIND
   killed      tasks told KILLED, which nobody asked for
   odd         calls answered by something else than 202, 307 or 503
   doubled     tasks with more than one start in the ledgers, the first not ended; restarted: the first ended
 """
 import argparse
 import collections
+import copy
 import glob
 import http.client
 import itertools
@@ -58,6 +59,8 @@ class Framework:
         self.lock = threading.Lock()
         self.leader = None          # HOST:PORT where the next stream is tried first
         self.live = {}              # task id -> "asked" | "accepted" | "told"
+        self.rescinded = set()      # ids of offers
+        self.offer_of = {}          # task id -> offer id, until its first update
         self.unacked = collections.deque()  # (when due, agent id, task id, uuid)
         self.commits = collections.deque()
         self.lost = self.refused = self.finished = self.killed = self.odd = 0
@@ -71,19 +74,21 @@ class Framework:
 
     # ---- calls ----
 
-    def call(self, kind: str, body: dict) -> bool:
-        if not self.session.stream_id:
+    def call(self, kind: str, body: dict, session: Session = None) -> bool:
+        session = session or copy.copy(self.session)
+        if not session.stream_id:
             return False
         try:
-            status, text = self.session.send(kind, body, timeout=2)
+            status, text = session.send(kind, body, timeout=2)
         except (OSError, http.client.HTTPException):
             return False
-        if status not in (202, 307, 503):
+        if status not in (202, 307, 503) and session.stream_id == self.session.stream_id:
             self.odd += 1
             print(f"{kind}: HTTP {status}: {text[:200]}", file=sys.stderr)
         return status == 202
 
-    def launch(self, offer: dict) -> None:
+    def launch(self, offer: dict, session: Session) -> None:
+        """Answers on the stream that brought the offer: a later leader would take the call, and refuse its tasks."""
         has = {one["name"]: one["scalar"]["value"] for one in offer["resources"] if "scalar" in one}
         fit = min(round(has.get(name, 0) * 1000) // round(need * 1000) for name, need in TASK_SIZE.items())
         with self.lock:
@@ -91,10 +96,11 @@ class Framework:
             ids = [f"{self.name}-{next(self.numbers)}" for _ in range(max(0, room))]
             for task_id in ids:
                 self.live[task_id] = "asked"
+                self.offer_of[task_id] = offer["id"]["value"]
         tasks = [self.task(task_id, offer) for task_id in ids]
         operations = [{"type": "LAUNCH", "launch": {"task_infos": tasks}}] if tasks else []
         refuse = 0.05 if tasks else 0.3
-        answered = self.call("ACCEPT", {"offer_ids": [offer["id"]], "operations": operations, "filters": {"refuse_seconds": refuse}})
+        answered = self.call("ACCEPT", {"offer_ids": [offer["id"]], "operations": operations, "filters": {"refuse_seconds": refuse}}, session)
         if answered and ids:
             self.committed()
             with self.lock:
@@ -119,15 +125,17 @@ class Framework:
             known = self.live.get(task_id)
             if known is None:
                 return
+            crossed = self.offer_of.pop(task_id, None) in self.rescinded and status.get("reason") == "REASON_INVALID_OFFERS"
             if state in ENDED:
                 self.finished += state == "TASK_FINISHED"
                 self.killed += state == "TASK_KILLED"
                 del self.live[task_id]
             elif state in GONE:
-                if known == "asked":
+                if known == "asked" or crossed:
                     self.refused += 1
                 else:
                     self.lost += 1
+                    print(f"lost: {status}", file=sys.stderr)
                 del self.live[task_id]
             else:
                 self.live[task_id] = "told"
@@ -141,7 +149,9 @@ class Framework:
                                  args=("RECONCILE", {"tasks": [{"task_id": {"value": one}} for one in asked]})).start()
         elif event["type"] == "OFFERS":
             for offer in event["offers"]["offers"]:
-                threading.Thread(target=self.launch, args=(offer,), daemon=True).start()
+                threading.Thread(target=self.launch, args=(offer, copy.copy(self.session)), daemon=True).start()
+        elif event["type"] == "RESCIND":
+            self.rescinded.add(event["rescind"]["offer_id"]["value"])
         elif event["type"] == "UPDATE":
             self.on_update(event["update"]["status"])
 
