@@ -3,9 +3,11 @@
 
 #include <stdio.h>
 
+#include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/planner/copy_launch.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/service_steps.h"
+#include "wire/container_values.h"
 
 #define MAKE(...)       make_packed(COMMAND(__VA_ARGS__)->message)
 #define ONE_OF(choices) ((char *)(choices)[below(draw, sizeof(choices) / sizeof *(choices))])
@@ -45,6 +47,7 @@ static struct made random_put(struct draw *draw, char *name, bool newest) {
     uint32_t count = below(draw, 4);
     health.command = (char *)"true";
     if (newest && *name == 'w' && count > 1) spec.health = &health;
+    if (newest && *name == 'd' && count > 1) spec.image = (char *)"app:1";
     if (newest && count == 1) {
         Conclave__Log__ServicePut one = CONCLAVE__LOG__SERVICE_PUT__INIT, other = one, *puts[] = {&one, &other};
         one.name = name;
@@ -58,7 +61,12 @@ static struct made random_put(struct draw *draw, char *name, bool newest) {
 }
 
 static struct made random_wish(struct draw *draw, const struct state *state, char *name) {
+    const struct service *service = state_service_by_name(state, name);
+    const struct version *version = service ? state_version(state, service->version) : NULL;
     uint32_t kind = below(draw, 16), number = below(draw, 5);
+    if (kind >= 9 && number > 1 && version && *version->digest)
+        return MAKE(service_put, .name = name, .spec = (Conclave__Services__Spec *)version->parsed, .has_pull = true,
+                    .pull = true);
     if (kind == 0) return MAKE(service_remove, .name = name);
     if (kind == 1) return MAKE(service_stop, .name = name);
     if (kind < 4) return MAKE(service_restart, .name = name, .has_if_revision = number == 1, .if_revision = 1);
@@ -98,11 +106,39 @@ static struct made random_launch(struct draw *draw, const struct state *state, c
     return made;
 }
 
-static struct made random_report(struct draw *draw, const struct state *state, const struct task *task) {
+/* The task runs, and says which build of its image. */
+static struct made report_of_build(const struct state *state, const struct task *task, bool rare_build,
+                                   uint8_t number) {
+    Mesos__V1__Label label = MESOS__V1__LABEL__INIT, *list[] = {&label};
+    Mesos__V1__Labels labels = MESOS__V1__LABELS__INIT;
+    Mesos__V1__TaskID id = MESOS__V1__TASK_ID__INIT;
+    Mesos__V1__TaskStatus status = MESOS__V1__TASK_STATUS__INIT;
+    Conclave__Log__LaunchId launch = CONCLAVE__LOG__LAUNCH_ID__INIT;
+    uint8_t uuid[16] = {number}, packed[256];
+    char digest[IMAGE_DIGEST_TEXT];
+    (void)snprintf(digest, sizeof digest, "sha256:%064d", rare_build);
+    label.key = (char *)IMAGE_DIGEST_LABEL;
+    label.value = digest;
+    labels.labels = list;
+    labels.n_labels = 1;
+    id.value = task->id;
+    status.task_id = &id;
+    status.state = MESOS__V1__TASK_STATE__TASK_RUNNING;
+    status.labels = &labels;
+    launch.index = task->launch.index, launch.n = task->launch.n, launch.k = task->launch.k;
+    return MAKE(task_report, .agent = task->agent, .framework_id = state_framework(state, task->framework)->id,
+                .task_id = task->id, .launch = &launch, .state = TASK_RUNNING, .latest_state = TASK_RUNNING,
+                .uuid = {sizeof uuid, uuid}, .status = {mesos__v1__task_status__pack(&status, packed), packed});
+}
+
+static struct made random_report(struct draw *draw, const struct state *state, const struct task *task,
+                                 bool has_image) {
     static const uint32_t ends[] = {TASK_FAILED, TASK_FINISHED, TASK_LOST, TASK_KILLING, TASK_GONE};
     uint32_t kind = below(draw, 48), now = task->kill_wanted ? TASK_KILLED : kind < 5 ? ends[kind] : TASK_RUNNING;
+    uint8_t number = (uint8_t)below(draw, 200);
+    if (has_image && now == TASK_RUNNING && kind > 8) return report_of_build(state, task, kind > 42, number);
     return make_report(task->agent, state_framework(state, task->framework)->id, task->id, task->launch, now, now,
-                       (uint8_t)below(draw, 200));
+                       number);
 }
 
 static struct made random_for_slot(struct draw *draw, const struct state *state, const struct service *service) {
@@ -113,7 +149,8 @@ static struct made random_for_slot(struct draw *draw, const struct state *state,
         below(draw, 8) ? slot_step(state, slot, state_cluster_ms(state)) : (enum step)below(draw, STEP_forget + 1);
     const struct task *task = state_task(state, slot->old_task && below(draw, 2) ? slot->old_task : slot->task);
     if (step == STEP_launch) return random_launch(draw, state, slot);
-    return step == STEP_none && task ? random_report(draw, state, task) : make_step(service, slot, step);
+    if (step != STEP_none || !task) return make_step(service, slot, step);
+    return random_report(draw, state, task, state_version(state, service->version)->pins);
 }
 
 static struct made signed_by(const char *principal, const struct command *command) {

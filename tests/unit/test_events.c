@@ -55,7 +55,7 @@ static void told_follow(struct told *told, const struct cluster_event *event) {
     }
     assert_true(told->version > 0); /* also a copy names a service that was created */
     if (type == EVENT_service_scaled) told->count = number_behind(event, "to ");
-    if (type == EVENT_service_updated || type == EVENT_service_rolled_back) {
+    if (type == EVENT_service_updated || type == EVENT_service_rolled_back || type == EVENT_service_same_build) {
         told->version = number_behind(event, "version ");
         told->changing = true;
     }

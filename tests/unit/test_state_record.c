@@ -80,6 +80,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     slot->unhealthy = slot->recovering = slot->rested = service->cycles = true;
     struct volume *volume = (struct volume *)(uintptr_t)state_volume_next(w.state, 0);
     text_set(&volume->failure, "The target is full");
+    volume->copied = 1;
     volume->arrived = true;
     state_records(w.state, once, met);
     for (enum record_kind kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
