@@ -139,3 +139,8 @@ def test_a_regex_gets_an_answer_or_a_refusal(logged, pattern):
 )
 def test_ordinary_regexes_keep_their_meaning(logged, pattern, status):
     logged.conclave("log", "grep", "--regex", pattern, status=status)
+
+
+@pytest.mark.parametrize(("pattern", "noted"), [(r"nee\dle", True), (r"needle|\\d", False)])
+def test_a_digit_class_of_other_dialects_gets_a_note(logged, pattern, noted):
+    assert ("[0-9]" in logged.conclave("log", "grep", "--regex", pattern, status=0).stderr) == noted

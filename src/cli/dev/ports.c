@@ -95,7 +95,7 @@ static void word_quote(const char *text, char *ret, size_t size) {
 
 int dev_address_taken(const char *host, uint16_t port, struct err *err) {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(port)};
-    char path[64], command[4096], dir[PATH_MAX], word[160];
+    char path[64], command[4096], dir[PATH_MAX], word[144];
     (void)inet_pton(AF_INET, host, &at.sin_addr);
     long pid = owner_find(listener_find(&at));
     if (pid == 0)
@@ -105,9 +105,10 @@ int dev_address_taken(const char *host, uint16_t port, struct err *err) {
     command[len] = command[len + 1] = '\0';
     if (cluster_find(command, len, dir)) {
         word_quote(dir, word, sizeof word);
-        return err_set(err, ERR_BUSY,
-                       "%s:%u is taken by another dev cluster: stop it first, conclave dev down --dir %s", host, port,
-                       word);
+        return err_set(
+            err, ERR_BUSY,
+            "%s:%u is taken by another dev cluster: name it with --dir, or stop it: conclave dev down --dir %s", host,
+            port, word);
     }
     for (size_t i = 0; i + 1 < len; i++)
         if (command[i] == '\0') command[i] = ' ';

@@ -35,6 +35,15 @@ static bool on_item(void *ctx, const struct log_item *item) {
     return --g->left > 0;
 }
 
+/* POSIX has no such class, and glibc takes it for the letter. */
+static void digit_escape_tell(const char *pattern) {
+    for (const char *at = strchr(pattern, '\\'); at && at[1]; at = strchr(at + 2, '\\')) {
+        if (at[1] != 'd' && at[1] != 'D') continue;
+        fprintf(stderr, "conclave: note: \\%c matches only the letter here. A digit is [0-9].\n", at[1]);
+        return;
+    }
+}
+
 int log_grep_main(int argc, char **argv) {
     struct options o = {0};
     struct log_filter filter = {0};
@@ -57,6 +66,7 @@ int log_grep_main(int argc, char **argv) {
         fprintf(stderr, "conclave: %s\n", err.text);
         return EXIT_USAGE;
     }
+    if (g.is_regex) digit_escape_tell(g.text);
     interrupt_catch();
     int rc = log_open(&o, &filter, &source, &err);
     if (rc == 0) {

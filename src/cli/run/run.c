@@ -210,7 +210,7 @@ static void exit_status_take(struct run *r, const Mesos__V1__TaskStatus *s) {
 
 static void output_copy(struct run *r) {
     const struct run_task *t = &r->task;
-    struct err err;
+    struct err err = {0};
     if (!r->launched || r->copied || !t->framework_id[0]) return;
     r->copied =
         task_logs_copy(t->leader, r->agent_http, t->framework_id, t->name, "stdout", &r->out, stdout, &err) == 0 &&

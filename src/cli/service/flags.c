@@ -146,6 +146,7 @@ void service_flags_add(struct service_flags *flags, unsigned uses, struct flag t
     const struct flag common[] = {RESOURCES_FLAGS(flags->resources),
                                   {"replicas", FLAG_ABSENT, .help = "the flag is called --count"},
                                   {"memory", FLAG_ABSENT, .help = "the flag is called --mem"},
+                                  {"entrypoint", FLAG_ABSENT, .help = "a service takes --set entrypoint=PROGRAM"},
                                   {0}};
     size_t n = 0;
     while (table[n].name)

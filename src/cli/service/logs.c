@@ -351,6 +351,7 @@ int logs_main(int argc, char **argv) {
         {"follow,f", FLAG_BOOL, &l.follow, 0, 0, false, "", "go on with new lines and new copies"},
         {"previous,p", FLAG_BOOL, &l.previous, 0, 0, false, "", "show the copies that ended last, or the run before"},
         {"tail,n", FLAG_U64, &l.tail, 0, 1000000, false, "N", "begin with the last N lines of each stream"},
+        {"since", FLAG_ABSENT, .help = "lines are kept without their time; --tail N shows the last ones"},
         {0}};
     struct service_names names;
     int rest, code;

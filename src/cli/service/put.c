@@ -158,6 +158,7 @@ int update_main(int argc, char **argv) {
         SHOW_VALUES_FLAG(p.client),
         {"command", FLAG_ABSENT, .help = "the new command stands at the end: conclave update web 'COMMAND'"},
         {"force", FLAG_ABSENT, .help = "conclave restart replaces the copies without a change"},
+        {"pull", FLAG_ABSENT, .help = "conclave restart looks the tag up anew, and so does --image"},
         {"env-rm", FLAG_ABSENT, .help = "--unset environment.NAME removes a variable"},
     };
     int rest, code;

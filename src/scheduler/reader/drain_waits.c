@@ -50,8 +50,10 @@ static void turn_say(const struct state *state, const struct service *service, s
             service->name, state_version(state, service->version)->ordinal);
     else if (service->replacing)
         SAY("waits for its turn, because another copy of %s is being replaced", service->name);
-    else
+    else if (service->progress_ms && service_rollout(state, service)->delay_ms)
         SAY("waits for its turn, which comes after update_config.delay");
+    else
+        SAY("waits for the leader to begin its move");
     SAY("; conclave why %s says more", service->name);
 }
 
