@@ -4,7 +4,7 @@
  * A red seed names the rule that it broke:
  *
  *   too-many      A slot has one process that the log has not given up. One slot has two while its copy is
- *                 replaced, and so has each slot of web whose host shuts down.
+ *                 replaced. So has each slot of web whose host shuts down, or that a drain moves beside an update.
  *   sick-listed   Discovery names no copy that has never been healthy.
  *   gap           An update that starts new copies first never leaves fewer in discovery. Scaling down does.
  *   undrained     A healthy copy is killed only when it has been out of discovery for its drain time.
@@ -38,11 +38,12 @@ struct copy *copy_find(struct world *w, const char *task_id) {
 /* ---- on the hosts ---- */
 
 static bool counts(const struct copy *copy, enum owned of) {
-    return copy->of == of && copy->runs && !copy->over && !(of == OWNED_WEB && copy->halts);
+    return copy->of == of && copy->runs && !copy->over && !(of == OWNED_WEB && (copy->halts || copy->moves));
 }
 
 /* Returns how many processes share their slot with an earlier one. Those that the log has given up do not count. Nor do
- * copies of web that go down with their host, because those are all replaced at once. */
+ * copies of web that go down with their host, because those are all replaced at once, or those that a drain moves,
+ * because it has turns of its own. */
 static unsigned surplus(struct copies *all, enum owned of) {
     unsigned pairs = 0;
     EACH_COPY(copy, all) {
@@ -142,6 +143,7 @@ static void judge_copy(struct cluster *c, const struct state *state, struct copy
     judge_loss(c, state, copy, task, slot);
     if (task->state == TASK_FAILED && !copy->killed && !copy->leaves) copy->failed_ms = now_ms;
     copy->leaves = slot->task != copy->task || slot_copy_phase(slot) == SLOT_LEAVING;
+    copy->moves = slot->move_for != 0 && slot->old_task == copy->task;
     copy->halts = task->latest_state == TASK_KILLING; /* its agent drains it then, whatever the leader orders */
     if (task->kill_wanted && !copy->killed && by_planner && task->healthy && !copy->halts &&
         !state_service(state, slot->service)->stopped && copy->unlisted_ms > 0 &&

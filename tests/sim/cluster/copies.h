@@ -33,6 +33,7 @@ struct copy {
     bool over;   /* it has ended, or is lost */
     bool leaves; /* it is being replaced or retired */
     bool halts;  /* its agent has said that its host shuts down */
+    bool moves;  /* a drain replaces it, without the turn of an update */
     bool killed, listed;
     bool awaited; /* if its machine is unreachable, only a replacement may take its slot */
     uint64_t unlisted_ms, failed_ms;
