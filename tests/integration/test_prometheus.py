@@ -31,7 +31,7 @@ def cluster(tmp_path):
         made.stop()
 
 
-def test_the_manual_s_configuration_finds_and_scrapes_copies(cluster):
+def test_the_manual_s_configuration_finds_and_scrapes_copies(cluster, tmp_path):
     cluster.must("run", "--name", "web", "--mem", "128m", METRICS)
     master = cluster.masters[0].host
     discovery = block("docs/DISCOVERY.md", "http_sd_configs")
@@ -40,15 +40,15 @@ def test_the_manual_s_configuration_finds_and_scrapes_copies(cluster):
     assert "Bearer" in discovery and "Bearer" not in earlier
     text = block("docs/MONITORING.md", "scrape_configs") + textwrap.indent(discovery + earlier, "  ")
     text = re.sub(r'\["10\.0\.0\.1:(\d+)".*?\]', r'["10.0.0.1:\1"]', text).replace("10.0.0.1", master)
-    (cluster.where / "prometheus.yml").write_text(text + "global: {scrape_interval: 1s}\n")
-    (cluster.where / "secret").write_text(cluster.user("prometheus", "view") + "\n")
-    shutil.copy(cluster.ca, cluster.where)
-    shutil.copy(TOP / "docs" / "alerts.yml", cluster.where)
+    where = tmp_path / "prometheus"  # The cluster's directory must hold no secret.
+    where.mkdir()
+    (where / "prometheus.yml").write_text(text + "global: {scrape_interval: 1s}\n")
+    (where / "secret").write_text(cluster.user("prometheus", "view") + "\n")
+    shutil.copy(cluster.ca, where)
+    shutil.copy(TOP / "docs" / "alerts.yml", where)
     address = f"{master}:9090"
-    words = [f"--config.file={cluster.where}/prometheus.yml", f"--storage.tsdb.path={cluster.where}/series"]
-    server = Node(
-        "prometheus", address, cluster.where, [program("prometheus"), *words, f"--web.listen-address={address}"]
-    )
+    words = [f"--config.file={where}/prometheus.yml", f"--storage.tsdb.path={where}/series"]
+    server = Node("prometheus", address, where, [program("prometheus"), *words, f"--web.listen-address={address}"])
 
     def jobs(query: str) -> set:
         assert server.alive() and "401" not in re.findall(r"HTTP status (\d+)", server.log.read_text()), (
