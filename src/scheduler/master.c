@@ -98,7 +98,7 @@ static void master_leader_applied(struct master *m, const struct command *comman
 
 /* ---- applying ---- */
 
-static void effect_follow(struct master *m, const struct effect *e) {
+static void effect_follow(struct master *m, const struct effect *e, bool repeated) {
     const struct task *task = e->task ? state_task(m->lead.state, e->task) : NULL;
     switch (e->type) {
     case EFFECT_LAUNCH:
@@ -110,6 +110,8 @@ static void effect_follow(struct master *m, const struct effect *e) {
     case EFFECT_UPDATE:
         if (task && task->is_executor)
             sessions_executor_update(m->parts.sessions, task);
+        else if (task && repeated)
+            sessions_update_again(m->parts.sessions, task, clock_mono_ms());
         else if (task)
             sessions_update(m->parts.sessions, task);
         break;
@@ -147,10 +149,11 @@ static void effect_follow(struct master *m, const struct effect *e) {
     }
 }
 
-static void master_follow_effects(struct master *m) {
+static void master_follow_effects(struct master *m, const struct command *command) {
+    bool repeated = command->type == COMMAND_task_report && m->outcome.code == OUTCOME_NO_CHANGE;
     if (!m->lead.current) return;
     for (size_t i = 0; i < m->effects.count; i++)
-        effect_follow(m, &m->effects.items[i]);
+        effect_follow(m, &m->effects.items[i], repeated);
 }
 
 static void master_fatal(void *ctx, int exit_status, const char *why) {
@@ -190,7 +193,7 @@ static void master_apply(void *ctx, uint64_t term, struct position at, const uin
     pool_follow(m->pool, &m->effects);
     planner_follow(planning_planner(m->parts.planning));
     if (state_leader(m->lead.state)->index != leader_before) master_leader_applied(m, command);
-    master_follow_effects(m);
+    master_follow_effects(m, command);
     if (ticket) leader_proposed(&m->lead, ticket, 0, &m->outcome);
 }
 

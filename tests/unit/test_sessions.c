@@ -288,6 +288,24 @@ static void updates_are_shown_again_in_pieces_and_before_any_offer(void **state)
     assert_int_equal(b->ready, 1);
 }
 
+static void repeated_updates_are_bounded_and_every_framework_gets_one(void **state) {
+    struct bed *b = *state;
+    uint32_t agent = world_agent(&b->w, 1);
+    for (unsigned i = 0; i < 2; i++) {
+        (void)world_running(&b->w, b->framework[i], agent, "open");
+        subscribe(b, i);
+    }
+    settle(b);
+    for (uint64_t now_ms = 1000; now_ms <= 2000; now_ms += 1000) {
+        for (unsigned i = 0; i < 2; i++) {
+            size_t before = b->stream[i].events;
+            for (unsigned n = 0; n < 2 * SESSIONS_REPEATS_MAX; n++)
+                sessions_update_again(b->sessions, state_task_by_id(b->w.state, b->framework[i], "open"), now_ms);
+            assert_int_equal(b->stream[i].events - before, i == 0 ? SESSIONS_REPEATS_MAX : 1);
+        }
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -299,6 +317,7 @@ int main(void) {
         TEST(all_tasks_are_shown_once_though_some_end_meanwhile),
         TEST(requests_for_all_tasks_that_wait_together_are_answered_once),
         TEST(updates_are_shown_again_in_pieces_and_before_any_offer),
+        TEST(repeated_updates_are_bounded_and_every_framework_gets_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

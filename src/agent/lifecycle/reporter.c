@@ -18,8 +18,6 @@
 #include "base/rng.h"
 #include "wire/container_values.h"
 
-#define RESEND_FIRST_MS   5000
-#define RESEND_MAX_MS     60000
 #define PROGRESS_PAUSE_MS 5000
 #define STATUS_BYTES_MAX  TASK_BYTES_MAX
 
@@ -272,9 +270,7 @@ void reporter_tick(struct reporter *r) {
     for (struct instance *t = task_table_next(tasks, NULL); t; t = task_table_next(tasks, t)) {
         if (t->workload.state == WORKLOAD_PREPARING) progress_report(r, t, now);
         if (t->delivering.sends == 0 || !updates_head(&t->updates)) continue;
-        uint64_t wait =
-            t->delivering.sends < 5 ? (uint64_t)RESEND_FIRST_MS << (t->delivering.sends - 1) : RESEND_MAX_MS;
-        if (now - t->delivering.sent_ms >= (wait < RESEND_MAX_MS ? wait : RESEND_MAX_MS)) reporter_due(r, t);
+        if (now - t->delivering.sent_ms >= reporter_pause_ms(t->delivering.sends)) reporter_due(r, t);
     }
     reporter_pump(r);
 }

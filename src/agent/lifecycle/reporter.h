@@ -57,6 +57,11 @@ void reporter_all(struct reporter *r);
 /* Each second: sends again what was not acknowledged in time. */
 void reporter_tick(struct reporter *r);
 
+/* The pause before an update is sent again, when it has been sent so often: at least once. */
+static inline uint64_t reporter_pause_ms(unsigned sends) {
+    return sends < 5 ? UINT64_C(5000) << (sends - 1) : 60000;
+}
+
 const struct reporter_stats *reporter_stats(const struct reporter *r);
 
 #endif

@@ -33,6 +33,7 @@
 #define SESSIONS_BURST_MS      50
 #define SESSIONS_BACKLOG_MAX   (1u << 20)
 #define SESSIONS_BACKLOG_LEAST (64u << 10) /* with many streams, or little memory */
+#define SESSIONS_REPEATS_MAX   1000        /* a second, of all streams together */
 #define SESSIONS_STALLED_MS    15000
 #define SESSIONS_NOTES_MAX     (64u << 20) /* bytes of notes of all streams together */
 
@@ -64,6 +65,9 @@ const char *session_stream_id(const struct session *session);
 
 /* Sends the task's latest update, with its uuid while it is unacknowledged. */
 void sessions_update(struct sessions *s, const struct task *task);
+/* The same for an update that its agent has repeated. Each repetition brings one more ACKNOWLEDGE, so a leader that is
+ * behind with those would never catch up. Beyond SESSIONS_REPEATS_MAX, a framework gets only one in a second. */
+void sessions_update_again(struct sessions *s, const struct task *task, uint64_t now_ms);
 /* Sends a master-generated status, such as that of a task that an ACCEPT did not launch. It is made from these
  * arguments alone, even if the state has the task. */
 void sessions_update_generated(struct sessions *s, uint32_t framework, const char *task_id, const char *agent_id,

@@ -270,6 +270,17 @@ void sessions_update(struct sessions *s, const struct task *task) {
         session_cut(session);
 }
 
+void sessions_update_again(struct sessions *s, const struct task *task, uint64_t now_ms) {
+    struct session *session = sessions_find(s, task->framework);
+    uint64_t second = now_ms / 1000;
+    if (second != s->repeats_s) s->repeats = 0;
+    s->repeats_s = second;
+    if (!session || (s->repeats >= SESSIONS_REPEATS_MAX && session->repeated_s == second)) return;
+    s->repeats++;
+    session->repeated_s = second;
+    sessions_update(s, task);
+}
+
 void sessions_update_generated(struct sessions *s, uint32_t framework, const char *task_id, const char *agent_id,
                                uint32_t state, int reason, const char *message) {
     struct session *session = sessions_find(s, framework);

@@ -27,8 +27,9 @@ struct session {
     uint64_t subscribed;    /* index of the subscription this stream belongs to */
     uint64_t last_event_ms; /* monotonic; of the last event that was no heartbeat; 0: none since the last heartbeat */
     uint64_t last_beat_ms;
-    bool full; /* the stream takes no event before it is drained */
-    bool cut;  /* its `closed` comes soon; until then it misses more */
+    uint64_t repeated_s; /* the monotonic second of its last repeated update */
+    bool full;           /* the stream takes no event before it is drained */
+    bool cut;            /* its `closed` comes soon; until then it misses more */
 
     /* For sessions_deliver.c, which sends these three in this order. */
     struct notes missed;  /* events that found no room */
@@ -54,8 +55,9 @@ struct sessions {
     uv_timer_t turn;
     bool turn_planned;
     struct queue busy;
-    int64_t work;      /* that is left for this turn */
-    size_t note_bytes; /* of all sessions */
+    int64_t work;                /* that is left for this turn */
+    size_t note_bytes;           /* of all sessions */
+    uint64_t repeats, repeats_s; /* updates that were repeated in that monotonic second */
 };
 
 /* ---- sessions_stream.c ---- */

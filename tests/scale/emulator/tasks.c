@@ -3,13 +3,13 @@
 #include <string.h>
 
 #include "agent.h"
+#include "agent/lifecycle/reporter.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "wire/protobuf.h"
 
 #define WHEEL_SLOTS 4096
-#define AGAIN_MS    10000
 #define NEVER       UINT64_MAX
 
 struct task_counts task_counts;
@@ -67,13 +67,14 @@ static void report(struct task *t) {
     r.state = t->told;
     r.latest_state = t->state;
     (void)master_link_send(t->agent->masters, LINK_BULK, FRAME(REPORT), &r.base);
-    t->again_ms = now_ms() + AGAIN_MS;
+    t->again_ms = now_ms() + reporter_pause_ms(++t->sends);
     plan(t);
 }
 
 static void update_begin(struct task *t) {
     t->told = t->state;
     t->unacknowledged = true;
+    t->sends = 0;
     task_counts.busy++;
     report(t);
 }
