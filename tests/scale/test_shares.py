@@ -2,10 +2,12 @@
 """What operators see of the pool, with a real master and emulated agents: roles, why for a framework, rebalance."""
 
 import json
+import subprocess
 
 import placement
 import pytest
 from rig import Rig, Setup
+from run_cli import BINARY
 
 
 @pytest.fixture(name="rig")
@@ -41,6 +43,23 @@ def test_roles_show_their_shares_and_why_explains_a_framework(rig):
     assert "no service or job" in rig.cli("why", "nothing", status=1).stderr
     assert "nothing is restarted" in rig.cli("rebalance", "web").stdout
     assert rig.get("services/web")["services"][0]["version"] == 1
+
+
+def test_a_large_command_and_a_large_copy_get_a_machine_held(rig):
+    rig.add_agents(1)
+    rig.add_frameworks(1, role="small", size="cpus:1;mem:64")
+    rig.until("the machine is full", 60, lambda: rig.count()["running"] == 16)
+    rig.put_service("large", "big", cpus=16)
+    rig.until("why names the shares", 60, lambda: "conclave role ls" in " ".join(rig.cli("why", "large").stdout.split()))
+    rig.churn(1)
+    rig.until("why names the hold", 90, lambda: "It is held" in " ".join(rig.cli("why", "large").stdout.split()))
+    rig.cli("down", "large")
+    words = [BINARY, "run", "--master", rig.leader().host, "--role", "late", "--cpus", "4", "true"]
+    with subprocess.Popen(words, stderr=subprocess.DEVNULL) as command:
+        try:
+            rig.until("the command runs", 90, lambda: rig.tasks("late"))
+        finally:
+            command.kill()
 
 
 @pytest.mark.parametrize("experiment", [placement.rebalance, placement.attribute])

@@ -7,6 +7,7 @@
 #include "mesos/v1/scheduler.pb-c.h"
 #include "services/spec_task.h"
 #include "wire/json.h"
+#include "wire/resources_mesos.h"
 
 #define FAILOVER_SECONDS 60
 #define CALL_MS          5000
@@ -32,7 +33,47 @@ static int body_write(const Call *call, struct buf *ret) {
     return rc ? rc : buf_append_byte(ret, '\0');
 }
 
-int run_subscribe_body(const struct run_task *t, struct buf *ret) {
+static const char *const least_names[] = {"cpus", "mem", "disk", "gpus"};
+#define LEAST_NAMES (sizeof least_names / sizeof *least_names)
+
+struct least_offer { /* the messages of min_allocatable_resources for one role */
+    Mesos__V1__FrameworkInfo__OfferFiltersEntry of_role, *roles;
+    Mesos__V1__OfferFilters filters;
+    Mesos__V1__OfferFilters__MinAllocatableResources choices;
+    Mesos__V1__OfferFilters__ResourceQuantities choice, *first;
+    Mesos__V1__OfferFilters__ResourceQuantities__QuantitiesEntry entries[LEAST_NAMES], *list[LEAST_NAMES];
+    Mesos__V1__Value__Scalar amounts[LEAST_NAMES];
+};
+
+static void least_offer_set(Mesos__V1__FrameworkInfo *info, const struct resources *least, struct least_offer *l) {
+    *l = (struct least_offer){.of_role = MESOS__V1__FRAMEWORK_INFO__OFFER_FILTERS_ENTRY__INIT,
+                              .roles = &l->of_role,
+                              .filters = MESOS__V1__OFFER_FILTERS__INIT,
+                              .choices = MESOS__V1__OFFER_FILTERS__MIN_ALLOCATABLE_RESOURCES__INIT,
+                              .choice = MESOS__V1__OFFER_FILTERS__RESOURCE_QUANTITIES__INIT,
+                              .first = &l->choice};
+    for (size_t i = 0; i < LEAST_NAMES; i++) {
+        int64_t milli = resources_amount(least, least_names[i]);
+        if (milli <= 0) continue;
+        mesos__v1__value__scalar__init(&l->amounts[i]);
+        mesos__v1__offer_filters__resource_quantities__quantities_entry__init(&l->entries[i]);
+        l->amounts[i].value = scalar_from_milli(milli);
+        l->entries[i].key = (char *)least_names[i];
+        l->entries[i].value = &l->amounts[i];
+        l->list[l->choice.n_quantities++] = &l->entries[i];
+    }
+    l->choice.quantities = l->list;
+    l->choices.quantities = &l->first;
+    l->choices.n_quantities = 1;
+    l->filters.min_allocatable_resources = &l->choices;
+    l->of_role.key = info->role;
+    l->of_role.value = &l->filters;
+    info->offer_filters = &l->roles;
+    info->n_offer_filters = l->choice.n_quantities > 0;
+}
+
+int run_subscribe_body(const struct run_task *t, const struct resources *least, struct buf *ret) {
+    struct least_offer least_offer;
     Mesos__V1__FrameworkInfo__Capability capability = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__INIT,
                                          *capabilities = &capability;
     Mesos__V1__FrameworkInfo info = MESOS__V1__FRAMEWORK_INFO__INIT;
@@ -43,6 +84,7 @@ int run_subscribe_body(const struct run_task *t, struct buf *ret) {
     info.user = t->spec.user ? t->spec.user : (char *)options_user();
     info.name = (char *)t->name;
     if (t->role) info.role = (char *)t->role;
+    if (least) least_offer_set(&info, least, &least_offer);
     info.n_capabilities = 1;
     info.capabilities = &capabilities;
     info.has_failover_timeout = true;

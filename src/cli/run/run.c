@@ -316,7 +316,8 @@ static void stream_read(struct run *r) {
     CURLM *multi = curl_multi_init();
     CHECK(multi);
     r->kill_due = false;
-    CHECK(run_subscribe_body(&r->task, &body) == 0);
+    /* With --host, the wrong agent would be held. */
+    CHECK(run_subscribe_body(&r->task, r->host ? NULL : &r->need.amounts, &body) == 0);
     recordio_decoder_init(&r->records, RUN_RECORD_MAX);
     r->stream = stream_open(r, (const char *)body.data, headers);
     curl_multi_add_handle(multi, r->stream);

@@ -227,7 +227,9 @@ void service_copies_print(const ServiceView *view) {
         if (!copy_waits(view->copies[i]) || waiting++ < WAITING_SHOWN) shown[n++] = view->copies[i];
     view_list_print(view, OUTPUT_TABLE, columns, shown, n);
     free(shown);
-    if (waiting > WAITING_SHOWN) printf("%zu more copies wait for a machine\n", waiting - WAITING_SHOWN);
+    if (waiting <= WAITING_SHOWN) return;
+    bool whole = view->n_copies >= view->services[0]->count; /* copies without room are mostly not listed */
+    printf("%s%zu more copies wait for a machine\n", whole ? "" : "At least ", waiting - WAITING_SHOWN);
 }
 
 static const char *result_cell(const void *row, char ret[CELL_BYTES]) {
@@ -475,6 +477,15 @@ static void why_print(struct service_client *c, const ServiceView *view, const C
     (void)putchar('\n');
     print_wide(); /* the reasons are what was asked for */
     list_print(OUTPUT_TABLE, machine_columns, why->machines, why->n_machines, NULL);
+    for (size_t i = 0; i < s->n_misfits; i++)
+        if (!strcmp(s->misfits[i]->kind, "full")) {
+            (void)putchar('\n');
+            service_say(c,
+                        "What is freed goes to the role with the smallest share, and nothing is ended to make room. "
+                        "The role of %s is %s; conclave role ls shows the shares.",
+                        s->name, s->role);
+            break;
+        }
     if (!why->left_out) return;
     printf("\n%" PRIu64 " more machines are not shown. Of all machines:\n  %u have room\n", why->left_out, why->fit);
     for (size_t i = 0; i < why->n_misfits; i++)

@@ -132,7 +132,8 @@ void planning_alarms(const struct planning *p, struct alarms *ret) {
         char host[64];
         printable_copy(host, sizeof host, s->agent->hostname);
         alarms_add(ret, "WORK_FAILS", 0,
-                   "read conclave logs NAME --previous; mend the machine and restart its agent, or drain it",
+                   "find a failed task by conclave task ls --all, and read conclave task logs; mend the machine and "
+                   "restart its agent, or drain it",
                    "agent %s: %s has failed there %" PRIu32 " times in a row, and succeeds elsewhere", host,
                    s->service->name, s->failures);
     }

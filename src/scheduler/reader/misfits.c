@@ -113,7 +113,7 @@ void misfits_say(const struct misfits *m, struct buf *ret) {
 }
 
 static void verdict_write(struct json_writer *w, const struct version *version, const struct agent *agent,
-                          struct placement why) {
+                          struct placement why, bool held) {
     int64_t wanted = why.misfit < MISFIT_VOLUME ? resources_amount(&version->policy.need.amounts, why.what) : 0,
             has = resources_amount(&agent->total, why.what);
     const char *unit = resources_base_units(why.what) > 1 ? " MB" : "";
@@ -129,6 +129,7 @@ static void verdict_write(struct json_writer *w, const struct version *version, 
         (void)buf_append_str(&text, unit);
     }
     (void)buf_append_byte(&text, '.');
+    if (held && why.misfit == MISFIT_FULL) (void)buf_append_str(&text, " It is held, so what ends there is kept.");
     member_string(w, "kind", words[why.misfit].name);
     member_text(w, "text", &text);
     buf_done(&text);
@@ -139,7 +140,7 @@ void misfits_write(struct json_writer *w, const struct misfits *m) {
     for (unsigned i = 0; i < m->count; i++) {
         const struct misfit_kind *k = &m->kinds[i];
         json_begin_object(w);
-        verdict_write(w, m->version, k->example, k->why);
+        verdict_write(w, m->version, k->example, k->why, false);
         if (*k->why.what) member_string(w, "what", k->why.what);
         member_u64(w, "machines", k->machines);
         member_string(w, "example", k->example->hostname);
@@ -154,7 +155,7 @@ void misfit_machine_write(struct json_writer *w, const struct view *view, const 
     json_begin_object(w);
     member_string(w, "agent", agent->id);
     member_string(w, "host", agent->hostname);
-    verdict_write(w, version, agent, judge(view, m, agent));
+    verdict_write(w, version, agent, judge(view, m, agent), soft_agent(view->soft, agent->number)->held_for != 0);
     member_u64(w, "copies", service_copies_on(state_service(view->state, version->service), agent->number));
     json_end_object(w);
 }
