@@ -24,6 +24,8 @@
 #define WATCH_RETRY_MS   200
 #define DEAD_MS          2000 /* for so long a master that names the lost leader is passed over: it may not know yet */
 #define WATCH_REFUSED_MS 30000
+#define CROWDED_PING_MS  1000 /* a leader pings more slowly only if it has thousands of agents */
+#define CROWDED_PART     4    /* of that interval, over which those come back */
 #define SILENT_PINGS     5
 #define REFUSED_FIRST_MS 500 /* a refusal that may pass is waited out, twice as long each time */
 #define REFUSED_MAX_MS   30000
@@ -66,6 +68,7 @@ struct master_link {
     unsigned timeouts;      /* of main links since the last Welcome, up to TIMEOUTS_MAX */
     unsigned refused_ms;    /* how long the last refusal was waited out; 0: welcome since */
     uint64_t refused_until; /* no master is asked before; a newer term ends that */
+    uint64_t turn_ms;       /* in a crowd no master is asked before, unless there is an update to report */
     struct search search;   /* logs why there is no leader */
     struct rng rng;
     struct host_meter meter;
@@ -204,6 +207,7 @@ static void main_lost(struct master_link *m) {
     m->leader_text[0] = '\0';
     search_begin(&m->search, clock_mono_ms());
     m->stats.losses++;
+    if (m->ping_ms > CROWDED_PING_MS) m->turn_ms = clock_mono_ms() + rng_below(&m->rng, m->ping_ms / CROWDED_PART);
     m->options.on_lost(m->options.ctx);
 }
 
@@ -223,16 +227,17 @@ static void main_restart(struct master_link *m) {
 
 static void main_dial(struct master_link *m) {
     const struct address *target;
-    uint64_t now = clock_mono_ms();
+    uint64_t now = clock_mono_ms(), due = m->refused_until > m->turn_ms ? m->refused_until : m->turn_ms;
     if (m->closing || m->main) return;
-    if (now < m->refused_until) {
-        main_after(m, m->refused_until - now);
+    if (now < due) {
+        main_after(m, due - now);
         return;
     }
     if (m->leader_known)
         target = &m->leader;
     else
         target = &m->masters[m->next_main++ % m->master_n];
+    (void)uv_timer_stop(&m->main_timer); /* the end of a pause must not cut this attempt short */
     m->main = conn_open(m, target, false);
     if (!m->main) main_retry(m);
 }
@@ -724,6 +729,12 @@ const char *master_link_http_names(const struct master_link *m) {
 
 int master_link_send(struct master_link *m, enum link_lane lane, uint16_t type, const ProtobufCMessage *message) {
     return master_link_is_welcome(m) ? conn_send(m->main, lane, type, message) : ERR_CLOSED;
+}
+
+void master_link_hurry(struct master_link *m) {
+    if (m->turn_ms <= clock_mono_ms()) return;
+    m->turn_ms = 0;
+    if (!m->main) main_after(m, 0);
 }
 
 size_t master_link_backlog(const struct master_link *m) {

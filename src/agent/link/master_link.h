@@ -10,7 +10,10 @@
  * A LEADER frame of a newer term, on either link, moves main to the leader that it names. A leader that is lost, or
  * silent for 5 pings, is left at once. Then masters are tried in turn, after 0, 20, 40 .. 500 ms with jitter. Each has
  * 1 s to answer, and after timeouts 2 s and 4 s. A refusal that is not permanent is waited out, 0.5 s at first, 30 s at
- * most, or until there is a newer leader. Tasks notice nothing of this. */
+ * most, or until there is a newer leader. Tasks notice nothing of this.
+ *
+ * Thousands of agents that came at once would delay the election, and those that have something to report. So where the
+ * leader has slowed its pings, each agent first waits for a random part of a quarter of their interval. */
 #ifndef CONCLAVE_AGENT_LINK_MASTER_LINK_H
 #define CONCLAVE_AGENT_LINK_MASTER_LINK_H
 
@@ -68,6 +71,8 @@ void master_link_close(struct master_link *m, void (*closed)(void *ctx), void *c
 
 /* True while a leader has us. */
 bool master_link_is_welcome(const struct master_link *m);
+/* An update waits for a leader, so the agent does not wait for its turn among thousands. */
+void master_link_hurry(struct master_link *m);
 /* "HOST:PORT" of the leader that has us, or "". */
 const char *master_link_leader(const struct master_link *m);
 /* The configuration's http_names as a leader sent them last, between commas; "" before the first Welcome. */

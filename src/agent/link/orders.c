@@ -82,6 +82,7 @@ int order_take(struct master_link *masters, struct engine *engine, uint16_t type
 int report_send(struct master_link *masters, const struct instance *task, const struct update *update) {
     Conclave__Link__Report report = CONCLAVE__LINK__REPORT__INIT;
     Conclave__Log__LaunchId launch = CONCLAVE__LOG__LAUNCH_ID__INIT;
+    if (masters) master_link_hurry(masters);
     if (!masters || !master_link_is_welcome(masters)) return ERR_CLOSED;
     /* The task list must still fit into the lane. The next acknowledgement or tick sends more reports. */
     if (update == updates_head(&task->updates) && master_link_backlog(masters) > REPORT_BACKLOG_MAX) return ERR_BUSY;

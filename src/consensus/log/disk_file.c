@@ -178,8 +178,8 @@ static void op_write(struct disk *face, const char *name, uint64_t offset, const
     memcpy(d->request.name, name, strlen(name) + 1);
     (void)pthread_mutex_lock(&d->mutex);
     d->wanted = true;
-    (void)pthread_cond_signal(&d->cond);
     (void)pthread_mutex_unlock(&d->mutex);
+    (void)pthread_cond_signal(&d->cond); /* after the unlock, or the writer would wake only to wait for the mutex */
 }
 
 /* ---- jobs ---- */

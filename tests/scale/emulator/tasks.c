@@ -66,6 +66,7 @@ static void report(struct task *t) {
     r.launch = &launch;
     r.state = t->told;
     r.latest_state = t->state;
+    master_link_hurry(t->agent->masters);
     (void)master_link_send(t->agent->masters, LINK_BULK, FRAME(REPORT), &r.base);
     t->again_ms = now_ms() + reporter_pause_ms(++t->sends);
     plan(t);
