@@ -55,6 +55,7 @@ static void on_lost(void *ctx) {
     const struct uplink *u = ctx;
     dns_linked(u->dns, false);
     if (u->volumes) volumes_leader_lost(u->volumes);
+    if (!u->closing) engine_report_all(u->engine); /* an update that waits makes the link hurry */
 }
 
 static void on_level(void *ctx, uint32_t level) {

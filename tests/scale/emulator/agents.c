@@ -97,9 +97,9 @@ static void on_level(void *ctx, uint32_t level) {
 }
 
 static void on_lost(void *ctx) {
-    (void)ctx;
     welcome_count--;
     losses++;
+    tasks_report_again(ctx);
 }
 
 static void on_order(void *ctx, uint16_t type, const uint8_t *payload, size_t len) {
