@@ -304,6 +304,34 @@ static void an_agent_waits_longer_after_a_hello_without_an_answer(void **state) 
     assert_true((uv_hrtime() - before) / 1000000u >= 2900); /* 1 s, and then 2 s */
 }
 
+/* With pings a minute apart, an agent's turn comes within 15 s. */
+static void an_agent_in_a_crowd_waits_for_its_turn_unless_it_has_an_update(void **state) {
+    (void)state;
+    master.ping_ms = master.next_ping_ms = 60000;
+    master.acknowledges = false;
+    master_launch(&master, "t0", 1, "sleep 60");
+    AWAIT(master_count(&master, TASK_RUNNING), 1);
+    AWAIT(master.echoed_ping_ms, 60000);
+    unsigned welcomes = master.welcomes;
+    uint64_t before = uv_hrtime();
+    for (int i = 0; i < 8; i++) {
+        unsigned pongs = master.pongs;
+        master_cut(&master);
+        welcomes++;
+        AWAIT(master.welcomes, welcomes);
+        AWAIT(master.pongs, pongs + 1);
+    }
+    assert_true((uv_hrtime() - before) / 1000000u < 20000);
+    master_ack(&master, master_report(&master, "t0", TASK_RUNNING));
+    AWAIT(agent_metric("acknowledgements_total"), 1);
+    for (int tries = 0; master.welcomes == welcomes; tries++) {
+        assert_true(tries < 8);
+        master_cut(&master);
+        welcomes++;
+        loop_for(700);
+    }
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 int main(int argc, char **argv) {
     (void)uv_loop_init(&test_loop);
@@ -322,6 +350,7 @@ int main(int argc, char **argv) {
         T(a_silent_leader_is_left_after_five_pings),
         T(an_agent_waits_longer_after_a_hello_without_an_answer),
         T(a_ping_changes_the_interval_that_an_agent_expects),
+        T(an_agent_in_a_crowd_waits_for_its_turn_unless_it_has_an_update),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
