@@ -28,6 +28,7 @@ bool resources_have_scalars(const struct resources *r);
 
 /* The amounts that decide nearly every question of fit, in thousandths. They compare without a look at any name. */
 enum resources_axis { AXIS_PROCESSORS, AXIS_MEMORY, AXIS_DEVICES, AXES };
+#define RESOURCES_AXIS_NAMES "cpus", "mem", "gpus"
 struct resources_size {
     int64_t milli[AXES];
 };

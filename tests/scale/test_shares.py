@@ -50,7 +50,7 @@ def test_a_large_command_and_a_large_copy_get_a_machine_held(rig):
     rig.add_frameworks(1, role="small", size="cpus:1;mem:64")
     rig.until("the machine is full", 60, lambda: rig.count()["running"] == 16)
     rig.put_service("large", "big", cpus=16)
-    rig.until("why names the shares", 60, lambda: "conclave role ls" in " ".join(rig.cli("why", "large").stdout.split()))
+    rig.until("a hint at shares", 60, lambda: "conclave role ls" in " ".join(rig.cli("why", "large").stdout.split()))
     rig.churn(1)
     rig.until("why names the hold", 90, lambda: "It is held" in " ".join(rig.cli("why", "large").stdout.split()))
     rig.cli("down", "large")

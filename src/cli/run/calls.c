@@ -8,6 +8,7 @@
 #include "services/spec_task.h"
 #include "wire/json.h"
 #include "wire/resources_mesos.h"
+#include "wire/resources_use.h"
 
 #define FAILOVER_SECONDS 60
 #define CALL_MS          5000
@@ -33,7 +34,7 @@ static int body_write(const Call *call, struct buf *ret) {
     return rc ? rc : buf_append_byte(ret, '\0');
 }
 
-static const char *const least_names[] = {"cpus", "mem", "disk", "gpus"};
+static const char *const least_names[] = {RESOURCES_AXIS_NAMES};
 #define LEAST_NAMES (sizeof least_names / sizeof *least_names)
 
 struct least_offer { /* the messages of min_allocatable_resources for one role */
