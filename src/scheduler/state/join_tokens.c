@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/state/join_tokens.h"
 
-#include <inttypes.h>
 #include <string.h>
 
-#include "scheduler/state/apply.h"
+#include "scheduler/state/state_private.h"
 
 const struct join_token *state_join_token_next(const struct state *state, uint64_t after) {
     uint64_t number;
@@ -33,7 +32,7 @@ struct join_token *join_token_put(struct state *state, uint64_t number) {
     return tally_touch(state, RECORD_JOIN_TOKEN, number);
 }
 
-static void join_token_drop(struct state *state, uint64_t number) {
+void join_token_drop(struct state *state, uint64_t number) {
     (void)tally_forget(state, RECORD_JOIN_TOKEN, number);
     slab_drop(&state->join_tokens, number);
 }
@@ -46,66 +45,4 @@ void join_tokens_expire(struct state *state, uint64_t wall_ms) {
         if (wall_ms == UINT64_MAX || (token->expires_wall_ms <= wall_ms && !token->warn_wall_ms))
             join_token_drop(state, number);
     }
-}
-
-enum outcome_code apply_join_token_add(struct apply *a, const Conclave__Log__JoinTokenAdd *c) {
-    struct state *state = a->state;
-    if (c->hash.len != 16 || state_join_token(state, c->hash.data))
-        return apply_refuse(a, "A token needs a hash of its own, of 16 bytes");
-    join_tokens_expire(state, a->wall_ms);
-    if (slab_count(&state->join_tokens) >= JOIN_TOKENS_MAX)
-        return apply_refuse(a, "There are %d join tokens: revoke one first", JOIN_TOKENS_MAX);
-    struct join_token *token = join_token_put(state, ++state->join_token_last);
-    memcpy(token->secret_hash, c->hash.data, sizeof token->secret_hash);
-    token->agent = c->agent;
-    token->expires_wall_ms = c->expires_wall_ms;
-    token->warn_wall_ms = c->warn_wall_ms;
-    return OUTCOME_OK;
-}
-
-enum outcome_code apply_join_token_revoke(struct apply *a, const Conclave__Log__JoinTokenRevoke *c) {
-    if (!slab_get(&a->state->join_tokens, c->id)) {
-        (void)apply_refuse(a, "There is no join token %" PRIu64 ": conclave join-token ls lists them", c->id);
-        return OUTCOME_NOT_FOUND;
-    }
-    join_token_drop(a->state, c->id);
-    return OUTCOME_OK;
-}
-
-enum outcome_code apply_member_join(struct apply *a, const Conclave__Log__MemberJoin *c) {
-    struct state *state = a->state;
-    struct join_token *token = slab_get(&state->join_tokens, c->token);
-    if (c->host.len != 16) return apply_refuse(a, "The hash of a host's secret has 16 bytes");
-    const char *refusal = join_token_refusal(token, c->host.data, a->wall_ms);
-    if (refusal || token->agent) return apply_refuse(a, "%s", refusal ? refusal : "The token is for agents");
-    const struct member_record *before = state_member(state, token->member);
-    if (token->member && !before)
-        return apply_refuse(
-            a, "The token is used, and its master was removed. Make a new one: conclave join-token create");
-    if (before && strcmp(before->peer, c->member->peer) != 0)
-        return apply_refuse(a, "This host has joined at %.60s: first run conclave members remove %" PRIu64,
-                            before->peer, before->id);
-    if (before) {
-        a->outcome->member = before->id;
-        return OUTCOME_NO_CHANGE;
-    }
-    enum outcome_code code = apply_member_add(a, c->member);
-    if (code != OUTCOME_OK) return code;
-    state->members[state->member_count - 1].awaits_vote = true;
-    (void)tally_touch(state, RECORD_JOIN_TOKEN, token->number);
-    token->member = a->outcome->member;
-    memcpy(token->host, c->host.data, sizeof token->host);
-    return OUTCOME_OK;
-}
-
-enum outcome_code apply_member_promoted(struct apply *a, const Conclave__Log__MemberPromoted *c) {
-    struct state *state = a->state;
-    const struct member_record *member = state_member(state, c->id);
-    if (!member || !member->awaits_vote) return OUTCOME_NO_CHANGE;
-    state->members[member - state->members].awaits_vote = false;
-    const struct join_token *token = state_join_token_next(state, 0);
-    while (token && token->member != c->id)
-        token = state_join_token_next(state, token->number);
-    if (token) join_token_drop(state, token->number);
-    return OUTCOME_OK;
 }

@@ -248,6 +248,7 @@ void epoch_save(struct state *state, enum record_kind kind, uint64_t number);
 /* ---- join_tokens.c ---- */
 
 struct join_token *join_token_put(struct state *state, uint64_t number); /* empty and touched */
+void join_token_drop(struct state *state, uint64_t number);
 /* Drops the tokens that have expired by that time. */
 void join_tokens_expire(struct state *state, uint64_t wall_ms);
 

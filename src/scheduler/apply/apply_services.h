@@ -12,7 +12,7 @@
 
 #include <string.h>
 
-#include "scheduler/state/apply.h"
+#include "scheduler/apply/apply.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/service_steps.h"
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The entrance: a command is admitted with all others of its log entry, then applied. */
-#include "scheduler/state/apply.h"
+#include "scheduler/apply/apply.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/apply_services.h"
+#include "scheduler/apply/apply_services.h"
 #include "scheduler/state/level.h"
 
 /* ---- admission ---- */

@@ -2,7 +2,7 @@
  * The commands that change principals. A full state does not refuse them, because an administrator must get in. */
 #include <string.h>
 
-#include "scheduler/state/apply.h"
+#include "scheduler/apply/apply.h"
 
 static enum outcome_code unknown(struct apply *a, const char *name) {
     (void)apply_refuse(a, "There is no principal '%.64s': conclave user ls lists them", name);

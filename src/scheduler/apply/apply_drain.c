@@ -2,7 +2,7 @@
  * Agents that operators take away: drain.h has the rules. */
 #include "scheduler/state/drain.h"
 
-#include "scheduler/state/apply.h"
+#include "scheduler/apply/apply.h"
 #include "scheduler/state/volume_change.h"
 
 bool agent_drains(const struct agent *agent) {

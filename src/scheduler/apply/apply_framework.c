@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/apply.h"
+#include "scheduler/apply/apply.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/obligations.h"
 

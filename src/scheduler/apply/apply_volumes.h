@@ -6,7 +6,7 @@
 #ifndef CONCLAVE_SCHEDULER_APPLY_VOLUMES_H
 #define CONCLAVE_SCHEDULER_APPLY_VOLUMES_H
 
-#include "scheduler/state/apply.h"
+#include "scheduler/apply/apply.h"
 #include "scheduler/state/volume_change.h"
 
 /* Adds the effect that the volume's agents may need other orders. */

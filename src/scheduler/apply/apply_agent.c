@@ -13,8 +13,8 @@
 
 #include "base/check.h"
 #include "scheduler/state/agent_identity.h"
-#include "scheduler/state/apply.h"
-#include "scheduler/state/apply_volumes.h"
+#include "scheduler/apply/apply.h"
+#include "scheduler/apply/apply_volumes.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/ephemeral.h"

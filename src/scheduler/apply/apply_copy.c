@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "scheduler/state/apply_services.h"
+#include "scheduler/apply/apply_services.h"
 #include "scheduler/state/builds.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/shutdown.h"

@@ -3,7 +3,7 @@
  * volume_abandon and volume_remove. */
 #include <string.h>
 
-#include "scheduler/state/apply_volumes.h"
+#include "scheduler/apply/apply_volumes.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/homes.h"
 

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "scheduler/state/apply_services.h"
+#include "scheduler/apply/apply_services.h"
 
 static void runs_cancel(struct state *state, const struct service *job) {
     for (const struct slot *found = NULL; (found = service_slot_after(job, found));) {

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/apply_services.h"
+#include "scheduler/apply/apply_services.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/builds.h"
 #include "wire/container_values.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "scheduler/state/apply_volumes.h"
+#include "scheduler/apply/apply_volumes.h"
 #include "scheduler/state/bounds.h"
 
 #define SIZE_NEWS 32 /* a size is news when it has changed by this part */

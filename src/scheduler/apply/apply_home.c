@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A slot claims the volumes that it writes: at a launch, or where its copy was when the feature level was raised. */
-#include "scheduler/state/apply_services.h"
+#include "scheduler/apply/apply_services.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/volume_change.h"
 

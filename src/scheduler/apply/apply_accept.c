@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/apply_services.h"
+#include "scheduler/apply/apply_services.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/homes.h"

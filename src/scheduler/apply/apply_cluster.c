@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/apply.h"
+#include "scheduler/apply/apply.h"
 #include "scheduler/state/config.h"
 
 /* Replaces the fields that are set, if the result is sound. */

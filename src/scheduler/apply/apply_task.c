@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/apply.h"
+#include "scheduler/apply/apply.h"
 
 #define UPDATE_REPEAT_MS 10000 /* an unacknowledged update is not shown again earlier, as in Mesos */
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/apply_services.h"
+#include "scheduler/apply/apply_services.h"
 #include "scheduler/state/slot_phase.h"
 
 static uint64_t now_of(const struct apply *a) {

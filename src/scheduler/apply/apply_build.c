@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "mesos/v1/mesos.pb-c.h"
-#include "scheduler/state/apply_services.h"
+#include "scheduler/apply/apply_services.h"
 #include "scheduler/state/builds.h"
 #include "wire/container_values.h"
 #include "wire/protobuf.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/apply.h"
+#include "scheduler/apply/apply.h"
 
 /* ---- outcomes and effects ---- */
 

@@ -3,7 +3,7 @@
  * even if its master was removed or never joined. */
 #include <string.h>
 
-#include "scheduler/state/apply.h"
+#include "scheduler/apply/apply.h"
 
 static bool address_fits(const char *text) {
     size_t len = strnlen(text, STATE_ADDRESS_MAX + 1);
