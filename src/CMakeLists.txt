@@ -1,6 +1,8 @@
 add_subdirectory(base)
 add_subdirectory(wire)
 add_subdirectory(services)
+add_subdirectory(compose)
+add_subdirectory(stack)
 add_subdirectory(net)
 add_subdirectory(dns)
 add_subdirectory(operator)

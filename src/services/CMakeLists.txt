@@ -1,2 +1,1 @@
-file(GLOB CONCLAVE_SERVICES_SOURCES CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" "${CMAKE_CURRENT_SOURCE_DIR}/*.c")
-conclave_library(conclave_services SOURCES ${CONCLAVE_SERVICES_SOURCES} LIBS conclave_wire PkgConfig::YAML)
+conclave_directory(conclave_services LIBS conclave_wire)

@@ -10,7 +10,8 @@
 #include "wire/container_values.h"
 #include "wire/task_labels.h"
 
-#define LOWER_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
+#define LOWER_DIGITS    "abcdefghijklmnopqrstuvwxyz0123456789"
+#define DOCKER_CHECK_MS 30000 /* the interval and the timeout of a health check */
 
 /* Reads one key after the other. The first fault is kept, so that nobody has to test in between. */
 struct reading {
@@ -129,6 +130,7 @@ static void process_read(struct reading *r, const Conclave__Services__Spec *spec
     require(r, spec->n_entrypoint <= SPEC_LIST_MAX, "entrypoint", "has more than 256 arguments");
     pairs_read(r, "environment", spec->environment, spec->n_environment);
     pairs_read(r, "labels", spec->labels, spec->n_labels);
+    pairs_read(r, "deploy.labels", spec->deploy_labels, spec->n_deploy_labels);
     require(r,
             !spec->user || spec_user_of_image(spec) ||
                 (*spec->user && strlen(spec->user) < 256 && !strchr(spec->user, ':')),
@@ -153,17 +155,21 @@ static void health_read(struct reading *r, const Conclave__Services__Spec *spec,
     const Conclave__Services__Health *h = spec->health;
     if (!h) return;
     bool tcp = h->has_tcp && h->tcp;
-    require(r, (h->command != NULL) + (h->n_arguments > 0) + (h->http != NULL) + tcp == 1, "healthcheck",
-            "needs exactly one check: a command, an HTTP path or a TCP connection");
+    require(r, (h->command != NULL) + (h->n_arguments > 0) + (h->http != NULL) + tcp + (h->of_image != 0) == 1,
+            "healthcheck", "needs exactly one check: a command, an HTTP path or a TCP connection");
     require(r, !(h->http || tcp) || spec->n_port_names > 0, "healthcheck",
             "asks the first port, and the service has none");
     require(r, !h->http || path_valid(h->http), "healthcheck", "the path must begin with '/' and contain no spaces");
     r->section = "healthcheck.";
     require(r, (!h->command || *h->command) && (h->n_arguments == 0 || *h->arguments[0]), "test", "is empty");
     require(r, h->n_arguments <= SPEC_LIST_MAX, "test", "has more than 256 arguments");
-    ret->health.interval_ms = time_read(r, "interval", OR_DEFAULT(h, interval_ms, 5000), HEALTH_CHECK_PAUSE_LEAST);
-    ret->health.timeout_ms = time_read(r, "timeout", OR_DEFAULT(h, timeout_ms, 5000), 1);
-    ret->health.start_period_ms = time_read(r, "start_period", OR_DEFAULT(h, start_period_ms, 10000), 0);
+    require(r, !h->of_image || spec->image, "test", "is missing, and there is no image that could have one");
+    uint64_t usual_ms = spec->stack ? DOCKER_CHECK_MS : 5000;
+    ret->health.interval_ms = time_read(r, "interval", OR_DEFAULT(h, interval_ms, usual_ms), HEALTH_CHECK_PAUSE_LEAST);
+    ret->health.timeout_ms = time_read(r, "timeout", OR_DEFAULT(h, timeout_ms, usual_ms), 1);
+    ret->health.start_period_ms =
+        time_read(r, "start_period", OR_DEFAULT(h, start_period_ms, spec->stack ? 0 : 10000), 0);
+    if (h->has_start_interval_ms) (void)time_read(r, "start_interval", h->start_interval_ms, HEALTH_CHECK_PAUSE_LEAST);
     ret->health.retries = OR_DEFAULT(h, retries, 3);
     require(r, ret->health.retries > 0, "retries", "must be at least 1");
 }
@@ -172,8 +178,10 @@ static void restart_read(struct reading *r, const Conclave__Services__Spec *spec
     static const Conclave__Services__Restart unset = CONCLAVE__SERVICES__RESTART__INIT;
     const Conclave__Services__Restart *from = spec->restart ? spec->restart : &unset;
     r->section = "deploy.restart_policy.";
-    ret->restart.condition = (enum restart_condition)choice_read(
-        r, "condition", from->condition, "any, on-failure, none", spec->schedule ? RESTART_NONE : RESTART_ANY);
+    /* Compose never restarts by default, and Swarm always. In a stack a copy may finish, but it outlives a failure. */
+    unsigned usual = spec->schedule ? RESTART_NONE : spec->stack && !spec->restart ? RESTART_ON_FAILURE : RESTART_ANY;
+    ret->restart.condition =
+        (enum restart_condition)choice_read(r, "condition", from->condition, "any, on-failure, none", usual);
     require(r, !spec->schedule || ret->restart.condition != RESTART_ANY, "condition",
             "a run of a job must be able to end: use on-failure or none");
     ret->restart.delay_ms = time_read(r, "delay", OR_DEFAULT(from, delay_ms, 1000), 100);
@@ -234,7 +242,7 @@ static void need_read(struct reading *r, const Conclave__Services__Spec *spec, s
             require(r, false, "resources", cause.text);
     if (resources_compose_limits(spec->cpu_limit, spec->memory_limit, &ret->need.amounts, ret->limits, &cause))
         require(r, false, "resources.limits", cause.text);
-    if (spec->image && spec->memory_unstated) resources_compose_unlimit(ret->limits);
+    if (spec->stack || (spec->image && spec->memory_unstated)) resources_compose_unlimit(ret->limits);
 }
 
 static bool names_volume(const char *volume, const char *name) {
@@ -248,15 +256,52 @@ static bool is_cache(const Conclave__Services__Spec *spec, const char *volume) {
     return false;
 }
 
-static void caches_read(struct reading *r, const Conclave__Services__Spec *spec) {
+static void volume_names_read(struct reading *r, const Conclave__Services__Spec *spec, const char *key,
+                              char *const *names, size_t count) {
     r->section = "";
-    require(r, spec->n_caches <= spec->n_volumes, "x-caches", "has more names than the service has volumes");
-    for (size_t i = 0; r->rc == 0 && i < spec->n_caches; i++) {
+    require(r, count <= spec->n_volumes, key, "has more names than the service has volumes");
+    for (size_t i = 0; r->rc == 0 && i < count; i++) {
         bool mounted = false;
         for (size_t k = 0; k < spec->n_volumes; k++)
-            mounted |= names_volume(spec->volumes[k], spec->caches[i]);
-        require(r, mounted, "x-caches", "may only have the names of volumes that the service mounts");
+            mounted |= names_volume(spec->volumes[k], names[i]);
+        require(r, mounted, key, "may only have the names of volumes that the service mounts");
     }
+}
+
+int stack_name_check(const char *name, struct err *err) {
+    size_t len = strlen(name);
+    if (len <= STACK_NAME_MAX && strspn(name, LOWER_DIGITS) > 0 && strspn(name, LOWER_DIGITS "_-") == len) return 0;
+    return err_set(
+        err, ERR_INVALID,
+        "the name of a stack has 1 to %d lower-case letters, digits, '-' and '_', and begins with a letter or "
+        "a digit",
+        STACK_NAME_MAX);
+}
+
+static void stack_keys_check(struct reading *r, const Conclave__Services__Spec *spec) {
+    struct err cause;
+    r->section = "";
+    if (!spec->stack) {
+        bool any = spec->stack_service || spec->n_options || spec->has_global || spec->n_per_copy || spec->n_no_copy ||
+                   spec->n_deploy_labels || spec->n_image_volumes ||
+                   (spec->health && (spec->health->has_of_image || spec->health->has_start_interval_ms));
+        require(r, !any, "x-stack", "is missing, and the service has keys that only a stack has");
+        return;
+    }
+    if (stack_name_check(spec->stack, &cause)) require(r, false, "x-stack", cause.text);
+    require(r, spec->stack_service && stack_key_valid(spec->stack_service), "x-stack-service",
+            "must be the service's name in its file, of letters, digits and ._-");
+    require(r, spec->n_options <= SPEC_LIST_MAX, "x-stack", "the container has more than 256 options");
+    require(r, !spec->global || !spec->schedule, "deploy.mode", "a job cannot be global");
+    require(r, spec->n_image_volumes <= spec->n_volumes, "x-image-volumes",
+            "has more paths than the service has volumes");
+    volume_names_read(r, spec, "x-per-copy", spec->per_copy, spec->n_per_copy);
+    volume_names_read(r, spec, "x-nocopy", spec->no_copy, spec->n_no_copy);
+}
+
+bool stack_key_valid(const char *key) {
+    size_t len = strlen(key);
+    return len > 0 && len <= STACK_KEY_MAX && strspn(key, LOWER_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._-") == len;
 }
 
 /* Each volume is SOURCE:/PATH[:MODE], as spec_container_check has seen. */
@@ -298,7 +343,8 @@ int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct e
     deploy_read(&r, spec, &policy);
     schedule_read(&r, spec->schedule, &policy);
     need_read(&r, spec, &policy);
-    caches_read(&r, spec);
+    volume_names_read(&r, spec, "x-caches", spec->caches, spec->n_caches);
+    stack_keys_check(&r, spec);
     if (r.rc == 0) mounts_read(spec, &policy);
     if (r.rc)
         policy_done(&policy);

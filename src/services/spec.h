@@ -16,6 +16,8 @@
 #include "wire/resources_need.h"
 
 #define SERVICE_NAME_MAX      63 /* bytes of a DNS label */
+#define STACK_NAME_MAX        63
+#define STACK_KEY_MAX         128 /* bytes of a service's name in the file of a stack */
 #define SERVICE_SOURCE_MAX    255
 #define SERVICE_COUNT_MAX     100000
 #define SPEC_PACKED_MAX       24576 /* packed; a copy's TaskInfo and view together then fit into 64 KiB */
@@ -74,6 +76,9 @@ const struct spec_mount *policy_mount(const struct policy *policy, const char *n
 
 /* A name is a DNS label in lower case. ERR_INVALID with the rule. */
 int service_name_check(const char *name, struct err *err);
+/* These two have the rules of Docker Compose for the names of a project and of its services. */
+int stack_name_check(const char *name, struct err *err);
+bool stack_key_valid(const char *key);
 
 /* "node.attributes.rack != r9" in its parts. node.labels.KEY is what Swarm calls node.attributes.KEY. */
 enum constraint_subject { CONSTRAINT_ATTRIBUTE, CONSTRAINT_HOSTNAME, CONSTRAINT_ID };

@@ -39,6 +39,7 @@ const char *spec_network(const Conclave__Services__Spec *spec) {
 }
 
 bool spec_user_of_image(const Conclave__Services__Spec *spec) {
+    if (spec->stack) return spec->image && spec->user;
     return spec->image && spec->user && (strchr(spec->user, ':') || !spec->user[strspn(spec->user, "0123456789")]);
 }
 
@@ -62,10 +63,11 @@ static const char *port_fault(const Conclave__Services__Spec *spec, size_t index
 int spec_container_check(const Conclave__Services__Spec *spec, struct err *err) {
     const char *key = spec->n_entrypoint ? "entrypoint"
                       : spec->n_tmpfs    ? "tmpfs"
+                      : spec->n_options  ? spec->options[0]->key
                       : spec->read_only  ? "read_only"
                                          : NULL;
     struct container_request r;
-    if (key && !spec->image) return err_set(err, ERR_INVALID, "%s: needs an image", key);
+    if (key && !spec->image) return err_set(err, ERR_INVALID, "%.60s: needs an image", key);
     if (spec->n_entrypoint && spec->command)
         return err_set(err, ERR_INVALID, "command: beside an entrypoint it must be a list, without $PORT");
     int rc = container_request_read(NULL, &r, err);
@@ -76,7 +78,7 @@ int spec_container_check(const Conclave__Services__Spec *spec, struct err *err) 
         rc = judge("network_mode", spec->network_mode, "must be host, bridge, none or the name of a CNI network", err);
     for (size_t i = 0; rc == 0 && i < spec->n_volumes; i++)
         rc = judge("volumes", spec->volumes[i], docker_parameter_read_stored(&r, "volume", spec->volumes[i]), err);
-    for (size_t i = 0; rc == 0 && i < spec->n_tmpfs; i++)
+    for (size_t i = 0; rc == 0 && i < spec->n_tmpfs && !spec->stack; i++) /* spec_options.h judges a stack's */
         rc = judge("tmpfs", spec->tmpfs[i], docker_parameter_read_stored(&r, "tmpfs", spec->tmpfs[i]), err);
     for (size_t i = 0; rc == 0 && i < spec->n_port_names; i++)
         rc = judge(RESOURCES_PORTS_KEY, spec->port_names[i], port_fault(spec, i), err);

@@ -105,12 +105,21 @@ static void label_add(struct arena *arena, Mesos__V1__Labels *to, const char *ke
     to->labels[to->n_labels++] = label;
 }
 
+static bool has_label(const Conclave__Services__Spec *spec, const char *key) {
+    for (size_t i = 0; i < spec->n_labels; i++)
+        if (!strcmp(spec->labels[i]->key, key)) return true;
+    return false;
+}
+
 static Mesos__V1__Labels *labels_of(struct arena *arena, const Conclave__Services__Spec *spec,
                                     const struct copy_identity *copy) {
     Mesos__V1__Labels *ret = MESOS(labels);
-    ret->labels = memory(arena, (spec->n_labels + OWN_ENTRIES) * sizeof *ret->labels);
+    ret->labels = memory(arena, (spec->n_labels + spec->n_deploy_labels + OWN_ENTRIES) * sizeof *ret->labels);
     for (size_t i = 0; i < spec->n_labels; i++)
         label_add(arena, ret, spec->labels[i]->key, spec->labels[i]->value);
+    for (size_t i = 0; i < spec->n_deploy_labels; i++)
+        if (!has_label(spec, spec->deploy_labels[i]->key))
+            label_add(arena, ret, spec->deploy_labels[i]->key, spec->deploy_labels[i]->value);
     label_add(arena, ret, LABEL_WORKING_DIR, spec->working_dir);
     label_add(arena, ret, LABEL_STOP_SIGNAL, spec->stop_signal);
     if (spec->stop_scope && !spec->image && label_scope(spec->stop_scope) == SCOPE_FIRST)
@@ -182,10 +191,25 @@ static void parameter_add(struct arena *arena, Mesos__V1__ContainerInfo__DockerI
     parameter->value = value;
 }
 
+/* A Volume of Mesos cannot say that, so such a mount becomes a parameter. */
+static bool stays_unfilled(const Conclave__Services__Spec *spec, const char *volume) {
+    size_t len = strcspn(volume, ":");
+    for (size_t i = 0; spec->image && i < spec->n_no_copy; i++)
+        if (strlen(spec->no_copy[i]) == len && !strncmp(spec->no_copy[i], volume, len)) return true;
+    return false;
+}
+
+static char *unfilled_text(struct arena *arena, const char *volume) {
+    char *text = memory(arena, strlen(volume) + sizeof ":nocopy");
+    (void)stpcpy(stpcpy(text, volume), strchr(volume, ':') == strrchr(volume, ':') ? ":nocopy" : ",nocopy");
+    return text;
+}
+
 static Mesos__V1__ContainerInfo__DockerInfo *docker_of(struct arena *arena, const Conclave__Services__Spec *spec) {
     Mesos__V1__ContainerInfo__DockerInfo *ret = MESOS(container_info__docker_info);
     ret->image = spec->image;
-    ret->parameters = memory(arena, (spec->n_tmpfs + OWN_ENTRIES) * sizeof *ret->parameters);
+    ret->parameters =
+        memory(arena, (spec->n_tmpfs + spec->n_options + spec->n_volumes + OWN_ENTRIES) * sizeof *ret->parameters);
     if (spec->n_entrypoint) parameter_add(arena, ret, "entrypoint", spec->entrypoint[0]);
     if (spec_user_of_image(spec)) parameter_add(arena, ret, "user", spec->user);
     if (spec->read_only) parameter_add(arena, ret, "read-only", (char *)"true");
@@ -193,6 +217,11 @@ static Mesos__V1__ContainerInfo__DockerInfo *docker_of(struct arena *arena, cons
         parameter_add(arena, ret, "label", (char *)PARAMETER_STOP_ALL);
     for (size_t i = 0; i < spec->n_tmpfs; i++)
         parameter_add(arena, ret, "tmpfs", spec->tmpfs[i]);
+    for (size_t i = 0; i < spec->n_options; i++)
+        parameter_add(arena, ret, spec->options[i]->key, spec->options[i]->value);
+    for (size_t i = 0; i < spec->n_volumes; i++)
+        if (stays_unfilled(spec, spec->volumes[i]))
+            parameter_add(arena, ret, "volume", unfilled_text(arena, spec->volumes[i]));
     return ret;
 }
 
@@ -206,7 +235,8 @@ static Mesos__V1__ContainerInfo *container_of(struct arena *arena, const Conclav
     if (ret->n_network_infos) ret->network_infos = list_of_one(arena, network_of(arena, spec, ports));
     ret->volumes = memory(arena, spec->n_volumes * sizeof *ret->volumes);
     for (size_t i = 0; i < spec->n_volumes; i++)
-        ret->volumes[ret->n_volumes++] = volume_of(arena, spec->volumes[i]);
+        if (!stays_unfilled(spec, spec->volumes[i]))
+            ret->volumes[ret->n_volumes++] = volume_of(arena, spec->volumes[i]);
     return ret;
 }
 

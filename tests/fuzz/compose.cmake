@@ -1,1 +1,1 @@
-conclave_fuzzer(fuzz_compose SOURCES fuzz_compose.c LIBS conclave_services)
+conclave_fuzzer(fuzz_compose SOURCES fuzz_compose.c LIBS conclave_compose)

@@ -9,7 +9,7 @@
 #include "scheduler/reader/answer.h"
 #include "scheduler/reader/diagnosis.h"
 #include "scheduler/state/service_steps.h"
-#include "services/compose.h"
+#include "compose/compose.h"
 #include "state_world.h"
 #include "wire/json.h"
 

@@ -1,1 +1,1 @@
-conclave_directory(conclave_cli_service LIBS conclave_cli_client conclave_services conclave_core)
+conclave_directory(conclave_cli_service LIBS conclave_cli_client conclave_stack conclave_core)

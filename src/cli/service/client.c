@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/nearest.h"
 #include "cli/term/plain.h"
 #include "wire/container_values.h"
 
@@ -157,27 +156,25 @@ int service_look(struct service_client *c, const char *name, struct arena *arena
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-int service_need(struct service_client *c, const char *name, ServiceView **ret) {
+/* Masters of 0.1.0 pass over the filter. */
+int services_of_source(struct service_client *c, const char *source, ServiceView **ret) {
     ProtobufCMessage *message = NULL;
-    const char *meant = NULL;
-    unsigned best = NEAREST_FAR;
-    int rc = service_look(c, name, &c->arena, ret);
-    if (rc || *ret) return rc;
-    (void)service_get(c, SERVICES_PATH, &conclave__catalog__services__descriptor, &c->arena, &message);
-    const ServiceView *all = (const ServiceView *)message;
-    for (size_t i = 0; all && i < all->n_services; i++) {
-        const char *other = all->services[i]->name;
-        unsigned distance = nearest_distance(name, strlen(name), other, strlen(other));
-        if (distance < best) best = distance, meant = other;
+    struct buf path;
+    size_t kept = 0;
+    buf_init(&path, CLIENT_ANSWER_MAX);
+    (void)buf_printf(&path, SERVICES_PATH "?limit=%d&source=", SERVICE_ROWS_MAX);
+    url_component(source, &path);
+    CHECK(buf_append_byte(&path, '\0') == 0);
+    int rc = service_get(c, (const char *)path.data, &conclave__catalog__services__descriptor, &c->arena, &message);
+    buf_done(&path);
+    if (rc) return rc;
+    ServiceView *all = *ret = (ServiceView *)message;
+    for (size_t i = 0; i < all->n_services; i++) {
+        const char *own = all->services[i]->stack ? all->services[i]->stack : all->services[i]->source;
+        if (own && !strcmp(own, source)) all->services[kept++] = all->services[i];
     }
-    if (meant) return err_set(&c->err, ERR_NOT_FOUND, "there is no service or job %s; did you mean %s?", name, meant);
-    return err_set(&c->err, ERR_NOT_FOUND, "there is no service or job %s; conclave ps lists them", name);
-}
-
-int service_need_of(struct service_client *c, const char *copy, ServiceView **ret) {
-    char name[2 * SERVICE_NAME_MAX];
-    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(copy, "."), copy);
-    return service_need(c, name, ret);
+    all->n_services = kept;
+    return 0;
 }
 
 struct compose_service service_wanted(const ServiceView *view) {

@@ -6,7 +6,7 @@
 
 #include "cli/client/client.h"
 #include "conclave/catalog.pb-c.h"
-#include "services/compose.h"
+#include "compose/compose.h"
 
 #define SERVICES_PATH    "/conclave/v1/services"
 #define SERVICE_ROWS_MAX 10000 /* services or slots that one command reads */
@@ -18,6 +18,7 @@ typedef Conclave__Catalog__Services ServiceView; /* of one service: services[0],
 
 struct service_client {
     struct options o;
+    const char *stack;  /* -p: the names of services are those of this stack */
     bool shows_only;    /* without a quorum, what one master knows will do */
     bool show_values;   /* differences include the values of variables */
     bool stale;         /* that has happened */
@@ -29,6 +30,10 @@ struct service_client {
 
 #define SHOW_VALUES_FLAG(c)                                                                                            \
     { "show-values", FLAG_BOOL, &(c).show_values, 0, 0, false, "", "print the values of environment variables" }
+
+/* `name` is "project-name,p", as in Compose, unless the letter is taken. */
+#define STACK_FLAG(c, name)                                                                                            \
+    { name, FLAG_STRING, &(c).stack, 1, STACK_NAME_MAX, false, "NAME", "the name of the stack" }
 
 /* Reads the flags as options_parse does, and prepares the client. */
 int service_client_begin(struct service_client *c, const struct flag *table, int argc, char **argv, int *ret_rest,
@@ -49,7 +54,10 @@ int service_post(struct service_client *c, const struct request *request, const 
                  ProtobufCMessage **ret, bool *ret_unsure);
 /* Sets *ret to NULL if there is no such service. */
 int service_look(struct service_client *c, const char *name, struct arena *arena, ServiceView **ret);
-/* Reads a service into the client's arena. ERR_NOT_FOUND names the one that may be meant. */
+/* Reads the rows of the services that a file or a stack has applied, into the client's arena. */
+int services_of_source(struct service_client *c, const char *source, ServiceView **ret);
+/* Reads a service into the client's arena. A stack's service may have the name from its file (names.c), so take the
+ * name from the result. ERR_NOT_FOUND names the one that may be meant. */
 int service_need(struct service_client *c, const char *name, ServiceView **ret);
 /* The same, but a copy such as web.2 names its service too. */
 int service_need_of(struct service_client *c, const char *copy, ServiceView **ret);

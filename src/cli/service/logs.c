@@ -13,7 +13,7 @@
 #include "cli/service/log_lines.h"
 #include "cli/service/names.h"
 #include "scheduler/state/state.h"
-#include "services/compose_tree.h"
+#include "compose/tree.h"
 
 #define SLOTS_MAX     100              /* whose output is shown */
 #define SOURCES_MAX   (10 * SLOTS_MAX) /* two copies and three ends of each slot, in two looks */
@@ -284,8 +284,11 @@ static int logs_begin(struct logs *l, size_t *read) {
     if (rc == ERR_NOT_FOUND || rc == ERR_INVALID)
         fprintf(stderr, "conclave: this is for services and jobs; for other tasks there is conclave task logs\n");
     if (rc) return rc;
+    char *whole = arena_alloc(&l->c->arena, SERVICE_NAME_MAX + strlen(l->wanted) + 1); /* db.2 may be shop-db.2 */
     l->sources = calloc((size_t)SOURCES_MAX, sizeof *l->sources);
-    CHECK(l->sources);
+    CHECK(l->sources && whole);
+    (void)sprintf(whole, "%.*s%s", SERVICE_NAME_MAX, view->services[0]->name, l->wanted + strcspn(l->wanted, "."));
+    l->wanted = whole;
     if (l->follow && view->services[0]->cron)
         fprintf(stderr, "conclave: note: %s is a job, so -f ends with its current run\n", view->services[0]->name);
     l->name = view->services[0]->name;
@@ -348,6 +351,7 @@ int logs_main(int argc, char **argv) {
     struct logs l = {.c = &c, .tail = TAIL_ALL, .out = stdout};
     const struct flag table[] = {
         OPTION_FLAGS(c.o),
+        STACK_FLAG(c, "project-name"),
         {"follow,f", FLAG_BOOL, &l.follow, 0, 0, false, "", "go on with new lines and new copies"},
         {"previous,p", FLAG_BOOL, &l.previous, 0, 0, false, "", "show the copies that ended last, or the run before"},
         {"tail,n", FLAG_U64, &l.tail, 0, 1000000, false, "N", "begin with the last N lines of each stream"},

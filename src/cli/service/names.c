@@ -1,72 +1,128 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/service/names.h"
 
-#include <errno.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/check.h"
-
-int service_file_append(const char *path, struct buf *ret, struct err *err) {
-    FILE *f = strcmp(path, "-") ? fopen(path, "re") : stdin;
-    char piece[4096];
-    if (!f) return err_sys(err, errno, "%.160s", path);
-    for (size_t len; !ret->failed && (len = fread(piece, 1, sizeof piece, f)) > 0;)
-        (void)buf_append(ret, piece, len);
-    int rc = ferror(f) ? err_sys(err, errno, "%.160s", path) : 0;
-    if (f != stdin) (void)fclose(f);
-    return ret->failed ? err_set(err, ERR_LIMIT, "%.160s has more than %zu bytes", path, ret->max) : rc;
-}
-
-const char *service_file_usual(void) {
-    static const char *const usual[] = {"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"};
-    for (size_t i = 0; i < sizeof usual / sizeof *usual; i++)
-        if (access(usual[i], F_OK) == 0) return usual[i];
-    return NULL;
-}
-
-/* Only the last directory counts, as in Compose, so that the same checkout works on another host. */
-const char *service_file_source(struct service_client *c, const char *path, const struct compose_file *file) {
-    char whole[PATH_MAX];
-    if (file->name) return file->name;
-    if (!strcmp(path, "-") || !realpath(path, whole)) return NULL;
-    const char *slash = memrchr(whole, '/', (size_t)(basename(whole) - 1 - whole)), *source = slash ? slash + 1 : whole;
-    return arena_strndup(&c->arena, source, strlen(source));
-}
+#include "base/nearest.h"
+#include "cli/service/project.h"
 
 int service_source_check(struct service_client *c, const ServiceView *view, const char *source, const char *advice) {
     const ServiceRow *s = view ? view->services[0] : NULL;
     if (!s || !s->source || !source || !strcmp(s->source, source)) return 0;
-    return err_set(&c->err, ERR_EXISTS, "%s belongs to another file, %.80s; %s", s->name, s->source, advice);
+    return err_set(&c->err, ERR_EXISTS, "%s belongs to another %s, %.80s; %s", s->name, s->stack ? "stack" : "file",
+                   s->source, advice);
+}
+
+static struct project *project_here(struct service_client *c) {
+    struct project *p = calloc(1, sizeof *p);
+    CHECK(p);
+    p->client = c;
+    return p;
+}
+
+/* ---- one service ---- */
+
+/* Leaves *ret alone unless the stack has that service. */
+static int stack_look(struct service_client *c, const char *stack, const char *key, ServiceView **ret) {
+    char name[SERVICE_NAME_MAX + 1];
+    ServiceView *view = NULL;
+    if (!stack || stack_name_check(stack, NULL) || !stack_key_valid(key)) return 0;
+    stack_service_name(stack, key, name);
+    int rc = service_look(c, name, &c->arena, &view);
+    if (view && view->services[0]->stack && !strcmp(view->services[0]->stack, stack)) *ret = view;
+    return rc;
+}
+
+/* *ret is the service that has exactly this name, or NULL. That one stays if it is of the file in this directory. */
+static int beside_look(struct service_client *c, const char *key, ServiceView **ret) {
+    const ServiceRow *exact = *ret ? (*ret)->services[0] : NULL;
+    if ((exact && exact->stack) || !project_usual_file()) return 0;
+    struct project *p = project_here(c);
+    project_read_stack_name(p);
+    bool own = exact && exact->source && p->plain_source && !strcmp(exact->source, p->plain_source);
+    int rc = own ? 0 : stack_look(c, p->stack.name, key, ret);
+    project_done(p);
+    free(p);
+    return rc;
+}
+
+static int anywhere_look(struct service_client *c, const char *name, ServiceView **ret) {
+    ProtobufCMessage *message = NULL;
+    const char *meant = NULL, *found = NULL;
+    unsigned best = NEAREST_FAR;
+    char path[100];
+    (void)snprintf(path, sizeof path, SERVICES_PATH "?limit=%d", SERVICE_ROWS_MAX);
+    (void)service_get(c, path, &conclave__catalog__services__descriptor, &c->arena, &message);
+    const ServiceView *all = (const ServiceView *)message;
+    for (size_t i = 0; all && i < all->n_services; i++) {
+        const ServiceRow *s = all->services[i];
+        unsigned distance = nearest_distance(name, strlen(name), s->name, strlen(s->name));
+        if (distance < best) best = distance, meant = s->name;
+        if (!s->stack_service || strcmp(s->stack_service, name) != 0) continue;
+        if (found)
+            return err_set(&c->err, ERR_EXISTS, "several stacks have a %.60s; say %s or %s", name, found, s->name);
+        found = s->name;
+    }
+    int rc = found ? service_look(c, found, &c->arena, ret) : service_name_check(name, &c->err);
+    if (rc || *ret) return rc;
+    if (meant) return err_set(&c->err, ERR_NOT_FOUND, "there is no service or job %s; did you mean %s?", name, meant);
+    return err_set(&c->err, ERR_NOT_FOUND, "there is no service or job %s; conclave ps lists them", name);
+}
+
+int service_need(struct service_client *c, const char *name, ServiceView **ret) {
+    *ret = NULL;
+    int rc = stack_key_valid(name) ? stack_look(c, c->stack, name, ret) : service_name_check(name, &c->err);
+    if (rc || *ret) return rc;
+    if (service_name_check(name, NULL) == 0) rc = service_look(c, name, &c->arena, ret);
+    const char *stack = *ret ? (*ret)->services[0]->stack : NULL;
+    if (rc == 0 && c->stack && (!stack || strcmp(stack, c->stack) != 0))
+        return err_set(&c->err, ERR_NOT_FOUND, "the stack %s has no service %.60s; conclave ps -p %s lists them",
+                       c->stack, name, c->stack);
+    if (rc == 0) rc = beside_look(c, name, ret);
+    return rc || *ret ? rc : anywhere_look(c, name, ret);
+}
+
+int service_need_of(struct service_client *c, const char *copy, ServiceView **ret) {
+    char name[2 * SERVICE_NAME_MAX];
+    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(copy, "."), copy);
+    return service_need(c, name, ret);
+}
+
+/* ---- several ---- */
+
+static int existing_take(struct service_client *c, const struct project *p, struct service_names *ret) {
+    int rc = 0;
+    ret->source = p->source;
+    for (size_t i = 0; i < p->file.count && i < COMPOSE_FILE_SERVICES && rc == 0; i++) {
+        const char *name = p->file.services[i].name;
+        ServiceView *view = NULL;
+        if (!p->is_stack) rc = service_look(c, name, &c->arena, &view);
+        if (view || p->is_stack)
+            ret->items[ret->count++] = name;
+        else if (rc == 0)
+            fprintf(stderr, "conclave: note: %s of %s does not exist, and is left out\n", name, p->path);
+    }
+    if (rc || ret->count) return rc;
+    return err_set(&c->err, ERR_NOT_FOUND, "no service of %s exists; conclave up makes them",
+                   p->is_stack ? p->source : p->path);
 }
 
 int service_names_find(struct service_client *c, char **operands, int count, struct service_names *ret) {
-    struct compose_file file = {0};
-    struct buf text;
     if (count > COMPOSE_FILE_SERVICES)
         return err_set(&c->err, ERR_INVALID, "give at most %d names at a time", COMPOSE_FILE_SERVICES);
     for (ret->count = 0; ret->count < (size_t)count; ret->count++)
         ret->items[ret->count] = operands[ret->count];
     ret->source = NULL;
     if (count) return 0;
-    const char *path = service_file_usual();
-    if (!path) return err_set(&c->err, ERR_INVALID, "SERVICE is missing, and this directory has no compose.yaml");
-    buf_init(&text, COMPOSE_FILE_MAX);
-    int rc = service_file_append(path, &text, &c->err);
-    if (rc == 0 && compose_file_names(text.data, text.len, &c->arena, &file, &c->err))
-        rc = err_wrap(&c->err, "%s", path);
-    buf_done(&text);
-    ret->source = service_file_source(c, path, &file);
-    for (size_t i = 0; i < file.count && rc == 0; i++) {
-        const char *name = file.services[i].name;
-        ServiceView *view = NULL;
-        rc = service_look(c, name, &c->arena, &view);
-        if (view) ret->items[ret->count++] = name;
-        if (rc == 0 && !view) fprintf(stderr, "conclave: note: %s of %s does not exist, and is left out\n", name, path);
-    }
-    if (rc || ret->count) return rc;
-    return err_set(&c->err, ERR_NOT_FOUND, "no service of %s exists; conclave up makes them", path);
+    if (!c->stack && !project_usual_file())
+        return err_set(&c->err, ERR_INVALID, "SERVICE is missing, and this directory has no compose.yaml");
+    struct project *p = project_here(c);
+    int rc = project_read_names(p);
+    if (rc == 0) rc = existing_take(c, p, ret);
+    project_done(p);
+    free(p);
+    return rc;
 }

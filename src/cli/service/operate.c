@@ -62,6 +62,7 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
                               "keep the build of the image, and do not look its tag up"};
     const struct flag table[] = {OPTION_FLAGS(c.o),
                                  WAITING_FLAGS(waiting),
+                                 STACK_FLAG(c, "project-name,p"),
                                  kind == CHANGE_ROLLBACK                    ? to
                                  : kind == CHANGE_RESTART && !if_unbalanced ? keep
                                                                             : (struct flag){0},
@@ -77,6 +78,7 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
     int rc = service_names_find(&c, argv + rest, kind == CHANGE_SCALE ? 1 : argc - rest, &names);
     for (size_t i = 0; i < names.count && rc == 0; i++) {
         rc = service_need(&c, names.items[i], &before[i]);
+        if (rc == 0) names.items[i] = before[i]->services[0]->name;
         if (rc == 0) rc = service_source_check(&c, before[i], names.source, "name the services that you mean");
         struct service_change trial = change;
         trial.before = before[i];

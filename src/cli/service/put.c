@@ -88,7 +88,7 @@ static int job_trigger(struct service_put *p, const char *name) {
                        "a new job needs --name before its command, and conclave update changes one that exists");
     int rc = service_need(c, name, &view);
     if (rc == 0) rc = service_send(c, &(struct service_change){CHANGE_RUN, .before = view}, &version);
-    if (rc == 0) rc = service_need(c, name, &view);
+    if (rc == 0) rc = service_need(c, name = view->services[0]->name, &view);
     if (rc || !view->n_copies || !view->copies[0]->run) return rc;
     const Conclave__Catalog__Run *run = view->copies[0]->run;
     if (c->o.output != OUTPUT_TABLE) print_row(&view->copies[0]->base);
@@ -134,6 +134,7 @@ static int update(struct service_put *p) {
     }
     int rc = service_need(c, p->name, &before);
     if (rc) return rc;
+    p->name = before->services[0]->name;
     struct compose_service service = service_wanted(before);
     const char *json = service_json(c, &service);
     rc = compose_body_read(json, strlen(json), &c->arena, &service, &c->err); /* makes a copy that flags may change */

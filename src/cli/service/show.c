@@ -418,6 +418,7 @@ static int show_main(int (*show)(struct service_client *c, ServiceView *view), i
     struct service_client c = {.shows_only = true};
     const struct flag table[] = {
         OPTION_FLAGS(c.o),
+        STACK_FLAG(c, "project-name,p"),
         {"all,a", FLAG_ABSENT, .help = "what is stopped is shown too; conclave task ls -a lists ended tasks"},
         show == history_show ? (struct flag)SHOW_VALUES_FLAG(c) : (struct flag){0},
         {0}};
@@ -516,6 +517,7 @@ int why_main(int argc, char **argv) {
     uint64_t limit = 20, offset = 0;
     const struct flag table[] = {
         OPTION_FLAGS(c.o),
+        STACK_FLAG(c, "project-name,p"),
         {"machine", FLAG_STRING, &machine, 1, 255, false, "AGENT",
          "show only this machine, by its name, host name or id"},
         {"limit", FLAG_U64, &limit, 1, SERVICE_ROWS_MAX, false, "N", "show at most N machines (20)"},

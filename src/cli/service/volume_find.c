@@ -36,6 +36,7 @@ int volumes_get(struct service_client *c, const struct volume_query *q, struct a
     parameter_add(&path, "name", q->name);
     parameter_add(&path, "role", q->role);
     parameter_add(&path, "service", q->service);
+    parameter_add(&path, "source", q->source);
     parameter_add(&path, "machine", machine_resolve(c, q->machine, arena));
     CHECK(buf_append_byte(&path, '\0') == 0); /* the flags bound each value */
     int rc = service_get(c, (const char *)path.data, &conclave__catalog__volumes__descriptor, arena, &message);

@@ -11,7 +11,7 @@ typedef Conclave__Catalog__Volume VolumeRow;
 typedef Conclave__Catalog__Volumes VolumeList;
 
 struct volume_query { /* NULL: any */
-    const char *name, *role, *service;
+    const char *name, *role, *service, *source;
     const char *machine; /* an agent's id, host name or attribute `name` */
 };
 

@@ -11,6 +11,7 @@
 #include "scheduler/state/builds.h"
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/services.h"
+#include "services/spec_options.h"
 #include "wire/executor_info.h"
 #include "wire/protobuf.h"
 
@@ -101,7 +102,7 @@ static void rights_tell(const struct leader *lead, const struct framework *f, co
         to->host_right = to->root_right = true;
     } else if (task->in_slot) { /* The rights were checked when that version was made. */
         const struct version *v = version_of(lead->state, task);
-        to->host_right = v && v->parsed->host;
+        to->host_right = v && (v->parsed->host || spec_options_need_host(v->parsed));
         to->root_right = v && v->root_right;
     } else {
         const struct principal *owner = state_principal(lead->state, f->principal);

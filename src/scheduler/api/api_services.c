@@ -61,6 +61,7 @@ static void read_serve(struct call *call, struct question *q, const char *verb) 
     }
     if (!call_query_page(call, q) || !call_query_u64(call, "copies", &copies) ||
         !call_query_choice(call, "kind", "all|service|job", &q->sort) ||
+        !call_query_text(call, "source", q->source, sizeof q->source) ||
         !call_query_text(call, "machine", q->agent, sizeof q->agent))
         return;
     q->copies = copies != 0;

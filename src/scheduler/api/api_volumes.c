@@ -18,6 +18,7 @@ static void list_serve(struct call *call) {
     if (!call_query_page(call, &q) || !call_query_text(call, "name", q.volume, sizeof q.volume) ||
         !call_query_text(call, "role", q.role, sizeof q.role) ||
         !call_query_text(call, "service", q.service, sizeof q.service) ||
+        !call_query_text(call, "source", q.source, sizeof q.source) ||
         !call_query_text(call, "machine", q.agent, sizeof q.agent))
         return;
     q.by_agent = *q.agent != '\0';

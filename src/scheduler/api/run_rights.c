@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "services/spec_options.h"
 #include "wire/container_request.h"
 
 static int run_check(const struct caller *caller, const char *role, const char *user, struct err *err) {
@@ -60,7 +61,7 @@ int run_rights_task(const struct caller *caller, const char *role, const char *f
 int run_rights_spec(const struct caller *caller, const char *role, const Conclave__Services__Spec *spec,
                     struct err *err) {
     int rc = run_check(caller, role, user_or_root(spec_user_of_image(spec) ? NULL : spec->user), err);
-    return rc ? rc : host_check(caller, spec->host ? "x-host" : NULL, err);
+    return rc ? rc : host_check(caller, spec->host ? "x-host" : spec_options_need_host(spec), err);
 }
 
 int run_rights_service(const struct caller *caller, const struct state *state, const struct service *service,

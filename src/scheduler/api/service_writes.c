@@ -11,7 +11,7 @@
 #include "scheduler/api/volume_advice.h"
 #include "scheduler/state/builds.h"
 #include "scheduler/state/services.h"
-#include "services/compose.h"
+#include "compose/compose.h"
 #include "services/spec_defaults.h"
 #include "services/zones.h"
 #include "wire/json.h"

@@ -19,7 +19,7 @@ void slot_bind(struct apply *a, const struct slot *slot, const struct task *task
         if (!mount->writes) continue;
         const struct volume *volume = state_volume_at(a->state, role, mount->name, agent->uuid);
         if (!volume) volume = volume_add(a, role, mount->name, agent);
-        claim_set(a->state, volume, service->name, claim_index(service, slot), slot->number);
+        claim_set(a->state, volume, service, claim_index(service, slot), slot->number);
     }
 }
 
@@ -55,7 +55,7 @@ static void task_pin(struct apply *a, const struct slot *slot, uint64_t number, 
         uint64_t index = claim_index(service, slot);
         bool claims = !(ended && service_single(service)) && volume_current(volume);
         if (claims && !state_claim(a->state, role, mount->name, service->name, index))
-            claim_set(a->state, volume, service->name, index, slot->number);
+            claim_set(a->state, volume, service, index, slot->number);
     }
     effect_agent(a, EFFECT_VOLUMES_CHANGED, agent);
 }

@@ -174,7 +174,7 @@ static enum outcome_code choice_check(struct apply *a, const struct volume *volu
 
 static void service_choose(struct apply *a, const struct service *service, const struct volume *volume) {
     const struct slot *slot = service->job ? service_slot_last(service) : service_slot_after(service, NULL);
-    claim_set(a->state, volume, service->name, service->job ? 0 : 1, slot ? slot->number : 0);
+    claim_set(a->state, volume, service, service->job ? 0 : 1, slot ? slot->number : 0);
 }
 
 /* Dormant claims would lead their services back to a directory that was not chosen. */

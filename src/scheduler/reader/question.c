@@ -31,7 +31,8 @@ bool question_same(const struct question *a, const struct question *b) {
            a->offset == b->offset && a->limit == b->limit && !strcmp(a->agent, b->agent) &&
            !strcmp(a->framework, b->framework) && !strcmp(a->task, b->task) && !strcmp(a->search, b->search) &&
            a->order == b->order && !strcmp(a->service, b->service) && a->sort == b->sort && a->copies == b->copies &&
-           a->stale == b->stale && !strcmp(a->volume, b->volume) && !strcmp(a->role, b->role);
+           a->stale == b->stale && !strcmp(a->volume, b->volume) && !strcmp(a->role, b->role) &&
+           !strcmp(a->source, b->source);
 }
 
 bool question_finds(const struct question *q, const char *text) {
@@ -40,6 +41,8 @@ bool question_finds(const struct question *q, const char *text) {
 
 static bool service_asked(const struct question *q, const struct state *state, const struct service *s) {
     if (!caller_sees_framework(question_caller(q), state_framework(state, s->framework))) return false;
+    const char *stack = *q->source ? state_version(state, s->version)->parsed->stack : NULL;
+    if (*q->source && strcmp(stack ? stack : s->source, q->source) != 0) return false;
     return (q->sort == SORT_ALL || s->job == (q->sort == SORT_JOBS)) && question_finds(q, s->name);
 }
 

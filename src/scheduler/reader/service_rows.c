@@ -13,7 +13,7 @@
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/volume_rows.h"
 #include "scheduler/state/builds.h"
-#include "services/compose.h"
+#include "compose/compose.h"
 #include "wire/prometheus.h"
 
 #define COMMAND_BYTES 200
@@ -59,6 +59,17 @@ static void schedule_write(struct json_writer *w, const struct service *job,
     if (job->slot_count) run_write(w, "last_run", service_slot_last(job));
 }
 
+static void stack_write(struct json_writer *w, const struct version *version) {
+    const struct policy *policy = &version->policy;
+    member_string(w, "stack", version->parsed->stack);
+    member_string(w, "stack_service", version->parsed->stack_service);
+    if (version->parsed->global) member_bool(w, "global", true);
+    member_array(w, "volumes");
+    for (uint32_t i = 0; i < policy->mount_count; i++)
+        json_string(w, policy->mounts[i].name);
+    json_end_array(w);
+}
+
 static void row_write(struct json_writer *w, const struct state *state, const struct diagnosis *d) {
     static const struct misfits none;
     const struct service *s = d->service;
@@ -82,6 +93,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     command_write(w, wanted->parsed);
     if (*wanted->digest) member_string(w, "digest", wanted->digest);
     if (*s->source) member_string(w, "source", s->source);
+    if (wanted->parsed->stack) stack_write(w, wanted);
     member_string(w, "framework", state_framework(state, s->framework)->id);
     member_u64(w, "created_wall_ms", s->created_wall_ms);
     member_u64(w, "changed_wall_ms", s->changed_wall_ms);

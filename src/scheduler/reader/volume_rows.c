@@ -18,6 +18,7 @@ struct user {
     uint64_t slot;
     bool writes, exists;
     const struct task *task;
+    const char *source;
 };
 
 static int user_order(const void *left, const void *right) {
@@ -35,11 +36,13 @@ static bool is_mounted(const struct state *state, const struct claim *claim) {
 static size_t users_find(const struct state *state, const struct volume *volume, struct user ret[USERS_MAX]) {
     size_t count = 0;
     for (const struct claim *claim = NULL; count < USERS_MAX && (claim = volume_claim_after(volume, claim));)
-        ret[count++] = (struct user){claim->service, claim->index, .writes = true, .exists = is_mounted(state, claim)};
+        ret[count++] = (struct user){claim->service, claim->index, .writes = true, .exists = is_mounted(state, claim),
+                                     .source = claim->source};
     for (const struct task *task = NULL; (task = volume_task_after(state, volume, task));) {
         const struct slot *slot = state_slot_of_task(state, task->number);
         const struct service *service = state_service(state, slot->service);
-        const struct user user = {service->name, claim_index(service, slot), .exists = true, .task = task};
+        const struct user user = {service->name, claim_index(service, slot), .exists = true, .task = task,
+                                  .source = service->source};
         size_t i = 0;
         while (i < count && user_order(&ret[i], &user) != 0)
             i++;
@@ -61,6 +64,7 @@ static void users_write(struct json_writer *w, const struct state *state, const 
         member_u64(w, "slot", users[i].slot);
         member_bool(w, "writes", users[i].writes);
         member_bool(w, "exists", users[i].exists);
+        if (*users[i].source) member_string(w, "source", users[i].source);
         if (users[i].task) member_string(w, "task", users[i].task->id);
         json_end_object(w);
     }
@@ -108,6 +112,12 @@ static bool is_used_by(const struct state *state, const struct volume *volume, c
     return false;
 }
 
+static bool is_of_source(const struct volume *volume, const char *source) {
+    for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));)
+        if (strcmp(claim->source, source) == 0) return true;
+    return false;
+}
+
 static bool is_on(const struct state *state, const struct volume *volume, const char *machine) {
     const struct agent *agent = volume_agent(state, volume);
     return agent ? match_agent(agent, machine) >= MATCH_HOST : strcmp(volume->machine, machine) == 0;
@@ -116,7 +126,7 @@ static bool is_on(const struct state *state, const struct volume *volume, const 
 static bool is_asked(const struct question *q, const struct view *view, const struct volume *v) {
     return (!*q->volume || strcmp(q->volume, v->name) == 0) && (!*q->role || strcmp(q->role, v->role) == 0) &&
            caller_sees_role(view->caller, v->role) && (!q->by_agent || is_on(view->state, v, q->agent)) &&
-           (!*q->service || is_used_by(view->state, v, q->service)) &&
+           (!*q->service || is_used_by(view->state, v, q->service)) && (!*q->source || is_of_source(v, q->source)) &&
            (question_finds(q, v->name) || question_finds(q, volume_machine(view->state, v)));
 }
 

@@ -111,6 +111,16 @@
     X(log, join_token_add, 4, 2)                                                                                       \
     X(services, spec, 140, 2)                                                                                          \
     X(services, spec, 141, 2)                                                                                          \
+    X(services, spec, 250, 2)                                                                                          \
+    X(services, spec, 251, 2)                                                                                          \
+    X(services, spec, 252, 2)                                                                                          \
+    X(services, spec, 253, 2)                                                                                          \
+    X(services, spec, 254, 2)                                                                                          \
+    X(services, spec, 255, 2)                                                                                          \
+    X(services, spec, 256, 2)                                                                                          \
+    X(services, spec, 257, 2)                                                                                          \
+    X(services, health, 250, 2)                                                                                        \
+    X(services, health, 251, 2)                                                                                        \
     X(services, spec, 142, 2)                                                                                          \
     X(log, service_put, 130, 2)                                                                                        \
     X(log, service_put, 131, 2)                                                                                        \

@@ -329,9 +329,10 @@
 #define CLAIM_RECORD(X)                                                                                                \
     X(1, number, U64)                                                                                                  \
     X(2, volume, U64)                                                                                                  \
-    X(3, service, TEXT) /* by name, because a claim outlives its service */                                            \
-    X(4, index, U64)    /* of the slot; 0 for all runs of a job */                                                     \
-    X(5, slot, U64)     /* that holds the claim now; 0: none, the claim is dormant */
+    X(3, service, TEXT)  /* by name, because a claim outlives its service */                                           \
+    X(4, index, U64)     /* of the slot; 0 for all runs of a job */                                                    \
+    X(5, slot, U64)      /* that holds the claim now; 0: none, the claim is dormant */                                 \
+    X(250, source, TEXT) /* of its service, when that last took the claim */
 
 /* principals.h explains these two. */
 #define PRINCIPAL_RECORD(X)                                                                                            \

@@ -163,15 +163,19 @@ static void claim_turn(struct state *state, const struct claim *found, uint64_t 
     claim_join(state, claim);
 }
 
-void claim_set(struct state *state, const struct volume *volume, const char *service, uint64_t index, uint64_t slot) {
-    const struct claim *known = state_claim(state, volume->role, volume->name, service, index);
+void claim_set(struct state *state, const struct volume *volume, const struct service *service, uint64_t index,
+               uint64_t slot) {
+    const struct claim *known = state_claim(state, volume->role, volume->name, service->name, index);
     CHECK(volume_current(volume));
     if (known) {
         claim_turn(state, known, volume->number, slot);
+        if (strcmp(known->source, service->source) != 0)
+            text_set(&((struct claim *)tally_touch(state, RECORD_CLAIM, known->number))->source, service->source);
         return;
     }
     struct claim *claim = claim_put(state, ++state->claim_last);
-    text_set(&claim->service, service);
+    text_set(&claim->service, service->name);
+    text_set(&claim->source, service->source);
     claim->volume = volume->number;
     claim->index = index;
     claim->slot = slot;

@@ -22,7 +22,8 @@ void volume_phase_set(struct state *state, const struct volume *volume, enum vol
 void volume_drop(struct state *state, const struct volume *volume);
 
 /* The slot of that service and index writes this volume from now on. `slot` is its number, or 0 for a dormant claim. */
-void claim_set(struct state *state, const struct volume *volume, const char *service, uint64_t index, uint64_t slot);
+void claim_set(struct state *state, const struct volume *volume, const struct service *service, uint64_t index,
+               uint64_t slot);
 void claims_transfer(struct state *state, const struct volume *from, const struct volume *to);
 /* Drops the volume's claims, which this command has not changed. */
 void claims_drop(struct state *state, const struct volume *volume);

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The keys of a service, and the fields of services.proto that they stand for. Reading, printing and comparing follow
  * from this table, so they need only one row for a new key. docs/RECIPES.md lists the other steps. */
-#ifndef CONCLAVE_SERVICES_COMPOSE_KEYS_H
-#define CONCLAVE_SERVICES_COMPOSE_KEYS_H
+#ifndef CONCLAVE_COMPOSE_KEYS_H
+#define CONCLAVE_COMPOSE_KEYS_H
+
+#include <stdbool.h>
 
 #include <protobuf-c/protobuf-c.h>
 
@@ -19,9 +21,14 @@ enum key_kind {
     KEY_COMMAND,   /* the field `command` or `arguments` */
     KEY_TEST,      /* the same, but a list begins with CMD, CMD-SHELL or NONE */
     KEY_MESSAGE,   /* its keys are fields of another message */
+    KEY_RECORDS,   /* the same, for a list of such messages */
     KEY_GROUP,     /* its keys are fields of the same message */
     KEY_RESOURCES, /* all of them as one text */
     KEY_AMOUNT,    /* one of them; `field` is the resource */
+    KEY_LIMIT,     /* a text that is a number or a size */
+    KEY_OPTION,    /* one value of an option of docker run, which `field` names */
+    KEY_OPTIONS,   /* a list of them */
+    KEY_MODE,      /* replicated or global */
     KEY_COUNT,
     KEY_ROLE,
     KEY_ENV_FILE,
@@ -35,6 +42,7 @@ struct compose_key {
     enum key_kind kind;
     const char *field;
     const struct compose_key *keys;
+    bool of_stack; /* only a service with x-stack has it */
 };
 
 /* The keys are read in this order, whatever their order in the document is. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Durations as Compose writes them. */
-#ifndef CONCLAVE_SERVICES_COMPOSE_TIME_H
-#define CONCLAVE_SERVICES_COMPOSE_TIME_H
+#ifndef CONCLAVE_COMPOSE_DURATION_H
+#define CONCLAVE_COMPOSE_DURATION_H
 
 #include <stdbool.h>
 #include <stdint.h>

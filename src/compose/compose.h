@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Services in the form that people write: a strict subset of Compose (docs/COMPOSE.md). Files and the HTTP API have
- * the same schema. Keys that Compose lacks begin with x-. No I/O: variables and files come through callbacks.
+ * Services in the form that people write: a strict subset of Compose (docs/COMPOSE.md). Plain files and the HTTP API have
+ * the same schema, into which stack/stack.h turns the files of a stack. Keys that Compose lacks begin with x-. No I/O: variables and files come through callbacks.
  *
  * The readers return ERR_PARSE, or ERR_LIMIT and ERR_NOMEM, with a text such as "line 7: deploy.replicas: ...". What
  * they return has passed compose_finish, and lives as long as the arena. */
-#ifndef CONCLAVE_SERVICES_COMPOSE_H
-#define CONCLAVE_SERVICES_COMPOSE_H
+#ifndef CONCLAVE_COMPOSE_COMPOSE_H
+#define CONCLAVE_COMPOSE_COMPOSE_H
 
 #include "base/buf.h"
 #include "services/spec.h"
@@ -19,6 +19,9 @@
 #define COMPOSE_FILE_SERVICES 1000
 #define COMPOSE_MISTAKES_MAX  50
 #define COMPOSE_PORT_NAME     "port%zu" /* of a port that nobody has named, by its index */
+#define COMPOSE_MARATHON                                                                                               \
+    "this is an app of Marathon; write it as a service of a Compose file, where cmd is command, instances is "         \
+    "deploy.replicas and container.docker.image is image"
 
 struct compose_service {
     const char *name; /* NULL for a body, because the path names the service */
@@ -27,7 +30,7 @@ struct compose_service {
     uint32_t count; /* deploy.replicas */
     Conclave__Services__Spec *spec;
     unsigned line;     /* where it begins */
-    bool has_revision; /* these three come only from compose_bodies_read */
+    bool has_revision; /* these three come from compose_bodies_read, and `pull` also from a stack */
     uint64_t revision, pull;
 };
 
@@ -49,6 +52,8 @@ struct compose_host {
 
 int compose_file_read(const void *text, size_t len, const struct compose_host *host, struct arena *arena,
                       struct compose_file *ret, struct err *err);
+/* Tells whether compose_file_read would take the file if no variable and no env_file were missing. */
+bool compose_file_is_plain(const void *text, size_t len, const struct compose_host *host);
 /* Reads the names only, so that services can be removed without the variables that started them. */
 int compose_file_names(const void *text, size_t len, struct arena *arena, struct compose_file *ret, struct err *err);
 
@@ -78,6 +83,9 @@ unsigned compose_diff(const struct compose_service *before, const struct compose
  * Call compose_finish after the last change. */
 int compose_set(struct compose_service *service, const char *path, const char *const *values, size_t count,
                 struct arena *arena, struct err *err);
+
+/* Adds an option of docker run, and borrows both texts. False: the service has too many, or the arena is full. */
+bool compose_option_add(Conclave__Services__Spec *spec, const char *option, const char *value, struct arena *arena);
 
 /* Adds the ports that the command or the health check uses without asking for them, and then checks the service by
  * spec_read. A list of arguments with $PORT or $PORTn becomes a line for the shell, which puts the port in.

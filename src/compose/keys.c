@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "services/compose_keys.h"
+#include "compose/keys.h"
 
 #include "base/check.h"
 #include "wire/resources_compose.h"
@@ -7,7 +7,9 @@
 #define AMOUNT(key, resource)                                                                                          \
     { key, KEY_AMOUNT, .field = resource }
 #define LIMIT(key, name)                                                                                               \
-    { key, KEY_TEXT, .field = name }
+    { key, KEY_LIMIT, .field = name }
+#define OF_STACK(key, kind, name)                                                                                      \
+    { key, kind, .field = name, .of_stack = true }
 
 static const struct compose_key health[] = {
     {"test", KEY_TEST, .field = NULL},
@@ -16,6 +18,8 @@ static const struct compose_key health[] = {
     {"interval", KEY_TIME, .field = "interval_ms"},
     {"timeout", KEY_TIME, .field = "timeout_ms"},
     {"start_period", KEY_TIME, .field = "start_period_ms"},
+    OF_STACK("start_interval", KEY_TIME, "start_interval_ms"),
+    OF_STACK("x-image", KEY_SWITCH, "of_image"),
     {"retries", KEY_NUMBER, .field = "retries"},
     {"disable", KEY_DISABLE, .field = NULL},
     {0},
@@ -28,7 +32,8 @@ static const struct compose_key reservations[] = {
     {0},
 };
 
-static const struct compose_key limits[] = {RESOURCES_COMPOSE_LIMITS(LIMIT), {0}};
+static const struct compose_key limits[] = {
+    RESOURCES_COMPOSE_LIMITS(LIMIT), OF_STACK("pids", KEY_OPTION, "pids-limit"), {0}};
 
 static const struct compose_key resources[] = {
     {"reservations", KEY_GROUP, .keys = reservations},
@@ -66,10 +71,11 @@ static const struct compose_key deploy[] = {
     {"replicas", KEY_COUNT, .field = NULL},
     {"resources", KEY_GROUP, .keys = resources},
     {"placement", KEY_GROUP, .keys = placement},
-    {"restart_policy", KEY_MESSAGE, "restart", restart},
-    {"update_config", KEY_MESSAGE, "update", rollout},
-    {"rollback_config", KEY_MESSAGE, "rollback", rollout},
-    {"mode", KEY_REFUSED, .field = "this key is not supported; use replicas and placement.max_replicas_per_node"},
+    {"restart_policy", KEY_MESSAGE, .field = "restart", .keys = restart},
+    {"update_config", KEY_MESSAGE, .field = "update", .keys = rollout},
+    {"rollback_config", KEY_MESSAGE, .field = "rollback", .keys = rollout},
+    OF_STACK("mode", KEY_MODE, "global"),
+    OF_STACK("labels", KEY_LABELS, "deploy_labels"),
     {0},
 };
 
@@ -80,6 +86,8 @@ static const struct compose_key schedule[] = {
 };
 
 const struct compose_key compose_keys[] = {
+    {"x-stack", KEY_TEXT, .field = "stack"},
+    OF_STACK("x-stack-service", KEY_TEXT, "stack_service"),
     {"image", KEY_TEXT, .field = "image"},
     {"entrypoint", KEY_WORDS, .field = "entrypoint"},
     {"command", KEY_COMMAND, .field = NULL},
@@ -91,21 +99,35 @@ const struct compose_key compose_keys[] = {
     {"stop_signal", KEY_TEXT, .field = "stop_signal"},
     {"stop_grace_period", KEY_TIME, .field = "stop_grace_ms"},
     {RESOURCES_PORTS_KEY, KEY_PORTS, .field = "port_names"},
-    {"healthcheck", KEY_MESSAGE, "health", health},
+    {"healthcheck", KEY_MESSAGE, .field = "health", .keys = health},
     {"restart", KEY_RESTART, .field = "restart"},
     {"deploy", KEY_GROUP, .keys = deploy},
     {"x-drain", KEY_TIME, .field = "drain_ms"},
     {"x-stop-scope", KEY_TEXT, .field = "stop_scope"},
     {"x-role", KEY_ROLE, .field = NULL},
-    {"x-schedule", KEY_MESSAGE, "schedule", schedule},
+    {"x-schedule", KEY_MESSAGE, .field = "schedule", .keys = schedule},
     {"volumes", KEY_LIST, .field = "volumes"},
     {"x-caches", KEY_WORDS, .field = "caches"},
+    OF_STACK("x-per-copy", KEY_WORDS, "per_copy"),
+    OF_STACK("x-nocopy", KEY_WORDS, "no_copy"),
+    OF_STACK("x-image-volumes", KEY_LIST, "image_volumes"),
     {"tmpfs", KEY_WORDS, .field = "tmpfs"},
     {"read_only", KEY_SWITCH, .field = "read_only"},
     {"network_mode", KEY_TEXT, .field = "network_mode"},
     {"x-host", KEY_SWITCH, .field = "host"},
+    OF_STACK("cap_add", KEY_OPTIONS, "cap-add"),
+    OF_STACK("cap_drop", KEY_OPTIONS, "cap-drop"),
+    OF_STACK("devices", KEY_OPTIONS, "device"),
+    OF_STACK("domainname", KEY_OPTION, "domainname"),
+    OF_STACK("group_add", KEY_OPTIONS, "group-add"),
+    OF_STACK("hostname", KEY_OPTION, "hostname"),
+    OF_STACK("privileged", KEY_OPTION, "privileged"),
+    OF_STACK("security_opt", KEY_OPTIONS, "security-opt"),
+    OF_STACK("shm_size", KEY_OPTION, "shm-size"),
+    OF_STACK("sysctls", KEY_OPTIONS, "sysctl"),
+    OF_STACK("ulimits", KEY_OPTIONS, "ulimit"),
     {"build", KEY_REFUSED, .field = "images are not built here; push one to a registry and name it under image"},
-    {"container_name", KEY_REFUSED, .field = "this key is not supported; copies are named after their service"},
+    {"container_name", KEY_REFUSED, .field = "copies are named after their service; a stack (-p NAME) takes this key"},
     {"replicas", KEY_REFUSED, .field = "this key belongs under deploy"},
     {"depends_on", KEY_REFUSED, .field = "this key is not supported; a copy that starts too early is started again"},
     {0},

@@ -2,8 +2,10 @@
  * Completes a service from a file, from flags or from HTTP: it gets the ports that it uses, and is checked. */
 #include <stdio.h>
 
-#include "services/compose_variables.h"
+#include "compose/variables.h"
+#include "compose/words.h"
 #include "services/spec_defaults.h"
+#include "services/spec_options.h"
 
 #define SHELL_PLAIN "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-+=.,:/@%"
 
@@ -80,27 +82,42 @@ static int port_variables_check(const Conclave__Services__Spec *spec, struct err
     return 0;
 }
 
-int compose_finish(struct compose_service *service, struct arena *arena, struct err *err) {
-    Conclave__Services__Spec *spec = service->spec;
+static int ports_finish(Conclave__Services__Spec *spec, struct arena *arena, struct err *err) {
     Conclave__Services__Health *health = spec->health;
-    struct policy policy;
     for (size_t i = 0; i < spec->n_environment; i++)
         if (ports_used(spec->environment[i]->value, 0))
             return err_set(err, ERR_INVALID,
                            "environment.%.60s: $PORT is not replaced in a variable; set the variable in the command",
                            spec->environment[i]->key);
-    if (spec->schedule && service->has_count && service->count > 1)
-        return err_set(err, ERR_INVALID, "deploy.replicas: each run of a job is one task");
-    if (spec->schedule) service->has_count = false;
-    spec_defaults_mark(spec);
     /* As in Compose, the words of a simple line go to the image's entrypoint. */
     if (spec->image && spec->command && words_split(spec->command, arena, &spec->arguments, &spec->n_arguments))
         spec->command = NULL;
     int rc = arguments_join(&spec->command, spec->arguments, &spec->n_arguments, arena, err);
     if (rc == 0 && health) rc = arguments_join(&health->command, health->arguments, &health->n_arguments, arena, err);
     if (rc == 0) rc = ports_add(spec, arena, err);
-    if (rc == 0) rc = port_variables_check(spec, err);
+    return rc ? rc : port_variables_check(spec, err);
+}
+
+/* In a stack no shell reads the command of an image, and PORT is a variable like any other. */
+static int words_finish(Conclave__Services__Spec *spec, struct arena *arena, struct err *err) {
+    const char *rest = NULL;
+    if (!spec->command) return 0;
+    if (words_read_quoted(spec->command, arena, &spec->arguments, &spec->n_arguments, &rest, err))
+        return err_wrap(err, "command");
+    spec->command = NULL;
+    if (!*rest) return 0;
+    return err_set(err, ERR_INVALID, "command: in a stack no shell reads '%.40s'; write sh -c 'LINE'", rest);
+}
+
+int compose_finish(struct compose_service *service, struct arena *arena, struct err *err) {
+    Conclave__Services__Spec *spec = service->spec;
+    struct policy policy;
+    if (spec->schedule && service->has_count && service->count > 1)
+        return err_set(err, ERR_INVALID, "deploy.replicas: each run of a job is one task");
+    if (spec->schedule || spec->global) service->has_count = false;
+    spec_defaults_mark(spec);
+    int rc = spec->stack && spec->image ? words_finish(spec, arena, err) : ports_finish(spec, arena, err);
     if (rc == 0) rc = spec_read(spec, &policy, err);
     if (rc == 0) policy_done(&policy);
-    return rc;
+    return rc ? rc : spec_options_check(spec, err);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "services/compose_time.h"
+#include "compose/duration.h"
 
 #include <inttypes.h>
 #include <stdio.h>

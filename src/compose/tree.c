@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "services/compose_tree.h"
+#include "compose/tree.h"
 
 #include <string.h>
 
@@ -8,6 +8,7 @@
 #include "wire/json_lex.h"
 
 #define TAG_DIRECTIVES_MAX 16
+#define CORE_TAGS          "tag:yaml.org,2002:" /* !!str and its like */
 
 struct builder {
     const struct tree_bounds *bounds;
@@ -16,6 +17,7 @@ struct builder {
     const uint8_t *text;
     size_t len, items;
     unsigned line;
+    bool documents; /* tree_read_documents */
     /* JSON */
     struct json_lexer lexer;
     const uint8_t *counted; /* `line` is that of this byte */
@@ -50,7 +52,8 @@ static int item_add(struct builder *b, struct tree *to, const char *key, unsigne
     struct tree_item *item = arena_alloc(b->arena, sizeof *item);
     if (!item || ++b->items > b->bounds->items || ++to->count > b->bounds->width) return too_large(b);
     if (key && strlen(key) > TREE_KEY_MAX) return refuse(b, "a key is longer than 255 bytes");
-    if (key && tree_find(to, key)) return err_set(b->err, ERR_PARSE, "line %u: %.60s is given twice", line, key);
+    if (key && !(b->documents && to == &b->anchors) && tree_find(to, key))
+        return err_set(b->err, ERR_PARSE, "line %u: %.60s is given twice", line, key);
     *item = (struct tree_item){.key = key, .line = line, .value = value};
     *(to->last ? &to->last->next : &to->first) = item;
     to->last = item;
@@ -78,7 +81,7 @@ static int json_node(struct builder *b, const struct tree **ret) {
     struct tree *tree = tree_new(b);
     if (!tree) return too_large(b);
     *ret = tree;
-    (void)json_peek(&b->lexer);
+    tree->bare = json_peek(&b->lexer) != '"';
     if (json_take_word(&b->lexer, "null")) return 0;
     tree->kind = json_take(&b->lexer, '{') ? TREE_MAP : json_take(&b->lexer, '[') ? TREE_LIST : TREE_TEXT;
     if (tree->kind == TREE_TEXT) return (tree->text = json_text_take(b)) ? 0 : too_large(b);
@@ -99,6 +102,14 @@ static int json_node(struct builder *b, const struct tree **ret) {
 
 /* ---- YAML ---- */
 
+static bool has_no_break_space(const struct builder *b, unsigned line) {
+    for (size_t i = 0; i + 1 < b->len && line > 0; i++) {
+        if (line == 1 && b->text[i] == 0xC2 && b->text[i + 1] == 0xA0) return true;
+        line -= b->text[i] == '\n';
+    }
+    return false;
+}
+
 static int syntax_refuse(struct builder *b) {
     const yaml_parser_t *p = &b->parser;
     if (p->error == YAML_MEMORY_ERROR) return err_set(b->err, ERR_NOMEM, "out of memory");
@@ -106,6 +117,14 @@ static int syntax_refuse(struct builder *b) {
     if (p->error == YAML_READER_ERROR) lines_count(b, b->text + (p->problem_offset < b->len ? p->problem_offset : 0));
     if (p->error == YAML_SCANNER_ERROR && p->buffer.pointer < p->buffer.last && *p->buffer.pointer == '\t')
         return refuse(b, "YAML does not allow a tab here; indent with spaces");
+    if (p->error == YAML_READER_ERROR && strstr(p->problem, "UTF-8"))
+        return refuse(b, "this is not valid YAML, because it is not UTF-8; save the file in that encoding");
+    if (p->context && strstr(p->context, "an alias"))
+        return refuse(b, "YAML takes a * at the start of a value for an alias; put quotes around the value");
+    if (strstr(p->problem, "unexpected ':'"))
+        return refuse(b, "this is not valid YAML; put a space behind the colon, or quotes around the value");
+    if (has_no_break_space(b, b->line) || (p->context && has_no_break_space(b, (unsigned)p->context_mark.line + 1)))
+        return refuse(b, "this is not valid YAML, because of a no-break space (U+00A0); type an ordinary space");
     if (!p->context)
         return err_set(b->err, ERR_PARSE, "line %u: this is not valid YAML or JSON: %s", b->line, p->problem);
     return err_set(b->err, ERR_PARSE, "line %u: this is not valid YAML or JSON: %s %s from line %zu", b->line,
@@ -124,7 +143,9 @@ static int scalar_read(struct builder *b, struct tree *tree) {
     size_t len = b->event.data.scalar.length;
     if (memchr(text, '\0', len)) return refuse(b, "a text cannot contain the character 0");
     bool null = !len || !strcmp(text, "~") || !strcmp(text, "null") || !strcmp(text, "Null") || !strcmp(text, "NULL");
-    tree->kind = null && b->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE ? TREE_NULL : TREE_TEXT;
+    const char *tag = (const char *)b->event.data.scalar.tag;
+    tree->bare = b->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE && !(tag && !strcmp(tag, YAML_STR_TAG));
+    tree->kind = null && tree->bare ? TREE_NULL : TREE_TEXT;
     return (tree->text = arena_strndup(b->arena, text, len)) ? 0 : too_large(b);
 }
 
@@ -191,11 +212,20 @@ static int yaml_node(struct builder *b, unsigned depth, const struct tree **ret)
     if (e->type == YAML_ALIAS_EVENT) return alias_read(b, ret);
     if (depth > TREE_DEPTH_MAX) return refuse(b, "the values are nested too deeply");
     /* The events of scalars, lists and maps all begin with the anchor and the tag. */
-    if (e->data.scalar.tag) return refuse(b, "tags are not supported; put quotes around a value that begins with !");
+    const char *tag = (const char *)e->data.scalar.tag;
+    enum tree_tag known = !tag                        ? TAG_NONE
+                          : !strcmp(tag, "!reset")    ? TAG_RESET
+                          : !strcmp(tag, "!override") ? TAG_OVERRIDE
+                                                      : TAG_NONE;
+    if (tag && !(b->documents && (known || !strncmp(tag, CORE_TAGS, strlen(CORE_TAGS)))))
+        return refuse(b, b->documents
+                             ? "the only tags are !reset and !override; put quotes around a value that begins with !"
+                             : "tags are not supported; put quotes around a value that begins with !");
     const char *anchor = (const char *)e->data.scalar.anchor;
     struct tree *tree = tree_new(b);
     if (!tree || (anchor && !(anchor = arena_strndup(b->arena, anchor, strlen(anchor))))) return too_large(b);
     *ret = tree;
+    tree->tag = known;
     tree->kind = e->type == YAML_MAPPING_START_EVENT ? TREE_MAP : TREE_LIST;
     int rc = e->type == YAML_SCALAR_EVENT ? scalar_read(b, tree) : items_read(b, depth + 1, tree);
     if (rc || !anchor) return rc;
@@ -212,6 +242,19 @@ static int document_read(struct builder *b, const struct tree **ret) {
     if (rc == 0) rc = event_next(b); /* the document ends */
     if (rc == 0) rc = event_next(b);
     return rc || b->event.type == YAML_STREAM_END_EVENT ? rc : refuse(b, "a second document is not supported");
+}
+
+static int documents_read(struct builder *b, struct tree *list) {
+    int rc = event_next(b); /* the stream begins */
+    while (rc == 0 && (rc = event_next(b)) == 0 && b->event.type == YAML_DOCUMENT_START_EVENT) {
+        const struct tree *document = NULL;
+        rc = event_next(b);
+        unsigned line = b->line;
+        if (rc == 0) rc = yaml_node(b, 0, &document);
+        if (rc == 0) rc = item_add(b, list, NULL, line, document);
+        if (rc == 0) rc = event_next(b); /* the document ends */
+    }
+    return rc;
 }
 
 /* YAML also breaks lines at U+0085, U+2028 and U+2029, and passes over a byte order mark. */
@@ -232,22 +275,44 @@ static bool has_many_directives(const uint8_t *begin, const uint8_t *end) {
     return count > TAG_DIRECTIVES_MAX;
 }
 
+/* Reads the one document into *ret, or else appends each to `list`. */
+static int text_read(struct builder *b, struct tree *list, const struct tree **ret) {
+    if (b->len > b->bounds->bytes)
+        return err_set(b->err, ERR_LIMIT, "the document has more than %zu bytes", b->bounds->bytes);
+    if (b->len == 0) return list ? 0 : refuse(b, "the document is empty");
+    if (b->len >= 3 && !memcmp(b->text, "\xEF\xBB\xBF", 3)) b->text += 3, b->len -= 3;
+    if (b->len >= 2 && (!memcmp(b->text, "\xFF\xFE", 2) || !memcmp(b->text, "\xFE\xFF", 2)))
+        return refuse(b, "the text is UTF-16; send it as UTF-8");
+    b->counted = b->text;
+    b->lexer = (struct json_lexer){b->text, b->text + b->len};
+    struct json_lexer trial = b->lexer;
+    if (!json_skip(&trial, TREE_DEPTH_MAX) && json_peek(&trial) < 0) {
+        int rc = json_node(b, ret);
+        return rc || !list ? rc : item_add(b, list, NULL, 1, *ret);
+    }
+    if (has_many_directives(b->text, b->text + b->len)) return refuse(b, "%TAG is not supported");
+    if (!yaml_parser_initialize(&b->parser)) return err_set(b->err, ERR_NOMEM, "out of memory");
+    yaml_parser_set_encoding(&b->parser, YAML_UTF8_ENCODING);
+    yaml_parser_set_input_string(&b->parser, b->text, b->len);
+    int rc = list ? documents_read(b, list) : document_read(b, ret);
+    yaml_event_delete(&b->event);
+    yaml_parser_delete(&b->parser);
+    return rc;
+}
+
 int tree_read(const void *text, size_t len, const struct tree_bounds *bounds, struct arena *arena,
               const struct tree **ret, struct err *err) {
     struct builder b = {.bounds = bounds, .arena = arena, .err = err, .text = text, .len = len, .line = 1};
-    if (len > bounds->bytes) return err_set(err, ERR_LIMIT, "the document has more than %zu bytes", bounds->bytes);
-    if (len == 0) return refuse(&b, "the document is empty");
-    if (len >= 3 && !memcmp(text, "\xEF\xBB\xBF", 3)) b.text += 3, b.len -= 3;
-    b.counted = b.text;
-    b.lexer = (struct json_lexer){b.text, b.text + b.len};
-    struct json_lexer trial = b.lexer;
-    if (!json_skip(&trial, TREE_DEPTH_MAX) && json_peek(&trial) < 0) return json_node(&b, ret);
-    if (has_many_directives(b.text, b.text + b.len)) return refuse(&b, "%TAG is not supported");
-    if (!yaml_parser_initialize(&b.parser)) return err_set(err, ERR_NOMEM, "out of memory");
-    yaml_parser_set_encoding(&b.parser, YAML_UTF8_ENCODING);
-    yaml_parser_set_input_string(&b.parser, b.text, b.len);
-    int rc = document_read(&b, ret);
-    yaml_event_delete(&b.event);
-    yaml_parser_delete(&b.parser);
+    return text_read(&b, NULL, ret);
+}
+
+int tree_read_documents(const void *text, size_t len, const struct tree_bounds *bounds, struct arena *arena,
+                        const struct tree **ret, struct err *err) {
+    struct builder b = {bounds, arena, err, .text = text, .len = len, .line = 1, .documents = true};
+    struct tree *list = tree_new(&b);
+    if (!list) return too_large(&b);
+    list->kind = TREE_LIST;
+    int rc = text_read(&b, list, ret);
+    *ret = list;
     return rc;
 }

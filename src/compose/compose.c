@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Reads services from the tree of a document (compose_tree.h) by the table of keys (compose_keys.h). */
-#include "services/compose.h"
+ * Reads services from the tree of a document (tree.h) by the table of keys (keys.h). */
+#include "compose/compose.h"
 
 #include <stdio.h>
 #include <strings.h>
 
 #include "base/nearest.h"
 #include "base/number.h"
-#include "services/compose_keys.h"
-#include "services/compose_time.h"
-#include "services/compose_tree.h"
-#include "services/compose_variables.h"
+#include "compose/keys.h"
+#include "compose/duration.h"
+#include "compose/numbers.h"
+#include "compose/tree.h"
+#include "compose/variables.h"
 #include "services/spec_defaults.h"
 #include "wire/resources_compose.h"
 #include "wire/utf8.h"
@@ -28,6 +29,8 @@ struct reader {
     unsigned mistakes; /* that the host has got, of the whole file */
     unsigned line;     /* of the key that is being read; 0 for flags */
     char path[128];    /* of that key */
+    bool of_stack;     /* the service has x-stack */
+    bool trial, unset; /* compose_file_is_plain reads; the last text has used a variable that is not set */
 };
 
 /* ---- errors ---- */
@@ -42,6 +45,7 @@ static int locate(const struct reader *r, int rc) {
 
 /* Returns 0 if the host takes the mistake, so that reading goes on. */
 static int pass_over(struct reader *r, int rc) {
+    if (r->trial && rc == ERR_NOT_FOUND) return 0; /* of an env_file */
     if (rc == 0 || rc == ERR_LIMIT || !r->host || !r->host->mistake || r->mistakes == COMPOSE_MISTAKES_MAX) return rc;
     (void)locate(r, rc);
     r->host->mistake(r->host->arg, r->err->text);
@@ -71,7 +75,12 @@ static const struct compose_key *key_find(const struct reader *r, const struct c
     for (unsigned best = NEAREST_FAR; key->name && strcmp(key->name, name) != 0; key++) {
         unsigned distance = nearest_distance(name, strlen(name), key->name, strlen(key->name));
         if (!strncmp(key->name, "x-", 2) && !strcmp(key->name + 2, name)) distance = 0;
-        if (distance < best && key->kind != KEY_REFUSED) best = distance, meant = key->name;
+        if (distance < best && key->kind != KEY_REFUSED && (r->of_stack || !key->of_stack))
+            best = distance, meant = key->name;
+    }
+    if (key->name && key->of_stack && !r->of_stack) {
+        (void)refuse(r, "only a stack has this key; apply the file with conclave up -p NAME");
+        return NULL;
     }
     if (key->name && key->kind != KEY_REFUSED) return key;
     if (meant && !key->name)
@@ -93,10 +102,11 @@ static int text_read(struct reader *r, const struct tree *node, char **ret) {
     struct buf text;
     if (node->kind != TREE_TEXT) return refuse(r, "a single value is expected here; put quotes around a text");
     size_t len = strlen(node->text);
+    r->unset = false;
     if (!r->host || !strchr(node->text, '$')) return text_keep(r, node->text, len, ret);
     r->text_bytes += len;
     buf_init(&text, SPEC_PACKED_MAX);
-    int rc = variables_replace(node->text, r->host, &text, r->err);
+    int rc = variables_replace(node->text, r->host, r->trial ? &r->unset : NULL, &text, r->err);
     if (rc == 0) rc = text.failed ? too_large(r) : text_keep(r, (const char *)text.data, text.len, ret);
     buf_done(&text);
     return rc;
@@ -104,7 +114,7 @@ static int text_read(struct reader *r, const struct tree *node, char **ret) {
 
 static int number_read(const struct reader *r, const char *text, uint32_t max, uint32_t *ret) {
     uint64_t number;
-    if (!number_parse(text, strlen(text), max, &number))
+    if (!compose_whole_read(text, max, &number))
         return err_set(r->err, ERR_PARSE, "'%.40s' is not a whole number from 0 to %u", text, max);
     *ret = (uint32_t)number;
     return 0;
@@ -151,12 +161,51 @@ static int amount_set(struct reader *r, const char *name, const char *text) {
     return resources_compose_set(&r->service->spec->resources, name, text, r->arena, r->err);
 }
 
+/* Options are sorted by their key, so that the order in which they were set makes no new version. */
+static int option_add(struct reader *r, const char *option, char *value) {
+    return compose_option_add(r->service->spec, option, value, r->arena) ? 0 : too_large(r);
+}
+
+static void options_remove(Conclave__Services__Spec *spec, const char *option) {
+    size_t kept = 0;
+    for (size_t i = 0; i < spec->n_options; i++)
+        if (strcmp(spec->options[i]->key, option) != 0) spec->options[kept++] = spec->options[i];
+    spec->n_options = kept;
+}
+
+bool compose_option_add(Conclave__Services__Spec *spec, const char *option, const char *value, struct arena *arena) {
+    Pair *pair = ARENA_MESSAGE(arena, Pair, CONCLAVE__SERVICES__PAIR__INIT);
+    if (spec->n_options == 0) spec->options = arena_alloc(arena, SPEC_LIST_MAX * sizeof *spec->options);
+    if (!pair || !spec->options || spec->n_options == SPEC_LIST_MAX) return false;
+    pair->key = (char *)option;
+    pair->value = (char *)value;
+    size_t at = spec->n_options++;
+    for (; at > 0 && strcmp(spec->options[at - 1]->key, option) > 0; at--)
+        spec->options[at] = spec->options[at - 1];
+    spec->options[at] = pair;
+    return true;
+}
+
+static int mode_read(const struct reader *r, const char *text) {
+    Conclave__Services__Spec *spec = r->service->spec;
+    spec->has_global = spec->global = !strcmp(text, "global");
+    if (spec->global || !strcmp(text, "replicated")) return 0;
+    return err_set(r->err, ERR_PARSE, "'%.40s' is neither replicated nor global", text);
+}
+
 static int single_read(struct reader *r, const struct compose_key *key, const struct tree *node, ProtobufCMessage *to) {
     protobuf_c_boolean disable;
     char *text = NULL;
     int rc = text_read(r, node, &text);
-    if (rc) return rc;
+    if (rc || (r->unset && strcmp(key->name, "image") != 0 && strcmp(key->name, "x-http") != 0)) return rc;
+    if ((key->kind == KEY_AMOUNT || key->kind == KEY_LIMIT) && !(text = compose_amount_plain(text, r->arena)))
+        return too_large(r);
     switch (key->kind) {
+    case KEY_OPTION:
+        options_remove(r->service->spec, key->field);
+        return option_add(r, key->field, text);
+    case KEY_MODE:
+        return mode_read(r, text);
     case KEY_AMOUNT:
         return amount_set(r, key->field, text);
     case KEY_RESOURCES:
@@ -196,6 +245,17 @@ static int list_read(struct reader *r, enum key_kind kind, const struct tree *no
     for (const struct tree_item *item = node->first; item && rc == 0; item = item->next) {
         r->line = item->line;
         rc = kind == KEY_PORTS ? port_read(r, item->value, texts++) : text_read(r, item->value, texts++);
+    }
+    return rc;
+}
+
+static int options_read(struct reader *r, const char *option, const struct tree *node) {
+    int rc = node->kind == TREE_LIST ? 0 : refuse(r, "a list is expected here, as in [a, b]");
+    options_remove(r->service->spec, option);
+    for (const struct tree_item *item = node->first; item && rc == 0; item = item->next) {
+        char *text = NULL;
+        rc = text_read(r, item->value, &text);
+        if (rc == 0) rc = option_add(r, option, text);
     }
     return rc;
 }
@@ -259,6 +319,7 @@ static int pair_put(struct reader *r, enum key_kind kind, const char *key, const
     size_t *count = place.quantifier, at;
     if (!*key || strlen(key) > TREE_KEY_MAX) return refuse(r, "a name must have 1 to 255 bytes");
     if (!value) value = kind == KEY_LABELS ? "" : r->host ? r->host->variable(r->host->arg, key) : NULL;
+    if (!value && r->trial) value = "";
     if (!value) return err_set(r->err, ERR_PARSE, "the variable %.60s is not set; give it a value", key);
     if (!pair_find(place, key, &at)) {
         if (*count == SPEC_LIST_MAX) return err_set(r->err, ERR_PARSE, "there are more than %d", SPEC_LIST_MAX);
@@ -337,11 +398,35 @@ static ProtobufCMessage *message_below(struct reader *r, const struct compose_ke
 
 static int keys_read(struct reader *r, const struct compose_key *keys, const struct tree *node, ProtobufCMessage *to);
 
+static int records_read(struct reader *r, const struct compose_key *key, const struct tree *node,
+                        struct key_place place) {
+    const ProtobufCMessageDescriptor *type = place.field->descriptor;
+    if (node->kind != TREE_LIST) return refuse(r, "a list of mappings is expected here");
+    ProtobufCMessage **records = arena_alloc(r->arena, node->count * sizeof *records);
+    int rc = records ? 0 : too_large(r);
+    *(ProtobufCMessage ***)place.value = records;
+    *(size_t *)place.quantifier = 0;
+    for (const struct tree_item *item = node->first; item && rc == 0; item = item->next) {
+        ProtobufCMessage *record = arena_alloc(r->arena, type->sizeof_message);
+        if (!record) return too_large(r);
+        protobuf_c_message_init(type, record);
+        records[(*(size_t *)place.quantifier)++] = record;
+        r->line = item->line;
+        rc = keys_read(r, key->keys, item->value, record);
+        if (rc == 0 && !protobuf_c_message_check(record)) rc = refuse(r, "an entry lacks a key that it needs");
+    }
+    return rc;
+}
+
 static int key_read(struct reader *r, const struct compose_key *key, const struct tree *node, ProtobufCMessage *to) {
     switch (key->kind) {
     case KEY_LIST:
     case KEY_PORTS:
         return list_read(r, key->kind, node, key_place(to, key->field));
+    case KEY_OPTIONS:
+        return options_read(r, key->field, node);
+    case KEY_RECORDS:
+        return records_read(r, key, node, key_place(to, key->field));
     case KEY_WORDS:
         return words_read(r, node, key_place(to, key->field));
     case KEY_VARIABLES:
@@ -372,7 +457,8 @@ static int keys_read(struct reader *r, const struct compose_key *keys, const str
     }
     for (const struct compose_key *key = keys; key->name; key++) {
         const struct tree_item *item = tree_find(node, key->name);
-        if (!item || item->value->kind == TREE_NULL || key->kind == KEY_REFUSED) continue;
+        if (!item || item->value->kind == TREE_NULL || key->kind == KEY_REFUSED || (key->of_stack && !r->of_stack))
+            continue;
         size_t len = enter(r, key->name, item->line);
         int rc = pass_over(r, key_read(r, key, item->value, to));
         if (rc) return rc;
@@ -400,6 +486,10 @@ static int service_read(struct reader *r, const struct tree_item *item) {
     if (!spec) return too_large(r);
     conclave__services__spec__init(spec);
     unsigned before = r->mistakes;
+    const struct tree_item *stack = tree_find(item->value, "x-stack");
+    r->of_stack = stack && stack->value->kind != TREE_NULL;
+    if (tree_find(item->value, "id") && (tree_find(item->value, "cmd") || tree_find(item->value, "container")))
+        return refuse(r, COMPOSE_MARATHON);
     int rc = keys_read(r, compose_keys, item->value, &spec->base);
     if (rc || r->mistakes > before) return rc;
     rc = compose_finish(r->service, r->arena, r->err);
@@ -517,6 +607,7 @@ static int caches_add(const struct reader *r, const struct tree_item *volumes) {
 static int services_find(struct reader *r, const struct tree *top, const struct tree **ret) {
     struct err *err = r->err;
     const struct tree_item *services = tree_find(top, "services");
+    if (!services && tree_find(top, "id")) return refuse(r, COMPOSE_MARATHON);
     if (!services || services->value->kind != TREE_MAP || !services->value->count)
         return err_set(err, ERR_PARSE, "line %u: the file needs the key services, with the name of a service below it",
                        services ? services->line : 1);
@@ -531,8 +622,8 @@ static int services_find(struct reader *r, const struct tree *top, const struct 
     return 0;
 }
 
-int compose_file_read(const void *text, size_t len, const struct compose_host *host, struct arena *arena,
-                      struct compose_file *ret, struct err *err) {
+static int file_read(const void *text, size_t len, const struct compose_host *host, bool trial, struct arena *arena,
+                     struct compose_file *ret, struct err *err) {
     static const struct tree_bounds bounds = {COMPOSE_FILE_MAX, 100 * COMPOSE_FILE_SERVICES, COMPOSE_FILE_SERVICES};
     const struct tree *top = NULL, *services = NULL;
     int rc = tree_read(text, len, &bounds, arena, &top, err);
@@ -543,7 +634,8 @@ int compose_file_read(const void *text, size_t len, const struct compose_host *h
     struct compose_file file = {.services = arena_alloc(arena, services->count * sizeof *file.services)};
     if (!file.services) return err_set(err, ERR_LIMIT, "the file is too large");
     for (const struct tree_item *item = services->first; item; item = item->next) {
-        r = (struct reader){host, arena, err, &file.services[file.count++], .mistakes = r.mistakes, .line = item->line};
+        r = (struct reader){
+            host, arena, err, &file.services[file.count++], .mistakes = r.mistakes, .line = item->line, .trial = trial};
         *r.service = (struct compose_service){.name = item->key, .line = item->line};
         rc = service_name_check(item->key, err);
         if (rc == 0 && host) rc = service_read(&r, item);
@@ -558,6 +650,22 @@ int compose_file_read(const void *text, size_t len, const struct compose_host *h
     return 0;
 }
 
+int compose_file_read(const void *text, size_t len, const struct compose_host *host, struct arena *arena,
+                      struct compose_file *ret, struct err *err) {
+    return file_read(text, len, host, false, arena, ret, err);
+}
+
+bool compose_file_is_plain(const void *text, size_t len, const struct compose_host *host) {
+    const struct compose_host quiet = {host->arg, host->variable, host->file, NULL};
+    struct compose_file file;
+    struct arena arena;
+    struct err err;
+    arena_init(&arena, COMPOSE_FILE_ARENA);
+    int rc = file_read(text, len, &quiet, true, &arena, &file, &err);
+    arena_done(&arena);
+    return rc == 0;
+}
+
 int compose_file_names(const void *text, size_t len, struct arena *arena, struct compose_file *ret, struct err *err) {
     return compose_file_read(text, len, NULL, arena, ret, err);
 }
@@ -568,6 +676,7 @@ static int key_unset(struct reader *r, const struct compose_key *key, ProtobufCM
     int rc = 0;
     if (key->kind == KEY_COMMAND || key->kind == KEY_TEST) return command_read(r, &(struct tree){0}, from);
     if (key->kind == KEY_AMOUNT) return amount_set(r, key->field, NULL);
+    if (key->kind == KEY_OPTION || key->kind == KEY_OPTIONS) return options_remove(r->service->spec, key->field), 0;
     for (const struct compose_key *inner = key->keys; key->kind == KEY_GROUP && inner->name && rc == 0; inner++)
         rc = key_unset(r, inner, from);
     if (key->field && key->kind != KEY_REFUSED && key->kind != KEY_ENV_FILE) field_unset(key_place(from, key->field));
@@ -584,14 +693,14 @@ static int key_set(struct reader *r, const struct compose_key *key, const char *
         items[i] = (struct tree_item){.next = i + 1 < count ? &items[i + 1] : NULL, .value = &texts[i]};
     }
     const struct tree list = {TREE_LIST, .first = items, .count = count};
-    bool many =
-        key->kind == KEY_LIST || key->kind == KEY_PORTS || key->kind == KEY_VARIABLES || key->kind == KEY_LABELS;
+    bool many = key->kind == KEY_LIST || key->kind == KEY_PORTS || key->kind == KEY_OPTIONS ||
+                key->kind == KEY_VARIABLES || key->kind == KEY_LABELS;
     return key_read(r, key, many || count > 1 ? &list : texts, to);
 }
 
 int compose_set(struct compose_service *service, const char *path, const char *const *values, size_t count,
                 struct arena *arena, struct err *err) {
-    struct reader r = {.arena = arena, .err = err, .service = service};
+    struct reader r = {.arena = arena, .err = err, .service = service, .of_stack = service->spec->stack != NULL};
     ProtobufCMessage *to = &service->spec->base;
     char *rest = arena_strndup(arena, path, strlen(path));
     for (const struct compose_key *key = compose_keys; rest && to; key = key->keys) {

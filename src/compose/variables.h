@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The variables of Compose: dollars in a text, and the lines of an env_file. */
-#ifndef CONCLAVE_SERVICES_COMPOSE_VARIABLES_H
-#define CONCLAVE_SERVICES_COMPOSE_VARIABLES_H
+#ifndef CONCLAVE_COMPOSE_VARIABLES_H
+#define CONCLAVE_COMPOSE_VARIABLES_H
 
-#include "services/compose.h"
+#include "compose/compose.h"
 
 /* Appends the text with $$, $V, ${V}, ${V:-default}, ${V:+other} and ${V:?error} replaced. Without the colon an empty
- * variable counts as set. Ports, and dollars that begin no variable, stay as they are. ERR_PARSE with the reason. */
-int variables_replace(const char *text, const struct compose_host *host, struct buf *ret, struct err *err);
+ * variable counts as set. Ports, and dollars that begin no variable, stay as they are. ERR_PARSE with the reason.
+ * With `ret_unset`, a variable that is missing stands for "1" and sets that. */
+int variables_replace(const char *text, const struct compose_host *host, bool *ret_unset, struct buf *ret,
+                      struct err *err);
 
 struct port_use {
     const char *begin;

@@ -2,10 +2,10 @@
  * Prints a service in the form of Compose, and the difference between two services. */
 #include <stdio.h>
 
-#include "services/compose.h"
-#include "services/compose_keys.h"
-#include "services/compose_time.h"
-#include "services/compose_tree.h"
+#include "compose/compose.h"
+#include "compose/keys.h"
+#include "compose/duration.h"
+#include "compose/tree.h"
 #include "wire/json_lex.h"
 #include "wire/resources_compose.h"
 
@@ -66,9 +66,46 @@ static void amount_print(struct printer *p, const struct compose_key *key) {
     buf_done(&text);
 }
 
+static void options_print(struct printer *p, const struct compose_key *key) {
+    const Conclave__Services__Spec *spec = p->service->spec;
+    size_t found = 0;
+    for (size_t i = 0; i < spec->n_options; i++) {
+        if (strcmp(spec->options[i]->key, key->field) != 0 || (found++ && key->kind == KEY_OPTION)) continue;
+        if (found == 1) (void)key_print(p, key);
+        if (found == 1 && key->kind == KEY_OPTIONS) json_begin_array(p->w);
+        json_string(p->w, spec->options[i]->value);
+    }
+    if (found && key->kind == KEY_OPTIONS) json_end_array(p->w);
+}
+
+static void keys_print(struct printer *p, const struct compose_key *key, ProtobufCMessage *message);
+
+static void records_print(struct printer *p, const struct compose_key *key, struct key_place place) {
+    size_t count = *(size_t *)place.quantifier;
+    if (!count) return;
+    json_begin_array(key_print(p, key));
+    for (size_t i = 0; i < count; i++) {
+        json_begin_object(p->w);
+        keys_print(p, key->keys, (*(ProtobufCMessage ***)place.value)[i]);
+        json_end_object(p->w);
+    }
+    json_end_array(p->w);
+}
+
 static void keys_print(struct printer *p, const struct compose_key *key, ProtobufCMessage *message) {
     for (ProtobufCMessage *inner; key->name; key++) {
         switch (key->kind) {
+        case KEY_OPTION:
+        case KEY_OPTIONS:
+            options_print(p, key);
+            break;
+        case KEY_RECORDS:
+            records_print(p, key, key_place(message, key->field));
+            break;
+        case KEY_MODE:
+            if (p->service->spec->global) text_print(p, key, "global");
+            break;
+        case KEY_LIMIT:
         case KEY_TEXT:
             text_print(p, key, *(char **)key_place(message, key->field).value);
             break;
@@ -168,10 +205,11 @@ static void yaml_copy(const char *at, const char *end, const char *dollar, struc
 
 /* Each of the two returns where its part of the JSON ends. */
 static const char *yaml_value(const char *at, struct buf *ret) {
-    for (bool list = false; list || (*at != ',' && *at != '}');) {
-        if (*at == '[' || *at == ']') list = *at == '[';
+    for (int lists = 0; lists || (*at != ',' && *at != '}');) {
+        lists += (*at == '[') - (*at == ']');
         const char *end = *at == '"' ? string_end(at) : at + 1;
-        yaml_copy(at, end, "$$", ret);
+        yaml_copy(at, end, *end == ':' ? "$" : "$$", ret);
+        if (*at == ':') (void)buf_append_byte(ret, ' ');
         at = end;
     }
     return at;
@@ -222,7 +260,7 @@ int compose_file_print(const struct compose_service *service, const char *name, 
 static bool values_equal(const struct tree *a, const struct tree *b) {
     if (a->kind != b->kind || a->count != b->count) return false;
     for (const struct tree_item *x = a->first, *y = b->first; x; x = x->next, y = y->next)
-        if (!values_equal(x->value, y->value)) return false;
+        if ((x->key && strcmp(x->key, y->key) != 0) || !values_equal(x->value, y->value)) return false;
     return a->kind != TREE_TEXT || !strcmp(a->text, b->text);
 }
 
@@ -236,10 +274,11 @@ static void value_append(const struct tree *value, bool quoted, struct buf *ret)
         return;
     }
     for (const struct tree_item *item = value->first; item; item = item->next) {
-        (void)buf_append_str(ret, item == value->first ? "[" : ", ");
+        (void)buf_append_str(ret, item != value->first ? ", " : item->key ? "{" : "[");
+        if (item->key) (void)buf_printf(ret, "\"%s\": ", item->key);
         value_append(item->value, true, ret);
     }
-    (void)buf_append_str(ret, value->first ? "]" : "{}");
+    (void)buf_append_str(ret, !value->first ? "{}" : value->kind == TREE_MAP ? "}" : "]");
 }
 
 static unsigned trees_diff(const char *outer, const char *key, const struct tree *a, const struct tree *b, bool values,

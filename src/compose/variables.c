@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "services/compose_variables.h"
+#include "compose/variables.h"
 
 #include <stdio.h>
 
@@ -38,6 +38,7 @@ bool variables_port_find(const char *text, struct port_use *ret) {
 
 struct replacing {
     const struct compose_host *host;
+    bool *unset;
     struct buf *out;
     struct err *err;
 };
@@ -47,6 +48,7 @@ static int range_replace(const struct replacing *r, const char *at, const char *
 /* `at` to `end` is what follows the name inside the braces. */
 static int variable_put(const struct replacing *r, const char *name, const char *at, const char *end, unsigned depth) {
     const char *value = r->host->variable(r->host->arg, name);
+    if (!value && r->unset && (at == end || at[*at == ':'] == '?')) value = "1", *r->unset = true;
     if (at == end && !value)
         return err_set(r->err, ERR_PARSE,
                        "the variable %.60s is not set; write $$%.60s to leave it to the task's shell", name, name);
@@ -95,8 +97,9 @@ static int range_replace(const struct replacing *r, const char *at, const char *
     return 0;
 }
 
-int variables_replace(const char *text, const struct compose_host *host, struct buf *ret, struct err *err) {
-    const struct replacing r = {host, ret, err};
+int variables_replace(const char *text, const struct compose_host *host, bool *ret_unset, struct buf *ret,
+                      struct err *err) {
+    const struct replacing r = {host, ret_unset, ret, err};
     return range_replace(&r, text, text + strlen(text), 0);
 }
 

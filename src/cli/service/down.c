@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/down.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "cli/service/commands.h"
+#include "cli/service/names.h"
+#include "cli/service/project.h"
+#include "cli/service/volume_notes.h"
+
+int services_remove(struct service_client *c, const struct waiting *how, const char *source, const char *const *names,
+                    size_t count, bool tells_volumes) {
+    ServiceView **before = arena_alloc(&c->arena, count * sizeof(ServiceView *));
+    struct awaited *awaited = arena_alloc(&c->arena, count * sizeof *awaited);
+    uint64_t version;
+    int rc = 0;
+    CHECK(before && awaited);
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        before[i] = NULL;
+        rc = service_look(c, names[i], &c->arena, &before[i]);
+        awaited[i] = (struct awaited){.name = names[i], .absent = !before[i]};
+        if (rc == 0) rc = service_source_check(c, before[i], source, "name the services that you mean");
+    }
+    for (size_t i = 0; i < count && count > 1 && rc == 0; i++)
+        if (before[i])
+            rc = service_send(c, &(struct service_change){CHANGE_REMOVE, .before = before[i], .dry_run = true},
+                              &version);
+    if (rc && count > 1) rc = err_wrap(&c->err, "nothing was removed");
+    for (size_t i = 0; i < count && rc == 0; i++)
+        if (before[i] && strcmp(before[i]->services[0]->status, "removing") != 0)
+            rc = service_send(c, &(struct service_change){CHANGE_REMOVE, .before = before[i]}, &version);
+    if (rc == 0) rc = service_wait(c, how, awaited, count);
+    for (size_t i = 0; i < count && rc == 0 && tells_volumes; i++)
+        if (before[i] && service_wanted(before[i]).spec->n_volumes) volumes_tell_kept(c, names[i]);
+    return rc;
+}
+
+/* The services of a file may be gone already, but one that is named must exist. */
+static int down(struct project *p, const struct waiting *how, char **operands, size_t count) {
+    struct service_client *c = p->client;
+    bool of_file = count == 0 || (count == 1 && !p->files.count && project_is_path(operands[0]));
+    if (of_file && count) p->files.items[p->files.count++] = operands[0];
+    int rc = of_file ? project_read_names(p) : 0;
+    if (of_file) count = p->file.count;
+    if (!of_file && count > COMPOSE_FILE_SERVICES)
+        return err_set(&c->err, ERR_INVALID, "give at most %d names at a time", COMPOSE_FILE_SERVICES);
+    if (rc == 0 && !of_file && p->files.count && !c->stack && (rc = project_read_names(p)) == 0 && p->is_stack)
+        c->stack = p->source;
+    const char **names = arena_alloc(&c->arena, count * sizeof *names);
+    CHECK(names);
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        ServiceView *view = NULL;
+        rc = of_file ? 0 : service_need(c, operands[i], &view);
+        if (rc == 0) names[i] = view ? view->services[0]->name : p->file.services[i].name;
+    }
+    if (rc == 0 && count == 0) service_say(c, "the stack %s has no services, so there is nothing to remove", p->source);
+    if (rc) return count > 1 ? err_wrap(&c->err, "nothing was removed") : rc;
+    return services_remove(c, how, p->source, names, count, true);
+}
+
+int down_main(int argc, char **argv) {
+    static struct service_client c;
+    static struct project p = {.client = &c};
+    struct waiting waiting = {0};
+    const struct flag table[] = {
+        OPTION_FLAGS(c.o),
+        WAITING_FLAGS(waiting),
+        PROJECT_FLAGS(p),
+        {"volumes,v", FLAG_ABSENT, .help = "volumes always stay; conclave volume rm deletes one"},
+        {"remove-orphans", FLAG_ABSENT,
+         .help = "down removes all services of a stack, also those that its file has lost"},
+        {0}};
+    int rest, code;
+    if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
+    int rc = down(&p, &waiting, argv + rest, (size_t)(argc - rest));
+    project_done(&p);
+    return service_client_end(&c, rc);
+}

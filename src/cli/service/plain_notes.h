@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Tells where a plain file means something else than it does under Docker Compose. */
+#ifndef CONCLAVE_CLI_SERVICE_PLAIN_NOTES_H
+#define CONCLAVE_CLI_SERVICE_PLAIN_NOTES_H
+
+#include "compose/compose.h"
+#include "compose/tree.h"
+
+/* Prints one note for each kind of difference. `by_default`: the command line has named no file. */
+void plain_notes_print(const char *name, const struct tree *top, const struct compose_file *file,
+                       const struct compose_host *host, bool by_default);
+
+#endif

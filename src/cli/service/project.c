@@ -1,0 +1,370 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/project.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/saved_text.h"
+#include "cli/service/plain_notes.h"
+#include "cli/service/volume_find.h"
+#include "cli/term/plain.h"
+#include "compose/tree.h"
+#include "compose/variables.h"
+
+/* ---- files ---- */
+
+static int stream_append(FILE *f, const char *path, struct buf *ret, struct err *err) {
+    char piece[4096];
+    for (size_t len; !ret->failed && (len = fread(piece, 1, sizeof piece, f)) > 0;)
+        (void)buf_append(ret, piece, len);
+    if (ret->failed) return err_set(err, ERR_LIMIT, "%.160s has more than %zu bytes", path, ret->max);
+    return ferror(f) ? err_sys(err, errno, "%.160s", path) : 0;
+}
+
+/* The standard input is kept, because a file is read more than once. */
+static int file_append(void *arg, const char *path, struct buf *ret, struct err *err) {
+    struct project *p = arg;
+    if (!strcmp(path, "-")) {
+        int rc = p->has_piped ? 0 : stream_append(stdin, path, &p->piped, err);
+        p->has_piped = true;
+        return rc || !p->piped.len ? rc : buf_append(ret, p->piped.data, p->piped.len);
+    }
+    FILE *f = fopen(path, "re");
+    if (!f) return err_sys(err, errno, "%.160s", path);
+    int rc = stream_append(f, path, ret, err);
+    (void)fclose(f);
+    return rc;
+}
+
+static int text_append(struct project *p, const char *path, struct buf *ret, struct err *err) {
+    int rc = file_append(p, path, ret, err);
+    return rc == 0 && saved_text_clean(ret, err) ? err_wrap(err, "%.160s", path) : rc;
+}
+
+const char *project_usual_file(void) {
+    const char *const *name = stack_usual_files;
+    while (*name && access(*name, F_OK) != 0)
+        name++;
+    return *name;
+}
+
+bool project_is_path(const char *word) {
+    return strpbrk(word, "./") || !strcmp(word, "-");
+}
+
+/* Only the last directory counts, as in Compose, so that the same checkout works on another host. */
+static const char *plain_source_of(struct project *p) {
+    const struct tree_item *name = tree_find(p->top, "name");
+    char whole[PATH_MAX];
+    if (name && name->value->kind == TREE_TEXT && *name->value->text) return name->value->text;
+    if (!strcmp(p->path, "-") || !realpath(p->path, whole)) return NULL;
+    const char *slash = memrchr(whole, '/', (size_t)(basename(whole) - 1 - whole)), *source = slash ? slash + 1 : whole;
+    return arena_strndup(&p->client->arena, source, strlen(source));
+}
+
+/* Without a file `path` stays NULL. A stack may still have one, by COMPOSE_FILE. */
+static int project_open(struct project *p, struct err *err) {
+    static const struct tree_bounds bounds = {COMPOSE_FILE_MAX, 100 * COMPOSE_FILE_SERVICES, COMPOSE_FILE_SERVICES};
+    const struct tree *documents = NULL;
+    buf_init(&p->text, COMPOSE_FILE_MAX);
+    buf_init(&p->piped, COMPOSE_FILE_MAX);
+    buf_init(&p->mistakes, COMPOSE_FILE_MAX);
+    p->path = p->files.count ? p->files.items[0] : project_usual_file();
+    int rc = p->path ? text_append(p, p->path, &p->text, err) : 0;
+    if (rc || !p->path) return rc;
+    if (tree_read_documents(p->text.data, p->text.len, &bounds, &p->client->arena, &documents, NULL) == 0 &&
+        documents->first)
+        p->top = documents->first->value;
+    p->source = p->plain_source = plain_source_of(p);
+    return 0;
+}
+
+void project_done(struct project *p) {
+    buf_done(&p->text);
+    buf_done(&p->piped);
+    buf_done(&p->mistakes);
+    stack_done(&p->stack);
+}
+
+/* ---- a plain file ---- */
+
+/* A relative path begins in the directory of the Compose file. */
+static int neighbour_append(void *arg, const char *path, struct buf *ret, struct err *err) {
+    struct project *p = arg;
+    const char *slash = *path == '/' ? NULL : strrchr(p->path, '/');
+    char whole[2 * PATH_MAX];
+    (void)snprintf(whole, sizeof whole, "%.*s%s", slash ? (int)(slash + 1 - p->path) : 0, p->path, path);
+    return text_append(p, whole, ret, err);
+}
+
+static const char *plain_variable(void *arg, const char *name) {
+    const struct project *p = arg;
+    const char *value = getenv(name);
+    for (size_t i = p->default_count; !value && i-- > 0;)
+        if (!strcmp(p->defaults[i].key, name)) value = p->defaults[i].value;
+    return value;
+}
+
+static int defaults_read(struct project *p, struct err *err) {
+    struct buf text;
+    buf_init(&text, COMPOSE_FILE_MAX);
+    int rc = neighbour_append(p, ".env", &text, err);
+    struct env_line line = {.rest = arena_strndup(&p->client->arena, (const char *)text.data, text.len)};
+    CHECK(line.rest);
+    buf_done(&text);
+    if (rc) return rc == ERR_NOT_FOUND ? 0 : rc;
+    for (p->default_count = 0; (rc = variables_line_next(&line, err)) == 1; p->default_count++) {
+        if (p->default_count == PROJECT_DEFAULTS_MAX)
+            return err_set(err, ERR_LIMIT, ".env has more than %d variables", PROJECT_DEFAULTS_MAX);
+        p->defaults[p->default_count].key = line.key;
+        p->defaults[p->default_count].value = line.value;
+    }
+    return rc ? err_wrap(err, ".env") : 0;
+}
+
+/* Each ends with a NUL. */
+static void mistake_keep(void *arg, const char *text) {
+    struct project *p = arg;
+    (void)buf_append(&p->mistakes, text, strlen(text) + 1);
+}
+
+static const char *mistake_after(const struct project *p, const char *text) {
+    text = text ? text + strlen(text) + 1 : (const char *)p->mistakes.data;
+    return text && text < (const char *)p->mistakes.data + p->mistakes.len ? text : NULL;
+}
+
+static int plain_read(struct project *p, struct err *err) {
+    const struct compose_host host = {p, plain_variable, neighbour_append, mistake_keep};
+    int rc = defaults_read(p, err);
+    if (rc == 0 && compose_file_read(p->text.data, p->text.len, &host, &p->client->arena, &p->file, err))
+        rc = err_wrap(err, "%.60s", basename(p->path));
+    return rc;
+}
+
+static void remark_print(const char *kind, const char *file, unsigned line, const char *text) {
+    char whole[800], place[32] = "";
+    if (line) (void)snprintf(place, sizeof place, "line %u: ", line);
+    (void)snprintf(whole, sizeof whole, "%s%.200s%s%s%s", kind, file, *file ? ": " : "", place, text);
+    text_plain(whole);
+    fprintf(stderr, "conclave: %s\n", whole);
+}
+
+static void plain_mistakes_print(const struct project *p) {
+    for (const char *text = NULL; (text = mistake_after(p, text));)
+        remark_print("", basename(p->path), 0, text);
+}
+
+/* ---- a stack ---- */
+
+static const char *environment_get(void *arg, const char *name) {
+    (void)arg;
+    return getenv(name);
+}
+
+static struct stack_texts texts_of(const struct flag_list *list) {
+    return (struct stack_texts){list->items, list->count};
+}
+
+static int project_stack_read(struct project *p, struct stack_texts services, bool name_only) {
+    const struct stack_host host = {.arg = p, .variable = environment_get, .file = file_append};
+    char *directory = getcwd(NULL, 0);
+    const struct stack_request request = {
+        .name = p->client->stack,
+        .directory = directory ? arena_strndup(&p->client->arena, directory, strlen(directory)) : "/",
+        .files = texts_of(&p->files),
+        .env_files = texts_of(&p->env_files),
+        .profiles = texts_of(&p->profiles),
+        .services = services,
+        .name_only = name_only};
+    free(directory);
+    CHECK(request.directory);
+    stack_done(&p->stack);
+    return stack_read(&request, &host, &p->stack);
+}
+
+static void remarks_print(const char *kind, const struct stack_remarks *remarks) {
+    for (const struct stack_remark *one = remarks->first; one; one = one->next)
+        remark_print(kind, one->file, one->line, one->text);
+}
+
+/* Notes come too, because a variable that is not set is often the cause. */
+static int stack_refuse(struct project *p) {
+    size_t count = p->stack.mistakes.count;
+    remarks_print("note: ", &p->stack.notes);
+    remarks_print("", &p->stack.mistakes);
+    return err_set(&p->client->err, ERR_PARSE, "%.60s%s%zu %s to be changed", p->path ? basename(p->path) : "",
+                   p->path ? ", read as a stack: " : "", count, count == 1 ? "line has" : "lines have");
+}
+
+/* ---- which of the two ---- */
+
+static bool is_asked_as_stack(const struct project *p) {
+    return p->client->stack || p->files.count > 1 || p->env_files.count || p->profiles.count || !p->path;
+}
+
+/* What `conclave inspect` prints of a stack's service is a plain file, which has x-stack. */
+static bool has_images(const struct project *p) {
+    const struct tree_item *services = tree_find(p->top, "services");
+    bool found = tree_find(p->top, "include") != NULL;
+    for (const struct tree_item *item = services ? services->value->first : NULL; item; item = item->next) {
+        if (tree_find(item->value, "x-stack")) return false;
+        found |= tree_find(item->value, "image") || tree_find(item->value, "extends");
+    }
+    return found;
+}
+
+static bool needs_stack(struct project *p) {
+    const struct compose_host host = {p, plain_variable, neighbour_append, NULL};
+    struct err err;
+    return has_images(p) && (defaults_read(p, &err) || !compose_file_is_plain(p->text.data, p->text.len, &host));
+}
+
+static bool file_has(const struct project *p, const char *key) {
+    const struct tree_item *services = tree_find(p->top, "services");
+    return services && tree_find(services->value, key);
+}
+
+/* Tells whether the name is that of one of the file's services, in the stack or else as it stands. */
+static bool file_gives(const struct project *p, const char *name, bool in_stack) {
+    const struct tree_item *services = tree_find(p->top, "services");
+    char own[SERVICE_NAME_MAX + 1];
+    for (const struct tree_item *item = in_stack && services ? services->value->first : NULL; item && item->key;
+         item = item->next) {
+        stack_service_name(p->stack.name, item->key, own);
+        if (!strcmp(own, name)) return true;
+    }
+    return !in_stack && file_has(p, name);
+}
+
+enum trace { TRACE_NONE, TRACE_VOLUME, TRACE_SERVICE };
+
+/* Finds what the cluster has left of the file under one reading. */
+static int trace_find(struct project *p, bool as_stack, enum trace *ret) {
+    const char *source = as_stack ? p->stack.name : p->plain_source;
+    ServiceView *all = NULL;
+    VolumeList *list = NULL;
+    *ret = TRACE_NONE;
+    if (!source || strlen(source) > SERVICE_SOURCE_MAX) return 0;
+    int rc = services_of_source(p->client, source, &all);
+    for (size_t i = 0; rc == 0 && i < all->n_services; i++)
+        if (!all->services[i]->stack == !as_stack && file_gives(p, all->services[i]->name, as_stack))
+            *ret = TRACE_SERVICE;
+    if (rc || *ret) return rc;
+    rc = volumes_get(p->client, &(struct volume_query){.source = source}, &p->client->arena, &list);
+    for (size_t i = 0; rc == 0 && i < list->n_volumes; i++)
+        for (size_t k = 0; k < list->volumes[i]->n_users; k++) {
+            const Conclave__Catalog__VolumeUser *user = list->volumes[i]->users[k];
+            if (user->source && !strcmp(user->source, source) && file_gives(p, user->service, as_stack))
+                *ret = TRACE_VOLUME;
+        }
+    return rc == ERR_INCOMPATIBLE ? 0 : rc;
+}
+
+/* A file that could be plain is a stack if it was applied as one. A volume that it took over has traces of both. */
+static int was_stack(struct project *p, bool *ret) {
+    enum trace as_stack = TRACE_NONE, as_plain = TRACE_NONE;
+    int rc = p->top && project_stack_read(p, (struct stack_texts){0}, true) == 0 ? trace_find(p, true, &as_stack) : 0;
+    if (rc == 0 && as_stack) rc = trace_find(p, false, &as_plain);
+    *ret = as_stack && as_plain != TRACE_SERVICE;
+    return rc;
+}
+
+/* Tells whether each mistake of the plain file is one in a stack too, so that nothing in it asks for a stack. */
+static bool has_same_mistakes(const struct project *p) {
+    for (const char *text = NULL; (text = mistake_after(p, text));) {
+        const struct stack_remark *other = p->stack.mistakes.first;
+        for (char own[400]; other; other = other->next) {
+            (void)snprintf(own, sizeof own, "line %u: %s", other->line, other->text);
+            if (!strcmp(own, text)) break;
+        }
+        if (!other) return false;
+    }
+    return p->mistakes.len > 0;
+}
+
+int project_read(struct project *p, struct stack_texts services) {
+    struct service_client *c = p->client;
+    int rc = project_open(p, &c->err);
+    if (rc) return rc;
+    bool asked = is_asked_as_stack(p), needed = !asked && needs_stack(p);
+    p->is_stack = asked || needed;
+    int plain_rc = asked ? 0 : plain_read(p, &c->err);
+    const struct err plain_err = c->err;
+    if (!p->is_stack && (rc = was_stack(p, &p->is_stack)) && !plain_rc) return rc;
+    if (p->is_stack) rc = project_stack_read(p, services, false);
+    if (!p->is_stack || (needed && rc && has_same_mistakes(p))) {
+        p->is_stack = false;
+        plain_mistakes_print(p);
+        c->err = plain_err;
+        return plain_rc;
+    }
+    if (rc && !p->path && !p->stack.name)
+        return err_set(&c->err, ERR_INVALID, "no file is named, and this directory has no compose.yaml");
+    if (rc) return stack_refuse(p);
+    const char *because = mistake_after(p, NULL) ? mistake_after(p, NULL) : plain_err.text;
+    if (needed) p->because = arena_strndup(&c->arena, because, strlen(because));
+    if (!p->path) p->path = p->stack.files[0];
+    p->source = p->stack.name;
+    p->file = p->stack.file;
+    return 0;
+}
+
+void project_tell(struct project *p, bool plan_only) {
+    if (p->is_stack) {
+        service_say(p->client, "%.200s is read as the stack %s", basename(p->path), p->stack.name);
+        remarks_print("note: ", &p->stack.notes);
+    } else if (plan_only && has_images(p)) {
+        const struct compose_host host = {p, plain_variable, neighbour_append, NULL};
+        service_say(p->client, "%.200s is read as a plain file; with -p NAME it means what Compose means",
+                    basename(p->path));
+        plain_notes_print(basename(p->path), p->top, &p->file, &host, p->files.count == 0);
+    }
+}
+
+/* ---- names ---- */
+
+void project_read_stack_name(struct project *p) {
+    struct err err;
+    if (project_open(p, &err) || !p->path || project_stack_read(p, (struct stack_texts){0}, true)) p->stack.name = NULL;
+}
+
+static int stack_names_find(struct project *p, const char *stack) {
+    ServiceView *all = NULL;
+    int rc = stack_name_check(stack, &p->client->err);
+    if (rc == 0) rc = services_of_source(p->client, stack, &all);
+    if (rc) return rc;
+    p->is_stack = true;
+    p->source = stack;
+    p->file =
+        (struct compose_file){stack, arena_alloc(&p->client->arena, all->n_services * sizeof *p->file.services), 0};
+    CHECK(p->file.services);
+    for (size_t i = 0; i < all->n_services; i++)
+        if (all->services[i]->stack)
+            p->file.services[p->file.count++] = (struct compose_service){.name = all->services[i]->name};
+    return 0;
+}
+
+int project_read_names(struct project *p) {
+    struct service_client *c = p->client;
+    enum trace as_plain = TRACE_NONE;
+    if (c->stack) return stack_names_find(p, c->stack);
+    int rc = project_open(p, &c->err);
+    if (rc) return rc;
+    bool is_stack = is_asked_as_stack(p) || needs_stack(p);
+    rc = is_stack ? trace_find(p, false, &as_plain) : was_stack(p, &is_stack);
+    if (rc) return rc;
+    if (!is_stack || as_plain == TRACE_SERVICE)
+        return compose_file_names(p->text.data, p->text.len, &c->arena, &p->file, &c->err)
+                   ? err_wrap(&c->err, "%.60s", basename(p->path))
+                   : 0;
+    rc = project_stack_read(p, (struct stack_texts){0}, true);
+    if (!p->stack.name)
+        return err_set(&c->err, ERR_INVALID, "no file is named, and this directory has no compose.yaml");
+    if (rc) return stack_refuse(p);
+    const char *name = arena_strndup(&c->arena, p->stack.name, strlen(p->stack.name));
+    CHECK(name);
+    return stack_names_find(p, name);
+}

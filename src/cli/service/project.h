@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The Compose file that a command is about, and whether it is read as a plain file or as a stack (docs/STACKS.md). */
+#ifndef CONCLAVE_CLI_SERVICE_PROJECT_H
+#define CONCLAVE_CLI_SERVICE_PROJECT_H
+
+#include "cli/service/client.h"
+#include "stack/stack.h"
+
+#define PROJECT_DEFAULTS_MAX 1024
+
+struct project {
+    struct service_client *client;
+    struct flag_list files, env_files, profiles; /* of the command line */
+    const char *path;                            /* the first file */
+    const char *source;                          /* what the cluster calls it; NULL for a pipe without `name` */
+    const char *plain_source;                    /* the same if it were plain */
+    bool is_stack;
+    struct compose_file file; /* its services, under their names in the cluster */
+    struct stack stack;       /* `name` is set for a plain file too, unless it could have none */
+    char *because;            /* the first line that a plain file may not have, or NULL */
+    /* private */
+    struct buf text, piped, mistakes;
+    const struct tree *top; /* of `text`; NULL if that is no YAML */
+    bool has_piped;
+    struct {
+        const char *key, *value;
+    } defaults[PROJECT_DEFAULTS_MAX]; /* from .env, as a plain file reads that */
+    size_t default_count;
+};
+
+#define PROJECT_FLAGS(p)                                                                                               \
+    STACK_FLAG(*(p).client, "project-name,p"),                                                                         \
+        {"file,f", FLAG_LIST, &(p).files, 1, 0, false, "FILE", "a Compose file; each further one is merged onto it"},  \
+        {"env-file", FLAG_LIST, &(p).env_files, 1,                                                                     \
+         0,          false,     "FILE",         "read the variables of a stack from it, and not from .env"},           \
+    {                                                                                                                  \
+        "profile", FLAG_LIST, &(p).profiles, 1, 0, false, "NAME",                                                      \
+            "also take the services of this profile; * takes all"                                                      \
+    }
+
+/* Reads the project, and prints its mistakes. `services` are those that the command line names. */
+int project_read(struct project *p, struct stack_texts services);
+/* Finds the services of the project, which needs none of its variables. Of a stack these are the ones in the cluster,
+ * and with -p it needs no file. Only their names are set. */
+int project_read_names(struct project *p);
+/* Finds no more than stack.name and plain_source, and asks no master. */
+void project_read_stack_name(struct project *p);
+/* Prints the first line of a plan, and the notes about the file. */
+void project_tell(struct project *p, bool plan_only);
+void project_done(struct project *p);
+
+/* Returns the name of the Compose file in the current directory, or NULL. */
+const char *project_usual_file(void);
+/* Tells whether a word of the command line is a file, and not a service. */
+bool project_is_path(const char *word);
+
+#endif

@@ -1,0 +1,244 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave up applies the services of a Compose file. All are checked, here and by the masters, before the first one
+ * changes. From feature level 2 on, it then makes all its changes in one command. */
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "cli/service/commands.h"
+#include "cli/service/down.h"
+#include "cli/service/names.h"
+#include "cli/service/put.h"
+#include "cli/service/take_over.h"
+#include "cli/service/volume_find.h"
+#include "cli/service/volume_notes.h"
+#include "wire/names.h"
+
+struct up {
+    struct service_client client;
+    struct project project;
+    struct waiting waiting;
+    struct take_over plain;
+    bool take_over, pull, plan_only, remove_orphans;
+    bool differs; /* some service does */
+    size_t count; /* of the services that are meant */
+    struct compose_service *services[COMPOSE_FILE_SERVICES];
+    struct service_change changes[COMPOSE_FILE_SERVICES];
+    uint64_t versions[COMPOSE_FILE_SERVICES];
+    struct awaited awaited[COMPOSE_FILE_SERVICES];
+};
+
+/* ---- the plan ---- */
+
+static void plan_json(const struct compose_service *service, const char *action, const struct buf *changes) {
+    const Conclave__Services__Spec *spec = service->spec;
+    struct buf quoted;
+    buf_init(&quoted, CLIENT_ANSWER_MAX);
+    CHECK(json_append_string(&quoted, changes->len ? (const char *)changes->data : "", changes->len) == 0);
+    printf("{\"name\":\"%s\",\"action\":\"%s\",\"changes\":%.*s", service->name, action, (int)quoted.len,
+           (char *)quoted.data);
+    if (spec->stack) printf(",\"stack\":\"%s\",\"stack_service\":\"%s\"", spec->stack, spec->stack_service);
+    printf("}\n");
+    buf_done(&quoted);
+}
+
+static int service_check(struct up *u, const struct service_change *change, bool differs) {
+    struct service_client *c = &u->client;
+    const struct compose_service *service = change->put;
+    const ServiceRow *old = change->before ? change->before->services[0] : NULL;
+    struct service_change trial = *change;
+    uint64_t version;
+    trial.checked = !differs;
+    if (old && old->job != (service->spec->schedule != NULL))
+        return err_set(&c->err, ERR_EXISTS, "it exists as a %s, and that cannot change; conclave down removes it",
+                       old->job ? "job" : "service");
+    if (old && strcmp(old->role, service->role) != 0)
+        return err_set(&c->err, ERR_EXISTS, "its role is %s, and that cannot change; conclave down removes it",
+                       old->role);
+    if (service->role && !role_valid(service->role)) /* masters of 0.1.0 do not check it in a dry run */
+        return err_set(&c->err, ERR_EXISTS, "Role '%.100s' is not valid", service->role);
+    /* Who may only view can ask whether all is unchanged. */
+    int rc = differs || !u->plan_only ? service_send(c, &trial, &version) : 0;
+    if (rc || !differs || u->remove_orphans) return rc;
+    return volumes_check_orphans(c, &u->project.file, u->project.source, service);
+}
+
+/* Has the masters check one service, and says what will happen to it. */
+static int service_plan(struct up *u, size_t i) {
+    struct service_client *c = &u->client;
+    const struct project *p = &u->project;
+    struct compose_service *service = u->services[i];
+    ServiceView *before = NULL;
+    struct buf changes;
+    int rc = service_look(c, service->name, &c->arena, &before);
+    if (rc == 0 && !u->take_over)
+        rc = service_source_check(c, before, p->source,
+                                  "names are shared by the whole cluster, so rename yours or give --take-over");
+    if (rc) return rc;
+    const ServiceRow *old = before ? before->services[0] : NULL;
+    buf_init(&changes, COMPOSE_FILE_MAX);
+    bool differs = service_compare(c, service, before, &changes);
+    bool pull = (u->pull || service->pull) && service_can_pull(before, service->spec->image);
+    if (pull) (void)buf_printf(&changes, PULL_LINE, service->spec->image);
+    differs |= pull;
+    u->differs |= differs;
+    u->changes[i] =
+        (struct service_change){CHANGE_PUT, before, service, p->source, .dry_run = true, .checked = true, .pull = pull};
+    const char *action = !old ? "create" : differs ? "update" : old->stopped ? "start" : "unchanged";
+    rc = service_check(u, &u->changes[i], differs);
+    if (rc) {
+        const char *file = p->is_stack ? p->stack.files[service - p->file.services] : basename(p->path);
+        (void)err_wrap(&c->err, "%.60s: line %u: %s", file, service->line, service->name);
+        if (rc == ERR_INVALID) c->err.code = ERR_PARSE; /* the file is wrong, and not the command line */
+    } else if (u->plan_only && c->o.output != OUTPUT_TABLE) {
+        plan_json(service, action, &changes);
+    } else {
+        service_say(c, "%s: %s", service->name, action);
+        if (old && !old->source && p->source)
+            service_say(c, "  it was made without a file; %s takes it over", p->source);
+        if (old || u->plan_only) service_say_lines(c, &changes);
+    }
+    buf_done(&changes);
+    return rc;
+}
+
+static bool is_meant(const struct up *u, const struct compose_service *service) {
+    for (size_t i = 0; i < u->count; i++)
+        if (u->services[i] == service) return true;
+    return false;
+}
+
+/* The reader of a stack has chosen already, because there a service brings along those that it depends on. */
+static int services_choose(struct up *u, struct stack_texts names) {
+    const struct project *p = &u->project;
+    struct compose_service *all = p->file.services;
+    for (size_t i = 0; i < p->file.count; i++)
+        if (p->is_stack ? p->stack.chosen[i] : names.count == 0) u->services[u->count++] = &all[i];
+    for (size_t n = 0; n < names.count && !p->is_stack; n++) {
+        size_t i = 0;
+        while (i < p->file.count && strcmp(all[i].name, names.items[n]) != 0)
+            i++;
+        if (i == p->file.count)
+            return err_set(&u->client.err, ERR_NOT_FOUND, "%.100s has no service %.64s", p->path, names.items[n]);
+        if (!is_meant(u, &all[i])) u->services[u->count++] = &all[i];
+    }
+    return 0;
+}
+
+static int externals_check(struct up *u) {
+    struct service_client *c = &u->client;
+    for (const struct stack_volume *v = u->project.stack.volumes; v; v = v->next) {
+        VolumeList *list = NULL;
+        int rc = v->external ? volumes_get(c, &(struct volume_query){.name = v->name}, &c->arena, &list) : 0;
+        if (rc) return rc;
+        if (!list || list->n_volumes) continue;
+        (void)err_set(
+            &c->err, ERR_NOT_FOUND,
+            "the external volume %.60s does not exist; to begin with an empty one, write name: %.60s in place "
+            "of external",
+            v->name, v->name);
+        if (!u->plan_only) return c->err.code;
+        fprintf(stderr, "conclave: note: %s\n", c->err.text);
+    }
+    return 0;
+}
+
+/* The services may be too many together, although each has passed. */
+static int plan_make(struct up *u, bool *ret_together) {
+    for (size_t i = 0; i < u->plain.count; i++)
+        service_say(&u->client, "%s: remove, because the stack takes its place", u->plain.services[i]);
+    for (size_t i = 0; i < u->count; i++)
+        if (service_plan(u, i)) return u->client.err.code;
+    if (u->project.is_stack && externals_check(u)) return u->client.err.code;
+    if (u->count < 2 || (u->plan_only && !u->differs)) return 0;
+    return service_send_all(&u->client, u->changes, u->count, u->versions, ret_together);
+}
+
+/* ---- the changes ---- */
+
+/* A service that only a profile has left out is no orphan. */
+static int orphans_treat(struct up *u) {
+    const struct project *p = &u->project;
+    const char *names[COMPOSE_FILE_SERVICES];
+    ServiceView *all = NULL;
+    size_t count = 0;
+    int rc = services_of_source(&u->client, p->source, &all);
+    for (size_t i = 0; rc == 0 && i < all->n_services && count < COMPOSE_FILE_SERVICES; i++) {
+        const ServiceRow *s = all->services[i];
+        if (!s->stack || stack_has_key(&p->stack, s->stack_service)) continue;
+        if (u->remove_orphans)
+            service_say(&u->client, "%s: remove", names[count++] = s->name);
+        else
+            fprintf(stderr, "conclave: note: %s is not in the file any more; --remove-orphans removes it\n", s->name);
+    }
+    return rc || u->plan_only
+               ? rc
+               : services_remove(&u->client, &(struct waiting){.ms = u->waiting.ms}, p->source, names, count, true);
+}
+
+/* The plain services must have ended before the stack's write their volumes, even with --detach. */
+static int plain_end(struct up *u) {
+    const struct waiting how = {.ms = u->waiting.ms};
+    int rc = services_remove(&u->client, &how, u->project.plain_source, u->plain.services, u->plain.count, false);
+    if (rc == 0) rc = take_over_prepare(&u->project, true, &u->plain);
+    if (rc) fprintf(stderr, "conclave: the stack is not made yet; repeat the command\n");
+    return rc;
+}
+
+static int changes_make(struct up *u, bool together) {
+    struct service_client *c = &u->client;
+    for (size_t i = 0; i < u->count; i++)
+        u->changes[i].dry_run = false;
+    if (together) return service_send_all(c, u->changes, u->count, u->versions, &together);
+    for (size_t i = 0; i < u->count; i++)
+        if (service_send(c, &u->changes[i], &u->versions[i]))
+            return err_wrap(&c->err, "stopped at %s, after %zu of %zu services", u->changes[i].put->name, i, u->count);
+    return 0;
+}
+
+static int up(struct up *u, struct stack_texts names) {
+    struct service_client *c = &u->client;
+    struct project *p = &u->project;
+    bool together = false;
+    int rc = project_read(p, names);
+    if (rc == 0) rc = services_choose(u, names);
+    if (rc == 0 && u->remove_orphans && !p->is_stack)
+        rc = err_set(&c->err, ERR_INVALID, "--remove-orphans is for a stack; conclave down SERVICE removes a service");
+    if (rc) return rc;
+    project_tell(p, u->plan_only);
+    if ((p->is_stack && take_over_prepare(p, u->take_over, &u->plain)) || plan_make(u, &together))
+        return err_wrap(&c->err, "nothing was changed");
+    if (p->is_stack) rc = orphans_treat(u);
+    if (rc || u->plan_only) return rc;
+    if (u->plain.count) rc = plain_end(u);
+    if (rc == 0) rc = changes_make(u, together);
+    if (rc) return rc;
+    for (size_t i = 0; i < u->count; i++)
+        u->awaited[i] = (struct awaited){.name = u->services[i]->name, .version = u->versions[i]};
+    return service_wait(c, &u->waiting, u->awaited, u->count);
+}
+
+int up_main(int argc, char **argv) {
+    static struct up u = {.project.client = &u.client};
+    struct flag_list *files = &u.project.files;
+    const struct flag table[] = {
+        OPTION_FLAGS(u.client.o),
+        WAITING_FLAGS(u.waiting),
+        SHOW_VALUES_FLAG(u.client),
+        PROJECT_FLAGS(u.project),
+        {"take-over", FLAG_BOOL, &u.take_over, 0, 0, false, "",
+         "also change services of another file, or make a stack of a plain one"},
+        {"remove-orphans", FLAG_BOOL, &u.remove_orphans, 0, 0, false, "",
+         "remove the stack's services that its file has lost"},
+        {"pull", FLAG_BOOL, &u.pull, 0, 0, false, "", "look the tags of the images up anew, and update to new builds"},
+        {"plan", FLAG_BOOL, &u.plan_only, 0, 0, false, "", "only show what would change"},
+        {"dry-run", FLAG_ABSENT, .help = "the flag is called --plan"},
+        {"build", FLAG_ABSENT, .help = "images are not built here; push them to a registry, and give --pull"},
+        {0}};
+    int rest, code;
+    if (service_client_begin(&u.client, table, argc, argv, &rest, &code)) return code;
+    if (rest < argc && !files->count && (project_is_path(argv[rest]) || !project_usual_file()))
+        files->items[files->count++] = argv[rest++];
+    int rc = up(&u, (struct stack_texts){(const char *const *)argv + rest, (size_t)(argc - rest)});
+    project_done(&u.project);
+    return service_client_end(&u.client, rc);
+}

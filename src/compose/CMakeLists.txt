@@ -1,0 +1,1 @@
+conclave_directory(conclave_compose LIBS conclave_services PkgConfig::YAML)

@@ -1,0 +1,1 @@
+conclave_directory(conclave_stack LIBS conclave_compose)

@@ -1,0 +1,260 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "stack/keys.h"
+
+#define READ(key, reader)                                                                                              \
+    { key, STACK_HONOURED, .read = (reader) }
+#define GROUP(key, table)                                                                                              \
+    { key, STACK_HONOURED, .keys = (table) }
+#define SAME(key) READ(key, stack_same_read)
+#define LOOKED_UP(key)                                                                                                 \
+    { key, .rule = STACK_HONOURED } /* by the reader of another key, a step, or the loader */
+#define NOTED(key, passes, because)                                                                                    \
+    { key, STACK_NOTED, .text = (because), .harmless = (passes) }
+#define REFUSED(key, passes, advice)                                                                                   \
+    { key, STACK_REFUSED, .text = (advice), .harmless = (passes) }
+
+#define NO        "|false|no|n|off|"
+#define WINDOWS   "it is for Windows, so remove it"
+#define NO_SWAP   "swap never adds to the limit of memory"
+#define NO_GPUS   "no driver is put into containers, so mount the card with devices and its libraries with volumes"
+#define NO_HOOKS  "put the command into the entrypoint, or into a service that others await with depends_on"
+#define NO_MODELS "run the model's server as a service"
+#define NOT_YET   "this version cannot do that yet"
+
+static const struct stack_key health[] = {
+    READ("test", stack_test_read),
+    SAME("x-http"),
+    READ("x-tcp", stack_same_switch_read),
+    READ("interval", stack_timing_read),
+    READ("timeout", stack_timing_read),
+    READ("start_period", stack_timing_read),
+    READ("start_interval", stack_timing_read),
+    READ("retries", stack_timing_read),
+    LOOKED_UP("disable"),
+    {0},
+};
+
+static const struct stack_key limits[] = {LOOKED_UP("cpus"), LOOKED_UP("memory"), READ("pids", stack_pids_read), {0}};
+
+static const struct stack_key reservations[] = {
+    SAME("x-resources"),
+    LOOKED_UP("cpus"),
+    LOOKED_UP("memory"),
+    SAME("x-disk"),
+    REFUSED("generic_resources", NULL, "list all resources under x-resources, as in cpus:1;mem:64M;gpus:1"),
+    REFUSED("devices", NULL, NO_GPUS),
+    {0},
+};
+
+static const struct stack_key resources[] = {GROUP("limits", limits), GROUP("reservations", reservations), {0}};
+
+static const struct stack_key placement[] = {
+    READ("constraints", stack_constraints_read),
+    SAME("max_replicas_per_node"),
+    NOTED("preferences", NULL, "copies are always spread over the machines"),
+    {0},
+};
+
+static const struct stack_key restart_policy[] = {
+    READ("condition", stack_condition_read),
+    READ("delay", stack_timing_read),
+    SAME("max_attempts"),
+    READ("window", stack_timing_read),
+    {0},
+};
+
+static const struct stack_key rollout[] = {
+    SAME("parallelism"),
+    SAME("order"),
+    SAME("monitor"),
+    SAME("delay"),
+    READ("failure_action", stack_failure_action_read),
+    SAME("x-deadline"),
+    NOTED("max_failure_ratio", "|0|0.0|", "one failed copy fails the update"),
+    {0},
+};
+
+static const struct stack_key deploy[] = {
+    READ("mode", stack_mode_read),           READ("replicas", stack_replicas_read),
+    READ("labels", stack_pairs_read),        GROUP("resources", resources),
+    GROUP("placement", placement),           GROUP("restart_policy", restart_policy),
+    GROUP("update_config", rollout),         GROUP("rollback_config", rollout),
+    REFUSED("endpoint_mode", NULL, NOT_YET), {0},
+};
+
+static const struct stack_key schedule[] = {SAME("cron"), SAME("zone"),    SAME("overlap"),
+                                            SAME("keep"), SAME("timeout"), {0}};
+
+/* The keys are read in this order, whatever their order in the file is. */
+const struct stack_key stack_service_keys[] = {
+    SAME("image"),
+    READ("build", stack_build_read),
+    LOOKED_UP("extends"),
+    LOOKED_UP("profiles"),
+    READ("entrypoint", stack_entrypoint_read),
+    READ("command", stack_command_read),
+    READ("env_file", stack_env_file_read),
+    READ("environment", stack_environment_read),
+    READ("label_file", stack_label_file_read),
+    READ("labels", stack_pairs_read),
+    SAME("user"),
+    SAME("working_dir"),
+    SAME("stop_signal"),
+    SAME("stop_grace_period"),
+    {"healthcheck", STACK_HONOURED, .read = stack_health_read, .keys = health},
+    READ("restart", stack_restart_read),
+    READ("scale", stack_replicas_read),
+    GROUP("deploy", deploy),
+    READ("volumes", stack_mounts_read),
+    LOOKED_UP("volumes_from"),
+    READ("tmpfs", stack_tmpfs_read),
+    READ("read_only", stack_same_switch_read),
+    READ("cap_add", stack_options_read),
+    READ("cap_drop", stack_options_read),
+    READ("devices", stack_devices_read),
+    READ("domainname", stack_option_read),
+    READ("group_add", stack_options_read),
+    READ("hostname", stack_option_read),
+    READ("pids_limit", stack_pids_read),
+    READ("privileged", stack_privileged_read),
+    READ("pull_policy", stack_pull_read),
+    READ("security_opt", stack_security_read),
+    READ("shm_size", stack_option_read),
+    READ("sysctls", stack_sysctls_read),
+    READ("ulimits", stack_ulimits_read),
+    LOOKED_UP("cpus"),
+    LOOKED_UP("cpu_period"),
+    LOOKED_UP("cpu_quota"),
+    LOOKED_UP("mem_limit"),
+    LOOKED_UP("mem_reservation"),
+    SAME("x-drain"),
+    SAME("x-stop-scope"),
+    SAME("x-role"),
+    READ("x-host", stack_same_switch_read),
+    {"x-schedule", STACK_HONOURED, .read = stack_schedule_read, .keys = schedule},
+
+    REFUSED("configs", NULL, NOT_YET),
+    REFUSED("depends_on", NULL, NOT_YET),
+    REFUSED("secrets", NULL, NOT_YET),
+
+    REFUSED("dns", NULL, NOT_YET),
+    REFUSED("dns_opt", NULL, NOT_YET),
+    REFUSED("dns_search", NULL, NOT_YET),
+    REFUSED("expose", NULL, NOT_YET),
+    REFUSED("external_links", NULL, "join the other stack's network with external: true"),
+    REFUSED("extra_hosts", NULL, NOT_YET),
+    REFUSED("links", NULL, NOT_YET),
+    REFUSED("mac_address", NULL, "the network chooses the addresses, so remove it"),
+    REFUSED("network_mode", "|host|", NOT_YET),
+    REFUSED("networks", NULL, NOT_YET),
+    REFUSED("ports", NULL, NOT_YET),
+
+    NOTED("annotations", NULL, "nothing here reads them; labels are shown"),
+    NOTED("attach", NULL, "up follows no output; conclave logs does"),
+    NOTED("container_name", NULL, "copies are named after their service"),
+    NOTED("cpu_shares", "|0|", "a copy's share follows from the cpus that it reserves"),
+    NOTED("develop", NULL, "no file is watched"),
+    NOTED("device_cgroup_rules", NULL, "no control group restricts devices"),
+    NOTED("init", "|true|yes|y|on|", "every container has an init"),
+    NOTED("logging", NULL, "the output goes to the sandbox, where conclave logs reads it"),
+    NOTED("mem_swappiness", NULL, NO_SWAP),
+    NOTED("memswap_limit", NULL, NO_SWAP),
+    NOTED("oom_kill_disable", NO, "the agent decides which task the kernel kills first"),
+    NOTED("oom_score_adj", "|0|", "the agent decides which task the kernel kills first"),
+    NOTED("platform", "|linux|", "each agent pulls the image for its own processor"),
+    NOTED("pull_refresh_after", NULL, "conclave up --pull looks a tag up anew"),
+    NOTED("stdin_open", NO, "nobody attaches to a copy; conclave exec opens a shell in it"),
+    NOTED("storage_opt", NULL, "deploy.resources.reservations.x-disk limits a copy's disk"),
+    NOTED("tty", NO, "a copy has no terminal; conclave exec opens one in it"),
+    NOTED("userns_mode", "|host|", "containers have no user namespace"),
+
+    REFUSED("blkio_config", NULL, "disk traffic has no limits, so remove it"),
+    REFUSED("cgroup", "|private|", "a copy sees only its own control groups; mount /sys/fs/cgroup as a volume"),
+    REFUSED("cgroup_parent", NULL, "the agent makes the control groups, so remove it"),
+    REFUSED("cpu_count", "|0|", WINDOWS),
+    REFUSED("cpu_percent", "|0|", WINDOWS),
+    REFUSED("cpu_rt_period", "|0|", "copies get no share of real time, so remove it"),
+    REFUSED("cpu_rt_runtime", "|0|", "copies get no share of real time, so remove it"),
+    REFUSED("cpuset", NULL, "copies are not bound to processors, so limit them with cpus"),
+    REFUSED("credential_spec", NULL, WINDOWS),
+    REFUSED("gpus", NULL, NO_GPUS),
+    REFUSED("ipc", "|private|shareable|", "each copy has shared memory of its own, and shm_size gives it more"),
+    REFUSED("isolation", "|default|", WINDOWS),
+    REFUSED("models", NULL, NO_MODELS),
+    REFUSED("pid", NULL, "a copy sees only its own processes; mount the host's /proc as a volume instead"),
+    REFUSED("post_start", NULL, NO_HOOKS),
+    REFUSED("pre_start", NULL, NO_HOOKS),
+    REFUSED("pre_stop", NULL, "let the entrypoint do that when it gets the stop signal"),
+    REFUSED("provider", NULL, "no plug-in of Docker runs here, so make that resource beforehand"),
+    REFUSED("runtime", "|runc|crun|io.containerd.runc.v2|", "the agent's --runtime chooses between crun and runc"),
+    REFUSED("use_api_socket", NO, "there is no Docker daemon; docs/API.md describes the API of the masters"),
+    REFUSED("uts", NULL, "give the copy its name with hostname"),
+    {0},
+};
+
+static const struct stack_key bind_keys[] = {
+    REFUSED("propagation", "|private|rprivate|", "mounts do not propagate, so remove it"),
+    NOTED("create_host_path", NO, "a path of the machine must exist"),
+    REFUSED("recursive", "|enabled|", "mounts below the path always come along, so remove it"),
+    NOTED("selinux", NULL, "nothing is labelled for SELinux"),
+    {0},
+};
+
+#define NO_SUBPATH "give that directory a volume of its own"
+
+static const struct stack_key volume_mount_keys[] = {
+    LOOKED_UP("nocopy"),
+    NOTED("labels", NULL, "volumes have no labels"),
+    REFUSED("subpath", NULL, NO_SUBPATH),
+    {0},
+};
+
+static const struct stack_key tmpfs_keys[] = {LOOKED_UP("size"), LOOKED_UP("mode"), {0}};
+
+const struct stack_key stack_mount_keys[] = {
+    LOOKED_UP("type"),
+    LOOKED_UP("source"),
+    LOOKED_UP("target"),
+    LOOKED_UP("read_only"),
+    GROUP("bind", bind_keys),
+    GROUP("volume", volume_mount_keys),
+    GROUP("tmpfs", tmpfs_keys),
+    NOTED("consistency", NULL, "it is for Docker Desktop"),
+    REFUSED("image", NULL, "copy the files into the service's own image"),
+    {0},
+};
+
+const struct stack_key stack_volume_keys[] = {
+    LOOKED_UP("name"),
+    LOOKED_UP("external"),
+    LOOKED_UP("driver_opts"),
+    LOOKED_UP("x-keep"),
+    LOOKED_UP("x-per-copy"),
+    NOTED("labels", NULL, "volumes have no labels"),
+    REFUSED("driver", "|local|",
+            "remove it for a volume on one machine, or mount the storage on the machines and name that path"),
+    {0},
+};
+
+const struct stack_key stack_top_keys[] = {
+    LOOKED_UP("services"),
+    LOOKED_UP("name"),
+    LOOKED_UP("include"),
+    READ("volumes", stack_volumes_read),
+
+    REFUSED("configs", NULL, NOT_YET),
+    REFUSED("secrets", NULL, NOT_YET),
+
+    REFUSED("networks", NULL, NOT_YET),
+
+    NOTED("version", NULL, "the Compose specification has no versions"),
+    REFUSED("models", NULL, NO_MODELS),
+    {0},
+};
+
+void (*const stack_steps[])(struct stack_reader *r) = {
+    stack_health_step,
+    stack_volumes_from_step,
+    stack_resources_step,
+    NULL,
+};

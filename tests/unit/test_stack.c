@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The files of a stack: what they mean, which notes they get, and that one run names all mistakes. A service is
+ * compared as the lines of its plan. tests/compose/agree.py compares the same readers with Docker Compose itself. */
+#include "../lib/cmocka_all.h"
+
+#include <stdio.h>
+
+#include "stack/keys.h"
+
+#define WEB "services:\n web:\n  image: i\n" /* the next line is the fourth */
+
+static struct stack stack;
+static struct stack_request request;
+static const char *const *files; /* a name, a content, a name... */
+static struct buf text;
+
+static const char *variable(void *arg, const char *name) {
+    (void)arg;
+    return !strcmp(name, "N") ? "7" : !strcmp(name, "EMPTY") ? "" : !strcmp(name, "HOME") ? "/home/u" : NULL;
+}
+
+static int file(void *arg, const char *path, struct buf *ret, struct err *err) {
+    (void)arg;
+    for (const char *const *at = files; *at; at += 2)
+        if (!strncmp(path, "/Shop/", 6) && !strcmp(path + 6, at[0])) return buf_append_str(ret, at[1]);
+    return err_set(err, ERR_NOT_FOUND, "%s is missing", path);
+}
+
+static const char *text_end(void) {
+    assert_int_equal(buf_append_byte(&text, '\0'), 0);
+    return (const char *)text.data;
+}
+
+static const char *remarks_text(const struct stack_remarks *remarks) {
+    buf_clear(&text);
+    for (const struct stack_remark *one = remarks->first; one; one = one->next)
+        (void)buf_printf(&text, "%s:%u: %s\n", one->file, one->line, one->text);
+    return text_end();
+}
+
+static int files_read(const char *const *all) {
+    files = all;
+    request.directory = "/Shop";
+    stack_done(&stack);
+    return stack_read(&request, &(struct stack_host){.variable = variable, .file = file}, &stack);
+}
+#define FILES(...) ((const char *const[]){"compose.yaml", __VA_ARGS__, NULL})
+
+static void assert_read(const char *const *all) {
+    if (files_read(all)) fail_msg("%s", remarks_text(&stack.mistakes));
+}
+
+/* The masters get each service as JSON, and must make the same of it. */
+static const char *plan_of(size_t index) {
+    static uint8_t before[SPEC_PACKED_MAX], after[SPEC_PACKED_MAX];
+    const struct compose_service *service = &stack.file.services[index];
+    struct compose_service again;
+    struct json_writer w;
+    struct err err;
+    assert_true(index < stack.file.count);
+    buf_clear(&text);
+    json_writer_init(&w, &text);
+    compose_print(&w, service);
+    if (compose_body_read(text.data, text.len, &stack.arena, &again, &err)) fail_msg("%s", err.text);
+    size_t len = conclave__services__spec__pack(service->spec, before);
+    assert_int_equal(len, conclave__services__spec__pack(again.spec, after));
+    assert_memory_equal(before, after, len);
+    buf_clear(&text);
+    (void)compose_diff(NULL, service, true, &text);
+    return text_end();
+}
+
+/* Each line of `parts` must occur, or must not if it begins with '!'. */
+static void assert_has(const char *whole, const char *parts) {
+    for (char *rest = arena_strndup(&stack.arena, parts, strlen(parts)), *part; (part = strsep(&rest, "\n"));)
+        if (!strstr(whole, part + (*part == '!')) != (*part == '!'))
+            fail_msg("'%s' does not hold of:\n%s", part, whole);
+}
+
+static void assert_means(const char *yaml, const char *parts) {
+    assert_read(FILES(yaml));
+    assert_has(plan_of(0), parts);
+}
+
+static void assert_refused(const char *const *all, const char *parts) {
+    assert_int_equal(files_read(all), ERR_PARSE);
+    assert_has(remarks_text(&stack.mistakes), parts);
+}
+
+static void names_begin_with_the_stacks(void **state) {
+    (void)state;
+    char name[SERVICE_NAME_MAX + 1], other[SERVICE_NAME_MAX + 1];
+    assert_means(
+        "services: {Mail_Out.1: {image: i, volumes: ['v:/v'], hostname: $COMPOSE_PROJECT_NAME}}\nvolumes: {v: }",
+        "x-stack: shop\nx-stack-service: Mail_Out.1\n[\"shop_v:/v\"]\nhostname: shop");
+    assert_string_equal(stack.file.services[0].name, "shop-mail-out-1");
+    assert_means("name: My_${N}\n" WEB, "x-stack: my_7");
+    assert_read(FILES("name: a\n" WEB, ".env", "COMPOSE_PROJECT_NAME=b"));
+    assert_string_equal(stack.name, "b");
+    request.name = "c";
+    assert_means("name: a\n" WEB, "x-stack: c");
+    request.name = "C";
+    assert_refused(FILES(WEB), "the name of a stack has");
+    request.name = NULL;
+    assert_refused(FILES("services: {a_b: {image: i}, a.b: {image: i}}"), "would both be shop-a-b");
+    stack_service_name("a-very-long-name-of-a-stack", "and-a-very-long-name-of-a-service-number-1", name);
+    stack_service_name("a-very-long-name-of-a-stack", "and-a-very-long-name-of-a-service-number-2", other);
+    assert_string_not_equal(name, other);
+    assert_int_equal(service_name_check(name, NULL), 0);
+    stack_service_name("a", "b_", name);
+    assert_int_equal(service_name_check(name, NULL), 0);
+}
+
+static void a_command_becomes_words_for_the_entrypoint(void **state) {
+    (void)state;
+    assert_means(WEB "  command: --listen \":9001\" --origins=* '' a\\ b",
+                 "[\"--listen\", \":9001\", \"--origins=*\", \"\", \"a b\"]");
+    assert_means(WEB "  command: >\n   a 1\n   b\n  entrypoint: sh -c \"x; y\"",
+                 "[\"a\", \"1\", \"b\"]\n[\"sh\", \"-c\", \"x; y\"]");
+    assert_means(WEB "  command: serve $$PORT\n  environment: [PORT=1, A=$$PORT]", "[\"serve\", \"$PORT\"]\n!ports");
+    assert_means(WEB "  entrypoint: []\n  command: a && b", "entrypoint: [\"\"]\ncommand: [\"a\"]");
+    assert_has(remarks_text(&stack.notes), "5: command: as in Compose, no shell reads the line, so it ends before '&'");
+    assert_means("services: {web: {command: 'a && b $$PORT'}}", "command: a && b $PORT\nports");
+    assert_refused(FILES(WEB "  command: a 'b"), "4: command: a quote or a bracket is not closed");
+}
+
+static void variables_are_read_as_compose_reads_them(void **state) {
+    (void)state;
+    assert_read(FILES(
+        WEB "  env_file: [a.env, {path: none, required: false}, {path: raw, format: raw}]\n"
+            "  environment: {A: $URL, B: '${NONE}', C: '${EMPTY:-${N}x}${EMPTY-y}', GONE: , PORT: , N: , F: 1.10}",
+        ".env", "\xEF\xBB\xBFHOST=h # why\r\nexport URL = https://${HOST}/$$\r\nPORT: 3\r\nN=8", "a.env",
+        "GONE=1\nQ=\"say \\\"$HOST\\\"\\t\\$x\ntwo\" # why\nS='$HOST\\n'\nU=${S}${F}", "raw", "R='$x' #"));
+    assert_has(plan_of(0), ".A: https://h/$\n.B: \"\"\n.C: 7x\n!GONE\n.PORT: 3\n.N: 7\n.F: 1.1\n"
+                           ".Q: \"say \\\"h\\\"\\t$x\\ntwo\"\n.S: $HOST\\n\n.U: $HOST\\n1.1\n.R: '$x' #");
+    assert_has(remarks_text(&stack.notes), "5: the variable NONE is not set\nYAML takes F for a number");
+    assert_refused(
+        FILES(WEB "  user: ${A:?say who}\n  hostname: ${}\n  env_file: [e, f]", "e", "A=1\nB C=2\nD='open"),
+        "4: user: the variable A is required: say who\n5: hostname: ${ needs\ne:2:\ne:3:\n/Shop/f is missing");
+}
+
+static void later_files_are_merged_onto_earlier_ones(void **state) {
+    (void)state;
+    assert_read(
+        FILES(WEB "  command: [a, b]\n  environment: [A=1, B=2, C=3]\n  volumes: [/a:/x, /b:/y]\n"
+                  "  cap_add: [KILL]\n  user: u\n  cap_drop: [KILL]\n gone: {image: i}",
+              "compose.override.yaml",
+              "services:\n gone: !reset\n web:\n  command: c\n  environment: {B: 4, C: !reset null}\n"
+              "  volumes: ['/c:/x/:ro']\n  cap_add: [KILL, CHOWN]\n  user: !reset\n  cap_drop: !override [MKNOD]\n"
+              "---\nservices: {web: {hostname: h}}"));
+    assert_has(plan_of(0),
+               "command: [\"c\"]\n.A: 1\n.B: 4\n!.C\n[\"/c:/x:ro\", \"/b:/y\"]\n[\"KILL\", \"CHOWN\"]\n!user\n"
+               "cap_drop: [\"MKNOD\"]\nhostname: h");
+    assert_int_equal(stack.file.count, 1);
+    request.files = (struct stack_texts){(const char *[]){"compose.yaml", "sub/b.yaml"}, 2};
+    assert_read(
+        FILES(WEB, "compose.override.yaml", "wrong", "sub/b.yaml", "services: {web: {env_file: e}}", "e", "A=1"));
+    assert_has(plan_of(0), ".A: 1");
+    request.files.count = 0;
+    assert_read(
+        FILES("wrong", ".env", "COMPOSE_FILE=a.yml:b.yml", "a.yml", WEB, "b.yml", "services: {web: {user: u}}"));
+    assert_has(plan_of(0), "user: u");
+}
+
+static void extends_and_include_keep_their_own_directories(void **state) {
+    (void)state;
+    assert_read(FILES("include: [db/c.yaml]\nservices:\n web: {extends: base, environment: [B=web]}\n"
+                      " base: {extends: {file: lib/x.yaml, service: s}, profiles: !reset, user: u}",
+                      "lib/x.yaml", "services: {s: {image: i, env_file: e, environment: [B=s], profiles: [p]}}",
+                      "lib/e", "A=lib", "db/c.yaml", "name: other\nservices: {db: {image: $I, env_file: e}}", "db/.env",
+                      "I=pg", "db/e", "A=db"));
+    assert_has(plan_of(0), "x-stack: shop\nimage: pg\n.A: db");
+    assert_has(plan_of(1), "image: i\n.A: lib\n.B: web\nuser: u");
+    assert_refused(FILES("services: {a: {extends: b}, b: {extends: a}, c: {extends: d}}"),
+                   "in a circle\nhas no service d");
+    assert_refused(FILES("include: [compose.yaml, compose.yaml]\n" WEB), "include each other in a circle");
+}
+
+static void profiles_and_names_choose_services(void **state) {
+    (void)state;
+    const char *yaml = WEB " a: {image: i, profiles: [x]}\n b: {image: i, profiles: [x, y]}";
+    assert_read(FILES(yaml));
+    assert_true(stack.file.count == 1 && stack_has_key(&stack, "a") && !stack_has_key(&stack, "c"));
+    assert_read(FILES(yaml, ".env", "COMPOSE_PROFILES=z,y"));
+    assert_int_equal(stack.file.count, 2);
+    request.profiles = (struct stack_texts){(const char *[]){"*"}, 1};
+    assert_read(FILES(yaml));
+    assert_int_equal(stack.file.count, 3);
+    request.profiles.count = 0;
+    request.services = (struct stack_texts){(const char *[]){"a"}, 1};
+    assert_read(FILES(yaml));
+    assert_true(stack.file.count == 3 && !stack.chosen[0] && stack.chosen[1] && !stack.chosen[2]);
+    assert_refused(FILES(WEB), "has no service a");
+    request.services.count = 0;
+}
+
+static void mounts_have_a_short_and_a_long_form(void **state) {
+    (void)state;
+    assert_means(
+        WEB "  volumes:\n  - a:/a:z,ro\n  - {type: volume, source: b, target: /b/, volume: {nocopy: true}}\n"
+            "  - {type: bind, source: /h, target: /h, read_only: true}\n  - c:/c\n  - d:/d\n  - /e\n"
+            "  - {type: tmpfs, target: /t, tmpfs: {size: 1m, mode: 01777}}\n"
+            "volumes:\n a: {driver: local, x-keep: false}\n b: {name: own, x-per-copy: true}\n c: {external: true}\n"
+            " d: {driver_opts: {type: none, o: bind, device: /srv}}",
+        "[\"shop_a:/a:ro\", \"own:/b\", \"/h:/h:ro\", \"c:/c\", \"/srv:/d\", \"shop_web_e_\nx-caches: [\"shop_a\"]\n"
+        "x-per-copy: [\"own\", \"shop_web_e_\nx-nocopy: [\"own\"]\n/t:rw,size=1m,mode=01777");
+    assert_means(WEB "  volumes_from: ['db:ro']\n db: {image: i, volumes: [/d, 'a:/a']}\nvolumes: {a: }",
+                 "[\"shop_db_d_\n\"shop_a:/a:ro\"]\n!x-per-copy");
+}
+
+static void resources_have_dockers_units(void **state) {
+    (void)state;
+    struct policy policy;
+    assert_means(WEB "  mem_limit: 1.5g\n  cpu_quota: 5000\n  mem_reservation: 64 MB",
+                 "limits.memory: 1536M\nlimits.cpus: 0.05\nreservations.cpus: 0.05\nreservations.memory: 64M");
+    assert_means(
+        WEB
+        "  deploy: {replicas: 2.0, resources: {limits: {cpus: 0, memory: 0}, reservations: {memory: 1G, cpus: 5e-1}}}",
+        "replicas: 2\n!limits\nmemory: 1024M\ncpus: 0.5");
+    assert_int_equal(spec_read(stack.file.services[0].spec, &policy, NULL), 0);
+    assert_true(policy.limits[1].milli == RESOURCE_UNLIMITED && policy.restart.condition == RESTART_ON_FAILURE);
+    policy_done(&policy);
+    assert_means(
+        WEB "  deploy: {placement: {constraints: [node.role == manager, node.Labels.a==b, node.platform.os == linux]}}",
+        "constraints: [\"node.labels.a==b\"]");
+}
+
+static void a_key_without_effect_gets_one_note(void **state) {
+    (void)state;
+    assert_read(FILES(WEB "  tty: true\n  stdin_open: false\n  build: .\n  x-note: a\n db: {image: i, tty: true}"));
+    assert_int_equal(stack.notes.count, 2);
+    assert_has(remarks_text(&stack.notes), "4: tty: this has no effect, because\n6: build: nothing is built here");
+}
+
+static void one_run_names_all_mistakes(void **state) {
+    (void)state;
+    assert_refused(
+        FILES(WEB "  imgae: x\n  pid: host\n  volumes:\n  - /var/run/docker.sock:/s\n  - v:/v\n  - {type: npipe}\n"
+                  "  cap_add: [FLY]\n  working_dir: w\n  stop_signal: BANG\n  deploy: {update_config: {order: any}}\n"
+                  "  mem_limit: much\n api:\n  build: .\nvolumes:\n w: {driver: pxd}\nservics: {}"),
+        "4: imgae: there is no such key; did you mean image?\n5: pid: this is not supported\n"
+        "7: volumes: there is no Docker daemon\n8: volumes: the volume v is not declared\n9: volumes: the type\n"
+        "10: cap_add: 'FLY'\n11: working_dir\n12: stop_signal\n13: deploy.update_config.order\n14: mem_limit\n"
+        "16: build: images are not built here\n18: volumes.driver\n19: servics");
+    assert_int_equal(stack.mistakes.count, 13);
+}
+
+static void aliases_meet_a_bound(void **state) {
+    (void)state;
+    char yaml[2000], *end = stpcpy(yaml, "x-0: &a0 [x, x, x, x, x, x, x, x, x]\n");
+    for (int i = 1; i < 12; i++)
+        end += sprintf(end, "x-%d: &a%d [*a%d, *a%d, *a%d, *a%d, *a%d, *a%d]\n", i, i, i - 1, i - 1, i - 1, i - 1,
+                       i - 1, i - 1);
+    (void)stpcpy(end, WEB "  command: *a11");
+    assert_refused(FILES(yaml), "the stack is too large");
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(names_begin_with_the_stacks),
+        cmocka_unit_test(a_command_becomes_words_for_the_entrypoint),
+        cmocka_unit_test(variables_are_read_as_compose_reads_them),
+        cmocka_unit_test(later_files_are_merged_onto_earlier_ones),
+        cmocka_unit_test(extends_and_include_keep_their_own_directories),
+        cmocka_unit_test(profiles_and_names_choose_services),
+        cmocka_unit_test(mounts_have_a_short_and_a_long_form),
+        cmocka_unit_test(resources_have_dockers_units),
+        cmocka_unit_test(a_key_without_effect_gets_one_note),
+        cmocka_unit_test(one_run_names_all_mistakes),
+        cmocka_unit_test(aliases_meet_a_bound),
+    };
+    buf_init(&text, COMPOSE_FILE_MAX);
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    stack_done(&stack);
+    buf_done(&text);
+    return failed;
+}
