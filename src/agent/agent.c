@@ -361,6 +361,7 @@ static void profile_make(struct agent_process *a) {
         .port = c->listen.port,
         .attributes = c->attributes,
         .attribute_n = c->attribute_n,
+        .domain = c->domain,
         .ephemeral = c->ephemeral,
         .offered = &a->offered,
         .containment = &a->containment,

@@ -16,6 +16,7 @@
 #include "net/host_file.h"
 #include "net/own_address.h"
 #include "net/tls_cert.h"
+#include "operator/domain.h"
 #include "wire/resources_use.h"
 
 #define MEM_RESERVE_MB  1024u
@@ -24,6 +25,7 @@
 struct texts { /* flags as given */
     const char *masters, *listen, *advertise, *resources, *attributes, *hostname, *cluster_id, *dns_listen,
         *instance_data;
+    struct domain_flags domain;
     struct log_options log;
 };
 
@@ -62,8 +64,16 @@ static void attribute_default(struct agent_config *c, const char *name, const ch
 /* A fault of cloud-init's file must not keep the agent from its tasks. */
 static int attributes_read(const struct texts *t, struct agent_config *c, struct err *err) {
     struct instance_data instance;
+    struct domain_flags given = t->domain;
     int rc = attributes_parse(t->attributes, c->attributes, &c->attribute_n, err);
-    if (rc || !*t->instance_data || instance_data_read(t->instance_data, &instance, &c->instance_fault)) return rc;
+    if (rc) return rc;
+    if (!*t->instance_data || instance_data_read(t->instance_data, &instance, &c->instance_fault))
+        instance = (struct instance_data){.zone = ""};
+    if (given.region && *given.region && !given.zone && domain_name_valid(instance.zone)) given.zone = instance.zone;
+    rc = domain_flags_read(&given, &c->domain, err);
+    if (rc) return rc;
+    if (strcmp(c->domain.region, DOMAIN_UNNAMED) != 0) attribute_default(c, "region", c->domain.region);
+    if (strcmp(c->domain.zone, DOMAIN_UNNAMED) != 0) attribute_default(c, "zone", c->domain.zone);
     attribute_default(c, "zone", instance.zone);
     attribute_default(c, "instance_type", instance.type);
     return 0;
@@ -214,6 +224,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
         {"resources", FLAG_STRING, &t.resources, 0, 0, false, "TEXT",
          RESOURCES_AGENT_USUAL "; any name:N, name:{a,b}, name:[1-9]; found where not given"},
         {"attributes", FLAG_STRING, &t.attributes, 0, 0, false, "TEXT", "name:value;name:value"},
+        DOMAIN_FLAGS(t.domain),
         {"cluster-id", FLAG_STRING, &t.cluster_id, 0, 64, false, "HEX", "obey this cluster only; else the first met"},
         CONFIG_FLAG("agent"),
         TLS_FLAGS(c.tls),

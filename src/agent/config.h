@@ -27,6 +27,7 @@ struct agent_config {
     struct resources resources;
     struct attribute attributes[ATTRIBUTES_MAX];
     size_t attribute_n;
+    struct fault_domain domain;
     struct err instance_fault; /* why --instance-data gave no attributes; its code is 0 if there is nothing to say */
     bool ephemeral;            /* scheduler/state/ephemeral.h */
     bool cluster_id_set;

@@ -29,8 +29,8 @@
 #define SUGGESTIONS_MAX 5
 #define OF_THE_FILE     "Without a name it takes the services of compose.yaml."
 #define RIGHTS                                                                                                         \
-    "A RIGHT is admin, operate, host, view, 'view ROLE' or 'run ROLE as USER,...'."                                    \
-    " The default role is *."
+    "A RIGHT is admin, operate, host, view, 'view ROLE', 'run ROLE in images' or 'run ROLE as USER,...'."              \
+    "\nThe default role is *."
 #define DEV_NODE "NODE is leader, m1 to m3, or a1 to a3."
 
 /* By the noun of OPERATOR_COMMANDS: what they are about. */
@@ -161,6 +161,16 @@ static const struct verb commands[] = {
         {"agent", NULL, agent_main, .help = "run the agent of this host",
          .about = "It runs tasks, which go on when it is stopped, restarted or killed.\n"
                   "conclave help agent lists the commands that show, drain and forget agents."},
+    {"maintenance", "ls", maintenance_ls_main, .help = "list the machines that are to go down, or are down"},
+    {"maintenance", "add", maintenance_add_main, "MACHINE [MACHINE...]", .help = "plan a window of maintenance",
+     .about =
+         "MACHINE is a host name, an address or the id of an agent. Frameworks are told at once, and the copies of\n"
+         "services leave before the window. Nothing goes down by itself.",
+     .like = "schedule"},
+    {"maintenance", "cancel", maintenance_cancel_main, "MACHINE [MACHINE...]", .help = "call a window off"},
+    {"maintenance", "down", maintenance_down_main, "MACHINE [MACHINE...]",
+     .help = "begin the maintenance: end all tasks there, and start no new ones"},
+    {"maintenance", "up", maintenance_up_main, "MACHINE [MACHINE...]", .help = "end the maintenance"},
     {"framework", "ls", framework_ls_main, .help = "list the frameworks, and how many tasks each has",
      .like = "frameworks schedulers"},
     {"role", "ls", role_ls_main, .help = "list the roles, and their shares of the cluster", .like = "roles shares"},

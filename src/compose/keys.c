@@ -44,7 +44,8 @@ static const struct compose_key resources[] = {
 static const struct compose_key placement[] = {
     {"constraints", KEY_LIST, .field = "constraints"},
     {"max_replicas_per_node", KEY_NUMBER, .field = "max_per_machine"},
-    {"preferences", KEY_REFUSED, .field = "this key is not supported; copies are always spread over the machines"},
+    {"preferences", KEY_REFUSED,
+     .field = "this key is not supported; copies are always spread over zones and machines"},
     {0},
 };
 
@@ -126,6 +127,7 @@ const struct compose_key compose_keys[] = {
     OF_STACK("shm_size", KEY_OPTION, "shm-size"),
     OF_STACK("sysctls", KEY_OPTIONS, "sysctl"),
     OF_STACK("ulimits", KEY_OPTIONS, "ulimit"),
+    {"x-confined", KEY_SWITCH, .field = "confined"},
     {"build", KEY_REFUSED, .field = "images are not built here; push one to a registry and name it under image"},
     {"container_name", KEY_REFUSED, .field = "copies are named after their service; a stack (-p NAME) takes this key"},
     {"replicas", KEY_REFUSED, .field = "this key belongs under deploy"},

@@ -26,7 +26,9 @@
 #include "scheduler/events/watch.h"
 #include "scheduler/node/exposure.h"
 #include "scheduler/frameworks/frameworks.h"
+#include "scheduler/frameworks/inverse_offers.h"
 #include "scheduler/node/members.h"
+#include "scheduler/node/region.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
 
@@ -36,6 +38,7 @@ struct master {
     struct leader lead;
     struct master_parts parts;
     struct frameworks frameworks;
+    struct region_seed region_seed;
     struct master_process process;
     struct api *api;
     struct pool *pool;              /* of parts.offers */
@@ -65,6 +68,7 @@ static void master_first_command(void *ctx, uint64_t term, struct buf *ret) {
 static void master_term_ended(struct master *m) {
     api_term_ended(m->api);
     sessions_reset(m->parts.sessions);
+    inverse_offers_reset(m->parts.inverse_offers);
     planning_reset(m->parts.planning);
     offers_reset(m->parts.offers);
 }
@@ -383,6 +387,8 @@ void master_tick(struct master *m, uint64_t now_ms) {
     offers_tick(p->offers, now_ms);
     if (!m->lead.current) return;
     sessions_tick(p->sessions, now_ms);
+    inverse_offers_tick(p->inverse_offers, now_ms);
+    region_seed_tick(&m->region_seed, &m->lead, now_ms);
     if (members_tick(p->members, now_ms)) agents_members_changed(p->agents);
     frameworks_tick(&m->frameworks);
 }
@@ -412,6 +418,7 @@ static int open_parts(struct master *m, struct err *err) {
     int rc = members_new(&m->lead, &p->members);
     if (rc == 0) rc = sessions_new(&m->lead, p->loop, &p->sessions);
     if (rc) return err_set(err, rc, "out of memory");
+    p->inverse_offers = inverse_offers_new(&m->lead, p->sessions);
     const struct agents_options links = {.loop = p->loop,
                                          .net = p->net,
                                          .tls = p->tls,
@@ -536,6 +543,7 @@ void master_close(struct master *m, void (*closed)(void *ctx), void *ctx) {
 
 void master_free(struct master *m) {
     api_free(m->api);
+    inverse_offers_free(m->parts.inverse_offers);
     sessions_free(m->parts.sessions);
     planning_free(m->parts.planning);
     zones_free(m->parts.zones);

@@ -16,6 +16,7 @@
 #include "net/host_file.h"
 #include "net/zookeeper_conn.h"
 #include "net/tls_cert.h"
+#include "operator/domain.h"
 #include "operator/files.h"
 #include "scheduler/api/webui.h"
 #include "scheduler/node/exposure.h"
@@ -32,6 +33,7 @@ struct master_flags {
     const char *zk_path;
     const char *webui_dir;
     struct tls_files tls;
+    struct domain_flags domain;
     const char *ca_key;
     uint64_t certificate_ms;
     struct log_options log;
@@ -73,6 +75,7 @@ static int config_make(const struct master_flags *f, struct master_config *ret, 
     if (rc == 0) rc = listen_address(listen, f->zk_port, "--listen", &ret->zk_listen, err);
     if (rc == 0) rc = advertise_text(advertise, (uint16_t)f->http_port, ret->http_advertise, err);
     if (rc == 0) rc = advertise_text(advertise, (uint16_t)f->link_port, ret->link_advertise, err);
+    if (rc == 0) rc = domain_flags_read(&f->domain, &ret->domain, err);
     if (rc) return rc;
     char text[ADDRESS_TEXT_MAX];
     (void)snprintf(listen_peers, size, "%s", address_format(&peer_listen, text));
@@ -153,6 +156,7 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
         {"advertise", FLAG_STRING, &f.advertise, 0, 100, false, "HOST",
          "the host that clients and agents use; default: the same"},
         {"hostname", FLAG_STRING, &f.hostname, 0, 255, false, "NAME", "shown to people; default: the advertised host"},
+        DOMAIN_FLAGS(f.domain),
         {"http-port", FLAG_U64, &f.http_port, 1, 65535, false, "PORT", "frameworks and operators (5050)"},
         {"link-port", FLAG_U64, &f.link_port, 1, 65535, false, "PORT", "agents (5061)"},
         {"zk-port", FLAG_U64, &f.zk_port, 0, 65535, false, "PORT",

@@ -218,7 +218,11 @@ static void deploy_read(struct reading *r, const Conclave__Services__Spec *spec,
     require(r, spec->n_constraints <= SPEC_CONSTRAINTS_MAX, "constraints", "there are more than 16");
     for (size_t i = 0; i < spec->n_constraints && r->rc == 0; i++) {
         struct err cause;
-        if (constraint_read(spec->constraints[i], &constraint, &cause)) require(r, false, "constraints", cause.text);
+        if (constraint_read(spec->constraints[i], &constraint, &cause))
+            require(r, false, "constraints", cause.text);
+        else
+            ret->roams |=
+                constraint.subject == CONSTRAINT_ATTRIBUTE ? !strcmp(constraint.key, "region") : constraint.equal;
     }
 }
 

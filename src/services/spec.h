@@ -65,6 +65,7 @@ struct policy {
     struct spec_mount *mounts; /* each name once */
     uint32_t mount_count;
     bool writes; /* one of them */
+    bool roams;  /* a constraint asks for a region or a machine, so copies may run outside the masters' region */
 };
 
 /* ERR_INVALID: the text begins with the key as Compose has it, such as "deploy.update_config.order: ". The cron entry

@@ -31,6 +31,7 @@ size_t spec_ports_order(const Conclave__Services__Spec *spec, uint16_t *numbers,
 /* A program that listens on a port of its own choice needs a network of its own. */
 const char *spec_network(const Conclave__Services__Spec *spec) {
     if (spec->network_mode) return strcmp(spec->network_mode, "host") ? spec->network_mode : NULL;
+    if (spec->confined) return NETWORK_BRIDGE;
     for (size_t i = 0; i < spec->n_port_names; i++) {
         struct spec_port port = spec_port(spec, i);
         if (port.inside && (spec->image || (port.host && port.host != port.inside))) return NETWORK_BRIDGE;
@@ -39,7 +40,7 @@ const char *spec_network(const Conclave__Services__Spec *spec) {
 }
 
 bool spec_user_of_image(const Conclave__Services__Spec *spec) {
-    if (spec->stack) return spec->image && spec->user;
+    if (spec->stack || spec->confined) return spec->image && spec->user;
     return spec->image && spec->user && (strchr(spec->user, ':') || !spec->user[strspn(spec->user, "0123456789")]);
 }
 

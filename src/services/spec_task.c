@@ -127,6 +127,7 @@ static Mesos__V1__Labels *labels_of(struct arena *arena, const Conclave__Service
     if (spec->health && (spec->health->http || spec->health->tcp)) /* clients are sent to that address */
         label_add(arena, ret, LABEL_CHECK_ADDRESS, (char *)LABEL_ADVERTISED);
     if (spec->health && copy && copy->spared) label_add(arena, ret, LABEL_UNHEALTHY, (char *)LABEL_REPORT);
+    if (spec->confined) label_add(arena, ret, LABEL_CONFINED, (char *)"true");
     return ret->n_labels ? ret : NULL;
 }
 

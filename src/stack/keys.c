@@ -131,6 +131,7 @@ const struct stack_key stack_service_keys[] = {
     SAME("x-stop-scope"),
     SAME("x-role"),
     READ("x-host", stack_same_switch_read),
+    READ("x-confined", stack_same_switch_read),
     {"x-schedule", STACK_HONOURED, .read = stack_schedule_read, .keys = schedule},
 
     REFUSED("configs", NULL, NOT_YET),

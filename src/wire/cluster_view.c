@@ -268,9 +268,9 @@ static void health_judge(Conclave__Admin__Status *s, const struct views *v, stru
         led |= !strcmp(s->members[i]->state, "leader");
     s->has_tolerance = 1;
     s->tolerance = down + passive < may_die ? may_die - down - passive : 0;
-    if (s->agents && s->agents->unreachable) {
-        (void)snprintf(text, sizeof text, "%u %s unreachable", s->agents->unreachable,
-                       s->agents->unreachable == 1 ? "agent is" : "agents are");
+    uint32_t missed = s->agents ? s->agents->unreachable - s->agents->maintained : 0;
+    if (missed) {
+        (void)snprintf(text, sizeof text, "%u %s unreachable", missed, missed == 1 ? "agent is" : "agents are");
         alarm_add(s, arena, "AGENTS_UNREACHABLE", text,
                   "conclave agent ls names them: start each again; one that does not come back: conclave agent forget");
     }

@@ -2,6 +2,7 @@
 #include "wire/legacy_json.h"
 
 #include <math.h>
+#include <string.h>
 
 #include "base/flag_values.h"
 #include "base/version.h"
@@ -73,6 +74,32 @@ void legacy_agent_capabilities(struct json_writer *w) {
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         json_string(w, names[i]);
     json_end_array(w);
+}
+
+int domain_parse(const char *json, struct arena *arena, const char **ret_region, const char **ret_zone,
+                 struct err *err) {
+    ProtobufCMessage *parsed = NULL;
+    int rc =
+        json_parse_exact(&mesos__v1__domain_info__descriptor, (const uint8_t *)json, strlen(json), arena, &parsed, err);
+    if (rc) return rc;
+    const Mesos__V1__DomainInfo__FaultDomain *domain = ((const Mesos__V1__DomainInfo *)parsed)->fault_domain;
+    if (!domain) return err_set(err, ERR_INVALID, "it lacks the key fault_domain, with region and zone");
+    *ret_region = domain->region->name;
+    *ret_zone = domain->zone->name;
+    return 0;
+}
+
+Mesos__V1__DomainInfo *domain_message(const char *region, const char *zone, struct domain_message *room) {
+    if (!room) return NULL;
+    *room = (struct domain_message){MESOS__V1__DOMAIN_INFO__INIT, MESOS__V1__DOMAIN_INFO__FAULT_DOMAIN__INIT,
+                                    MESOS__V1__DOMAIN_INFO__FAULT_DOMAIN__REGION_INFO__INIT,
+                                    MESOS__V1__DOMAIN_INFO__FAULT_DOMAIN__ZONE_INFO__INIT};
+    room->region.name = (char *)region;
+    room->zone.name = (char *)zone;
+    room->domain.region = &room->region;
+    room->domain.zone = &room->zone;
+    room->info.fault_domain = &room->domain;
+    return &room->info;
 }
 
 void legacy_attributes(struct json_writer *w, const Mesos__V1__AgentInfo *info) {

@@ -5,6 +5,7 @@
 #define CONCLAVE_WIRE_LEGACY_JSON_H
 
 #include "mesos/v1/mesos.pb-c.h"
+#include "wire/arena.h"
 #include "wire/json_write.h"
 #include "wire/resources.h"
 
@@ -21,6 +22,18 @@ void legacy_resources(struct json_writer *w, const char *key, const struct resou
 void legacy_resources_full(struct json_writer *w, const char *key, const struct resources *resources);
 /* An agent's resources: all, the reserved ones (none) and the others. */
 void legacy_agent_resources(struct json_writer *w, const struct resources *total);
+struct domain_message {
+    Mesos__V1__DomainInfo info;
+    Mesos__V1__DomainInfo__FaultDomain domain;
+    Mesos__V1__DomainInfo__FaultDomain__RegionInfo region;
+    Mesos__V1__DomainInfo__FaultDomain__ZoneInfo zone;
+};
+/* Returns a DomainInfo that lies in `room` and borrows the names. NULL if `room` is. */
+Mesos__V1__DomainInfo *domain_message(const char *region, const char *zone, struct domain_message *room);
+/* Reads a DomainInfo in JSON. The names lie in the arena. */
+int domain_parse(const char *json, struct arena *arena, const char **ret_region, const char **ret_zone,
+                 struct err *err);
+
 void legacy_attributes(struct json_writer *w, const Mesos__V1__AgentInfo *info); /* NULL has none */
 void legacy_labels(struct json_writer *w, const Mesos__V1__Labels *labels);      /* NULL writes nothing */
 /* user, failover_timeout, checkpoint, principal, and role or roles. */

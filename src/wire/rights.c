@@ -57,10 +57,14 @@ static bool grant_next(const char **at, struct grant *ret) {
     return true;
 }
 
+static bool is_in_images(const struct grant *g) {
+    return word_is(g->as, "in") && word_is(g->user, "images");
+}
+
 /* Returns the bits of enum right that it gives, or 0 if it is malformed. Its user is not looked at. */
 static unsigned grant_bits(const struct grant *g) {
     if (word_is(g->verb, "run")) {
-        bool whole = g->role.len && !g->surplus.len && (!g->as.len || word_is(g->as, "as"));
+        bool whole = g->role.len && !g->surplus.len && (!g->as.len || word_is(g->as, "as") || is_in_images(g));
         return whole ? BIT(RUN) | BIT(VIEW_OWN) : 0;
     }
     if (word_is(g->verb, "view") && !g->as.len) return BIT(VIEW_OWN) | (g->role.len ? 0 : BIT(VIEW));
@@ -72,7 +76,7 @@ static unsigned grant_bits(const struct grant *g) {
 
 static bool grant_matches(const struct grant *held, const struct grant *named) {
     return word_equals(held->verb, named->verb) && word_equals(held->role, named->role) &&
-           (!named->user.len || word_equals(held->user, named->user));
+           (!named->user.len || (word_equals(held->as, named->as) && word_equals(held->user, named->user)));
 }
 
 static bool rights_hold(const char *rights, const struct grant *named) {
@@ -86,10 +90,15 @@ static bool rights_hold(const char *rights, const struct grant *named) {
 static int grant_add(char rights[RIGHTS_BYTES], const struct grant *g, struct err *err) {
     size_t len = strlen(rights);
     if (word_is(g->verb, "run") && !g->user.len)
-        return err_set(err, ERR_INVALID, "The right to run needs the users of the tasks: 'run ROLE as USER,...'");
+        return err_set(
+            err, ERR_INVALID,
+            "The right to run needs the users of the tasks: 'run ROLE as USER,...', or 'run ROLE in images'");
     if (rights_hold(rights, g)) return 0;
     int n = snprintf(rights + len, RIGHTS_BYTES - len, "%s%.*s%s%.*s%s%.*s", len ? "; " : "", (int)g->verb.len,
-                     g->verb.text, g->role.len ? " " : "", (int)g->role.len, g->role.text, g->user.len ? " as " : "",
+                     g->verb.text, g->role.len ? " " : "", (int)g->role.len, g->role.text,
+                     !g->user.len      ? ""
+                     : is_in_images(g) ? " in "
+                                       : " as ",
                      (int)g->user.len, g->user.text);
     if (len + (size_t)n < RIGHTS_BYTES) return 0;
     return err_set(err, ERR_LIMIT, "The rights take more than %d bytes: grant a role above several others",
@@ -111,7 +120,8 @@ static int grant_remove(char rights[RIGHTS_BYTES], const struct grant *g, struct
 static int malformed(const struct grant *g, struct err *err) {
     size_t len = strcspn(g->verb.text, ";");
     return err_set(err, ERR_INVALID,
-                   "'%.*s' is not a right: write admin, operate, host, view, 'view ROLE' or 'run ROLE as USER,...'",
+                   "'%.*s' is not a right: write admin, operate, host, view, 'view ROLE', 'run ROLE in images' "
+                   "or 'run ROLE as USER,...'",
                    (int)(len < 60 ? len : 60), g->verb.text);
 }
 
@@ -152,6 +162,12 @@ bool rights_kept(const char *before, const char *now) {
     return true;
 }
 
+bool rights_confine(const char *rights) {
+    for (struct grant g; grant_next(&rights, &g);)
+        if (is_in_images(&g)) return true;
+    return false;
+}
+
 /* ---- decisions ---- */
 
 static void text_copy_bounded(char *ret, size_t size, const char *text) {
@@ -172,18 +188,23 @@ bool caller_may(const struct caller *caller, enum right right) {
     return right == RIGHT_ANYBODY || (caller->granted >> right & 1);
 }
 
-static bool role_granted(const char *rights, const char *verb, const char *role, const char *user) {
+/* `as` and `user` are the two words behind the role, or both NULL for any. */
+static bool role_granted(const char *rights, const char *verb, const char *role, const char *as, const char *user) {
     for (struct grant g; grant_next(&rights, &g);) {
         bool covers = !strncmp(role, g.role.text, g.role.len) && (!role[g.role.len] || role[g.role.len] == '/');
-        if (covers && word_is(g.verb, verb) && (!user || word_is(g.user, user))) return true;
+        if (covers && word_is(g.verb, verb) && (!user || (word_is(g.as, as) && word_is(g.user, user)))) return true;
     }
     return false;
 }
 
 bool caller_views_role(const struct caller *caller, const char *role) {
-    return caller_may(caller, RIGHT_VIEW) || role_granted(caller->rights, "view", role, NULL);
+    return caller_may(caller, RIGHT_VIEW) || role_granted(caller->rights, "view", role, NULL, NULL);
 }
 
 bool caller_runs(const struct caller *caller, const char *role, const char *user) {
-    return caller_may(caller, RIGHT_ADMIN) || role_granted(caller->rights, "run", role, user);
+    return caller_may(caller, RIGHT_ADMIN) || role_granted(caller->rights, "run", role, "as", user);
+}
+
+bool caller_runs_images(const struct caller *caller, const char *role) {
+    return caller_runs(caller, role, "root") || role_granted(caller->rights, "run", role, "in", "images");
 }

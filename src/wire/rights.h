@@ -2,7 +2,7 @@
  * What a principal may do, and what a request needs. Pure. docs/ACCESS.md explains the rights.
  *
  * The rights of a principal are one text, such as "operate; view shop; run web as www". In this stored form each `run`
- * names one user. A right for a role also holds for the roles below it. */
+ * names one user, or is "run web in images". A right for a role also holds for the roles below it. */
 #ifndef CONCLAVE_WIRE_RIGHTS_H
 #define CONCLAVE_WIRE_RIGHTS_H
 
@@ -35,6 +35,8 @@ int rights_revoke(char rights[RIGHTS_BYTES], const char *list, struct err *err);
 bool rights_valid(const char *rights); /* whether it is in the stored form */
 /* Whether every right of `before` is still held. */
 bool rights_kept(const char *before, const char *now);
+/* Whether one of them is `run ROLE in images`, which came with feature level 2. */
+bool rights_confine(const char *rights);
 
 /* Whose request it is. All zero is nobody. */
 struct caller {
@@ -49,5 +51,7 @@ bool caller_may(const struct caller *caller, enum right right);
 bool caller_views_role(const struct caller *caller, const char *role);
 /* A NULL user asks whether it may run anything in the role. */
 bool caller_runs(const struct caller *caller, const char *role, const char *user);
+/* Whether it may run confined tasks in the role (task_container.h). Whoever may run as root may. */
+bool caller_runs_images(const struct caller *caller, const char *role);
 
 #endif

@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "wire/task_container.h"
 
+#include <string.h>
+#include <sys/resource.h>
+
 #include "wire/container_request.h"
+#include "wire/container_values.h"
 #include "wire/executor_info.h"
+#include "wire/task_labels.h"
 #include "wire/uri.h"
 
 static int container_check(const Mesos__V1__TaskInfo *task, struct err *err) {
@@ -22,6 +27,39 @@ static int container_check(const Mesos__V1__TaskInfo *task, struct err *err) {
     return rc;
 }
 
+/* A network that an operator has configured may lead anywhere. */
+static bool confined_network_ok(const char *network) {
+    return !strcmp(network, NETWORK_BRIDGE) || !strcmp(network, NETWORK_NONE);
+}
+
+/* Names the first thing in the request that a confined task cannot have, or returns NULL. */
+static const char *confinement_breach(const struct container_request *r) {
+    if (!r->image) return "a command without an image";
+    if (image_disk_path(r->image)) return "an image from the agent's disk";
+    if (!r->network) return "the host's network";
+    if (!confined_network_ok(r->network)) return "a network of the agent other than bridge and none";
+    if (container_needs_host(r)) return container_needs_host(r);
+    for (size_t i = 0; i < r->volume_n; i++)
+        if (r->volumes[i].kind == VOLUME_HOST) return "a path of the host";
+    if (r->rlimits[RLIMIT_RTPRIO].hard || r->rlimits[RLIMIT_NICE].hard) return "a priority above that of other tasks";
+    return NULL;
+}
+
+int task_confinement_check(const Mesos__V1__TaskInfo *task, struct err *err) {
+    struct container_request request;
+    struct uri uri;
+    int rc = container_request_read(task->container, &request, err);
+    const char *breach = rc ? NULL : task->executor ? "an executor or a task group" : confinement_breach(&request);
+    if (breach) return err_set(err, ERR_INVALID, "A confined task cannot have %s", breach);
+    for (size_t i = 0; rc == 0 && task->command && i < task->command->n_uris; i++) {
+        rc = uri_read(task->command->uris[i], &uri, err);
+        if (rc == 0 && uri.source != URI_NETWORK)
+            rc = err_set(err, ERR_INVALID, "A confined task cannot fetch '%.60s', but only by http(s) or ftp(s)",
+                         uri.shown);
+    }
+    return rc;
+}
+
 int task_container_check(const Mesos__V1__TaskInfo *task, struct err *err) {
     struct task_limits limits;
     struct uri uri;
@@ -32,5 +70,6 @@ int task_container_check(const Mesos__V1__TaskInfo *task, struct err *err) {
     int rc = task_limits_read(task, &limits, err);
     for (size_t i = 0; rc == 0 && i < uri_n; i++)
         rc = uri_read(task->command->uris[i], &uri, err);
+    if (rc == 0 && task_is_confined(task)) rc = task_confinement_check(task, err);
     return rc || !task->container ? rc : container_check(task, err);
 }

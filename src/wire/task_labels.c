@@ -53,6 +53,7 @@ static const char *label_read(const char *key, const char *value, struct task_la
         ret->check_advertised = true;
         return strcmp(value, LABEL_ADVERTISED) ? "must be " LABEL_ADVERTISED : NULL;
     }
+    if (!strcmp(key, LABEL_CONFINED)) return strcmp(value, "true") ? "must be true" : NULL;
     if (!strcmp(key, LABEL_UNHEALTHY)) ret->spared = !strcmp(value, LABEL_REPORT);
     if (strncmp(key, LABEL_PREFIX, strlen(LABEL_PREFIX)) != 0) return NULL;
     return "is not known: use " LABEL_WORKING_DIR ", " LABEL_STOP_SIGNAL ", " LABEL_STOP_SCOPE ", " LABEL_CHECK_ADDRESS
@@ -68,4 +69,10 @@ int task_labels_read(const Mesos__V1__TaskInfo *task, struct task_labels *ret, s
     }
     if (!ret->stop_scope && parameter_stops_all(task->container)) ret->stop_scope = SCOPE_ALL;
     return 0;
+}
+
+bool task_is_confined(const Mesos__V1__TaskInfo *task) {
+    for (size_t i = 0; task->labels && i < task->labels->n_labels; i++)
+        if (!strcmp(task->labels->labels[i]->key, LABEL_CONFINED)) return true;
+    return false;
 }

@@ -13,6 +13,7 @@
 #define LABEL_STOP_SIGNAL   LABEL_PREFIX "stop_signal"   /* what asks it to end, instead of SIGTERM */
 #define LABEL_STOP_SCOPE    LABEL_PREFIX "stop_scope"    /* which of its processes get that signal */
 #define LABEL_CHECK_ADDRESS LABEL_PREFIX "check_address" /* where HTTP and TCP checks connect, instead of loopback */
+#define LABEL_CONFINED      LABEL_PREFIX "confined"      /* it gets nothing of its host: task_container.h */
 
 /* With the value LABEL_REPORT, a task that has used up its `consecutive_failures` is not killed, but reported as
  * unhealthy again. It lacks the prefix, so an agent that does not know it kills such a task, and does not refuse it. */
@@ -43,5 +44,7 @@ struct task_labels {
 
 /* ERR_INVALID: a label with our prefix is unknown, is repeated, or has a wrong value. */
 int task_labels_read(const Mesos__V1__TaskInfo *task, struct task_labels *ret, struct err *err);
+/* Whether the task has LABEL_CONFINED, whatever else is wrong with its labels. */
+bool task_is_confined(const Mesos__V1__TaskInfo *task);
 
 #endif

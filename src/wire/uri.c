@@ -6,6 +6,10 @@
 #include <strings.h>
 
 #include "wire/container_values.h"
+#include "wire/networks.h"
+
+/* Linux takes an unspecified address for the loopback. The last is where EC2 has its metadata in IPv6. */
+#define LOCAL_NETWORKS "127.0.0.0/8,0.0.0.0/8,169.254.0.0/16,::/96,fe80::/10,fd00:ec2::/32"
 
 static bool source_read(const char *value, struct uri *ret) {
     static const struct {
@@ -42,6 +46,10 @@ static void shown_write(const char *value, struct uri *ret) {
                    rest);
     for (char *c = ret->shown; *c; c++)
         if (*c < ' ' || *c > '~') *c = '?';
+}
+
+bool uri_address_is_local(const char *address) {
+    return !networks_contain("::/0", address) || networks_contain(LOCAL_NETWORKS, address);
 }
 
 bool uri_is_output(const char *path) {

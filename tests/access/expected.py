@@ -32,8 +32,8 @@ MASTER = """
 public       200 GET    /,/page/main.js,/health,/ready,/version,ca
 public   403|307 POST   join {"token": "guessed", "host_secret": "h.0"}
 public       307 GET    /redirect
-principal    200 GET    /slaves,/maintenance/schedule,status,agents,machines,masters,series,whoami
-principal    501 GET    /maintenance/status,/machine,/weights,/quota,/system/stats,/logging/toggle,/help
+principal    200 GET    /slaves,status,agents,machines,masters,series,whoami
+principal    501 GET    /weights,/quota,/system/stats,/logging/toggle,/help
 principal    501 POST   /reserve,/unreserve,/create-volumes,/destroy-volumes
 own-list     200 GET    /state,/master/state.json,/state-summary,/frameworks,/tasks,/v2/apps,/metrics/services
 own-list     200 GET    /tasks?task_id=victim-task,/frameworks?framework_id=$framework
@@ -61,6 +61,11 @@ operate      404 POST   commands/agent_drain,commands/agent_undrain,commands/age
 operate      404 POST   commands/task_kill {"framework_id": "none", "task_id": "none"}
 operate      404 POST   commands/framework_teardown {"framework_id": "none"}
 operate      400 POST   /teardown
+principal    200 GET    /maintenance/schedule,/maintenance/status,maintenance
+operate      200 POST   /maintenance/schedule {"windows": []}
+operate      400 POST   /machine/down,/machine/up [{"hostname": "none"}]
+operate      409 POST   maintenance/schedule {"windows": [{"start_ns": 1}]}
+operate      409 POST   maintenance/cancel,maintenance/down,maintenance/up {"machines": [{"hostname": "none"}]}
 admin        200 PUT    config {"plain_http": ""}
 admin        200 PUT    config {"http_names": [""]}
 admin        200 POST   join-tokens {}
@@ -113,7 +118,9 @@ operate      404 MARK_AGENT_GONE {"agent_id": $id}
 principal    501 GET_WEIGHTS,UPDATE_WEIGHTS,GET_QUOTA,UPDATE_QUOTA,SET_QUOTA,REMOVE_QUOTA {"role": "r", "quota_request": {}}
 principal    501 RESERVE_RESOURCES,UNRESERVE_RESOURCES,CREATE_VOLUMES,DESTROY_VOLUMES {"agent_id": $id}
 principal    501 GROW_VOLUME,SHRINK_VOLUME {"volume": $disk, "addition": $disk, "subtract": {"value": 1}}
-principal    501 GET_MAINTENANCE_STATUS,GET_MAINTENANCE_SCHEDULE,UPDATE_MAINTENANCE_SCHEDULE,START_MAINTENANCE,STOP_MAINTENANCE {"schedule": {}}
+principal    200 GET_MAINTENANCE_STATUS,GET_MAINTENANCE_SCHEDULE
+operate      200 UPDATE_MAINTENANCE_SCHEDULE {"schedule": {}}
+operate      400 START_MAINTENANCE,STOP_MAINTENANCE {"machines": [{"hostname": "none"}]}
 """
 
 AGENT_CALLS = BOTH_CALLS + """

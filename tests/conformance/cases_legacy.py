@@ -179,18 +179,17 @@ def every_process_answers_for_itself(w):
         expect(w.http("GET", "/redirect", 307, host=host).headers, {"location": f"//{w.leader}:5050"})
 
 
-@case("F1.weights", "F1.maintenance", "F1.reserve", "F1.later", "A6.scope")
+@case("F1.weights", "F1.reserve", "F1.later", "A6.scope")
 def addresses_that_are_not_built_name_themselves(w):
-    for path in ("/weights", "/quota", "/maintenance/status"):
+    for path in ("/weights", "/quota"):
         expect(w.http("GET", path, 501).text, says(path))
-    for path in ("/quota", "/maintenance/schedule", "/machine/down", "/machine/up"):
+    for path in ("/quota",):
         expect(w.http("POST", path, 501, "{}", {"Content-Type": JSON}).text, says(path))
     for path in ("/reserve", "/unreserve", "/create-volumes", "/destroy-volumes"):
         expect(w.http("POST", path, 501, "slaveId=x", FORM).text, says(path))
     for path in ("/system/stats.json", "/logging/toggle", "/help"):
         for host in (w.follower, first_agent(w)):
             expect(w.http("GET", path, 501, host=host).text, says(path))
-    expect(w.get("/maintenance/schedule"), {"windows": []})
 
 
 @case("F2.state", "F3.roots", "A1.legacy")

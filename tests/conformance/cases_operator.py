@@ -266,14 +266,13 @@ def malformed_calls_are_refused(w):
             expect(w.operator(kind, want=400, agent=host), says(f"'{kind}'"))
 
 
-@case("D1.WEIGHTS", "D1.QUOTA", "D1.RESERVATIONS", "D1.VOLUMES", "D1.MAINTENANCE", "B5.INVERSE")
+@case("D1.WEIGHTS", "D1.QUOTA", "D1.RESERVATIONS", "D1.VOLUMES")
 def a_master_names_what_it_does_not_have(w):
     disk = {"name": "disk", "type": "SCALAR", "scalar": value(1)}
     calls = {"GET_WEIGHTS": None, "UPDATE_WEIGHTS": {}, "GET_QUOTA": None, "UPDATE_QUOTA": {}, "SET_QUOTA": {"quota_request": {}},
              "REMOVE_QUOTA": {"role": "r"}, "RESERVE_RESOURCES": NOBODY, "UNRESERVE_RESOURCES": NOBODY, "CREATE_VOLUMES": NOBODY,
              "DESTROY_VOLUMES": NOBODY, "GROW_VOLUME": {"volume": disk, "addition": disk},
-             "SHRINK_VOLUME": {"volume": disk, "subtract": value(1)}, "GET_MAINTENANCE_STATUS": None, "GET_MAINTENANCE_SCHEDULE": None,
-             "UPDATE_MAINTENANCE_SCHEDULE": {"schedule": {}}, "START_MAINTENANCE": {}, "STOP_MAINTENANCE": {}}
+             "SHRINK_VOLUME": {"volume": disk, "subtract": value(1)}}
     for kind, body in calls.items():
         expect(w.operator(kind, body, 501), says(f"^{kind} "))
 

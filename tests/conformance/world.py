@@ -176,14 +176,23 @@ class World:
         """HOST:PORT of the offer's agent."""
         return "{ip}:{port}".format(**offer["url"]["address"])
 
-    def new_agent(self, *flags: str):
-        """A further agent that the case may harm: a Node with `id` and `http`."""
+    def spare_agent(self, *flags: str):
+        """A further agent that the case may start: a Node with `http`."""
         node = self.cluster.agent(next(self._numbers))
         node.arguments += flags
         self.cluster.agents.append(node)
-        node.start()
         self.undo.callback(node.kill)
         node.http = f"{node.host}:{AGENT_HTTP}"
+        return node
+
+    def new_agent(self, *flags: str):
+        """A further agent that the case may harm: a Node with `id` and `http`."""
+        return self.admit(self.spare_agent(*flags))
+
+    def admit(self, node):
+        """Starts the agent unless it runs, waits until it is registered, and gives it `id`."""
+        if not node.alive():
+            node.start()
         node.id = wait_until("the new agent registers", WAIT_S, lambda: [
             one["id"] for one in self.get("/slaves", self.leader)["slaves"] if one["hostname"] == node.name and one["active"]])[0]
         self.undo.callback(self.command, "agent_gone", agent_id=node.id)

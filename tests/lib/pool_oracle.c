@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "scheduler/pool/private.h"
-#include "scheduler/state/drain.h"
+#include "scheduler/state/domains.h"
 #include "scheduler/state/homes.h"
 
 #define ROUNDING 1e-9 /* the pool's shares have 40 bits */
@@ -12,7 +12,8 @@
 /* ---- what is free ---- */
 
 static bool takes_tasks(const struct pool *pool, const struct agent *agent) {
-    return agent->status == AGENT_ACTIVE && !agent_drains(agent) && pool->view.places(pool->view.ctx, agent->number);
+    return agent->status == AGENT_ACTIVE && !agent->drained && !agent->down &&
+           pool->view.places(pool->view.ctx, agent->number);
 }
 
 static struct resources plain_free(const struct pool *pool, const struct agent *agent) {
@@ -39,6 +40,7 @@ static bool bidder_could(const struct pool *pool, const struct bidder *b, const 
     uint32_t ended = agent_ended_tasks(agent, f->number), places = pool->view.places(pool->view.ctx, agent->number);
     if (f->suppressed >> b->index & 1 || !b->subscriber->ready || !resources_worth_offering(free_now)) return false;
     if (resources_need_gpu_framework(free_now) && !framework_can(f, CAP_GPU_RESOURCES)) return false;
+    if (agent_is_remote(pool->view.state, agent) && !framework_can(f, CAP_REGION_AWARE)) return false;
     if (ended && (ended >= OFFER_ENDED_MAX || ended >= places / 10)) return false;
     return !filter_holds(pool, b, machine_get(pool, agent->number), free_now) &&
            (!pool->view.wanted ||

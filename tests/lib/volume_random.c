@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "volume_random.h"
 
+#include "maintenance_random.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/volumes.h"
 
@@ -127,5 +128,6 @@ struct made volume_random(struct draw *draw, const struct state *state) {
         return MAKE(join_token_add, .hash = {sizeof hash, hash}, .agent = true, .expires_wall_ms = 2,
                     .has_warn_wall_ms = true, .warn_wall_ms = 1);
     }
+    if (kind == 23 && agent && state_keeps_volumes(state)) return maintenance_random(draw, state, agent);
     return service_random(draw, state);
 }

@@ -9,6 +9,7 @@
 #include "net/handshake_gate.h"
 #include "wire/networks.h"
 #include "wire/rights.h"
+#include "wire/uri.h"
 
 #define COUNT(list) (sizeof(list) / sizeof *(list))
 
@@ -49,6 +50,33 @@ static void a_role_covers_only_itself_and_those_below(void **state) {
     assert_false(caller_runs(&c, "webshop", "www") || caller_runs(&c, "we", "www") || caller_runs(&c, "db", "admin"));
     assert_false(caller_runs(&c, "web", "admin") || caller_runs(&c, "web", "") || caller_views_role(&c, "web"));
     assert_false(caller_may(&c, RIGHT_ADMIN) || caller_may(&c, RIGHT_VIEW) || caller_may(&c, RIGHT_HOST));
+}
+
+static void the_right_to_run_in_images_names_no_user_of_the_host(void **state) {
+    char rights[RIGHTS_BYTES] = "";
+    struct caller c;
+    (void)state;
+    assert_int_equal(rights_grant(rights, "run web in images; run web as www; run db as images", NULL), 0);
+    assert_int_equal(rights_grant((char[RIGHTS_BYTES]){0}, "run web in sandboxes", NULL), ERR_INVALID);
+    caller_init(&c, "ada", rights);
+    assert_true(caller_runs_images(&c, "web/eu") && caller_runs(&c, "web", NULL) && rights_confine(rights));
+    assert_false(caller_runs_images(&c, "db") || caller_runs(&c, "web", "images") || caller_runs(&c, "web", "root"));
+    assert_int_equal(rights_revoke(rights, "run web as images", NULL), ERR_NOT_FOUND);
+    assert_int_equal(rights_revoke(rights, "run web", NULL), 0);
+    assert_string_equal(rights, "run db as images");
+    assert_false(rights_confine(rights));
+}
+
+static void a_confined_task_fetches_from_no_address_of_the_host_or_its_link(void **state) {
+    static const char *const local[] = {"127.0.0.1",   "127.255.0.9", "0.0.0.0",          "::1",
+                                        "::",          "fe80::1",     "::ffff:127.0.0.1", "::ffff:169.254.7.7",
+                                        "169.254.0.1", "febf::1",     "fe80::1%eth0",     ""};
+    static const char *const other[] = {"10.0.0.1", "128.0.0.1", "169.255.0.1", "2001:db8::1", "::ffff:192.0.2.1"};
+    (void)state;
+    for (size_t i = 0; i < COUNT(local); i++)
+        if (!uri_address_is_local(local[i])) fail_msg("%s", local[i]);
+    for (size_t i = 0; i < COUNT(other); i++)
+        if (uri_address_is_local(other[i])) fail_msg("%s", other[i]);
 }
 
 static void networks_contain_exactly_their_addresses(void **state) {
@@ -120,6 +148,8 @@ int main(void) {
         cmocka_unit_test(rights_are_granted_and_revoked_user_by_user),
         cmocka_unit_test(malformed_and_endless_rights_are_refused),
         cmocka_unit_test(a_role_covers_only_itself_and_those_below),
+        cmocka_unit_test(the_right_to_run_in_images_names_no_user_of_the_host),
+        cmocka_unit_test(a_confined_task_fetches_from_no_address_of_the_host_or_its_link),
         cmocka_unit_test(networks_contain_exactly_their_addresses),
         cmocka_unit_test(a_header_gives_a_name_and_a_hash_or_nothing),
         cmocka_unit_test(a_flood_of_handshakes_is_paced_and_delays_no_other_host),

@@ -18,7 +18,7 @@ static uint32_t below(void *ctx, uint32_t n) {
     return (uint32_t)rng_below(ctx, n);
 }
 
-#define FIELDS_MAX 32
+#define FIELDS_MAX 64
 
 static bool once(void *ctx, enum record_kind kind, uint64_t number, const uint8_t *data, size_t len) {
     unsigned(*met)[FIELDS_MAX] = ctx;
@@ -64,6 +64,8 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&agent->boot_id, "boot");
     text_set(&agent->certificate, "conclave://30313233343536373839616263646566/agent");
     agent->revoked = true;
+    agent->scheduled = agent->has_duration = agent->down = agent->vacating = true;
+    agent->start_ns = agent->duration_ns = agent->lead_ms = 1;
     text_set(&agent->machine_id, "machine");
     text_set(&framework->principal, "somebody");
     struct version *version = version_change(w.state, state_service_next(w.state, 0)->version);

@@ -343,7 +343,9 @@ static void a_kind_that_is_to_come_is_refused_with_its_number(void **unused) {
         end += SNAPSHOT_RECORD_BYTES + load_u32(bytes.data + end + 1);
     bytes.data[end] = RECORD_LAST + 1;
     assert_int_equal(state_restore(w.state, bytes.data, bytes.len, &w.err), ERR_INCOMPATIBLE);
-    if (!strstr(w.err.text, "unknown kind 18")) fail_msg("%s", w.err.text);
+    char said[32];
+    (void)snprintf(said, sizeof said, "unknown kind %d:", RECORD_LAST + 1);
+    if (!strstr(w.err.text, said)) fail_msg("%s", w.err.text);
     bytes.data[end] = 99;
     assert_int_equal(state_restore(w.state, bytes.data, bytes.len, &w.err), ERR_INCOMPATIBLE);
     buf_done(&bytes);

@@ -30,7 +30,8 @@ cat <<'TEXT'
   ./dev hosts [SCENARIO...]   the package on Debian's own kernel with systemd and control groups v2, under QEMU (--help)
   ./dev frameworks NAME       spark, singularity, cassandra, hadoop, flink or toil: a job through two killed leaders (--help)
   ./dev containers NAME       crash_matrix (resumable); figures: the start of images and the cost of hostile tasks;
-                              applications: nginx, PostgreSQL, Redis and Celery are updated and stopped under load
+                              applications: nginx, PostgreSQL, Redis and Celery are updated and stopped under load;
+                              tenant_nginx: a user who may only run images runs nginx
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page, volume, logs; on this machine's disk
   ./dev bench nomad           start, memory and failover beside Nomad; headline: the README's five figures, in about six minutes
   ./dev scale NAME...         real masters with emulated agents and frameworks: fairness, placement, cost, 50,000 agents (--help)

@@ -137,6 +137,15 @@ export const undrain = ({ id, hostname }) => open(Form, {
   act: () => command('agent_undrain', { agent_id: id }),
 });
 
+export const bringUp = ({ id, hostname }) => open(Form, {
+  title: `Bring ${hostname} up`, verb: 'Bring up', done: `${hostname} takes tasks again.`,
+  text: 'Its maintenance ends, and it gets new tasks again.',
+  act: async () => {
+    const scheduled = (await read('maintenance')).machines?.find((one) => one.agents?.includes(id));
+    await change('POST', 'maintenance/up', { machines: [{ hostname: scheduled?.hostname, ip: scheduled?.ip }] });
+  },
+});
+
 function Stranded({ id }) {
   const names = useRead('volumes', { machine: id }).data?.volumes.filter((one) => one.current).map((one) => one.name);
   return names?.length > 0 && html`<p class="notice warn">This strands its volumes: ${names.join(', ')}.</p>`;

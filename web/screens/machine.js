@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // One machine: its load, its tasks and its history.
 import { useRead } from '../lib/api.js';
-import { duration, sentence } from '../lib/format.js';
+import { duration, moment, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { Card, Empty, Facts, Loaded, Notice, Title } from '../parts/basics.js';
 import { EventCard } from '../parts/events.js';
@@ -17,6 +17,8 @@ const About = ({ machine }) => html`
       Memory: html`<${Load} of=${machine} kind="mem" />`,
       GPUs: machine.total.gpus && `${machine.allocated.gpus} of ${machine.total.gpus} allocated`,
       'Tasks are killed in': machine.evict_in_ms && duration(machine.evict_in_ms),
+      'Maintenance from': machine.maintenance && moment(machine.maintenance_wall_ms),
+      Zone: machine.zone && `${machine.zone} in the region ${machine.region}`,
       Address: machine.http,
       Agent: machine.id,
       Version: machine.version,

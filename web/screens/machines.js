@@ -4,16 +4,18 @@ import { useRead } from '../lib/api.js';
 import { megabytes, number, percent, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { machineLink } from '../lib/route.js';
-import { drain, forget, undrain } from '../parts/actions.js';
+import { bringUp, drain, forget, undrain } from '../parts/actions.js';
 import { Badge, Bar, Card, Empty, Loaded, pageQuery, Pager, Search, Setting, Table, Title } from '../parts/basics.js';
 import { Charts } from '../parts/charts.js';
 
 export const machineTone = (machine) => (machine.status !== 'active' ? 'bad' : machine.reason ? 'warn' : 'plain');
 
-export function machineState({ status: word, connected, drained, shutdown }) {
+export function machineState({ status: word, connected, drained, shutdown, maintenance }) {
+  if (maintenance === 'down' && word !== 'gone') return 'maintenance';
   if (shutdown && word === 'active') return connected ? 'shutting-down' : 'shut-down';
   if (word !== 'active') return word;
-  return connected === false ? 'disconnected' : drained ? 'drained' : word;
+  if (connected === false) return 'disconnected';
+  return drained ? 'drained' : maintenance === 'vacating' ? maintenance : word;
 }
 
 // `kind` is cpus or mem. Use is measured on the whole host, so it includes what is not a task.
@@ -29,8 +31,8 @@ export function Load({ of: { total, allocated, use }, kind }) {
 }
 
 export function MachineButton({ machine, look }) {
-  const [word, act] =
-    machine.status !== 'active' ? ['Forget', forget] : machine.drained ? ['Undrain', undrain] : ['Drain', drain];
+  const [word, act] = machineState(machine) === 'maintenance' ? ['Bring up', bringUp]
+    : machine.status !== 'active' ? ['Forget', forget] : machine.drained ? ['Undrain', undrain] : ['Drain', drain];
   return html`
     <button class=${look} aria-label="${word} ${machine.hostname}" onClick=${() => act(machine)}>${word}</button>`;
 }

@@ -26,7 +26,8 @@ function health({ status: cluster, hash }, overview, machines) {
   if (!overview) return ['plain', 'Loading…'];
   const down = cluster.members.filter(isDown).length, troubled = overview.services_troubled;
   const { unreachable, active } = overview.machines;
-  const strained = machines.filter((one) => one.status === 'active' && one.reason && !one.drained).length;
+  const strained = machines
+    .filter((one) => one.status === 'active' && one.reason && !one.drained && !one.maintenance).length;
   const troubles = [
     troubled && `${count(troubled, 'service is', 'services are')} in trouble`,
     down && `${count(down, 'master is', 'masters are')} down`,

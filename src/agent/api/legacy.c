@@ -126,7 +126,9 @@ static void state_begin(struct listing *l, const void *options) {
     member_string(w, "hostname", o->profile->hostname);
     legacy_agent_capabilities(w);
     resources_write(w, o);
-    legacy_attributes(w, hello_info(o->profile, &l->inventory.arena));
+    const Mesos__V1__AgentInfo *info = hello_info(o->profile, &l->inventory.arena);
+    legacy_attributes(w, info);
+    legacy_message(w, "domain", info ? info->domain : NULL);
     if (address_parse(master_link_leader(o->masters), 0, 0, &leader, NULL) == 0)
         member_string(w, "master_hostname", leader.host);
     legacy_log(w, "external_log_file");

@@ -17,6 +17,7 @@
 #include "base/hex.h"
 #include "base/rng.h"
 #include "wire/resources_use.h"
+#include "wire/task_labels.h"
 
 #define ARENA_BYTES_MAX (8u << 20)
 
@@ -129,6 +130,7 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .volume_n = p->task->volume_n,
                                           .any_host_path = launch->host_right,
                                           .root_right = launch->order->root_right,
+                                          .confined = task_is_confined(info),
                                           .image_digest = launch->order->image_digest,
                                           .disk_bytes = resources_limits(&launch->resources).disk_bytes};
     return container_order_make(&order, &p->spec, &p->arena, ret, err);

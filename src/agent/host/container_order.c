@@ -52,6 +52,8 @@ static void host_describe(const struct container_order *o, struct arena *arena, 
     if (o->parent_sandbox) m->parent_sandbox = join(arena, o->work, "/", o->parent_sandbox);
     m->volumes = join(arena, o->work, "/volumes/", role);
     m->any_host_path = o->any_host_path;
+    m->has_confined = m->confined = o->confined;
+    m->image_scope = lend(o->image_scope);
     m->has_root_right = m->root_right = o->root_right;
     m->image_digest = lend(o->image_digest);
     m->own_resolv_conf = *o->containment->resolv_conf != '\0';

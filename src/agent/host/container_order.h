@@ -21,6 +21,8 @@ struct container_order { /* all borrowed; paths are absolute */
     Conclave__Link__VolumeUse *const *volumes;
     size_t volume_n;
     bool any_host_path, root_right;
+    bool confined;
+    const char *image_scope;  /* whose credentials the pull uses; NULL: the agent's */
     const char *image_digest; /* NULL: any build will do */
     uint64_t disk_bytes;      /* 0: the task asked for none */
 };

@@ -8,6 +8,7 @@
 #include "base/version.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "wire/arena.h"
+#include "wire/legacy_json.h"
 #include "wire/protobuf.h"
 #include "wire/resources_mesos.h"
 
@@ -46,6 +47,8 @@ static int info_make(const struct agent_profile *profile, struct arena *arena, s
     }
     info.n_attributes = profile->attribute_n;
     info.attributes = pointers;
+    struct domain_message domain;
+    if (*profile->domain.zone) info.domain = domain_message(profile->domain.region, profile->domain.zone, &domain);
     int rc = resources_to_mesos(profile->offered, NULL, arena, &info.n_resources, &info.resources);
     return rc ? rc : protobuf_print(&info.base, ret);
 }
@@ -138,8 +141,10 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
     hello.protocol = CONCLAVE__LINK__PROTOCOL__CURRENT;
     hello.has_capabilities = 1;
     hello.capabilities = CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES | CONCLAVE__LINK__CAPABILITY__PINS_IMAGES |
-                         CONCLAVE__LINK__CAPABILITY__ANY_STOP_SIGNAL;
+                         CONCLAVE__LINK__CAPABILITY__ANY_STOP_SIGNAL | CONCLAVE__LINK__CAPABILITY__CONFINES;
     hello.has_ephemeral = hello.ephemeral = profile->ephemeral;
+    if (*profile->domain.zone) hello.region = unconst(profile->domain.region);
+    if (*profile->domain.zone) hello.zone = unconst(profile->domain.zone);
     hello.has_process = 1;
     hello.process = profile->process;
     hello.containment = unconst(containment_name(profile->containment));

@@ -5,6 +5,7 @@
 
 #include "agent/engine/engine.h"
 #include "agent/link/master_link.h"
+#include "base/domain_name.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "wire/arena.h"
 
@@ -21,6 +22,7 @@ struct agent_profile {
     uint16_t port;        /* The port on which that server listens. */
     const struct attribute *attributes;
     size_t attribute_n;
+    struct fault_domain domain;
     const struct resources *offered; /* They may change. The owner then drops the link, and a new Hello follows. */
     const struct containment *containment;
     const uint8_t *cluster_id; /* The 16 bytes that the agent is pinned to, or NULL. */

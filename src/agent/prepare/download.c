@@ -2,6 +2,7 @@
 #define CURL_DISABLE_DEPRECATION /* curl 7.76 has CURLOPT_PROTOCOLS, and not its successor */
 #include "agent/prepare/download.h"
 
+#include <arpa/inet.h>
 #include <curl/curl.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -23,7 +24,8 @@
 
 struct transfer {
     int to, rc;
-    bool as_html; /* the server has said that it is */
+    bool as_html;                  /* the server has said that it is */
+    char barred[INET6_ADDRSTRLEN]; /* an address that a confined task may not reach; "": none was met */
     struct budget *budget;
     struct failure *failure;
     struct err *err;
@@ -56,6 +58,28 @@ static size_t on_data(char *data, size_t size, size_t n, void *ctx) {
     return t->rc ? 0 : size * n;
 }
 
+/* curl calls this for every connection, with the address that it has resolved. So neither a redirect nor a name, nor
+ * an FTP server's choice of an address, gets round it. */
+static curl_socket_t on_confined_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *to) {
+    struct transfer *t = ctx;
+    char text[sizeof t->barred] = "?";
+    const char *address = (const char *)&to->addr + (to->family == AF_INET ? offsetof(struct sockaddr_in, sin_addr)
+                                                                           : offsetof(struct sockaddr_in6, sin6_addr));
+    (void)purpose;
+    if (inet_ntop(to->family, address, text, sizeof text) && !uri_address_is_local(text))
+        return socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
+    memcpy(t->barred, text, sizeof text);
+    return CURL_SOCKET_BAD;
+}
+
+/* A proxy would resolve the name itself, and might reach the metadata of its own machine. */
+static int confine(CURL *curl, struct transfer *t) {
+    if (curl_easy_setopt(curl, CURLOPT_PROXY, "") || curl_easy_setopt(curl, CURLOPT_OPENSOCKETDATA, t) ||
+        curl_easy_setopt(curl, CURLOPT_OPENSOCKETFUNCTION, on_confined_socket))
+        return err_set(t->err, ERR_IO, "this libcurl cannot confine a download");
+    return 0;
+}
+
 static bool may_pass(const char *url, CURLcode code, long status) {
     static const CURLcode passing[] = {CURLE_COULDNT_RESOLVE_PROXY,
                                        CURLE_COULDNT_RESOLVE_HOST,
@@ -86,6 +110,11 @@ static int answer_judge(const char *url, CURL *curl, CURLcode code, const char *
     t->as_html = type && strcasestr(type, "html");
     bool http = scheme && !strncasecmp(scheme, "http", 4);
     if (code == CURLE_OK && (!http || status == 200 || status == 203)) return 0;
+    if (*t->barred && code == CURLE_COULDNT_CONNECT) {
+        t->failure->kind = FAILURE_LASTING;
+        return err_set(t->err, ERR_FORBIDDEN,
+                       "it leads to %s, and a confined task fetches from no loopback or link-local address", t->barred);
+    }
     bool passes = code == CURLE_OK ? status / 100 == 2 : may_pass(url, code, status);
     t->failure->kind = passes ? FAILURE_PASSING : FAILURE_LASTING;
     t->failure->pause_ms = pause_s > 0 && pause_s < UINT32_MAX ? (uint64_t)pause_s * 1000 : 0;
@@ -94,7 +123,7 @@ static int answer_judge(const char *url, CURL *curl, CURLcode code, const char *
     return err_set(t->err, ERR_IO, "the server answered %ld with neither the file nor a Location", status);
 }
 
-static int network_get(const char *url, struct transfer *t) {
+static int network_get(const char *url, bool confined, struct transfer *t) {
     char why[CURL_ERROR_SIZE] = "";
     const char *authorities = getenv("SSL_CERT_FILE");
     CURL *curl = curl_easy_init();
@@ -113,7 +142,8 @@ static int network_get(const char *url, struct transfer *t) {
     (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, t);
     if (authorities) (void)curl_easy_setopt(curl, CURLOPT_CAINFO, authorities);
-    CURLcode code = curl_easy_perform(curl);
+    if (confined) t->rc = confine(curl, t);
+    CURLcode code = t->rc ? CURLE_FAILED_INIT : curl_easy_perform(curl);
     int rc = t->rc ? t->rc : answer_judge(url, curl, code, *why ? why : curl_easy_strerror(code), t);
     curl_easy_cleanup(curl);
     return rc;
@@ -134,7 +164,7 @@ int download(const struct uri *uri, int to, struct budget *budget, struct failur
     struct transfer t = {.to = to, .budget = budget, .failure = ret_failure, .err = err};
     const struct budget before = *budget; /* A cached archive takes no room in the sandbox, but its content does. */
     if (uri->source == URI_FILE) return file_get(uri->from, &t);
-    int rc = uri->source == URI_NETWORK ? network_get(uri->from, &t) : hadoop_get(uri->from, &t);
+    int rc = uri->source == URI_NETWORK ? network_get(uri->from, uri->confined, &t) : hadoop_get(uri->from, &t);
     if (rc) return rc;
     rc = damage_check(uri, to, t.as_html, before, err);
     if (rc == ERR_PARSE) ret_failure->kind = FAILURE_PASSING;

@@ -189,12 +189,14 @@ static int cached_use(struct fetcher *f, bool *ret_new, struct err *err) {
     return rc;
 }
 
-/* Users share no entries, because their credentials may differ. */
+/* Users share no entries, because their credentials may differ. A confined task may be any user, so it shares entries
+ * only with others of its role, whose name the directory of volumes has. */
 static int uri_fetch(struct fetcher *f, struct err *err) {
     bool is_new = true;
     if (!f->uri.cache)
         return attempts_run(&(struct attempts){.job = &f->job, .attempt = direct_attempt, .ctx = f}, err);
-    f->key = cache_key(text_of("%u %s", f->job.user.uid, f->uri.from));
+    f->key = cache_key(f->uri.confined ? text_of("confined %s %s", f->job.order->volumes, f->uri.from)
+                                       : text_of("%u %s", f->job.user.uid, f->uri.from));
     int rc = cached_use(f, &is_new, err);
     return rc && !is_new && f->shared->damaged ? cached_use(f, &is_new, err) : rc;
 }
@@ -207,6 +209,7 @@ static int fetch_all(struct fetcher *f, struct err *err) {
     int rc = cache_open("files", -1, o->fetch_cache_bytes, &f->cache, err);
     for (; rc == 0 && f->index < o->command->n_uris; f->index++) {
         rc = uri_read(o->command->uris[f->index], &f->uri, err);
+        f->uri.confined = o->confined;
         if (rc == 0) rc = progress_tell(f, err);
         if (rc == 0) rc = uri_fetch(f, err);
     }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
- * An entry keeps the layers that came from a registry, as they came, in its directory KEPT. So a layer stays exactly as
+ * An entry keeps the layers that came from a registry, as they came, in a directory of its own. So a layer stays as
  * long as an image has it, and entries that share one hold links to one file. */
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
 #include <glob.h>
+#include <sha2.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -15,8 +16,7 @@
 #include "agent/prepare/image_pull.h"
 #include "agent/prepare/tool.h"
 
-#define KEPT          "layers"
-#define KEPT_ANYWHERE "../[0-9a-f]*/" KEPT /* the names of images begin with another letter */
+#define ANY_ENTRY     "../[0-9a-f]*" /* the names of images begin with another letter */
 #define BLOBS         PULL_LAYOUT "/" OCI_BLOBS
 #define UNPACKERS_MAX 2
 
@@ -26,12 +26,17 @@ static const char *blob_of(const json_t *descriptor) {
 
 /* ---- kept layers ---- */
 
-int layers_offer(struct err *err) {
+/* Returns the directory of an entry that has them. */
+static const char *kept_in(const struct pull *p, const char *entry) {
+    return text_of("%s/layers%s", entry, p->job->order->image_scope ? pull_key(p, "layers") : "");
+}
+
+int layers_offer(const struct pull *p, struct err *err) {
     const char *const directories[] = {PULL_LAYOUT, PULL_LAYOUT "/blobs", BLOBS};
     glob_t kept = {0};
     for (size_t i = 0; i < sizeof directories / sizeof *directories; i++)
         if (mkdir(directories[i], 0700) != 0 && errno != EEXIST) return err_sys(err, errno, "making its directory");
-    (void)glob(KEPT_ANYWHERE "/*", GLOB_NOSORT, NULL, &kept);
+    (void)glob(text_of("%s/*", kept_in(p, ANY_ENTRY)), GLOB_NOSORT, NULL, &kept);
     for (size_t i = 0; i < kept.gl_pathc; i++) {
         const char *link = text_of(BLOBS "/%s", basename(kept.gl_pathv[i]));
         if (symlink(text_of("../../../%s", kept.gl_pathv[i]), link) != 0 && errno != EEXIST) break;
@@ -42,17 +47,17 @@ int layers_offer(struct err *err) {
 
 /* Returns whether the directory of kept layers is new. A layer that cannot be kept is only downloaded again. */
 static bool layers_keep(const struct pull *p, const json_t *layers, const char *entry) {
-    if (!p->repository || mkdir(text_of("%s/" KEPT, entry), 0700) != 0) return false;
+    if (!p->repository || mkdir(kept_in(p, entry), 0700) != 0) return false;
     for (size_t i = 0; i < json_array_size(layers); i++) {
         const char *blob = blob_of(json_array_get(layers, i));
-        const char *kept = text_of("%s/" KEPT "/%s", entry, basename(blob));
+        const char *kept = text_of("%s/%s", kept_in(p, entry), basename(blob));
         if (linkat(AT_FDCWD, blob, AT_FDCWD, kept, AT_SYMLINK_FOLLOW) != 0 && errno != EEXIST) break;
     }
     return true;
 }
 
 /* Forgets the layers that came from the store, and have been damaged or evicted. Returns whether there were any. */
-static bool layers_mend(const json_t *layers) {
+static bool layers_mend(const struct pull *p, const json_t *layers) {
     bool any = false;
     for (size_t i = 0; i < json_array_size(layers); i++) {
         const char *blob = blob_of(json_array_get(layers, i));
@@ -62,7 +67,7 @@ static bool layers_mend(const json_t *layers) {
         if (lstat(blob, &st) != 0 || !S_ISLNK(st.st_mode) ||
             (pull_digest_of(blob, digest, NULL) == 0 && !strcmp(DIGEST_HEX(digest), basename(blob))))
             continue;
-        (void)glob(text_of(KEPT_ANYWHERE "/%s", basename(blob)), GLOB_NOSORT, NULL, &kept);
+        (void)glob(text_of("%s/%s", kept_in(p, ANY_ENTRY), basename(blob)), GLOB_NOSORT, NULL, &kept);
         for (size_t k = 0; k < kept.gl_pathc; k++)
             (void)unlink(kept.gl_pathv[k]);
         globfree(&kept);
@@ -153,13 +158,15 @@ int layers_unpack(struct pull *p, const char *digest, struct err *err) {
                        MANIFEST_LAYERS_MAX);
     const json_t *layers = json_object_get(manifest, "layers");
     memcpy(p->entry, DIGEST_HEX(digest), sizeof p->entry);
+    const char *scoped = p->job->order->image_scope ? pull_key(p, digest) : NULL;
+    if (scoped) (void)SHA256Data((const uint8_t *)scoped, strlen(scoped), p->entry);
     if (cache_use(&p->cache, p->entry))
         return layers_keep(p, layers, text_of("../%s", p->entry)) ? cache_size_save(&p->cache, p->entry, err) : 0;
     job_progress(p->job, text_of("Waiting to unpack the image %s after other images", p->job->request.image));
     rc = cache_turn_take(&p->cache, UNPACKERS_MAX, &turn, err);
     if (rc) return rc;
     rc = entry_make(p, manifest, err);
-    p->mended = rc && rc != ERR_LIMIT && layers_mend(layers);
+    p->mended = rc && rc != ERR_LIMIT && layers_mend(p, layers);
     cache_turn_end(&p->cache, turn);
     return rc;
 }

@@ -179,7 +179,12 @@ int pull_name_set(const struct pull *p, const char *key, uint64_t confirmed_ms, 
     return err_sys(err, errno, "saving its name");
 }
 
+const char *pull_key(const struct pull *p, const char *text) {
+    const char *scope = p->job->order->image_scope;
+    return cache_key(scope ? text_of("scope %s\n%s", scope, text) : text);
+}
+
 const char *pull_build_key(const struct pull *p, const char *digest) {
-    return cache_key(p->repository ? text_of("%s@%s", p->repository, digest)
-                                   : text_of("%s\n%s", DIGEST_HEX(digest), p->source));
+    return pull_key(p, p->repository ? text_of("%s@%s", p->repository, digest)
+                                     : text_of("%s\n%s", DIGEST_HEX(digest), p->source));
 }

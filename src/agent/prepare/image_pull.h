@@ -47,8 +47,8 @@ enum failure_kind registry_failure(const struct err *err);
 int disk_pull(struct pull *p, struct err *err);
 
 /* ---- image_layers.c ---- */
-/* Puts links to the layers of all images of the store into the layout, so that skopeo does not download them. */
-int layers_offer(struct err *err);
+/* Puts links to the layers of all images of the scope into the layout, so that skopeo does not download them. */
+int layers_offer(const struct pull *p, struct err *err);
 /* Uses the entry of the layout's manifest with this digest, and makes it if there is none. */
 int layers_unpack(struct pull *p, const char *digest, struct err *err);
 
@@ -76,6 +76,8 @@ int pull_layout_tag(const char *layout, const char *digest, const char *type, st
 bool pull_name_use(struct pull *p, const char *key, uint64_t since_ms);
 /* Makes the name lead to `entry`, and remember `digest`. */
 int pull_name_set(const struct pull *p, const char *key, uint64_t confirmed_ms, struct err *err);
+/* Returns the key of a name in the scope of the pull. */
+const char *pull_key(const struct pull *p, const char *text);
 /* Returns the name under which the store has this build of the image. */
 const char *pull_build_key(const struct pull *p, const char *digest);
 

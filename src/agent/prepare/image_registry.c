@@ -59,7 +59,7 @@ static int tag_look_up(struct pull *p, struct err *err) {
 
 int registry_pull(struct pull *p, struct err *err) {
     if (*p->job->order->registry_auth) (void)setenv("REGISTRY_AUTH_FILE", p->job->order->registry_auth, 1);
-    int rc = layers_offer(err);
+    int rc = layers_offer(p, err);
     if (rc) return rc;
     return p->job->request.force_pull && !p->pin ? tag_look_up(p, err) : image_copy(p, p->source, err);
 }

@@ -50,7 +50,7 @@ static const char *registry_key(const char *image) {
  * name leads to, also after a rollback. */
 static const char *key_of(const struct pull *p) {
     if (p->pin) return pull_build_key(p, p->pin);
-    return cache_key(is_scout(p->job) ? text_of("scout %s", p->source) : p->source);
+    return pull_key(p, is_scout(p->job) ? text_of("scout %s", p->source) : p->source);
 }
 
 static int attempt(void *ctx, struct failure *ret_failure, struct err *err) {
@@ -65,8 +65,8 @@ static int attempt(void *ctx, struct failure *ret_failure, struct err *err) {
     }
     uint64_t now_ms = clock_wall_ms();
     if (*p->digest && !p->pin) rc = pull_name_set(p, pull_build_key(p, p->digest), now_ms, err);
-    if (rc == 0 && is_scout(p->job) && faccessat(p->cache.dir_fd, cache_key(p->source), F_OK, 0) != 0)
-        rc = pull_name_set(p, cache_key(p->source), 0, err);
+    if (rc == 0 && is_scout(p->job) && faccessat(p->cache.dir_fd, pull_key(p, p->source), F_OK, 0) != 0)
+        rc = pull_name_set(p, pull_key(p, p->source), 0, err);
     return rc ? rc : pull_name_set(p, p->key, now_ms < fresh_until_ms ? now_ms : fresh_until_ms, err);
 }
 

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Gets images with skopeo and unpacks them with umoci, into a cache whose keys are the digests of their manifests.
  * Tasks that want the same image wait for one pull. An entry holds `rootfs`, `config.json`, and the layers that
- * later pulls need not download again. image_pull.h describes the parts of a pull. */
+ * later pulls need not download again. image_pull.h describes the parts of a pull.
+ *
+ * What was pulled with the credentials of a role lies in that role's scope (Order.image_scope). Names, entries and kept
+ * layers all have the scope in their keys. So no other role gets at it: not by its name or digest, and not by a
+ * manifest of its own that names those layers. */
 #ifndef CONCLAVE_AGENT_PREPARE_IMAGE_STORE_H
 #define CONCLAVE_AGENT_PREPARE_IMAGE_STORE_H
 

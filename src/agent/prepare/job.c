@@ -43,7 +43,10 @@ int job_open(struct job *ret, struct err *err) {
     for (size_t i = 0; i < ret->order->n_tool_env; i++)
         (void)putenv(ret->order->tool_env[i]);
     user_take(ret->order->user, &ret->user);
-    return container_request_read(ret->order->container, &ret->request, err);
+    rc = container_request_read(ret->order->container, &ret->request, err);
+    const char *user = ret->order->command->user;
+    if (ret->order->confined && !ret->request.user && user && *user) ret->request.user = user;
+    return rc;
 }
 
 _Noreturn void job_exit(const struct job *job, int rc, const struct err *err) {

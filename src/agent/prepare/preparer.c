@@ -24,6 +24,7 @@
 #include "agent/prepare/fetcher_program.h"
 #include "agent/prepare/image_store.h"
 #include "agent/prepare/image_user.h"
+#include "agent/prepare/link_local.h"
 #include "agent/prepare/oci_process.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/sysctl.h"
@@ -151,6 +152,7 @@ static int prepare(struct preparer *p, struct err *err) {
     if (rc == 0 && p->job.order->command->n_uris) rc = uris_fetch(p, err);
     if (rc || !mounts) return rc;
     rc = network_join(p, err);
+    if (rc == 0 && p->job.order->confined) rc = link_local_bar(&p->job, err);
     if (rc == 0) rc = sysctls_set(&p->job, err);
     if (rc == 0) rc = mounts_open(&p->job, p->image, &p->mounts, err);
     if (rc) return rc;

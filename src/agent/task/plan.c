@@ -35,6 +35,7 @@ static int refuse(struct workload_outcome *r, uint32_t state, int reason, const 
 }
 
 const char *plan_user(const Mesos__V1__TaskInfo *task, const char *framework_user) {
+    if (task_is_confined(task)) return "root"; /* Its command names a user of the image, which the preparer finds. */
     if (container_image(task->container)) framework_user = "root"; /* The image decides, unless the command does. */
     return task->command && task->command->user && *task->command->user ? task->command->user
            : framework_user                                             ? framework_user

@@ -23,6 +23,10 @@ static const char *status_cell(const void *row, char ret[CELL_BYTES]) {
     const Conclave__Admin__Agent *a = row;
     bool active = !strcmp(a->status, "active");
     const char *drain = !a->drained ? "" : a->running ? "draining" : "drained";
+    if (a->maintenance && !strcmp(a->maintenance, "down") && (active || !strcmp(a->status, "unreachable")))
+        return "maintenance";
+    if (a->maintenance && !strcmp(a->maintenance, "vacating") && active && !a->drained && !a->shutdown)
+        return "vacating";
     if (a->shutdown && active) return a->connected ? "shutting down" : "shut down";
     if (a->shutdown) return cell_printf(ret, "%.20s, shut down", a->status);
     if (active && !a->drained) return a->overcommitted ? "OVERCOMMITTED" : a->status;

@@ -24,6 +24,7 @@ static const struct key {
 #undef KEY_ROW
         {"http_names", "further host names that the HTTP ports answer to: NAME,..."},
     {"plain_http", "networks whose frameworks may send their secrets without TLS: 10.0.0.0/8,..."},
+    {"region", "of the masters; agents of other regions get only work that asks for them"},
     {"level", "feature level, which every master's program must know; it only grows"},
 };
 #define KEY_COUNT (sizeof keys / sizeof *keys)
@@ -59,6 +60,10 @@ static void key_value(const Conclave__Admin__ClusterConfig *c, const char *key, 
     }
     if (!strcmp(key, "plain_http")) {
         (void)snprintf(ret, STATE_HTTP_NAMES_MAX, "%s", c->plain_http ? c->plain_http : "");
+        return;
+    }
+    if (!strcmp(key, "region")) {
+        (void)snprintf(ret, STATE_HTTP_NAMES_MAX, "%s", c->region ? c->region : "");
         return;
     }
 #define KEY_VALUE(key_number, name, ...)                                                                               \
@@ -141,13 +146,15 @@ static bool body_make(const char *key, const char *value, struct buf *ret) {
         (void)buf_append_str(ret, "\"]}");
         return true;
     }
-    if (!strcmp(key, "plain_http")) {
+    if (!strcmp(key, "plain_http") || !strcmp(key, "region")) {
+        Conclave__Log__Config one = {0};
         struct err err;
-        if (config_check(&(Conclave__Log__Config){.plain_http = (char *)value}, &err)) {
+        *(strcmp(key, "region") ? &one.plain_http : &one.region) = (char *)value;
+        if (config_check(&one, &err)) {
             (void)fail(&err);
             return false;
         }
-        return buf_printf(ret, "{\"plain_http\":\"%s\"}", value) == 0;
+        return buf_printf(ret, "{\"%s\":\"%s\"}", key, value) == 0;
     }
     uint64_t number;
     if (!number_read(key, value, &number)) {

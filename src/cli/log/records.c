@@ -109,6 +109,7 @@ static void value_text(const struct record_field *field, const struct record_val
     case FIELD_TEXT:
     case FIELD_HTTP_NAMES:
     case FIELD_NETWORKS:
+    case FIELD_REGION:
     case FIELD_TASK_ID:
     case FIELD_TASK_NAME:
     case FIELD_REASON_TEXT:
@@ -287,6 +288,7 @@ int record_summary(const struct record *record, struct buf *ret) {
         [RECORD_JOIN_TOKEN] = " agent expires_wall_ms member ",
         [RECORD_VOLUME] = " role name machine generation phase ",
         [RECORD_CLAIM] = " volume service index slot ",
+        [RECORD_MAINTENANCE] = " hostname ip start_ns down ",
     };
     char wanted[64];
     const char *separator = "";

@@ -75,8 +75,8 @@ static void least_offer_set(Mesos__V1__FrameworkInfo *info, const struct resourc
 
 int run_subscribe_body(const struct run_task *t, const struct resources *least, struct buf *ret) {
     struct least_offer least_offer;
-    Mesos__V1__FrameworkInfo__Capability capability = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__INIT,
-                                         *capabilities = &capability;
+    Mesos__V1__FrameworkInfo__Capability capability = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__INIT, regions,
+                                         *capabilities[] = {&capability, &regions};
     Mesos__V1__FrameworkInfo info = MESOS__V1__FRAMEWORK_INFO__INIT;
     Mesos__V1__Scheduler__Call__Subscribe subscribe = MESOS__V1__SCHEDULER__CALL__SUBSCRIBE__INIT;
     Call call = call_of(CALL_TYPE(SUBSCRIBE));
@@ -86,8 +86,10 @@ int run_subscribe_body(const struct run_task *t, const struct resources *least, 
     info.name = (char *)t->name;
     if (t->role) info.role = (char *)t->role;
     if (least) least_offer_set(&info, least, &least_offer);
-    info.n_capabilities = 1;
-    info.capabilities = &capabilities;
+    regions = capability;
+    regions.type = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__TYPE__REGION_AWARE;
+    info.n_capabilities = t->any_region ? 2 : 1;
+    info.capabilities = capabilities;
     info.has_failover_timeout = true;
     info.failover_timeout = FAILOVER_SECONDS;
     call.framework_id = info.id = t->framework_id[0] ? ID(FrameworkID, framework_id, t->framework_id) : NULL;

@@ -89,8 +89,10 @@ static bool host_shortage(const struct run *r, const struct options *leader, str
     Conclave__Admin__Agent *agent = (Conclave__Admin__Agent *)row;
     if (agent->connected && !agent->drained)
         return shortage_tell(&(Conclave__Admin__Agents){.n_agents = 1, .agents = &agent}, &r->need, ret);
-    (void)buf_append_str(ret, agent->drained ? "it is drained; conclave agent undrain gives it tasks again"
-                                             : "it is not connected; its log says why");
+    bool down = agent->maintenance && !strcmp(agent->maintenance, "down");
+    (void)buf_append_str(ret, down             ? "it is down for maintenance; conclave maintenance up ends that"
+                              : agent->drained ? "it is drained; conclave agent undrain gives it tasks again"
+                                               : "it is not connected; its log says why");
     return false;
 }
 
@@ -356,6 +358,7 @@ static bool run_prepare(struct run *r, struct service_put *p) {
         volumes_tell_elsewhere(c, r->task.role, volumes, r->host);
     else if (rc == 0)
         rc = volumes_machine_for(c, r->task.role, volumes, &r->host);
+    r->task.any_region = r->host != NULL;
     if (rc) (void)fail(&c->err);
     return rc == 0;
 }

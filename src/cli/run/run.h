@@ -13,6 +13,7 @@ struct run_task {
     Conclave__Services__Spec spec;
     struct policy policy;
     const char *role;       /* NULL: the default role */
+    bool any_region;        /* it is for one agent, wherever that lies */
     const char *title;      /* The name that lists show: the image and the command. */
     char name[64];          /* of the framework and of its task */
     char framework_id[256]; /* "" until subscribed */

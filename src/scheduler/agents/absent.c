@@ -7,13 +7,16 @@
  *   ephemeral, and its machine has ended               AgentLeave
  *   marked for agent_forget_ms of cluster time         AgentExpire, until the record is gone
  *   drained, and the time of its tasks is over         AgentEvict
+ *   its maintenance is near, by the wall clock         AgentVacate
  *   its host shuts down, or after all does not         AgentShutdown */
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "scheduler/agents/agent_condition.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/ephemeral.h"
+#include "scheduler/state/maintenance.h"
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/shutdown.h"
 
@@ -72,6 +75,8 @@ static bool absence_look(struct agents *a, const struct agent *agent, uint64_t n
     if (soft->here && agents_shutdown_follow(a, soft->here)) return true;
     if (agent_evict_due(agent, leader_cluster_ms(a->lead))) {
         absence_propose(a, agent->number, COMMAND(agent_evict, .agent = agent->number, .evict_ms = agent->evict_ms));
+    } else if (agent->scheduled && agent_vacate_due(agent, clock_wall_ms())) {
+        absence_propose(a, agent->number, COMMAND(agent_vacate, .agent = agent->number));
     } else if (agent_gone_due(agent)) {
         absence_propose(a, agent->number,
                         COMMAND(agent_gone, .agent_id = agent->id, .has_drained = 1, .drained = agent->drained));

@@ -3,13 +3,14 @@
 
 #include <string.h>
 
+#include "base/domain_name.h"
 #include "base/hex.h"
 
 #define HOST_BYTES_MAX 300 /* of a host's name with a port, a version, a boot id */
 
 int validate_hello(const Conclave__Link__Hello *hello, struct err *err) {
 #define HELLO_TEXT(name) hello->name,
-    const char *const texts[] = {AGENT_TOLD(HELLO_TEXT)};
+    const char *const texts[] = {AGENT_TOLD(HELLO_TEXT) hello->region, hello->zone};
 #undef HELLO_TEXT
     if (hello->uuid.len != 16) return err_set(err, ERR_INVALID, "the agent's uuid must have 16 bytes");
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
@@ -41,6 +42,16 @@ bool hello_is_known(const struct agent *agent, const Conclave__Link__Hello *h, c
     return same && agent->info.len == h->info.len &&
            (h->info.len == 0 || !memcmp(agent->info.data, h->info.data, h->info.len)) &&
            same_resources(h->resources, &agent->total);
+}
+
+int hello_domain_check(const struct config_record *config, const Conclave__Link__Hello *h, struct err *err) {
+    if (config->require_agent_domain && !h->zone)
+        return err_set(err, ERR_FORBIDDEN, "the cluster has require_agent_domain, so give this agent a --zone");
+    if (*config->region || !h->region || !strcmp(h->region, DOMAIN_UNNAMED)) return 0;
+    return err_set(err, ERR_FORBIDDEN,
+                   "the agent lies in the region %.63s, and the masters have none, so they cannot tell whether it is "
+                   "remote: run conclave config set region NAME, or leave the agent's --region out",
+                   h->region);
 }
 
 static int cluster_check(const uint8_t ours[16], const ProtobufCBinaryData *theirs, struct err *err) {

@@ -15,5 +15,7 @@ bool hello_is_known(const struct agent *agent, const Conclave__Link__Hello *hell
 int hello_protocol_check(const Conclave__Link__Hello *hello, struct err *err);
 /* ERR_FORBIDDEN, with both ids: the agent obeys another cluster. Followers can decide that too. */
 int hello_cluster_check(const struct leader *lead, const Conclave__Link__Hello *hello, struct err *err);
+/* Whether the agent may register with its fault domain. ERR_FORBIDDEN says what to do. */
+int hello_domain_check(const struct config_record *config, const Conclave__Link__Hello *h, struct err *err);
 
 #endif

@@ -91,6 +91,7 @@ struct agent_link {
     unsigned uses; /* proposals that will come back to us */
     bool watch_only;
     bool ephemeral; /* of its Hello */
+    bool has_zone;  /* likewise */
     bool merging;   /* its complete list is awaited: no launch or kill goes out before that is merged */
     uint32_t agent; /* number; 0 until known */
     uint64_t term;  /* of its welcome, or of the Hello that waits */

@@ -144,10 +144,20 @@ static bool is_ephemeral(const struct agents *a, const struct agent_link *l) {
     return l->ephemeral && state_config(a->lead->state)->level >= 2;
 }
 
+static bool has_zone(const struct agents *a, const struct agent_link *l) {
+    return l->has_zone && state_config(a->lead->state)->level >= 2;
+}
+
+/* Whether the record has what the agent's Hello says and only feature level 2 can keep. The names of region and zone
+ * are also in its AgentInfo, which hello_is_known compares. */
+static bool has_marks(const struct agents *a, const struct agent_link *l, const struct agent *agent) {
+    return is_ephemeral(a, l) == agent->ephemeral && has_zone(a, l) == (*agent->zone != '\0');
+}
+
 void agents_send_names(struct agents *a, struct agent_link *l) {
     const struct agent *agent = state_agent(a->lead->state, l->agent);
     if (!agent || l->names_sent == names_hash(a->lead->state)) return;
-    if (is_ephemeral(a, l) == agent->ephemeral)
+    if (has_marks(a, l, agent))
         welcome_send(a, l, agent);
     else
         link_close(l->link); /* the level was raised: its next Hello registers the mark, before it reports volumes */
@@ -221,6 +231,12 @@ static const char *certificate_of(const struct agent_link *l, char ret[TLS_URI_M
 static void hello_register(struct agents *a, struct agent_link *l, const Conclave__Link__Hello *hello) {
     char certificate[TLS_URI_MAX];
     Conclave__Log__AgentRegister body = CONCLAVE__LOG__AGENT_REGISTER__INIT;
+    struct err err;
+    if (hello_domain_check(state_config(a->lead->state), hello, &err)) {
+        l->state = LINK_STANDBY;
+        agents_refuse(a, l, err.text, false);
+        return;
+    }
 #define TEXT_TAKE(name) body.name = hello->name;
     AGENT_TOLD(TEXT_TAKE)
 #undef TEXT_TAKE
@@ -231,6 +247,8 @@ static void hello_register(struct agents *a, struct agent_link *l, const Conclav
     body.n_volumes = hello->n_volumes;
     body.volumes = hello->volumes;
     body.has_ephemeral = body.ephemeral = is_ephemeral(a, l);
+    body.region = has_zone(a, l) ? hello->region : NULL;
+    body.zone = has_zone(a, l) ? hello->zone : NULL;
     if (leader_propose(a->lead, NULL, COMMAND_OF(agent_register, &body), agent_registered, l)) {
         link_close(l->link); /* it comes again */
         return;
@@ -262,13 +280,14 @@ void agents_hello_serve(struct agents *a, struct agent_link *l, bool registered)
     if (agent) l->agent = agent->number;
     l->process = h->process; /* 0: it sent none */
     l->ephemeral = h->ephemeral;
+    l->has_zone = h->region && h->zone && *h->zone;
     if (!agents_identity_fits(a, l, agent) || !agents_fence_fits(a, l, h))
         l->state = LINK_STANDBY; /* it was refused */
     else if (agent && agent->status == AGENT_GONE_STATUS)
         agents_refuse_gone(a, l);
     else if (agent && !agents_place_free(a, l, agent, h))
         l->state = LINK_STANDBY; /* it was refused */
-    else if (!agent || agent->status != AGENT_ACTIVE || agent->ephemeral != is_ephemeral(a, l) ||
+    else if (!agent || agent->status != AGENT_ACTIVE || !has_marks(a, l, agent) ||
              (!registered && !hello_is_known(agent, h, certificate_of(l, certificate))))
         hello_register(a, l, h);
     else

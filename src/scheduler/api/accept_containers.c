@@ -3,11 +3,12 @@
 
 #include <string.h>
 
-#include "scheduler/api/run_rights.h"
+#include "scheduler/api/confinement.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/frameworks/validate.h"
 #include "scheduler/state/executors.h"
 #include "wire/executor_info.h"
+#include "wire/task_labels.h"
 #include "wire/task_view.h"
 #include "wire/utf8.h"
 
@@ -37,9 +38,16 @@ static int refuse(struct draft *d, const char *why) {
     return err_set(&d->refusal, ERR_INVALID, "%s", why);
 }
 
-static int rights_check(struct draft *d, const Mesos__V1__TaskInfo *t) {
+static int rights_check(struct draft *d, Mesos__V1__TaskInfo *t) {
     const struct accept *a = d->accept;
-    return a->role ? run_rights_task(a->caller, a->role, a->framework->user, t, &d->refusal) : 0;
+    return a->role ? confinement_of_task(a->caller, a->role, a->framework->user, t, d->arena, &d->refusal) : 0;
+}
+
+static int executor_rights_check(struct draft *d, const Mesos__V1__TaskInfo *as_task) {
+    const struct accept *a = d->accept;
+    if (task_is_confined(as_task))
+        return refuse(d, "An executor cannot be confined: leave its label " LABEL_CONFINED " out");
+    return a->role ? run_rights_task(a->caller, a->role, a->framework->user, as_task, &d->refusal) : 0;
 }
 
 /* Takes resources out of what is left of the offers. `who` is the subject of a refusal. */
@@ -68,7 +76,7 @@ static int executor_check(struct draft *d, const Mesos__V1__TaskInfo *as_task, s
         return refuse(d, "The default executor runs only task groups: use LAUNCH_GROUP");
     if (owner && strcmp(owner->value, d->accept->framework->id) != 0)
         return refuse(d, "Executor's 'framework_id' is not that of the framework: leave it out");
-    int rc = rights_check(d, as_task);
+    int rc = executor_rights_check(d, as_task);
     return rc ? rc : validate_executor(d->executor, as_task, ret, &d->refusal);
 }
 
@@ -114,9 +122,9 @@ static int task_check(struct draft *d, Mesos__V1__TaskInfo *t, struct resources 
     if (d->group.size && group_join(d, t)) return ERR_INVALID;
     if (protobuf_c_message_get_packed_size(&t->base) > STATE_TASK_BYTES_MAX)
         return refuse(d, "Task is larger than 64 KiB");
+    int rc = custom ? 0 : rights_check(d, t);
     Mesos__V1__TaskInfo checked = *t;
     if (custom) checked.command = NULL;
-    int rc = custom ? 0 : rights_check(d, t);
     if (rc == 0) rc = validate_task(&checked, d->accept->valid ? d->accept->agent_id : NULL, ret, &d->refusal);
     return rc ? rc : pool_take(d, "Task", t, ret);
 }

@@ -27,6 +27,7 @@
 #include "scheduler/offers/offers.h"
 #include "scheduler/api/relay.h"
 #include "scheduler/reader/machines.h"
+#include "scheduler/state/maintenance.h"
 #include "wire/json.h"
 
 #define LOG_COUNT_MAX       1000
@@ -120,6 +121,8 @@ static int status_tasks(const struct leader *lead, Conclave__Admin__Status *ret,
     ret->agents->active = counts.agents_active;
     ret->agents->unreachable = counts.agents_unreachable;
     ret->agents->gone = counts.agents_gone;
+    ret->agents->maintained = counts.agents_unreachable ? agents_away_for_maintenance(lead->state) : 0;
+    ret->agents->has_maintained = ret->agents->maintained > 0;
     for (uint32_t s = 0; s < 14; s++) {
         uint64_t n = task_state_terminal(s) ? counts.tasks_ever[s] : counts.tasks_now[s];
         Conclave__Admin__Status__TasksEntry *entry =

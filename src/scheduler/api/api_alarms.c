@@ -10,6 +10,7 @@
 #include "scheduler/api/volume_advice.h"
 #include "scheduler/agents/agents.h"
 #include "scheduler/frameworks/events.h"
+#include "scheduler/node/region.h"
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
@@ -75,6 +76,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     const struct master_parts *parts = call->parts;
     replica_alarms(parts->lead->replica, ret);
     leader_alarms(parts->lead, ret);
+    region_alarms(parts->lead, ret);
     alarms_of_certificate(parts, ret);
     alarm_of_share(&parts->shares, "agents", agents_links_count(parts->agents), parts->shares.links, ret);
     struct http_stats http;

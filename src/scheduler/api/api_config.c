@@ -50,6 +50,7 @@ static void reply_config(struct leader *lead, struct http_exchange *x) {
     out.n_http_names = config_names_split(text, names);
     out.http_names = names;
     out.plain_http = *c->plain_http ? (char *)c->plain_http : NULL;
+    out.region = *c->region ? (char *)c->region : NULL;
     reply_message(x, &out.base);
 }
 

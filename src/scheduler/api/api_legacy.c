@@ -28,18 +28,6 @@ void api_unbuilt(struct call *call) {
     operator_reply_unbuilt(call->x, call->request->path);
 }
 
-static void no_windows_write(struct json_writer *w) {
-    legacy_empty_array(w, "windows");
-}
-
-/* Maintenance cannot be scheduled. The page of Mesos reads the schedule, and takes an error for a lost master. */
-void api_maintenance_schedule(struct call *call) {
-    if (!strcmp(call->request->method, "GET"))
-        process_reply_object(call->x, no_windows_write);
-    else
-        api_unbuilt(call);
-}
-
 void api_files_read(struct call *call) {
     files_read(call->modules->log_files, call->request);
 }

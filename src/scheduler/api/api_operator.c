@@ -7,6 +7,7 @@
 #include "scheduler/api/access.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/handlers.h"
+#include "scheduler/api/maintenance.h"
 #include "scheduler/api/metrics.h"
 #include "scheduler/api/subscribers.h"
 #include "scheduler/frameworks/events.h"
@@ -119,7 +120,7 @@ static void deactivate_agent(struct call *call, const struct operator_call *op) 
 static void reactivate_agent(struct call *call, const struct operator_call *op) {
     const struct agent *agent = agent_named(call, body(op)->reactivate_agent->agent_id, 400);
     if (!agent) return;
-    if (!agent_drains(agent))
+    if (!agent->drained)
         call_reply_text(call, 400, "The agent is not deactivated");
     else if (!agent->keep_copies && agent->task_count > 0)
         call_reply_text(call, 400,
@@ -179,6 +180,11 @@ static const struct master_call {
     {"DEACTIVATE_AGENT", RIGHT_OPERATE, .handle = deactivate_agent},
     {"REACTIVATE_AGENT", RIGHT_OPERATE, .handle = reactivate_agent},
     {"DRAIN_AGENT", RIGHT_OPERATE, .handle = drain_agent},
+    {"GET_MAINTENANCE_SCHEDULE", RIGHT_VIEW_OWN, .handle = maintenance_get_schedule},
+    {"GET_MAINTENANCE_STATUS", RIGHT_VIEW_OWN, .handle = maintenance_get_status},
+    {"UPDATE_MAINTENANCE_SCHEDULE", RIGHT_OPERATE, .handle = maintenance_update_schedule},
+    {"START_MAINTENANCE", RIGHT_OPERATE, .handle = maintenance_start},
+    {"STOP_MAINTENANCE", RIGHT_OPERATE, .handle = maintenance_stop},
 };
 
 void api_operator(struct call *call) {

@@ -15,6 +15,7 @@
 #include "net/http_overlap.h"
 #include "scheduler/api/subscription.h"
 #include "scheduler/frameworks/events.h"
+#include "scheduler/frameworks/inverse_offers.h"
 #include "scheduler/node/launching.h"
 #include "scheduler/frameworks/validate.h"
 #include "scheduler/state/executors.h"
@@ -274,6 +275,14 @@ static void call_decline(struct call *call, const Mesos__V1__Scheduler__Call__De
     reply_accepted(call->x);
 }
 
+static void call_answer_inverse(struct call *call, uint32_t framework, enum inverse_answer answer,
+                                Mesos__V1__OfferID *const *ids, size_t count, const Mesos__V1__Filters *filters) {
+    for (size_t i = 0; i < count; i++)
+        inverse_offers_answer(call->parts->inverse_offers, framework, ids[i]->value, answer,
+                              validate_refuse_ms(filters));
+    reply_accepted(call->x);
+}
+
 /* ---- the others ---- */
 
 static void call_reconcile(struct call *call, const Mesos__V1__Scheduler__Call *c, uint32_t framework) {
@@ -364,6 +373,7 @@ static void call_suppress(struct call *call, const struct framework *f, size_t n
         return;
     }
     if (!suppressed) offers_revive(call->parts->offers, f->number, bits);
+    if (!suppressed) inverse_offers_revive(call->parts->inverse_offers, f->number);
     if (!suppressed && !(f->suppressed & bits)) { /* only filters were to be forgotten */
         reply_accepted(call->x);
         return;
@@ -469,10 +479,16 @@ static void call_dispatch(struct call *call, Mesos__V1__Scheduler__Call *c, cons
     case CALL(REQUEST):
         call_request(call, c->request, f);
         return;
-    /* No inverse offer and no operation ever awaits an answer. */
-    case CALL(ACKNOWLEDGE_OPERATION_STATUS):
     case CALL(ACCEPT_INVERSE_OFFERS):
+        call_answer_inverse(call, f->number, INVERSE_ACCEPT, c->accept_inverse_offers->inverse_offer_ids,
+                            c->accept_inverse_offers->n_inverse_offer_ids, c->accept_inverse_offers->filters);
+        return;
     case CALL(DECLINE_INVERSE_OFFERS):
+        call_answer_inverse(call, f->number, INVERSE_DECLINE, c->decline_inverse_offers->inverse_offer_ids,
+                            c->decline_inverse_offers->n_inverse_offer_ids, c->decline_inverse_offers->filters);
+        return;
+    /* No operation ever awaits an answer. */
+    case CALL(ACKNOWLEDGE_OPERATION_STATUS):
         reply_accepted(call->x);
         return;
     case CALL(SHUTDOWN):

@@ -20,11 +20,16 @@ void api_files_read(struct call *call);
 void api_files_browse(struct call *call);
 void api_files_download(struct call *call);
 void api_files_debug(struct call *call);
-void api_maintenance_schedule(struct call *call);
 void api_unbuilt(struct call *call);
 
 void api_operator(struct call *call); /* api_operator.c */
 void api_teardown(struct call *call);
+
+void api_maintenance_schedule(struct call *call); /* api_maintenance_mesos.c */
+void api_maintenance_status(struct call *call);
+void api_machine_down(struct call *call);
+void api_machine_up(struct call *call);
+void admin_maintenance(struct call *call); /* api_maintenance.c */
 
 void api_page(struct call *call);  /* api_page.c */
 void api_index(struct call *call); /* api_index.c */

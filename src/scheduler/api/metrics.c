@@ -10,6 +10,7 @@
 #include "scheduler/api/relay.h"
 #include "scheduler/api/metrics.h"
 #include "scheduler/api/subscribers.h"
+#include "scheduler/state/maintenance.h"
 #include "wire/prometheus.h"
 #include "wire/resources_use.h"
 
@@ -90,6 +91,15 @@ static uint32_t agents_shut_down(const struct state *state) {
     return count;
 }
 
+static void metrics_maintenance(const struct metrics *m, const struct state *state) {
+    uint32_t waiting = 0, down = 0;
+    for (const struct maintenance *machine = NULL; (machine = state_maintenance_after(state, machine));)
+        *(machine->down ? &down : &waiting) += 1;
+    put(m, "conclave_maintenance_machines{phase=\"scheduled\"}", NULL, "gauge",
+        "machines in the schedule of maintenance, before and after they were taken down", waiting);
+    put(m, "conclave_maintenance_machines{phase=\"down\"}", NULL, NULL, NULL, down);
+}
+
 static void metrics_clients(const struct metrics *m, const struct master_parts *parts, const struct state_counts *c) {
     put(m, "conclave_agents{status=\"active\"}", NULL, "gauge", "agents by status", c->agents_active);
     put(m, "conclave_agents{status=\"unreachable\"}", "master/slaves_unreachable", NULL, NULL, c->agents_unreachable);
@@ -98,6 +108,7 @@ static void metrics_clients(const struct metrics *m, const struct master_parts *
         agents_here_count(parts->agents));
     put(m, "conclave_agents_shut_down", NULL, "gauge", "agents whose hosts shut down, or have and are not back",
         agents_shut_down(parts->lead->state));
+    metrics_maintenance(m, parts->lead->state);
     put(m, "conclave_frameworks{status=\"connected\"}", NULL, "gauge", "frameworks by status", c->frameworks_connected);
     put(m, "conclave_frameworks{status=\"disconnected\"}", NULL, NULL, NULL, c->frameworks_disconnected);
     put(m, "conclave_streams", NULL, "gauge", "live event streams", sessions_count(parts->sessions));

@@ -5,6 +5,7 @@
 
 #include "services/spec_options.h"
 #include "wire/container_request.h"
+#include "wire/task_labels.h"
 
 static int run_check(const struct caller *caller, const char *role, const char *user, struct err *err) {
     if (caller_runs(caller, role, user)) return 0;
@@ -19,6 +20,12 @@ static int host_check(const struct caller *caller, const char *field, struct err
     return err_set(err, ERR_FORBIDDEN,
                    "The principal '%s' needs the right 'host' for %s: leave that out, or ask an administrator",
                    caller->name, field);
+}
+
+static int images_check(const struct caller *caller, const char *role, struct err *err) {
+    if (caller_runs_images(caller, role)) return 0;
+    return err_set(err, ERR_FORBIDDEN, "The principal '%s' needs the right 'run %.50s in images' for a confined task",
+                   caller->name, role);
 }
 
 /* Where no user is named, an image may choose root. */
@@ -52,6 +59,7 @@ static int container_check(const struct caller *caller, const char *role, const 
 
 int run_rights_task(const struct caller *caller, const char *role, const char *framework_user,
                     const Mesos__V1__TaskInfo *task, struct err *err) {
+    if (task_is_confined(task)) return images_check(caller, role, err);
     const char *own = task->command ? task->command->user : NULL;
     const char *usual = container_image(task->container) ? NULL : framework_user;
     int rc = container_check(caller, role, task->container, task->command, err);
@@ -60,6 +68,7 @@ int run_rights_task(const struct caller *caller, const char *role, const char *f
 
 int run_rights_spec(const struct caller *caller, const char *role, const Conclave__Services__Spec *spec,
                     struct err *err) {
+    if (spec->confined) return images_check(caller, role, err);
     int rc = run_check(caller, role, user_or_root(spec_user_of_image(spec) ? NULL : spec->user), err);
     return rc ? rc : host_check(caller, spec->host ? "x-host" : spec_options_need_host(spec), err);
 }

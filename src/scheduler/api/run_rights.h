@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Whether a caller may run something: in this role, as this user, and with this power over the host.
+ * What is marked as confined is taken to be so (confinement.h).
  * Each function returns 0, or ERR_FORBIDDEN with a text that names the right that is missing. */
 #ifndef CONCLAVE_SCHEDULER_API_RUN_RIGHTS_H
 #define CONCLAVE_SCHEDULER_API_RUN_RIGHTS_H

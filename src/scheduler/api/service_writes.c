@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "conclave/catalog.pb-c.h"
-#include "scheduler/api/run_rights.h"
+#include "scheduler/api/confinement.h"
 #include "scheduler/api/volume_advice.h"
 #include "scheduler/state/builds.h"
 #include "scheduler/state/services.h"
@@ -91,13 +91,17 @@ static int rights_check(const struct call *call, const char *name, const struct 
     const struct state *state = call->lead->state;
     const struct service *known = state_service_by_name(state, name);
     Conclave__Log__ServicePut *put = command->message->service_put;
-    if (caller_may(call->caller, RIGHT_ADMIN)) return 0;
+    const char *role = !put ? NULL : put->role ? put->role : known ? service_role(state, known) : "*";
+    const Conclave__Services__Spec *stored = known ? state_version(state, known->version)->parsed : NULL;
+    if (caller_may(call->caller, RIGHT_ADMIN))
+        return put ? confinement_of_spec(call->caller, role, stored, put->spec, err) : 0;
     if (!known && !put)
         return err_set(err, ERR_NOT_FOUND, "There is no service or job '%s': conclave ps lists them", name);
     int rc = known ? run_rights_service(call->caller, state, known, command->type == COMMAND_service_rollback, err) : 0;
     if (rc || !put) return rc;
-    if (!put->role) put->role = (char *)(known ? service_role(state, known) : "*");
-    return run_rights_spec(call->caller, put->role, put->spec, err);
+    put->role = (char *)role;
+    rc = confinement_of_spec(call->caller, role, stored, put->spec, err);
+    return rc ? rc : run_rights_spec(call->caller, role, put->spec, err);
 }
 
 /* Tells a new version that its maker may run as root. That matters only beside an image and a user of the agents. */

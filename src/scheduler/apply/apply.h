@@ -41,6 +41,8 @@ struct agent *apply_agent_named(struct apply *a, const char *id, enum outcome_co
 void apply_drain_renew(struct apply *a, struct agent *agent);
 /* The agent is not being drained any more. */
 void apply_drain_end(struct apply *a, struct agent *agent);
+/* Gives the agent the marks that the schedule of maintenance has for it, and acts on them. */
+void apply_maintenance_follow(struct apply *a, struct agent *agent);
 
 /* The task's kill is wanted. A repeated one may only shorten the grace; true if it changes anything. */
 bool apply_kill(struct apply *a, struct task *task, uint64_t grace_ms);

@@ -123,6 +123,7 @@ static struct verdict verdict_of(const struct accept *accept, const Conclave__Lo
         return verdict_lost(framework, MESOS_REASON_AGENT_REMOVED, "Agent has been removed");
     if (agent->status != AGENT_ACTIVE)
         return verdict_lost(framework, MESOS_REASON_AGENT_DISCONNECTED, "Agent is unreachable");
+    if (agent->down) return verdict_lost(framework, MESOS_REASON_AGENT_REMOVED, "Agent is down for maintenance");
     if (agent_drains(agent) &&
         !(launch->copy_of && slot_returns_to_drained(state, state_slot(state, launch->copy_of->slot), agent)))
         return verdict_lost(framework, MESOS_REASON_INVALID_OFFERS, "Agent is being drained: it gets no new tasks");

@@ -24,7 +24,7 @@
 
 static enum outcome_code fields_check(struct apply *a, const Conclave__Log__AgentRegister *c) {
 #define REGISTER_TEXT(name) c->name,
-    const char *const texts[] = {AGENT_TOLD(REGISTER_TEXT) c->certificate};
+    const char *const texts[] = {AGENT_TOLD(REGISTER_TEXT) c->certificate, c->region, c->zone};
 #undef REGISTER_TEXT
     if (c->uuid.len != 16) return apply_refuse(a, "The uuid of an agent has 16 bytes");
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
@@ -113,10 +113,13 @@ enum outcome_code apply_agent_register(struct apply *a, const Conclave__Log__Age
 #define TEXT_SET(name) text_set(&agent->name, c->name ? c->name : "");
     AGENT_TOLD(TEXT_SET)
     TEXT_SET(certificate)
+    TEXT_SET(region)
+    TEXT_SET(zone)
 #undef TEXT_SET
     bytes_set(&agent->info, c->info.data, c->info.len);
     resources_done(&agent->total);
-    agent->total = total; /* owned by the record from here on */
+    agent->total = total;               /* owned by the record from here on */
+    apply_maintenance_follow(a, agent); /* it may be new, or have another name */
     bool back = agent->status == AGENT_UNREACHABLE_STATUS;
     agent_turn(a, agent, AGENT_ACTIVE);
     agent->registered = a->index;
@@ -169,7 +172,7 @@ enum outcome_code apply_agent_unreachable(struct apply *a, const Conclave__Log__
         apply_unreachable(a, QUEUE_ENTRY(at, struct task, on_agent));
     }
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
-    effect_agent(a, EFFECT_AGENT_LOST, agent);
+    if (!agent->down) effect_agent(a, EFFECT_AGENT_LOST, agent); /* else frameworks have heard that */
     return OUTCOME_OK;
 }
 

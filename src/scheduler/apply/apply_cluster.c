@@ -7,10 +7,16 @@
 #include "scheduler/apply/apply.h"
 #include "scheduler/state/config.h"
 
+/* Other agents are remote now (domains.h). */
+static void regions_follow(struct apply *a) {
+    for (const struct agent *agent = NULL; (agent = state_agent_next(a->state, agent ? agent->number : 0));)
+        if (*agent->region) effect_agent(a, EFFECT_AGENT_CHANGED, agent);
+}
+
 /* Replaces the fields that are set, if the result is sound. */
 static enum outcome_code config_merge(struct apply *a, const Conclave__Log__Config *c) {
     struct config_record merged = a->state->config;
-    bool sets = !merged.set || c->has_level || c->n_http_names || c->plain_http || c->has_next_level;
+    bool sets = !merged.set || c->has_level || c->n_http_names || c->plain_http || c->region || c->has_next_level;
     struct err err;
 #define CONFIG_MERGE(number, key, ...)                                                                                 \
     if (c->has_##key) merged.key = c->key, sets = true;
@@ -22,6 +28,8 @@ static enum outcome_code config_merge(struct apply *a, const Conclave__Log__Conf
     if (c->n_http_names && config_names_join(c->n_http_names, c->http_names, merged.http_names, &err))
         return apply_refuse(a, "%s", err.text);
     if (c->plain_http) memcpy(merged.plain_http, c->plain_http, strlen(c->plain_http) + 1);
+    if (c->region) memcpy(merged.region, c->region, strlen(c->region) + 1);
+    if (strcmp(merged.region, a->state->config.region) != 0) regions_follow(a);
     if (merged.set && a->state->config.level < VOLUMES_LEVEL && merged.level >= VOLUMES_LEVEL)
         a->state->volumes_since = a->index;
     merged.set = true;

@@ -6,7 +6,11 @@
 #include "scheduler/state/volume_change.h"
 
 bool agent_drains(const struct agent *agent) {
-    return agent->drained != 0;
+    return agent->drained || agent->down;
+}
+
+bool agent_sheds_copies(const struct agent *agent) {
+    return (agent->drained && !agent->keep_copies) || agent->vacating;
 }
 
 bool agent_evict_due(const struct agent *agent, uint64_t cluster_ms) {
@@ -26,12 +30,12 @@ enum outcome_code apply_agent_drain(struct apply *a, const Conclave__Log__AgentD
         return apply_refuse(a, "mark_gone and max_grace_ms need within_ms, and keep_copies excludes it");
     if (c->move_volumes && c->keep_copies) return apply_refuse(a, "move_volumes and keep_copies exclude each other");
     bool stricter = c->has_within_ms || c->move_volumes || (agent->keep_copies && !c->keep_copies);
-    if (agent_drains(agent) && !stricter) return OUTCOME_NO_CHANGE;
+    if (agent->drained && !stricter) return OUTCOME_NO_CHANGE;
     agent_touch(a->state, agent);
     agent->keep_copies = c->keep_copies;
     agent->move_volumes |= c->move_volumes;
-    if (c->move_volumes || !agent_drains(agent)) volumes_forget_failures(a->state, agent);
-    if (!agent_drains(agent)) {
+    if (c->move_volumes || !agent->drained) volumes_forget_failures(a->state, agent);
+    if (!agent->drained) {
         agent->drained = a->index;
         agent->drained_wall_ms = a->wall_ms;
     }
@@ -51,14 +55,14 @@ enum outcome_code apply_agent_undrain(struct apply *a, const Conclave__Log__Agen
     enum outcome_code code = OUTCOME_OK;
     struct agent *agent = apply_agent_named(a, c->agent_id, &code);
     if (!agent) return code;
-    if (!agent_drains(agent)) return OUTCOME_NO_CHANGE;
+    if (!agent->drained) return OUTCOME_NO_CHANGE;
     apply_drain_end(a, agent);
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
     return OUTCOME_OK;
 }
 
 void apply_drain_renew(struct apply *a, struct agent *agent) {
-    if (!agent_drains(agent)) return;
+    if (!agent->drained) return;
     agent_touch(a->state, agent);
     agent->drained = a->index;
 }

@@ -14,6 +14,11 @@ static const char *secret_fault(ProtobufCBinaryData hash, uint64_t lifetime_ms) 
     return lifetime_ms > SECRET_LIFETIME_MS_MAX ? "A secret expires within 100 years, or never" : NULL;
 }
 
+static const char *level_fault(const struct apply *a, const char *rights) {
+    if (a->state->config.level >= 2 || !rights_confine(rights)) return NULL;
+    return "The right 'run ROLE in images' needs feature level 2: conclave config set level 2";
+}
+
 static void secret_set(const struct apply *a, struct principal *p, ProtobufCBinaryData hash, uint64_t lifetime_ms) {
     memcpy(p->secret_hash, hash.data, sizeof p->secret_hash);
     p->expires_wall_ms = lifetime_ms ? a->wall_ms + lifetime_ms : 0;
@@ -24,6 +29,7 @@ enum outcome_code apply_principal_add(struct apply *a, const Conclave__Log__Prin
     struct err err;
     const char *fault = rights_grant(rights, c->rights, &err) ? err.text : principal_fault(c->name, c->kind, rights);
     if (!fault) fault = secret_fault(c->secret_hash, c->lifetime_ms);
+    if (!fault) fault = level_fault(a, rights);
     if (fault) return apply_refuse(a, "%s", fault);
     if (state_principal(a->state, c->name))
         return apply_refuse(a, "The principal %s exists: conclave user token gives it a new secret", c->name);
@@ -47,6 +53,7 @@ enum outcome_code apply_principal_rights(struct apply *a, const Conclave__Log__P
     memcpy(rights, known->rights, strlen(known->rights) + 1);
     if ((c->revoke && rights_revoke(rights, c->revoke, &err)) || (c->grant && rights_grant(rights, c->grant, &err)))
         return apply_refuse(a, "%s", err.text);
+    if (level_fault(a, rights)) return apply_refuse(a, "%s", level_fault(a, rights));
     if (!strcmp(rights, known->rights)) return OUTCOME_NO_CHANGE;
     struct principal *p = tally_touch(a->state, RECORD_PRINCIPAL, known->number);
     text_set(&p->rights, rights);

@@ -34,6 +34,10 @@
     X(agent_draining, false, "Agent $h is being drained and gets no new tasks")                                        \
     X(agent_undrained, false, "Agent $h takes tasks again")                                                            \
     X(agent_evicted, false, "The time to drain agent $h is over, and its tasks are being killed")                      \
+    X(agent_vacating, false, "The maintenance of $h is near, so the copies of services leave it")                      \
+    X(agent_down, false, "Agent $h is down for maintenance")                                                           \
+    X(agent_up, false, "The maintenance of $h is over")                                                                \
+    X(maintenance_changed, false, "The schedule of maintenance was changed$:")                                         \
     X(framework_subscribed, false, "Framework $d subscribed")                                                          \
     X(framework_updated, false, "Framework $d changed its settings")                                                   \
     X(framework_disconnected, false, "Framework $d disconnected")                                                      \

@@ -54,7 +54,9 @@ static const char *stop_reason(const struct state *state, const struct slot *slo
     if (task->number == slot->task && slot->spent_ms && !slot->stop_ms) return "it fails its health check";
     if (task_volume_moves(state, task, slot->version)) return "its volume is being moved";
     if (state_agent(state, task->agent)->shutdown_wall_ms) return "its host shuts down";
-    return state_agent(state, task->agent)->drained ? "its machine is drained" : "another copy replaces it";
+    const struct agent *agent = state_agent(state, task->agent);
+    if (agent->drained) return "its machine is drained";
+    return agent->vacating ? "the maintenance of its machine is near" : "another copy replaces it";
 }
 
 /* Returns NULL if the command and the state do not tell. */
@@ -279,6 +281,29 @@ static void revoked_events(struct event_watch *w, const struct state *state) {
         if (changed[i].kind == RECORD_AGENT) tell_agent(w, EVENT_agent_gone, changed[i].record);
 }
 
+static void tell_machines(struct event_watch *w, size_t count, const char *verb) {
+    char detail[64];
+    (void)snprintf(detail, sizeof detail, "%zu %s %s", count, count == 1 ? "machine is" : "machines are", verb);
+    tell(w, EVENT_maintenance_changed, detail);
+}
+
+static void maintenance_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c) {
+    size_t count = 0;
+    for (size_t i = 0; c->maintenance_schedule && i < c->maintenance_schedule->n_windows; i++)
+        count += c->maintenance_schedule->windows[i]->n_machines;
+    if (c->maintenance_schedule) tell_machines(w, count, "scheduled");
+    if (c->maintenance_cancel) tell_machines(w, c->maintenance_cancel->n_machines, "no longer scheduled");
+    if (c->maintenance_down) tell_machines(w, c->maintenance_down->n_machines, "down");
+    if (c->maintenance_up) tell_machines(w, c->maintenance_up->n_machines, "up");
+    if (c->agent_vacate) tell_agent(w, EVENT_agent_vacating, state_agent(state, c->agent_vacate->agent));
+    const struct touched_record *changed = state_changed(state, &count);
+    for (size_t i = 0; (c->maintenance_down || c->maintenance_up) && i < count; i++) {
+        const struct agent *agent = changed[i].kind == RECORD_AGENT ? changed[i].record : NULL;
+        if (agent && !agent_given_up(agent) && agent->down == (c->maintenance_down != NULL))
+            tell_agent(w, agent->down ? EVENT_agent_down : EVENT_agent_up, agent);
+    }
+}
+
 static void agent_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c,
                          const struct outcome *outcome) {
     if (c->agent_register) tell_agent(w, EVENT_agent_registered, state_agent(state, outcome->agent));
@@ -344,6 +369,7 @@ static void tell_config(struct event_watch *w, const struct config_record *now, 
 #undef KEY_TELL
     if (set->n_http_names) (void)buf_printf(&keys, ", http_names is \"%s\"", now->http_names);
     if (set->plain_http) (void)buf_printf(&keys, ", plain_http is \"%s\"", now->plain_http);
+    if (set->region) (void)buf_printf(&keys, ", region is \"%s\"", now->region);
     if (keys.len > 0) tell(w, EVENT_config_changed, buf_append_byte(&keys, 0) ? NULL : (const char *)keys.data + 2);
     buf_done(&keys);
 }
@@ -367,6 +393,7 @@ static void command_events(struct event_watch *w, const struct state *state, con
     if (c->config_set) tell_config(w, state_config(state), c->config_set->config);
     if (c->member_add) tell_master(w, EVENT_master_added, outcome->member);
     agent_events(w, state, c, outcome);
+    maintenance_events(w, state, c);
     framework_events(w, state, c, outcome);
 }
 

@@ -197,16 +197,31 @@ static Mesos__V1__Resource__AllocationInfo *event_allocation(const char *role, s
     return a;
 }
 
-static Mesos__V1__URL *event_agent_url(const char *host, uint16_t port, struct arena *arena) {
+Mesos__V1__Unavailability *event_unavailability(uint64_t start_ns, bool has_duration, uint64_t duration_ns,
+                                                struct arena *arena) {
+    Mesos__V1__Unavailability *u = ARENA_MESSAGE(arena, Mesos__V1__Unavailability, MESOS__V1__UNAVAILABILITY__INIT);
+    Mesos__V1__TimeInfo *start = ARENA_MESSAGE(arena, Mesos__V1__TimeInfo, MESOS__V1__TIME_INFO__INIT);
+    Mesos__V1__DurationInfo *duration = ARENA_MESSAGE(arena, Mesos__V1__DurationInfo, MESOS__V1__DURATION_INFO__INIT);
+    if (!u || !start || !duration) return NULL;
+    start->nanoseconds = (int64_t)start_ns;
+    duration->nanoseconds = (int64_t)duration_ns;
+    u->start = start;
+    u->duration = has_duration ? duration : NULL;
+    return u;
+}
+
+Mesos__V1__URL *event_agent_url(const struct agent *agent, struct arena *arena) {
     Mesos__V1__URL *url = ARENA_MESSAGE(arena, Mesos__V1__URL, MESOS__V1__URL__INIT);
-    if (!url) return NULL;
+    char *host = arena_alloc(arena, 256);
+    if (!url || !host) return NULL;
+    uint16_t port = address_split(agent->http, host);
     url->scheme = (char *)"http";
     url->address = event_address(host, port, arena);
     url->path = (char *)"/slave(1)";
     return url->address ? url : NULL;
 }
 
-/* Attributes as the agent gave them. */
+/* Attributes and fault domain as the agent gave them. */
 static void event_attributes(const struct agent *agent, Mesos__V1__Offer *ret, struct arena *arena) {
     ProtobufCMessage *parsed = NULL;
     if (protobuf_parse(&mesos__v1__agent_info__descriptor, agent->info.data, agent->info.len, 0, arena, &parsed, NULL))
@@ -214,6 +229,7 @@ static void event_attributes(const struct agent *agent, Mesos__V1__Offer *ret, s
     Mesos__V1__AgentInfo *info = (Mesos__V1__AgentInfo *)parsed;
     ret->n_attributes = info->n_attributes;
     ret->attributes = info->attributes;
+    ret->domain = info->domain;
 }
 
 /* As in Mesos, the executors of command tasks are not listed. False: the arena is full. */
@@ -236,16 +252,18 @@ Mesos__V1__Offer *event_offer_of(const struct state *state, const char *master, 
     if (!agent || !framework) return NULL;
     Mesos__V1__Offer *o = ARENA_MESSAGE(arena, Mesos__V1__Offer, MESOS__V1__OFFER__INIT);
     Mesos__V1__OfferID *id = ARENA_MESSAGE(arena, Mesos__V1__OfferID, MESOS__V1__OFFER_ID__INIT);
-    char *text = arena_alloc(arena, 128), *host = arena_alloc(arena, 256);
-    if (!o || !id || !text || !host) return NULL;
-    uint16_t port = address_split(agent->http, host);
+    char *text = arena_alloc(arena, 128);
+    if (!o || !id || !text) return NULL;
     (void)snprintf(text, 128, "%s-O%" PRIu64, master, offer->number);
     id->value = text;
     o->id = id;
     o->framework_id = event_framework_id(framework->id, arena);
     o->agent_id = event_agent_id(agent->id, arena);
     o->hostname = agent->hostname;
-    o->url = event_agent_url(host, port, arena);
+    o->url = event_agent_url(agent, arena);
+    if (agent->scheduled &&
+        !(o->unavailability = event_unavailability(agent->start_ns, agent->has_duration, agent->duration_ns, arena)))
+        return NULL;
     const char *role = offer->role < framework->role_count ? framework->roles[offer->role] : "*";
     bool multi_role = framework->capabilities & CAP_MULTI_ROLE;
     if (resources_to_mesos(&offer->resources, multi_role ? role : NULL, arena, &o->n_resources, &o->resources))

@@ -33,6 +33,10 @@ Mesos__V1__Offer *event_offer(const struct leader *lead, const struct offer *off
 /* The same from any copy of the state. `master` is the text of leader_master_id. */
 Mesos__V1__Offer *event_offer_of(const struct state *state, const char *master, const struct offer *offer,
                                  struct arena *arena);
+Mesos__V1__URL *event_agent_url(const struct agent *agent, struct arena *arena);
+/* The window of an agent, or of a machine of the schedule. */
+Mesos__V1__Unavailability *event_unavailability(uint64_t start_ns, bool has_duration, uint64_t duration_ns,
+                                                struct arena *arena);
 /* {"value": text} messages. */
 Mesos__V1__TaskID *event_task_id(const char *value, struct arena *arena);
 Mesos__V1__AgentID *event_agent_id(const char *value, struct arena *arena);

@@ -12,6 +12,7 @@
 
 #include "base/alarms.h"
 #include "base/buf.h"
+#include "base/domain_name.h"
 #include "consensus/replica.h"
 #include "net/address.h"
 #include "net/tls.h"
@@ -33,6 +34,7 @@ struct master_config { /* of the process, for its life */
     char http_advertise[REPLICA_ADDRESS_MAX]; /* HOST:PORT that clients use */
     char link_advertise[REPLICA_ADDRESS_MAX];
     char hostname[256];
+    struct fault_domain domain;
     const char *webui_dir;     /* NULL: none */
     struct webui *webui;       /* its files: api/webui.h */
     struct tls_files tls;      /* none: links without TLS */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "wire/legacy_json.h"
 #include "wire/mesos_version.h"
 
 uint16_t address_split(const char *text, char ret_host[256]) {
@@ -51,5 +52,9 @@ Mesos__V1__MasterInfo *event_master_info(const struct leader *lead, struct arena
     info->hostname = host;
     info->version = (char *)MESOS_VERSION;
     info->address = event_address(host, port, arena);
+    const char *region = state_config(lead->state)->region, *zone = lead->config->domain.zone;
+    if (*region)
+        info->domain =
+            domain_message(region, *zone ? zone : DOMAIN_UNNAMED, arena_alloc(arena, sizeof(struct domain_message)));
     return info->address ? info : NULL;
 }

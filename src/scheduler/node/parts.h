@@ -49,6 +49,7 @@ struct master_parts {
 
     /* These stand above this directory, and are opaque to it. */
     struct sessions *sessions;
+    struct inverse_offers *inverse_offers;
     struct agents *agents;
     struct offers *offers;
     struct planning *planning;

@@ -7,7 +7,9 @@
 #include "base/check.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/state/builds.h"
+#include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/maintenance.h"
 #include "wire/container_values.h"
 #include "wire/protobuf.h"
 #include "wire/task_labels.h"
@@ -67,6 +69,7 @@ static const char *free_short(const struct state *state, const struct version *v
 /* Returns what the version needs and the agent cannot do, or NULL. Any agent can pull a digest from a registry. */
 static const char *ability_missing(const struct version *version, const struct agent *agent) {
     const char *signal = version->parsed->stop_signal, *scope = version->parsed->stop_scope;
+    if (version->parsed->confined && !(agent->capabilities & CAPABILITY_CONFINES)) return "confine an image";
     if (*version->digest && image_disk_path(version->parsed->image) && !agent_pins_images(agent))
         return "check the digest of an image on its disk";
     if (agent->capabilities & CAPABILITY_ANY_STOP_SIGNAL) return NULL;
@@ -79,6 +82,8 @@ struct placement placement_beside(const struct state *state, const struct versio
     uint32_t most = version->parsed->max_per_machine;
     const struct obstacle obstacle = volumes_obstacle(state, version, agent);
     const char *missing = ability_missing(version, agent);
+    if (agent_is_remote(state, agent) && !version->policy.roams && !agent_has_volume_of(state, agent, version))
+        return (struct placement){MISFIT_REMOTE, NULL};
     if (missing) return (struct placement){MISFIT_TOO_OLD, missing};
     if (obstacle.kind == OBSTACLE_UNREPORTED) return (struct placement){MISFIT_TOO_OLD, "keep volumes"};
     if (obstacle.kind == OBSTACLE_EPHEMERAL) return (struct placement){MISFIT_EPHEMERAL, NULL};
@@ -93,6 +98,7 @@ struct placement placement_beside(const struct state *state, const struct versio
 static struct placement judge(const struct state *state, const struct version *version, const struct agent *agent,
                               bool drained, bool ready, const struct task *leaving) {
     const char *what;
+    if (agent->down) return (struct placement){MISFIT_DOWN, NULL};
     if (agent->status != AGENT_ACTIVE) return (struct placement){MISFIT_UNREACHABLE, NULL};
     if ((what = placement_unmet(version, agent))) return (struct placement){MISFIT_CONSTRAINT, what};
     if ((what = resources_need_short(&version->policy.need, &agent->total)))
@@ -175,6 +181,17 @@ struct placement placement_of_volume(const struct state *state, const struct vol
                   ? (struct placement){MISFIT_VOLUME, movers[i]->name}
                   : holders_judge(state, movers[i], agent, ret_service);
     return why.misfit == MISFIT_NONE && !ready ? (struct placement){MISFIT_NOT_READY, NULL} : why;
+}
+
+uint64_t placement_flees(const struct state *state, const struct slot *slot) {
+    const struct task *copy = state_task(state, slot->old_task ? slot->old_task : slot->task);
+    const struct agent *agent = copy ? state_agent(state, copy->agent) : NULL;
+    if (!agent || !agent->vacating || (slot->old_task && slot->old_version != slot->version)) return 0;
+    return (agent->drained && !agent->keep_copies) || agent->shutdown_wall_ms ? 0 : window_wall_ms(agent->start_ns);
+}
+
+bool placement_shelters(const struct agent *agent, uint64_t flees_ms) {
+    return !agent->vacating || window_wall_ms(agent->start_ns) > flees_ms;
 }
 
 bool placement_awaits_return(const struct state *state, const struct task *unreachable, const struct agent *agent,

@@ -21,6 +21,8 @@ enum misfit {
     MISFIT_EPHEMERAL,   /* it must not become a volume's home */
     MISFIT_VOLUME,      /* volumes_obstacle says more; `what` is the volume */
     MISFIT_SHUT_DOWN,   /* how readers explain MISFIT_UNREACHABLE and MISFIT_NOT_READY, if that is the cause */
+    MISFIT_DOWN,        /* for maintenance */
+    MISFIT_REMOTE,      /* it lies in another region than the masters, and the service asks for none */
     MISFIT_KEPT,        /* what is free is the room of other slots. Only readers say this and the next */
     MISFIT_HELD,        /* for a large task of another leaf */
     MISFIT_ELSEWHERE    /* the slot's home is another machine; `what` is the volume. placement_judge never says it */
@@ -55,6 +57,12 @@ struct placement placement_at_home(const struct state *state, const struct slot 
 /* Judges the agent as the next home of a volume and its companions. *ret_service is who would not fit, or NULL. */
 struct placement placement_of_volume(const struct state *state, const struct volume *volume, const struct agent *agent,
                                      bool ready, const struct service **ret_service);
+
+/* If the slot's copy would be replaced only because the maintenance of its machine is near, returns when that begins.
+ * Otherwise 0. */
+uint64_t placement_flees(const struct state *state, const struct slot *slot);
+/* Whether such a copy gains by moving to the agent. Each move then leads to a later window, so the moves end. */
+bool placement_shelters(const struct agent *agent, uint64_t flees_ms);
 
 /* Whether the agent was unreachable together with the copy's machine, and has been back for less than agent_timeout_ms.
  * It does not replace the copy then, because that machine is likely to return too. */

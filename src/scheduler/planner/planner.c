@@ -19,6 +19,7 @@ struct planner *planner_new(const struct planner_view *view) {
     slab_init(&p->slots, sizeof(struct slot_note));
     slab_init(&p->silent, sizeof(uint64_t));
     suspects_init(p);
+    slab_init(&p->zoned_slots, sizeof(uint64_t));
     return p;
 }
 
@@ -62,6 +63,7 @@ static void note_free(struct planner *p, struct service_note *note) {
     bits_clear(&note->changed);
     bits_clear(&note->queued);
     bits_clear(&note->launching);
+    zone_tally_done(&note->zones);
     (void)bits_drop(&p->mounting, note->number);
     slab_drop(&p->services, note->number);
 }
@@ -107,6 +109,7 @@ static void slot_follow(struct planner *p, const struct slot *slot) {
     room_follow(p, slot->number);
     if (!p->leads) return;
     struct service_note *note = note_follow(p, state_service(p->view.state, slot->service));
+    zone_slot_follow(p, note, slot->number);
     want_leave(p, note, slot->number);
     slot_mark(p, note, slot->number);
 }
@@ -117,6 +120,7 @@ static void agent_follow(struct planner *p, const struct agent *agent) {
         if (slot) slot_mark(p, note_follow(p, state_service(p->view.state, slot->service)), slot->number);
     }
     p->volumes_changed = true; /* it may be a home */
+    zones_agent_changed(p, agent);
 }
 
 static void service_follow(struct planner *p, const struct service *s) {
@@ -176,6 +180,7 @@ void planner_lead(struct planner *p, bool leads) {
     p->reminders = (struct ranking){0};
     p->under_way = 0;
     p->leads = leads;
+    zones_reset(p);
     services_mark(p);
 }
 
@@ -237,7 +242,7 @@ static bool volumes_due(const struct planner *p) {
 }
 
 bool planner_busy(const struct planner *p) {
-    if (p->rooms_loading || p->rooms_stale) return true;
+    if (p->rooms_loading || p->rooms_stale || zones_due(p)) return true;
     return (p->due.count > 0 && p->under_way < PLANNER_UNDER_WAY_MAX) || reminder_due(p) || volumes_due(p);
 }
 
@@ -274,6 +279,7 @@ void planner_run(struct planner *p) {
     rooms_run(p);
     p->work = PIECE_WORK;
     reminders_run(p);
+    zones_run(p);
     volumes_run(p);
     for (; p->work > 0 && p->due.count > 0 && p->under_way < PLANNER_UNDER_WAY_MAX; p->work -= WORK_SERVICE) {
         uint64_t number = bits_take(&p->due, &p->due_at);

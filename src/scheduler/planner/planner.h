@@ -11,6 +11,7 @@
  *   surplus.c      copies that were scaled away, and serve until the remaining ones do
  *   rooms.c        the room that a slot keeps between two copies
  *   suspects.c     machines on which work fails that succeeds elsewhere
+ *   zone_spread.c  counts the copies of each service by zone
  *   placement.c    says whether a copy fits a machine
  *   copy_launch.c  makes the ACCEPT
  *   job_clock.c    makes the JobRun */

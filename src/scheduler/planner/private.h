@@ -45,6 +45,15 @@ struct surplus { /* of one revision of a service; all zeros before the first loo
     } pass;
 };
 
+struct zone_tally { /* all zeros is empty */
+    struct zone_row {
+        uint64_t zone;
+        uint32_t members;
+    } * rows; /* by zone; none has 0 members */
+    uint32_t count;
+    uint32_t least; /* of their members; 0: it has to be found */
+};
+
 struct service_note {
     uint64_t number;
     uint64_t revision; /* these three decide the steps of all slots, so a change has them all looked at */
@@ -52,6 +61,7 @@ struct service_note {
     bool proven;
     uint32_t gates; /* service_gates at the last visit */
     struct surplus surplus;
+    struct zone_tally zones; /* of its slots */
 
     struct bits changed; /* slots to look at */
     bool walking;        /* and all behind `walked` */
@@ -91,6 +101,13 @@ struct planner {
 
     struct slab_table silent; /* by agent: when it was last seen without a link while it had a new copy */
     uint32_t probed;          /* all_machines_away goes on behind this agent */
+
+    /* zone_spread.c */
+    bool zoned; /* an agent has had a zone in this term */
+    bool zones_stale;
+    uint64_t zones_ms;             /* when they may next be counted */
+    uint32_t zone_count;           /* of the agents that take copies */
+    struct slab_table zoned_slots; /* uint64_t: the zone that a slot counts for */
 
     /* These outlive the term. */
     bool rooms_stale; /* those behind `room_at` are derived anew */
@@ -147,6 +164,19 @@ bool surplus_holds(const struct state *state, const struct service_note *note, c
 /* rooms.c */
 void room_follow(struct planner *p, uint64_t slot);
 void rooms_run(struct planner *p);
+
+/* zone_spread.c */
+void zones_reset(struct planner *p); /* no service has a note */
+void zones_agent_changed(struct planner *p, const struct agent *agent);
+bool zones_due(const struct planner *p);
+void zones_run(struct planner *p);
+void zone_tally_done(struct zone_tally *t);
+/* The slot counts for the zone of this agent, or for none if that is NULL. */
+void zone_slot_set(struct planner *p, struct service_note *note, uint64_t slot, const struct agent *agent);
+/* The same with the agent of its newest copy. The slot may have been dropped. */
+void zone_slot_follow(struct planner *p, struct service_note *note, uint64_t slot);
+/* Returns by how many the agent's zone has more of the service's other copies than the emptiest zone. */
+uint32_t zone_crowding(const struct planner *p, struct service_note *note, uint64_t slot, const struct agent *agent);
 
 /* suspects.c */
 void suspects_init(struct planner *p);

@@ -26,7 +26,8 @@ struct visit {
     uint32_t replacing; /* with those that this visit begins */
     bool claims;        /* a step gives a slot its claims */
     bool polls;         /* the slot that is looked at has to be looked at again soon */
-    uint64_t probed;    /* the version for which has_nowhere_to_go has asked the pool, and its answer */
+    uint64_t probed;    /* the version and the window for which has_nowhere_to_go has asked the pool, and its answer */
+    uint64_t probed_ms;
     bool has_place;
     struct bits stepping;       /* slots that are looked at again when the steps are applied */
     Conclave__Log__Step *steps; /* room for SERVICE_STEP_SLOTS */
@@ -76,7 +77,7 @@ static void steps_propose(struct visit *v) {
 
 static bool fits_in_old_place(const struct visit *v, const struct slot *slot) {
     const struct task *old = slot->old_stop_ms ? NULL : state_task(v->state, slot->old_task);
-    if (!old) return false;
+    if (!old || placement_flees(v->state, slot)) return false;
     v->planner->work -= WORK_MACHINE;
     return placement_judge(v->state, state_version(v->state, slot->version), state_agent(v->state, old->agent),
                            places_of(v, old->agent) > 0, old)
@@ -151,14 +152,15 @@ static bool verdict_missing(const struct visit *v, const struct slot *slot) {
     return !p->view.linked(p->view.ctx, task->agent) || (silent_ms && p->now.mono_ms < *silent_ms + PLANNER_RETURN_MS);
 }
 
-/* A drain does not stop a copy first while no machine could take its successor. One search serves the whole visit. */
+/* Whether no machine could take the successor of the slot's copy. One search serves the whole visit. */
 static bool has_nowhere_to_go(struct visit *v, const struct slot *slot) {
-    if (slot->task || slot->old_version != slot->version) return false;
-    if (v->probed != slot->version) {
+    uint64_t flees_ms = placement_flees(v->state, slot);
+    if (v->probed != slot->version || v->probed_ms != flees_ms) {
         v->has_place = want_probe(v->planner, v->note, slot);
         v->planner->work -= VISIT_SLOTS;
     }
     v->probed = slot->version;
+    v->probed_ms = flees_ms;
     return !v->has_place;
 }
 
@@ -181,7 +183,12 @@ static bool step_waits(struct visit *v, const struct slot *slot, enum step step)
     if (home_holds(v, slot, step)) return true;
     if (step == STEP_give_up) return all_machines_away(v, slot);
     if (step == STEP_time_out) return verdict_missing(v, slot);
-    return step == STEP_withdraw && has_nowhere_to_go(v, slot);
+    /* A copy that cannot leave before its maintenance must not take the turn of one that can. */
+    bool moves = step == STEP_move ||
+                 (step == STEP_begin && (slot->version == v->service->version || v->service->phase == SERVICE_PAUSED));
+    if (moves && slot->task && placement_flees(v->state, slot)) return has_nowhere_to_go(v, slot);
+    /* A drain does not stop a copy first while its successor would have to wait. */
+    return step == STEP_withdraw && !slot->task && slot->old_version == slot->version && has_nowhere_to_go(v, slot);
 }
 
 /* ---- slots ---- */
@@ -199,7 +206,8 @@ static enum step slot_plan(struct visit *v, const struct slot *slot) {
     if (due == STEP_begin && !may_begin_more(v) && !halts) {
         /* Once the others have begun, it needs a launch, or may move. */
         const struct task *copy = state_task(v->state, slot->task);
-        if (!copy || agent_drains(state_agent(v->state, copy->agent))) (void)bits_add(&v->stepping, slot->number);
+        const struct agent *agent = copy ? state_agent(v->state, copy->agent) : NULL;
+        if (!agent || agent_drains(agent) || agent->vacating) (void)bits_add(&v->stepping, slot->number);
         return STEP_none;
     }
     if (due == STEP_retire && surplus_holds(v->state, v->note, slot)) return STEP_none;
@@ -222,6 +230,7 @@ static void slot_look(struct visit *v, uint64_t number) {
     if (bits_has(&v->stepping, number) || bits_has(&v->note->launching, number)) return;
     v->polls = false;
     room_follow(p, number);
+    zone_slot_follow(p, v->note, number);
     enum step step = slot ? slot_plan(v, slot) : STEP_none;
     if (step != STEP_launch) want_leave(p, v->note, number);
     if (step != STEP_launch && step != STEP_none) step_add(v, step, slot);

@@ -2,7 +2,8 @@
  * A want is a demand in the pool, with the slots that it stands for. Slots that may go anywhere share one with the
  * others of their version and kind. A slot that has a home or a room has one of its own.
  *
- * A copy stands best where its service has the fewest copies, and a tie goes to a machine where it did not last fail.
+ * A copy stands best in the zone, and then on the machine, where its service has the fewest copies. A tie goes to a
+ * machine where it did not last fail. Machines whose maintenance is near come behind all those.
  * From the second failure in a row on, the machines of the last failures come last. Behind them come only machines on
  * which the copy would write the volume of another file. The pool decides what that leaves open. */
 #include <stdlib.h>
@@ -17,8 +18,10 @@
 #include "scheduler/state/service_steps.h"
 #include "wire/resources_use.h"
 
-#define RANK_AVOIDED (UINT64_C(1) << 40)
-#define RANK_FOREIGN (UINT64_C(1) << 41)
+#define RANK_ZONE_SHIFT 20
+#define RANK_VACATING   (UINT64_C(1) << 39)
+#define RANK_AVOIDED    (UINT64_C(1) << 40)
+#define RANK_FOREIGN    (UINT64_C(1) << 41)
 
 enum want_kind {
     WANT_PLAIN,
@@ -32,6 +35,7 @@ struct want {
     struct demand *demand;
     const struct version *version; /* wants end with the revision, before a version can be dropped */
     enum want_kind kind;
+    uint64_t flees_ms; /* placement_flees */
     uint32_t claim;
     bool pinned;
     bool barred; /* a machine has refused it for a time */
@@ -86,6 +90,7 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
     const struct slot *slot = next_slot(w); /* NULL for a probe */
     uint32_t promised = pool_promised(p->view.pool, service->number, agent->number, w->own);
     if (placement_beside(state, w->version, agent, (int)promised).misfit != MISFIT_NONE) return RANK_NEVER;
+    if (!placement_shelters(agent, w->flees_ms)) return RANK_NEVER;
     if (!slot) return 0;
     if (w->version->policy.mount_count &&
         (w->pinned ? home_refuses(state, slot, agent) : !slot_may_start_at(state, slot, agent)))
@@ -98,7 +103,9 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
     }
     uint64_t staying = service_copies_on(service, agent->number) + promised - (old && old->agent == agent->number);
     bool blind = version_lacks_digest(w->version) && !agent_pins_images(agent); /* it could not tell what it runs */
-    return staying << 1 | (blind ? RANK_AVOIDED : 0) | failures_rank(w, slot, agent) |
+    uint64_t crowding = zone_crowding(p, w->note, slot->number, agent);
+    return staying << 1 | crowding << RANK_ZONE_SHIFT | (agent->vacating ? RANK_VACATING : 0) |
+           (blind ? RANK_AVOIDED : 0) | failures_rank(w, slot, agent) |
            (has_foreign_volume(w, service, agent) ? RANK_FOREIGN : 0);
 }
 
@@ -137,8 +144,10 @@ static void launch_propose(struct want *w, const struct slot *slot, const struct
     const struct planner_ticket ticket = {
         .slot = slot->number, .offer = pool_next_offer(p->view.pool), .claims = claims};
     if (version_lacks_digest(w->version)) w->note->scouting = agent_pins_images(agent) ? slot->number : 0;
-    if (planner_propose(p, w->note, has_room ? COMMAND_OF(accept, accept) : NULL, ticket))
+    if (planner_propose(p, w->note, has_room ? COMMAND_OF(accept, accept) : NULL, ticket)) {
         CHECK(pool_reserve(w->demand, slot->service, agent->number, taken)->number == ticket.offer);
+        zone_slot_set(p, w->note, slot->number, agent);
+    }
     arena_done(&arena);
 }
 
@@ -217,7 +226,7 @@ static void want_free(struct want *w) {
 static struct want *group_make(struct planner *p, struct service_note *note, const struct want *like) {
     for (struct queue *q = note->groups.next; q != &note->groups; q = q->next) {
         struct want *w = QUEUE_ENTRY(q, struct want, in_service);
-        if (w->version == like->version && w->kind == like->kind) return w;
+        if (w->version == like->version && w->kind == like->kind && w->flees_ms == like->flees_ms) return w;
     }
     return want_new(p, note, like);
 }
@@ -256,10 +265,12 @@ bool want_join(struct planner *p, struct service_note *note, const struct slot *
                         .kind = slot->task         ? WANT_STAND_IN
                                 : slot->replace_ms ? WANT_SUCCESSOR
                                                    : WANT_PLAIN,
+                        .flees_ms = slot->task || home ? 0 : placement_flees(p->view.state, slot),
                         .claim = home ? home->number : pool_room_agent(p->view.pool, slot->number),
                         .pinned = home != NULL};
     struct want *w = want_of(p, note, slot->number);
-    if (w && w->version == like.version && w->kind == like.kind && w->claim == like.claim && w->pinned == like.pinned)
+    if (w && w->version == like.version && w->kind == like.kind && w->claim == like.claim && w->pinned == like.pinned &&
+        w->flees_ms == like.flees_ms)
         return demand_parked(w->demand);
     want_leave(p, note, slot->number);
     like.own = like.claim ? slot->number : 0;
@@ -271,7 +282,9 @@ bool want_join(struct planner *p, struct service_note *note, const struct slot *
 }
 
 bool want_probe(struct planner *p, struct service_note *note, const struct slot *slot) {
-    const struct want like = {.version = state_version(p->view.state, slot->version), .kind = WANT_SUCCESSOR};
+    const struct want like = {.version = state_version(p->view.state, slot->version),
+                              .kind = WANT_SUCCESSOR,
+                              .flees_ms = placement_flees(p->view.state, slot)};
     return demand_has_place(group_make(p, note, &like)->demand);
 }
 

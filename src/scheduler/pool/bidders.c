@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "scheduler/pool/private.h"
+#include "scheduler/state/domains.h"
 #include "scheduler/state/holdings.h"
 
 #define BUSY_MS 30000 /* after a launch, in which declining an offer that is too small does not make it sated */
@@ -118,6 +119,7 @@ enum answer bidder_takes(struct pool *pool, const struct bidder *bidder, struct 
         return ANSWER_NO;
     if (filter_holds(pool, bidder, m, free_now)) return ANSWER_NO;
     const struct agent *agent = machine_agent(pool, m);
+    if (!bidder->subscriber->regions && agent_is_remote(pool->view.state, agent)) return ANSWER_NO;
     if (hoards_ends(pool, agent, bidder->node.framework)) {
         m->passed_over = true;
         return ANSWER_NO;
@@ -183,6 +185,7 @@ void subscriber_follow(struct pool *pool, uint32_t framework) {
     while (s->role_count > 0)
         bidder_free(pool, s->roles[--s->role_count], true);
     s->devices = framework_can(f, CAP_GPU_RESOURCES);
+    s->regions = framework_can(f, CAP_REGION_AWARE);
     for (; s->role_count < f->role_count; s->role_count++) {
         struct bidder *b = s->roles[s->role_count] = roles[s->role_count];
         index_set(b, s->role_count);

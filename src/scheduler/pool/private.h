@@ -121,6 +121,7 @@ struct subscriber {
     bool answers;                   /* it has answered an offer, and has let none run out since */
     bool silent;                    /* it has let one run out, and has not answered since */
     bool devices;                   /* GPU_RESOURCES */
+    bool regions;                   /* REGION_AWARE */
     uint64_t answered, answered_ms; /* the number of the offer that it answered last, and when */
     uint32_t role_count;
     struct bidder *roles[STATE_ROLES_MAX];

@@ -25,7 +25,7 @@ static void write_slaves(struct json_writer *w, const struct question *q, const 
     json_key(w, "slaves");
     json_begin_array(w);
     for (const struct agent *a = NULL; view_goes_on(view, w) && (a = state_agent_next(view->state, a ? a->number : 0));)
-        if (!agent_given_up(a) && (!q->by_agent || !strcmp(q->agent, a->id))) legacy_slave(w, view, a);
+        if (!agent_given_up(a) && !a->down && (!q->by_agent || !strcmp(q->agent, a->id))) legacy_slave(w, view, a);
     json_end_array(w);
     legacy_empty_array(w, "recovered_slaves");
 }
@@ -79,6 +79,7 @@ static void write_state(struct json_writer *w, const struct question *q, const s
     struct state_counts counts;
     char pid[REPLICA_ADDRESS_MAX + 16];
     uint32_t active = 0;
+    struct domain_message domain;
     state_counts(view->state, &counts);
     for (const struct agent *a = NULL; (a = state_agent_next(view->state, a ? a->number : 0));)
         active += view_agent_active(view, a);
@@ -96,6 +97,8 @@ static void write_state(struct json_writer *w, const struct question *q, const s
     member_array(w, "capabilities");
     json_string(w, "AGENT_DRAINING");
     json_end_array(w);
+    const char *region = state_config(view->state)->region, *zone = view->soft->domain.zone;
+    if (*region) legacy_message(w, "domain", domain_message(region, *zone ? zone : DOMAIN_UNNAMED, &domain));
     write_leader(w, view->soft);
     if (caller_may(view->caller, RIGHT_VIEW)) {
         legacy_log(w, "external_log_file");

@@ -325,6 +325,17 @@ static const char *misplaced_trouble(const struct exam *e) {
     return "running";
 }
 
+static const char *maintenance_trouble(const struct exam *e) {
+    if (!e->spread.awaiting_window || e->service->replacing) return NULL;
+    say_who(e, e->spread.awaiting_window, "runs on", "run on machines such as");
+    SAY(e, " %.64s, whose maintenance is near: ", e->spread.vacating->hostname);
+    if (e->wanted->policy.writes)
+        SAY(e, "a copy stays with its volume, which conclave volume move takes elsewhere");
+    else
+        SAY(e, "a copy leaves in its turn, and when a machine without such an early window has room");
+    return "running";
+}
+
 /* ---- without trouble ---- */
 
 static const char *job_status(const struct exam *e) {
@@ -385,10 +396,11 @@ static const char *service_status(const struct exam *e) {
 }
 
 static const char *status_of(const struct exam *e) {
-    static const char *(*const troubles[])(
-        const struct exam *) = {home_trouble,     stuck_trouble,    update_trouble,      room_trouble,
-                                placing_trouble,  failing_trouble,  unreachable_trouble, clock_trouble,
-                                last_run_trouble, misplaced_trouble}; /* the first one that applies is told */
+    static const char *(*const troubles[])(const struct exam *) =
+        {
+            home_trouble,     stuck_trouble,     update_trouble,      room_trouble,
+            placing_trouble,  failing_trouble,   unreachable_trouble, clock_trouble,
+            last_run_trouble, misplaced_trouble, maintenance_trouble}; /* the first one that applies is told */
     if (e->service->removed) return "removing";
     if (e->service->stopped) return e->alive ? "stopping" : "stopped";
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {

@@ -32,10 +32,12 @@ void legacy_slave_attributes(struct json_writer *w, const struct agent *agent) {
 void legacy_slave_summary(struct json_writer *w, const struct view *view, const struct agent *agent) {
     char pid[PID_BYTES], host[256];
     struct drain_message drain;
+    struct domain_message domain;
     member_string(w, "id", agent->id);
     member_string(w, "hostname", agent->hostname);
     member_u64(w, "port", address_split(agent->http, host));
     legacy_slave_attributes(w, agent);
+    if (*agent->zone) legacy_message(w, "domain", domain_message(agent->region, agent->zone, &domain));
     member_string(w, "pid", view_agent_pid(agent, pid));
     legacy_seconds(w, "registered_time", agent->registered_wall_ms);
     legacy_agent_resources(w, &agent->total);

@@ -8,6 +8,7 @@
 #include "scheduler/reader/drain_waits.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/ephemeral.h"
+#include "scheduler/state/maintenance.h"
 #include "wire/resources_mesos.h"
 
 #define BUSY_PERMILLE 900
@@ -37,6 +38,7 @@ static uint64_t mem_permille(const struct host_use *use) {
 static const char *reason_of(const struct view *view, const struct agent *a) {
     const struct soft_agent *soft = soft_agent(view->soft, a->number);
     if (agent_given_up(a)) return "";
+    if (a->down) return "It is down for maintenance, until conclave maintenance up.";
     if (a->shutdown_wall_ms && soft->here) return "It shuts down, and stops its tasks.";
     if (a->reboots) return "It was shut down for a reboot, and is not back yet.";
     if (a->shutdown_wall_ms) return "It was shut down: start it again, or forget it once it is unreachable.";
@@ -48,6 +50,7 @@ static const char *reason_of(const struct view *view, const struct agent *a) {
     if (agent_overcommitted(a)) return "Its tasks were given more than it has now.";
     if (a->keep_copies) return "It is deactivated, and takes no new tasks.";
     if (agent_drains(a)) return a->task_count ? "It is being drained." : "It is drained, and takes no tasks.";
+    if (a->vacating) return "Its maintenance is near, so the copies of services leave it.";
     if (mem_permille(&soft->use) > BUSY_PERMILLE) return "More than 90 % of its memory is in use.";
     if (cpu_permille(&soft->use) > BUSY_PERMILLE) return "Its processors are more than 90 % busy.";
     return "";
@@ -100,6 +103,10 @@ static void machine_write(struct json_writer *w, const struct view *view, const 
     member_bool(w, "drained", agent_drains(a));
     if (a->shutdown_wall_ms) member_bool(w, "shutdown", true);
     member_bool(w, "ephemeral", a->ephemeral);
+    if (a->scheduled) member_string(w, "maintenance", agent_maintenance_phase(a));
+    if (a->scheduled) member_u64(w, "maintenance_wall_ms", window_wall_ms(a->start_ns));
+    if (*a->zone) member_string(w, "region", a->region);
+    if (*a->zone) member_string(w, "zone", a->zone);
     if (a->evict_ms && !a->evicted) member_u64(w, "evict_in_ms", view_ms_until(view, a->evict_ms));
     if (view->soft->current) member_bool(w, "connected", soft->here);
     member_u64(w, "tasks", a->task_count);

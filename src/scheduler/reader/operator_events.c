@@ -78,6 +78,10 @@ static void task_event(struct operator_events *e, const struct cluster_event *ev
         tell(e, "TASK_UPDATED", task_updated, task);
 }
 
+static const struct agent *agent_if_listed(const struct agent *agent) {
+    return agent && agent->status == AGENT_ACTIVE && !agent->down ? agent : NULL;
+}
+
 static void on_event(void *ctx, const struct cluster_event *event) {
     struct operator_events *e = ctx;
     const char *framework = event->texts[EVENT_FRAMEWORK], *agent = event->texts[EVENT_AGENT];
@@ -87,8 +91,9 @@ static void on_event(void *ctx, const struct cluster_event *event) {
     else if (f && event->type != EVENT_framework_removed && !event->texts[EVENT_SERVICE] &&
              f->number != e->framework_told)
         tell(e, "FRAMEWORK_UPDATED", framework_changed, f);
-    else if (event->type == EVENT_agent_registered || event->type == EVENT_agent_returned)
-        tell(e, "AGENT_ADDED", agent_added, state_agent_by_id(e->state, agent));
+    else if (event->type == EVENT_agent_registered || event->type == EVENT_agent_returned ||
+             event->type == EVENT_agent_up)
+        tell(e, "AGENT_ADDED", agent_added, agent_if_listed(state_agent_by_id(e->state, agent)));
 }
 
 void operator_events_begin(struct operator_events *e, const struct state *state) {

@@ -135,7 +135,7 @@ static void frameworks_write(struct message_writer *w, const struct view *view) 
 static void agents_write(struct message_writer *w, const struct view *view) {
     for (const struct agent *a = NULL;
          view_has_room(view, w->out) && (a = state_agent_next(view->state, a ? a->number : 0));)
-        if (a->status == AGENT_ACTIVE) field_agent(w, "agents", view, a);
+        if (a->status == AGENT_ACTIVE && !a->down) field_agent(w, "agents", view, a);
 }
 
 static void state_write(struct message_writer *w, const struct view *view) {

@@ -12,6 +12,7 @@
 #include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/reader/drain_waits.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/maintenance.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
 
@@ -110,6 +111,9 @@ static void agent_row(struct rows *rows, const struct view *view, const struct a
     row.has_shutdown = row.shutdown = a->shutdown_wall_ms && !agent_given_up(a);
     row.has_move_volumes = row.move_volumes = a->move_volumes;
     row.has_ephemeral = row.ephemeral = a->ephemeral;
+    row.maintenance = (char *)agent_maintenance_phase(a);
+    row.region = *a->zone ? a->region : NULL;
+    row.zone = *a->zone ? a->zone : NULL;
     if (row.drained) staying_list(view->state, a, &arena, &row);
     if (row.drained && named) waits_list(view, a, &arena, &row);
     row.has_evict_in_ms = a->evict_ms && !a->evicted;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/slab.h"
+#include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/holdings.h"
 #include "wire/prometheus.h"
@@ -18,6 +19,7 @@
 struct cluster {
     struct resources total;
     uint32_t taking, free, free_plain; /* agents: take tasks; could be offered; also without GPU_RESOURCES */
+    uint32_t free_remote;              /* of the free ones: in other regions */
 };
 
 struct tally { /* of a role */
@@ -40,6 +42,7 @@ static struct cluster cluster_sum(const struct view *view, bool with_free) {
         resources_remain(&free_now, &soft->kept);
         if (soft->held_for || !resources_worth_offering(&free_now)) continue;
         c.free++;
+        c.free_remote += agent_is_remote(view->state, a);
         c.free_plain += !resources_need_gpu_framework(&free_now);
     }
     resources_done(&free_now);
@@ -121,6 +124,8 @@ static void agents_say(const struct leaf *leaf, const struct cluster *c, struct 
         (void)buf_append_str(ret, " Nothing is free: every agent is full, held or on offer to others.");
     else if (c->free > 0 && c->free_plain == 0 && !framework_can(leaf->framework, CAP_GPU_RESOURCES))
         (void)buf_append_str(ret, " Only agents with GPUs are free, and it lacks the capability GPU_RESOURCES.");
+    else if (c->free > 0 && c->free_remote == c->free && !framework_can(leaf->framework, CAP_REGION_AWARE))
+        (void)buf_append_str(ret, " Only agents of other regions are free, and it lacks the capability REGION_AWARE.");
     if (b->refused)
         (void)buf_printf(ret, " It has refused %" PRIu64 " of the agents for a time, which a REVIVE ends.", b->refused);
     if (c->free > b->refused && leaf->framework->constraints.len)

@@ -32,6 +32,7 @@ static void master_copy(struct soft *s, const struct soft_sources *from) {
     (void)snprintf(s->http, sizeof s->http, "%s", from->lead->config->http_advertise);
     (void)snprintf(s->leader_http, sizeof s->leader_http, "%s", leader);
     (void)snprintf(s->hostname, sizeof s->hostname, "%s", from->lead->config->hostname);
+    s->domain = from->lead->config->domain;
 }
 
 int soft_begin(struct soft *s, const struct soft_sources *from, unsigned parts) {

@@ -52,6 +52,7 @@ struct soft {
     struct member_view members[REPLICA_MEMBERS_MAX];
     unsigned member_count;
     char master_id[96], http[REPLICA_ADDRESS_MAX], leader_http[REPLICA_ADDRESS_MAX], hostname[256];
+    struct fault_domain domain; /* as this master's flags have it */
     char containments[SOFT_CONTAINMENTS][48];
     struct soft_agent *agents; /* by number */
     struct soft_framework *frameworks;

@@ -2,12 +2,14 @@
 #include "scheduler/reader/spread.h"
 
 #include "scheduler/reader/misfits.h"
+#include "scheduler/state/domains.h"
 
-static const struct agent *roomy_find(const struct view *view, const struct version *version, uint32_t most,
-                                      int64_t *budget) {
+static const struct agent *roomy_find(const struct view *view, const struct version *version,
+                                      const struct agent *crowded, uint32_t most, int64_t *budget) {
     const struct service *service = state_service(view->state, version->service);
     for (const struct agent *a = NULL; *budget > 0 && (a = state_agent_next(view->state, a ? a->number : 0));) {
         --*budget;
+        if (a->vacating || !agents_share_zone(a, crowded)) continue; /* a copy would not go there */
         if (service_copies_on(service, a->number) + 2 <= most && misfit_of(view, version, a).misfit == MISFIT_NONE)
             return a;
     }
@@ -25,6 +27,7 @@ struct spread spread_of(const struct view *view, const struct service *service, 
         const struct agent *agent = task ? state_agent(view->state, task->agent) : NULL;
         movable &= slot->failures == 0; /* such a copy may have fled the machine that has room */
         if (!agent || !slot_wanted(service, slot)) continue;
+        if (agent->vacating && spread.awaiting_window++ == 0) spread.vacating = agent;
         /* Attributes change only when the agent registers. */
         const char *unmet = agent->registered > task->launch.index ? placement_unmet(version, agent) : NULL;
         if (unmet && spread.misplaced++ == 0) {
@@ -35,7 +38,7 @@ struct spread spread_of(const struct view *view, const struct service *service, 
         most = service_copies_on(service, agent->number);
         spread.crowded = agent;
     }
-    spread.roomy = spread.crowded && movable ? roomy_find(view, version, most, budget) : NULL;
+    spread.roomy = spread.crowded && movable ? roomy_find(view, version, spread.crowded, most, budget) : NULL;
     if (!spread.roomy) spread.crowded = NULL;
     return spread;
 }

@@ -11,6 +11,8 @@ struct spread {         /* borrows from the view */
     uint32_t misplaced; /* copies on machines that no longer meet a constraint */
     const struct agent *misplaced_on;
     const char *constraint;
+    uint32_t awaiting_window; /* copies on machines whose maintenance is near */
+    const struct agent *vacating;
     const struct agent *crowded, *roomy; /* the first has at least two copies more; NULL: there is no such pair */
 };
 

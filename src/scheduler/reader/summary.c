@@ -68,7 +68,7 @@ static void slaves_write(struct json_writer *w, const struct question *q, const 
     member_array(w, "slaves");
     for (const struct agent *a = NULL;
          view_goes_on(view, w) && (a = state_agent_next(view->state, a ? a->number : 0));) {
-        if (agent_given_up(a) || (q->by_agent && strcmp(q->agent, a->id) != 0)) continue;
+        if (agent_given_up(a) || a->down || (q->by_agent && strcmp(q->agent, a->id) != 0)) continue;
         json_begin_object(w);
         legacy_slave_summary(w, view, a);
         owner_write(w, view->state, m, a->number);

@@ -14,6 +14,7 @@
 
 #define CAPABILITY_PINS_IMAGES     2 /* as in link.proto */
 #define CAPABILITY_ANY_STOP_SIGNAL 16
+#define CAPABILITY_CONFINES        1024
 
 static inline bool state_pins_images(const struct state *state) {
     return state_config(state)->level >= 2;

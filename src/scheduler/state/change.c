@@ -54,6 +54,7 @@ static struct record_tally *tally_of(enum record_kind kind, void *record) {
     if (kind == RECORD_JOIN_TOKEN) return &((struct join_token *)record)->tally;
     if (kind == RECORD_VOLUME) return &((struct volume *)record)->tally;
     if (kind == RECORD_CLAIM) return &((struct claim *)record)->tally;
+    if (kind == RECORD_MAINTENANCE) return &((struct maintenance *)record)->tally;
     if (kind == RECORD_AUDIT) return &((struct audit *)record)->tally;
     if (kind == RECORD_SERVICE) return &((struct service *)record)->tally;
     return kind == RECORD_VERSION ? &((struct version *)record)->tally : &((struct slot *)record)->tally;

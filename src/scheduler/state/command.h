@@ -74,6 +74,11 @@
     X(agent_shutdown, AgentShutdown, 2)                                                                                \
     X(agent_inventory, AgentInventory, 2)                                                                              \
     X(agent_leave, AgentLeave, 2)                                                                                      \
+    X(agent_vacate, AgentVacate, 2)                                                                                    \
+    X(maintenance_schedule, MaintenanceSchedule, 2)                                                                    \
+    X(maintenance_down, MaintenanceDown, 2)                                                                            \
+    X(maintenance_up, MaintenanceUp, 2)                                                                                \
+    X(maintenance_cancel, MaintenanceCancel, 2)                                                                        \
     X(service_put_all, ServicePutAll, 2)                                                                               \
     X(volume_move, VolumeMove, 2)                                                                                      \
     X(volume_stay, VolumeStay, 2)                                                                                      \
@@ -108,6 +113,11 @@
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
     X(log, agent_drain, 6, 2)                                                                                          \
     X(log, agent_register, 30, 2)                                                                                      \
+    X(log, agent_register, 230, 2)                                                                                     \
+    X(log, agent_register, 231, 2)                                                                                     \
+    X(log, config, 230, 2)                                                                                             \
+    X(log, config, 231, 2)                                                                                             \
+    X(services, spec, 230, 2)                                                                                          \
     X(log, join_token_add, 4, 2)                                                                                       \
     X(services, spec, 140, 2)                                                                                          \
     X(services, spec, 141, 2)                                                                                          \

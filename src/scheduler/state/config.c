@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "scheduler/state/domains.h"
+
 static int key_check(const char *key, bool set, uint64_t value, uint64_t smallest, uint64_t largest, struct err *err) {
     if (!set || (value >= smallest && value <= largest)) return 0;
     return err_set(err, ERR_INVALID, "%s must be %" PRIu64 " to %" PRIu64 ", not %" PRIu64, key, smallest, largest,
@@ -20,9 +22,15 @@ int config_check(const Conclave__Log__Config *config, struct err *err) {
         rc = err_set(err, ERR_INVALID,
                      "plain_http must be networks such as 10.0.0.0/8,fd00::/8 in less than %d bytes, not '%.40s'",
                      NETWORKS_BYTES, config->plain_http);
+    if (rc == 0 && config->region && !config_region_sound(config->region))
+        rc = err_set(err, ERR_INVALID, "region " DOMAIN_NAME_RULE ", not '%.70s'", config->region);
     char names[STATE_HTTP_NAMES_MAX];
     if (rc == 0 && config->n_http_names) rc = config_names_join(config->n_http_names, config->http_names, names, err);
     return rc;
+}
+
+bool config_region_sound(const char *text) {
+    return !*text || domain_name_valid(text);
 }
 
 /* A name has a letter: addresses of digits are always answered, and none of them needs an entry. */

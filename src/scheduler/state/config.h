@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The configuration record: what apply depends on besides the rest of the state. Pure.
  *
- * CONFIG_KEYS in records.h has its keys, except for level, http_names and plain_http. docs/RECIPES.md has the steps.
+ * CONFIG_KEYS in records.h has its keys, except for level, http_names, plain_http and region (docs/RECIPES.md).
  * ConfigSet changes the record, and flags only seed it when a cluster begins. It keeps the position of its last change,
  * which makes it a linearizable register with compare-and-set. */
 #ifndef CONCLAVE_SCHEDULER_CONFIG_H
@@ -13,6 +13,8 @@
 
 /* Every key that is set lies in its range, the level not counted: 0, or ERR_INVALID with the text for whoever asked. */
 int config_check(const Conclave__Log__Config *config, struct err *err);
+
+bool config_region_sound(const char *text); /* "" is none */
 
 #define CONFIG_HTTP_NAMES_MAX 32
 

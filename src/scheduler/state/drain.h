@@ -16,8 +16,10 @@
 
 #include "scheduler/state/state.h"
 
-/* Whether the agent is kept free of new tasks. */
+/* Whether the agent is kept free of new tasks: by a drain, or because its machine is down (maintenance.h). */
 bool agent_drains(const struct agent *agent);
+/* Whether the copies of services move away from it: by a drain, or because its maintenance is near. */
+bool agent_sheds_copies(const struct agent *agent);
 /* How many of its tasks have not ended, as far as the state knows. At 0 a drained agent can be taken away: the log has
  * the last word of each task. */
 uint32_t agent_running_tasks(const struct agent *agent);

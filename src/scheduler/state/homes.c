@@ -195,7 +195,7 @@ bool slot_may_start_at(const struct state *state, const struct slot *slot, const
 
 bool slot_returns_to_drained(const struct state *state, const struct slot *slot, const struct agent *agent) {
     const struct version *version = state_version(state, slot->version);
-    if (!agent->drained || agent->evict_ms || slot_home(state, slot).agent != agent) return false;
+    if (!agent->drained || agent->evict_ms || agent->down || slot_home(state, slot).agent != agent) return false;
     for (uint32_t i = 0; i < version->policy.mount_count; i++) {
         const struct volume *v =
             state_volume_at(state, role_of(state, version), version->policy.mounts[i].name, agent->uuid);

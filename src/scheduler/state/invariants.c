@@ -42,6 +42,8 @@ const char *agent_fault(const struct state *state, const struct agent *agent) {
     if (!text_fits(agent->name)) return #name;
     AGENT_TOLD(TEXT_CHECK)
     TEXT_CHECK(certificate)
+    TEXT_CHECK(region)
+    TEXT_CHECK(zone)
 #undef TEXT_CHECK
     if (agent->info.len > STATE_INFO_MAX) return "info";
     if (agent->since == 0 || agent->since > state->applied_index || agent->registered == 0 ||
@@ -54,6 +56,7 @@ const char *agent_fault(const struct state *state, const struct agent *agent) {
         (agent->evicted && !agent->evict_ms))
         return "marks of its draining";
     if (agent->reboots && !agent->shutdown_wall_ms) return "marks of its shutdown";
+    if (!agent->scheduled && (agent->down || agent->vacating)) return "marks of its maintenance";
     return NULL;
 }
 
@@ -335,6 +338,8 @@ static int services_check(const struct state *state, struct totals *totals, stru
         for (uint64_t number = 0; (record = slab_next(table_of(state, kind), number, &number)); number++)
             (void)hash_add(state, totals, kind, record);
     if (fault) return broken(err, "services", 0, fault);
+    fault = maintenance_fault(state);
+    if (fault) return broken(err, "maintenance", 0, fault);
     fault = volumes_fault(state);
     return fault ? broken(err, "volumes", 0, fault) : 0;
 }

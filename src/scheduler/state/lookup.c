@@ -39,7 +39,7 @@ struct slab_table *table_of(const struct state *state, enum record_kind kind) {
     const struct slab_table *const tables[] = {&state->agents,   &state->frameworks,  &state->roles, &state->tasks,
                                                &state->services, &state->versions,    &state->slots, &state->principals,
                                                &state->audits,   &state->join_tokens, NULL,          &state->volumes,
-                                               &state->claims};
+                                               &state->claims,   &state->maintenances};
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return (struct slab_table *)(uintptr_t)tables[kind - RECORD_AGENT];
 }
@@ -57,7 +57,8 @@ uint64_t table_end(const struct state *state, enum record_kind kind) {
                              state->join_token_last + 1,
                              0,
                              state->volume_last + 1,
-                             state->claim_last + 1};
+                             state->claim_last + 1,
+                             state->maintenance_last + 1};
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return ends[kind - RECORD_AGENT];
 }

@@ -160,6 +160,7 @@ static void roles_put(struct packer *p, uint32_t number, char *const *roles, uin
 #define PUT_COUNTS(tag, name)           counts_put(p, tag, r->name);
 #define PUT_HTTP_NAMES(tag, name)       bytes_put(p, tag, r->name, strlen(r->name));
 #define PUT_NETWORKS(tag, name)         PUT_TEXT(tag, name)
+#define PUT_REGION(tag, name)           PUT_TEXT(tag, name)
 #define PUT_ROLES(tag, name)            roles_put(p, tag, r->name, r->role_count);
 #define PUT_RESOURCES(tag, name)        resources_put(p, tag, &r->name);
 #define PUT_AGENT_STATUS(tag, name)     number_put(p, tag, r->name);
@@ -403,6 +404,7 @@ static void completed_seq_take(struct unpacker *u, uint32_t number, struct task 
 #define TAKE_COUNTS(tag, name)           counts_take(u, tag, r->name);
 #define TAKE_HTTP_NAMES(tag, name)       list_take(u, tag, config_names_sound, r->name);
 #define TAKE_NETWORKS(tag, name)         list_take(u, tag, networks_valid, r->name);
+#define TAKE_REGION(tag, name)           list_take(u, tag, config_region_sound, r->name);
 #define TAKE_ROLES(tag, name)            roles_take(u, tag, r->name, &r->role_count);
 #define TAKE_RESOURCES(tag, name)        resources_take(u, tag, &r->name);
 #define TAKE_AGENT_STATUS(tag, name)     r->name = (enum agent_status)number_take(u, tag, AGENT_STATUSES - 1);
@@ -550,6 +552,10 @@ void volume_done(struct volume *r) {
 
 void claim_done(struct claim *r) {
     CLAIM_RECORD(DONE)
+}
+
+void maintenance_done(struct maintenance *r) {
+    MAINTENANCE_RECORD(DONE)
 }
 
 /* ---- the records that are few and always there: globals, leader, config, masters ---- */

@@ -33,7 +33,8 @@
     X(14, join_token, JOIN_TOKEN, struct join_token)                                                                   \
     X(15, end, END, struct end_record)                                                                                 \
     X(16, volume, VOLUME, struct volume)                                                                               \
-    X(17, claim, CLAIM, struct claim)
+    X(17, claim, CLAIM, struct claim)                                                                                  \
+    X(18, maintenance, MAINTENANCE, struct maintenance)
 
 #define GLOBALS_RECORD(X)                                                                                              \
     X(1, applied_index, U64) /* position of the last command */                                                        \
@@ -61,7 +62,8 @@
     X(40, join_token_last, U64)                                                                                        \
     X(41, volume_last, U64)                                                                                            \
     X(42, claim_last, U64)                                                                                             \
-    X(43, volumes_since, U64) /* index of the entry that raised the level to 2; 0 if the cluster began there */
+    X(43, volumes_since, U64) /* index of the entry that raised the level to 2; 0 if the cluster began there */        \
+    X(230, maintenance_last, U64)
 
 /* The last leader_started. */
 #define LEADER_RECORD(X)                                                                                               \
@@ -92,7 +94,8 @@
       "bytes in the state of a framework with its live tasks")                                                         \
     X(8, state_bytes, U64, 1073741824, 16777216, 1099511627776, "bytes in the state of everything together")           \
     X(9, history_bytes, U64, 33554432, 0, 1099511627776, "bytes in the state of completed tasks")                      \
-    X(40, open, U32, 0, 0, 1, "1: without TLS and users, masters serve everybody who reaches them")
+    X(40, open, U32, 0, 0, 1, "1: without TLS and users, masters serve everybody who reaches them")                    \
+    X(45, require_agent_domain, U32, 0, 0, 1, "1: an agent without a zone cannot register")
 
 #define CONFIG_RECORD(X)                                                                                               \
     CONFIG_KEYS(X)                                                                                                     \
@@ -101,7 +104,8 @@
     X(102, changed_index, U64) /* position of the last change */                                                       \
     X(103, changed_n, U32)                                                                                             \
     X(104, http_names, HTTP_NAMES) /* between commas */                                                                \
-    X(120, plain_http, NETWORKS)
+    X(120, plain_http, NETWORKS)                                                                                       \
+    X(230, region, REGION) /* domains.h */
 
 /* A master that was added; those that the cluster began with have no record. */
 #define MEMBER_RECORD(X)                                                                                               \
@@ -164,7 +168,16 @@
     X(40, revoked, FLAG)         /* its certificate is refused (agent_identity.h) */                                   \
     X(45, shutdown_wall_ms, U64) /* since when its host shuts down, or is off (shutdown.h); 0: it is not known to */   \
     X(46, reboots, FLAG)         /* that shutdown is the first half of a reboot */                                     \
-    X(50, ephemeral, FLAG)       /* ephemeral.h */
+    X(50, ephemeral, FLAG)       /* ephemeral.h */                                                                     \
+    X(230, region, TEXT)         /* domains.h explains these two */                                                    \
+    X(231, zone, TEXT)                                                                                                 \
+    X(232, scheduled, FLAG) /* maintenance.h explains the rest. All but the last are copies from the schedule */       \
+    X(233, start_ns, U64)                                                                                              \
+    X(234, has_duration, FLAG)                                                                                         \
+    X(235, duration_ns, U64)                                                                                           \
+    X(236, lead_ms, U64)                                                                                               \
+    X(237, down, FLAG)                                                                                                 \
+    X(238, vacating, FLAG)
 
 #define FRAMEWORK_RECORD(X)                                                                                            \
     X(1, number, U32) /* dense, from 1, never re-used */                                                               \
@@ -334,6 +347,18 @@
     X(5, slot, U64)      /* that holds the claim now; 0: none, the claim is dormant */                                 \
     X(250, source, TEXT) /* of its service, when that last took the claim */
 
+/* One machine of the schedule: maintenance.h. */
+#define MAINTENANCE_RECORD(X)                                                                                          \
+    X(1, number, U64)                                                                                                  \
+    X(2, hostname, TEXT) /* one of these two may be "" */                                                              \
+    X(3, ip, TEXT)                                                                                                     \
+    X(4, window, U64)   /* the number that the first machine of its window got */                                      \
+    X(5, start_ns, U64) /* since 1970; the bits of a signed number */                                                  \
+    X(6, has_duration, FLAG)                                                                                           \
+    X(7, duration_ns, U64)                                                                                             \
+    X(8, lead_ms, U64) /* so long before the start the copies of services leave */                                     \
+    X(9, down, FLAG)
+
 /* principals.h explains these two. */
 #define PRINCIPAL_RECORD(X)                                                                                            \
     X(1, number, U64)                                                                                                  \
@@ -370,6 +395,7 @@
 #define MEMBER_COUNTS(name)                          uint64_t name[TASK_STATES];
 #define MEMBER_HTTP_NAMES(name)                      char name[STATE_HTTP_NAMES_MAX];
 #define MEMBER_NETWORKS(name)                        char name[NETWORKS_BYTES];
+#define MEMBER_REGION(name)                          char name[STATE_DOMAIN_BYTES];
 #define MEMBER_ROLES(name)                                                                                             \
     uint32_t role_count;                                                                                               \
     char *name[STATE_ROLES_MAX];
@@ -401,7 +427,7 @@ enum record_kind {
     RECORDS(RECORD_ENUM)
 #undef RECORD_ENUM
 };
-#define RECORD_LAST RECORD_CLAIM
+#define RECORD_LAST RECORD_MAINTENANCE
 
 /* From RECORD_AGENT to RECORD_LAST, each kind but RECORD_END has a table by number. This returns the next such kind. */
 static inline enum record_kind record_table_after(enum record_kind kind) {
@@ -417,6 +443,7 @@ enum field_kind {
     FIELD_COUNTS,
     FIELD_HTTP_NAMES,
     FIELD_NETWORKS,
+    FIELD_REGION,
     FIELD_ROLES,
     FIELD_RESOURCES,
     FIELD_AGENT_STATUS,

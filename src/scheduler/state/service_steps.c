@@ -2,6 +2,7 @@
 #include "scheduler/state/service_steps.h"
 
 #include "scheduler/state/bounds.h"
+#include "scheduler/state/drain.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/shutdown.h"
@@ -81,7 +82,7 @@ static bool at_home(const struct look *l, uint64_t number) {
 
 static bool on_drained_machine(const struct look *l, uint64_t number) {
     const struct agent *agent = lives_on(l, number) ? state_agent(l->state, state_task(l->state, number)->agent) : NULL;
-    return agent && agent->drained && !agent->keep_copies && !at_home(l, number);
+    return agent && agent_sheds_copies(agent) && !at_home(l, number);
 }
 
 /* Whether the copy goes down with its host, and another machine may take its place. */

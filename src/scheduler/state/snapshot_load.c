@@ -157,6 +157,15 @@ static int join_token_take(struct state_loader *r, const uint8_t *data, size_t l
     return number ? read_into(r, RECORD_JOIN_TOKEN, join_token_put(r->state, number), data, len) : ERR_CORRUPT;
 }
 
+static int maintenance_take(struct state_loader *r, const uint8_t *data, size_t len) {
+    uint64_t number = number_new(r, &r->state->maintenances, table_end(r->state, RECORD_MAINTENANCE), data, len);
+    if (!number) return ERR_CORRUPT;
+    struct maintenance *machine = maintenance_put(r->state, number);
+    int rc = read_into(r, RECORD_MAINTENANCE, machine, data, len);
+    const char *fault = rc ? NULL : maintenance_index(r->state, machine);
+    return fault ? corrupt(r, fault) : rc;
+}
+
 static int audit_take(struct state_loader *r, const uint8_t *data, size_t len) {
     uint64_t number = number_new(r, &r->state->audits, table_end(r->state, RECORD_AUDIT), data, len);
     return number ? read_into(r, RECORD_AUDIT, audit_put(r->state, number), data, len) : ERR_CORRUPT;
@@ -344,6 +353,9 @@ static int record_take(struct state_loader *r, enum record_kind kind, const uint
         break;
     case RECORD_JOIN_TOKEN:
         rc = join_token_take(r, data, len);
+        break;
+    case RECORD_MAINTENANCE:
+        rc = maintenance_take(r, data, len);
         break;
     case RECORD_END:
         rc = end_take(r, data, len);

@@ -28,6 +28,7 @@ static void state_init(struct state *state) {
     slab_init(&state->join_tokens, sizeof(struct join_token));
     slab_init(&state->volumes, sizeof(struct volume));
     slab_init(&state->claims, sizeof(struct claim));
+    slab_init(&state->maintenances, sizeof(struct maintenance));
     slab_init(&state->volumes_moving, sizeof(uint64_t));
     queue_init(&state->history);
     queue_init(&state->removed);
@@ -54,6 +55,7 @@ static void state_done(struct state *state) {
     services_done(state);
     principals_done(state);
     audits_done(state);
+    maintenances_done(state);
     slab_done(&state->join_tokens);
     slab_done(&state->tasks);
     slab_done(&state->roles);

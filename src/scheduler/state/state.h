@@ -39,7 +39,8 @@ enum {
     CAP_GPU_RESOURCES = 1 << 3,
     CAP_PARTITION_AWARE = 1 << 5,
     CAP_MULTI_ROLE = 1 << 6,
-    CAP_RESERVATION_REFINEMENT = 1 << 7
+    CAP_RESERVATION_REFINEMENT = 1 << 7,
+    CAP_REGION_AWARE = 1 << 8
 };
 
 /* mesos.v1 TaskStatus.Reason, those that apply gives by itself; the numbers of the wire. */
@@ -77,6 +78,7 @@ enum mesos_reason {
 #define STATE_MEMBERS_MAX    32   /* masters that were added and not removed */
 #define STATE_MEMBER_ID_MAX  (UINT64_C(1) << 60)
 #define STATE_ADDRESS_MAX    127        /* bytes of a master's address */
+#define STATE_DOMAIN_BYTES   64         /* of the name of a region or zone, with the terminator */
 #define STATE_GRACE_DEFAULT  UINT64_MAX /* kill_grace_ms: the task's own */
 
 /* Returns a + b, but stays at UINT64_MAX, so that a deadline of any length never wraps. */

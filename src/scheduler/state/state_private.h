@@ -14,6 +14,7 @@
 #include "base/slab.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/join_tokens.h"
+#include "scheduler/state/maintenance.h"
 #include "scheduler/state/interned.h"
 #include "scheduler/state/principals.h"
 #include "scheduler/state/services.h"
@@ -66,6 +67,7 @@ struct state {
     /* records */
     struct slab_table agents, frameworks, roles, tasks, services, versions, slots, principals, audits, join_tokens;
     struct slab_table volumes, claims;
+    struct slab_table maintenances;
     struct queue history; /* struct task.in_history, oldest first */
     struct queue removed; /* struct framework.in_removed, oldest first */
 
@@ -74,6 +76,7 @@ struct state {
     struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids, service_names, slot_tasks, principal_names;
     struct map volume_places, volume_families, volume_homes, claim_keys; /* volumes.c */
     struct holdings holdings;
+    struct map maintenance_names;
     struct slab_table volumes_moving; /* has the numbers of those in VOLUME_MOVING */
     uint32_t agents_by_status[AGENT_STATUSES], frameworks_by_status[FRAMEWORK_STATUSES];
     uint64_t tasks_now[TASK_STATES];
@@ -252,6 +255,20 @@ void join_token_drop(struct state *state, uint64_t number);
 /* Drops the tokens that have expired by that time. */
 void join_tokens_expire(struct state *state, uint64_t wall_ms);
 
+/* ---- maintenance.c ---- */
+
+struct maintenance *maintenance_put(struct state *state, uint64_t number); /* empty and touched */
+/* Adds a record that is filled in to the index of names. NULL, or what is wrong with it. */
+const char *maintenance_index(struct state *state, const struct maintenance *machine);
+void maintenance_drop(struct state *state, const struct maintenance *machine);
+void maintenances_done(struct state *state);
+uint64_t machine_name_hash(const char *hostname, const char *ip);
+bool machine_names_equal(const char *hostname, const char *ip, const char *other_hostname, const char *other_ip);
+/* Whether the agent has the marks of this machine, or none if it is NULL. */
+bool agent_marked_as(const struct agent *agent, const struct maintenance *machine);
+/* NULL, or how an agent contradicts the schedule. */
+const char *maintenance_fault(const struct state *state);
+
 /* ---- members.c: masters ---- */
 /* Appends a record; its id is above all others, and there is room. */
 void member_put(struct state *state, uint64_t id, const char *peer, const char *http, const char *link);
@@ -302,6 +319,7 @@ void version_done(struct version *version);
 void slot_done(struct slot *slot);
 void volume_done(struct volume *volume);
 void claim_done(struct claim *claim);
+void maintenance_done(struct maintenance *machine);
 /* The globals, the leader, the configuration and the masters, by their place from 0; false: there are no more. */
 bool head_record(const struct state *state, uint32_t i, enum record_kind *ret_kind, const void **ret);
 

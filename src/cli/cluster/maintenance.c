@@ -1,0 +1,309 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave maintenance ls, add, cancel, down and up. */
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cli/client/client.h"
+#include "cli/cluster/commands.h"
+#include "cli/log/moment.h"
+#include "cli/term/list.h"
+#include "conclave/admin.pb-c.h"
+#include "conclave/maintenance.pb-c.h"
+#include "wire/json_write.h"
+#include "wire/networks.h"
+
+#define ROUTE         "/conclave/v1/maintenance"
+#define BODY_MAX      (1u << 20)
+#define NS_PER_MS     UINT64_C(1000000)
+#define TIME_MS_MAX   (INT64_MAX / NS_PER_MS)
+#define NOT_GIVEN     UINT64_MAX
+#define LOOK_MS       500   /* between two looks of --wait */
+#define LEADERLESS_MS 60000 /* that a look may fail for want of a leader */
+
+typedef Conclave__Maintenance__Machine Machine;
+typedef Conclave__Maintenance__Machines Machines;
+
+struct job {
+    struct options o;
+    char **names;
+    int count;
+    bool wait, force;
+    struct arena arena;
+    const Machines *schedule;
+    struct json_writer w;
+    struct buf body;
+    struct err err;
+};
+
+static int schedule_read(void *ctx, struct err *err) {
+    struct job *j = ctx;
+    ProtobufCMessage *message = NULL;
+    arena_done(&j->arena);
+    arena_init(&j->arena, CLIENT_ANSWER_MAX);
+    int rc = client_ask_leader(&j->o, ROUTE, &conclave__maintenance__machines__descriptor, &j->arena, &message, err);
+    j->schedule = (const Machines *)message;
+    return rc;
+}
+
+/* False: the command is over, with *ret_code. */
+static bool job_begin(struct job *j, const struct flag *table, int argc, char **argv, int *ret_code) {
+    int rest;
+    if (options_parse(table, &j->o, argc, argv, &rest, ret_code)) return false;
+    j->names = argv + rest;
+    j->count = argc - rest;
+    arena_init(&j->arena, CLIENT_ANSWER_MAX);
+    buf_init(&j->body, BODY_MAX);
+    json_writer_init(&j->w, &j->body);
+    return true;
+}
+
+static int job_end(struct job *j, int rc) {
+    arena_done(&j->arena);
+    buf_done(&j->body);
+    return rc ? fail(&j->err) : 0;
+}
+
+/* ---- the list ---- */
+
+static const char *machine_cell(const void *row, char ret[CELL_BYTES]) {
+    const Machine *m = row;
+    return m->hostname && m->ip ? cell_printf(ret, "%s (%s)", m->hostname, m->ip) : m->hostname ? m->hostname : m->ip;
+}
+
+static const char *start_cell(const void *row, char ret[CELL_BYTES]) {
+    char time[32];
+    return cell_printf(ret, "%.19sZ", wall_text(((const Machine *)row)->start_wall_ms, time));
+}
+
+static const char *length_cell(const void *row, char ret[CELL_BYTES]) {
+    const Machine *m = row;
+    return m->has_duration_ms ? duration_text((int64_t)m->duration_ms, ret) : NULL;
+}
+
+static const char *lead_cell(const void *row, char ret[CELL_BYTES]) {
+    return duration_text((int64_t)((const Machine *)row)->lead_ms, ret);
+}
+
+static const char *tasks_cell(const void *row, char ret[CELL_BYTES]) {
+    const Machine *m = row;
+    if (m->n_agents == 0) return "no agent";
+    return m->staying ? cell_printf(ret, "%u, %u with volumes", m->running, m->staying)
+                      : cell_printf(ret, "%u", m->running);
+}
+
+static const char *answers_cell(const void *row, char ret[CELL_BYTES]) {
+    const Machine *m = row;
+    size_t len = 0;
+    for (size_t i = 0; i < m->n_answers && len < CELL_BYTES; i++)
+        len += (size_t)snprintf(ret + len, CELL_BYTES - len, "%s%.40s: %s", i ? ", " : "",
+                                *m->answers[i]->name ? m->answers[i]->name : m->answers[i]->framework,
+                                m->answers[i]->answer);
+    return len ? ret : NULL;
+}
+
+static const struct column columns[] = {
+    {"MACHINE", .cell = machine_cell}, {"PHASE", .field = "phase"},
+    {"START", .cell = start_cell},     {"FOR", .cell = length_cell},
+    {"TASKS", .cell = tasks_cell},     {"LEAD", .cell = lead_cell},
+    {"ANSWERS", .cell = answers_cell}, {0},
+};
+
+int maintenance_ls_main(int argc, char **argv) {
+    struct job j = {0};
+    const struct flag table[] = {OPTION_FLAGS(j.o), {0}};
+    int code;
+    if (!job_begin(&j, table, argc, argv, &code)) return code;
+    int rc = schedule_read(&j, &j.err);
+    if (rc == 0) list_print(j.o.output, columns, j.schedule->machines, j.schedule->n_machines, NULL);
+    return job_end(&j, rc);
+}
+
+/* ---- changes ---- */
+
+static const Machine *machine_find(const struct job *j, const char *name) {
+    for (size_t i = 0; i < j->schedule->n_machines; i++) {
+        const Machine *m = j->schedule->machines[i];
+        if ((m->hostname && !strcasecmp(m->hostname, name)) || (m->ip && !strcmp(m->ip, name))) return m;
+        for (size_t k = 0; k < m->n_agents; k++)
+            if (!strcmp(m->agents[k], name)) return m;
+    }
+    return NULL;
+}
+
+static bool is_address(const char *name) {
+    return *name && !strpbrk(name, "/,") && networks_valid(name);
+}
+
+static void name_write(struct json_writer *w, const char *hostname, const char *ip) {
+    json_begin_object(w);
+    if (hostname) member_string(w, "hostname", hostname);
+    if (ip) member_string(w, "ip", ip);
+    json_end_object(w);
+}
+
+/* A machine of the schedule keeps the name that it has there. `agents` may be NULL. */
+static void machines_write(struct job *j, const Conclave__Admin__Agents *agents) {
+    member_array(&j->w, "machines");
+    for (int i = 0; i < j->count; i++) {
+        const char *name = j->names[i];
+        for (size_t k = 0; agents && k < agents->n_agents; k++)
+            if (!strcmp(agents->agents[k]->id, name)) name = agents->agents[k]->hostname;
+        const Machine *known = machine_find(j, name);
+        if (known)
+            name_write(&j->w, known->hostname, known->ip);
+        else
+            name_write(&j->w, is_address(name) ? NULL : name, is_address(name) ? name : NULL);
+    }
+    json_end_array(&j->w);
+}
+
+/* Sends the body, whose outermost object is still open. */
+static int change_post(struct job *j, const char *verb) {
+    char path[64];
+    struct answer answer;
+    json_end_object(&j->w);
+    if (buf_append_byte(&j->body, '\0')) return err_set(&j->err, ERR_INVALID, "these are too many machines");
+    (void)snprintf(path, sizeof path, ROUTE "/%s", verb);
+    const struct request request = {
+        .method = "POST", .path = path, .body = (const char *)j->body.data, .timeout_ms = 10000, .follow = true};
+    int rc = client_ask(&j->o, &request, &answer, &j->err);
+    if (rc == 0 && j->o.output != OUTPUT_TABLE) printf("%.*s\n", (int)answer.body.len, (const char *)answer.body.data);
+    if (rc == 0) answer_done(&answer);
+    return rc;
+}
+
+static int machines_change(struct job *j, const char *verb, const char *result) {
+    json_begin_object(&j->w);
+    machines_write(j, NULL);
+    int rc = change_post(j, verb);
+    for (int i = 0; rc == 0 && j->o.output == OUTPUT_TABLE && i < j->count; i++)
+        printf("%s: %s\n", j->names[i], result);
+    return rc;
+}
+
+static int start_read(const char *at, uint64_t in_ms, uint64_t *ret_ms, struct err *err) {
+    struct moment moment = {.is_time = true, .wall_ms = clock_wall_ms() + (in_ms == NOT_GIVEN ? 0 : in_ms)};
+    if (at && in_ms != NOT_GIVEN) return err_set(err, ERR_INVALID, "--at and --in exclude each other");
+    bool dated = at && strlen(at) > 4 && at[4] == '-';
+    if ((at && (!dated || moment_parse(at, 0, &moment, NULL) || !moment.is_time)) || moment.wall_ms > TIME_MS_MAX)
+        return err_set(err, ERR_INVALID,
+                       "--at: write a time such as 2027-01-15T22:00, in UTC or with +01:00 behind it");
+    *ret_ms = moment.wall_ms;
+    return 0;
+}
+
+static void added_tell(const struct job *j) {
+    for (int i = 0; j->o.output == OUTPUT_TABLE && i < j->count; i++) {
+        const Machine *m = machine_find(j, j->names[i]);
+        char start[CELL_BYTES], lead[CELL_BYTES];
+        if (!m) continue;
+        printf("%s: maintenance from %s; ", j->names[i], start_cell(m, start));
+        if (m->n_agents == 0)
+            printf("no agent has this name now\n");
+        else if (!strcmp(m->phase, "scheduled"))
+            printf("copies of services leave %s before\n", lead_cell(m, lead));
+        else
+            printf("%s\n", strcmp(m->phase, "down") ? "copies of services leave now" : "it stays down");
+    }
+}
+
+int maintenance_add_main(int argc, char **argv) {
+    struct job j = {0};
+    const char *at = NULL;
+    uint64_t in_ms = NOT_GIVEN, for_ms = NOT_GIVEN, lead_ms = NOT_GIVEN, start_ms = 0;
+    const struct flag table[] = {
+        OPTION_FLAGS(j.o),
+        {"at", FLAG_STRING, &at, 0, 64, false, "TIME", "when the window begins, as in 2027-01-15T22:00 (now)"},
+        {"in", FLAG_TIME, &in_ms, 0, TIME_MS_MAX / 2, false, "DURATION", "the same, counted from now"},
+        {"for", FLAG_TIME, &for_ms, 0, TIME_MS_MAX, false, "DURATION", "how long it is expected to last"},
+        {"lead", FLAG_TIME, &lead_ms, 0, TIME_MS_MAX, false, "DURATION",
+         "so long before it the copies of services leave (1h)"},
+        {0}};
+    ProtobufCMessage *agents = NULL;
+    int code;
+    if (!job_begin(&j, table, argc, argv, &code)) return code;
+    if (start_read(at, in_ms, &start_ms, &j.err)) {
+        (void)job_end(&j, 0);
+        return usage_error(&j.err);
+    }
+    int rc = schedule_read(&j, &j.err);
+    if (rc == 0)
+        rc = client_ask_leader(&j.o, "/conclave/v1/agents", &conclave__admin__agents__descriptor, &j.arena, &agents,
+                               &j.err);
+    if (rc) return job_end(&j, rc);
+    json_begin_object(&j.w);
+    member_array(&j.w, "windows");
+    json_begin_object(&j.w);
+    machines_write(&j, (const Conclave__Admin__Agents *)agents);
+    member_u64(&j.w, "start_ns", start_ms * NS_PER_MS);
+    if (for_ms != NOT_GIVEN) member_u64(&j.w, "duration_ns", for_ms * NS_PER_MS);
+    if (lead_ms != NOT_GIVEN) member_u64(&j.w, "lead_ms", lead_ms);
+    json_end_object(&j.w);
+    json_end_array(&j.w);
+    rc = change_post(&j, "schedule");
+    if (rc == 0 && schedule_read(&j, &j.err) == 0) added_tell(&j);
+    return job_end(&j, rc);
+}
+
+/* Returns a machine that is not down and has tasks, or NULL. With --wait, copies that stay with their volumes do not
+ * count, because they would never leave. */
+static const Machine *busy_find(const struct job *j, const char **ret_name) {
+    for (int i = 0; i < j->count; i++) {
+        const Machine *m = machine_find(j, *ret_name = j->names[i]);
+        if (m && strcmp(m->phase, "down") != 0 && m->running > (j->wait ? m->staying : 0)) return m;
+    }
+    return NULL;
+}
+
+static int idle_await(struct job *j) {
+    struct leader_wait patience = {.limit_ms = LEADERLESS_MS, .pause_ms = LOOK_MS};
+    const char *name;
+    uint32_t told = 0;
+    for (const Machine *busy; !j->force && (busy = busy_find(j, &name));) {
+        if (!j->wait)
+            return err_set(&j->err, ERR_EXISTS,
+                           "%.100s still runs %u task%s: --wait lets them leave first, and --force ends them now", name,
+                           busy->running, busy->running == 1 ? "" : "s");
+        if (told != busy->running - busy->staying)
+            fprintf(stderr, "conclave: %s: waiting for %u of its tasks%s\n", name, told = busy->running - busy->staying,
+                    strcmp(busy->phase, "scheduled") ? "" : "; copies of services leave only when the window is near");
+        (void)usleep(LOOK_MS * 1000);
+        int rc = leader_wait_run(&patience, schedule_read, j, &j->err);
+        if (rc) return rc;
+    }
+    return 0;
+}
+
+int maintenance_down_main(int argc, char **argv) {
+    struct job j = {0};
+    const struct flag table[] = {
+        OPTION_FLAGS(j.o),
+        {"wait", FLAG_BOOL, &j.wait, 0, 0, false, "", "first wait until only copies with volumes run there"},
+        {"force", FLAG_BOOL, &j.force, 0, 0, false, "", "even if tasks run there"},
+        {0}};
+    int code;
+    if (!job_begin(&j, table, argc, argv, &code)) return code;
+    int rc = schedule_read(&j, &j.err);
+    if (rc == 0) rc = idle_await(&j);
+    return job_end(&j, rc ? rc : machines_change(&j, "down", "is down, until conclave maintenance up"));
+}
+
+static int leave_main(const char *verb, const char *result, int argc, char **argv) {
+    struct job j = {0};
+    const struct flag table[] = {OPTION_FLAGS(j.o), {0}};
+    int code;
+    if (!job_begin(&j, table, argc, argv, &code)) return code;
+    int rc = schedule_read(&j, &j.err);
+    return job_end(&j, rc ? rc : machines_change(&j, verb, result));
+}
+
+int maintenance_up_main(int argc, char **argv) {
+    return leave_main("up", "takes tasks again", argc, argv);
+}
+
+int maintenance_cancel_main(int argc, char **argv) {
+    return leave_main("cancel", "has no maintenance any more", argc, argv);
+}

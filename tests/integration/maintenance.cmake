@@ -1,0 +1,3 @@
+# Windows of maintenance, zones, and the right to run only in images.
+conclave_pytest(test_maintenance_commands test_maintenance_commands.py 600)
+conclave_pytest(test_confined ../containers/test_confined.py 900)
