@@ -12,13 +12,24 @@ enum { SOURCE_MASTER = 0, REASON_MASTER_DISCONNECTED = 7 };
 
 /* The field that holds the body, by type. */
 static const uint8_t call_fields[] = {
-    [CALL_SUBSCRIBE] = 3, [CALL_ACCEPT] = 4,      [CALL_DECLINE] = 5,           [CALL_REVIVE] = 15,
-    [CALL_KILL] = 6,      [CALL_ACKNOWLEDGE] = 8, [CALL_RECONCILE] = 9,         [CALL_MESSAGE] = 10,
-    [CALL_REQUEST] = 11,  [CALL_SUPPRESS] = 16,   [CALL_UPDATE_FRAMEWORK] = 19,
+    [CALL_SUBSCRIBE] = 3,
+    [CALL_ACCEPT] = 4,
+    [CALL_DECLINE] = 5,
+    [CALL_REVIVE] = 15,
+    [CALL_KILL] = 6,
+    [CALL_ACKNOWLEDGE] = 8,
+    [CALL_RECONCILE] = 9,
+    [CALL_MESSAGE] = 10,
+    [CALL_REQUEST] = 11,
+    [CALL_SUPPRESS] = 16,
+    [CALL_UPDATE_FRAMEWORK] = 19,
+    [CALL_ACCEPT_INVERSE] = 13,
+    [CALL_DECLINE_INVERSE] = 14,
 };
 static const uint8_t event_fields[] = {
-    [EVENT_SUBSCRIBED] = 2, [EVENT_OFFERS] = 3,  [EVENT_RESCIND] = 4, [EVENT_UPDATE] = 5,
-    [EVENT_MESSAGE] = 6,    [EVENT_FAILURE] = 7, [EVENT_ERROR] = 8,
+    [EVENT_SUBSCRIBED] = 2, [EVENT_OFFERS] = 3,         [EVENT_RESCIND] = 4,
+    [EVENT_UPDATE] = 5,     [EVENT_MESSAGE] = 6,        [EVENT_FAILURE] = 7,
+    [EVENT_ERROR] = 8,      [EVENT_INVERSE_OFFERS] = 9, [EVENT_RESCIND_INVERSE] = 10,
 };
 
 struct buf message_new(void) {

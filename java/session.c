@@ -51,6 +51,7 @@ struct session {
     enum driver_status status;
     struct registration registration;
     struct id_set offers;   /* those that the framework holds */
+    struct id_set inverse;  /* inverse offers, likewise */
     struct id_set launches; /* tasks of which it has had no update yet, with their agents */
     struct id_set refusals; /* those of them whose ACCEPT was refused, with the reason */
     struct live_tasks live;
@@ -90,6 +91,11 @@ static void offer_rescind(void *ctx, struct span id, struct span unused) {
     deliver_own(ctx, event_new(EVENT_RESCIND, id));
 }
 
+static void inverse_offer_rescind(void *ctx, struct span id, struct span unused) {
+    (void)unused;
+    deliver_own(ctx, event_new(EVENT_RESCIND_INVERSE, id));
+}
+
 static void launch_fail(void *ctx, struct span task) {
     struct session *s = ctx;
     bool partition_aware = registration_has_capability(&s->registration, CAPABILITY_PARTITION_AWARE);
@@ -120,6 +126,9 @@ static void call_queue(struct session *s, struct buf call) {
     if (type == CALL_ACCEPT || type == CALL_DECLINE)
         for (struct span offer; pb_next(&body, ACCEPT_OFFERS, &offer);)
             id_set_remove(&s->offers, offer);
+    if (type == CALL_ACCEPT_INVERSE || type == CALL_DECLINE_INVERSE)
+        for (struct span offer; pb_next(&body, ACCEPT_OFFERS, &offer);)
+            id_set_remove(&s->inverse, offer);
     call_visit_tasks(bytes, launch_remember, s);
     s->tearing_down |= type == CALL_TEARDOWN;
     registration_complete(&s->registration, &call);
@@ -189,6 +198,7 @@ static void disconnect(struct session *s) {
     s->wants_subscription = s->style == SESSION_DRIVER;
     s->search_due_ms = clock_mono_ms() + PAUSE_LONG_MS / 2;
     id_set_clear(&s->offers);
+    id_set_clear(&s->inverse);
     if (was_connected) tell(s, s->listener.disconnected);
     calls_drop(s);
 }
@@ -317,6 +327,13 @@ static void on_event(struct session *s, struct span event) {
         break;
     case EVENT_RESCIND:
         id_set_remove(&s->offers, pb_get(body, ONLY_FIELD));
+        break;
+    case EVENT_INVERSE_OFFERS:
+        for (struct span offer; pb_next(&body, ONLY_FIELD, &offer);)
+            id_set_add(&s->inverse, pb_get(offer, OFFER_ID), (struct span){0});
+        break;
+    case EVENT_RESCIND_INVERSE:
+        id_set_remove(&s->inverse, pb_get(body, ONLY_FIELD));
         break;
     default:
         break;
@@ -479,9 +496,11 @@ static uint64_t leader_check(struct session *s, uint64_t now) {
 /* Does one piece of work. Returns when the next one is due, unless a descriptor becomes ready before. */
 static uint64_t step(struct session *s) {
     uint64_t now = clock_mono_ms();
-    if (s->phase == SEARCHING && s->offers.root) {
+    if (s->phase == SEARCHING && (s->offers.root || s->inverse.root)) {
         id_set_visit(&s->offers, offer_rescind, s); /* offers end with their stream */
+        id_set_visit(&s->inverse, inverse_offer_rescind, s);
         id_set_clear(&s->offers);
+        id_set_clear(&s->inverse);
     } else if (s->phase == SEARCHING) {
         if (now < s->search_due_ms) return s->search_due_ms;
         search_step(s);
@@ -548,6 +567,7 @@ void session_free(struct session *s) {
     endpoint_done(&s->endpoint);
     registration_done(&s->registration);
     id_set_clear(&s->offers);
+    id_set_clear(&s->inverse);
     id_set_clear(&s->launches);
     id_set_clear(&s->refusals);
     live_tasks_clear(&s->live);

@@ -90,6 +90,21 @@ public class DriverClaims extends Claims {
         check(error.thread() == registered.thread() && error.thread().isDaemon(), "callbacks do not share one daemon thread");
     }
 
+    public void an_offer_has_its_window_and_domain_and_an_inverse_offer_has_no_callback() throws Exception {
+        framework.registerAt(master);
+        var window = Unavailability.newBuilder().setStart(TimeInfo.newBuilder().setNanoseconds(7));
+        var domain = DomainInfo.newBuilder();
+        domain.getFaultDomainBuilder().getRegionBuilder().setName("eu");
+        domain.getFaultDomainBuilder().getZoneBuilder().setName("rack1");
+        var inverse = InverseOffer.newBuilder().setId(OFFER).setFrameworkId(FakeMaster.ID).setUnavailability(window);
+        master.send(FakeMaster.event("INVERSE_OFFERS")
+            .setInverseOffers(Event.InverseOffers.newBuilder().addInverseOffers(inverse)));
+        Offer offer = Offer.newBuilder().setId(OFFER).setFrameworkId(FakeMaster.ID).setSlaveId(Framework.AGENT)
+            .setHostname("host").setUnavailability(window).setDomain(domain).build();
+        master.send(FakeMaster.event("OFFERS").setOffers(Event.Offers.newBuilder().addOffers(offer)));
+        equal(framework.next("resourceOffers").get(1), List.of(offer));
+    }
+
     /** One row of the state table. A letter stands for a state, and the columns are NOT_STARTED, RUNNING, ABORTED, STOPPED. */
     private void row(Function<MesosSchedulerDriver, Status> call, String returned, String after) {
         for (int column = 0; column < 4; column++) {

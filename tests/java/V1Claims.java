@@ -65,6 +65,27 @@ public class V1Claims extends Claims {
         Reference.reachabilityFence(mesos);
     }
 
+    public void v1_answers_inverse_offers_and_loses_the_open_ones_with_their_leader() throws Exception {
+        Mesos mesos = new V1Mesos(recorder.as(Scheduler.class), master.address);
+        subscribe(mesos, "in the call");
+        var window = Unavailability.newBuilder().setStart(TimeInfo.newBuilder().setNanoseconds(7));
+        var offers = Event.InverseOffers.newBuilder();
+        for (String id : new String[] {"answered", "open"})
+            offers.addInverseOffers(InverseOffer.newBuilder().setId(OfferID.newBuilder().setValue(id))
+                .setFrameworkId(FrameworkID.newBuilder().setValue("framework")).setUnavailability(window));
+        Event event = Event.newBuilder().setType(Event.Type.INVERSE_OFFERS).setInverseOffers(offers).build();
+        master.send(org.apache.mesos.scheduler.Protos.Event.parseFrom(event.toByteArray()).toBuilder());
+        equal(recorder.next("received").get(1), event);
+        var answer = Call.AcceptInverseOffers.newBuilder().addInverseOfferIds(offers.getInverseOffers(0).getId());
+        mesos.send(call("ACCEPT_INVERSE_OFFERS").setAcceptInverseOffers(answer).build());
+        var sent = master.accept("ACCEPT_INVERSE_OFFERS").getAcceptInverseOffers();
+        equal(sent.getInverseOfferIds(0).getValue(), "answered");
+        master.cut();
+        master.subscribed();
+        equal(recorder.next("received").<Event>get(1).getRescindInverseOffer().getInverseOfferId().getValue(), "open");
+        Reference.reachabilityFence(mesos);
+    }
+
     public void v0_subscribes_with_the_arguments_of_its_constructor() throws Exception {
         Mesos mesos = new V0Mesos(recorder.as(Scheduler.class), INFO.toBuilder().setName("in the constructor").build(), master.address,
             Credential.newBuilder().setPrincipal("a").setSecret("b").build());
