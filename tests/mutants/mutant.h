@@ -42,6 +42,11 @@
  *   data_stays       home-ignored, home-early, seal-unawaited
  *   one_writer       writers-overlap, lost-writer-ignored
  *
+ *   agents_follow_schedule  schedule-unread
+ *   down_runs_nothing       down-loses-nothing
+ *   moves_gain_time         flees-anywhere
+ *   vacates_in_time         window-unseen
+ *
  *   pool_follows_state      freed-unseen, share-stale, offer-outlives
  *   poorest_is_first        richer-first
  *   pool_rests_empty        expiry-unseen
@@ -84,6 +89,10 @@
     X(OFFER_OUTLIVES, "offer-outlives", "the offers of an agent stay when its link ends")                              \
     X(REMINDER_LOST, "reminder-lost", "the planner does not look at a slot again when its time has come")              \
     X(TURN_MISSED, "turn-missed", "the planner forgets the slots that wait for their turn")                            \
+    X(SCHEDULE_UNREAD, "schedule-unread", "an agent that registers is not looked up in the schedule")                  \
+    X(DOWN_LOSES_NOTHING, "down-loses-nothing", "the tasks of a machine that goes down still count as alive")          \
+    X(FLEES_ANYWHERE, "flees-anywhere", "a copy leaves a machine for one whose window is no later")                    \
+    X(WINDOW_UNSEEN, "window-unseen", "the leader does not notice that a window is near")                              \
     X(ALL_AT_ONCE, "all-at-once", "an update replaces all copies at the same time")                                    \
     X(DRAIN_SKIPPED, "drain-skipped", "a copy is killed in the moment in which it leaves discovery")                   \
     X(DELAY_SKIPPED, "delay-skipped", "a copy that has failed is launched again at once")                              \

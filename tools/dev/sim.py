@@ -35,6 +35,8 @@ HUNT_SERVICES = [("e", 3, 2), ("e", 5, 1)]
 SERVICES = ["all-at-once", "drain-skipped", "delay-skipped", "withdrawn-early", "health-ignored", "deadline-ignored",
             "deadline-passes", "run-repeated", "queue-ignored", "missed-untold", "clock-believed", "given-up-early",
             "first-takes-all", "reminder-lost", "turn-missed"]
+TASKS += ["schedule-unread", "down-loses-nothing", "window-unseen"]
+SERVICES += ["flees-anywhere"]
 HUNT_VOLUMES = [("f", 3, 2), ("f", 5, 1)]
 VOLUMES = ["home-ignored", "home-early", "seal-unawaited", "writers-overlap", "lost-writer-ignored"]
 # Corrections of the guard that a seed finds soon; the others have their directed test (tests/sim/test_directed.c).

@@ -112,6 +112,7 @@ enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_S
     X(FRAMEWORK_PAUSE, "framework-pause", IN_D)                                                                        \
     X(AMBUSH, "leader-mid-step", IN_D)                                                                                 \
     X(DRAIN, "drain", IN_D)                                                                                            \
+    X(MAINTENANCE, "maintenance", IN_D)                                                                                \
     X(CLOCK_AHEAD, "clock-ahead", IN_E)                                                                                \
     X(AT_BEGIN, "crash-at-begin", IN_E)                                                                                \
     X(AT_LAUNCH, "crash-at-launch", IN_E)                                                                              \

@@ -83,6 +83,7 @@ uint64_t copy_start(struct machine *m, struct copy *copy) {
 static void launch_note(struct cluster *c, const struct state *state, enum owned of, const struct slot *slot) {
     struct copies *all = c->world->copies;
     if (all->count > 0 ? slot->task <= all->items[all->count - 1].task : slot->task == 0) return;
+    maintenance_judge_launch(c, state, slot);
     struct copy copy = {.of = of,
                         .task = slot->task,
                         .slot = slot->number,
@@ -119,7 +120,7 @@ static void judge_loss(struct cluster *c, const struct state *state, struct copy
     const struct service *service = state_service(state, slot->service);
     const struct agent *own = state_agent(state, task->agent);
     const struct task *next = state_task(state, slot->task);
-    bool lost = copy->awaited && task->state == TASK_LOST && !task->completed && !own->evicted;
+    bool lost = copy->awaited && task->state == TASK_LOST && !task->completed && !own->evicted && !own->down;
     uint64_t back_ms = next == NULL ? 0 : state_agent(state, next->agent)->back_cluster_ms;
     if (lost && next == NULL) cluster_red(c, "lost-early", "%s is given up, and nothing replaces it", copy->id);
     if (lost && back_ms > own->away_cluster_ms &&

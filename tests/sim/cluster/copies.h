@@ -47,6 +47,8 @@ struct copies {
     unsigned listed[OWNED_COUNT];
     uint32_t phase[OWNED_COUNT];
     uint64_t last_run, next_due; /* the job's newest slot, and the due time behind it; 0: not known */
+    uint64_t windows;            /* maintenance.c: the windows as they were at the last move that gained no time, */
+    unsigned vain_moves;         /* and the number of such moves since they changed */
     unsigned step_crashes;       /* the leader crashes at so many of the next steps */
 };
 

@@ -252,6 +252,7 @@ void world_harm(struct cluster *c) {
     if (nemesis_one_in(c, 6)) framework_crashes(c);
     if (nemesis_one_in(c, 2)) ambush(c);
     if (nemesis_one_in(c, 4)) operator_drains(c);
+    maintenance_round(c);
     if (c->world->copies != NULL) owner_round(c);
     if (c->world->kept != NULL) kept_round(c);
 }
@@ -309,6 +310,7 @@ void world_heal(struct cluster *c) {
         agent_crash(m);
         agent_start(m);
     }
+    maintenance_end(c);
     operator_undrains(c);
     if (w->copies != NULL) owner_end(c);
     if (w->kept != NULL) kept_end(c);

@@ -181,6 +181,7 @@ static void judged_apply(void *ctx, uint64_t term, struct position at, const uin
     restore_apply(h, at, command, len);
     h->scheduler.apply(ctx, term, at, command, len, ours ? NULL : ticket);
     copies_judge(h, at, command, len);
+    maintenance_judge(h);
     kept_judge(h, at, command, len);
 }
 

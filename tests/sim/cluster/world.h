@@ -181,6 +181,14 @@ void fate_acknowledged(struct fate *f, const uint8_t uuid[16], uint64_t answered
 bool fate_excused(const struct world *w, const struct fate *f);
 void fates_end(struct world *w);
 
+/* ---- maintenance.c ---- */
+
+void maintenance_round(struct cluster *c);
+void maintenance_end(struct cluster *c); /* after healing: no machine stays in the schedule */
+void maintenance_judge(struct host *h);  /* the master has just applied a command */
+struct slot;
+void maintenance_judge_launch(struct cluster *c, const struct state *state, const struct slot *slot);
+
 /* ---- harm_agents.c ---- */
 
 void world_harm(struct cluster *c);
