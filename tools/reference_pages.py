@@ -112,7 +112,7 @@ def command(cluster: Cluster, *arguments: str) -> str:
 
 @contextlib.contextmanager
 def cluster_with_every_metric() -> Iterator[Cluster]:
-    """One master and one agent with TLS, a job, a volume, and the alarm of a certificate that ends soon."""
+    """One master and one agent with TLS, a job, a volume, a quota, and the alarm of a certificate that ends soon."""
     with tempfile.TemporaryDirectory() as scratch:
         cluster = Cluster(Path(scratch, "cluster"), masters=1, agents=1, tls=True)
         assert cluster.certificates
@@ -125,6 +125,7 @@ def cluster_with_every_metric() -> Iterator[Cluster]:
             cluster.start()
             cluster.ready(PATIENCE_S)
             command(cluster, "job", "run", "--name", "yearly", "--cron", "0 0 1 1 *", "true")
+            command(cluster, "role", "set", "web", "--guarantee", "cpus:1", "--limit", "cpus:2")
             command(cluster, "volume", "load", "data", f"{scratch}/volume.tar", "--machine", cluster.agents[0].name)
             yield cluster
         finally:

@@ -18,13 +18,14 @@ import { Machine } from './screens/machine.js';
 import { Machines } from './screens/machines.js';
 import { Masters } from './screens/masters.js';
 import { Overview } from './screens/overview.js';
+import { Roles } from './screens/roles.js';
 import { Service } from './screens/service.js';
 import { Services } from './screens/services.js';
 import { Task } from './screens/task.js';
 import { Tasks } from './screens/tasks.js';
 import { Volumes } from './screens/volumes.js';
 
-const MENU = { Overview, Services, Tasks, Volumes, Machines, Masters, Frameworks, History };
+const MENU = { Overview, Services, Tasks, Volumes, Machines, Masters, Frameworks, Roles, History };
 const DETAILS = { Service, Task, Machine };
 const root = document.documentElement;
 

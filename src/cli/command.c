@@ -175,6 +175,12 @@ static const struct verb commands[] = {
      .like = "frameworks schedulers"},
     {"role", "ls", role_ls_main, .help = "list the roles, and their shares of the cluster", .like = "roles shares"},
     {"role", "show", role_show_main, "ROLE", .help = "show who uses a role, and who wants more"},
+    {"role", "set", role_set_main, "ROLE", .help = "give a role a weight, a guarantee or a limit",
+     .about =
+         "They bind frameworks, services and jobs alike. A guarantee and a limit include the roles below, such as\n"
+         "ROLE/web. What is not named stays as it is. Nothing that runs is ended.",
+     .like = "quota weights"},
+    {"role", "reset", role_reset_main, "ROLE", .help = "take away all that was set for a role"},
     {"init", NULL, init_main, .help = "begin a cluster, with a master and an agent on this host",
      .about = "It makes the CA and the user admin, fills in /etc/conclave/conclave.conf, starts the units, and prints\n"
               "how other hosts join. If it is interrupted, run it again. A data directory that is there is used.",

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resources_use.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "wire/resources_private.h"
 
 #define CPUS_LEAST 10    /* 0.01 cpus */
@@ -75,6 +78,73 @@ void resources_cut(const struct resources *whole, struct resources_share fractio
         if (part->kind == RESOURCE_SCALAR) part->amount.milli = scalar_cut(part, fraction, unit);
         if (part->kind == RESOURCE_RANGES) ranges_shorten(&part->amount, fraction);
     }
+}
+
+static void amount_insert(struct resources_amounts *amounts, const struct resources_named_amount *one) {
+    uint32_t at = amounts->count++;
+    for (; at > 0 && strcmp(amounts->items[at - 1].name, one->name) > 0; at--)
+        amounts->items[at] = amounts->items[at - 1];
+    amounts->items[at] = *one;
+}
+
+int resources_amounts_parse(const char *text, struct resources_amounts *ret, struct err *err) {
+    struct resources_named named;
+    struct resources set;
+    if (strpbrk(text, "[{(")) return err_set(err, ERR_INVALID, "wants plain numbers, as in " RESOURCES_AMOUNTS_USUAL);
+    int rc = resources_parse_named(text, &set, &named, err);
+    if (rc) return rc;
+    ret->count = 0;
+    for (size_t i = 0; i < named.count && i < RESOURCES_AMOUNTS_MAX; i++) {
+        struct resources_named_amount one = {0};
+        memcpy(one.name, named.names[i].text, named.names[i].len); /* the set has checked its length */
+        one.milli = resources_amount(&set, one.name);
+        amount_insert(ret, &one);
+    }
+    resources_done(&set);
+    return named.count > ret->count ? err_set(err, ERR_LIMIT, "names more than %d resources", RESOURCES_AMOUNTS_MAX)
+                                    : 0;
+}
+
+const char *resources_amount_text(const char *name, int64_t milli, char ret[RESOURCES_AMOUNT_BYTES]) {
+    (void)snprintf(ret, RESOURCES_AMOUNT_BYTES, "%.31s:%" PRId64 ".%03u", name, milli / 1000,
+                   (unsigned)((uint64_t)milli % 1000));
+    char *end = ret + strlen(ret);
+    while (end[-1] == '0')
+        end--;
+    end[end[-1] == '.' ? -1 : 0] = '\0';
+    return ret;
+}
+
+const char *resources_amounts_text(const struct resources_amounts *amounts, char ret[RESOURCES_AMOUNTS_BYTES]) {
+    char *at = ret;
+    *at = '\0';
+    for (uint32_t i = 0; i < amounts->count; i++) {
+        if (i > 0) *at++ = ';';
+        at += strlen(resources_amount_text(amounts->items[i].name, amounts->items[i].milli, at));
+    }
+    return ret;
+}
+
+int64_t resources_amounts_get(const struct resources_amounts *amounts, const char *name) {
+    for (uint32_t i = 0; i < amounts->count; i++)
+        if (!strcmp(amounts->items[i].name, name)) return amounts->items[i].milli;
+    return -1;
+}
+
+int64_t resources_unreserved(const struct resources *r, const char *name) {
+    return resources_amount(r, name);
+}
+
+void resources_cap(struct resources *r, const char *name, int64_t milli) {
+    struct resources excess = {0};
+    int64_t more = resources_unreserved(r, name) - milli;
+    if (more > 0 && resources_put_scalar(&excess, name, strlen(name), (uint64_t)more, NULL) == 0)
+        resources_remain(r, &excess);
+    resources_done(&excess);
+}
+
+int64_t resources_least_offered(const char *name) {
+    return !strcmp(name, "cpus") ? CPUS_LEAST : !strcmp(name, "mem") ? MEM_LEAST : 0;
 }
 
 static bool is_named(const struct resources_named *named, const char *name) {

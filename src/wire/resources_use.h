@@ -47,6 +47,33 @@ void resources_raise(struct resources *most, const struct resources *r);
 void resources_cut(const struct resources *whole, struct resources_share fraction, const struct resources *unit,
                    struct resources *ret);
 
+/* Scalars by name, as a limit or a guarantee has them. Unlike in a set, an amount may be 0. */
+#define RESOURCES_AMOUNTS_MAX   16
+#define RESOURCES_AMOUNT_BYTES  (RESOURCES_NAME_MAX + 25) /* of the text of one */
+#define RESOURCES_AMOUNTS_BYTES (RESOURCES_AMOUNTS_MAX * RESOURCES_AMOUNT_BYTES)
+#define RESOURCES_AMOUNTS_USUAL "cpus:10;mem:20G" /* for help */
+struct resources_amounts {
+    uint32_t count;
+    struct resources_named_amount {
+        char name[RESOURCES_NAME_MAX + 1];
+        int64_t milli;
+    } items[RESOURCES_AMOUNTS_MAX]; /* sorted by name */
+};
+/* Reads the text of --resources. ERR_INVALID or ERR_LIMIT with the reason, also for ranges and sets. */
+int resources_amounts_parse(const char *text, struct resources_amounts *ret, struct err *err);
+/* Both write that form, and return `ret`. */
+const char *resources_amounts_text(const struct resources_amounts *amounts, char ret[RESOURCES_AMOUNTS_BYTES]);
+const char *resources_amount_text(const char *name, int64_t milli, char ret[RESOURCES_AMOUNT_BYTES]);
+/* Returns the thousandths of that name, or -1 if it has none. */
+int64_t resources_amounts_get(const struct resources_amounts *amounts, const char *name);
+
+/* Returns the thousandths of a scalar that are reserved for nobody. Limits and guarantees are about those. */
+int64_t resources_unreserved(const struct resources *r, const char *name);
+/* Lowers them to `milli`, if they are more. */
+void resources_cap(struct resources *r, const char *name, int64_t milli);
+/* Returns how much of a scalar every offer has at least: resources_worth_offering. */
+int64_t resources_least_offered(const char *name);
+
 /* What an agent finds on its host. */
 struct resources_host {
     uint64_t processors, memory_mb, disk_mb;

@@ -33,13 +33,14 @@ public       200 GET    /,/page/main.js,/health,/ready,/version,ca
 public   403|307 POST   join {"token": "guessed", "host_secret": "h.0"}
 public       307 GET    /redirect
 principal    200 GET    /slaves,status,agents,machines,masters,series,whoami
-principal    501 GET    /weights,/quota,/system/stats,/logging/toggle,/help
+principal    501 GET    /system/stats,/logging/toggle,/help
 principal    501 POST   /reserve,/unreserve,/create-volumes,/destroy-volumes
 own-list     200 GET    /state,/master/state.json,/state-summary,/frameworks,/tasks,/v2/apps,/metrics/services
 own-list     200 GET    /tasks?task_id=victim-task,/frameworks?framework_id=$framework
 own-list     200 GET    frameworks,frameworks?find=$framework,frameworks/why?framework=$framework,tasks,tasks?find=vic,services?copies=1,overview,http_sd,events?follow=0
 own-by-name  200 GET    services/victim-web,services/victim-web/why,services/victim-web/endpoints,/v2/apps/victim-web
 view         200 GET    /metrics,/metrics/snapshot,/flags,/roles,roles,roles?role=*,demand,config,members,hash,read,snapshots
+view         200 GET    /weights,/quota
 view         405 GET    commands/agent_gone
 own-inside   409 POST   exec?task=victim-task,exec?task=victim-web.1.1 {"type": "ATTACH_CONTAINER_OUTPUT", "attach_container_output": {"container_id": {"value": ""}}}
 own-figures  200 GET    stats?task=victim-task
@@ -66,6 +67,10 @@ operate      200 POST   /maintenance/schedule {"windows": []}
 operate      400 POST   /machine/down,/machine/up [{"hostname": "none"}]
 operate      409 POST   maintenance/schedule {"windows": [{"start_ns": 1}]}
 operate      409 POST   maintenance/cancel,maintenance/down,maintenance/up {"machines": [{"hostname": "none"}]}
+operate      200 PUT    /weights []
+operate      400 POST   /quota {"role": "none"}
+operate      400 DELETE /quota/none
+operate      200 POST   roles {"roles": [{"role": "none", "limit": ""}]}
 admin        200 PUT    config {"plain_http": ""}
 admin        200 PUT    config {"http_names": [""]}
 admin        200 POST   join-tokens {}
@@ -109,13 +114,14 @@ operate      200 SET_LOGGING_LEVEL {"level": 0, "duration": {"nanoseconds": 1}}
 MASTER_CALLS = BOTH_CALLS + """
 principal    200 GET_MASTER,GET_AGENTS,GET_EXECUTORS
 own-list     200 GET_STATE,GET_FRAMEWORKS,GET_TASKS
-view         200 GET_ROLES
+view         200 GET_ROLES,GET_WEIGHTS,GET_QUOTA
+operate      200 UPDATE_WEIGHTS,UPDATE_QUOTA {}
+operate      400 SET_QUOTA,REMOVE_QUOTA {"role": "none", "quota_request": {}}
 view-work    200 SUBSCRIBE
 admin        404 LIST_FILES,READ_FILE {"path": "/none", "offset": 0}
 operate      400 TEARDOWN {"framework_id": $id}
 operate      400 DRAIN_AGENT,DEACTIVATE_AGENT,REACTIVATE_AGENT {"agent_id": $id}
 operate      404 MARK_AGENT_GONE {"agent_id": $id}
-principal    501 GET_WEIGHTS,UPDATE_WEIGHTS,GET_QUOTA,UPDATE_QUOTA,SET_QUOTA,REMOVE_QUOTA {"role": "r", "quota_request": {}}
 principal    501 RESERVE_RESOURCES,UNRESERVE_RESOURCES,CREATE_VOLUMES,DESTROY_VOLUMES {"agent_id": $id}
 principal    501 GROW_VOLUME,SHRINK_VOLUME {"volume": $disk, "addition": $disk, "subtract": {"value": 1}}
 principal    200 GET_MAINTENANCE_STATUS,GET_MAINTENANCE_SCHEDULE

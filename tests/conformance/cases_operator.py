@@ -266,11 +266,10 @@ def malformed_calls_are_refused(w):
             expect(w.operator(kind, want=400, agent=host), says(f"'{kind}'"))
 
 
-@case("D1.WEIGHTS", "D1.QUOTA", "D1.RESERVATIONS", "D1.VOLUMES")
+@case("D1.RESERVATIONS", "D1.VOLUMES")
 def a_master_names_what_it_does_not_have(w):
     disk = {"name": "disk", "type": "SCALAR", "scalar": value(1)}
-    calls = {"GET_WEIGHTS": None, "UPDATE_WEIGHTS": {}, "GET_QUOTA": None, "UPDATE_QUOTA": {}, "SET_QUOTA": {"quota_request": {}},
-             "REMOVE_QUOTA": {"role": "r"}, "RESERVE_RESOURCES": NOBODY, "UNRESERVE_RESOURCES": NOBODY, "CREATE_VOLUMES": NOBODY,
+    calls = {"RESERVE_RESOURCES": NOBODY, "UNRESERVE_RESOURCES": NOBODY, "CREATE_VOLUMES": NOBODY,
              "DESTROY_VOLUMES": NOBODY, "GROW_VOLUME": {"volume": disk, "addition": disk},
              "SHRINK_VOLUME": {"volume": disk, "subtract": value(1)}}
     for kind, body in calls.items():

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "volume_random.h"
+#include "role_random.h"
 
 #define STEPS_MAX   150
 #define CHECKED_ALL 30
@@ -67,8 +67,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     for (int i = 0; i < STEPS_MAX && in.len > 0; i++) {
         uint32_t kind = input_below(&in, 16);
         if (kind != 15) {
-            struct made made =
-                kind < 8 ? command_random(&draw, r.state) : (kind % 2 ? volume_random : service_random)(&draw, r.state);
+            struct made made = (kind < 8        ? command_random
+                                : kind % 2 == 0 ? service_random
+                                : kind == 13    ? role_random
+                                                : volume_random)(&draw, r.state);
             step(&r, made);
             continue;
         }

@@ -156,8 +156,8 @@ static void links_follow(struct rig *rig) {
     }
 }
 
-void pool_offer_wrong(const char *why) {
-    fail_msg("%s", why);
+void pool_offer_wrong(const char *invariant, const char *why) {
+    fail_msg("%s: %s", invariant, why);
 }
 
 static void all_check(struct rig *rig) {

@@ -11,7 +11,15 @@ __typeof__(book_lend) __real_book_lend, __wrap_book_lend;
 void __wrap_book_lend(struct pool *pool, struct bidder *bidder, struct machine *m, const struct resources *resources,
                       bool cut) {
     struct err err;
-    if (pool->linked.count <= JUDGED_AGENTS_MAX && pool_oracle_offer(pool, bidder, m, resources, &err))
-        pool_offer_wrong(err.text);
+    struct quota_view before;
+    bool judged = pool->linked.count <= JUDGED_AGENTS_MAX;
+    if (judged && pool_oracle_offer(pool, bidder, m, resources, &err)) pool_offer_wrong("poorest_is_first", err.text);
+    judged = judged && pool_oracle_quotas(pool, &before);
     __real_book_lend(pool, bidder, m, resources, cut);
+    if (!judged) return;
+    const struct offer *made = pool_offer(pool, pool_next_offer(pool) - 1);
+    enum model_verdict verdict = pool_oracle_takes(pool, &before, bidder->node.role, &made->resources);
+    if (verdict == MODEL_OVER_LIMIT) pool_offer_wrong("offers_respect_limits", "an offer passes a limit of its role");
+    if (verdict == MODEL_GUARANTEED)
+        pool_offer_wrong("guarantees_stay_free", "an offer has what others are guaranteed");
 }

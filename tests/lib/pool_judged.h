@@ -4,6 +4,6 @@
 #define CONCLAVE_TESTS_POOL_JUDGED_H
 
 /* The program defines this. */
-void pool_offer_wrong(const char *why);
+void pool_offer_wrong(const char *invariant, const char *why);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/check.h"
 #include "scheduler/pool/private.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/homes.h"
@@ -32,6 +33,116 @@ static struct resources plain_free(const struct pool *pool, const struct agent *
     return free_now;
 }
 
+/* ---- limits and guarantees ---- */
+
+static struct model_amount amount_of(const struct resources *r) {
+    struct model_amount amount;
+    for (int kind = 0; kind < MODEL_KINDS; kind++)
+        amount.of[kind] = resources_unreserved(r, model_kinds[kind]);
+    return amount;
+}
+
+static void amount_add(struct model_amount *sum, const struct resources *r) {
+    for (int kind = 0; kind < MODEL_KINDS; kind++)
+        sum->of[kind] += amount_of(r).of[kind];
+}
+
+/* Returns the place of the role in the model, and makes it if it is not there. It recurses as deep as the role is. */
+static int place_of(const struct state *state, struct quota_view *v, uint32_t number) {
+    const struct role *role = state_role(state, number);
+    if (!role) return MODEL_NONE;
+    for (int r = 0; r < v->model.count; r++)
+        if (v->numbers[r] == number) return r;
+    struct model_role made = {.parent = place_of(state, v, role->above)};
+    for (int kind = 0; kind < MODEL_KINDS; kind++) {
+        int64_t guarantee = role->quota ? resources_amounts_get(&role->quota->guarantee, model_kinds[kind]) : 0;
+        made.guarantee.of[kind] = guarantee > 0 ? guarantee : 0;
+        made.limit.of[kind] = role->quota ? resources_amounts_get(&role->quota->limit, model_kinds[kind]) : MODEL_NONE;
+    }
+    CHECK(v->model.count < MODEL_ROLES);
+    v->numbers[v->model.count] = number;
+    v->model.roles[v->model.count] = made;
+    return v->model.count++;
+}
+
+static void held_add(const struct state *state, struct quota_view *v, uint32_t role, const struct resources *r) {
+    int place = place_of(state, v, role);
+    if (place != MODEL_NONE) amount_add(&v->model.roles[place].own, r);
+}
+
+static void view_of_state(const struct state *state, struct quota_view *ret) {
+    ret->model.count = 0;
+    ret->model.free = (struct model_amount){{0}};
+    for (const struct role *role = NULL; (role = state_role_next(state, role ? role->number : 0));)
+        (void)place_of(state, ret, role->number);
+    for (const struct task *task = NULL; (task = state_task_next(state, task ? task->number : 0));) {
+        if (!task->holds || state_agent(state, task->agent)->status != AGENT_ACTIVE) continue;
+        struct resources taken = task_resources(task);
+        held_add(state, ret, task_role(task), &taken);
+        resources_done(&taken);
+    }
+}
+
+bool pool_oracle_quotas(const struct pool *pool, struct quota_view *ret) {
+    const struct state *state = pool->view.state;
+    const struct room *room;
+    if (state_quota_roles(state) == 0) return false;
+    view_of_state(state, ret);
+    for (const struct ranked *at = ranking_from(&pool->loans, 0); at; at = ranked_next(at)) {
+        const struct loan *loan = RANKED_ENTRY(at, struct loan, by_number);
+        held_add(state, ret, loan->role, &loan->offer.resources);
+    }
+    for (uint64_t number = 0; (room = slab_next(&pool->rooms, number, &number)); number++)
+        held_add(state, ret, room->role, &room->need.amounts);
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
+        if (!machine_get(pool, a->number) || !takes_tasks(pool, a)) continue;
+        struct resources free_now = plain_free(pool, a);
+        if (resources_worth_offering(&free_now)) amount_add(&ret->model.free, &free_now);
+        resources_done(&free_now);
+    }
+    return true;
+}
+
+enum model_verdict pool_oracle_takes(const struct pool *pool, struct quota_view *before, uint32_t role,
+                                     const struct resources *taken) {
+    return model_judge(&before->model, place_of(pool->view.state, before, role), amount_of(taken));
+}
+
+int pool_oracle_launch(const struct pool *pool, uint64_t number, struct err *err) {
+    const struct state *state = pool->view.state;
+    const struct task *task = state_task(state, number);
+    struct quota_view v;
+    if (state_quota_roles(state) == 0 || !task || task->launch.index != state_applied_index(state)) return 0;
+    view_of_state(state, &v);
+    struct resources taken = task_resources(task);
+    const struct model_amount amount = amount_of(&taken);
+    resources_done(&taken);
+    int role = place_of(state, &v, task_role(task));
+    for (int kind = 0; kind < MODEL_KINDS; kind++)
+        v.model.roles[role].own.of[kind] -= amount.of[kind];
+    if (model_judge(&v.model, role, amount) != MODEL_OVER_LIMIT) return 0;
+    return err_set(err, ERR_CORRUPT, "task %s was launched beyond a limit of its role", task->id);
+}
+
+/* Returns the part that the role may be offered. */
+static struct resources allowed_part(const struct pool *pool, uint32_t role, const struct resources *free_now) {
+    struct resources part = {0};
+    struct quota_view v;
+    resources_copy(&part, free_now);
+    if (!pool_oracle_quotas(pool, &v)) return part;
+    const struct model_amount most = model_most(&v.model, place_of(pool->view.state, &v, role), amount_of(free_now));
+    for (int kind = 0; kind < MODEL_KINDS; kind++)
+        resources_cap(&part, model_kinds[kind], most.of[kind]);
+    return part;
+}
+
+/* The model does not know the rules for a copy that returns to its room. */
+static bool demand_allowed(const struct pool *pool, const struct demand *d) {
+    struct quota_view v;
+    return !pool_oracle_quotas(pool, &v) ||
+           (!d->claim && pool_oracle_takes(pool, &v, d->wish.leaf->role, &d->shape->need.amounts) == MODEL_ALLOWED);
+}
+
 /* ---- who could use it ---- */
 
 static bool bidder_could(const struct pool *pool, const struct bidder *b, const struct agent *agent,
@@ -42,9 +153,13 @@ static bool bidder_could(const struct pool *pool, const struct bidder *b, const 
     if (resources_need_gpu_framework(free_now) && !framework_can(f, CAP_GPU_RESOURCES)) return false;
     if (agent_is_remote(pool->view.state, agent) && !framework_can(f, CAP_REGION_AWARE)) return false;
     if (ended && (ended >= OFFER_ENDED_MAX || ended >= places / 10)) return false;
-    return !filter_holds(pool, b, machine_get(pool, agent->number), free_now) &&
-           (!pool->view.wanted ||
-            pool->view.wanted(pool->view.ctx, f->number, b->index, agent, free_now) == ANSWER_YES);
+    if (filter_holds(pool, b, machine_get(pool, agent->number), free_now)) return false;
+    struct resources part = allowed_part(pool, b->node.role, free_now);
+    bool could =
+        resources_worth_offering(&part) &&
+        (!pool->view.wanted || pool->view.wanted(pool->view.ctx, f->number, b->index, agent, &part) == ANSWER_YES);
+    resources_done(&part);
+    return could;
 }
 
 /* With `patient`, a demand that awaits the offer of a better machine passes this one over. */
@@ -57,7 +172,8 @@ static bool services_could(const struct pool *pool, const struct services_leaf *
         for (const struct queue *q = shape->demands.next; q != &shape->demands; q = q->next) {
             const struct demand *d = QUEUE_ENTRY(q, struct demand, in_turn);
             if (!(d->awaited_ms && patient) && !resources_need_short(&shape->need, free_now) &&
-                d->owner->meets(d->ctx, agent) && d->owner->rank(d->ctx, agent) != RANK_NEVER)
+                d->owner->meets(d->ctx, agent) && d->owner->rank(d->ctx, agent) != RANK_NEVER &&
+                demand_allowed(pool, d))
                 return true;
         }
     }
@@ -102,7 +218,7 @@ static double plain_share(const struct pool *pool, const struct node *node) {
         if (share > most) most = share;
     }
     resources_done(&used);
-    return most;
+    return node->kind == NODE_ROLE ? most * WEIGHT_ONE / role_weight(state_role(state, node->role)) : most;
 }
 
 static bool is_poorer(const struct pool *pool, const struct node *a, const struct node *b) {
@@ -161,7 +277,7 @@ static const struct node *leaf_that_could(const struct pool *pool, const struct 
 }
 
 int pool_oracle_rests(const struct pool *pool, struct err *err) {
-    if (pool_busy(pool) || pool->idle.count > 0) return 0;
+    if (pool_busy(pool) || pool->idle.count > 0 || !queue_empty(&pool->sated_sweepers)) return 0;
     for (const struct agent *a = NULL; (a = state_agent_next(pool->view.state, a ? a->number : 0));) {
         const struct machine *m = machine_get(pool, a->number);
         if (m && m->holder && m->holder->count == 0)

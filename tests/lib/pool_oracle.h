@@ -4,6 +4,7 @@
 #ifndef CONCLAVE_TESTS_POOL_ORACLE_H
 #define CONCLAVE_TESTS_POOL_ORACLE_H
 
+#include "quota_model.h"
 #include "scheduler/pool/pool.h"
 
 /* The planner polls for what only time changes, so the pool may rest beside a free agent for this long. */
@@ -18,5 +19,17 @@ int pool_oracle_offer(const struct pool *pool, const struct bidder *bidder, cons
 /* ERR_CORRUPT: the pool has nothing to do, and something that is wanted fits a free agent (invariant
  * pool_rests_empty). */
 int pool_oracle_rests(const struct pool *pool, struct err *err);
+
+struct quota_view {
+    struct model model;
+    uint32_t numbers[MODEL_ROLES]; /* of its roles */
+};
+/* Fills the model of limits and guarantees from tasks, loans and rooms. False: no role has any. */
+bool pool_oracle_quotas(const struct pool *pool, struct quota_view *ret);
+/* Judges a loan by how things stood before it (invariants offers_respect_limits and guarantees_stay_free). */
+enum model_verdict pool_oracle_takes(const struct pool *pool, struct quota_view *before, uint32_t role,
+                                     const struct resources *taken);
+/* Judges a task that the last command has launched (invariant limit_is_never_passed). */
+int pool_oracle_launch(const struct pool *pool, uint64_t task, struct err *err);
 
 #endif

@@ -47,9 +47,12 @@
  *   moves_gain_time         flees-anywhere
  *   vacates_in_time         window-unseen
  *
- *   pool_follows_state      freed-unseen, share-stale, offer-outlives
+ *   pool_follows_state      freed-unseen, share-stale, offer-outlives, account-stale
  *   poorest_is_first        richer-first
  *   pool_rests_empty        expiry-unseen
+ *   limit_is_never_passed   limit-unchecked
+ *   offers_respect_limits   offer-uncut
+ *   guarantees_stay_free    guarantee-lent
  *   planner_misses_nothing  reminder-lost, turn-missed */
 #ifndef CONCLAVE_TESTS_MUTANT_H
 #define CONCLAVE_TESTS_MUTANT_H
@@ -87,6 +90,10 @@
     X(RICHER_FIRST, "richer-first", "the second leaf of the tree is asked before the first")                           \
     X(EXPIRY_UNSEEN, "expiry-unseen", "the end of a refusal wakes no agent")                                           \
     X(OFFER_OUTLIVES, "offer-outlives", "the offers of an agent stay when its link ends")                              \
+    X(LIMIT_UNCHECKED, "limit-unchecked", "apply trusts that an offer is within the limit of its role")                \
+    X(OFFER_UNCUT, "offer-uncut", "a role below its limit is offered a whole machine")                                 \
+    X(GUARANTEE_LENT, "guarantee-lent", "an offer is not cut to what the guarantees of others leave")                  \
+    X(ACCOUNT_STALE, "account-stale", "a role's account misses the tasks that start and end")                          \
     X(REMINDER_LOST, "reminder-lost", "the planner does not look at a slot again when its time has come")              \
     X(TURN_MISSED, "turn-missed", "the planner forgets the slots that wait for their turn")                            \
     X(SCHEDULE_UNREAD, "schedule-unread", "an agent that registers is not looked up in the schedule")                  \

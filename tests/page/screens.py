@@ -288,12 +288,26 @@ class Screens:
             harmless("task?id=" + urllib.parse.quote(task), f"{shown} \\x1b[2J", "more characters)", "the end", f"{shown}0 B")
             harmless("history?type=task", task)
             for screen in ("frameworks", "tasks?live=1"):
-                harmless(screen, shown, *(("Roles", "Offered") if screen == "frameworks" else ()))
+                harmless(screen, shown)
                 self._accessible()
             self.tab.click(task, "link")
             self.tab.sees("the end", ".log")
         harmless("service?id=" + urllib.parse.quote(name), shown)
         harmless("constructor?%", "no such screen")
+
+    def a_role_is_drawn_against_its_guarantee_and_its_limit(self) -> None:
+        terms = {"role": "team/web", "weight": 2, "guarantee": "cpus:0.25", "limit": "cpus:0.5"}
+        self.cluster.change("POST", "roles", {"roles": [terms]})
+        self.cluster.put("bound", spec("sleep 1000", **{"x-role": "team/web"}))
+        self.tab.go("roles?search=team/web")
+        self.tab.sees("at its limit", "table")
+        self.tab.sees("0.5 CPUs · guarantee 0.25 CPUs · limit 0.5 CPUs", "table")
+        used, kept = (self.tab.script(f"parseFloat(document.querySelector('td .{kind}').style.width)")
+                      for kind in ("consumed", "guaranteed"))
+        check(kept > 0 and abs(used - 2 * kept) < 0.01, f"the bars have {used} and {kept} % of the width")
+        self._accessible()
+        self.cluster.change("DELETE", "services/bound", {})
+        self.cluster.change("POST", "roles", {"roles": [{**terms, "weight": 0, "guarantee": "", "limit": ""}]})
 
     def a_volume_is_shown_moved_and_deleted(self) -> None:
         self.tab.go("volumes")

@@ -3,7 +3,7 @@
 """screenshots.py [--no-axe]: pictures of every screen in build/screenshots, each checked by axe-core.
 
 The cluster is empty, busy and then in trouble. Each screen is taken in both themes, at 1,280 and 390 pixels.
-The three files readme-*.png are those of docs/images."""
+The files readme-*.png are those of docs/images."""
 import os
 import pathlib
 import random
@@ -19,7 +19,7 @@ from framework import Framework  # noqa: E402
 from shop import Shop, shop_spec, spec  # noqa: E402
 
 OUT = TOP / "build" / "screenshots"
-LISTS = {name: name for name in ("overview", "services", "tasks", "volumes", "machines", "masters", "frameworks", "history")}
+LISTS = {name: name for name in ("overview", "services", "tasks", "volumes", "machines", "masters", "frameworks", "roles", "history")}
 
 
 def stage_processors(node, percent: int) -> None:
@@ -97,6 +97,24 @@ def busy(cluster: Shop, tab) -> list:
     return flaws
 
 
+def teams(cluster: Shop, tab) -> list:
+    terms = {"analytics": {"limit": "cpus:6;mem:16G"}, "data": {"guarantee": "cpus:12;mem:12G"},
+             "data/cassandra": {"guarantee": "cpus:6;mem:6G", "weight": 2},
+             "web": {"guarantee": "cpus:6;mem:4G", "limit": "cpus:16;mem:12G", "weight": 2}}
+    cluster.change("POST", "roles", {"roles": [{"role": role, **one} for role, one in terms.items()]})
+    work = {"reports": ("analytics", 3, 2, "2G"), "ring": ("data/cassandra", 3, 2, "2G"), "hdfs": ("data/hadoop", 2, 2, "2G"),
+            "site": ("web", 3, 1, "512M")}
+    for name, (role, copies, cpus, memory) in work.items():
+        cluster.put(name, spec("sleep 3000", copies, cpus, memory, **{"x-role": role}))
+        cluster.service(name, ready=copies)
+    flaws = tour(tab, "teams", {"roles": "roles"})
+    for_readme(tab, "roles", "roles", "light")
+    for name in work:
+        cluster.change("DELETE", f"services/{name}", {})
+    cluster.change("POST", "roles", {"roles": [{"role": role, "weight": 0, "guarantee": "", "limit": ""} for role in terms]})
+    return flaws
+
+
 def trouble(cluster: Shop, tab) -> list:
     cluster.add_trouble()
     for_readme(tab, "overview", "overview", "light")
@@ -126,7 +144,7 @@ def main() -> int:
         cluster.start_masters()
         with open_tab() as tab:
             tab.load(cluster.masters[0].host)
-            flaws = tour(tab, "empty", LISTS) + busy(cluster, tab) + trouble(cluster, tab) + tab.errors
+            flaws = tour(tab, "empty", LISTS) + busy(cluster, tab) + teams(cluster, tab) + trouble(cluster, tab) + tab.errors
     finally:
         cluster.stop()
     shutil.rmtree(cluster.where)

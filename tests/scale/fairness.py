@@ -28,6 +28,22 @@ def roles(rig: Rig):
     yield Figure("the one has of the cluster", 100 * rig.mean_share("one", 15), "%", least=45, most=55)
 
 
+def quota(rig: Rig):
+    """Roles of the weights 1 and 3, one with a limit of a tenth, and an idle one that is guaranteed a tenth."""
+    rig.add_agents(10)
+    tenth = f"cpus:{CPUS}"
+    terms = {"three": {"weight": 3}, "small": {"limit": tenth}, "late": {"guarantee": tenth}}
+    rig.set_roles([{"role": role, **one} for role, one in terms.items()])
+    for role in "one", "three", "small":
+        rig.add_frameworks(1, role=role, **SHORT)
+    time.sleep(15)
+    yield Figure("the role of weight 3 has of the cluster", 100 * rig.mean_share("three", 15), "%", least=54, most=64)
+    yield Figure("the limited role has at most", 100 * max(rig.share("small") for _ in moments(10)), "%", 8, 10)
+    rig.put_service("web", "late", copies=CPUS, cpus=1)
+    took = rig.time_until(30, lambda: len(rig.tasks("late")) == CPUS)
+    yield Figure("the late role has its guarantee after", took, "s", most=2)
+
+
 def service(rig: Rig):
     """A framework runs tasks of 5 s. Then a service of another role wants everything too."""
     rig.add_agents(10)
@@ -95,4 +111,4 @@ def large_task(rig: Rig):
     yield from _large(rig, "a task", begin)
 
 
-EXPERIMENTS = [idlers, roles, service, greedy, large_copy, large_job, large_task]
+EXPERIMENTS = [idlers, roles, quota, service, greedy, large_copy, large_job, large_task]

@@ -135,6 +135,16 @@ class Rig:
                 "the frameworks have subscribed", 120, lambda: self.count()["subscribed"] == self.framework_count
             )
 
+    def add_frameworks_in(self, roles: list, **manner) -> None:
+        """The same, with one framework for each of these roles."""
+        for done in range(0, len(roles), AT_ONCE):
+            for role in roles[done : done + AT_ONCE]:
+                self._of_frameworks.order("frameworks", count=1, role=role, **manner)
+                self.framework_count += 1
+            self.until(
+                "the frameworks have subscribed", 120, lambda: self.count()["subscribed"] == self.framework_count
+            )
+
     def tell_agents(self, name: str, **flags) -> None:
         for emulator in self.hosts:
             emulator.order(name, **flags)
@@ -198,6 +208,14 @@ class Rig:
         status, _, body = request(self.leader().host, "PUT", path, json.dumps(spec), timeout=60)
         if status != 200:
             raise Failed(f"PUT {name}: {status} {body.decode()}")
+
+    def set_roles(self, terms: list) -> None:
+        """Each has the fields of conclave.roles.Terms."""
+        for done in range(0, len(terms), AT_ONCE):
+            body = json.dumps({"roles": terms[done : done + AT_ONCE]})
+            status, _, text = request(self.leader().host, "POST", "/conclave/v1/roles", body, timeout=60)
+            if status != 200:
+                raise Failed(f"POST roles: {status} {text.decode()}")
 
     def cli(self, *words, status: int | None = 0) -> subprocess.CompletedProcess:
         done = run_cli(

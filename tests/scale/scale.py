@@ -25,11 +25,12 @@ from run_cli import BINARY
 LAST_RELEASE = "e321a4b"
 INSIDE = "CONCLAVE_SCALE_INSIDE"
 SMALL = {one.__name__.replace("_", "-"): one for one in fairness.EXPERIMENTS + placement.EXPERIMENTS}
-LARGE = {"cost": size.cost, "huge": size.huge, "links": size.links}
+LARGE = {"cost": size.cost, "huge": size.huge, "links": size.links, "teams": size.teams}
 SIZES = {
     "cost": size.Size(10_000, 100_000, 200, rate=50, seconds=20),
     "huge": size.Size(50_000, 1_000_000, 2_000, rate=500, seconds=600),
     "links": size.Size(14_000, 140_000, 200, rate=50, seconds=20),
+    "teams": size.Size(10_000, 100_000, 1_000, rate=200, seconds=20),
 }
 SMALL_LIMIT_S, LARGE_LIMIT_S = 600, 7200
 SMALL_ELECTION_MS = 3000  # they are not about elections, and may run side by side
@@ -47,7 +48,7 @@ def arguments() -> argparse.Namespace:
     add("names", nargs="+", choices=[*SMALL, *LARGE, "small"], metavar="NAME")
     add("--program", metavar="PATH|COMMIT", help="measure this program or release instead of ours")
     add("--against", metavar="PATH|COMMIT", default=LAST_RELEASE, help=f"cost: the other program ({LAST_RELEASE})")
-    add("--turns", type=int, default=3, help="cost: of each program (3)")
+    add("--turns", type=int, default=3, help="cost, teams: of each side (3)")
     for key, text in (
         ("agents", "machines"),
         ("tasks", "that fill them; a multiple of the agents"),
@@ -55,7 +56,7 @@ def arguments() -> argparse.Namespace:
         ("rate", "tasks that end in a second"),
         ("seconds", "for which they do"),
     ):
-        add(f"--{key}", type=int, help=f"cost, huge, links: {text}")
+        add(f"--{key}", type=int, help=f"large experiments: {text}")
     add("--per-link", type=int, help="agents that share a connection (huge: 10; else 1)")
     add("--election-ms", type=int, help=f"of the masters (their default; small experiments: {SMALL_ELECTION_MS})")
     add("--jobs", type=int, default=7, help="small experiments that run at the same time (7)")
@@ -101,7 +102,8 @@ def figures_of(name: str, options: argparse.Namespace):
         with Rig(dataclasses.replace(setup, election_ms=options.election_ms or SMALL_ELECTION_MS)) as rig:
             yield from SMALL[name](rig)
     else:
-        yield from LARGE[name](setup, size_of(name, options), *([options.against, options.turns] * (name == "cost")))
+        more = {"cost": [options.against, options.turns], "teams": [options.turns]}.get(name, [])
+        yield from LARGE[name](setup, size_of(name, options), *more)
 
 
 def out_of_time(*_) -> None:

@@ -238,3 +238,52 @@ def links(setup: Setup, size: Size):
         yield Figure("the most memory that a master has had", _memory(rig), "MiB")
         yield from _failover_figures(kill_leader(rig, size))
         yield from _turns(rig, "after the election")
+
+
+def team_roles(size: Size) -> list:
+    """One for each framework, in departments of 25."""
+    return [f"d{n // 25}/t{n}" for n in range(size.frameworks)]
+
+
+def _team_terms(size: Size, kept_agents: int) -> list:
+    """Every other team stays at its limit. One role never comes, so its guarantee is kept free all the time."""
+    each, fair = size.tasks // size.agents, size.tasks / size.frameworks
+
+    def tasks(count: float) -> str:
+        return f"cpus:{CPUS * 1000 // each * math.ceil(count) / 1000};mem:{MEMORY_MB // each * math.ceil(count)}"
+
+    roles = team_roles(size)
+    terms = [
+        {"role": role, "weight": 1 + n % 3, "guarantee": tasks(fair / 4), "limit": tasks(fair * (4 if n % 2 else 0.5))}
+        for n, role in enumerate(roles)
+    ]
+    terms += [{"role": one, "limit": tasks(25 * 3 * fair)} for one in sorted({role.split("/")[0] for role in roles})]
+    return [*terms, {"role": "absent", "guarantee": tasks(kept_agents * each)}]
+
+
+def _teams_turn(setup: Setup, size: Size, with_roles: bool) -> dict:
+    each, kept_agents = size.tasks // size.agents, max(size.agents // 100, 1) * with_roles
+    running = dataclasses.replace(size, tasks=size.tasks - kept_agents * each)
+    with Rig(setup) as rig:
+        rig.add_agents(size.agents)
+        if with_roles:
+            rig.set_roles(_team_terms(size, kept_agents))
+        filling = Span(rig)
+        roles = team_roles(size) if with_roles else ["*"] * size.frameworks
+        rig.add_frameworks_in(roles, size=f"cpus:{CPUS * 1000 // each / 1000};mem:{MEMORY_MB // each}")
+        _settle(rig, running.tasks, 120 + size.tasks / 1000)
+        costs = {"a launch": filling.cpu_us() / running.tasks}
+        time.sleep(min(5, size.seconds))
+        resting = Span(rig)
+        time.sleep(min(10, size.seconds))
+        return costs | {"a replaced task": _replace(rig, running, size.seconds, resting.cpu_us() / resting.seconds())}
+
+
+def teams(setup: Setup, size: Size, turns: int):
+    """10,000 agents and 1,000 frameworks: in one role, and in 1,000 roles with weights, guarantees and limits."""
+    pairs = [[_teams_turn(setup, size, with_roles) for with_roles in (False, True)] for _ in range(turns)]
+    for what in pairs[0][0]:
+        plain, bound = (statistics.median(pair[side][what] for pair in pairs) for side in (0, 1))
+        yield Figure(f"CPU for {what}, in one role", plain, "us")
+        yield Figure(f"CPU for {what}, in {size.frameworks:,} roles", bound, "us")
+        yield Figure(f"CPU for {what}, with roles over without", bound / plain if plain > 0 else math.inf, most=1.5)

@@ -1,8 +1,9 @@
 add_library(conclave_command_make STATIC ../lib/command_make.c ../lib/command_random.c ../lib/service_random.c
-  ../lib/maintenance_random.c ../lib/volume_random.c)
+  ../lib/maintenance_random.c ../lib/volume_random.c ../lib/role_random.c)
 target_link_libraries(conclave_command_make PUBLIC conclave_core)
 target_include_directories(conclave_command_make PUBLIC ../lib)
-add_library(conclave_state_world STATIC ../lib/state_world.c ../lib/planner_rig.c ../lib/pool_oracle.c ../lib/pool_players.c)
+add_library(conclave_state_world STATIC ../lib/state_world.c ../lib/planner_rig.c ../lib/pool_oracle.c ../lib/pool_players.c
+  ../lib/quota_model.c)
 target_link_libraries(conclave_state_world PUBLIC conclave_command_make PkgConfig::CMOCKA)
 
 conclave_test(test_tables SOURCES test_tables.c LIBS conclave_base)
@@ -16,11 +17,13 @@ conclave_test(test_levels SOURCES test_levels.c ../../src/scheduler/state/level.
 target_compile_definitions(test_levels PRIVATE CONCLAVE_LEVEL_MAX=3)
 conclave_test(test_obligations SOURCES test_obligations.c LIBS conclave_state_world)
 conclave_test(test_obligations_world SOURCES test_obligations_world.c LIBS conclave_state_world)
-foreach(name IN ITEMS shares offers copies)
+foreach(name IN ITEMS shares offers copies quota)
   # The oracle judges each offer, from between serve.c and the book.
   conclave_test(test_pool_${name} SOURCES test_pool_${name}.c ../lib/pool_judged.c LIBS conclave_state_world)
   target_link_options(test_pool_${name} PRIVATE "LINKER:--wrap=book_lend")
 endforeach()
+conclave_test(test_state_quota SOURCES test_state_quota.c LIBS conclave_state_world)
+conclave_test(test_quota_trees SOURCES test_quota_trees.c LIBS conclave_state_world TIMEOUT 600)
 conclave_test(test_shutdown_steps SOURCES test_shutdown_steps.c LIBS conclave_state_world)
 conclave_test(test_planner SOURCES test_planner.c LIBS conclave_state_world)
 conclave_test(test_maintenance SOURCES test_maintenance.c LIBS conclave_state_world)

@@ -84,6 +84,10 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&volume->failure, "The target is full");
     volume->copied = 1;
     volume->arrived = true;
+    struct role *role = role_get(w.state, state_role_next(w.state, 0)->number);
+    role->weight_milli = role->max_services = role->max_copies = role->max_volumes = 1;
+    text_set(&role->guarantee, "cpus:1");
+    text_set(&role->limit, "cpus:2");
     state_records(w.state, once, met);
     for (enum record_kind kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
         const struct record_field *fields = record_fields(kind);

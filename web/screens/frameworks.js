@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// The schedulers that use the Mesos API, and the shares of roles. The frameworks that Conclave keeps for its own
-// services are left out.
+// The schedulers that use the Mesos API. The frameworks that Conclave keeps for its own services are left out.
 import { useRead } from '../lib/api.js';
 import { number, resources } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { link } from '../lib/route.js';
 import { origin } from '../lib/stream.js';
-import {
-  Ago, Badge, Bar, Card, Empty, Loaded, PAGE_ROWS, pageQuery, Pager, Setting, Table, Title,
-} from '../parts/basics.js';
+import { Ago, Badge, Card, Empty, Loaded, pageQuery, Pager, Setting, Table, Title } from '../parts/basics.js';
 
 const COLUMNS = {
   Framework: (one) => html`<a class="name" href=${link('tasks', { framework: one.id })}>${one.name || one.id}</a>`,
@@ -20,26 +17,6 @@ const COLUMNS = {
   User: (one) => one.user,
   Actions: (one) => html`<a href=${link('history', { framework: one.id })}>History</a>`,
 };
-
-const ROLE_COLUMNS = {
-  Role: (one) => html`<span class="name">${one.name}</span>`,
-  Share: (one) => html`<${Bar} share=${one.share * 100} /> ${(one.share * 100).toFixed(1)}%`,
-  Frameworks: (one) => number(one.frameworks),
-  Services: (one) => number(one.services),
-  Allocated: (one) => resources(one.used) || '–',
-  Offered: (one) => resources(one.offered) || '–',
-};
-
-// Who has how much of the cluster, the largest share first. Events do not hurry it, because it sums up all machines.
-function Roles() {
-  const roles = useRead('roles', {}, { live: false }).data?.roles ?? [];
-  const largest = [...roles].sort((a, b) => b.share - a.share).slice(0, PAGE_ROWS);
-  const more = roles.length - largest.length;
-  return roles.length > 0 && html`
-    <${Card} title="Roles" aside=${more > 0 && `and ${number(more)} smaller: conclave role ls`}>
-      <${Table} rows=${largest} columns=${ROLE_COLUMNS} id=${(one) => one.name} />
-    <//>`;
-}
 
 export function Frameworks({ all }) {
   const empty = html`
@@ -55,6 +32,5 @@ export function Frameworks({ all }) {
           <${Table} rows=${frameworks.filter((one) => one.status !== 'inner')} columns=${COLUMNS} empty=${empty} />
           <${Pager} shown=${frameworks.length} more=${more} />`}
       <//>
-    <//>
-    <${Roles} />`;
+    <//>`;
 }

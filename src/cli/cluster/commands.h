@@ -27,6 +27,8 @@ int maintenance_up_main(int argc, char **argv);
 int framework_ls_main(int argc, char **argv);
 int role_ls_main(int argc, char **argv);
 int role_show_main(int argc, char **argv);
+int role_set_main(int argc, char **argv);
+int role_reset_main(int argc, char **argv);
 int doctor_main(int argc, char **argv);
 int bundle_main(int argc, char **argv);
 int upgrade_check_main(int argc, char **argv);

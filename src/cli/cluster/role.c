@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave role ls and role show say who has which share of the cluster. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -18,12 +19,20 @@ static const char *leaf_share_cell(const void *row, char ret[CELL_BYTES]) {
     return cell_printf(ret, "%.1f%%", ((const Conclave__Roles__Leaf *)row)->share * 100);
 }
 
+static const char *weight_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Roles__Role *role = row;
+    return cell_printf(ret, "%.10g", role->has_weight ? role->weight : 1);
+}
+
 static const struct column role_columns[] = {
     {"ROLE", .field = "name"},
     {"SHARE", .cell = role_share_cell},
     {"FRAMEWORKS", .field = "frameworks"},
     {"SERVICES", .field = "services"},
     {"USED", .field = "used"},
+    {"WEIGHT", .cell = weight_cell},
+    {"GUARANTEE", .field = "guarantee"},
+    {"LIMIT", .field = "limit"},
     {"OFFERED", .field = "offered"},
     {0},
 };
@@ -38,12 +47,25 @@ static const struct column leaf_columns[] = {
     {0},
 };
 
+static void counts_print(const Conclave__Roles__Role *role) {
+    bool first = true;
+    for (size_t i = 0; i < role->n_counts; i++) {
+        const Conclave__Roles__Count *count = role->counts[i];
+        if (!count->has_max) continue;
+        (void)printf("%s%" PRIu64 " of at most %" PRIu64 " %s", first ? "\nIt has " : ", ", count->count, count->max,
+                     count->name);
+        first = false;
+    }
+    if (!first) (void)puts(".");
+}
+
 static void roles_print(const struct options *o, const Conclave__Roles__Roles *list, bool one) {
     if (one && o->output != OUTPUT_TABLE) {
         print_row(&list->base);
         return;
     }
     list_print(o->output, role_columns, list->roles, list->n_roles, NULL);
+    if (one) counts_print(list->roles[0]);
     if (!one || list->roles[0]->n_leaves == 0) return;
     (void)putchar('\n');
     list_print(OUTPUT_TABLE, leaf_columns, list->roles[0]->leaves, list->roles[0]->n_leaves, NULL);

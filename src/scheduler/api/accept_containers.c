@@ -7,7 +7,9 @@
 #include "scheduler/frameworks/events.h"
 #include "scheduler/frameworks/validate.h"
 #include "scheduler/state/executors.h"
+#include "scheduler/state/quota.h"
 #include "wire/executor_info.h"
+#include "wire/resources_task.h"
 #include "wire/task_labels.h"
 #include "wire/task_view.h"
 #include "wire/utf8.h"
@@ -117,6 +119,16 @@ static int group_join(struct draft *d, Mesos__V1__TaskInfo *t) {
     return 0;
 }
 
+/* Apply sees what a task reserves, but not that its `limits` let it take any amount of memory. */
+static int memory_check(struct draft *d, const Mesos__V1__TaskInfo *t) {
+    const struct accept *a = d->accept;
+    struct task_limits limits;
+    struct err err;
+    if (!a->role || state_quota_roles(a->state) == 0 || task_limits_read(t, &limits, &err)) return 0;
+    bool unstated = limits.mem_bytes == UINT64_MAX && quota_limits_memory(a->state, role_nearest(a->state, a->role));
+    return unstated ? refuse(d, QUOTA_MEMORY_UNSTATED) : 0;
+}
+
 static int task_check(struct draft *d, Mesos__V1__TaskInfo *t, struct resources *ret) {
     bool custom = executor_is_custom(d->executor); /* Then only the executor runs anything, with its own rights. */
     if (d->group.size && group_join(d, t)) return ERR_INVALID;
@@ -125,6 +137,7 @@ static int task_check(struct draft *d, Mesos__V1__TaskInfo *t, struct resources 
     int rc = custom ? 0 : rights_check(d, t);
     Mesos__V1__TaskInfo checked = *t;
     if (custom) checked.command = NULL;
+    if (rc == 0) rc = memory_check(d, t);
     if (rc == 0) rc = validate_task(&checked, d->accept->valid ? d->accept->agent_id : NULL, ret, &d->refusal);
     return rc ? rc : pool_take(d, "Task", t, ret);
 }

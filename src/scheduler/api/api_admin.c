@@ -360,7 +360,10 @@ static void roles_here(struct call *call) {
 }
 
 void admin_roles(struct call *call) {
-    relay_read(call, roles_here);
+    if (strcmp(call->request->method, "GET") != 0 && strcmp(call->request->method, "HEAD") != 0)
+        roles_change(call);
+    else
+        relay_read(call, roles_here);
 }
 
 static void framework_why_here(struct call *call) {

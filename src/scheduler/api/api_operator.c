@@ -6,6 +6,7 @@
 #include "mesos/v1/master.pb-c.h"
 #include "scheduler/api/access.h"
 #include "scheduler/api/answer.h"
+#include "scheduler/api/api_quota.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/maintenance.h"
 #include "scheduler/api/metrics.h"
@@ -171,6 +172,12 @@ static const struct master_call {
     {"GET_FRAMEWORKS", RIGHT_VIEW_OWN, .question = QUESTION_FRAMEWORKS},
     {"GET_TASKS", RIGHT_VIEW_OWN, .question = QUESTION_TASKS},
     {"GET_ROLES", RIGHT_VIEW, .question = QUESTION_ROLES},
+    {"GET_WEIGHTS", RIGHT_VIEW, .handle = get_weights},
+    {"UPDATE_WEIGHTS", RIGHT_OPERATE, .handle = update_weights},
+    {"GET_QUOTA", RIGHT_VIEW, .handle = get_quota},
+    {"UPDATE_QUOTA", RIGHT_OPERATE, .handle = update_quota},
+    {"SET_QUOTA", RIGHT_OPERATE, .handle = set_quota},
+    {"REMOVE_QUOTA", RIGHT_OPERATE, .handle = remove_quota},
     {"SUBSCRIBE", RIGHT_VIEW, .handle = subscribe},
     {"LIST_FILES", RIGHT_ADMIN, .handle = list_files},
     {"READ_FILE", RIGHT_ADMIN, .handle = read_file},

@@ -96,7 +96,9 @@ static bool is_visible(const void *ctx, const struct cluster_event *event) {
         const struct framework *f = state_framework_by_id(state, framework);
         return f && f->registered_wall_ms <= event->wall_ms && caller_sees_framework(s->caller, f);
     }
-    if (!name) return event->type != EVENT_config_changed && event->type < EVENT_volume_created;
+    if (!name)
+        return event->type != EVENT_config_changed && event->type != EVENT_role_changed &&
+               event->type < EVENT_volume_created;
     const struct service *service = state_service_by_name(state, name);
     return service && service->created_wall_ms <= event->wall_ms &&
            caller_sees_framework(s->caller, state_framework(state, service->framework));

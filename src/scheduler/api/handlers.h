@@ -31,6 +31,10 @@ void api_machine_down(struct call *call);
 void api_machine_up(struct call *call);
 void admin_maintenance(struct call *call); /* api_maintenance.c */
 
+void api_weights(struct call *call); /* api_quota.c */
+void api_quota(struct call *call);
+void roles_change(struct call *call); /* for admin_roles */
+
 void api_page(struct call *call);  /* api_page.c */
 void api_index(struct call *call); /* api_index.c */
 void api_health(struct call *call);

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/process_usage.h"
 #include "scheduler/api/alarms.h"
+#include "scheduler/api/api_quota.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/relay.h"
 #include "scheduler/api/metrics.h"
@@ -364,6 +365,7 @@ void master_figures(struct figures *f, const void *ctx) {
     if (parts->lead->current) figures_connections(f, parts);
     figures_tallies(f, &parts->tallies);
     figures_allocator(f, parts);
+    figures_quota(f, parts->lead->state);
     figures_registrar(f, parts);
 }
 

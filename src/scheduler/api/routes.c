@@ -31,6 +31,8 @@ static const struct route routes[] = {
     {"/api/v1", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_operator}, /* each call has a right of its own */
     {"/teardown", ROUTE_LEADER | ROUTE_FORM, RIGHT_OPERATE, RIGHT_OPERATE, api_teardown},
     {"/roles", ROUTE_LEADER, RIGHT_VIEW, RIGHT_NONE, api_roles},
+    {"/weights", ROUTE_LEADER | ROUTE_FORM, RIGHT_VIEW, RIGHT_OPERATE, api_weights}, /* `curl -d` calls JSON a form */
+    {"/quota", ROUTE_LEADER | ROUTE_FORM, RIGHT_VIEW, RIGHT_OPERATE, api_quota},
     {"/flags", 0, RIGHT_VIEW, RIGHT_NONE, api_flags},
     {"/files/read", 0, RIGHT_ADMIN, RIGHT_NONE, api_files_read},
     {"/files/browse", 0, RIGHT_ADMIN, RIGHT_NONE, api_files_browse},
@@ -40,8 +42,6 @@ static const struct route routes[] = {
     {"/maintenance/status", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_maintenance_status},
     {"/machine/down", ROUTE_LEADER, RIGHT_OPERATE, RIGHT_OPERATE, api_machine_down},
     {"/machine/up", ROUTE_LEADER, RIGHT_OPERATE, RIGHT_OPERATE, api_machine_up},
-    {"/weights", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
-    {"/quota", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
     {"/reserve", ROUTE_LEADER | ROUTE_FORM, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
     {"/unreserve", ROUTE_LEADER | ROUTE_FORM, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
     {"/create-volumes", ROUTE_LEADER | ROUTE_FORM, RIGHT_VIEW_OWN, RIGHT_NONE, api_unbuilt},
@@ -59,7 +59,7 @@ static const struct route routes[] = {
     {"/conclave/v1/http_sd", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_http_sd},
     {"/conclave/v1/overview", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_overview},
     {"/conclave/v1/machines", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_machines},
-    {"/conclave/v1/roles", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, admin_roles},
+    {"/conclave/v1/roles", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_OPERATE, admin_roles},
     {"/conclave/v1/frameworks/why", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_framework_why},
     {"/conclave/v1/demand", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, admin_demand},
     {"/conclave/v1/masters", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_masters},

@@ -9,6 +9,7 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/executors.h"
+#include "scheduler/state/quota.h"
 
 /* mesos.v1.Offer.Operation.Type. What is not built is refused by its name. */
 enum operation_type { OPERATION_LAUNCH = 1, OPERATION_LAUNCH_GROUP = 6 };
@@ -49,6 +50,7 @@ struct accept {
     uint32_t role;                /* 0: the offers are not valid */
     const char *refusal;          /* of the operation that is being decided; NULL: none */
     bool group;                   /* that operation is a LAUNCH_GROUP */
+    bool executor;                /* the container that is being decided has one */
     uint32_t k;                   /* ordinal of the next task */
     const struct verdict *shared; /* of the container, for its tasks that are in order themselves; NULL: none */
 };
@@ -102,7 +104,7 @@ static const char *room_refusal(const struct accept *accept, const struct agent 
     if (!agent_fits(agent, wanted)) return "Task's resources are not free on the agent";
     if (!framework_fits(accept->framework, wanted) || !role_fits(state, accept->role, wanted))
         return "The tasks of the framework or its role would hold more than 1e15 of a resource";
-    return NULL;
+    return quota_refusal(state, accept->role, wanted);
 }
 
 static struct verdict verdict_of(const struct accept *accept, const Conclave__Log__TaskLaunch *launch,
@@ -130,6 +132,9 @@ static struct verdict verdict_of(const struct accept *accept, const Conclave__Lo
     if (resources_from_log(launch->resources, ret_resources, NULL))
         return verdict_error("Task's resources are not valid", true);
     if (accept->shared) return *accept->shared;
+    if (!accept->executor && !launch->copy_of && RESOURCES_MEMORY_MB(ret_resources) == 0 &&
+        quota_limits_memory(state, state_role(state, accept->role)))
+        return verdict_error(QUOTA_MEMORY_UNSTATED, true);
     const char *full = growth_refusal(state, framework, growth_of_launch(launch));
     if (!full) full = room_refusal(accept, agent, ret_resources);
     if (full) return verdict_lost(framework, MESOS_REASON_INVALID_OFFERS, full);
@@ -218,7 +223,10 @@ static struct verdict demand_verdict(const struct accept *accept, const Conclave
     if (!full) full = room_refusal(accept, agent, &demand.resources);
     if (!full && (demand.records > STATE_TASKS_MAX || demand.ranges > RESOURCES_RANGES_MAX))
         full = "There is no room for so many tasks or port ranges: launch again when some tasks have ended";
+    bool unstated = executor && RESOURCES_MEMORY_MB(&demand.resources) == 0;
     resources_done(&demand.resources);
+    if (unstated && !demand.invalid && quota_limits_memory(state, state_role(state, accept->role)))
+        return verdict_error(QUOTA_MEMORY_UNSTATED, true);
     if (demand.invalid)
         return verdict_error("The resources of the executor and its tasks overlap, or are not valid", true);
     return full ? verdict_lost(accept->framework, MESOS_REASON_INVALID_OFFERS, full) : (struct verdict){.launch = true};
@@ -279,6 +287,7 @@ static struct verdict executor_decide(const struct accept *accept, const Conclav
 static void container_decide(struct accept *accept, const Conclave__Log__Container *container) {
     struct verdict shared = {.launch = true};
     if (container->n_tasks == 0) return;
+    accept->executor = container->executor != NULL;
     if (container->executor || container->n_tasks > 1 || accept->group) shared = executor_decide(accept, container);
     if (!shared.launch) accept->shared = &shared;
     for (size_t i = 0; i < container->n_tasks; i++)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/apply/apply_role.h"
 #include "scheduler/apply/apply_services.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/builds.h"
@@ -154,7 +155,7 @@ static const struct service *service_make(struct apply *a, const Conclave__Log__
     return service;
 }
 
-enum outcome_code apply_service_put(struct apply *a, const Conclave__Log__ServicePut *c) {
+static enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c) {
     const struct service *known = state_service_by_name(a->state, c->name);
     uint8_t packed[SPEC_PACKED_MAX];
     enum outcome_code code = put_check(a, c, known);
@@ -181,6 +182,10 @@ enum outcome_code apply_service_put(struct apply *a, const Conclave__Log__Servic
     service->stopped = false;
     if (runs) job_run_now(a, service);
     return OUTCOME_OK;
+}
+
+enum outcome_code apply_service_put(struct apply *a, const Conclave__Log__ServicePut *c) {
+    return role_puts_check(a, &c, 1) == OUTCOME_OK ? put_apply(a, c) : OUTCOME_REFUSED;
 }
 
 /* ---- several puts ---- */
@@ -230,7 +235,7 @@ enum outcome_code service_puts_judge(const struct state *state, Conclave__Log__S
         if (count > 1) (void)apply_refuse(&a, "%.63s: %s", puts[i]->name, reason);
         return ret->code;
     }
-    return OUTCOME_OK;
+    return ret->code = role_puts_check(&a, (const Conclave__Log__ServicePut *const *)puts, count);
 }
 
 enum outcome_code apply_service_put_all(struct apply *a, const Conclave__Log__ServicePutAll *c) {
@@ -238,7 +243,7 @@ enum outcome_code apply_service_put_all(struct apply *a, const Conclave__Log__Se
     bool changed = false;
     if (code != OUTCOME_OK) return code;
     for (size_t i = 0; i < c->n_puts; i++)
-        changed |= apply_service_put(a, c->puts[i]) == OUTCOME_OK;
+        changed |= put_apply(a, c->puts[i]) == OUTCOME_OK;
     return changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }
 
@@ -249,6 +254,7 @@ enum outcome_code apply_service_scale(struct apply *a, const Conclave__Log__Serv
     const struct service *known = service_named(a, c->name, EXPECTED(c), &code);
     if (!known) return code;
     if (count_check(a, known->job, c->count) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (role_scale_check(a, known, c->count) != OUTCOME_OK) return OUTCOME_REFUSED;
     if (known->count == c->count && !known->stopped) return OUTCOME_NO_CHANGE;
     struct service *service = service_revise(a, known->number);
     service->count = c->count;

@@ -21,6 +21,7 @@
     X(leader_elected, false, "Master $l became the leader$:")                                                          \
     X(cluster_restored, true, "The cluster was restored from an earlier state; what happened since is not known")      \
     X(config_changed, false, "The configuration was changed$:")                                                        \
+    X(role_changed, false, "Role $d")                                                                                  \
     X(master_added, false, "Master $d is being added")                                                                 \
     X(master_removed, false, "Master $d is being removed")                                                             \
     X(agent_registered, false, "Agent $h registered")                                                                  \

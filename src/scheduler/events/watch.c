@@ -7,6 +7,7 @@
 
 #include "scheduler/state/builds.h"
 #include "scheduler/state/homes.h"
+#include "scheduler/state/quota.h"
 #include "wire/canonical.h"
 
 /* Keys of the first fields of mesos.v1.TaskStatus. */
@@ -374,6 +375,18 @@ static void tell_config(struct event_watch *w, const struct config_record *now, 
     buf_done(&keys);
 }
 
+static void tell_role(struct event_watch *w, const struct state *state, const char *name) {
+    const struct role *role = role_nearest(state, name);
+    char text[2 * RESOURCES_AMOUNTS_BYTES], weight[RESOURCES_AMOUNT_BYTES];
+    if (!role || strcmp(role->name, name) != 0 || !role->quota)
+        (void)snprintf(text, sizeof text, "%.80s has no weight, guarantee or limit any more", name);
+    else
+        (void)snprintf(text, sizeof text, "%.80s now has the weight %s, the guarantee %s and the limit %s", name,
+                       resources_amount_text("", role_weight(role), weight) + 1,
+                       *role->guarantee ? role->guarantee : "none", *role->limit ? role->limit : "none");
+    tell(w, EVENT_role_changed, text);
+}
+
 static void tell_master(struct event_watch *w, enum cluster_event_type type, uint64_t id) {
     char text[24];
     (void)snprintf(text, sizeof text, "%" PRIu64, id);
@@ -391,6 +404,8 @@ static void command_events(struct event_watch *w, const struct state *state, con
         tell(w, EVENT_leader_elected,
              c->leader_started->cause ? c->leader_started->cause : "it has known no leader since its start");
     if (c->config_set) tell_config(w, state_config(state), c->config_set->config);
+    for (size_t i = 0; c->role_set && i < c->role_set->n_roles; i++)
+        tell_role(w, state, c->role_set->roles[i]->role);
     if (c->member_add) tell_master(w, EVENT_master_added, outcome->member);
     agent_events(w, state, c, outcome);
     maintenance_events(w, state, c);

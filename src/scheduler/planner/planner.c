@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "scheduler/planner/private.h"
+#include "scheduler/state/quota.h"
 #include "scheduler/state/service_steps.h"
 #include "scheduler/state/volumes.h"
 
@@ -154,8 +155,9 @@ void planner_follow(struct planner *p) {
         if (t->kind == RECORD_AGENT && p->leads) agent_follow(p, t->record);
         p->volumes_changed |= t->kind == RECORD_VOLUME || t->kind == RECORD_CLAIM;
     }
-    /* Volumes and claims may also be dropped, and the level may be raised, which changes no record. */
-    uint64_t mark = state_volume_count(p->view.state) << 8 | state_config(p->view.state)->level;
+    /* Volumes and claims may also be dropped, and the level or a role's number of volumes may be raised. */
+    uint64_t mark = state_quota_changes(p->view.state) << 32 | state_volume_count(p->view.state) << 8 |
+                    state_config(p->view.state)->level;
     p->volumes_changed |= mark != p->volumes_mark;
     p->volumes_mark = mark;
     if (p->level != state_config(p->view.state)->level) services_mark(p);

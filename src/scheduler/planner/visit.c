@@ -6,6 +6,7 @@
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/quota.h"
 #include "scheduler/state/service_steps.h"
 #include "scheduler/state/shutdown.h"
 
@@ -91,7 +92,19 @@ static bool home_takes(struct visit *v, const struct slot *slot, const struct ho
     return placement_at_home(v->state, slot, home, ready).misfit == MISFIT_NONE;
 }
 
-/* Has the slot wait for a machine. Its old copy makes room if that is the only place for the new one. */
+/* Whether the new copy could start if the old one ended first, in its place or in its part of the role's limit. */
+static bool old_is_in_the_way(const struct visit *v, const struct slot *slot, bool has_home) {
+    const struct resources *need = &state_version(v->state, slot->version)->policy.need.amounts;
+    const struct task *old = state_task(v->state, slot->old_task);
+    if (!quota_breach(v->state, task_role(old), need, NULL).role) return fits_in_old_place(v, slot);
+    struct resources freed = task_resources(old);
+    bool helps = state_agent(v->state, old->agent)->status == AGENT_ACTIVE &&
+                 !quota_breach(v->state, task_role(old), need, &freed).role;
+    resources_done(&freed);
+    return helps && (fits_in_old_place(v, slot) || (!has_home && want_probe(v->planner, v->note, slot)));
+}
+
+/* Has the slot wait for a machine. Its old copy makes room if the new one cannot start otherwise. */
 static enum step machine_await(struct visit *v, const struct slot *slot, const struct agent *home) {
     struct planner *p = v->planner;
     bool parked = want_join(p, v->note, slot, home);
@@ -100,7 +113,7 @@ static enum step machine_await(struct visit *v, const struct slot *slot, const s
     if (!own->waiting_ms) own->waiting_ms = p->now.mono_ms;
     v->polls = true;
     bool patient = p->now.mono_ms < own->waiting_ms + PLANNER_PATIENCE_MS;
-    return !patient && parked && fits_in_old_place(v, slot) ? STEP_make_room : STEP_launch;
+    return !patient && parked && old_is_in_the_way(v, slot, home != NULL) ? STEP_make_room : STEP_launch;
 }
 
 /* Returns STEP_launch if the slot now waits in the pool. Below feature level 2, a launch is due while the old copy

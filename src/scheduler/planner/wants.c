@@ -38,6 +38,7 @@ struct want {
     uint64_t flees_ms; /* placement_flees */
     uint32_t claim;
     bool pinned;
+    bool grows;  /* beyond the slot's last copy */
     bool barred; /* a machine has refused it for a time */
     struct bits slots;
     uint64_t cursor; /* the next slot is the one behind it */
@@ -206,7 +207,8 @@ static struct want *want_new(struct planner *p, struct service_note *note, const
                                        .packed = states_size(w->version),
                                        .claim = w->claim,
                                        .room = w->own,
-                                       .pinned = w->pinned};
+                                       .pinned = w->pinned,
+                                       .grows = w->grows};
     w->demand = demand_new(p->view.pool, &terms, &owner, w);
     queue_push(w->own ? &note->singles : &note->groups, &w->in_service);
     p->work -= WORK_MACHINE;
@@ -260,6 +262,15 @@ void want_leave(struct planner *p, struct service_note *note, uint64_t slot) {
     if (w->own) want_free(w);
 }
 
+static bool slot_grows(const struct state *state, const struct slot *slot, const struct version *version) {
+    const struct task *before = slot_end(state, slot, 0);
+    if (!before) return true;
+    struct resources had = task_resources(before);
+    const struct resources_size size = resources_size(&had), needs = resources_size(&version->policy.need.amounts);
+    resources_done(&had);
+    return !resources_size_within(&needs, &size);
+}
+
 bool want_join(struct planner *p, struct service_note *note, const struct slot *slot, const struct agent *home) {
     struct want like = {.version = state_version(p->view.state, slot->version),
                         .kind = slot->task         ? WANT_STAND_IN
@@ -274,6 +285,7 @@ bool want_join(struct planner *p, struct service_note *note, const struct slot *
         return demand_parked(w->demand);
     want_leave(p, note, slot->number);
     like.own = like.claim ? slot->number : 0;
+    like.grows = like.claim && slot_grows(p->view.state, slot, like.version);
     w = like.own ? want_new(p, note, &like) : group_make(p, note, &like);
     if (like.own) slot_note_make(p, note->number, slot->number)->want = w;
     (void)bits_add(&w->slots, slot->number);

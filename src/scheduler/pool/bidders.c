@@ -55,6 +55,10 @@ static void mood_follow(struct pool *pool, struct bidder *b) {
     if (b->mood == MOOD_SILENT) queue_push(&pool->silent, &b->in_line);
     leaf_want(&b->node, b->mood == MOOD_HUNGRY);
     wish_follow(pool, b);
+    if (b->mood == MOOD_HUNGRY && !queue_empty(&b->in_sweepers)) { /* its sweep need not wait for tokens any more */
+        queue_remove(&b->in_sweepers);
+        queue_push(&pool->sweepers, &b->in_sweepers);
+    }
     if (before > MOOD_SILENT)
         bidder_wake(pool, b, &pool->open);
     else if (b->mood == MOOD_HUNGRY) /* it need not wait for the turn of the sated any more */
@@ -83,6 +87,10 @@ void bidder_declined(struct pool *pool, struct bidder *bidder, const struct loan
                      !resources_contains(&loan->offer.resources, &bidder->requested.amounts);
     bidder->uncut |= loan->cut;
     bidder->sated |= !too_small && !loan->cut;
+    if (bidder->hindered.lines) {
+        queue_remove(&bidder->wish.on_account);
+        queue_push(&pool->decliners, &bidder->wish.on_account);
+    }
     mood_follow(pool, bidder);
 }
 
@@ -110,14 +118,49 @@ static bool hoards_ends(const struct pool *pool, const struct agent *agent, uint
     return ended >= (tenth < OFFER_ENDED_MAX ? tenth : OFFER_ENDED_MAX);
 }
 
-enum answer bidder_takes(struct pool *pool, const struct bidder *bidder, struct machine *m,
+static void bidder_hindered(struct pool *pool, struct bidder *bidder, const struct allowance *allowance,
+                            uint32_t lines) {
+    for (uint32_t i = 0; lines >> i; i++)
+        if (lines >> i & 1) mark_lower(&bidder->hindered, i, allowance->milli[i]);
+    wish_watch(pool, &bidder->wish, allowance, lines);
+}
+
+/* Also computes the allowance. */
+static bool runs_dry(struct pool *pool, struct bidder *bidder, struct allowance *ret) {
+    uint32_t lines = 0;
+    ledger_allowance(&pool->ledger, bidder->node.account, ASKING_NEW, ret);
+    for (uint32_t i = 0; i < pool->ledger.count; i++)
+        lines |= (uint32_t)(ret->milli[i] < pool->ledger.least[i]) << i;
+    bidder_hindered(pool, bidder, ret, lines);
+    return lines != 0;
+}
+
+bool bidder_is_dry(struct pool *pool, struct bidder *bidder) {
+    struct allowance allowance;
+    return runs_dry(pool, bidder, &allowance);
+}
+
+/* Asks the framework's own rules about the part that its role may have. */
+static enum answer part_wanted(struct pool *pool, struct bidder *bidder, const struct agent *agent,
+                               const struct allowance *allowance, const struct resources *free_now) {
+    struct resources part = {0};
+    resources_copy(&part, free_now);
+    uint32_t lines = allowance_cap(pool, allowance, &part);
+    enum answer answer = pool->view.wanted(pool->view.ctx, bidder->node.framework, bidder->index, agent, &part);
+    resources_done(&part);
+    if (answer == ANSWER_NO) bidder_hindered(pool, bidder, allowance, lines);
+    return answer;
+}
+
+enum answer bidder_takes(struct pool *pool, struct bidder *bidder, struct machine *m,
                          const struct resources *free_now) {
-    bool as_it_is = free_now == &m->free;
+    bool as_it_is = free_now == &m->free, bound = leaf_is_bound(pool, &bidder->node);
+    struct allowance allowance;
     pool->work -= WORK_LOOK;
     if (!(as_it_is ? m->open : resources_worth_offering(free_now))) return ANSWER_NO;
     if (!bidder->subscriber->devices && (as_it_is ? m->devices : resources_need_gpu_framework(free_now)))
         return ANSWER_NO;
-    if (filter_holds(pool, bidder, m, free_now)) return ANSWER_NO;
+    if (filter_holds(pool, bidder, m, free_now) || (bound && runs_dry(pool, bidder, &allowance))) return ANSWER_NO;
     const struct agent *agent = machine_agent(pool, m);
     if (!bidder->subscriber->regions && agent_is_remote(pool->view.state, agent)) return ANSWER_NO;
     if (hoards_ends(pool, agent, bidder->node.framework)) {
@@ -125,6 +168,7 @@ enum answer bidder_takes(struct pool *pool, const struct bidder *bidder, struct 
         return ANSWER_NO;
     }
     if (!pool->view.wanted) return ANSWER_YES;
+    if (bound) return part_wanted(pool, bidder, agent, &allowance, free_now);
     return pool->view.wanted(pool->view.ctx, bidder->node.framework, bidder->index, agent, free_now);
 }
 
@@ -141,6 +185,7 @@ static struct bidder *bidder_new(struct pool *pool, struct subscriber *s, uint32
     queue_init(&b->in_line);
     queue_init(&b->loans);
     queue_init(&b->batches);
+    queue_init(&b->in_sweepers);
     wish_init(&b->wish, &b->node);
     return b;
 }
@@ -151,6 +196,8 @@ static void bidder_free(struct pool *pool, struct bidder *b, bool tell) {
     pool->moods[b->mood]--;
     book_leave(pool, b, tell);
     filters_revive(pool, b);
+    wish_unwatch(&b->wish);
+    queue_remove(&b->in_sweepers);
     leaf_leave(pool, &b->node);
     (void)bits_add(&pool->spare_ids, b->id);
     resources_done(&b->largest);

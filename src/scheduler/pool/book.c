@@ -44,20 +44,40 @@ static struct loan *loan_new(struct pool *pool, struct node *leaf, struct machin
     ranking_put(&pool->loans, &loan->by_number, loan->offer.number);
     queue_push(&m->loans, &loan->on_machine);
     queue_init(&loan->of_bidder);
+    loan->role = leaf->role;
+    loan->account = leaf->account;
+    loan_charge(pool, loan, 1);
     machine_touch(pool, m);
     pool->repairs += pool->auditing;
     return loan;
 }
 
+/* What is spare in the cluster must never be overrated, so it cannot wait for the machine's next turn. */
+static void spare_follow(struct pool *pool, struct machine *m) {
+    if (pool->ledger.guarantees) machine_refresh(pool, m);
+}
+
 void book_lend(struct pool *pool, struct bidder *bidder, struct machine *m, const struct resources *resources,
                bool cut) {
+    struct resources part = {0};
+    struct allowance allowance;
+    uint32_t capped = 0;
+    if (leaf_is_bound(pool, &bidder->node)) {
+        ledger_allowance(&pool->ledger, bidder->node.account, ASKING_NEW, &allowance);
+        resources_copy(&part, resources);
+        capped = allowance_cap(pool, &allowance, &part);
+        resources = &part;
+    }
     struct loan *loan = loan_new(pool, &bidder->node, m, resources, offer_weight(pool, resources));
+    resources_done(&part);
+    loan->capped = capped;
     loan->offer.role = bidder->index;
     loan->cut = cut;
     queue_push(&bidder->loans, &loan->of_bidder);
     m->owed = false;
     pool->work -= WORK_OFFER;
-    bidder_asked(pool, bidder, resources);
+    spare_follow(pool, m);
+    bidder_asked(pool, bidder, &loan->offer.resources);
 }
 
 struct offer *pool_reserve(struct demand *demand, uint64_t service, uint32_t agent, const struct resources *taken) {
@@ -68,11 +88,13 @@ struct offer *pool_reserve(struct demand *demand, uint64_t service, uint32_t age
     loan->service = service;
     leaf->uses++;
     m->reservations++;
+    spare_follow(demand->pool, m);
     return &loan->offer;
 }
 
 void loan_end(struct pool *pool, struct loan *loan) {
     if (loan->leaf) leaf_lend(pool, loan->leaf, &loan->counted, -1);
+    loan_charge(pool, loan, -1);
     if (loan->service) {
         CHECK(loan->leaf); /* a reservation keeps its leaf alive */
         loan->machine->reservations--;
@@ -145,7 +167,10 @@ struct offer *pool_offer_from(const struct pool *pool, uint64_t number) {
 
 void pool_refuse_rest(struct pool *pool, const struct offer *offer, const struct resources *rest, uint64_t refuse_ms) {
     const struct loan *loan = loan_of(offer);
-    if (loan->leaf) filter_refuse(pool, bidder_of(loan->leaf), loan->machine, rest, refuse_ms);
+    if (loan->leaf && loan->capped)
+        filter_refuse_capped(pool, loan, rest, refuse_ms);
+    else if (loan->leaf)
+        filter_refuse(pool, bidder_of(loan->leaf), loan->machine, rest, refuse_ms);
 }
 
 static void answer_note(const struct pool *pool, const struct loan *loan) {

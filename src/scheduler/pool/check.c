@@ -105,6 +105,13 @@ static const char *bidder_fault(const struct pool *pool, const struct bidder *b)
     return queue_empty(&b->in_line) == (b->mood == MOOD_SATED || b->mood == MOOD_SILENT) ? "a leaf's line" : NULL;
 }
 
+static uint64_t weights_below(const struct node *node) {
+    uint64_t sum = 0;
+    for (const struct ranked *at = ranking_from(&node->wanting, 0); at; at = ranked_next(at))
+        sum += RANKED_ENTRY(at, struct node, in_parent)->weight;
+    return sum;
+}
+
 static const char *node_fault(const struct pool *pool, const struct node *node) {
     const struct bidder *bidder = bidder_of(node);
     const struct services_leaf *services = services_of(node);
@@ -114,9 +121,39 @@ static const char *node_fault(const struct pool *pool, const struct node *node) 
     if (wants != ranked_is_in(&node->in_parent)) return "whether a node wants something";
     if (!sizes_equal(node->lent, lent_below(pool, node))) return "what is lent to a node";
     if (queue_empty(&node->in_stale) &&
-        (node->share != node_share(pool, node) || (wants && node->in_parent.key != node->share)))
+        (node->share != node_share(pool, node) || (wants && node->in_parent.key != node->weighted)))
         return "the share of a node";
+    if (queue_empty(&node->in_stale) && !accounts_are_stale(pool) && node->weight != node_weight(pool, node))
+        return "the weight of a node";
+    if (node->wanting_weight != weights_below(node)) return "the weights of those that want something";
     return bidder ? bidder_fault(pool, bidder) : NULL;
+}
+
+static bool lines_equal(const struct ledger_line *a, const struct ledger_line *b) {
+    return a->guarantee == b->guarantee && a->limit == b->limit && a->consumed == b->consumed && a->lent == b->lent &&
+           a->kept == b->kept && a->below == b->below && a->unmet == b->unmet;
+}
+
+static int ledger_check(const struct pool *pool, struct err *err) {
+    const struct ledger *kept = &pool->ledger;
+    struct ledger anew;
+    struct account **account;
+    accounts_derive(pool, &anew);
+    int rc = anew.count == kept->count && slab_count(&anew.accounts) == slab_count(&kept->accounts)
+                 ? 0
+                 : broken(err, "ledger", 0, "it has other accounts than the roles");
+    for (uint32_t i = 0; rc == 0 && i < anew.count; i++) {
+        for (uint64_t role = 0; rc == 0 && (account = slab_next(&anew.accounts, role, &role)); role++) {
+            struct account **same = slab_get(&kept->accounts, role);
+            if (!same || !lines_equal(&(*same)->lines[i], &(*account)->lines[i]))
+                rc = broken(err, "role", role, "its account");
+        }
+        if (rc == 0 &&
+            (anew.free[i] != kept->free[i] || anew.unmet[i] != kept->unmet[i] || anew.lent[i] != kept->lent[i]))
+            rc = broken(err, "ledger", i, "its sums");
+    }
+    ledger_done(&anew);
+    return rc;
 }
 
 int pool_check(const struct pool *pool, struct err *err) {
@@ -125,5 +162,6 @@ int pool_check(const struct pool *pool, struct err *err) {
         const char *fault = node_fault(pool, node);
         if (fault) return broken(err, "role", node->role, fault);
     }
-    return machines_check(pool, err);
+    int rc = accounts_are_stale(pool) ? 0 : ledger_check(pool, err);
+    return rc ? rc : machines_check(pool, err);
 }

@@ -24,7 +24,7 @@ static uint64_t worth(const struct pool *pool, const struct resources_size *size
 
 bool offer_cut(const struct pool *pool, const struct bidder *bidder, const struct machine *m, struct resources *ret) {
     const struct resources_size task = resources_size(&bidder->largest);
-    uint64_t fair = leaf_fair_share(&bidder->node), share = bidder->node.share;
+    uint64_t fair = leaf_fair_share(pool, &bidder->node), share = bidder->node.share;
     uint64_t whole = worth(pool, &m->size, &task), least = worth(pool, &m->total, &task) / PIECES_MAX;
     uint64_t lacks = fair > share + least ? fair - share : least;
     if (resources_empty(&bidder->largest) && whole <= UNKNOWN_SPAN * fair) return false;

@@ -33,6 +33,7 @@ struct demand_terms {
     uint32_t claim;
     uint64_t room;
     bool pinned; /* it goes nowhere else, and may use what homes_keep_room keeps there */
+    bool grows;  /* with a claim: it needs more than the copy before it had */
 };
 
 /* The count is 0 at first. The need is copied. */
@@ -45,7 +46,8 @@ void demand_retry(struct demand *demand);
 /* Whether no machine takes a copy, and no offer is awaited. */
 bool demand_parked(const struct demand *demand);
 
-/* Whether some machine would take a copy. It takes nothing. A long search says no, and goes on at the next call. */
+/* Whether some machine would take a copy in place of one that ends. It takes nothing. A long search says no, and
+ * goes on at the next call. */
 bool demand_has_place(struct demand *demand);
 
 /* Reserves resources for a launch, until pool_return. `service` is for pool_promised. */

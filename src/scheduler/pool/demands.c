@@ -6,8 +6,10 @@
 #include "base/check.h"
 #include "scheduler/pool/private.h"
 
-#define PROBE_WORK 8000
-#define YOUNG_MS   60000 /* after which the measured use of a machine knows a copy */
+#define PROBE_WORK  8000
+#define TRIAL_LOANS 256   /* offers that are rescinded for the quota of one copy */
+#define TRIAL_LOOKS 4096  /* at loans, to find those */
+#define YOUNG_MS    60000 /* after which the measured use of a machine knows a copy */
 
 /* ---- demands ---- */
 
@@ -50,7 +52,10 @@ struct demand *demand_new(struct pool *pool, const struct demand_terms *terms, c
                          .claim = terms->claim ? machine_make(pool, terms->claim) : NULL,
                          .room = terms->room,
                          .packed = terms->packed,
-                         .pinned = terms->pinned};
+                         .pinned = terms->pinned,
+                         .asking = !terms->claim  ? ASKING_NEW
+                                   : terms->grows ? ASKING_GROWN
+                                                  : ASKING_AGAIN};
     if (d->claim) d->claim->claims++;
     wish_init(&d->wish, &d->shape->leaf->node);
     d->wish.need = &d->shape->need;
@@ -78,6 +83,7 @@ void demand_count(struct demand *demand, uint32_t count) {
     wish_count(pool, &demand->wish, count);
     if (waited == (count > 0)) return;
     await_end(demand);
+    wish_unwatch(&demand->wish);
     demand->seen_unfit = false;
     turn_set(demand, count > 0);
     seek_set(demand, count > 0);
@@ -137,8 +143,71 @@ static enum answer grant(struct pool *pool, struct demand *demand, struct machin
     return ANSWER_YES;
 }
 
+/* Returns how much the demand lacks, in thousandths of all resources together. */
+static ledger_sum demand_lacks(const struct pool *pool, const struct demand *demand) {
+    struct allowance allowance;
+    ledger_sum sum = 0;
+    ledger_allowance(&pool->ledger, demand->wish.leaf->account, demand->asking, &allowance);
+    for (uint32_t i = 0; i < pool->ledger.count; i++) {
+        int64_t needs = resources_unreserved(&demand->wish.need->amounts, pool->ledger.names[i]);
+        if (needs > allowance.milli[i]) sum += needs - allowance.milli[i];
+    }
+    return sum;
+}
+
+/* Rescinds the offers that take up what the demand may have, but only if that is then enough. */
+static bool offers_make_way(struct pool *pool, const struct demand *demand) {
+    struct loan *chosen[TRIAL_LOANS];
+    unsigned count = 0, looks = 0;
+    ledger_sum lacks = demand_lacks(pool, demand);
+    for (struct ranked *at = ranking_from(&pool->loans, 0);
+         at && lacks > 0 && count < TRIAL_LOANS && looks < TRIAL_LOOKS; at = ranked_next(at), looks++) {
+        struct loan *loan = RANKED_ENTRY(at, struct loan, by_number);
+        if (loan->offer.accepting || loan_outbids(loan, demand)) continue;
+        loan_suppose(pool, loan, true);
+        ledger_sum then = demand_lacks(pool, demand);
+        if (then < lacks)
+            chosen[count++] = loan;
+        else
+            loan_suppose(pool, loan, false);
+        if (then < lacks) lacks = then;
+    }
+    pool->work -= (int64_t)looks * WORK_LOOK;
+    for (unsigned i = 0; i < count; i++)
+        loan_suppose(pool, chosen[i], false);
+    for (unsigned i = 0; i < count && lacks == 0; i++)
+        loan_rescind(pool, chosen[i], false);
+    return lacks == 0;
+}
+
+/* Whether its role may take a copy. If only offers stand in the way, it waits a moment for their answers. */
+static enum answer demand_cleared(struct pool *pool, struct demand *demand) {
+    struct choice choice;
+    if (wish_is_allowed(pool, &demand->wish, demand->asking)) return ANSWER_YES;
+    if (demand->asking != ASKING_NEW || !wish_is_allowed(pool, &demand->wish, ASKING_LATER)) {
+        await_end(demand);
+        return ANSWER_NO;
+    }
+    if (!demand->awaited_ms) demand->awaited_ms = pool->now_ms;
+    if (pool->now_ms >= demand->awaited_ms + POOL_PATIENCE_MS) {
+        if (!packing_choose(pool, demand, NULL, false, &choice)) return ANSWER_LATER;
+        if (choice.machine && offers_make_way(pool, demand)) {
+            machines_settle(pool);
+            if (wish_is_allowed(pool, &demand->wish, demand->asking)) return ANSWER_YES;
+        }
+        await_end(demand);
+        if (!choice.machine && !demand->outbid) return ANSWER_NO;
+        demand->awaited_ms = pool->now_ms;
+    }
+    timer_set(pool, &demand->awaits, demand->awaited_ms + POOL_PATIENCE_MS, on_awaited);
+    return ANSWER_NO;
+}
+
 enum answer demand_place(struct pool *pool, struct demand *demand, struct machine *seed, bool at_once) {
     struct choice choice;
+    enum answer cleared = demand_cleared(pool, demand);
+    if (cleared == ANSWER_NO) seek_set(demand, false);
+    if (cleared != ANSWER_YES) return cleared;
     if (!packing_choose(pool, demand, seed, at_once, &choice)) return ANSWER_LATER;
     if (choice.machine && (!choice.offered || offers_yield(pool, demand, choice.machine)))
         return grant(pool, demand, choice.machine);
@@ -153,6 +222,7 @@ bool demand_has_place(struct demand *demand) {
     struct pool *pool = demand->pool;
     struct choice choice;
     pool->work = pool->judging = PROBE_WORK;
+    if (!wish_is_allowed(pool, &demand->wish, ASKING_INSTEAD)) return false;
     if (!packing_choose(pool, demand, NULL, false, &choice)) return false;
     if (demand->wish.count == 0) demand->seen_unfit = false; /* it does not hear of agents that change */
     return choice.machine || demand->outbid;
@@ -161,6 +231,7 @@ bool demand_has_place(struct demand *demand) {
 void demands_seek(struct pool *pool) {
     while (!queue_empty(&pool->seeking) && pool->work > 0) {
         struct services_leaf *poorest = NULL;
+        if (pool->ledger.guarantees) machines_settle(pool);
         tree_settle(pool);
         for (struct queue *q = pool->seeking.next; q != &pool->seeking; q = q->next, pool->work -= WORK_LOOK) {
             struct services_leaf *leaf = QUEUE_ENTRY(q, struct services_leaf, in_seeking);

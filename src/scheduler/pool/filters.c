@@ -77,6 +77,8 @@ static struct batch *batch_for(struct pool *pool, struct bidder *bidder, uint64_
 }
 
 void filters_revive(struct pool *pool, struct bidder *bidder) {
+    bits_clear(&bidder->refused_capped);
+    bidder->refused.lines = 0;
     for (struct queue *q = bidder->batches.next, *next; q != &bidder->batches; q = next) {
         next = q->next;
         batch_end(pool, &QUEUE_ENTRY(q, struct batch, of_bidder)->end);
@@ -125,6 +127,7 @@ static struct refusal_row *row_for(struct machine *m, const struct resources *am
 void filter_refuse(struct pool *pool, struct bidder *bidder, struct machine *m, const struct resources *refused,
                    uint64_t refuse_ms) {
     if (refuse_ms == 0 || !resources_worth_offering(refused)) return;
+    (void)bits_drop(&bidder->refused_capped, m->number);
     struct refusal_row *row = row_with(m, bidder);
     struct batch *batch = batch_with(bidder, m->number);
     if (row && batch && batch->end.due.key > time_add(pool->now_ms, refuse_ms) &&
@@ -138,6 +141,33 @@ void filter_refuse(struct pool *pool, struct bidder *bidder, struct machine *m, 
     (void)bits_add(&row->bidders, bidder->id);
     if (row->until_ms < batch->latest_ms) row->until_ms = batch->latest_ms;
     machine_wake(pool, m);
+}
+
+void filter_refuse_capped(struct pool *pool, const struct loan *loan, const struct resources *refused,
+                          uint64_t refuse_ms) {
+    struct bidder *bidder = bidder_of(loan->leaf);
+    const struct agent *agent = machine_agent(pool, loan->machine);
+    struct resources whole = {0};
+    if (refuse_ms == 0 || !agent || !resources_worth_offering(refused)) return;
+    agent_free_resources(agent, &whole);
+    filter_refuse(pool, bidder, loan->machine, &whole, refuse_ms);
+    resources_done(&whole);
+    (void)bits_add(&bidder->refused_capped, agent->number);
+    for (uint32_t i = 0; loan->capped >> i; i++)
+        if (loan->capped >> i & 1)
+            mark_lower(&bidder->refused, i, resources_unreserved(refused, pool->ledger.names[i]));
+    queue_remove(&bidder->wish.on_account);
+    queue_push(&pool->released, &bidder->wish.on_account); /* so that it begins to watch */
+}
+
+void filters_lift(struct pool *pool, struct bidder *bidder) {
+    for (uint64_t agent = 0; (agent = bits_next(&bidder->refused_capped, agent)); pool->work -= WORK_LOOK) {
+        struct batch *batch = batch_with(bidder, (uint32_t)agent);
+        if (batch) (void)bits_drop(&batch->agents, agent);
+    }
+    bidder_wake(pool, bidder, &bidder->refused_capped);
+    bits_clear(&bidder->refused_capped);
+    bidder->refused.lines = 0;
 }
 
 void filters_refresh(const struct pool *pool, struct machine *m) {
@@ -191,7 +221,10 @@ void filter_outcome(struct pool *pool, const struct loan *loan, bool launched) {
     }
     /* Several offers may fail together, in one ACCEPT or in two. The filter holds their sum. */
     if (f->until_ms > pool->now_ms && resources_add(&f->resources, &loan->offer.resources) == 0) return;
-    resources_copy(&f->resources, &loan->offer.resources);
+    if (loan->capped && machine_agent(pool, m))
+        agent_free_resources(machine_agent(pool, m), &f->resources); /* the offer stood for all of it */
+    else
+        resources_copy(&f->resources, &loan->offer.resources);
     if (f->count < FAILED_STEPS) f->count++;
     f->until_ms = pool->now_ms + failed_ms[f->count - 1];
     timer_set(pool, &f->end, f->until_ms, failure_over);

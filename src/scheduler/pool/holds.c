@@ -17,6 +17,8 @@
 void wish_init(struct wish *wish, struct node *leaf) {
     *wish = (struct wish){.leaf = leaf};
     queue_init(&wish->holds);
+    queue_init(&wish->on_account);
+    queue_init(&wish->on_spare);
 }
 
 void hold_release(struct pool *pool, struct machine *m) {

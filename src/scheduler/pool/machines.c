@@ -117,6 +117,7 @@ void machine_refresh(struct pool *pool, struct machine *m) {
     m->linked = linked;
     m->takes = takes;
     if (!linked) hold_release(pool, m);
+    if (m->open) ledger_free(&pool->ledger, &m->free, -1);
     if (takes)
         machine_available(pool, m, NULL, false, &m->free);
     else
@@ -133,6 +134,7 @@ void machine_refresh(struct pool *pool, struct machine *m) {
     bool open = resources_worth_offering(&m->free);
     member_set(&pool->open, m->number, m->open, open);
     m->open = open;
+    if (open) ledger_free(&pool->ledger, &m->free, 1);
     m->devices = m->size.milli[AXIS_DEVICES] > 0;
     bucket_set(pool, m, anything || !resources_empty(&m->free) ? bucket_of(&m->spare) : 0);
     filters_refresh(pool, m);
@@ -171,6 +173,7 @@ void machines_forget(struct pool *pool) {
         bucket_set(pool, m, 0);
         machine_drop(pool, m);
     }
+    accounts_forget(pool);
     bits_clear(&pool->linked);
     bits_clear(&pool->open);
     resources_done(&pool->total);
@@ -213,6 +216,11 @@ void pool_agent_read(const struct pool *pool, uint32_t agent, struct pool_agent 
 
 /* ---- rooms ---- */
 
+static uint32_t slot_role(const struct state *state, uint64_t number) {
+    const struct slot *slot = state_slot(state, number);
+    return slot ? role_nearest(state, service_role(state, state_service(state, slot->service)))->number : 0;
+}
+
 void pool_room_keep(struct pool *pool, uint64_t number, uint64_t service, uint32_t agent,
                     const struct resources_need *need) {
     struct room *room = slab_get(&pool->rooms, number);
@@ -221,6 +229,9 @@ void pool_room_keep(struct pool *pool, uint64_t number, uint64_t service, uint32
     room = slab_put(&pool->rooms, number);
     *room = (struct room){.number = number, .service = service, .machine = machine_make(pool, agent)};
     resources_need_raise(&room->need, need);
+    room->role = slot_role(pool->view.state, number);
+    room->account = ledger_account(&pool->ledger, pool->view.state, room->role);
+    room_charge(pool, room, 1);
     queue_push(&room->machine->rooms, &room->on_machine);
     machine_wake(pool, room->machine);
 }
@@ -229,6 +240,7 @@ void pool_room_end(struct pool *pool, uint64_t number) {
     struct room *room = slab_get(&pool->rooms, number);
     if (!room) return;
     machine_wake(pool, room->machine);
+    room_charge(pool, room, -1);
     queue_remove(&room->on_machine);
     resources_need_done(&room->need);
     slab_drop(&pool->rooms, number);

@@ -58,13 +58,10 @@ static bool fits_in_offers(struct pool *pool, const struct demand *demand, const
     return fits_available(pool, demand, m, true);
 }
 
-/* A copy takes what is on offer only from frameworks that are richer than its leaf, or that want nothing. */
 static bool is_outbid(const struct demand *demand, const struct machine *m) {
     for (const struct queue *q = m->loans.next; demand->claim != m && q != &m->loans; q = q->next) {
         const struct loan *loan = QUEUE_ENTRY(q, struct loan, on_machine);
-        if (!loan->offer.accepting && loan->leaf && bidder_of(loan->leaf)->mood == MOOD_HUNGRY &&
-            !leaf_poorer(demand->wish.leaf, loan->leaf))
-            return true;
+        if (!loan->offer.accepting && loan_outbids(loan, demand)) return true;
     }
     return false;
 }

@@ -14,13 +14,16 @@
 
 struct pool *pool_new(const struct pool_view *view) {
     struct pool *pool = pool_alloc(sizeof *pool);
-    struct queue *lists[] = {&pool->stale_machines, &pool->sated,       &pool->silent,
-                             &pool->void_loans,     &pool->constrained, &pool->seeking};
+    struct queue *lists[] = {&pool->stale_machines, &pool->sated,    &pool->silent,         &pool->void_loans,
+                             &pool->constrained,    &pool->seeking,  &pool->spare_watchers, &pool->released,
+                             &pool->decliners,      &pool->sweepers, &pool->sated_sweepers};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         queue_init(lists[i]);
     pool->view = *view;
     pool->loading = true;
     tree_init(pool);
+    ledger_open(&pool->ledger, view->state);
+    pool->quota_changes = state_quota_changes(view->state);
     slab_init(&pool->subscribers, sizeof(struct subscriber *));
     slab_init(&pool->services, sizeof(struct services_leaf *));
     slab_init(&pool->machines, sizeof(struct machine));
@@ -74,6 +77,7 @@ static void use_follow(struct pool *pool, const struct task *task, bool launched
     struct services_leaf *services = bidder ? NULL : services_get(pool, task->framework);
     struct machine *m = machine_get(pool, task->agent);
     tree_touch(pool, task_role(task), bidder ? &bidder->node : services ? &services->node : NULL);
+    accounts_follow(pool, task_role(task));
     if (bidder && launched) bidder_launched(pool, bidder, task);
     if (!m || !m->linked) return;
     if (launched) {
@@ -83,6 +87,14 @@ static void use_follow(struct pool *pool, const struct task *task, bool launched
         m->freed_by = task->framework;
         machine_wake(pool, m);
     }
+}
+
+/* Its tasks count against their limits only while it is active. */
+static void agent_follow(struct pool *pool, const struct agent *agent) {
+    machine_wake(pool, machine_make(pool, agent->number));
+    if (pool->ledger.count == 0) return;
+    for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task))
+        accounts_follow(pool, task_role(task));
 }
 
 static void effect_follow(struct pool *pool, const struct effect *e) {
@@ -133,7 +145,7 @@ void pool_follow(struct pool *pool, const struct effects *effects) {
     const struct touched_record *changed = state_changed(pool->view.state, &count);
     for (const struct touched_record *t = changed; count > 0; t++, count--) {
         if (t->kind == RECORD_TASK) task_follow(pool, t->record);
-        if (t->kind == RECORD_AGENT) machine_wake(pool, machine_make(pool, ((const struct agent *)t->record)->number));
+        if (t->kind == RECORD_AGENT) agent_follow(pool, t->record);
         if (t->kind == RECORD_SLOT) slot_follow(pool, t->record);
         if (t->kind == RECORD_SERVICE) service_follow(pool, t->record);
         if (t->kind == RECORD_VOLUME) volume_follow(pool, t->record);
@@ -170,7 +182,7 @@ static bool idle_may_go(const struct pool *pool, int64_t tokens) {
 bool pool_busy(const struct pool *pool) {
     return pool->loading || !queue_empty(&pool->stale_machines) || pool->changed.count || pool->woken.count ||
            idle_may_go(pool, TOKENS_LEAST) || !queue_empty(&pool->seeking) || !queue_empty(&pool->void_loans) ||
-           timer_due(pool) || unanswered_due(pool);
+           timer_due(pool) || unanswered_due(pool) || capped_due(pool);
 }
 
 /* A set that is served to its end begins one agent later the next time. In a fixed order two frameworks would each get
@@ -210,8 +222,12 @@ void pool_run(struct pool *pool) {
     tree_follow_total(pool);
     if (pool->loading) return; /* the total is not known yet */
     pool->work = PART_WORK;
+    capped_begin(pool);
+    pool->work = PART_WORK;
     unanswered_take_back(pool);
     line_serve(pool, &pool->changed, &pool->changed_at, LINE_CHANGED);
+    pool->work = PART_WORK;
+    capped_release(pool);
     woken_pass_on(pool);
     line_serve(pool, &pool->woken, &pool->woken_at, LINE_WOKEN);
     pool->work = 2 * PART_WORK;
@@ -220,10 +236,11 @@ void pool_run(struct pool *pool) {
 }
 
 void pool_audit(struct pool *pool, uint32_t agents) {
-    pool->auditing = !pool_busy(pool) && pool->idle.count == 0; /* else an event may be on its way */
+    /* Otherwise an event may be on its way. */
+    pool->auditing = !pool_busy(pool) && pool->idle.count == 0 && queue_empty(&pool->sated_sweepers);
     pool->judging = JUDGING_WORK;
     pool->work = PART_WORK;
-    for (; agents > 0 && pool->work > 0 && !pool->loading; agents--) {
+    for (; agents > 0 && pool->work > 0 && !pool->loading && !accounts_are_stale(pool); agents--) {
         struct machine *m = slab_next(&pool->machines, pool->audited + 1, &pool->audited);
         if (!m) break;
         machine_touch(pool, m);

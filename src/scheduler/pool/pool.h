@@ -11,7 +11,7 @@
  *
  *   pool.c        follows the state, and does one piece of work
  *   marks.c       what events leave behind for that
- *   tree.c        roles and leaves, in the order of their dominant shares
+ *   tree.c        roles and leaves, in the order of their dominant shares over their weights
  *   machines.c    what is free on each agent, the index by size, and the rooms of slots
  *   serve.c       who gets an agent
  *   book.c        offers, and what launches of copies reserve
@@ -23,6 +23,9 @@
  *   shapes.c      what equal demands share
  *   packing.c     which machine a copy gets
  *   holds.c       keeps an agent for a large task
+ *   ledger.c      how much a role may still take by limits and guarantees (ledger.h)
+ *   accounts.c    keeps that in step, and notes who waits for it
+ *   capped.c      tries those again
  *   check.c       derives all tables anew */
 #ifndef CONCLAVE_SCHEDULER_POOL_POOL_H
 #define CONCLAVE_SCHEDULER_POOL_POOL_H

@@ -8,6 +8,7 @@
 #include "base/ranking.h"
 #include "base/slab.h"
 #include "scheduler/pool/demand.h"
+#include "scheduler/pool/ledger.h"
 #include "wire/resources_use.h"
 
 /* Work is counted and not timed, so that it is the same in the simulator. One unit is some 50 ns. */
@@ -24,6 +25,17 @@ struct timer {
     void (*fire)(struct pool *pool, struct timer *timer);
 };
 
+/* Of some lines of the ledger, the least amount at which something has happened. */
+struct mark {
+    uint32_t lines; /* bits */
+    int64_t milli[QUOTA_NAMES_MAX];
+};
+
+static inline void mark_lower(struct mark *mark, uint32_t line, int64_t milli) {
+    if (!(mark->lines >> line & 1) || milli < mark->milli[line]) mark->milli[line] = milli;
+    mark->lines |= UINT32_C(1) << line;
+}
+
 /* ---- the tree ---- */
 
 enum node_kind {
@@ -39,9 +51,13 @@ struct node {
     struct node *parent;
     uint32_t children;
     struct ranking wanting;     /* the children below which a leaf wants something, the poorest first */
-    struct ranked in_parent;    /* its key is the share */
+    struct ranked in_parent;    /* its key is `weighted` */
     struct resources_size lent; /* what its offers and reservations count for */
     uint64_t share;             /* dominant, of SHARE_ONE */
+    uint64_t weighted;          /* that over its weight */
+    uint32_t weight;            /* only a NODE_ROLE has another than WEIGHT_ONE */
+    uint64_t wanting_weight;    /* of the children in `wanting` */
+    struct account *account;    /* of its role, or the nearest above; NULL: none */
     struct queue in_stale, in_all;
 };
 
@@ -51,8 +67,9 @@ struct wish {
     struct resources_size size;
     struct node *leaf;
     uint64_t since_ms;
-    uint32_t count, held; /* tasks, and the machines that are held for them */
-    struct queue holds;   /* struct machine.in_holds, the one with the oldest progress first */
+    uint32_t count, held;              /* tasks, and the machines that are held for them */
+    struct queue holds;                /* struct machine.in_holds, the one with the oldest progress first */
+    struct queue on_account, on_spare; /* accounts.c */
 };
 
 /* ---- agents ---- */
@@ -107,6 +124,8 @@ struct machine {
 
 struct room {
     uint64_t number, service;
+    uint32_t role;
+    struct account *account;
     struct machine *machine;
     struct resources_need need;
     struct queue on_machine;
@@ -143,6 +162,13 @@ struct bidder {
     uint64_t launched_ms, asked_ms;
     struct resources_need least, requested;
     struct wish wish;
+
+    /* capped.c */
+    struct mark hindered, refused; /* its allowance when it went without an agent, and when it refused a capped offer */
+    struct bits refused_capped;    /* the agents of those refusals */
+    struct queue in_sweepers;
+    uint32_t swept, sweep_last; /* agents: the last that it has seen, and where the sweep ends */
+    bool sweep_wrapped;
 };
 
 struct loan {
@@ -151,6 +177,9 @@ struct loan {
     struct node *leaf;             /* NULL: that is gone */
     struct resources_size counted; /* in leaf->lent */
     uint64_t service;              /* of a reservation; 0: it is an offer */
+    uint32_t role;
+    struct account *account;
+    uint32_t capped; /* lines of the ledger, as bits, to which it was cut */
     bool cut;
     struct ranked by_number;
     struct queue on_machine, of_bidder;
@@ -185,6 +214,7 @@ struct demand {
     struct machine *claim;
     uint64_t room;
     bool packed, pinned;
+    enum asking asking;
     struct wish wish;    /* has the count */
     struct bits seen;    /* agents that the sweep over the index has passed */
     bool seen_unfit;     /* none of them takes a copy */
@@ -241,6 +271,14 @@ struct pool {
     uint64_t next_offer;
     uint64_t look_ms, look_next; /* unanswered.c */
 
+    struct ledger ledger;
+    uint64_t quota_changes; /* of the state, when the ledger was made */
+    bool accounts_forgotten;
+    struct queue spare_watchers;           /* struct wish.on_spare */
+    struct mark spare_seen;                /* by those */
+    struct queue released, decliners;      /* struct wish.on_account; the second have just declined a capped offer */
+    struct queue sweepers, sated_sweepers; /* struct bidder.in_sweepers */
+
     struct map shapes;
     struct queue constrained;  /* struct shape.in_constrained */
     struct queue seeking;      /* struct services_leaf.in_seeking */
@@ -256,6 +294,11 @@ static inline struct bidder *bidder_of(const struct node *leaf) {
 
 static inline struct services_leaf *services_of(const struct node *leaf) {
     return leaf->kind == NODE_SERVICES ? QUEUE_ENTRY(leaf, struct services_leaf, node) : NULL;
+}
+
+/* Whether a limit or a guarantee could keep anything from the leaf. */
+static inline bool leaf_is_bound(const struct pool *pool, const struct node *leaf) {
+    return leaf->account || pool->ledger.guarantees;
 }
 
 /* marks.c */
@@ -279,16 +322,20 @@ void leaf_want(struct node *leaf, bool wants);
 void leaf_lend(struct pool *pool, struct node *leaf, const struct resources_size *size, int sign);
 /* What is used has changed. The leaf may be NULL. */
 void tree_touch(struct pool *pool, uint32_t role, struct node *leaf);
+void tree_touch_all(struct pool *pool);
 void tree_settle(struct pool *pool);
 /* Renews the divisor if the total has moved away from it. */
 void tree_follow_total(struct pool *pool);
 uint64_t node_share(const struct pool *pool, const struct node *node);
+uint32_t node_weight(const struct pool *pool, const struct node *node);
 /* Walks the leaves that want something, in the fair order. NULL begins, and NULL is the end. */
 struct node *tree_next(const struct pool *pool, const struct node *leaf);
 /* Whether a has the smaller share where the ways to the two part. */
 bool leaf_poorer(const struct node *a, const struct node *b);
-/* The share that the leaf would have if all that want something had equal parts at each level. */
-uint64_t leaf_fair_share(const struct node *leaf);
+/* The share that the leaf would have if all that want something had parts by their weights at each level. */
+uint64_t leaf_fair_share(const struct pool *pool, const struct node *leaf);
+/* A copy takes what is on offer only from frameworks that are richer than its leaf, or that want nothing. */
+bool loan_outbids(const struct loan *loan, const struct demand *demand);
 
 /* machines.c */
 /* Brings it up to date if it was touched. A machine without an agent goes only with machines_settle. */
@@ -329,12 +376,17 @@ void bidder_launched(struct pool *pool, struct bidder *bidder, const struct task
 void bidder_declined(struct pool *pool, struct bidder *bidder, const struct loan *loan);
 void bidder_asked(struct pool *pool, struct bidder *bidder, const struct resources *offered);
 /* `free_now` is m->free, or what it would be without an offer. */
-enum answer bidder_takes(struct pool *pool, const struct bidder *bidder, struct machine *m,
-                         const struct resources *free_now);
+enum answer bidder_takes(struct pool *pool, struct bidder *bidder, struct machine *m, const struct resources *free_now);
+/* Whether its role may take too little for any offer. It then watches for more. */
+bool bidder_is_dry(struct pool *pool, struct bidder *bidder);
 
 /* filters.c */
 void filter_refuse(struct pool *pool, struct bidder *bidder, struct machine *m, const struct resources *refused,
                    uint64_t refuse_ms);
+/* The same for an offer that was cut to a quota; `refused` is the offer, or what an ACCEPT has left of it. */
+void filter_refuse_capped(struct pool *pool, const struct loan *loan, const struct resources *refused,
+                          uint64_t refuse_ms);
+void filters_lift(struct pool *pool, struct bidder *bidder); /* ends those */
 void filter_outcome(struct pool *pool, const struct loan *loan, bool launched);
 bool filter_holds(const struct pool *pool, const struct bidder *bidder, const struct machine *m,
                   const struct resources *free_now);
@@ -345,6 +397,35 @@ void filters_forget(struct pool *pool, struct machine *m);
 
 /* cut.c: computes the part of what is free that is offered while a rival waits. False: all of it. */
 bool offer_cut(const struct pool *pool, const struct bidder *bidder, const struct machine *m, struct resources *ret);
+
+/* accounts.c */
+/* What the role consumes may have changed. */
+void accounts_follow(struct pool *pool, uint32_t role);
+void loan_charge(struct pool *pool, const struct loan *loan, int sign);
+void room_charge(struct pool *pool, const struct room *room, int sign);
+/* Makes the ledger as it would be if the loan had ended, or takes that back. */
+void loan_suppose(struct pool *pool, const struct loan *loan, bool ended);
+bool accounts_are_stale(const struct pool *pool);
+/* Ends all accounts. No node, loan or room may use its own before accounts_renew. */
+void accounts_forget(struct pool *pool);
+void accounts_derive(const struct pool *pool, struct ledger *ret);
+void accounts_renew(struct pool *pool);
+/* Cuts resources to the allowance, and returns the lines that it has cut. */
+uint32_t allowance_cap(const struct pool *pool, const struct allowance *allowance, struct resources *resources);
+/* Whether one task of the wish may start. If not, a wish that waits then watches for more. */
+bool wish_is_allowed(struct pool *pool, struct wish *wish, enum asking asking);
+bool loan_is_allowed(struct pool *pool, const struct loan *loan);
+void wish_watch(struct pool *pool, struct wish *wish, const struct allowance *allowance, uint32_t lines);
+void wish_unwatch(struct wish *wish);
+bool spare_has_grown(const struct pool *pool);
+void spare_release(struct pool *pool);
+
+/* capped.c */
+bool capped_due(const struct pool *pool);
+/* The first comes before the agents that have changed are served, so that a bidder that has declined one sees another.
+ * The second comes after that, so that what is freed goes to the poorest, and wakes nobody else. */
+void capped_begin(struct pool *pool);
+void capped_release(struct pool *pool);
 
 /* unanswered.c */
 bool unanswered_due(const struct pool *pool);

@@ -30,8 +30,10 @@ static enum turn turn_of(enum answer answer) {
 static enum answer shape_admitted(struct pool *pool, const struct shape *shape, struct machine *m) {
     enum answer answer = ANSWER_NO;
     uint64_t rank;
-    for (const struct queue *q = shape->demands.next; q != &shape->demands && answer == ANSWER_NO; q = q->next)
-        answer = demand_admitted(pool, QUEUE_ENTRY(q, struct demand, in_turn), m, &rank);
+    for (const struct queue *q = shape->demands.next; q != &shape->demands && answer == ANSWER_NO; q = q->next) {
+        struct demand *demand = QUEUE_ENTRY(q, struct demand, in_turn);
+        if (wish_is_allowed(pool, &demand->wish, demand->asking)) answer = demand_admitted(pool, demand, m, &rank);
+    }
     return answer;
 }
 
@@ -60,7 +62,7 @@ static enum answer line_takes(struct pool *pool, const struct queue *line, const
                               const struct resources *free_now) {
     enum answer answer = ANSWER_NO;
     for (const struct queue *q = line->next; q != line && answer == ANSWER_NO; q = q->next) {
-        const struct bidder *bidder = QUEUE_ENTRY(q, struct bidder, in_line);
+        struct bidder *bidder = QUEUE_ENTRY(q, struct bidder, in_line);
         if (bidder->node.framework != loan->offer.framework)
             answer = bidder_takes(pool, bidder, loan->machine, free_now);
     }
@@ -75,12 +77,14 @@ enum answer loan_wanted_elsewhere(struct pool *pool, const struct loan *loan, bo
     if (m->holder) return m->holder->leaf->framework != loan->offer.framework ? ANSWER_YES : ANSWER_NO;
     pool->work -= WORK_REFRESH;
     resources_copy(&free_now, &m->free);
+    loan_suppose(pool, loan, true);
     if (m->takes && resources_add(&free_now, &loan->offer.resources) == 0) {
         for (const struct node *leaf = NULL; answer == ANSWER_NO && (leaf = tree_next(pool, leaf));)
             if (leaf->framework != loan->offer.framework) answer = leaf_takes(pool, leaf, m, &free_now);
         if (answer == ANSWER_NO) answer = line_takes(pool, &pool->sated, loan, &free_now);
         if (answer == ANSWER_NO && !by_answering) answer = line_takes(pool, &pool->silent, loan, &free_now);
     }
+    loan_suppose(pool, loan, false);
     resources_done(&free_now);
     return answer;
 }
@@ -128,7 +132,8 @@ static bool sated_overtakes(struct pool *pool, struct machine *m, const struct n
 
 static bool bidder_holds(struct pool *pool, struct bidder *bidder, struct machine *m) {
     if (!hold_is_due(pool, &bidder->wish, m) || !resources_need_short(bidder->wish.need, &m->free)) return false;
-    return bidder_takes(pool, bidder, m, &machine_agent(pool, m)->total) == ANSWER_YES &&
+    return wish_is_allowed(pool, &bidder->wish, ASKING_NEW) &&
+           bidder_takes(pool, bidder, m, &machine_agent(pool, m)->total) == ANSWER_YES &&
            hold_take(pool, &bidder->wish, m);
 }
 
@@ -148,6 +153,7 @@ static enum turn bidder_turn(struct pool *pool, struct bidder *bidder, struct ma
 static enum turn demand_turn(struct pool *pool, struct demand *demand, struct machine *m, bool fits) {
     uint64_t rank;
     if (!fits && !hold_is_due(pool, &demand->wish, m)) return TURN_NOBODY;
+    if (!wish_is_allowed(pool, &demand->wish, demand->asking)) return TURN_NOBODY;
     enum answer answer = demand_admitted(pool, demand, m, &rank);
     if (answer != ANSWER_YES) return turn_of(answer);
     if (!fits) return hold_take(pool, &demand->wish, m) ? TURN_OVER : TURN_NOBODY;
@@ -241,6 +247,7 @@ bool machine_serve(struct pool *pool, struct machine *m, enum line line) {
     for (bool first = true; turn == TURN_AGAIN; first = false) {
         if (!first && pool->work <= 0) return false;
         machine_refresh(pool, m);
+        if (pool->ledger.guarantees && m->linked) machines_settle(pool); /* what is spare depends on all of them */
         tree_settle(pool);
         pool->work -= WORK_LOOK;
         bool all_lent = resources_empty(&m->free) && queue_empty(&m->claimants) && !m->holder;

@@ -2,8 +2,9 @@
  * The tree of roles. Each node keeps those of its children in order that want something, so a change costs the depth
  * times the logarithm of their number, and leaves that want nothing cost nothing.
  *
- * The order is dominant-resource fairness (Ghodsi et al., NSDI 2011) at each level. Of equal shares, the one that has
- * stood longest comes first. A role has nodes only while a leaf is below it, because the state has what it uses. */
+ * The order is dominant-resource fairness (Ghodsi et al., NSDI 2011) at each level, with the share of a role divided
+ * by its weight. Of equal shares, the one that has stood longest comes first. A role has nodes only while a leaf is
+ * below it, because the state has what it uses. */
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -21,12 +22,28 @@ static void node_touch(struct pool *pool, struct node *node) {
         queue_push(&pool->stale_nodes, &node->in_stale);
 }
 
+uint32_t node_weight(const struct pool *pool, const struct node *node) {
+    const struct role *role = node->kind == NODE_ROLE ? state_role(pool->view.state, node->role) : NULL;
+    return role ? role_weight(role) : WEIGHT_ONE;
+}
+
+static void node_derive(const struct pool *pool, struct node *node) {
+    uint32_t weight = node_weight(pool, node);
+    if (ranked_is_in(&node->in_parent)) node->parent->wanting_weight += (uint64_t)weight - node->weight;
+    node->weight = weight;
+    node->weighted = node->share = node_share(pool, node);
+    if (weight == WEIGHT_ONE) return;
+    unsigned __int128 weighted = (unsigned __int128)node->share * WEIGHT_ONE / weight;
+    node->weighted = weighted < UINT64_MAX ? (uint64_t)weighted : UINT64_MAX;
+}
+
 static void node_join(struct pool *pool, struct node *node, struct node *parent) {
     node->parent = parent;
     parent->children++;
     queue_init(&node->in_stale);
     queue_push(&pool->nodes, &node->in_all);
-    node->share = node_share(pool, node);
+    node->account = ledger_account(&pool->ledger, pool->view.state, node->role);
+    node_derive(pool, node);
 }
 
 static void node_leave(struct node *node) {
@@ -84,11 +101,12 @@ void leaf_leave(struct pool *pool, struct node *leaf) {
 void leaf_want(struct node *leaf, bool wants) {
     for (struct node *node = leaf; node->parent && ranked_is_in(&node->in_parent) != wants; node = node->parent) {
         if (wants)
-            ranking_put(&node->parent->wanting, &node->in_parent, node->share);
+            ranking_put(&node->parent->wanting, &node->in_parent, node->weighted);
         else if (node->wanting.count == 0)
             ranking_remove(&node->parent->wanting, &node->in_parent);
         else
             return;
+        node->parent->wanting_weight += wants ? node->weight : -(uint64_t)node->weight;
     }
 }
 
@@ -110,6 +128,11 @@ void tree_touch(struct pool *pool, uint32_t role, struct node *leaf) {
          r = state_role(pool->view.state, r->above))
         nodes = role_get(pool, r->above);
     if (nodes) node_touch(pool, &nodes->all);
+}
+
+void tree_touch_all(struct pool *pool) {
+    for (struct queue *q = pool->nodes.next; q != &pool->nodes; q = q->next)
+        node_touch(pool, QUEUE_ENTRY(q, struct node, in_all));
 }
 
 /* ---- shares ---- */
@@ -138,9 +161,9 @@ void tree_settle(struct pool *pool) {
     while (!queue_empty(&pool->stale_nodes)) {
         struct node *node = QUEUE_ENTRY(pool->stale_nodes.next, struct node, in_stale);
         queue_remove(&node->in_stale);
-        node->share = node_share(pool, node);
-        if (ranked_is_in(&node->in_parent) && node->in_parent.key != node->share)
-            ranking_put(&node->parent->wanting, &node->in_parent, node->share);
+        node_derive(pool, node);
+        if (ranked_is_in(&node->in_parent) && node->in_parent.key != node->weighted)
+            ranking_put(&node->parent->wanting, &node->in_parent, node->weighted);
         pool->work -= WORK_REFRESH / 2;
     }
 }
@@ -160,8 +183,7 @@ void tree_follow_total(struct pool *pool) {
     if (!has_outgrown(&pool->total, &pool->divisor) && !has_outgrown(&pool->divisor, &pool->total)) return;
     resources_copy(&pool->divisor, &pool->total);
     pool->divisor_size = resources_size(&pool->divisor);
-    for (struct queue *q = pool->nodes.next; q != &pool->nodes; q = q->next)
-        node_touch(pool, QUEUE_ENTRY(q, struct node, in_all));
+    tree_touch_all(pool);
 }
 
 /* ---- the order ---- */
@@ -191,12 +213,30 @@ bool leaf_poorer(const struct node *a, const struct node *b) {
             b = b->parent, y--;
         CHECK(a && b);
     }
-    return a->share < b->share;
+    return a->weighted < b->weighted;
 }
 
-uint64_t leaf_fair_share(const struct node *leaf) {
-    uint64_t share = SHARE_ONE;
-    for (; leaf->parent; leaf = leaf->parent)
-        share /= leaf->parent->wanting.count + !ranked_is_in(&leaf->in_parent);
-    return share;
+bool loan_outbids(const struct loan *loan, const struct demand *demand) {
+    return loan->leaf && bidder_of(loan->leaf)->mood == MOOD_HUNGRY && !leaf_poorer(demand->wish.leaf, loan->leaf);
+}
+
+/* Those below a limit divide that, and not the cluster. */
+static uint64_t limit_share(const struct pool *pool, const struct node *node) {
+    uint64_t least = SHARE_ONE;
+    if (node->kind != NODE_ROLE || !node->account || node->account->role != node->role) return least;
+    for (uint32_t i = 0; i < pool->ledger.count; i++) {
+        int64_t limit = node->account->lines[i].limit, total = resources_amount(&pool->divisor, pool->ledger.names[i]);
+        if (pool->ledger.least[i] && limit < total && share_of((uint64_t)limit, total) < least)
+            least = share_of((uint64_t)limit, total);
+    }
+    return least;
+}
+
+/* It recurses as deep as the role's name has parts. */
+uint64_t leaf_fair_share(const struct pool *pool, const struct node *leaf) {
+    if (!leaf->parent) return SHARE_ONE;
+    uint64_t weights = leaf->parent->wanting_weight + (ranked_is_in(&leaf->in_parent) ? 0 : leaf->weight);
+    uint64_t share = (uint64_t)((unsigned __int128)leaf_fair_share(pool, leaf->parent) * leaf->weight / weights);
+    uint64_t limit = limit_share(pool, leaf);
+    return share < limit ? share : limit;
 }

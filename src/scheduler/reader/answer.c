@@ -96,6 +96,7 @@ static void write_state(struct json_writer *w, const struct question *q, const s
     member_u64(w, "unreachable_slaves", counts.agents_unreachable);
     member_array(w, "capabilities");
     json_string(w, "AGENT_DRAINING");
+    json_string(w, "QUOTA_V2");
     json_end_array(w);
     const char *region = state_config(view->state)->region, *zone = view->soft->domain.zone;
     if (*region) legacy_message(w, "domain", domain_message(region, *zone ? zone : DOMAIN_UNNAMED, &domain));

@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "scheduler/reader/diagnosis.h"
+#include "scheduler/reader/quota_reasons.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/holdings.h"
 #include "scheduler/state/service_steps.h"
 #include "wire/prometheus.h"
 #include "wire/resources_use.h"
@@ -43,7 +45,11 @@ static bool new_machine_helps(const struct state *state, const struct waiting *w
         if (constraint_read(spec->constraints[i], &c, NULL) == 0 && c.equal && c.subject != CONSTRAINT_ATTRIBUTE)
             return false;
     }
-    return !launch_growth_refusal(state, w->version);
+    return !launch_growth_refusal(state, w->version) && !volumes_quota_say(state, w->version, NULL);
+}
+
+static const struct role *role_of(const struct state *state, const struct waiting *w) {
+    return state_role_by_name(state, service_role(state, w->service));
 }
 
 /* An agent without a link counts as ready until it is unreachable. Otherwise each failover would ask for machines. */
@@ -52,9 +58,10 @@ static bool has_room(const struct view *view, struct waiting *w, int64_t *budget
         const struct soft_agent *soft = soft_agent(view->soft, a->number);
         enum misfit misfit = placement_judge(view->state, w->version, a, !soft->here || soft->offerable, NULL).misfit;
         --*budget;
-        if (misfit == MISFIT_NONE && misfit_promised(view, w->version, a) == MISFIT_NONE) return true;
         bool alike = misfit != MISFIT_UNREACHABLE && misfit != MISFIT_CONSTRAINT && misfit != MISFIT_TOO_SMALL;
         if (!w->like && alike && !(a->ephemeral && w->version->policy.writes)) w->like = a;
+        if (misfit == MISFIT_NONE && misfit_promised(view, w->version, a) == MISFIT_NONE)
+            return !guarantees_say(view, role_of(view->state, w), &w->version->policy.need.amounts, budget, NULL);
     }
     return false;
 }
@@ -74,6 +81,9 @@ static bool waiting_next(const struct question *q, const struct view *view, int6
         for (const struct slot *slot = NULL; (slot = service_slot_after(w->service, slot));)
             w->copies += slot->version == w->version->number && slot_lacks_machine(view, w->service, slot);
         if (w->copies) w->copies += copies_without_slot(w->service, w->version->number);
+        if (w->copies) /* no new machine helps those beyond the limit of their role */
+            w->copies =
+                limit_room_for(view->state, role_of(view->state, w), &w->version->policy.need.amounts, w->copies);
         if (w->copies && new_machine_helps(view->state, w) && !has_room(view, w, budget)) return true;
     }
 }

@@ -5,10 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "scheduler/reader/quota_reasons.h"
 #include "scheduler/reader/spread.h"
 #include "scheduler/reader/volume_reasons.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/builds.h"
+#include "scheduler/state/holdings.h"
+#include "scheduler/state/quota.h"
 #include "scheduler/state/service_steps.h"
 #include "scheduler/state/slot_phase.h"
 
@@ -32,6 +35,7 @@ struct exam {
     struct diagnosis *d;
     int64_t *budget;
     struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable, overdue, homebound, halting;
+    struct finding due; /* for a launch, with or without a home */
     struct spread spread;
     bool has_home; /* a copy on a silent machine has, so it will not start elsewhere */
     uint32_t alive, finished, resting;
@@ -116,9 +120,9 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
         finding_add(&e->unreachable, slot);
         return;
     }
-    if (!task && home.kind == HOME_ANY && slot_step(state, slot, e->view->soft->cluster_ms) == STEP_launch &&
-        !slot_fits_in_old_place(state, slot))
-        finding_add(&e->unplaced, slot);
+    bool due = !task && slot_step(state, slot, e->view->soft->cluster_ms) == STEP_launch;
+    if (due) finding_add(&e->due, slot);
+    if (due && home.kind == HOME_ANY && !slot_fits_in_old_place(state, slot)) finding_add(&e->unplaced, slot);
     if (task && view_agent_silent(e->view, task->agent)) {
         finding_add(&e->silent, slot);
         e->has_home |= home.kind != HOME_ANY;
@@ -169,6 +173,28 @@ static void say_failure(const struct exam *e) {
 }
 
 /* ---- trouble: each returns the status, or NULL if it has nothing to say ---- */
+
+/* A new copy that only needs the old one's part of the limit gets that, so it has no trouble. */
+static const char *quota_trouble(const struct exam *e) {
+    const struct state *state = e->view->state;
+    const struct slot *slot = e->due.example;
+    if (!slot || state_quota_roles(state) == 0) return NULL;
+    const struct version *version = state_version(state, slot->version);
+    const struct role *role = state_role_by_name(state, service_role(state, e->service));
+    const struct task *old = state_task(state, slot->old_task);
+    const struct resources *need = &version->policy.need.amounts;
+    struct resources freed = old ? task_resources(old) : (struct resources){0};
+    bool limited = quota_breach(state, role->number, need, &freed).role != NULL;
+    resources_done(&freed);
+    size_t len = e->d->reason.len;
+    say_who(e, e->due.count + copies_without_slot(e->service, slot->version), "waits: ", "wait: ");
+    if (limited ? limit_say(state, role, need, &e->d->reason)
+                : (e->unplaced.example && volumes_quota_say(state, version, &e->d->reason)) ||
+                      (!old && guarantees_say(e->view, role, need, e->budget, &e->d->reason)))
+        return "waiting";
+    e->d->reason.len = len;
+    return NULL;
+}
 
 static const char *placing_trouble(const struct exam *e) {
     struct misfits misfits;
@@ -293,7 +319,7 @@ static const char *stuck_trouble(const struct exam *e) {
     SAY(e, "The rollback to version %" PRIu64 " has missed its deadline of ", e->wanted->ordinal);
     say_seconds(e, e->wanted->policy.rollback.deadline_ms / 1000);
     SAY(e, ": ");
-    if (!placing_trouble(e) && !failing_trouble(e))
+    if (!quota_trouble(e) && !placing_trouble(e) && !failing_trouble(e))
         say_who(e, e->overdue.count, "is not healthy yet", "are not healthy yet");
     return "failing";
 }
@@ -396,11 +422,10 @@ static const char *service_status(const struct exam *e) {
 }
 
 static const char *status_of(const struct exam *e) {
-    static const char *(*const troubles[])(const struct exam *) =
-        {
-            home_trouble,     stuck_trouble,     update_trouble,      room_trouble,
-            placing_trouble,  failing_trouble,   unreachable_trouble, clock_trouble,
-            last_run_trouble, misplaced_trouble, maintenance_trouble}; /* the first one that applies is told */
+    static const char *(*const troubles[])(const struct exam *) = {
+        home_trouble,      stuck_trouble,      update_trouble,      room_trouble,  quota_trouble,
+        placing_trouble,   failing_trouble,    unreachable_trouble, clock_trouble, last_run_trouble,
+        misplaced_trouble, maintenance_trouble}; /* the first one that applies is told */
     if (e->service->removed) return "removing";
     if (e->service->stopped) return e->alive ? "stopping" : "stopped";
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {

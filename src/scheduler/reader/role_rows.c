@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "scheduler/reader/legacy.h"
+#include "scheduler/state/quota.h"
+#include "wire/resources_mesos.h"
 
 struct subscription {
     const struct framework *framework;
@@ -72,23 +74,37 @@ static void rows_write(const struct view *view, struct buf *out,
         struct role_row row = {.role = r};
         row_fill(view, (const void *)all.data, n, &row);
         /* The state also keeps the roles of the tasks in its history. */
-        if (row.subscribed || !resources_empty(&row.held)) write(writer, &row);
+        if (row.subscribed || r->quota || !resources_empty(&row.held)) write(writer, &row);
         resources_done(&row.offered);
         resources_done(&row.held);
     }
     buf_done(&all);
 }
 
+static void amounts_json(struct json_writer *w, const char *key, const struct resources_amounts *amounts) {
+    member_object(w, key);
+    for (uint32_t i = 0; amounts && i < amounts->count; i++) {
+        json_key(w, amounts->items[i].name);
+        json_milli(w, amounts->items[i].milli);
+    }
+    json_end_object(w);
+}
+
 static void row_json(void *writer, const struct role_row *row) {
+    const struct quota *quota = row->role->quota;
     struct json_writer *w = writer;
+    struct resources consumed = {0};
     json_begin_object(w);
     member_string(w, "name", row->role->name);
-    member_u64(w, "weight", 1);
+    json_key(w, "weight");
+    json_milli(w, role_weight(row->role));
     member_object(w, "quota");
     member_string(w, "role", row->role->name);
-    legacy_empty_object(w, "guarantee");
-    legacy_empty_object(w, "limit");
-    legacy_resources(w, "consumed", &row->role->used);
+    amounts_json(w, "guarantee", quota ? &quota->guarantee : NULL);
+    amounts_json(w, "limit", quota ? &quota->limit : NULL);
+    role_consumed(row->role, &consumed);
+    legacy_resources(w, "consumed", &consumed);
+    resources_done(&consumed);
     json_end_object(w);
     legacy_resources(w, "resources", &row->held);
     legacy_resources(w, "allocated", &row->role->used);
@@ -112,7 +128,7 @@ static void row_message(void *writer, const struct role_row *row) {
     struct message_writer *w = writer;
     field_open(w, "roles");
     field_string(w, "name", row->role->name);
-    field_double(w, "weight", 1);
+    field_double(w, "weight", scalar_from_milli(role_weight(row->role)));
     for (size_t i = 0; i < row->count; i++)
         field_id(w, "frameworks", row->subscriptions[i].framework->id);
     field_resources(w, "resources", &row->held, NULL);

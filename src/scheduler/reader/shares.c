@@ -7,9 +7,12 @@
 #include <string.h>
 
 #include "base/slab.h"
+#include "scheduler/reader/quota_reasons.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/holdings.h"
+#include "scheduler/state/quota.h"
+#include "scheduler/state/volumes.h"
 #include "wire/prometheus.h"
 #include "wire/resources_use.h"
 
@@ -25,7 +28,10 @@ struct cluster {
 struct tally { /* of a role */
     struct resources offered;
     uint32_t frameworks, services;
-    bool subscribed; /* to it, or to a role below it */
+    uint64_t counts[QUOTA_COUNTS]; /* with the roles below it */
+    uint64_t weights;              /* of those right below it that are in use, and of its own leaves */
+    bool subscribed;               /* to it, or to a role below it */
+    bool listed;                   /* it, or a role below it, is in use or has something set */
 };
 
 static struct cluster cluster_sum(const struct view *view, bool with_free) {
@@ -134,6 +140,16 @@ static void agents_say(const struct leaf *leaf, const struct cluster *c, struct 
         (void)buf_append_str(ret, " The free agents may have less than its min_allocatable_resources.");
 }
 
+static void quota_say(const struct view *view, const struct leaf *leaf, struct buf *ret) {
+    int64_t budget = 1;
+    size_t len = ret->len;
+    (void)buf_append_str(ret, " It gets no offers now, because ");
+    if (guarantees_say(view, leaf->role, NULL, &budget, ret))
+        (void)buf_append_byte(ret, '.');
+    else
+        ret->len = len;
+}
+
 static void reason_write(struct json_writer *w, const struct view *view, const struct leaf *leaf,
                          const struct cluster *c) {
     struct buf text;
@@ -146,6 +162,7 @@ static void reason_write(struct json_writer *w, const struct view *view, const s
         (void)buf_append_str(&text, "It has no stream to the leader, and gets no offers until it subscribes again.");
     else
         (void)buf_append_str(&text, "Only a leader knows about offers, and there is none.");
+    if (leaf->bidder && leaf->bidder->mood <= MOOD_SILENT) quota_say(view, leaf, &text);
     if (leaf->bidder && leaf->bidder->mood <= MOOD_SILENT) agents_say(leaf, c, &text);
     member_text(w, "reason", &text);
     buf_done(&text);
@@ -200,6 +217,33 @@ static struct tally *tally_of(struct slab_table *tallies, uint32_t role) {
     return found ? found : slab_put(tallies, role);
 }
 
+static bool is_in_use(const struct role *role, const struct tally *tally) {
+    return tally->subscribed || !resources_empty(&role->used);
+}
+
+/* The tally of role 0 is that of the whole tree. */
+static void tallies_weigh(const struct state *state, struct slab_table *tallies) {
+    for (const struct role *r = NULL; (r = state_role_next(state, r ? r->number : 0));) {
+        struct tally *tally = tally_of(tallies, r->number);
+        bool in_use = is_in_use(r, tally);
+        if (tally->frameworks || tally->services) tally->weights += WEIGHT_ONE;
+        if (in_use) tally_of(tallies, r->above)->weights += role_weight(r);
+        /* The state also keeps the roles of the tasks in its history. */
+        for (const struct role *up = in_use || r->quota ? r : NULL; up; up = state_role(state, up->above))
+            tally_of(tallies, up->number)->listed = true;
+    }
+}
+
+static double fair_share_of(const struct state *state, struct slab_table *tallies, const struct role *role) {
+    double share = 1;
+    for (; role; role = state_role(state, role->above)) {
+        uint64_t weights = tally_of(tallies, role->above)->weights;
+        if (!is_in_use(role, tally_of(tallies, role->number))) weights += role_weight(role);
+        share *= (double)role_weight(role) / (double)weights;
+    }
+    return share;
+}
+
 static void tallies_make(const struct view *view, struct slab_table *ret) {
     const struct state *state = view->state;
     slab_init(ret, sizeof(struct tally));
@@ -213,8 +257,18 @@ static void tallies_make(const struct view *view, struct slab_table *ret) {
             }
             resources_done(&leaf.offered);
         }
-    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
-        tally_of(ret, state_role_by_name(state, service_role(state, s))->number)->services++;
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
+        const struct role *r = state_role_by_name(state, service_role(state, s));
+        tally_of(ret, r->number)->services++;
+        for (; r; r = state_role(state, r->above)) {
+            tally_of(ret, r->number)->counts[COUNT_SERVICES]++;
+            tally_of(ret, r->number)->counts[COUNT_COPIES] += quota_copies_of(state, s);
+        }
+    }
+    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));)
+        for (const struct role *r = role_nearest(state, v->role); r; r = state_role(state, r->above))
+            tally_of(ret, r->number)->counts[COUNT_VOLUMES]++;
+    tallies_weigh(state, ret);
 }
 
 static void tallies_done(struct slab_table *tallies) {
@@ -224,21 +278,75 @@ static void tallies_done(struct slab_table *tallies) {
     slab_done(tallies);
 }
 
-static bool is_within(const char *name, const char *above) {
-    size_t len = strlen(above);
-    return len == 0 || (!strncmp(name, above, len) && (name[len] == '\0' || name[len] == '/'));
+static int role_order(const void *left, const void *right) {
+    return role_name_order((*(const struct role *const *)left)->name, (*(const struct role *const *)right)->name);
 }
 
-/* A role comes right before those below it. */
-static int role_order(const void *left, const void *right) {
-    const char *a = (*(const struct role *const *)left)->name, *b = (*(const struct role *const *)right)->name;
-    while (*a && *a == *b)
-        a++, b++;
-    return (*a == '/' ? 1 : (unsigned char)*a) - (*b == '/' ? 1 : (unsigned char)*b);
+static void milli_write(struct json_writer *w, const char *key, int64_t milli) {
+    if (milli < 0) return;
+    json_key(w, key);
+    json_milli(w, milli);
+}
+
+/* Returns the i-th resource that is told of a role, or NULL: those of the cluster, and then those that only its quota
+ * names. One that is nothing to the role is "". */
+static const char *amount_name(const struct role *role, const struct resources *consumed, const struct resources *total,
+                               uint32_t i) {
+    static const struct quota none;
+    const struct quota *quota = role->quota ? role->quota : &none;
+    const struct resources_amounts *lists[] = {&quota->limit, &quota->guarantee};
+    const char *name;
+    uint32_t count = 0;
+    for (int64_t milli; (name = resources_figure(total, count, &milli)); count++) {
+        if (count < i) continue;
+        bool set = resources_amounts_get(lists[0], name) >= 0 || resources_amounts_get(lists[1], name) >= 0;
+        return milli > 0 && (set || resources_least_offered(name) || resources_amount(consumed, name)) ? name : "";
+    }
+    for (unsigned k = 0; k < 2; count += lists[k++]->count) {
+        if (i - count >= lists[k]->count) continue;
+        name = lists[k]->items[i - count].name;
+        return resources_amount(total, name) > 0 || (k > 0 && resources_amounts_get(lists[0], name) >= 0) ? "" : name;
+    }
+    return NULL;
+}
+
+static void terms_write(struct json_writer *w, const struct role *role, const struct tally *tally,
+                        const struct resources *total) {
+    static const char *const nouns[QUOTA_COUNTS] = {"services", "copies", "volumes"};
+    struct resources consumed = {0};
+    const char *name;
+    milli_write(w, "weight", role_weight(role));
+    if (*role->guarantee) member_string(w, "guarantee", role->guarantee);
+    if (*role->limit) member_string(w, "limit", role->limit);
+    role_consumed(role, &consumed);
+    member_array(w, "amounts");
+    for (uint32_t i = 0; (name = amount_name(role, &consumed, total, i)); i++) {
+        if (!*name) continue;
+        json_begin_object(w);
+        member_string(w, "name", name);
+        milli_write(w, "consumed", resources_amount(&consumed, name));
+        milli_write(w, "offered", resources_amount(&tally->offered, name));
+        if (role->quota) milli_write(w, "guarantee", resources_amounts_get(&role->quota->guarantee, name));
+        if (role->quota) milli_write(w, "limit", resources_amounts_get(&role->quota->limit, name));
+        milli_write(w, "total", resources_amount(total, name));
+        json_end_object(w);
+    }
+    json_end_array(w);
+    resources_done(&consumed);
+    member_array(w, "counts");
+    for (enum quota_count count = COUNT_SERVICES; count < QUOTA_COUNTS; count++) {
+        json_begin_object(w);
+        member_string(w, "name", nouns[count]);
+        member_u64(w, "count", tally->counts[count]);
+        if (role_count_max(role, count)) member_u64(w, "max", role_count_max(role, count));
+        json_end_object(w);
+    }
+    json_end_array(w);
 }
 
 static void role_write(struct json_writer *w, const struct question *q, const struct view *view,
-                       const struct role *role, const struct tally *tally, const struct cluster *c) {
+                       const struct role *role, struct slab_table *tallies, const struct cluster *c) {
+    const struct tally *tally = tally_of(tallies, role->number);
     struct page page = {.room = LEAVES_MAX};
     json_begin_object(w);
     member_string(w, "name", role->name);
@@ -247,6 +355,9 @@ static void role_write(struct json_writer *w, const struct question *q, const st
     resources_write(w, "offered", &tally->offered);
     member_u64(w, "frameworks", tally->frameworks);
     member_u64(w, "services", tally->services);
+    json_key(w, "fair_share");
+    json_double(w, fair_share_of(view->state, tallies, role));
+    terms_write(w, role, tally, &c->total);
     member_array(w, "leaves");
     for (const struct framework *f = NULL; !strcmp(q->role, role->name) && (f = live_after(view->state, f));) {
         int index = framework_role(f, role->name);
@@ -262,9 +373,8 @@ void role_shares_write(struct json_writer *w, const struct question *q, const st
     struct buf list;
     buf_init(&list, STATE_ROLES_USED_MAX * sizeof(struct role *) * 2);
     tallies_make(view, &tallies);
-    /* The state also keeps the roles of the tasks in its history. */
     for (const struct role *r = NULL; (r = state_role_next(view->state, r ? r->number : 0));)
-        if (is_within(r->name, q->role) && (tally_of(&tallies, r->number)->subscribed || !resources_empty(&r->used)))
+        if ((!*q->role || role_within(r->name, q->role)) && tally_of(&tallies, r->number)->listed)
             (void)buf_append(&list, &r, sizeof(struct role *));
     const struct role **roles = (const struct role **)(void *)list.data;
     size_t count = list.len / sizeof(struct role *);
@@ -272,7 +382,7 @@ void role_shares_write(struct json_writer *w, const struct question *q, const st
     if (count) qsort(roles, count, sizeof(struct role *), role_order);
     member_array(w, "roles");
     for (size_t i = 0; i < count && view_goes_on(view, w); i++)
-        role_write(w, q, view, roles[i], tally_of(&tallies, roles[i]->number), &c);
+        role_write(w, q, view, roles[i], &tallies, &c);
     json_end_array(w);
     resources_write(w, "total", &c.total);
     buf_done(&list);
@@ -280,21 +390,67 @@ void role_shares_write(struct json_writer *w, const struct question *q, const st
     resources_done(&c.total);
 }
 
+/* ---- metrics ---- */
+
+/* `resource` may be NULL. */
+static void metric_put(struct buf *out, const char *metric, const char **type, const char *help,
+                       const struct role *role, const char *resource, double value) {
+    char name[2 * STATE_ID_MAX + RESOURCES_NAME_MAX + 80];
+    size_t len = (size_t)snprintf(name, sizeof name, "%s{role=\"", metric);
+    for (const char *at = role->name; *at; at++) {
+        if (*at == '"' || *at == '\\') name[len++] = '\\';
+        name[len++] = *at;
+    }
+    (void)snprintf(name + len, sizeof name - len, "\"%s%s%s}", resource ? ",name=\"" : "", resource ? resource : "",
+                   resource ? "\"" : "");
+    prometheus_put(out, name, *type, help, value);
+    *type = NULL;
+}
+
+static double in_base_units(const char *name, int64_t milli) {
+    return (double)milli / 1000 * (double)resources_base_units(name);
+}
+
+static void quota_metrics_put(struct buf *out, const struct state *state, bool limits) {
+    const char *type = "gauge";
+    for (const struct role *r = NULL; (r = state_role_next(state, r ? r->number : 0));) {
+        const struct resources_amounts *amounts = !r->quota ? NULL : limits ? &r->quota->limit : &r->quota->guarantee;
+        for (uint32_t i = 0; amounts && i < amounts->count; i++)
+            metric_put(out, limits ? "conclave_role_limit" : "conclave_role_guarantee", &type,
+                       limits ? "the most that a role may consume of a resource"
+                              : "what is kept free for a role until it consumes it",
+                       r, amounts->items[i].name, in_base_units(amounts->items[i].name, amounts->items[i].milli));
+    }
+}
+
+static void consumed_metrics_put(struct buf *out, const struct state *state, const struct resources *total) {
+    const char *type = "gauge", *name;
+    struct resources consumed = {0};
+    for (const struct role *r = NULL; (r = state_role_next(state, r ? r->number : 0));) {
+        role_consumed(r, &consumed);
+        for (uint32_t i = 0; (name = amount_name(r, &consumed, total, i)); i++)
+            if (*name)
+                metric_put(out, "conclave_role_consumed", &type,
+                           "what counts against a role's limit, with those below it; mem and disk in bytes", r, name,
+                           in_base_units(name, resources_amount(&consumed, name)));
+    }
+    resources_done(&consumed);
+}
+
 void role_metrics_write(struct json_writer *w, const struct view *view) {
     if (!caller_may(view->caller, RIGHT_VIEW)) return;
     struct cluster c = cluster_sum(view, false);
     const char *type = "gauge";
-    for (const struct role *r = NULL; (r = state_role_next(view->state, r ? r->number : 0));) {
-        char name[2 * STATE_ID_MAX + 64];
-        size_t len = (size_t)snprintf(name, sizeof name, "conclave_role_share{role=\"");
-        for (const char *at = r->name; *at; at++) {
-            if (*at == '"' || *at == '\\') name[len++] = '\\';
-            name[len++] = *at;
-        }
-        (void)snprintf(name + len, sizeof name - len, "\"}");
-        prometheus_put(w->out, name, type, "the largest part of any resource that a role uses, with those below it",
-                       share_of(&r->used, &c.total));
-        type = NULL;
-    }
+    for (const struct role *r = NULL; (r = state_role_next(view->state, r ? r->number : 0));)
+        metric_put(w->out, "conclave_role_share", &type,
+                   "the largest part of any resource that a role uses, with those below it", r, NULL,
+                   share_of(&r->used, &c.total));
+    type = "gauge";
+    for (const struct role *r = NULL; (r = state_role_next(view->state, r ? r->number : 0));)
+        metric_put(w->out, "conclave_role_weight", &type, "the weight of a role among its siblings", r, NULL,
+                   (double)role_weight(r) / WEIGHT_ONE);
+    consumed_metrics_put(w->out, view->state, &c.total);
+    quota_metrics_put(w->out, view->state, false);
+    quota_metrics_put(w->out, view->state, true);
     resources_done(&c.total);
 }

@@ -10,7 +10,7 @@
 void role_shares_write(struct json_writer *w, const struct question *q, const struct view *view);
 /* GET /conclave/v1/frameworks/why */
 void framework_why_write(struct json_writer *w, const struct question *q, const struct view *view);
-/* Appends conclave_role_share, if the caller may see all roles. */
+/* Appends the metrics of roles, if the caller may see all roles. */
 void role_metrics_write(struct json_writer *w, const struct view *view);
 
 #endif

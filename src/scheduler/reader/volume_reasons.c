@@ -94,6 +94,8 @@ static enum home_wait obstacle_say(const struct state *state, struct obstacle ob
     const struct volume *v = obstacle.volume;
     if (obstacle.kind == OBSTACLE_LIMIT) {
         SAY("there is no room for another volume; conclave volume rm deletes one");
+    } else if (obstacle.kind == OBSTACLE_QUOTA) {
+        SAY("its role may have no more volumes; conclave volume rm deletes one");
     } else if (obstacle.kind == OBSTACLE_UNSEALED) {
         SAY("%.64s has still to mark its old directory as moved; conclave agent gone gives that machine up",
             volume_machine(state, v));

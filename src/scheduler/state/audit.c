@@ -79,6 +79,10 @@ void audit_note(const struct apply *a, const struct command *command) {
     for (size_t i = 0; all && i < all->n_puts; i++)
         detail_add(detail, "name", all->puts[i]->name);
     if (all && all->n_puts) detail_add(detail, "source", all->puts[0]->source);
+    const Conclave__Log__RoleSet *set = command->message->role_set;
+    for (size_t i = 0; set && i < set->n_roles; i++)
+        for (unsigned k = 0; k < set->roles[i]->base.descriptor->n_fields; k++)
+            field_describe(&set->roles[i]->base, &set->roles[i]->base.descriptor->fields[k], detail);
     if (command->message->config_set && !*detail) return; /* it only tests whether the leader can commit */
     if (slab_count(&state->audits) >= STATE_AUDITS_MAX) {
         uint64_t oldest = state_audit_after(state, NULL)->number;

@@ -217,6 +217,7 @@ static void task_hold(struct state *state, struct task *task, uint32_t role, con
     CHECK(resources_add(&agent->used, taken) == 0);
     resources_sum_add(&framework_get(state, task->framework)->used, taken);
     role_hold(state, role, taken);
+    if (agent->status != AGENT_ACTIVE) role_away(state, role, taken, true);
     holdings_add(state, task->framework, role, taken);
     agent->port_ranges += resources_range_count(taken);
 }
@@ -229,6 +230,7 @@ bool task_release(struct state *state, struct task *task) {
     CHECK(resources_sub(&agent->used, &taken) == 0);
     resources_sum_sub(&framework_get(state, task->framework)->used, &taken);
     role_release(state, task_role(task), &taken);
+    if (agent->status != AGENT_ACTIVE) role_away(state, task_role(task), &taken, false);
     holdings_sub(state, task->framework, task_role(task), &taken);
     agent->port_ranges -= resources_range_count(&taken);
     resources_done(&taken);
@@ -389,6 +391,14 @@ void task_leave_slot(struct state *state, struct task *task) {
 
 void agent_set_status(struct state *state, struct agent *agent, enum agent_status status) {
     agent_touch(state, agent);
+    bool crosses = (agent->status == AGENT_ACTIVE) != (status == AGENT_ACTIVE);
+    for (const struct task *task = crosses ? agent_task_first(agent) : NULL; task;
+         task = agent_task_after(agent, task)) {
+        if (!task->holds) continue;
+        struct resources taken = task_resources(task);
+        role_away(state, task_role(task), &taken, status != AGENT_ACTIVE);
+        resources_done(&taken);
+    }
     state->agents_by_status[agent->status]--;
     state->agents_by_status[status]++;
     agent->status = status;

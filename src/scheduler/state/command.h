@@ -80,6 +80,7 @@
     X(maintenance_up, MaintenanceUp, 2)                                                                                \
     X(maintenance_cancel, MaintenanceCancel, 2)                                                                        \
     X(service_put_all, ServicePutAll, 2)                                                                               \
+    X(role_set, RoleSet, 2)                                                                                            \
     X(volume_move, VolumeMove, 2)                                                                                      \
     X(volume_stay, VolumeStay, 2)                                                                                      \
     X(volume_choose, VolumeChoose, 2)                                                                                  \

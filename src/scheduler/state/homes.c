@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/state/quota.h"
 #include "scheduler/state/service_steps.h"
 
 /* ---- where ---- */
@@ -160,6 +161,7 @@ struct obstacle volumes_obstacle(const struct state *state, const struct version
             return (struct obstacle){OBSTACLE_ARRIVING, other};
         new_volumes += !volume && mount->writes;
     }
+    if (new_volumes && quota_volumes_full(state, role, new_volumes)) return (struct obstacle){OBSTACLE_QUOTA, NULL};
     return (struct obstacle){new_volumes && !has_room_for(state, agent, new_volumes) ? OBSTACLE_LIMIT : OBSTACLE_NONE,
                              NULL};
 }

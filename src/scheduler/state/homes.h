@@ -45,6 +45,7 @@ enum obstacle_kind {
     OBSTACLE_PHASE,      /* its `volume` is not KEPT */
     OBSTACLE_ARRIVING,   /* `volume` is being moved to it */
     OBSTACLE_UNSEALED,   /* `volume` is the old directory of a move, and could still launch */
+    OBSTACLE_QUOTA,      /* the role has as many volumes as it may */
     OBSTACLE_LIMIT       /* there is no room for another record */
 };
 

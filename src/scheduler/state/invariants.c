@@ -7,6 +7,7 @@
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
+#include "scheduler/state/quota.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/volume_change.h"
 
@@ -102,7 +103,7 @@ const char *framework_fault(const struct state *state, const struct framework *f
 
 const char *role_fault(const struct state *state, const struct role *role) {
     if (role->number == 0 || role->number >= state->role_next) return "number";
-    return role_valid(role->name) ? NULL : "name";
+    return role_valid(role->name) ? quota_fault(state, role) : "name";
 }
 
 static const char *completed_fault(const struct state *state, const struct task *task) {
@@ -304,8 +305,8 @@ static int task_check(const struct state *state, const struct task *task, struct
 static int role_check(const struct state *state, const struct role *role, struct totals *totals, struct err *err) {
     const char *fault = role_fault(state, role);
     size_t len = strlen(role->name);
-    uint64_t uses = 0;
-    struct resources used = {0};
+    uint64_t uses = role_is_set(role);
+    struct resources used = {0}, away = {0};
     for (const struct role *r = state_role_next(state, 0); r; r = state_role_next(state, r->number))
         uses +=
             r->above == role->number && !strncmp(r->name, role->name, len) && strrchr(r->name, '/') == r->name + len;
@@ -318,11 +319,15 @@ static int role_check(const struct state *state, const struct role *role, struct
             of = role_get(state, of->above);
         if (!of || !t->holds) continue;
         struct resources taken = task_resources(t);
+        if (agent_get(state, t->agent)->status != AGENT_ACTIVE) resources_sum_add(&away, &taken);
         resources_sum_add(&used, &taken);
         resources_done(&taken);
     }
-    bool summed = uses > 0 && uses == role->uses && resources_equal(&used, &role->used);
+    bool summed =
+        uses > 0 && uses == role->uses && resources_equal(&used, &role->used) && resources_equal(&away, &role->away);
     resources_done(&used);
+    resources_done(&away);
+    if (!fault) fault = quota_sums_fault(state, role);
     if (fault) return broken(err, "role", role->number, fault);
     if (!summed) return broken(err, "role", role->number, "its uses, or the sum of its tasks, are wrong");
     if (role_find(state, role->name) != role) return broken(err, "role", role->number, "not found under its name");

@@ -515,6 +515,8 @@ void agent_done(struct agent *r) {
 
 void role_done(struct role *r) {
     ROLE_RECORD(DONE)
+    free(r->quota);
+    resources_done(&r->away);
     resources_done(&r->used);
 }
 

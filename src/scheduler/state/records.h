@@ -201,11 +201,16 @@
     X(19, sweep_last, U64)          /* to this one yet (framework_sweep does); 0: none are left */                     \
     X(20, constraints, CONSTRAINTS) /* for readers; the leader has them compiled (offers/offer_rules.h) */
 
-/* The numbers 3 to 5 are kept for its weight, its quota and whether somebody configured it. The role above it follows
- * from its name. */
+/* The role above it follows from its name. quota.h explains all that an operator sets; 0 and "" mean that it is not. */
 #define ROLE_RECORD(X)                                                                                                 \
     X(1, number, U32) /* from 1, never re-used */                                                                      \
-    X(2, name, TEXT)
+    X(2, name, TEXT)                                                                                                   \
+    X(3, weight_milli, U32)                                                                                            \
+    X(4, guarantee, TEXT) /* as resources_amounts_text writes it */                                                    \
+    X(5, limit, TEXT)                                                                                                  \
+    X(200, max_services, U32)                                                                                          \
+    X(201, max_copies, U32)                                                                                            \
+    X(202, max_volumes, U32)
 
 /* Ordered by size, for there may be millions. The last six rows have no member of their own: they share the compact
  * ones of struct task, and are read by task_role, task_resources, task_info, task_status, task_kill_grace_ms and

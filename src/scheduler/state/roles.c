@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Roles: records that come with their first use and go with their last. A framework uses the roles that it subscribes
- * to, a task the one that it runs under, and a role the one above it: "a/b" uses "a". */
+ * to, a task the one that it runs under, and a role the one above it: "a/b" uses "a". A weight or a quota is a use
+ * too. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/quota.h"
 #include "scheduler/state/state_private.h"
 
 struct role *role_get(const struct state *state, uint32_t number) {
@@ -77,6 +79,7 @@ static void role_drop(struct state *state, struct role *role) {
     state->bytes -= role->record_bytes;
     CHECK(map_drop(&state->role_names, hash64_of(role->name, strlen(role->name)), role->number));
     uint32_t number = role->number;
+    state->quota_roles -= role->quota != NULL;
     role_done(role);
     slab_drop(&state->roles, number);
 }
@@ -108,10 +111,17 @@ void role_release(struct state *state, uint32_t number, const struct resources *
         resources_sum_sub(&role->used, taken);
 }
 
+void role_away(struct state *state, uint32_t number, const struct resources *taken, bool away) {
+    for (struct role *role = role_get(state, number); role; role = role_get(state, role->above))
+        (away ? resources_sum_add : resources_sum_sub)(&role->away, taken);
+}
+
 const char *roles_link(struct state *state) {
     char above[ID_BYTES_MAX + 1];
     uint64_t number = 0;
     for (struct role *r = slab_next(&state->roles, 0, &number); r; r = slab_next(&state->roles, number + 1, &number)) {
+        if (!quota_derive(state, r)) return "a quota that is not valid";
+        r->uses += r->quota != NULL;
         if (!name_above(r->name, above)) continue;
         struct role *role = role_find(state, above);
         if (!role) return "a role without the one above it";

@@ -95,8 +95,10 @@ struct role {
     ROLE_RECORD(RECORD_FIELD_MEMBER)
     /* derived */
     uint32_t above;        /* number of the role above it; 0: none */
-    uint64_t uses;         /* frameworks that subscribe to it, tasks under it, roles right below it */
+    uint64_t uses;         /* frameworks that subscribe to it, tasks under it, roles right below it, its quota */
     struct resources used; /* sum over the tasks under it, or under a role below it, that hold resources */
+    struct resources away; /* the part of `used` whose agents are not active */
+    struct quota *quota;   /* quota.h; NULL: nothing is set for it */
     uint32_t record_bytes; /* that its record counts for (bounds.h) */
     /* private */
     struct hash128 hash;

@@ -77,6 +77,8 @@ struct state {
     struct map volume_places, volume_families, volume_homes, claim_keys; /* volumes.c */
     struct holdings holdings;
     struct map maintenance_names;
+    uint32_t quota_roles; /* quota.h */
+    uint64_t quota_changes;
     struct slab_table volumes_moving; /* has the numbers of those in VOLUME_MOVING */
     uint32_t agents_by_status[AGENT_STATUSES], frameworks_by_status[FRAMEWORK_STATUSES];
     uint64_t tasks_now[TASK_STATES];
@@ -226,6 +228,8 @@ void role_leave(struct state *state, uint32_t number);
 bool role_fits(const struct state *state, uint32_t number, const struct resources *wanted);
 void role_hold(struct state *state, uint32_t number, const struct resources *taken);
 void role_release(struct state *state, uint32_t number, const struct resources *taken);
+/* The agent of a task that holds these is no longer active; or it is again, or the task has ended. */
+void role_away(struct state *state, uint32_t number, const struct resources *taken, bool away);
 /* For a state that is loaded: a record from its bytes, and then the uses by roles and frameworks. NULL, or what is
  * wrong. */
 struct role *role_put(struct state *state, uint32_t number);

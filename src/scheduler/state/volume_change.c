@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/quota.h"
 
 /* ---- volumes ---- */
 
@@ -57,9 +58,11 @@ void volume_join(struct state *state, struct volume *v) {
         list_enter(neighbours_find(state, v->home), &v->in_home, &state->volume_homes, home_hash(v->home), v->number);
     map_put(&state->volume_places, place_hash(v->role, v->name, v->home), v->number);
     volume_count(state, v, 1);
+    quota_volume_note(state, v->role, 1);
 }
 
 static void volume_leave(struct state *state, struct volume *v) {
+    quota_volume_note(state, v->role, -1);
     volume_count(state, v, -1);
     CHECK(map_drop(&state->volume_places, place_hash(v->role, v->name, v->home), v->number));
     list_leave(v->family, &v->in_family, &state->volume_families, family_hash(v->role, v->name), v->number,

@@ -268,6 +268,7 @@ static void offer_accept(struct client *f, const struct held *offer) {
     body.n_operations = 1;
     message.type = CALL(ACCEPT);
     message.accept = &body;
+    quotas_ambush(f->w->c, f->n);
     call_send(f, &message, &call);
     arena_done(&arena);
 }
@@ -431,6 +432,7 @@ static void subscribe(struct client *f) {
     aware.type = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__TYPE__PARTITION_AWARE;
     info.user = (char *)"root";
     info.name = f->h->name;
+    if (quotas_role(c, f->n)) info.role = quotas_role(c, f->n);
     info.has_failover_timeout = 1;
     info.failover_timeout = f->failover_s;
     info.capabilities = capabilities;

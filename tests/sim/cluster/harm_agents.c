@@ -253,6 +253,7 @@ void world_harm(struct cluster *c) {
     if (nemesis_one_in(c, 2)) ambush(c);
     if (nemesis_one_in(c, 4)) operator_drains(c);
     maintenance_round(c);
+    quotas_round(c);
     if (c->world->copies != NULL) owner_round(c);
     if (c->world->kept != NULL) kept_round(c);
 }
@@ -312,6 +313,7 @@ void world_heal(struct cluster *c) {
     }
     maintenance_end(c);
     operator_undrains(c);
+    quotas_reset(c);
     if (w->copies != NULL) owner_end(c);
     if (w->kept != NULL) kept_end(c);
     if (!cluster_until(c, at_rest, REST_MS) && !c->red) not_at_rest(c);

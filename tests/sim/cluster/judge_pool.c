@@ -18,8 +18,8 @@ struct planner *__wrap_planner_new(const struct planner_view *view) {
     return shim_host->planner = __real_planner_new(view);
 }
 
-void pool_offer_wrong(const char *why) {
-    cluster_red(shim_host->c, "poorest_is_first", "%s: %s", shim_host->name, why);
+void pool_offer_wrong(const char *invariant, const char *why) {
+    cluster_red(shim_host->c, invariant, "%s: %s", shim_host->name, why);
 }
 
 void judge_pool(struct host *h) {

@@ -2,6 +2,7 @@
  * Planted bugs of the pool and the planner: mostly an event that somebody forgot. The linker puts these functions in
  * front of the real ones (mutants.c). */
 #include "../../mutants/mutant.h"
+#include "judge_quotas.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/pool/private.h"
 #include "scheduler/state/service_steps.h"
@@ -13,8 +14,13 @@ __typeof__(bidder_wake) __real_bidder_wake, __wrap_bidder_wake;
 __typeof__(book_rescind_machine) __real_book_rescind_machine, __wrap_book_rescind_machine;
 __typeof__(slot_next_ms) __real_slot_next_ms, __wrap_slot_next_ms;
 __typeof__(slot_awaits_turn) __real_slot_awaits_turn, __wrap_slot_awaits_turn;
+__typeof__(quota_refusal) __real_quota_refusal, __wrap_quota_refusal;
+__typeof__(allowance_cap) __real_allowance_cap, __wrap_allowance_cap;
+__typeof__(ledger_allowance) __real_ledger_allowance, __wrap_ledger_allowance;
+__typeof__(accounts_follow) __real_accounts_follow, __wrap_accounts_follow;
 
 void __wrap_pool_follow(struct pool *pool, const struct effects *effects) {
+    judge_launches(pool, effects);
     bool frees = effects->count > 0 && effects->items[0].type == EFFECT_RESOURCES_FREED;
     __real_pool_follow(pool, MUTANT(FREED_UNSEEN) && frees ? &(struct effects){0} : effects);
 }
@@ -45,4 +51,26 @@ uint64_t __wrap_slot_next_ms(const struct state *state, const struct slot *slot,
 
 bool __wrap_slot_awaits_turn(const struct state *state, const struct slot *slot) {
     return !MUTANT(TURN_MISSED) && __real_slot_awaits_turn(state, slot);
+}
+
+const char *__wrap_quota_refusal(const struct state *state, uint32_t role, const struct resources *more) {
+    return MUTANT(LIMIT_UNCHECKED) ? NULL : __real_quota_refusal(state, role, more);
+}
+
+uint32_t __wrap_allowance_cap(const struct pool *pool, const struct allowance *allowance, struct resources *resources) {
+    struct allowance loose = *allowance;
+    for (uint32_t i = 0; MUTANT(OFFER_UNCUT) && i < pool->ledger.count; i++)
+        if (!(loose.by_others >> i & 1)) loose.milli[i] = UNLIMITED;
+    return __real_allowance_cap(pool, &loose, resources);
+}
+
+void __wrap_ledger_allowance(const struct ledger *ledger, const struct account *account, enum asking asking,
+                             struct allowance *ret) {
+    __real_ledger_allowance(ledger, account, asking, ret);
+    for (uint32_t i = 0; MUTANT(GUARANTEE_LENT) && i < ledger->count; i++)
+        if (ret->by_others >> i & 1 && ret->milli[i] >= ledger->least[i] && !account) ret->milli[i] = UNLIMITED;
+}
+
+void __wrap_accounts_follow(struct pool *pool, uint32_t role) {
+    if (!MUTANT(ACCOUNT_STALE)) __real_accounts_follow(pool, role);
 }

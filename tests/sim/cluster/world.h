@@ -9,6 +9,7 @@
  *   work.c       its work directory: store.h, journal.h, container_dir.h, task_dir.h
  *   tasks.c      its host: runner.h, strays.h, shims and the tasks that they run
  *   client.c  frameworks: they accept, launch, kill, acknowledge, reconcile and fail over, late or not at all
+ *   quotas.c     an operator who changes the weights, guarantees and limits of their roles
  *   fates.c      the invariants: what a task has lived, and what its framework was told
  *   harm_agents.c  what is done to agents and frameworks, and how all ends */
 #ifndef CONCLAVE_TESTS_CLUSTER_WORLD_H
@@ -139,6 +140,13 @@ struct client *client_new(struct cluster *c, unsigned n);
 void client_crash(struct client *f);
 /* It knows the end of all its tasks, and owes no acknowledgement. */
 bool client_settled(const struct client *f);
+
+/* ---- quotas.c ---- */
+
+char *quotas_role(const struct cluster *c, unsigned framework); /* NULL: it names none */
+void quotas_round(struct cluster *c);
+void quotas_ambush(struct cluster *c, unsigned framework); /* it is about to send an ACCEPT */
+void quotas_reset(struct cluster *c);
 
 /* ---- fates.c ---- */
 

@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave role set and role reset change the weight, the guarantee and the limit of a role. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/client/client.h"
+#include "cli/cluster/commands.h"
+#include "cli/term/print.h"
+#include "conclave/roles.pb-c.h"
+#include "scheduler/state/quota.h"
+#include "scheduler/state/volumes.h"
+#include "wire/json.h"
+
+#define NOT_GIVEN     UINT64_MAX
+#define LEADERLESS_MS 10000
+#define BODY_BYTES    (32u << 10)
+
+static bool text_names(const char *text, const char *name) {
+    for (const char *at = text; (at = strstr(at, name)); at++)
+        if ((at == text || strchr("; ", at[-1])) && at[strlen(name)] == ':') return true;
+    return false;
+}
+
+/* `text` may be NULL. A slip such as "memory" would make a limit that binds nothing. */
+static int amounts_check(const char *flag, const char **text, struct err *err) {
+    static const char *const slips[][2] = {RESOURCES_SLIPS};
+    struct resources_amounts amounts;
+    if (*text && !strcmp(*text, "none")) *text = "";
+    if (!*text) return 0;
+    for (size_t i = 0; i < sizeof slips / sizeof *slips; i++)
+        if (text_names(*text, slips[i][0]))
+            return err_set(err, ERR_INVALID, "--%s: the resource is called %s, not %s", flag, slips[i][1], slips[i][0]);
+    return resources_amounts_parse(*text, &amounts, err) ? err_wrap(err, "--%s", flag) : 0;
+}
+
+static int weight_check(const char *text, Conclave__Roles__Terms *ret, struct err *err) {
+    char *end = NULL;
+    ret->has_weight = text != NULL;
+    if (!text || !strcmp(text, "none")) return 0;
+    ret->weight = strtod(text, &end);
+    if (!*end && ret->weight >= 1.0 / WEIGHT_ONE && ret->weight <= (double)WEIGHT_MAX / WEIGHT_ONE) return 0;
+    return err_set(err, ERR_INVALID, "--weight: '%.40s' is not a number from 0.001 to 1000000", text);
+}
+
+static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bool force) {
+    Conclave__Roles__Change change = CONCLAVE__ROLES__CHANGE__INIT;
+    struct answer answer;
+    struct err err = {0};
+    struct buf body;
+    if (!role_valid(terms->role)) {
+        (void)err_set(&err, ERR_INVALID, "'%.60s' is not the name of a role, such as eng/web", terms->role);
+        return usage_error(&err);
+    }
+    change.n_roles = 1;
+    change.roles = &terms;
+    change.has_force = change.force = force;
+    buf_init(&body, BODY_BYTES);
+    int rc = json_print(&change.base, 0, &body);
+    if (rc || buf_append_byte(&body, '\0')) rc = err_set(&err, ERR_INVALID, "the flags are too long");
+    struct leader_wait wait = {.limit_ms = LEADERLESS_MS, .repeatable = true};
+    const struct request request = {.method = "POST",
+                                    .path = "/conclave/v1/roles",
+                                    .body = (const char *)body.data,
+                                    .timeout_ms = 10000,
+                                    .follow = true,
+                                    .wait = &wait};
+    if (rc == 0) rc = client_ask(o, &request, &answer, &err);
+    buf_done(&body);
+    if (rc) return fail(&err);
+    answer_done(&answer);
+    if (o->output == OUTPUT_TABLE)
+        (void)printf("%s: done; conclave role show tells what it has\n", terms->role);
+    else
+        print_row(&terms->base);
+    return 0;
+}
+
+int role_set_main(int argc, char **argv) {
+    struct options o = {0};
+    const char *weight = NULL, *guarantee = NULL, *limit = NULL;
+    uint64_t services = NOT_GIVEN, copies = NOT_GIVEN, volumes = NOT_GIVEN;
+    bool force = false;
+    const struct flag table[] = {
+        OPTION_FLAGS(o),
+        {"weight", FLAG_STRING, &weight, 1, 40, false, "N", "its share is in this proportion to its siblings' (1)"},
+        {"guarantee", FLAG_STRING, &guarantee, 0, 0, false, "LIST",
+         "kept free for it: '" RESOURCES_AMOUNTS_USUAL "', or none"},
+        {"limit", FLAG_STRING, &limit, 0, 0, false, "LIST", "the most that it may have, in the same form"},
+        {"max-services", FLAG_U64, &services, 0, STATE_SERVICES_MAX, false, "N", "services and jobs; 0: the default"},
+        {"max-copies", FLAG_U64, &copies, 0, STATE_SLOTS_MAX, false, "N", "copies that they want; 0: the default"},
+        {"max-volumes", FLAG_U64, &volumes, 0, STATE_VOLUMES_MAX, false, "N", "volumes; 0: the default"},
+        {"force", FLAG_BOOL, &force, .help = "also a limit below its use, or a guarantee beyond the cluster"},
+        {0}};
+    Conclave__Roles__Terms terms = CONCLAVE__ROLES__TERMS__INIT;
+    struct err err = {0};
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    if (weight_check(weight, &terms, &err) || amounts_check("guarantee", &guarantee, &err) ||
+        amounts_check("limit", &limit, &err))
+        return usage_error(&err);
+    if (!weight && !guarantee && !limit && (services & copies & volumes) == NOT_GIVEN) {
+        (void)err_set(&err, ERR_INVALID, "say what is to be set, such as --weight, --guarantee or --limit");
+        return usage_error(&err);
+    }
+    terms.role = argv[rest];
+    terms.guarantee = (char *)guarantee;
+    terms.limit = (char *)limit;
+    terms.has_max_services = services != NOT_GIVEN, terms.max_services = (uint32_t)services;
+    terms.has_max_copies = copies != NOT_GIVEN, terms.max_copies = (uint32_t)copies;
+    terms.has_max_volumes = volumes != NOT_GIVEN, terms.max_volumes = (uint32_t)volumes;
+    return terms_send(&o, &terms, force);
+}
+
+int role_reset_main(int argc, char **argv) {
+    struct options o = {0};
+    const struct flag table[] = {OPTION_FLAGS(o), {0}};
+    Conclave__Roles__Terms terms = CONCLAVE__ROLES__TERMS__INIT;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    terms.role = argv[rest];
+    terms.guarantee = terms.limit = (char *)"";
+    terms.has_weight = terms.has_max_services = terms.has_max_copies = terms.has_max_volumes = true;
+    return terms_send(&o, &terms, false);
+}

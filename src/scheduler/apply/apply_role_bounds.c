@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Keeps the services of a role within its counts, so that one team cannot use up a bound of the cluster. A role that
+ * has more already may change and shrink what it has. */
+#include <inttypes.h>
+
+#include "scheduler/apply/apply_role.h"
+
+struct tally { /* of a role that has a bound */
+    int64_t more[COUNT_VOLUMES], has[COUNT_VOLUMES];
+};
+
+static void tallies_add(const struct state *state, struct slab_table *tallies, const struct role *role,
+                        int64_t services, int64_t copies) {
+    for (; role; role = state_role(state, role->above)) {
+        if (!role_count_max(role, COUNT_SERVICES) && !role_count_max(role, COUNT_COPIES)) continue;
+        struct tally *tally = slab_get(tallies, role->number);
+        if (!tally) tally = slab_put(tallies, role->number);
+        tally->more[COUNT_SERVICES] += services;
+        tally->more[COUNT_COPIES] += copies;
+    }
+}
+
+static void tallies_fill(const struct state *state, const struct slab_table *tallies) {
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
+        for (const struct role *r = role_find(state, service_role(state, s)); r; r = state_role(state, r->above)) {
+            struct tally *tally = slab_get(tallies, r->number);
+            if (!tally) continue;
+            tally->has[COUNT_SERVICES]++;
+            tally->has[COUNT_COPIES] += quota_copies_of(state, s);
+        }
+}
+
+/* Also frees the tallies. */
+static enum outcome_code tallies_judge(struct apply *a, struct slab_table *tallies) {
+    static const char *const nouns[] = {[COUNT_SERVICES] = "services", [COUNT_COPIES] = "copies"};
+    enum outcome_code code = OUTCOME_OK;
+    const struct tally *tally;
+    if (slab_count(tallies) > 0) tallies_fill(a->state, tallies);
+    for (uint64_t number = 0; code == OUTCOME_OK && (tally = slab_next(tallies, number, &number)); number++) {
+        const struct role *role = state_role(a->state, (uint32_t)number);
+        for (enum quota_count c = COUNT_SERVICES; c < COUNT_VOLUMES && code == OUTCOME_OK; c++) {
+            uint32_t most = role_count_max(role, c);
+            if (most == 0 || tally->more[c] <= 0 || tally->has[c] + tally->more[c] <= most) continue;
+            code = apply_refuse(a,
+                                "The role %.40s would have %" PRId64 " %s, and may have %" PRIu32
+                                ": remove some, or raise it (conclave role set --max-%s)",
+                                role->name, tally->has[c] + tally->more[c], nouns[c], most, nouns[c]);
+        }
+    }
+    slab_done(tallies);
+    return code;
+}
+
+static enum outcome_code put_tally(struct apply *a, const Conclave__Log__ServicePut *c, struct slab_table *tallies) {
+    const struct state *state = a->state;
+    const struct service *known = state_service_by_name(state, c->name);
+    const struct role *role = role_nearest(state, known ? service_role(state, known) : c->role ? c->role : "*");
+    struct policy policy;
+    struct err err;
+    if (!role || spec_read(c->spec, &policy, &err)) return OUTCOME_OK;
+    bool stated = spec_states_memory(c->spec, &policy);
+    int64_t copies = c->spec->schedule ? policy.keep : c->has_count ? c->count : known ? known->count : 1;
+    policy_done(&policy);
+    if (!stated && quota_limits_memory(state, role))
+        return apply_refuse(a,
+                            "The role of %.40s has a memory limit, so it must state its memory: give --mem, or "
+                            "deploy.resources.reservations.memory",
+                            c->name);
+    tallies_add(state, tallies, role, !known, copies - (known ? quota_copies_of(state, known) : 0));
+    return OUTCOME_OK;
+}
+
+enum outcome_code role_puts_check(struct apply *a, const Conclave__Log__ServicePut *const *puts, size_t count) {
+    struct slab_table tallies;
+    slab_init(&tallies, sizeof(struct tally));
+    for (size_t i = 0; i < count && state_quota_roles(a->state) > 0; i++) {
+        if (put_tally(a, puts[i], &tallies) == OUTCOME_OK) continue;
+        slab_done(&tallies);
+        return OUTCOME_REFUSED;
+    }
+    return tallies_judge(a, &tallies);
+}
+
+enum outcome_code role_scale_check(struct apply *a, const struct service *service, uint32_t count) {
+    struct slab_table tallies;
+    slab_init(&tallies, sizeof(struct tally));
+    tallies_add(a->state, &tallies, role_find(a->state, service_role(a->state, service)), 0,
+                (int64_t)count - service->count);
+    return tallies_judge(a, &tallies);
+}

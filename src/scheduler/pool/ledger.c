@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/pool/ledger.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+
+static ledger_sum larger(ledger_sum a, ledger_sum b) {
+    return a > b ? a : b;
+}
+
+static int64_t amount_of(ledger_sum sum) {
+    return sum <= 0 ? 0 : sum < UNLIMITED ? (int64_t)sum : UNLIMITED;
+}
+
+/* ---- accounts ---- */
+
+static void names_add(struct ledger *l, const struct resources_amounts *amounts) {
+    for (uint32_t i = 0; i < amounts->count; i++) {
+        uint32_t at = 0;
+        while (at < l->count && strcmp(l->names[at], amounts->items[i].name) != 0)
+            at++;
+        if (at < l->count || at == QUOTA_NAMES_MAX) continue; /* apply allows no more */
+        memcpy(l->names[at], amounts->items[i].name, sizeof l->names[at]);
+        l->least[l->count++] = resources_least_offered(l->names[at]);
+    }
+}
+
+static void account_make(struct ledger *l, const struct role *role) {
+    struct account *account = calloc(1, sizeof *account + l->count * sizeof *account->lines);
+    CHECK(account);
+    account->role = role->number;
+    queue_init(&account->watchers);
+    for (uint32_t i = 0; i < l->count; i++) {
+        int64_t limit = resources_amounts_get(&role->quota->limit, l->names[i]);
+        account->lines[i].limit = limit < 0 ? UNLIMITED : limit;
+        account->lines[i].guarantee = amount_of(resources_amounts_get(&role->quota->guarantee, l->names[i]));
+    }
+    l->guarantees |= role->quota->guarantee.count > 0;
+    *(struct account **)slab_put(&l->accounts, role->number) = account;
+}
+
+struct account *ledger_account(const struct ledger *l, const struct state *state, uint32_t role) {
+    for (const struct role *r = l->count ? state_role(state, role) : NULL; r; r = state_role(state, r->above)) {
+        struct account **found = slab_get(&l->accounts, r->number);
+        if (found) return *found;
+    }
+    return NULL;
+}
+
+void ledger_open(struct ledger *l, const struct state *state) {
+    struct account **account;
+    *l = (struct ledger){0};
+    slab_init(&l->accounts, sizeof(struct account *));
+    if (state_quota_roles(state) == 0) return;
+    for (const struct role *r = NULL; (r = state_role_next(state, r ? r->number : 0));) {
+        if (r->quota) names_add(l, &r->quota->guarantee);
+        if (r->quota) names_add(l, &r->quota->limit);
+    }
+    for (const struct role *r = NULL; (r = state_role_next(state, r ? r->number : 0));)
+        if (r->quota && role_has_quota(r)) account_make(l, r);
+    for (uint64_t role = 0; (account = slab_next(&l->accounts, role, &role)); role++)
+        (*account)->above = ledger_account(l, state, state_role(state, (uint32_t)role)->above);
+    for (uint64_t role = 0; (account = slab_next(&l->accounts, role, &role)); role++)
+        (void)ledger_follow(l, state, *account);
+}
+
+void ledger_done(struct ledger *l) {
+    struct account **account;
+    for (uint64_t role = 0; (account = slab_next(&l->accounts, role, &role)); role++)
+        free(*account);
+    slab_done(&l->accounts);
+    *l = (struct ledger){0};
+    slab_init(&l->accounts, sizeof(struct account *));
+}
+
+/* ---- sums ---- */
+
+/* Derives the line's unmet guarantee, and hands the difference to the account above, which has to be next. */
+static void line_settle(struct ledger *l, struct account *account, uint32_t i) {
+    struct ledger_line *line = &account->lines[i];
+    ledger_sum unmet = larger(line->guarantee - (line->consumed + line->lent + line->kept), line->below);
+    *(account->above ? &account->above->lines[i].below : &l->unmet[i]) += unmet - line->unmet;
+    line->unmet = unmet;
+}
+
+bool ledger_follow(struct ledger *l, const struct state *state, struct account *account) {
+    struct resources consumed = {0};
+    bool less = false;
+    for (; account; account = account->above) {
+        const struct role *role = state_role(state, account->role);
+        if (!role) break; /* its quota has ended, and the ledger is about to be made anew */
+        role_consumed(role, &consumed);
+        for (uint32_t i = 0; i < l->count; i++) {
+            int64_t now = resources_amount(&consumed, l->names[i]);
+            less |= now < account->lines[i].consumed;
+            account->lines[i].consumed = now;
+            line_settle(l, account, i);
+        }
+    }
+    resources_done(&consumed);
+    return less;
+}
+
+void ledger_lend(struct ledger *l, struct account *account, const struct resources *resources, int sign) {
+    for (uint32_t i = 0; i < l->count; i++) {
+        int64_t milli = sign * resources_unreserved(resources, l->names[i]);
+        l->lent[i] += milli;
+        for (struct account *a = account; a; a = a->above) {
+            a->lines[i].lent += milli;
+            line_settle(l, a, i);
+        }
+    }
+}
+
+void ledger_keep(struct ledger *l, struct account *account, const struct resources *resources, int sign) {
+    for (uint32_t i = 0; account && i < l->count; i++) {
+        int64_t milli = sign * resources_unreserved(resources, l->names[i]);
+        for (struct account *a = account; a; a = a->above) {
+            a->lines[i].kept += milli;
+            line_settle(l, a, i);
+        }
+    }
+}
+
+void ledger_free(struct ledger *l, const struct resources *resources, int sign) {
+    for (uint32_t i = 0; l->guarantees && i < l->count; i++)
+        l->free[i] += (ledger_sum)sign * resources_unreserved(resources, l->names[i]);
+}
+
+int64_t ledger_spare(const struct ledger *l, uint32_t line) {
+    return amount_of(l->free[line] - l->unmet[line]);
+}
+
+/* ---- what a role may take ---- */
+
+/* `slack` is that of the accounts between the role and this one. Copies that return to their rooms do not count each
+ * other's, or two of them could wait for ever under a limit that was lowered. */
+static ledger_sum limit_room(const struct ledger_line *line, ledger_sum slack, enum asking asking) {
+    if (line->limit == UNLIMITED || asking == ASKING_INSTEAD) return UNLIMITED;
+    ledger_sum room = line->limit - line->consumed;
+    if (asking != ASKING_LATER) room -= line->lent;
+    if (asking == ASKING_AGAIN) return room;
+    if (asking != ASKING_GROWN) room -= line->kept;
+    ledger_sum unclaimed = slack + larger(room - line->below, 0);
+    return unclaimed < room ? unclaimed : room;
+}
+
+static ledger_sum free_room(const struct ledger *l, uint32_t i, ledger_sum slack, enum asking asking) {
+    if (l->unmet[i] == slack || asking == ASKING_AGAIN) return UNLIMITED;
+    ledger_sum spare = l->free[i] - l->unmet[i] + (asking == ASKING_LATER ? l->lent[i] : 0);
+    if (asking == ASKING_GROWN) return spare + slack >= 0 ? UNLIMITED : 0;
+    return slack + larger(spare, 0);
+}
+
+void ledger_allowance(const struct ledger *l, const struct account *account, enum asking asking,
+                      struct allowance *ret) {
+    ret->by_others = 0;
+    for (uint32_t i = 0; i < l->count; i++) {
+        ledger_sum slack = 0, most = UNLIMITED;
+        for (const struct account *a = account; a; a = a->above) {
+            ledger_sum room = limit_room(&a->lines[i], slack, asking);
+            if (room < most) most = room;
+            slack += a->lines[i].unmet - a->lines[i].below;
+        }
+        ledger_sum room = free_room(l, i, slack, asking);
+        ret->by_others |= (uint32_t)(room < most) << i;
+        ret->milli[i] = amount_of(room < most ? room : most);
+    }
+}
+
+uint32_t allowance_passed(const struct ledger *l, const struct allowance *allowance,
+                          const struct resources *resources) {
+    uint32_t lines = 0;
+    for (uint32_t i = 0; i < l->count; i++)
+        if (allowance->milli[i] < UNLIMITED && resources_unreserved(resources, l->names[i]) > allowance->milli[i])
+            lines |= UINT32_C(1) << i;
+    return lines;
+}

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/quota_reasons.h"
+
+#include <inttypes.h>
+
+#include "scheduler/pool/ledger.h"
+#include "scheduler/state/drain.h"
+#include "scheduler/state/volumes.h"
+
+static void full_say(const struct role *role, const char *name, int64_t consumed, int64_t limit, struct buf *ret) {
+    char texts[2][RESOURCES_AMOUNT_BYTES];
+    if (!ret) return;
+    (void)buf_printf(ret, "the role %s consumes %s, and its limit is %s; conclave role set raises that", role->name,
+                     resources_amount_text(name, consumed, texts[0]), resources_amount_text(name, limit, texts[1]));
+}
+
+bool limit_say(const struct state *state, const struct role *role, const struct resources *need, struct buf *ret) {
+    const struct quota_breach breach = quota_breach(state, role->number, need, NULL);
+    if (breach.role) full_say(breach.role, breach.limit->name, breach.consumed, breach.limit->milli, ret);
+    return breach.role != NULL;
+}
+
+uint32_t limit_room_for(const struct state *state, const struct role *role, const struct resources *need,
+                        uint32_t tasks) {
+    struct resources consumed = {0};
+    for (; role; role = state_role(state, role->above)) {
+        if (!*role->limit) continue;
+        role_consumed(role, &consumed);
+        for (uint32_t i = 0; i < role->quota->limit.count; i++) {
+            const struct resources_named_amount *limit = &role->quota->limit.items[i];
+            int64_t each = resources_unreserved(need, limit->name);
+            int64_t room = limit->milli - resources_amount(&consumed, limit->name);
+            if (each > 0 && room / each < tasks) tasks = room > 0 ? (uint32_t)(room / each) : 0;
+        }
+    }
+    resources_done(&consumed);
+    return tasks;
+}
+
+static void free_count(const struct view *view, struct ledger *ledger, int64_t *budget) {
+    struct resources free_now = {0};
+    for (const struct agent *a = NULL; (a = state_agent_next(view->state, a ? a->number : 0)); --*budget) {
+        const struct soft_agent *soft = soft_agent(view->soft, a->number);
+        if (a->status != AGENT_ACTIVE || !soft->offerable || agent_drains(a)) continue;
+        agent_free_resources(a, &free_now);
+        resources_remain(&free_now, &soft->kept);
+        if (resources_worth_offering(&free_now)) ledger_free(ledger, &free_now, 1);
+    }
+    resources_done(&free_now);
+}
+
+/* A limit hinders the role. Either it is used up, or its rest is guaranteed to others below it. */
+static void line_say(const struct state *state, const struct ledger *ledger, const struct account *account, uint32_t i,
+                     int64_t needs, struct buf *ret) {
+    for (; account; account = account->above) {
+        const struct ledger_line *line = &account->lines[i];
+        if (line->limit == UNLIMITED || line->limit - line->consumed >= needs) continue;
+        full_say(state_role(state, account->role), ledger->names[i], line->consumed, line->limit, ret);
+        return;
+    }
+    (void)buf_printf(ret,
+                     "what is left of a limit of %s is guaranteed to other roles below it; conclave role ls lists them",
+                     ledger->names[i]);
+}
+
+bool guarantees_say(const struct view *view, const struct role *role, const struct resources *need, int64_t *budget,
+                    struct buf *ret) {
+    struct ledger ledger;
+    struct allowance allowance;
+    bool hindered = false;
+    if (state_quota_roles(view->state) == 0 || !view->soft->current || *budget <= 0) return false;
+    ledger_open(&ledger, view->state);
+    *budget -= state_quota_roles(view->state);
+    if (ledger.guarantees) free_count(view, &ledger, budget);
+    const struct account *account = ledger_account(&ledger, view->state, role->number);
+    ledger_allowance(&ledger, account, ASKING_NEW, &allowance);
+    for (uint32_t i = 0; i < ledger.count && !hindered; i++) {
+        int64_t needs = need ? resources_unreserved(need, ledger.names[i]) : ledger.least[i];
+        bool by_others = allowance.by_others >> i & 1;
+        hindered = needs > allowance.milli[i] && !(by_others && ledger.free[i] < needs); /* else the cluster is full */
+        if (hindered && ret && by_others)
+            (void)buf_printf(
+                ret, "what is free of %s is kept for the guarantees of other roles; conclave role ls lists them",
+                ledger.names[i]);
+        else if (hindered && ret)
+            line_say(view->state, &ledger, account, i, needs, ret);
+    }
+    ledger_done(&ledger);
+    return hindered;
+}
+
+bool volumes_quota_say(const struct state *state, const struct version *version, struct buf *ret) {
+    const char *name = service_role(state, state_service(state, version->service));
+    uint32_t more = 0;
+    for (uint32_t i = 0; i < version->policy.mount_count; i++)
+        more += version->policy.mounts[i].writes;
+    const struct role *role = more ? quota_volumes_full(state, name, more) : NULL;
+    if (role && ret)
+        (void)buf_printf(ret,
+                         "the role %s has %" PRIu32 " volumes, and may have %" PRIu32
+                         "; conclave volume rm deletes one, and conclave role set raises that",
+                         role->name, role->quota->volumes, role_count_max(role, COUNT_VOLUMES));
+    return role != NULL;
+}

@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/state/quota.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "scheduler/state/state_private.h"
+#include "wire/resources_compose.h"
+
+#define COUNT_PART 10 /* of a bound of the cluster, for a role with a limit */
+
+/* ---- names ---- */
+
+bool role_within(const char *name, const char *above) {
+    size_t len = strlen(above);
+    return !strncmp(name, above, len) && (name[len] == '\0' || name[len] == '/');
+}
+
+int role_name_order(const char *a, const char *b) {
+    while (*a && *a == *b)
+        a++, b++;
+    return (*a == '/' ? 1 : (unsigned char)*a) - (*b == '/' ? 1 : (unsigned char)*b);
+}
+
+static struct role *nearest_find(const struct state *state, const char *name) {
+    char part[ID_BYTES_MAX + 1];
+    size_t len = strnlen(name, ID_BYTES_MAX);
+    memcpy(part, name, len);
+    for (char *end = part + len; end; end = strrchr(part, '/')) {
+        *end = '\0';
+        struct role *role = role_find(state, part);
+        if (role) return role;
+    }
+    return NULL;
+}
+
+const struct role *role_nearest(const struct state *state, const char *name) {
+    return nearest_find(state, name);
+}
+
+/* ---- limits ---- */
+
+void role_consumed(const struct role *role, struct resources *ret) {
+    resources_copy(ret, &role->used);
+    resources_sum_sub(ret, &role->away);
+}
+
+static struct quota_breach own_breach(const struct role *role, const struct resources *more,
+                                      const struct resources *less) {
+    const struct resources_amounts *limits = &role->quota->limit;
+    struct quota_breach breach = {0};
+    struct resources consumed = {0};
+    role_consumed(role, &consumed);
+    for (uint32_t i = 0; i < limits->count && !breach.role; i++) {
+        const struct resources_named_amount *limit = &limits->items[i];
+        int64_t has = resources_amount(&consumed, limit->name), wants = resources_unreserved(more, limit->name);
+        if (wants > 0 && has + wants - (less ? resources_unreserved(less, limit->name) : 0) > limit->milli)
+            breach = (struct quota_breach){role, limit, has};
+    }
+    resources_done(&consumed);
+    return breach;
+}
+
+struct quota_breach quota_breach(const struct state *state, uint32_t role, const struct resources *more,
+                                 const struct resources *less) {
+    struct quota_breach breach = {0};
+    for (const struct role *r = role_get(state, role); r && !breach.role; r = role_get(state, r->above))
+        if (*r->limit) breach = own_breach(r, more, less);
+    return breach;
+}
+
+const char *quota_refusal(const struct state *state, uint32_t role, const struct resources *more) {
+    if (!quota_breach(state, role, more, NULL).role) return NULL;
+    return "The role would pass its limit: end some of its tasks, or raise the limit (conclave role set)";
+}
+
+bool quota_limits_memory(const struct state *state, const struct role *role) {
+    for (; role; role = role_get(state, role->above))
+        for (uint32_t i = 0; role->quota && i < role->quota->limit.count; i++)
+            if (resources_compose_is_memory(role->quota->limit.items[i].name)) return true;
+    return false;
+}
+
+bool spec_states_memory(const Conclave__Services__Spec *spec, const struct policy *policy) {
+    return spec->resources && !spec->memory_unstated && RESOURCES_MEMORY_MB(&policy->need.amounts) > 0;
+}
+
+/* ---- counts ---- */
+
+uint32_t role_count_max(const struct role *role, enum quota_count count) {
+    static const uint32_t cluster[QUOTA_COUNTS] = {STATE_SERVICES_MAX, STATE_SLOTS_MAX, STATE_VOLUMES_MAX};
+    const uint32_t set[QUOTA_COUNTS] = {role->max_services, role->max_copies, role->max_volumes};
+    return set[count] || !*role->limit ? set[count] : cluster[count] / COUNT_PART;
+}
+
+uint32_t quota_copies_of(const struct state *state, const struct service *service) {
+    return service->job ? state_version(state, service->version)->policy.keep : service->count;
+}
+
+const struct role *quota_volumes_full(const struct state *state, const char *role, uint32_t more) {
+    const struct role *r = state->quota_roles ? nearest_find(state, role) : NULL;
+    for (; r; r = role_get(state, r->above)) {
+        uint32_t most = role_count_max(r, COUNT_VOLUMES);
+        if (most && r->quota->volumes + more > most) return r;
+    }
+    return NULL;
+}
+
+void quota_volume_note(struct state *state, const char *role, int by) {
+    for (struct role *r = state->quota_roles ? nearest_find(state, role) : NULL; r; r = role_get(state, r->above))
+        if (r->quota) r->quota->volumes += (uint32_t)by;
+}
+
+void quota_volumes_recount(struct state *state) {
+    if (state_volume_count(state) == 0) return;
+    for (const struct role *r = NULL; (r = state_role_next(state, r ? r->number : 0));)
+        if (r->quota) r->quota->volumes = 0;
+    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));)
+        quota_volume_note(state, v->role, 1);
+}
+
+/* ---- the record ---- */
+
+uint64_t state_quota_changes(const struct state *state) {
+    return state->quota_changes;
+}
+
+uint32_t state_quota_roles(const struct state *state) {
+    return state->quota_roles;
+}
+
+bool role_is_set(const struct role *role) {
+    return role->weight_milli || role_has_quota(role) || role->max_services || role->max_copies || role->max_volumes;
+}
+
+static bool amounts_read(const char *text, struct resources_amounts *ret) {
+    char again[RESOURCES_AMOUNTS_BYTES];
+    return resources_amounts_parse(text, ret, NULL) == 0 && !strcmp(text, resources_amounts_text(ret, again));
+}
+
+bool quota_derive(struct state *state, struct role *role) {
+    state->quota_roles += (uint32_t)role_is_set(role) - (role->quota != NULL);
+    if (!role_is_set(role)) {
+        free(role->quota);
+        role->quota = NULL;
+        return true;
+    }
+    if (!role->quota) role->quota = calloc(1, sizeof *role->quota);
+    CHECK(role->quota);
+    return amounts_read(role->guarantee, &role->quota->guarantee) && amounts_read(role->limit, &role->quota->limit);
+}
+
+const char *quota_fault(const struct state *state, const struct role *role) {
+    struct resources_amounts amounts;
+    if (!role_is_set(role)) return NULL;
+    if (state->config.level < QUOTA_LEVEL) return "a weight or quota below its feature level";
+    if (role->weight_milli > WEIGHT_MAX) return "weight";
+    return amounts_read(role->guarantee, &amounts) && amounts_read(role->limit, &amounts) ? NULL : "quota";
+}
+
+static bool amounts_are(const struct resources_amounts *amounts, const char *text) {
+    char made[RESOURCES_AMOUNTS_BYTES];
+    return !strcmp(text, resources_amounts_text(amounts, made));
+}
+
+const char *quota_sums_fault(const struct state *state, const struct role *role) {
+    uint32_t volumes = 0;
+    if (!role->quota) return role_is_set(role) ? "its quota is not derived" : NULL;
+    if (!role_is_set(role) || !amounts_are(&role->quota->guarantee, role->guarantee) ||
+        !amounts_are(&role->quota->limit, role->limit))
+        return "its quota is not that of its record";
+    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));)
+        volumes += role_within(v->role, role->name);
+    return volumes == role->quota->volumes ? NULL : "its number of volumes";
+}

@@ -1,0 +1,2 @@
+# Limits and guarantees as an operator meets them. tests/conformance has the calls of Mesos.
+conclave_pytest(roles test_roles.py 600)
