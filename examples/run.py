@@ -42,7 +42,7 @@ def run_once(example, name: str, variant: str, keep: bool) -> dict:
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev frameworks", description=__doc__)
-    parser.add_argument("name", choices=["spark", "singularity", "cassandra", "hadoop", "flink", "toil"])
+    parser.add_argument("name", choices=["spark", "singularity", "cassandra", "hadoop", "flink", "toil", "pool"])
     parser.add_argument("--only", choices=["open", "access", "zk"], help="run one variant; zk is for spark")
     parser.add_argument("--install", action="store_true", help="install the packages and run nothing")
     parser.add_argument("--keep", action="store_true", help="use the host's loopback, and wait for Enter after the job")

@@ -33,16 +33,26 @@ def await_rows(cluster) -> None:
     cluster.wait(f"{wanted} rows are written", lambda: rows_written(cluster) >= wanted)
 
 
+def start_load(cluster, hosts: list) -> None:
+    cluster.spawn("load", [sys.executable, HERE / "load.py", *hosts], PYTHONPATH=str(PACKAGES / "cassandra-driver"))
+    await_rows(cluster)
+
+
+def finish_load(cluster) -> int:
+    """The client reads all rows back. Returns how many they are."""
+    (cluster.where / "stop").touch()
+    cluster.finish("load")
+    return rows_written(cluster)
+
+
 def run(cluster) -> str:
     singularity = Singularity(cluster)
     hosts = singularity.deploy_workers("cassandra", f"exec bash {HERE}/node.sh", 1536, 3)
     cluster.wait("the ring has 3 nodes", lambda: ring_is_up(cluster, hosts))
-    cluster.spawn("load", [sys.executable, HERE / "load.py", *hosts], PYTHONPATH=str(PACKAGES / "cassandra-driver"))
-    await_rows(cluster)
+    start_load(cluster, hosts)
     for _ in range(2):
         singularity.kill_leader()
         await_rows(cluster)
-    (cluster.where / "stop").touch()
-    cluster.finish("load")
+    rows = finish_load(cluster)
     equal(len(cluster.tasks()), 3, "tasks")
-    return f"{rows_written(cluster)} rows were written and read back at QUORUM on 3 nodes, and no request failed"
+    return f"{rows} rows were written and read back at QUORUM on 3 nodes, and no request failed"

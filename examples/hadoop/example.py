@@ -43,21 +43,35 @@ def start_daemons(singularity) -> dict:
     return env
 
 
-def run(cluster) -> str:
-    singularity = Singularity(cluster)
-    env = {**start_daemons(singularity), "PACKAGES": str(PACKAGES)}
+def store_words(cluster, env: dict) -> collections.Counter:
     words = [f"word{random.randrange(500)}" for _ in range(200_000)]
     (cluster.where / "words").write_text("\n".join(words))
     cluster.spawn("upload", ["bash", HADOOP, "fs", "-put", "words", "/words"], **env)
     cluster.finish("upload")
-    job = cluster.spawn("wordcount", ["bash", HADOOP, "wordcount", "-Dmapreduce.job.reduces=2", "/words", "/counts"], **env)
+    return collections.Counter(words)
+
+
+def start_count(cluster, env: dict, output: str):
+    job = cluster.spawn("wordcount", ["bash", HADOOP, "wordcount", "-Dmapreduce.job.reduces=2", "/words", output], **env)
     cluster.wait("YARN has the job", lambda: "Running job" in (cluster.where / "wordcount.log").read_text())
+    return job
+
+
+def check_count(cluster, env: dict, output: str, words: collections.Counter) -> None:
+    cluster.finish("wordcount")
+    cluster.spawn("download", ["bash", HADOOP, "fs", "-cat", f"{output}/part-*"], **env)
+    counts = {word: int(count) for word, count in map(str.split, cluster.finish("download").splitlines())}
+    check(counts == words, "the counts are wrong")
+
+
+def run(cluster) -> str:
+    singularity = Singularity(cluster)
+    env = {**start_daemons(singularity), "PACKAGES": str(PACKAGES)}
+    words = store_words(cluster, env)
+    job = start_count(cluster, env, "/counts")
     for _ in range(2):
         check(job.poll() is None, "the job ended before the leader could be killed")
         singularity.kill_leader()
-    cluster.finish("wordcount")
-    cluster.spawn("download", ["bash", HADOOP, "fs", "-cat", "/counts/part-*"], **env)
-    counts = {word: int(count) for word, count in map(str.split, cluster.finish("download").splitlines())}
-    check(counts == collections.Counter(words), "the counts are wrong")
+    check_count(cluster, env, "/counts", words)
     equal(len(cluster.tasks()), 7, "tasks")
     return "200,000 words were stored in HDFS and counted by MapReduce on YARN"

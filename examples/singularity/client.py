@@ -9,12 +9,12 @@ from packages import EXAMPLES, PACKAGES
 
 
 class Singularity:
-    def __init__(self, cluster):
+    def __init__(self, cluster, role: str = "*"):
         self.cluster = cluster
-        secret = cluster.add_principal("singularity", f"run * as {cluster.user}", "view") if cluster.access else ""
+        secret = cluster.add_principal("singularity", f"run {role} as {cluster.user}", "view") if cluster.access else ""
         start = ["bash", EXAMPLES / "singularity" / "start.sh"]
         cluster.spawn("zookeeper", [*start, "zookeeper"], PACKAGES=str(PACKAGES))
-        cluster.spawn("singularity", [*start, "scheduler"], PACKAGES=str(PACKAGES), SECRET=secret)
+        cluster.spawn("singularity", [*start, "scheduler"], PACKAGES=str(PACKAGES), SECRET=secret, ROLE=role)
         cluster.wait("Singularity is up at http://127.0.0.1:7099/singularity",
                      lambda: self._subscriptions() and len(self.ask("agents")) == 3)
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # start.sh zookeeper|scheduler: runs Singularity, or the ZooKeeper that keeps its state, in the current directory.
 # PACKAGES is the directory of the installed jars. SECRET is that of the principal "singularity", if access is on.
+# ROLE is the role of the framework, if it is not "*".
 set -euo pipefail
 jars=$PACKAGES/singularity
 java=("$JAVA_HOME/bin/java" -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx512m
@@ -17,6 +18,7 @@ umask 077
 {
     cat "$(dirname "$0")/singularity.yaml"
     echo "  frameworkUser: $(id -un)"
+    [ "${ROLE:-*}" = '*' ] || echo "  frameworkRole: $ROLE"
     [ -z "${SECRET:-}" ] || printf '  %s\n' 'credentialPrincipal: singularity' 'mesosUsername: singularity' "mesosPassword: '$SECRET'"
 } >scheduler.yaml
 exec "${java[@]}" --add-opens=java.base/java.{lang,lang.reflect,net,util}=ALL-UNNAMED \

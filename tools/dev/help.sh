@@ -28,7 +28,8 @@ cat <<'TEXT'
   ./dev campaign NAME         services, jobs, updates, volumes or moves under faults, judged from outside (--json)
   ./dev campaign convert      converts clusters of the real release 5b80e55, and compares every record
   ./dev hosts [SCENARIO...]   the package on Debian's own kernel with systemd and control groups v2, under QEMU (--help)
-  ./dev frameworks NAME       spark, singularity, cassandra, hadoop, flink or toil: a job through two killed leaders (--help)
+  ./dev frameworks NAME       spark, singularity, cassandra, hadoop, flink or toil: a job through two killed leaders (--help);
+                              pool: Spark, Hadoop, Cassandra and a web service at once, in three roles
   ./dev containers NAME       crash_matrix (resumable); figures: the start of images and the cost of hostile tasks;
                               applications: nginx, PostgreSQL, Redis and Celery are updated and stopped under load;
                               tenant_nginx: a user who may only run images runs nginx
