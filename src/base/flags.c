@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/nearest.h"
 #include "base/number.h"
@@ -102,9 +103,9 @@ static int value_read(const struct flag *f, const char *text, struct flag_found 
         rc = time_read(f, text, &value.number, err);
         break;
     case FLAG_BOOL:
-        if (strcmp(text, "true") && strcmp(text, "false") && strcmp(text, "1") && strcmp(text, "0"))
+        if (strcasecmp(text, "true") && strcasecmp(text, "false") && strcmp(text, "1") && strcmp(text, "0"))
             return refuse(f, err, "'%.40s' is neither true nor false", text);
-        value.truth = text[0] == 't' || text[0] == '1';
+        value.truth = text[0] == 't' || text[0] == 'T' || text[0] == '1';
         break;
     case FLAG_STRING:
     case FLAG_LIST:

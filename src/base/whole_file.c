@@ -11,15 +11,25 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/saved_text.h"
+
 static int text_read(int fd, const char *path, char *ret, size_t size, struct err *err) {
     struct stat st;
     if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) return err_set(err, ERR_INVALID, "%.200s is not a file", path);
     ssize_t len = read(fd, ret, size);
     if (len < 0) return err_sys(err, errno, "reading %.200s", path);
     if ((size_t)len == size) return err_set(err, ERR_INVALID, "%.200s has more than %zu bytes", path, size - 1);
-    if (memchr(ret, '\0', (size_t)len)) return err_set(err, ERR_INVALID, "%.200s is not a text file", path);
-    ret[len] = '\0';
-    return 0;
+    struct buf text;
+    struct err cause = {.text = "out of memory"};
+    buf_init(&text, size - 1);
+    int rc = len ? buf_append(&text, ret, (size_t)len) : 0;
+    if (rc == 0) rc = saved_text_clean(&text, &cause);
+    explicit_bzero(ret, (size_t)len);
+    if (rc == 0 && text.len) memcpy(ret, text.data, text.len);
+    ret[rc ? 0 : text.len] = '\0';
+    if (text.data) explicit_bzero(text.data, text.cap); /* it may be a key */
+    buf_done(&text);
+    return rc ? err_set(err, ERR_INVALID, "%.160s is not a text file: %s", path, cause.text) : 0;
 }
 
 int whole_file_read(const char *path, char *ret, size_t size, struct err *err) {

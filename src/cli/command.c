@@ -88,11 +88,17 @@ static const struct verb commands[] = {
     {"history", NULL, history_main, "SERVICE", .help = "list the versions of a service, and what each changed"},
     {"up", NULL, up_main, "[FILE] [SERVICE...]", .help = "make or update the services of a Compose file",
      .about = "FILE is compose.yaml by default, and - is the standard input. Services that it does not name stay as "
-              "they are.\nA word without a dot or a slash picks one service of the file.",
-     .like = "apply deploy compose stack"},
+              "they are.\nA word without a dot or a slash picks one service of the file.\nWith -p, or if it has images "
+              "and a key such as depends_on, the file is a stack, and means what Compose means.",
+     .like = "apply deploy compose stack-deploy"},
     {"down", NULL, down_main, "[FILE|SERVICE...]", .help = "end and remove services or jobs",
      .about = "A word with a dot or a slash is a Compose file. The default is compose.yaml. Named volumes stay.",
-     .like = "rm delete"},
+     .like = "rm delete stack-rm"},
+    {"stack", "ls", stack_ls_main, .help = "list the stacks, with their public ports and volumes", .like = "stacks"},
+    {"stack", "show", stack_show_main, "[STACK]", .help = "show the services of a stack, their order, and its volumes",
+     .about =
+         "Without STACK it is that of compose.yaml. conclave up makes a stack, and conclave down -p STACK removes it.",
+     .like = "stack-ps stack-services"},
     {"job", "run", job_run_main, "[COMMAND|JOB [ARG...]]",
      .help = "make a job that runs by the clock, or run a job now",
      .about = "conclave job run --name nightly --cron '0 3 * * *' COMMAND makes a job; conclave job run nightly runs "

@@ -240,11 +240,12 @@ static int list_read(struct reader *r, enum key_kind kind, const struct tree *no
     char **texts = arena_alloc(r->arena, node->count * sizeof *texts);
     if (!texts) return too_large(r);
     *(char ***)place.value = texts;
-    *(size_t *)place.quantifier = node->count;
+    *(size_t *)place.quantifier = 0; /* the reader goes on after a mistake, so only whole entries count */
     int rc = 0;
     for (const struct tree_item *item = node->first; item && rc == 0; item = item->next) {
         r->line = item->line;
         rc = kind == KEY_PORTS ? port_read(r, item->value, texts++) : text_read(r, item->value, texts++);
+        *(size_t *)place.quantifier += rc == 0;
     }
     return rc;
 }

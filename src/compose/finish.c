@@ -109,6 +109,12 @@ static int words_finish(Conclave__Services__Spec *spec, struct arena *arena, str
     return err_set(err, ERR_INVALID, "command: in a stack no shell reads '%.40s'; write sh -c 'LINE'", rest);
 }
 
+/* Quartz writes ? for a day that is left open. It is stored as a star, which every release reads. */
+static void cron_finish(Conclave__Services__Schedule *schedule) {
+    for (char *at = schedule ? schedule->cron : NULL; at && (at = strchr(at, '?')); at++)
+        if (at > schedule->cron && strchr(" \t", at[-1]) && strchr(" \t", at[1])) *at = '*';
+}
+
 int compose_finish(struct compose_service *service, struct arena *arena, struct err *err) {
     Conclave__Services__Spec *spec = service->spec;
     struct policy policy;
@@ -116,6 +122,7 @@ int compose_finish(struct compose_service *service, struct arena *arena, struct 
         return err_set(err, ERR_INVALID, "deploy.replicas: each run of a job is one task");
     if (spec->schedule || spec->global) service->has_count = false;
     spec_defaults_mark(spec);
+    cron_finish(spec->schedule);
     int rc = spec->stack && spec->image ? words_finish(spec, arena, err) : ports_finish(spec, arena, err);
     if (rc == 0) rc = spec_read(spec, &policy, err);
     if (rc == 0) policy_done(&policy);

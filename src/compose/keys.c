@@ -111,7 +111,7 @@ const struct compose_key compose_keys[] = {
     {"x-caches", KEY_WORDS, .field = "caches"},
     OF_STACK("x-per-copy", KEY_WORDS, "per_copy"),
     OF_STACK("x-nocopy", KEY_WORDS, "no_copy"),
-    OF_STACK("x-image-volumes", KEY_LIST, "image_volumes"),
+    OF_STACK("x-beside", KEY_WORDS, "beside"),
     {"tmpfs", KEY_WORDS, .field = "tmpfs"},
     {"read_only", KEY_SWITCH, .field = "read_only"},
     {"network_mode", KEY_TEXT, .field = "network_mode"},

@@ -90,12 +90,35 @@ static const char *word_expand(const char *text) {
     return text;
 }
 
+/* Names what other schedulers take, and what is often pasted along. Returns NULL for anything else. */
+static const char *foreign_form(const char *text, unsigned count) {
+    const char *sixth = text;
+    for (unsigned i = 0; i < CRON_FIELDS - 1; i++)
+        sixth = field_after(sixth);
+    if (!strncmp(text, "@every", 6))
+        return "@every is not supported: write a step, such as '*/10 * * * *' for every 10 minutes";
+    if (!strncmp(text, "@reboot", 7)) return "@reboot is not supported: a job without an entry runs once, now";
+    if (!strncmp(text, "CRON_TZ=", 8) || !strncmp(text, "TZ=", 3))
+        return "the time zone does not belong in the entry: give it as zone, or with --zone";
+    if (*sixth == '/' || *sixth == '.' ||
+        (count >= CRON_FIELDS && *sixth >= 'a' && value_take(&sixth, &fields[CRON_WEEKDAY]) < 0))
+        return "the command does not belong in the entry, which has only the times";
+    for (const char *at = text; *at; at++)
+        if (*at == '#' ||
+            (strchr("LW", *at) && (at == text || strchr(SPACES "0123456789,", at[-1])) && strchr(SPACES ",-W", at[1])))
+            return "L, W and # are not supported: let the job run on each of the days in question, and test the date "
+                   "itself";
+    return NULL;
+}
+
 int cron_read(const char *text, struct cron *ret, struct err *err) {
     struct cron cron = {.values[CRON_SECOND] = 1};
     const char *at = word_expand(text + strspn(text, SPACES));
     unsigned count = 0;
     for (const char *field = at; *field; field = field_after(field))
         count++;
+    const char *foreign = foreign_form(at, count);
+    if (foreign) return err_set(err, ERR_INVALID, "'%.60s': %s", text, foreign);
     if (count != CRON_FIELDS - 1 && count != CRON_FIELDS)
         return err_set(err, ERR_INVALID,
                        "'%.60s' is no cron entry: write minute, hour, day, month and weekday, such as '0 3 * * *'",

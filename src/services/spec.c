@@ -2,6 +2,7 @@
 #include "services/spec.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -179,7 +180,9 @@ static void restart_read(struct reading *r, const Conclave__Services__Spec *spec
     const Conclave__Services__Restart *from = spec->restart ? spec->restart : &unset;
     r->section = "deploy.restart_policy.";
     /* Compose never restarts by default, and Swarm always. In a stack a copy may finish, but it outlives a failure. */
-    unsigned usual = spec->schedule ? RESTART_NONE : spec->stack && !spec->restart ? RESTART_ON_FAILURE : RESTART_ANY;
+    unsigned usual = spec->schedule                                   ? RESTART_NONE
+                     : spec->stack && !spec->restart && !spec->global ? RESTART_ON_FAILURE
+                                                                      : RESTART_ANY;
     ret->restart.condition =
         (enum restart_condition)choice_read(r, "condition", from->condition, "any, on-failure, none", usual);
     require(r, !spec->schedule || ret->restart.condition != RESTART_ANY, "condition",
@@ -207,6 +210,7 @@ static struct rollout rollout_read(struct reading *r, const Conclave__Services__
 static void deploy_read(struct reading *r, const Conclave__Services__Spec *spec, struct policy *ret) {
     struct constraint constraint;
     const struct rollout usual = {.parallelism = 1,
+                                  .stop_first = spec->global,
                                   .monitor_ms = 5000,
                                   .deadline_ms = (spec->image ? 600000 : 60000) + ret->health.start_period_ms +
                                                  ret->health.interval_ms};
@@ -215,6 +219,8 @@ static void deploy_read(struct reading *r, const Conclave__Services__Spec *spec,
     r->section = "deploy.rollback_config.";
     ret->rollback = rollout_read(r, spec->rollback, ret->update, "pause");
     r->section = "deploy.placement.";
+    /* A volume is one directory on a machine, so copies that each have their own cannot share a machine. */
+    ret->max_per_machine = spec->global || spec->n_per_copy ? 1 : spec->max_per_machine;
     require(r, spec->n_constraints <= SPEC_CONSTRAINTS_MAX, "constraints", "there are more than 16");
     for (size_t i = 0; i < spec->n_constraints && r->rc == 0; i++) {
         struct err cause;
@@ -254,9 +260,9 @@ static bool names_volume(const char *volume, const char *name) {
     return *volume != '/' && strncmp(volume, name, len) == 0 && volume[len] == ':';
 }
 
-static bool is_cache(const Conclave__Services__Spec *spec, const char *volume) {
-    for (size_t i = 0; i < spec->n_caches; i++)
-        if (names_volume(volume, spec->caches[i])) return true;
+static bool is_among(char *const *names, size_t count, const char *volume) {
+    for (size_t i = 0; i < count; i++)
+        if (names_volume(volume, names[i])) return true;
     return false;
 }
 
@@ -287,7 +293,7 @@ static void stack_keys_check(struct reading *r, const Conclave__Services__Spec *
     r->section = "";
     if (!spec->stack) {
         bool any = spec->stack_service || spec->n_options || spec->has_global || spec->n_per_copy || spec->n_no_copy ||
-                   spec->n_deploy_labels || spec->n_image_volumes ||
+                   spec->n_deploy_labels || spec->n_beside ||
                    (spec->health && (spec->health->has_of_image || spec->health->has_start_interval_ms));
         require(r, !any, "x-stack", "is missing, and the service has keys that only a stack has");
         return;
@@ -297,8 +303,7 @@ static void stack_keys_check(struct reading *r, const Conclave__Services__Spec *
             "must be the service's name in its file, of letters, digits and ._-");
     require(r, spec->n_options <= SPEC_LIST_MAX, "x-stack", "the container has more than 256 options");
     require(r, !spec->global || !spec->schedule, "deploy.mode", "a job cannot be global");
-    require(r, spec->n_image_volumes <= spec->n_volumes, "x-image-volumes",
-            "has more paths than the service has volumes");
+    require(r, spec->n_beside <= SPEC_LIST_MAX, "x-beside", "has more than 256 names");
     volume_names_read(r, spec, "x-per-copy", spec->per_copy, spec->n_per_copy);
     volume_names_read(r, spec, "x-nocopy", spec->no_copy, spec->n_no_copy);
 }
@@ -312,7 +317,7 @@ bool stack_key_valid(const char *key) {
 static void mounts_read(const Conclave__Services__Spec *spec, struct policy *ret) {
     for (size_t i = 0; i < spec->n_volumes; i++) {
         const char *volume = spec->volumes[i];
-        if (*volume == '/' || is_cache(spec, volume)) continue;
+        if (*volume == '/' || is_among(spec->caches, spec->n_caches, volume)) continue;
         if (!ret->mounts) ret->mounts = calloc(spec->n_volumes, sizeof *ret->mounts);
         CHECK(ret->mounts);
         struct spec_mount *mount = ret->mounts;
@@ -325,8 +330,45 @@ static void mounts_read(const Conclave__Services__Spec *spec, struct policy *ret
             memcpy(mount->name, volume, len);
             ret->mount_count++;
         }
+        mount->shared = spec->stack && !spec->global && !is_among(spec->per_copy, spec->n_per_copy, volume);
         mount->writes |= strcmp(strrchr(volume, ':'), ":ro") != 0;
         ret->writes |= mount->writes;
+    }
+}
+
+/* The checksum, which is FNV-1a, tells /a/b from /a-b, and long names from each other. */
+void spec_anonymous_volume(const char *stack, const char *key, const char *path, size_t path_len,
+                           char ret[VOLUME_NAME_MAX + 1]) {
+    uint32_t sum = 2166136261u;
+    for (size_t i = 0, key_len = strlen(key); i < key_len + path_len; i++)
+        sum = (sum ^ (uint8_t)(i < key_len ? key[i] : path[i - key_len])) * 16777619u;
+    (void)snprintf(ret, VOLUME_NAME_MAX + 1, "%.63s_%.60s_%.*s_%08" PRIx32, stack, key,
+                   (int)(path_len < 60 ? path_len : 60) - 1, path + 1, sum);
+    for (char *at = ret; *at; at++)
+        if (!strchr(LOWER_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._", *at)) *at = '-';
+}
+
+bool spec_image_volumes_valid(const char *paths) {
+    size_t count = 0;
+    for (const char *at = paths; *at; at += strcspn(at, ":"), at += *at == ':')
+        if (*at != '/' || strcspn(at, ":") < 2 || ++count > IMAGE_VOLUMES_MAX) return false;
+    return strlen(paths) < IMAGE_VOLUMES_BYTES;
+}
+
+void policy_image_volumes_add(struct policy *policy, const Conclave__Services__Spec *spec, const char *paths) {
+    char name[VOLUME_NAME_MAX + 1];
+    for (const char *at = paths; *at; at += strcspn(at, ":"), at += *at == ':') {
+        spec_anonymous_volume(spec->stack, spec->stack_service, at, strcspn(at, ":"), name);
+        if (policy_mount(policy, name)) continue;
+        struct spec_mount *mounts = realloc(policy->mounts, (policy->mount_count + 1) * sizeof *mounts);
+        CHECK(mounts);
+        policy->mounts = mounts;
+        mounts += policy->mount_count++;
+        *mounts = (struct spec_mount){.name = calloc(1, strlen(name) + 1), .writes = true};
+        CHECK(mounts->name);
+        memcpy(mounts->name, name, strlen(name));
+        policy->writes = true;
+        policy->max_per_machine = 1;
     }
 }
 

@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "conclave/services.pb-c.h"
 #include "services/spec_container.h"
+#include "wire/container_values.h"
 #include "wire/resources_compose.h"
 #include "wire/resources_need.h"
 
@@ -42,6 +43,7 @@ struct rollout {
 struct spec_mount { /* a named volume that is no cache */
     char *name;
     bool writes;
+    bool shared; /* all copies go to the one machine that has it, as in a stack */
 };
 
 /* A specification as numbers, with every default filled in. */
@@ -60,6 +62,7 @@ struct policy {
         uint32_t max_attempts; /* 0: any number */
     } restart;
     struct rollout update, rollback;
+    uint32_t max_per_machine; /* 0: any number */
     enum overlap overlap;
     uint32_t keep;
     struct spec_mount *mounts; /* each name once */
@@ -74,6 +77,13 @@ int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct e
 void policy_done(struct policy *policy);
 /* Returns the mount of that name, or NULL. */
 const struct spec_mount *policy_mount(const struct policy *policy, const char *name);
+
+/* Writes the name of the volume that a stack's service has at an absolute path for which its file names none. */
+void spec_anonymous_volume(const char *stack, const char *key, const char *path, size_t path_len,
+                           char ret[VOLUME_NAME_MAX + 1]);
+/* `paths` are VOLUMEs of a stack's image, joined by ':'. The second function gives each of them such a volume. */
+bool spec_image_volumes_valid(const char *paths);
+void policy_image_volumes_add(struct policy *policy, const Conclave__Services__Spec *spec, const char *paths);
 
 /* A name is a DNS label in lower case. ERR_INVALID with the rule. */
 int service_name_check(const char *name, struct err *err);

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "services/spec_options.h"
 
-#include <stdio.h>
-#include <string.h>
-
-#include "base/crc32c.h"
 #include "wire/docker_parameters.h"
 
 static int option_read(struct container_request *r, const char *key, const char *value, struct err *err) {
@@ -35,12 +31,4 @@ const char *spec_options_need_host(const Conclave__Services__Spec *spec) {
     if (request_read(spec, &request, NULL) != 0) return "options that this version does not know";
     request.bounding = request.added; /* the default set needs no right */
     return container_needs_host(&request);
-}
-
-/* The checksum tells /a/b from /a-b, and long names from each other. */
-void spec_anonymous_volume(const char *stack, const char *key, const char *path, char ret[VOLUME_NAME_MAX + 1]) {
-    uint32_t sum = crc32c(crc32c(0, key, strlen(key) + 1), path, strlen(path));
-    (void)snprintf(ret, VOLUME_NAME_MAX + 1, "%.63s_%.60s_%.60s_%08x", stack, key, path + (*path == '/'), sum);
-    for (char *at = ret; *at; at++)
-        if (!strchr("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._", *at)) *at = '-';
 }

@@ -5,13 +5,10 @@
 #define CONCLAVE_SERVICES_SPEC_OPTIONS_H
 
 #include "services/spec.h"
-#include "wire/container_values.h"
 
 /* Checks the options, and the tmpfs of a stack. ERR_INVALID with the option named. */
 int spec_options_check(const Conclave__Services__Spec *spec, struct err *err);
 /* Names the first option that needs the right `host`, or returns NULL. */
 const char *spec_options_need_host(const Conclave__Services__Spec *spec);
-/* Writes the name of the volume that a stack's service has at a path for which its file names none. */
-void spec_anonymous_volume(const char *stack, const char *key, const char *path, char ret[VOLUME_NAME_MAX + 1]);
 
 #endif

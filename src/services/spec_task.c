@@ -11,7 +11,8 @@
 #include "wire/task_labels.h"
 
 #define FIRST_CHECK_MS 1000 /* a server gets so long to listen, so that it need not wait a whole interval */
-#define OWN_ENTRIES    8    /* variables or labels that are added to those of the specification */
+#define START_CHECK_MS 5000 /* Docker's start_interval */
+#define OWN_ENTRIES    16   /* variables or labels that are added to those of the specification */
 
 static void *memory(struct arena *arena, size_t size) {
     void *ret = arena_alloc(arena, size);
@@ -111,8 +112,26 @@ static bool has_label(const Conclave__Services__Spec *spec, const char *key) {
     return false;
 }
 
-static Mesos__V1__Labels *labels_of(struct arena *arena, const Conclave__Services__Spec *spec,
-                                    const struct copy_identity *copy) {
+static void stack_labels_add(struct arena *arena, Mesos__V1__Labels *to, const struct task_recipe *recipe) {
+    const Conclave__Services__Health *h = recipe->spec->health;
+    if (recipe->spec->image)
+        label_add(arena, to, LABEL_IMAGE_VOLUMES, (char *)(recipe->image_volumes ? LABEL_REPORT : LABEL_LAYER));
+    if (!h) return;
+    label_add(arena, to, LABEL_START_INTERVAL,
+              number_text(arena, h->has_start_interval_ms ? h->start_interval_ms : START_CHECK_MS));
+    const char letters[] = {OWN_INTERVAL, OWN_TIMEOUT, OWN_START_PERIOD, OWN_START_INTERVAL, OWN_RETRIES};
+    const protobuf_c_boolean stated[] = {h->has_interval_ms, h->has_timeout_ms, h->has_start_period_ms,
+                                         h->has_start_interval_ms, h->has_retries};
+    char *own = memory(arena, sizeof letters + 1);
+    for (size_t i = 0; i < sizeof letters; i++)
+        own[i] = (char)(stated[i] ? letters[i] : '-');
+    own[sizeof letters] = '\0';
+    if (h->of_image) label_add(arena, to, LABEL_IMAGE_CHECK, own);
+}
+
+static Mesos__V1__Labels *labels_of(struct arena *arena, const struct task_recipe *recipe) {
+    const Conclave__Services__Spec *spec = recipe->spec;
+    const struct copy_identity *copy = recipe->copy;
     Mesos__V1__Labels *ret = MESOS(labels);
     ret->labels = memory(arena, (spec->n_labels + spec->n_deploy_labels + OWN_ENTRIES) * sizeof *ret->labels);
     for (size_t i = 0; i < spec->n_labels; i++)
@@ -128,6 +147,7 @@ static Mesos__V1__Labels *labels_of(struct arena *arena, const Conclave__Service
         label_add(arena, ret, LABEL_CHECK_ADDRESS, (char *)LABEL_ADVERTISED);
     if (spec->health && copy && copy->spared) label_add(arena, ret, LABEL_UNHEALTHY, (char *)LABEL_REPORT);
     if (spec->confined) label_add(arena, ret, LABEL_CONFINED, (char *)"true");
+    if (spec->stack) stack_labels_add(arena, ret, recipe);
     return ret->n_labels ? ret : NULL;
 }
 
@@ -154,7 +174,8 @@ static Mesos__V1__HealthCheck *health_of(struct arena *arena, const Conclave__Se
         ret->tcp->port = port;
     } else {
         ret->type = MESOS__V1__HEALTH_CHECK__TYPE__COMMAND;
-        ret->command = command_of(arena, from->command, from->arguments, from->n_arguments);
+        ret->command =
+            command_of(arena, from->of_image ? (char *)"true" : from->command, from->arguments, from->n_arguments);
     }
     return ret;
 }
@@ -241,6 +262,18 @@ static Mesos__V1__ContainerInfo *container_of(struct arena *arena, const Conclav
     return ret;
 }
 
+static void image_volumes_add(struct arena *arena, const struct task_recipe *recipe, Mesos__V1__ContainerInfo *to) {
+    const Conclave__Services__Spec *spec = recipe->spec;
+    Mesos__V1__Volume **all = memory(arena, (to->n_volumes + IMAGE_VOLUMES_MAX) * sizeof(Mesos__V1__Volume *));
+    to->volumes = memcpy(all, to->volumes, to->n_volumes * sizeof(Mesos__V1__Volume *));
+    for (const char *at = recipe->image_volumes; *at; at += strcspn(at, ":"), at += *at == ':') {
+        char text[VOLUME_NAME_MAX + IMAGE_VOLUMES_BYTES + 2];
+        spec_anonymous_volume(spec->stack, spec->stack_service, at, strcspn(at, ":"), text);
+        (void)snprintf(text + strlen(text), IMAGE_VOLUMES_BYTES + 1, ":%.*s", (int)strcspn(at, ":"), at);
+        to->volumes[to->n_volumes++] = volume_of(arena, text);
+    }
+}
+
 /* The entrypoint's first word is a parameter. Its other words come before those of the command. */
 static void entrypoint_arguments_set(struct arena *arena, const Conclave__Services__Spec *spec,
                                      Mesos__V1__CommandInfo *to) {
@@ -286,13 +319,14 @@ Mesos__V1__TaskInfo *spec_task(const struct task_recipe *recipe, struct arena *a
     task->agent_id->value = (char *)recipe->agent_id;
     CHECK(resources_to_mesos(recipe->taken, recipe->allocation_role, arena, &task->n_resources, &task->resources) == 0);
     task->container = container_of(arena, spec, &ports);
+    if (recipe->image_volumes) image_volumes_add(arena, recipe, task->container);
     if (spec->image) build_set(arena, recipe, task->container->docker);
     limits_set(arena, policy->limits, task);
     task->command = command_of(arena, spec->command, spec->arguments, spec->n_arguments);
     if (spec->image && !spec->command) entrypoint_arguments_set(arena, spec, task->command);
     if (!spec_user_of_image(spec)) task->command->user = spec->user;
     task->command->environment = environment_of(arena, spec, recipe->copy, &ports);
-    task->labels = labels_of(arena, spec, recipe->copy);
+    task->labels = labels_of(arena, recipe);
     task->health_check = health_of(arena, spec->health, policy, ports.inside[0]);
     if (recipe->copy || spec->has_stop_grace_ms) {
         task->kill_policy = MESOS(kill_policy);

@@ -22,6 +22,7 @@ struct task_recipe {
     const struct resources *taken;
     const char *allocation_role; /* NULL: the resources name none */
     const char *digest;          /* of the build of its image that it must run, or NULL */
+    const char *image_volumes;   /* that the version has learned, which may be none yet; NULL: it keeps none */
     bool pull;                   /* the agent looks the image's tag up, even if it has a build of it */
     const struct copy_identity
         *copy; /* NULL for a single task, whose grace period is its agent's unless it states one */

@@ -5,6 +5,7 @@
 
 #include "compose/numbers.h"
 #include "stack/keys.h"
+#include "wire/resources_task.h"
 
 #define MEGABYTE        (UINT64_C(1) << 20)
 #define USUAL_MEGABYTES 32  /* what a copy reserves unless it says otherwise */
@@ -24,9 +25,9 @@ void stack_mode_read(struct stack_reader *r, const struct tree_item *item) {
         stack_schedule_read(r, item);
     else if (!strcmp(text, "global-job"))
         stack_mistake(r, item,
-                      "a job is one task; write mode: global with restart: on-failure to run once on each machine");
+                      "a job is one task; write replicated-job, and a service for each machine with a constraint");
     else
-        stack_mistake(r, item, "this is not supported; use replicas and placement.max_replicas_per_node");
+        (void)stack_set(r, item, "deploy.mode", text);
 }
 
 void stack_replicas_read(struct stack_reader *r, const struct tree_item *item) {
@@ -146,11 +147,11 @@ static uint64_t quota_read(struct stack_reader *r) {
 
 /* A limit below the usual reservation lowers that, because nobody has asked for it. */
 static void amounts_read(struct stack_reader *r, bool memory) {
-    const char *key = memory ? "memory" : "cpus";
+    const char *key = memory ? "memory" : RESOURCES_CPUS_OPTION;
     const struct tree_item *all = stack_find(stack_find(r->definition, "deploy"), "resources");
     const struct tree_item *limit = stack_find(stack_find(all, "limits"), key);
     const struct tree_item *reserved = stack_find(stack_find(all, "reservations"), key);
-    if (!limit) limit = stack_find(r->definition, memory ? "mem_limit" : "cpus");
+    if (!limit) limit = stack_find(r->definition, memory ? "mem_limit" : RESOURCES_CPUS_OPTION);
     if (!reserved && memory) reserved = stack_find(r->definition, "mem_reservation");
     uint64_t most = amount_read(r, limit, memory), least = amount_read(r, reserved, memory);
     if (!most && !memory) most = quota_read(r);

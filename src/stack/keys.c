@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "stack/keys.h"
 
+#include "wire/resources_task.h"
+
 #define READ(key, reader)                                                                                              \
     { key, STACK_HONOURED, .read = (reader) }
 #define GROUP(key, table)                                                                                              \
@@ -34,14 +36,15 @@ static const struct stack_key health[] = {
     {0},
 };
 
-static const struct stack_key limits[] = {LOOKED_UP("cpus"), LOOKED_UP("memory"), READ("pids", stack_pids_read), {0}};
+static const struct stack_key limits[] = {
+    LOOKED_UP(RESOURCES_CPUS_OPTION), LOOKED_UP("memory"), READ("pids", stack_pids_read), {0}};
 
 static const struct stack_key reservations[] = {
     SAME("x-resources"),
-    LOOKED_UP("cpus"),
+    LOOKED_UP(RESOURCES_CPUS_OPTION),
     LOOKED_UP("memory"),
     SAME("x-disk"),
-    REFUSED("generic_resources", NULL, "list all resources under x-resources, as in cpus:1;mem:64M;gpus:1"),
+    REFUSED("generic_resources", NULL, "list all resources under x-resources, as an agent's --resources has them"),
     REFUSED("devices", NULL, NO_GPUS),
     {0},
 };
@@ -122,7 +125,7 @@ const struct stack_key stack_service_keys[] = {
     READ("shm_size", stack_option_read),
     READ("sysctls", stack_sysctls_read),
     READ("ulimits", stack_ulimits_read),
-    LOOKED_UP("cpus"),
+    LOOKED_UP(RESOURCES_CPUS_OPTION),
     LOOKED_UP("cpu_period"),
     LOOKED_UP("cpu_quota"),
     LOOKED_UP("mem_limit"),
@@ -148,7 +151,7 @@ const struct stack_key stack_service_keys[] = {
     REFUSED("mac_address", NULL, "the network chooses the addresses, so remove it"),
     REFUSED("network_mode", "|host|", NOT_YET),
     REFUSED("networks", NULL, NOT_YET),
-    REFUSED("ports", NULL, NOT_YET),
+    REFUSED(RESOURCES_PORTS_KEY, NULL, NOT_YET),
 
     NOTED("annotations", NULL, "nothing here reads them; labels are shown"),
     NOTED("attach", NULL, "up follows no output; conclave logs does"),
@@ -164,9 +167,9 @@ const struct stack_key stack_service_keys[] = {
     NOTED("oom_score_adj", "|0|", "the agent decides which task the kernel kills first"),
     NOTED("platform", "|linux|", "each agent pulls the image for its own processor"),
     NOTED("pull_refresh_after", NULL, "conclave up --pull looks a tag up anew"),
-    NOTED("stdin_open", NO, "nobody attaches to a copy; conclave exec opens a shell in it"),
+    NOTED("stdin_open", NO, "nobody attaches to a copy; conclave task exec opens a shell in it"),
     NOTED("storage_opt", NULL, "deploy.resources.reservations.x-disk limits a copy's disk"),
-    NOTED("tty", NO, "a copy has no terminal; conclave exec opens one in it"),
+    NOTED("tty", NO, "a copy has no terminal; conclave task exec opens one in it"),
     NOTED("userns_mode", "|host|", "containers have no user namespace"),
 
     REFUSED("blkio_config", NULL, "disk traffic has no limits, so remove it"),
@@ -178,7 +181,7 @@ const struct stack_key stack_service_keys[] = {
     REFUSED("cpu_rt_runtime", "|0|", "copies get no share of real time, so remove it"),
     REFUSED("cpuset", NULL, "copies are not bound to processors, so limit them with cpus"),
     REFUSED("credential_spec", NULL, WINDOWS),
-    REFUSED("gpus", NULL, NO_GPUS),
+    REFUSED(RESOURCES_GPUS_OPTION, NULL, NO_GPUS),
     REFUSED("ipc", "|private|shareable|", "each copy has shared memory of its own, and shm_size gives it more"),
     REFUSED("isolation", "|default|", WINDOWS),
     REFUSED("models", NULL, NO_MODELS),
@@ -254,8 +257,5 @@ const struct stack_key stack_top_keys[] = {
 };
 
 void (*const stack_steps[])(struct stack_reader *r) = {
-    stack_health_step,
-    stack_volumes_from_step,
-    stack_resources_step,
-    NULL,
+    stack_health_step, stack_volumes_from_step, stack_beside_step, stack_resources_step, NULL,
 };

@@ -31,6 +31,7 @@ void stack_resources_step(struct stack_reader *r);
 /* mounts.c */
 stack_key_reader stack_volumes_read, stack_mounts_read;
 void stack_volumes_from_step(struct stack_reader *r);
+void stack_beside_step(struct stack_reader *r);
 void stack_tmpfs_add(struct stack_reader *r, const struct tree_item *item, const char *text); /* PATH[:OPTIONS] */
 /* Mounts a file or a directory that lies beside the Compose file. `source` is as the file has it. */
 void stack_relative_mount(struct stack_reader *r, const struct tree_item *item, const char *source, const char *target,

@@ -31,7 +31,7 @@ void stack_dotenv_read(struct stack_reader *r, const char *path, const char *tex
 /* ---- merge.c ---- */
 
 struct tree *stack_tree_new(struct stack_reader *r, enum tree_kind kind, const char *text);
-/* Gives a mapping that key, in place of an earlier value, or appends to a list if `key` is NULL. `like` has the line. */
+/* Sets the key of a mapping, or appends to a list if `key` is NULL. `like` has the line. */
 void stack_tree_put(struct stack_reader *r, struct tree *to, const char *key, const struct tree_item *like,
                     const struct tree *value);
 /* Returns a list of KEY=VALUE as a mapping, in which a name alone has a null. Anything else is returned as it is. */

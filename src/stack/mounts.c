@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "compose/numbers.h"
-#include "services/spec_options.h"
 #include "stack/keys.h"
 #include "wire/container_values.h"
 #include "wire/docker_parameters.h"
@@ -113,9 +112,13 @@ const char *stack_volume_mount(struct stack_reader *r, const struct tree_item *i
 /* Under Compose each container has such a volume for itself, and keeps it when it is replaced. */
 static void anonymous_mount(struct stack_reader *r, const struct mount *m, const char *owner) {
     char *name = stack_alloc(r, VOLUME_NAME_MAX + 1);
-    spec_anonymous_volume(r->stack->name, owner, m->target, name);
-    if (named_add(r, m, name, name, false) && !strcmp(owner, r->spec->stack_service))
-        name_add(r, &r->spec->per_copy, &r->spec->n_per_copy, name);
+    bool own = !strcmp(owner, r->spec->stack_service);
+    if (own && r->service->has_count && r->service->count > 1) {
+        stack_note(r, m->item, "with several copies, a volume without a name goes with its copy; name it to keep it");
+        return;
+    }
+    spec_anonymous_volume(r->stack->name, owner, m->target, strlen(m->target), name);
+    if (named_add(r, m, name, name, false) && own) name_add(r, &r->spec->per_copy, &r->spec->n_per_copy, name);
 }
 
 void stack_relative_mount(struct stack_reader *r, const struct tree_item *item, const char *source, const char *target,
@@ -269,5 +272,58 @@ void stack_volumes_from_step(struct stack_reader *r) {
         stack_service_enter(r, &r->stack->file.services[i]);
         (void)stack_enter(r, "volumes_from");
         volumes_from_read(r, r->definition, false, 0);
+    }
+}
+
+/* ---- volumes that must lie together ---- */
+
+static bool names_have(char *const *names, size_t count, const char *volume) {
+    size_t len = strcspn(volume, ":");
+    for (size_t i = 0; i < count; i++)
+        if (strcspn(names[i], ":") == len && !strncmp(names[i], volume, len)) return true;
+    return false;
+}
+
+static bool is_shared(const Conclave__Services__Spec *spec, const char *volume) {
+    return *volume != '/' && !spec->global && !names_have(spec->caches, spec->n_caches, volume) &&
+           !names_have(spec->per_copy, spec->n_per_copy, volume);
+}
+
+static bool is_tied(const Conclave__Services__Spec *spec, const char *volume) {
+    return (names_have(spec->volumes, spec->n_volumes, volume) && is_shared(spec, volume)) ||
+           names_have(spec->beside, spec->n_beside, volume);
+}
+
+/* Returns whether the other service has tied further volumes to those of the one that is being read. */
+static bool beside_grow(struct stack_reader *r, const Conclave__Services__Spec *other) {
+    size_t before = r->spec->n_beside;
+    bool tied = false;
+    for (size_t i = 0; i < other->n_volumes && stack_spend(r, r->definition, 1); i++)
+        tied |= is_shared(other, other->volumes[i]) && is_tied(r->spec, other->volumes[i]);
+    for (size_t i = 0; tied && i < other->n_volumes && r->spec->n_beside < SPEC_LIST_MAX; i++)
+        if (is_shared(other, other->volumes[i]) && !names_have(r->spec->volumes, r->spec->n_volumes, other->volumes[i]))
+            name_add(r, &r->spec->beside, &r->spec->n_beside,
+                     stack_format(r, "%.*s", (int)strcspn(other->volumes[i], ":"), other->volumes[i]));
+    return r->spec->n_beside > before;
+}
+
+/* If one service mounts two volumes, the services that mount only one of them must not make it just anywhere. */
+void stack_beside_step(struct stack_reader *r) {
+    const struct compose_file *file = &r->stack->file;
+    for (size_t i = 0; i < file->count; i++) {
+        bool shares = false;
+        stack_service_enter(r, &file->services[i]);
+        for (size_t k = 0; k < r->spec->n_volumes; k++)
+            shares |= is_shared(r->spec, r->spec->volumes[k]);
+        if (shares && r->service->count > 1 && (r->spec->n_per_copy || r->spec->max_per_machine == 1))
+            stack_note(r, r->definition,
+                       "%.60s has one copy on a machine, but its copies share a volume, so only one can run; "
+                       "give that volume x-per-copy: true",
+                       r->spec->stack_service);
+        for (bool grown = shares; grown;) {
+            grown = false;
+            for (size_t k = 0; k < file->count; k++)
+                grown |= beside_grow(r, file->services[k].spec);
+        }
     }
 }

@@ -231,7 +231,7 @@ void stack_health_step(struct stack_reader *r) {
         const Conclave__Services__Health *own = r->spec->health;
         if (health_is_off(stack_find(r->definition, "healthcheck")))
             r->spec->health = NULL;
-        else if (own && r->spec->image && !own->command && !own->n_arguments && !own->http && !own->tcp)
-            r->spec->health = NULL;
+        else if (r->spec->image && (!own || (!own->command && !own->n_arguments && !own->http && !own->tcp)))
+            (void)stack_set(r, r->definition, "healthcheck.x-image", "true");
     }
 }

@@ -59,7 +59,7 @@ bool stack_keys_read(struct stack_reader *r, const struct stack_key *keys, const
 
 /* ---- messages ---- */
 
-/* Both put the item's file and line, and r->path, before the text. A note is made once, however many services cause it. */
+/* Both put the item's file and line, and r->path, before the text. Equal notes are made only once. */
 void stack_mistake(struct stack_reader *r, const struct tree_item *item, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 void stack_note(struct stack_reader *r, const struct tree_item *item, const char *fmt, ...)
@@ -89,14 +89,14 @@ void stack_option(struct stack_reader *r, const struct tree_item *item, const ch
 
 /* Returns the entry of a top-level section, such as "networks" and "inner", or NULL. Its value may be null. */
 const struct tree_item *stack_declared(const struct stack_reader *r, const char *section, const char *key);
-/* Returns what the cluster calls such an entry: its `name`, or its key if it is external, or else STACK_KEY. */
+/* Returns what the cluster calls such an entry: its `name`, or else its key, behind the stack's name unless external. */
 const char *stack_object_name(struct stack_reader *r, const struct tree_item *declared, bool *ret_external);
 /* Returns the service with this name in the file, or NULL if there is none or no profile enables it. All services have
  * their names from the start, but their other keys only in the steps that follow the last one (keys.c). */
 struct compose_service *stack_service(const struct stack_reader *r, const char *key);
 /* Makes that the service which is being read, for those steps. NULL leaves it. */
 void stack_service_enter(struct stack_reader *r, struct compose_service *service);
-/* Mounts a named volume that the file does not declare. Its name is STACK_KEY, which is returned. */
+/* Mounts a named volume that the file does not declare. Returns its name, which begins with the stack's. */
 const char *stack_volume_mount(struct stack_reader *r, const struct tree_item *item, const char *key,
                                const char *target, bool read_only);
 /* Returns an absolute path without "." and "..". `path` may begin with ~, or be relative to the item's file. */

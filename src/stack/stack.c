@@ -137,7 +137,7 @@ static const struct tree_item *item_of_error(struct stack_reader *r, const char 
     return item;
 }
 
-/* The check of the whole stops at its first fault, so a key that has failed is taken out, and the rest checked again. */
+/* That check stops at its first fault, so a key that has failed is taken out, and the rest is checked again. */
 static void service_finish(struct stack_reader *r, bool had_faults) {
     struct err err;
     if (had_faults && !r->spec->image) return;

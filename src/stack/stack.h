@@ -74,7 +74,7 @@ bool stack_has_key(const struct stack *stack, const char *key);
 /* The names under which Compose looks for a file, and for the one that overrides it. NULL ends each list. */
 extern const char *const stack_usual_files[], *const stack_override_files[];
 
-/* Writes the name in the cluster of a stack's service: "shop" and "Mail_Out" give "shop-mail-out". */
+/* Writes the name in the cluster of a stack's service: "shop" and "Mail.Out" give "shop-mail-out". */
 void stack_service_name(const char *stack, const char *key, char ret[SERVICE_NAME_MAX + 1]);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/number.h"
 #include "wire/container_values.h"
 
 #define PATH_BYTES_MAX 4095
@@ -55,6 +56,10 @@ static const char *label_read(const char *key, const char *value, struct task_la
     }
     if (!strcmp(key, LABEL_CONFINED)) return strcmp(value, "true") ? "must be true" : NULL;
     if (!strcmp(key, LABEL_UNHEALTHY)) ret->spared = !strcmp(value, LABEL_REPORT);
+    if (!strcmp(key, LABEL_START_INTERVAL))
+        (void)number_parse(value, strlen(value), UINT32_MAX, &ret->start_interval_ms);
+    if (!strcmp(key, LABEL_IMAGE_CHECK)) ret->image_check = value;
+    if (!strcmp(key, LABEL_IMAGE_VOLUMES)) ret->image_volumes = value;
     if (strncmp(key, LABEL_PREFIX, strlen(LABEL_PREFIX)) != 0) return NULL;
     return "is not known: use " LABEL_WORKING_DIR ", " LABEL_STOP_SIGNAL ", " LABEL_STOP_SCOPE ", " LABEL_CHECK_ADDRESS
            " or another prefix";

@@ -20,6 +20,22 @@
 #define LABEL_UNHEALTHY "conclave/unhealthy"
 #define LABEL_REPORT    "report"
 
+/* These three give the copies of a stack what Docker does. They lack the prefix too, so only masters need to know which
+ * agents take them.
+ *
+ * With LABEL_START_INTERVAL the grace of a health check is one interval longer, and until its first result it runs
+ * after so many milliseconds. With LABEL_IMAGE_CHECK the image's HEALTHCHECK replaces the command of that check, and
+ * its timings but those whose letters the value has. An image without one is healthy at once. LABEL_IMAGE_VOLUMES says
+ * what becomes of an image's VOLUME that has no mount: with LABEL_REPORT the task fails before it starts, and its
+ * status has the paths in the same label, joined by ':'. With LABEL_LAYER it is writable, and goes with the task. */
+#define LABEL_START_INTERVAL "conclave/start_interval"
+#define LABEL_IMAGE_CHECK    "conclave/image_check"
+#define LABEL_IMAGE_VOLUMES  "conclave/image_volumes"
+#define LABEL_LAYER          "layer"
+#define IMAGE_VOLUMES_MAX    16
+#define IMAGE_VOLUMES_BYTES  1024
+enum { OWN_INTERVAL = 'i', OWN_TIMEOUT = 't', OWN_START_PERIOD = 'p', OWN_START_INTERVAL = 's', OWN_RETRIES = 'r' };
+
 #define LABEL_ADVERTISED       "advertised" /* its only value: the agent's address */
 #define LABEL_SIGNALS_RELEASED "SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH, SIGKILL"
 
@@ -39,7 +55,9 @@ struct task_labels {
     int stop_signal;         /* 0: SIGTERM */
     enum label_scope stop_scope;
     bool check_advertised;
-    bool spared; /* LABEL_UNHEALTHY */
+    bool spared;                             /* LABEL_UNHEALTHY */
+    uint64_t start_interval_ms;              /* 0: not set */
+    const char *image_check, *image_volumes; /* borrowed, or NULL */
 };
 
 /* ERR_INVALID: a label with our prefix is unknown, is repeated, or has a wrong value. */

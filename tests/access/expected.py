@@ -52,7 +52,7 @@ owner        200 DELETE services/victim-web?dry_run=1
 owner        200 POST   services/victim-web/scale?dry_run=1 {"count": 2}
 owner        200 POST   services/victim-web/restart?dry_run=1,services/victim-web/rollback?dry_run=1
 owner        200 POST   services/victim-web/stop?dry_run=1,services/victim-web/run?dry_run=1
-principal    200 GET    volumes
+principal    200 GET    volumes,stacks
 inside       404 GET    volumes/archive?role=private&name=v&agent=none
 inside       404 POST   volumes/archive?role=private&name=v&agent=none&load=1
 principal    404 DELETE volumes/999

@@ -35,7 +35,9 @@ def compose_program() -> str:
         if not shutil.which("micromamba"):
             sys.exit("Docker Compose is fetched with micromamba, which is not on PATH: install it, or give --compose")
         channel = "--override-channels", "--channel", "conda-forge"
-        subprocess.run(["micromamba", "create", "-qy", "-p", prefix, *channel, f"docker-compose=={VERSION}"], check=True)
+        subprocess.run(
+            ["micromamba", "create", "-qy", "-p", prefix, *channel, f"docker-compose=={VERSION}"], check=True
+        )
     return str(prefix / "bin" / "docker-compose")
 
 
@@ -152,11 +154,17 @@ def mounts_differ(got: dict, want: dict, whole: dict, root: pathlib.Path):
     for one in want.get("volumes", []):
         declared = whole.get("volumes", {}).get(one.get("source"), {}) if one["type"] == "volume" else {}
         target, source = os.path.normpath("/" + one["target"].lstrip("/")), declared.get("name", one.get("source"))
-        if one["type"] == "tmpfs" or (source or "").startswith(str(root)) or declared.get("driver_opts", {}).get("type"):
+        if (
+            one["type"] == "tmpfs"
+            or (source or "").startswith(str(root))
+            or declared.get("driver_opts", {}).get("type")
+        ):
             agrees = any(target in text for text in got.values())
         else:
             ours = mounts.get(target, ["", ""])
-            agrees = ours[0] and ours[0] == os.path.normpath(source or ours[0]) and len(ours) == 2 + one.get("read_only", 0)
+            agrees = (
+                ours[0] and ours[0] == os.path.normpath(source or ours[0]) and len(ours) == 2 + one.get("read_only", 0)
+            )
         if not agrees:
             yield "volumes", mounts.get(target), one
 
@@ -165,9 +173,14 @@ def names_differ(got: dict, want: dict):
     """Each port, network, dependency, secret and config must occur in the plan."""
     text = " ".join(f"{key} {value}" for key, value in got.items() if not key.startswith(("environment", "labels")))
     for port in want.get("ports", []):
-        if not all(re.search(rf"\b{number}\b", text) for number in (port["target"], *port.get("published", "").split("-")[:1])):
+        if not all(
+            re.search(rf"\b{number}\b", text) for number in (port["target"], *port.get("published", "").split("-")[:1])
+        ):
             yield "ports", None, port
-    names = [*want.get("depends_on", {}), *(one.get("target", one["source"]) for key in ("secrets", "configs") for one in want.get(key, []))]
+    names = [
+        *want.get("depends_on", {}),
+        *(one.get("target", one["source"]) for key in ("secrets", "configs") for one in want.get(key, [])),
+    ]
     for name in names:
         if re.sub(r"[_.]", "-", os.path.basename(name).lower()) not in re.sub(r"[_.]", "-", text.lower()):
             yield "depends_on, secrets or configs", None, name
@@ -192,7 +205,9 @@ def is_beyond_reading(whole: dict) -> bool:
     """It needs a build or Docker's socket."""
     services = whole["services"].values()
     sources = [one.get("source", "") for service in services for one in service.get("volumes", [])]
-    return any("image" not in one for one in services) or any(re.search(r"docker\.sock|docker_engine", s) for s in sources)
+    return any("image" not in one for one in services) or any(
+        re.search(r"docker\.sock|docker_engine", s) for s in sources
+    )
 
 
 def stand_ins_make(whole: dict, root: pathlib.Path, cluster: Cluster) -> None:
@@ -204,7 +219,9 @@ def stand_ins_make(whole: dict, root: pathlib.Path, cluster: Cluster) -> None:
                 path.write_text("stand-in\n")
             if one.get("external"):
                 words = [BINARY, "secret", "set", one["name"], "-", *(["--config"] if section == "configs" else [])]
-                subprocess.run(words, input=b"stand-in", env={"CONCLAVE_MASTERS": cluster.http}, capture_output=True, check=False)
+                subprocess.run(
+                    words, input=b"stand-in", env={"CONCLAVE_MASTERS": cluster.http}, capture_output=True, check=False
+                )
 
 
 def files_compare(readers: Readers, cluster: Cluster, source: pathlib.Path, root: pathlib.Path) -> bool:
@@ -227,7 +244,9 @@ def files_compare(readers: Readers, cluster: Cluster, source: pathlib.Path, root
         tally["differ"] += bool(found)
         print(*(f"DIFFERS {name}: {line}\n" for line in found), sep="", end="", flush=True)
     fair = tally["taken"] + tally["refused"]
-    print(f"{tally['beyond']} files need a build or docker.sock. Of the other {fair}, {tally['taken']} are taken", end="")
+    print(
+        f"{tally['beyond']} files need a build or docker.sock. Of the other {fair}, {tally['taken']} are taken", end=""
+    )
     print(f" ({100 * tally['taken'] / max(fair, 1):.1f}%). {tally['differ']} files differ from Compose's reading.")
     return fair > 0 and tally["taken"] >= LEAST_SHARE * fair and not tally["differ"]
 
@@ -235,7 +254,27 @@ def files_compare(readers: Readers, cluster: Cluster, source: pathlib.Path, root
 # ---- generated cases ----
 
 NAMES = "A", "B", "C_1", "EMPTY", "UNSET", "PORT", "HOME"
-LITERALS = "a", "b c", " ", "#", " # ", "=", ":", "-", "é", "{x}", "}", "$$", "$ ", "$1", "\\", "\\n", "\\$", "\\\\", "/"
+LITERALS = (
+    "a",
+    "b c",
+    " ",
+    "#",
+    " # ",
+    "=",
+    ":",
+    "-",
+    "é",
+    "{x}",
+    "}",
+    "$$",
+    "$ ",
+    "$1",
+    "\\",
+    "\\n",
+    "\\$",
+    "\\\\",
+    "/",
+)
 
 
 def template(draw: random.Random, depth: int = 0, more: tuple = ()) -> str:
@@ -263,7 +302,22 @@ def env_text(draw: random.Random, names: list) -> str:
 
 
 def command_text(draw: random.Random) -> str:
-    words = "a", "-b=*", "'c d'", '"e \\" f"', "''", "g\\ h", "$$(i j)", "`k l`", "m'n'o", "\\t", "#p", "$A", "2>q", "&& r"
+    words = (
+        "a",
+        "-b=*",
+        "'c d'",
+        '"e \\" f"',
+        "''",
+        "g\\ h",
+        "$$(i j)",
+        "`k l`",
+        "m'n'o",
+        "\\t",
+        "#p",
+        "$A",
+        "2>q",
+        "&& r",
+    )
     return draw.choice(" \n").join(["run", *draw.choices(words, k=draw.randrange(5))])
 
 

@@ -175,10 +175,11 @@ class Joining:
                             (agent + "listen = 10.9.9.9", "does not have the address"),
                             (agent.replace("/w", str(self._master.dir)), "data directory of a master"),
                             (begins + "open = true\nlisten = 10.9.9.9", "does not have the address"), (begins + "reinstall = true", "for one start"),
-                            ("\0", "not a text file"), ("#" * 70000, "more than"), ("[agent]\n" * 300, "more than"), (agent, "[agent] is valid")):
+                            ("\0", "not a text file"), ("#" * 70000, "more than"), ("[agent]\n" * 300, "more than"), (agent, "[agent] is valid"),
+                            ("\ufeff" + agent.replace("\n", "\r\n") + "dns = True", "[agent] is valid")):
             file.write_text(text)
             done = self._c.conclave("config", "check", str(file))
-            check(done.returncode == (text != agent) and words in done.stdout + done.stderr, f"{text[:80]}: {done}")
+            check(done.returncode == ("is valid" not in words) and words in done.stdout + done.stderr, f"{text[:80]}: {done}")
         exposed.unlink()
 
 

@@ -68,6 +68,17 @@ static void wrong_entries_are_refused(void **state) {
     struct cron cron;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         if (cron_read(texts[i], &cron, NULL) != ERR_INVALID) fail_msg("'%s'", texts[i]);
+    static const char *const foreign[][2] = {{"@every 10m", "@every is not"},
+                                             {"CRON_TZ=UTC 0 3 * * *", "--zone"},
+                                             {"0 3 * * * /bin/backup", "the command"},
+                                             {"0 3 * * * backup now", "the command"},
+                                             {"0 0 L * *", "L, W and #"},
+                                             {"0 0 * * 5#2", "L, W and #"}};
+    struct err err;
+    for (size_t i = 0; i < sizeof foreign / sizeof *foreign; i++)
+        if (cron_read(foreign[i][0], &cron, &err) == 0 || !strstr(err.text, foreign[i][1]))
+            fail_msg("'%s'", foreign[i][0]);
+    assert_int_equal(cron_read("0 0 3 * JUL WED,mon", &cron, NULL), 0);
 }
 
 static void nothing_is_due_after_the_calendar(void **state) {

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "base/saved_text.h"
 #include "stack/keys.h"
 
 #define WEB "services:\n web:\n  image: i\n" /* the next line is the fourth */
@@ -255,6 +256,77 @@ static void aliases_meet_a_bound(void **state) {
     assert_refused(FILES(yaml), "the stack is too large");
 }
 
+static void assert_cleans(const char *bytes, size_t len, int rc, const char *expected) {
+    struct err err;
+    buf_clear(&text);
+    (void)buf_append(&text, bytes, len);
+    assert_int_equal(saved_text_clean(&text, &err), rc);
+    if (rc)
+        assert_non_null(strstr(err.text, expected));
+    else
+        assert_string_equal(text_end(), expected);
+}
+#define ASSERT_CLEANS(bytes, rc, expected) assert_cleans(bytes, sizeof(bytes) - 1, rc, expected)
+
+static void files_may_be_saved_in_other_ways(void **state) {
+    (void)state;
+    ASSERT_CLEANS("\xEF\xBB\xBFx\r\ny\rz\n", 0, "x\ny\rz\n");
+    ASSERT_CLEANS("# x\ry\r", 0, "# x\ny\n");
+    ASSERT_CLEANS("\xFF\xFEx\0\xE9\0\x3D\xD8\0\xDE\r\0\n\0", 0, "x\xC3\xA9\xF0\x9F\x98\x80\n");
+    ASSERT_CLEANS("\0x\x20\xAC", 0, "x\xE2\x82\xAC");
+    ASSERT_CLEANS("\xFF\xFEx\0\x3D\xD8", ERR_PARSE, "intact UTF-16");
+    ASSERT_CLEANS("\xFF\xFE\0\0x\0\0\0", ERR_PARSE, "UTF-32");
+    ASSERT_CLEANS("xy\0", ERR_PARSE, "NUL");
+    assert_means(WEB "  read_only: True\n  scale: 2.0", "read_only: true\nreplicas: 2");
+    assert_means(WEB "  x-schedule: {cron: '0 3 ? * MON'}", "cron: 0 3 * * MON");
+    assert_refused(FILES(WEB "  x-schedule:\n   cron: */5 * * * *"), "line 5: YAML takes a * at the start");
+    assert_refused(FILES(WEB "  user:\xC2\xA0u\n  hostname: h"), "no-break space");
+    assert_refused(FILES("{\"id\": \"/a\", \"cmd\": \"x\"}"), "an app of Marathon");
+}
+
+/* ---- the manual ---- */
+
+static char manual[20000];
+
+/* Returns the rule of the section whose table has the key in its first column. -1: none has; -2: another page tells. */
+static int manual_rule(const char *path) {
+    static const char *const titles[] = {
+        [STACK_HONOURED] = "Honoured", [STACK_NOTED] = "Accepted", [STACK_REFUSED] = "Refused"};
+    char word[200];
+    int rule = -1;
+    (void)snprintf(word, sizeof word, "`%s`", path);
+    for (const char *line = manual; (line = strchr(line, '\n')) && *++line;) {
+        if (!strncmp(line, "## ", 3)) rule = -2;
+        for (int i = 0; i < 3 && !strncmp(line, "## ", 3); i++)
+            if (!strncmp(line + 3, titles[i], strlen(titles[i]))) rule = i;
+        if (*line == '|' && memmem(line + 1, strcspn(line + 1, "|"), word, strlen(word))) return rule;
+    }
+    return -1;
+}
+
+static void keys_compare(const char *outer, const struct stack_key *key) {
+    for (char path[160]; key->name; key++) {
+        (void)snprintf(path, sizeof path, "%.100s%.40s", outer, key->name);
+        int rule = manual_rule(path);
+        if (rule == -2 || !strncmp(key->name, "x-", 2)) continue;
+        if (rule != (int)key->rule) fail_msg("%s has the rule %d, but %d in the manual", path, key->rule, rule);
+        (void)snprintf(path, sizeof path, "%.100s%.40s.", outer, key->name);
+        if (key->keys && strcmp(key->name, "rollback_config") != 0) keys_compare(path, key->keys);
+    }
+}
+
+static void the_manual_has_each_key_under_its_rule(void **state) {
+    (void)state;
+    FILE *page = fopen(CONCLAVE_STACK_KEYS_MD, "re");
+    assert_non_null(page);
+    assert_in_range(fread(manual, 1, sizeof manual - 1, page), 1, sizeof manual - 2);
+    (void)fclose(page);
+    keys_compare("/", stack_top_keys);
+    keys_compare("", stack_service_keys);
+    keys_compare("/volumes.", stack_volume_keys);
+    keys_compare("volumes[].", stack_mount_keys);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_begin_with_the_stacks),
@@ -268,6 +340,8 @@ int main(void) {
         cmocka_unit_test(a_key_without_effect_gets_one_note),
         cmocka_unit_test(one_run_names_all_mistakes),
         cmocka_unit_test(aliases_meet_a_bound),
+        cmocka_unit_test(files_may_be_saved_in_other_ways),
+        cmocka_unit_test(the_manual_has_each_key_under_its_rule),
     };
     buf_init(&text, COMPOSE_FILE_MAX);
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

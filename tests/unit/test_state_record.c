@@ -70,7 +70,9 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&framework->principal, "somebody");
     struct version *version = version_change(w.state, state_service_next(w.state, 0)->version);
     version->pins = version->if_new = version->same_build = version->root_right = true;
-    version->scout = 1;
+    version->scout = version->volumes_index = 1;
+    version->keeps_image_volumes = true;
+    text_set(&version->image_volumes, "/data");
     text_set(&version->digest, "sha256:0");
     const struct slot *any = NULL;
     for (uint64_t number = w.state->slot_last; !any && number > 0; number--)

@@ -33,6 +33,7 @@ cat <<'TEXT'
   ./dev containers NAME       crash_matrix (resumable); figures: the start of images and the cost of hostile tasks;
                               applications: nginx, PostgreSQL, Redis and Celery are updated and stopped under load;
                               tenant_nginx: a user who may only run images runs nginx
+  ./dev compose WHAT          files DIRECTORY, or variables [CASES]: the plans of stacks beside what Docker Compose reads
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page, volume, logs; on this machine's disk
   ./dev bench nomad           start, memory and failover beside Nomad; headline: the README's five figures, in about six minutes
   ./dev scale NAME...         real masters with emulated agents and frameworks: fairness, placement, cost, 50,000 agents (--help)

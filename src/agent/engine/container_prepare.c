@@ -116,6 +116,8 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
     if (rc == 0) rc = container_host_check(p->on->options, p->on->containment, &request, p->runtime, err);
     if (rc || !p->spec.prepare) return rc;
     (void)snprintf(directory, sizeof directory, "%s/%s", p->on->store->work, p->path);
+    struct task_labels labels;
+    CHECK(task_labels_read(info, &labels, NULL) == 0); /* plan_make has seen them */
     const struct container_order order = {.options = p->on->options,
                                           .containment = p->on->containment,
                                           .command = info->command,
@@ -131,6 +133,8 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .any_host_path = launch->host_right,
                                           .root_right = launch->order->root_right,
                                           .confined = task_is_confined(info),
+                                          .image_check = labels.image_check,
+                                          .image_volumes = labels.image_volumes,
                                           .image_digest = launch->order->image_digest,
                                           .disk_bytes = resources_limits(&launch->resources).disk_bytes};
     return container_order_make(&order, &p->spec, &p->arena, ret, err);

@@ -6,7 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/common/preparer.h"
 #include "agent/lifecycle/command_check.h"
+#include "agent/store/task_dir.h"
 #include "agent/task/health.h"
 #include "agent/lifecycle/runner.h"
 #include "agent/task/check.h"
@@ -256,9 +258,20 @@ static void checkup_add(struct checkups *c, struct instance *task, bool info) {
     *(info ? &task->checking.info_checkup : &task->checking.checkup) = u;
 }
 
+static void image_ask(const struct checkups *c, struct instance *task) {
+    char timings[128];
+    bool has = container_dir_has(c->options.work_fd, task->path, PREPARER_CHECK);
+    if (has && container_dir_text(c->options.work_fd, task->path, PREPARER_CHECK, timings, sizeof timings) != 0)
+        *timings = '\0';
+    health_image_take(task->checking.health, has ? timings : NULL);
+    if (!has) c->options.on_changed(c->options.ctx, task);
+}
+
 void checkups_add(struct checkups *c, struct instance *task) {
     if (task->workload.state != WORKLOAD_RUNNING || task->workload.kill != KILL_NONE) return;
-    if (task->checking.health && !task->checking.checkup) checkup_add(c, task, false);
+    struct health *h = task->checking.health;
+    if (h && h->of_image) image_ask(c, task);
+    if (h && !h->none && !task->checking.checkup) checkup_add(c, task, false);
     if (task->checking.check && !task->checking.info_checkup) checkup_add(c, task, true);
 }
 

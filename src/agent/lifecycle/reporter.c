@@ -16,6 +16,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "wire/task_labels.h"
 #include "wire/container_values.h"
 
 #define PROGRESS_PAUSE_MS 5000
@@ -101,12 +102,17 @@ static bool wait_status_read(const struct store *store, const struct instance *e
 static int status_of(const struct reporter *r, const struct instance *task, const struct workload_update *update,
                      const uint8_t uuid[16], const Mesos__V1__TaskStatus *given, struct buf *ret) {
     const struct task_parent *parent = task->parent;
-    char address[64], digest[2 * IMAGE_DIGEST_TEXT];
+    char address[64], digest[2 * IMAGE_DIGEST_TEXT], volumes[IMAGE_VOLUMES_BYTES + 1];
+    bool lacks_volumes =
+        update->state == TASK_FAILED && task->prepared && task->path &&
+        container_dir_text(r->options.store->work_fd, task->path, PREPARER_VOLUMES, volumes, sizeof volumes) == 0 &&
+        *volumes;
     int wait_status = 0;
     bool exited = executor_id_of(task->key.task_id) && wait_status_read(r->options.store, task, &wait_status);
     const struct status_facts facts = {.agent_id = r->options.store->agent_id,
                                        .ip = address_of(r, task, address, sizeof address),
                                        .digest = digest_of(r, task, digest, sizeof digest),
+                                       .image_volumes = lacks_volumes ? volumes : NULL,
                                        .wall_ms = clock_wall_ms(),
                                        .check = checkups_check(task),
                                        .pid = task->workload.pid,
@@ -179,7 +185,10 @@ static void health_report(struct reporter *r, struct instance *task) {
     if (updates_head(&task->updates) || task->updates.latest != TASK_RUNNING) return;
     if (h->now == updates_health(&task->updates) && !checkups_take_spent(task)) return;
     struct workload_update update = {.state = TASK_RUNNING, .reason = REASON_HEALTH_CHECK, .health = h->now};
-    (void)snprintf(update.text, sizeof update.text, "%s", h->now == HEALTH_GOOD ? "Its health check passed" : h->why);
+    (void)snprintf(update.text, sizeof update.text, "%s",
+                   h->now != HEALTH_GOOD ? h->why
+                   : h->none             ? "Its image has no health check"
+                                         : "Its health check passed");
     random_bytes(uuid, sizeof uuid);
     reporter_add(r, task, &update, uuid);
 }

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/openat2.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -121,6 +122,19 @@ static int volumes_add(const struct job *job, const struct mounts *mounts, json_
     return 0;
 }
 
+/* Each is a second mount of a directory of the overlay. Links are followed as the container would follow them. */
+static int writable_add(const struct job *job, const json_t *paths, json_t *list, struct err *err) {
+    int root = path_open(AT_FDCWD, "rootfs", O_PATH | O_DIRECTORY, 0);
+    for (size_t i = 0; i < json_array_size(paths); i++) {
+        const char *path = json_string_value(json_array_get(paths, i));
+        int fd = path_open(root, path, O_PATH | O_DIRECTORY, RESOLVE_IN_ROOT);
+        if (fd < 0 && errno == ENOENT) fd = path_make(root, path + 1, false, &job->user);
+        if (fd < 0) return err_sys(err, errno, "opening its VOLUME %.100s", path);
+        mount_add(list, "bind", path_of(fd), path, "bind rw nodev");
+    }
+    return 0;
+}
+
 static json_t *linux_make(const struct job *job) {
     const struct container_request *r = &job->request;
     json_t *object = json_pack("{s[{ss}{ss}{ss ss}]}", "namespaces", "type", "mount", "type", "cgroup", "type", "pid",
@@ -145,8 +159,8 @@ static int sandbox_close(const char *sandbox, struct err *err) {
     return err_sys(err, errno, "closing its sandbox to the users of the host");
 }
 
-int bundle_make(const struct job *job, const char *image, json_t *process, const struct mounts *mounts,
-                struct err *err) {
+int bundle_make(const struct job *job, const char *image, json_t *process, const json_t *writable,
+                const struct mounts *mounts, struct err *err) {
     const char *bundle = text_of("%s/" RUNTIME_BUNDLE, job->order->directory);
     json_t *list = system_mounts(job);
     if (mkdir(bundle, 0700) != 0 || mount("bundle", bundle, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0700,size=64m") != 0 ||
@@ -156,6 +170,7 @@ int bundle_make(const struct job *job, const char *image, json_t *process, const
     int rc = sandbox_close(job->order->sandbox, err);
     if (rc == 0) rc = sandbox_close(job->order->parent_sandbox, err);
     if (rc == 0) rc = root_mount(job, image, err);
+    if (rc == 0 && job->request.read_only) rc = writable_add(job, writable, list, err);
     if (rc == 0) rc = volumes_add(job, mounts, list, err);
     for (size_t i = 0; rc == 0 && i < job->order->n_checks; i++)
         rc = json_save(oci_process_derive(process, job->order->checks[i]), job->order->checks[i]->file, err);

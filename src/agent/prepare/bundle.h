@@ -11,8 +11,8 @@
 
 #include "agent/prepare/volumes.h"
 
-/* `image` is the path of an entry of the image store. */
-int bundle_make(const struct job *job, const char *image, json_t *process, const struct mounts *mounts,
-                struct err *err);
+/* `image` is the path of an entry of the image store. `writable` lists directories that a read-only root spares. */
+int bundle_make(const struct job *job, const char *image, json_t *process, const json_t *writable,
+                const struct mounts *mounts, struct err *err);
 
 #endif

@@ -26,7 +26,9 @@
 #include "agent/common/sealed.h"
 #include "base/clock.h"
 #include "base/text_file.h"
+#include "base/whole_file.h"
 
+#define CONFIG_BYTES  (1u << 20)
 #define INTERFACE     "eth0"
 #define BRIDGE        "conclave0"
 #define LEASES        "/run/conclave-bridge" /* All agents of a host share the bridge, and so its addresses. */
@@ -72,7 +74,9 @@ static json_t *network_load(const char *directory, const char *name) {
     struct dirent **files;
     int n = scandir(directory, &files, is_configuration, by_precedence);
     for (int i = 0; i < n; i++) {
-        json_t *config = json_load_file(text_of("%s/%s", directory, files[i]->d_name), 0, NULL);
+        static char text[CONFIG_BYTES];
+        bool read = whole_file_read(text_of("%s/%s", directory, files[i]->d_name), text, sizeof text, NULL) == 0;
+        json_t *config = read ? json_loads(text, 0, NULL) : NULL;
         if (strcmp(text_at(config, "name"), name) != 0) continue;
         if (json_object_get(config, "plugins")) return config;
         return json_pack("{ss ss s[o]}", "name", name, "cniVersion", text_at(config, "cniVersion"), "plugins", config);

@@ -82,9 +82,10 @@ static int error_rename(const struct pull *p, const char *source, int rc, struct
 
 int disk_pull(struct pull *p, struct err *err) {
     const char *key = p->pin ? NULL : archive_key(p), *source;
-    if (key && pull_name_use(p, key, 0)) return 0;
+    if (key && pull_name_use(p, key, 0) && !pull_lacks_original(p)) return 0;
     int rc = origin_open(p, &source, err);
     if (rc == 0 && (rc = build_find(p, &source, err))) return error_rename(p, source, rc, err);
     if (rc == 0 && !pull_name_use(p, pull_build_key(p, p->digest), 0)) rc = build_copy(p, source, err);
+    if (rc == 0) rc = pull_original_get(p, source, err);
     return rc || !key ? rc : pull_name_set(p, key, clock_wall_ms(), err);
 }

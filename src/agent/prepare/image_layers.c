@@ -13,6 +13,7 @@
 
 #include "agent/common/crash_point.h"
 #include "agent/common/tree.h"
+#include "agent/prepare/image_store.h"
 #include "agent/prepare/image_pull.h"
 #include "agent/prepare/tool.h"
 
@@ -130,7 +131,7 @@ static int device_remove(const char *path, const struct stat *st, int kind, stru
     return S_ISCHR(st->st_mode) || S_ISBLK(st->st_mode) ? unlink(path) : 0;
 }
 
-static int entry_make(struct pull *p, const json_t *manifest, struct err *err) {
+static int entry_make(struct pull *p, const json_t *manifest, bool converted, struct err *err) {
     int rc = tree_remove(AT_FDCWD, "entry", err);
     if (rc == 0 && mkdir("entry", 0700) != 0) rc = err_sys(err, errno, "making its directory");
     if (rc == 0) rc = manifest_rewrite(p, manifest, err);
@@ -142,6 +143,9 @@ static int entry_make(struct pull *p, const json_t *manifest, struct err *err) {
     if (rc == 0 && nftw("entry", device_remove, 32, FTW_PHYS) != 0) rc = err_sys(err, errno, "removing its devices");
     if (rc) return rc;
     (void)layers_keep(p, json_object_get(manifest, "layers"), "entry");
+    if (!converted)
+        (void)link(text_of(PULL_LAYOUT "/%s", descriptor_path(json_object_get(manifest, "config"))),
+                   "entry/" IMAGE_ORIGINAL);
     if (CRASH_POINT("image files", syncfs(p->cache.dir_fd)) != 0) return err_sys(err, errno, "writing it to disk");
     return cache_commit(&p->cache, text_of("%s/entry", p->tmp), p->entry, err);
 }
@@ -165,7 +169,7 @@ int layers_unpack(struct pull *p, const char *digest, struct err *err) {
     job_progress(p->job, text_of("Waiting to unpack the image %s after other images", p->job->request.image));
     rc = cache_turn_take(&p->cache, UNPACKERS_MAX, &turn, err);
     if (rc) return rc;
-    rc = entry_make(p, manifest, err);
+    rc = entry_make(p, manifest, strcmp(digest, p->pin ? p->pin : p->digest) != 0, err);
     p->mended = rc && rc != ERR_LIMIT && layers_mend(p, layers);
     cache_turn_end(&p->cache, turn);
     return rc;

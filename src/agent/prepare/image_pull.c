@@ -13,6 +13,7 @@
 #include "agent/common/crash_point.h"
 #include "agent/common/sealed.h"
 #include "agent/prepare/fetcher_program.h"
+#include "agent/prepare/image_store.h"
 #include "agent/prepare/tool.h"
 #include "base/text_file.h"
 
@@ -94,6 +95,25 @@ int pull_inspect(struct pull *p, const char *source, json_t **ret, char ret_dige
     int rc = pull_step(p, "Looking up", "manifest", ARGV("skopeo", "--tmpdir=.", "inspect", "--raw", source, tls), err);
     if (rc == 0) rc = pull_manifest_load("manifest", ret, err);
     return rc ? rc : pull_digest_of("manifest", ret_digest, err);
+}
+
+bool pull_lacks_original(const struct pull *p) {
+    return p->job->order->image_check &&
+           faccessat(p->cache.dir_fd, text_of("%s/" IMAGE_ORIGINAL, p->entry), F_OK, 0) != 0;
+}
+
+int pull_original_get(struct pull *p, const char *source, struct err *err) {
+    const char *tls = on_loopback(p->job->request.image) ? "--tls-verify=false" : NULL;
+    if (!pull_lacks_original(p)) return 0;
+    int rc = pull_step(p, "Looking up", IMAGE_ORIGINAL,
+                       ARGV("skopeo", "--tmpdir=.", "inspect", "--raw", "--config", source, tls), err);
+    int fd = rc ? -1 : open(IMAGE_ORIGINAL, O_RDONLY | O_CLOEXEC);
+    if (rc == 0 && (CRASH_POINT("image files", fsync(fd)) != 0 ||
+                    CRASH_POINT("image files", renameat(AT_FDCWD, IMAGE_ORIGINAL, p->cache.dir_fd,
+                                                        text_of("%s/" IMAGE_ORIGINAL, p->entry))) != 0))
+        rc = err_sys(err, errno, "saving its configuration");
+    if (fd >= 0) (void)close(fd);
+    return rc;
 }
 
 enum packing pull_packing(const char *file) {

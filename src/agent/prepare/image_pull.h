@@ -61,6 +61,11 @@ int pull_copy(struct pull *p, const char *source, bool as_it_is, char ret[IMAGE_
 /* Gets only the manifest or index, and its digest. */
 int pull_inspect(struct pull *p, const char *source, json_t **ret, char ret_digest[IMAGE_DIGEST_TEXT], struct err *err);
 
+/* A conversion to OCI drops the HEALTHCHECK from an image's configuration. So a task that asks for that needs the file
+ * IMAGE_ORIGINAL in the entry. The second function gets it from the source if it is lacking. */
+bool pull_lacks_original(const struct pull *p);
+int pull_original_get(struct pull *p, const char *source, struct err *err);
+
 enum packing { PACKING_NONE, PACKING_GZIP, PACKING_OTHER };
 /* Tells by its first bytes how a file is compressed. */
 enum packing pull_packing(const char *file);

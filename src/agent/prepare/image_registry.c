@@ -61,5 +61,6 @@ int registry_pull(struct pull *p, struct err *err) {
     if (*p->job->order->registry_auth) (void)setenv("REGISTRY_AUTH_FILE", p->job->order->registry_auth, 1);
     int rc = layers_offer(p, err);
     if (rc) return rc;
-    return p->job->request.force_pull && !p->pin ? tag_look_up(p, err) : image_copy(p, p->source, err);
+    rc = p->job->request.force_pull && !p->pin ? tag_look_up(p, err) : image_copy(p, p->source, err);
+    return rc ? rc : pull_original_get(p, *p->digest ? text_of("%s@%s", p->repository, p->digest) : p->source, err);
 }

@@ -81,7 +81,7 @@ static int pull_once(struct pull *p, const char *store, bool fresh, struct err *
     job_progress(p->job, text_of("Waiting for another task's pull of the image %s", p->job->request.image));
     int rc = cache_begin(&p->cache, p->key, err);
     if (rc) return rc;
-    bool found = pull_name_use(p, p->key, fresh ? attempts.since_ms : 0);
+    bool found = pull_name_use(p, p->key, fresh ? attempts.since_ms : 0) && !pull_lacks_original(p);
     if (!found)
         rc = chdir(text_of("%s/%s", store, p->tmp)) == 0 ? attempts_run(&attempts, err)
                                                          : err_sys(err, errno, "entering the store");
@@ -106,7 +106,7 @@ int image_store_get(const struct job *job, const char **ret_path, struct err *er
     bool fresh = !p.pin && (job->request.force_pull || !p.repository);
     p.key = key_of(&p);
     p.tmp = text_of("%s.tmp", p.key);
-    if (fresh || !pull_name_use(&p, p.key, 0)) rc = pull_once(&p, store, fresh, err);
+    if (fresh || !pull_name_use(&p, p.key, 0) || pull_lacks_original(&p)) rc = pull_once(&p, store, fresh, err);
     if (rc == 0) rc = digest_tell(&p, fresh, err);
     if (rc == 0) *ret_path = text_of("%s/%s", store, p.entry);
     return rc;

@@ -11,6 +11,9 @@
 
 #include "agent/prepare/job.h"
 
+#define IMAGE_CONFIG_MAX (1u << 20)
+#define IMAGE_ORIGINAL   "original.json" /* in an entry: the configuration as its source has it; it may be missing */
+
 /* Returns the absolute path of the entry with the job's image. The entry stays as long as the shim lives. If the
  * image was looked up or has a given digest, the container's directory gets PREPARER_DIGEST. */
 int image_store_get(const struct job *job, const char **ret_path, struct err *err);

@@ -24,6 +24,7 @@
 #include "agent/prepare/fetcher_program.h"
 #include "agent/prepare/image_store.h"
 #include "agent/prepare/image_user.h"
+#include "agent/prepare/image_wishes.h"
 #include "agent/prepare/link_local.h"
 #include "agent/prepare/oci_process.h"
 #include "agent/prepare/paths.h"
@@ -34,13 +35,12 @@
 #include "agent/shim/shim.h"
 #include "wire/container_values.h"
 
-#define IMAGE_CONFIG_MAX (1u << 20)
-
 struct preparer {
     struct job job;
     int task_view;     /* a mount namespace; -1: this process is in it, or nobody needs it */
     const char *image; /* its entry in the store */
     json_t *process;
+    json_t *writable; /* the VOLUMEs of the image that have no mount */
     struct mounts mounts;
 };
 
@@ -95,6 +95,8 @@ static int image_read(struct preparer *p, struct err *err) {
     if (rc == 0) rc = image_groups_add(root, &job->request.groups, &job->user, err);
     if (rc == 0 && chown(job->order->sandbox, job->user.uid, job->user.gid) != 0)
         rc = err_sys(err, errno, "giving the sandbox to its user");
+    if (rc == 0) rc = image_check_take(job, entry, err);
+    if (rc == 0) rc = image_volumes_find(job, config, &p->writable, err);
     if (rc == 0) rc = stop_signal_save(job, json_string_value(json_object_get(config, "StopSignal")), err);
     return rc ? rc : oci_process_make(job, config, image_user_home(root, job->user.uid), &p->process, err);
 }
@@ -157,7 +159,8 @@ static int prepare(struct preparer *p, struct err *err) {
     if (rc == 0) rc = mounts_open(&p->job, p->image, &p->mounts, err);
     if (rc) return rc;
     p->job.step = "set up the container";
-    return p->image ? bundle_make(&p->job, p->image, p->process, &p->mounts, err) : task_view_finish(p, err);
+    return p->image ? bundle_make(&p->job, p->image, p->process, p->writable, &p->mounts, err)
+                    : task_view_finish(p, err);
 }
 
 /* The order may be torn after a power cut. The next pull or download then tidies up instead. */

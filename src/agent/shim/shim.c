@@ -186,6 +186,8 @@ static bool prepare(struct shim *s, int host_network) {
     if (s->ended) shim_failure_note("The task's process", s->wait_status, -1, &s->record);
     (void)close(errors);
     if (!spec.stop_signal) spec.stop_signal = shim_number_read(PREPARER_STOP_SIGNAL);
+    int check_ms = shim_number_read(PREPARER_CHECK_MS);
+    if (check_ms > 0) spec.check_timeout_ms = (uint64_t)check_ms;
     if (spec.runtime && !s->record.kind && shim_init_start(&s->image_init, &s->group, &s->output, s->check.title) != 0)
         record_fail(s, "making the container's PID namespace", errno);
     s->runtime = spec.runtime && !s->record.kind;

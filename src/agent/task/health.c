@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/number.h"
+#include "wire/container_request.h"
 #include "wire/task_labels.h"
 
 struct health *health_new(const Mesos__V1__TaskInfo *task, enum task_health told) {
@@ -21,8 +23,27 @@ struct health *health_new(const Mesos__V1__TaskInfo *task, enum task_health told
     bool labelled = task_labels_read(task, &labels, NULL) == 0;
     h->advertised = labelled && labels.check_advertised;
     h->spared = labelled && labels.spared;
+    h->of_image = labelled && labels.image_check && container_image(task->container);
+    h->start_interval_ms = labelled ? labels.start_interval_ms : 0;
     h->now = told;
     return h;
+}
+
+void health_image_take(struct health *h, const char *timings) {
+    uint64_t retries = h->check.failures_max;
+    uint64_t *const places[] = {&h->check.interval_ms, &h->check.timeout_ms, &h->check.grace_ms, &h->start_interval_ms,
+                                &retries};
+    h->of_image = false;
+    h->none = !timings;
+    if (h->none) h->now = HEALTH_GOOD;
+    for (size_t i = 0; timings && i < sizeof places / sizeof *places; i++) {
+        size_t len = strcspn(timings, " ");
+        uint64_t number;
+        if (number_parse(timings, len, UINT32_MAX, &number) && number) *places[i] = number;
+        timings += len + (timings[len] == ' ');
+    }
+    h->check.failures_max = (uint32_t)retries;
+    if (h->check.interval_ms < HEALTH_CHECK_PAUSE_LEAST) h->check.interval_ms = HEALTH_CHECK_PAUSE_LEAST;
 }
 
 uint64_t health_first_ms(const struct health *h, uint64_t up_ms, uint64_t now_ms, uint32_t random) {
@@ -36,7 +57,8 @@ uint64_t health_first_ms(const struct health *h, uint64_t up_ms, uint64_t now_ms
 /* Failures are ignored until a check has passed or the grace period is over. No health is reported before that, so
  * HEALTH_UNKNOWN means the same after a restart of the agent. */
 static bool in_grace(const struct health *h, uint64_t up_ms, uint64_t now_ms) {
-    return h->now == HEALTH_UNKNOWN && h->check.grace_ms > 0 && now_ms <= up_ms + h->check.grace_ms;
+    uint64_t grace_ms = h->check.grace_ms + (h->start_interval_ms ? h->check.interval_ms : 0);
+    return h->now == HEALTH_UNKNOWN && grace_ms > 0 && now_ms <= up_ms + grace_ms;
 }
 
 bool health_spent(const struct health *h) {
@@ -44,6 +66,8 @@ bool health_spent(const struct health *h) {
 }
 
 uint64_t health_pause_ms(const struct health *h) {
+    if (h->now == HEALTH_UNKNOWN && h->start_interval_ms && h->start_interval_ms < h->check.interval_ms)
+        return h->start_interval_ms > HEALTH_CHECK_PAUSE_LEAST ? h->start_interval_ms : HEALTH_CHECK_PAUSE_LEAST;
     return health_spent(h) && h->check.interval_ms > HEALTH_RECHECK_MS ? HEALTH_RECHECK_MS : h->check.interval_ms;
 }
 

@@ -20,7 +20,10 @@ struct health {
     struct health_check check; /* its path is kept behind this struct; the command is the shim's business */
     bool advertised;           /* it is checked at the agent's address, and not at loopback */
     bool spared;
-    bool untold; /* it is spent, and that has to be reported */
+    bool of_image;              /* LABEL_IMAGE_CHECK, until health_image_take has been called */
+    bool none;                  /* and the image has no check */
+    uint64_t start_interval_ms; /* LABEL_START_INTERVAL */
+    bool untold;                /* it is spent, and that has to be reported */
     enum task_health now;
     uint32_t failed;            /* checks in a row */
     char why[WORKLOAD_WHY_MAX]; /* one line on why the last check failed, also used for the kill */
@@ -29,6 +32,10 @@ struct health {
 /* `told` is the health that was last reported before the agent restarted. The caller frees the result with free().
  * Returns NULL if the task has no valid health check, or if memory runs out. */
 struct health *health_new(const Mesos__V1__TaskInfo *task, enum task_health told);
+
+/* Takes the timings of the image: interval, timeout, start period and start interval in milliseconds, and retries. Each
+ * 0 leaves the task's own. With NULL the image has no check, and the task is healthy. */
+void health_image_take(struct health *h, const char *timings);
 
 /* Returns the time of the first check for a task that started at `up_ms`. `random` spreads out the checks that became
  * due while the agent was down. It delays none by more than it is late already, so a delay of 0 means at once. */

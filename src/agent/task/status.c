@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "mesos/v1/mesos.pb-c.h"
+#include "wire/task_labels.h"
 #include "wire/container_values.h"
 #include "wire/executor_info.h"
 #include "wire/protobuf.h"
@@ -49,7 +50,7 @@ static void given_copy(Mesos__V1__TaskStatus *s, const Mesos__V1__TaskStatus *gi
 
 struct status_labels {
     Mesos__V1__Labels all;
-    Mesos__V1__Label items[2], *list[2];
+    Mesos__V1__Label items[3], *list[3];
     char exit_status[12];
 };
 
@@ -72,6 +73,7 @@ static Mesos__V1__Labels *labels_make(const struct workload_update *update, cons
         label_add(room, facts->wait_status ? EXECUTOR_EXIT_LABEL : TASK_EXIT_LABEL, room->exit_status);
     }
     if (facts->digest) label_add(room, IMAGE_DIGEST_LABEL, facts->digest);
+    if (facts->image_volumes) label_add(room, LABEL_IMAGE_VOLUMES, facts->image_volumes);
     return room->all.n_labels ? &room->all : NULL;
 }
 

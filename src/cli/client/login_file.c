@@ -9,7 +9,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/text_file.h"
 #include "base/whole_file.h"
 #include "net/tls.h"
 
@@ -35,7 +34,7 @@ int login_load(struct login *ret, struct err *err) {
     if (path_make(ret->path, err) || stat(ret->path, &status) || access(ret->path, R_OK)) return ERR_NOT_FOUND;
     if (status.st_mode & (S_IRWXG | S_IRWXO))
         return err_set(err, ERR_INVALID, "%.160s holds a secret that others can read: chmod 600 it", ret->path);
-    (void)text_file_read(AT_FDCWD, ret->path, text, sizeof text);
+    if (whole_file_read(ret->path, text, sizeof text, NULL)) *text = '\0';
     return login_parse(text, ret)
                ? 0
                : err_set(err, ERR_INVALID, "%.160s is damaged: run conclave logout, and log in again", ret->path);
@@ -45,7 +44,7 @@ int login_save(const char *masters, const char *ca_path, const char *token, stru
     char path[PATH_MAX], ca[TLS_FILE_BYTES_MAX], text[FILE_BYTES];
     int rc = path_make(path, err);
     if (rc) return rc;
-    (void)text_file_read(AT_FDCWD, ca_path, ca, sizeof ca);
+    if (whole_file_read(ca_path, ca, sizeof ca, NULL)) *ca = '\0';
     const char *pem = *ca_path ? strstr(ca, PEM_BEGIN) : "";
     if (!pem) return err_set(err, ERR_INVALID, "%.160s holds no PEM certificate", ca_path);
     for (char *slash = path; (slash = strchr(slash + 1, '/')); *slash = '/') {

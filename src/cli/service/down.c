@@ -32,7 +32,8 @@ int services_remove(struct service_client *c, const struct waiting *how, const c
             rc = service_send(c, &(struct service_change){CHANGE_REMOVE, .before = before[i]}, &version);
     if (rc == 0) rc = service_wait(c, how, awaited, count);
     for (size_t i = 0; i < count && rc == 0 && tells_volumes; i++)
-        if (before[i] && service_wanted(before[i]).spec->n_volumes) volumes_tell_kept(c, names[i]);
+        if (before[i] && (service_wanted(before[i]).spec->n_volumes || before[i]->services[0]->n_volumes))
+            volumes_tell_kept(c, names[i]);
     return rc;
 }
 

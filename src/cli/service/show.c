@@ -10,6 +10,7 @@
 #include "cli/service/framework_why.h"
 #include "cli/service/logs.h"
 #include "cli/service/memory_use.h"
+#include "cli/service/stacks.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "wire/container_values.h"
@@ -187,6 +188,7 @@ static const char *note_text(const CopyRow *copy, char ret[CELL_BYTES]) {
     if (copy->run && !strcmp(copy->run->result, "cancelled"))
         return "by a later run, stop, a drain or task kill; conclave events says which";
     if (copy->old) return "being replaced";
+    if (copy->progress) return copy->progress;
     for (size_t i = service_copy_ended(copy); copy->run && i < copy->n_ends; i++)
         if (!strcmp(copy->ends[i]->state, "TASK_LOST"))
             return cell_printf(ret, "may have run twice; %s: %s", copy->ends[i]->task, copy->ends[i]->message);
@@ -328,7 +330,7 @@ static int list_show(struct service_client *c, bool jobs) {
 }
 
 static int ps_show(struct service_client *c, ServiceView *view) {
-    if (!view) return list_show(c, false);
+    if (!view) return c->stack ? stack_print(c, c->stack) : list_show(c, false);
     bool job = view->services[0]->job;
     memory_use_ask(c, view);
     if (c->o.output == OUTPUT_TABLE) {

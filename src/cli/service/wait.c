@@ -27,6 +27,7 @@ struct watch {
     const struct waiting *how;
     struct awaited awaited;
     enum outcome outcome;
+    uint64_t begun_ms;
     uint64_t since_ms;  /* the time limit counts from here */
     uint64_t steady_ms; /* since when all copies are ready and have this checksum of their ids; 0: they are not */
     uint32_t checksum;
@@ -95,6 +96,7 @@ static const char *step_text(const ServiceView *view) {
     for (size_t i = 0; i < view->n_copies; i++) {
         const CopyRow *copy = view->copies[i];
         if (copy->old || copy->version != s->version) continue;
+        if (copy->progress) return copy->progress;
         if (!strcmp(copy->status, "unhealthy")) return "a new copy fails its health check";
         if (!strcmp(copy->status, "starting") && service_wanted(view).spec->health)
             return "a new copy has not passed its health check yet";
@@ -204,6 +206,16 @@ static enum outcome start_give_up(const struct watch *w, const ServiceView *view
                    s->name);
 }
 
+/* The copies of a stack get as long for their pulls and their health checks as they would in an update. */
+static bool starts_slowly(const struct watch *w, const ServiceView *view) {
+    const Conclave__Services__Spec *spec = service_wanted(view).spec;
+    struct policy policy;
+    if (!spec->stack || view->services[0]->trouble || spec_read(spec, &policy, NULL)) return false;
+    uint64_t deadline_ms = policy.update.deadline_ms;
+    policy_done(&policy);
+    return clock_mono_ms() - w->begun_ms < deadline_ms;
+}
+
 static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     const ServiceRow *s = view->services[0];
     const struct tally t = copies_tally(view);
@@ -211,6 +223,7 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     bool all = s->ready + t.finished + t.between >= s->count;
     if (w->unpinned && s->digest && !w->how->ms) w->since_ms = now; /* the other machines begin their pulls only now */
     w->unpinned = !s->digest;
+    if (!all && !t.has_failed && !w->how->ms && starts_slowly(w, view)) w->since_ms = now;
     if (all && w->steady_ms && w->checksum == t.checksum) {
         if (now - w->steady_ms < (t.has_failed ? STEADY_AGAIN_MS : STEADY_MS)) return GOES_ON;
         if (t.surplus && now - w->steady_ms < SURPLUS_MS) return GOES_ON;
@@ -223,7 +236,9 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     w->steady_ms = all ? now : 0;
     w->checksum = t.checksum;
     if (!t.gave_up && (may_settle || !time_over(w, 0))) {
-        if (!all && *s->reason && !*w->said && now - w->since_ms >= EXPLAIN_MS) progress_say(w, s->reason);
+        bool progresses = service_wanted(view).spec->image && !s->trouble;
+        if (!all && *s->reason && (!*w->said || progresses) && now - w->begun_ms >= EXPLAIN_MS)
+            progress_say(w, s->reason);
         return GOES_ON;
     }
     return start_give_up(w, view, &t);
@@ -294,7 +309,7 @@ int service_wait(struct service_client *c, const struct waiting *how, const stru
     CHECK(watches);
     interrupt_catch();
     for (size_t i = 0; i < count; i++)
-        watches[i] = (struct watch){c, how, services[i], .since_ms = clock_mono_ms()};
+        watches[i] = (struct watch){c, how, services[i], .begun_ms = clock_mono_ms(), .since_ms = clock_mono_ms()};
     while (open && rc == 0 && !interrupted()) {
         for (size_t i = 0; i < count && rc == 0; i++) {
             if (watches[i].outcome != GOES_ON) continue;

@@ -86,7 +86,8 @@ void agents_send_leader(struct agents *a, struct agent_link *l) {
 
 _Static_assert(CAPABILITY_PINS_IMAGES == CONCLAVE__LINK__CAPABILITY__PINS_IMAGES &&
                    CAPABILITY_ANY_STOP_SIGNAL == CONCLAVE__LINK__CAPABILITY__ANY_STOP_SIGNAL &&
-                   CAPABILITY_CONFINES == CONCLAVE__LINK__CAPABILITY__CONFINES,
+                   CAPABILITY_CONFINES == CONCLAVE__LINK__CAPABILITY__CONFINES &&
+                   CAPABILITY_RUNS_STACKS == CONCLAVE__LINK__CAPABILITY__RUNS_STACKS,
                "the state has the numbers of the link");
 
 /* Returns the version of a task that is a copy now, or NULL. */

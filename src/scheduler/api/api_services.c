@@ -83,6 +83,11 @@ void admin_services(struct call *call) {
         call_reply_text(call, 405, "A change needs the service's name: PUT services/NAME");
 }
 
+void admin_stacks(struct call *call) {
+    struct question q = {.kind = QUESTION_STACKS, .limit = LIST_DEFAULT, .stale = call->stale};
+    if (call_query_page(call, &q)) call_answer(call, &q);
+}
+
 void admin_overview(struct call *call) {
     struct question q = {.kind = QUESTION_OVERVIEW, .limit = OVERVIEW_DEFAULT, .stale = call->stale};
     if (call_query_page(call, &q)) call_answer(call, &q);

@@ -47,6 +47,7 @@ void admin_services(struct call *call); /* api_services.c */
 void admin_overview(struct call *call);
 void admin_http_sd(struct call *call);
 void api_apps(struct call *call);
+void admin_stacks(struct call *call);
 void api_metrics_services(struct call *call);
 
 void admin_volumes(struct call *call); /* api_volumes.c */

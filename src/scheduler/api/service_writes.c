@@ -9,6 +9,7 @@
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/confinement.h"
 #include "scheduler/api/volume_advice.h"
+#include "scheduler/planner/global.h"
 #include "scheduler/state/builds.h"
 #include "scheduler/state/services.h"
 #include "compose/compose.h"
@@ -118,6 +119,25 @@ static void root_right_note(const struct call *call, const char *name, Conclave_
     if (restart) restart->has_root_right = restart->root_right = true;
 }
 
+/* A copy would wait for such a port for ever. */
+static void fixed_port_note(const struct state *state, const Conclave__Services__Spec *spec, struct volume_notes *ret) {
+    const struct agent *agent = state_agent_next(state, 0);
+    struct policy policy;
+    if (!agent || !spec->n_port_names || !spec_port(spec, 0).host || ret->count == VOLUME_NOTES_MAX ||
+        spec_read(spec, &policy, NULL))
+        return;
+    for (; agent; agent = state_agent_next(state, agent->number)) {
+        const char *missing = resources_need_short(&policy.need, &agent->total);
+        if (!missing || strcmp(missing, RESOURCES_PORTS_KEY) != 0) break;
+    }
+    policy_done(&policy);
+    if (agent) return;
+    (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES,
+                   "no agent offers the %s %u, so no copy can start; add it to the ports in the agents' --resources%s",
+                   spec->n_port_names > 1 ? "ports that begin with" : "port", spec_port(spec, 0).host,
+                   spec->stack ? "" : ", or publish it from a stack (-p NAME)");
+}
+
 static void propose(const struct call *call, struct change *c, const struct command *command) {
     Conclave__Log__ServicePut *put = command->message->service_put;
     struct err err;
@@ -129,6 +149,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
     root_right_note(call, c->name, command->message);
     if (command->type == COMMAND_service_scale)
         volume_scale_notes(call->lead->state, command->message->service_scale, &c->notes);
+    if (put) fixed_port_note(call->lead->state, put->spec, &c->notes);
     if (c->dry_run) {
         if (!put || puts_would_pass(call, &put, 1)) changed_reply(c, false);
         return;
@@ -192,6 +213,10 @@ static void verb_serve(const struct call *call, struct change *c, const char *ve
     if (body.has_if_revision) c->if_revision = body.if_revision;
     c->conditional |= body.has_if_revision;
     c->runs = !strcmp(verb, "run");
+    const struct service *known = state_service_by_name(c->lead->state, c->name);
+    if (rc == 0 && body.has_count && known && service_is_global(c->lead->state, known))
+        rc = err_set(&err, ERR_EXISTS,
+                     "%s is global, so it has one copy on each machine: constraints choose the machines", c->name);
     if (rc)
         call_reply_text(call, err_http_status(rc), err.text);
     else if (!*verb)

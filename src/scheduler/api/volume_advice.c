@@ -96,9 +96,12 @@ static void unwritten_note(const struct wish *w, const char *name, struct volume
 }
 
 static void left_note(const struct wish *w, struct volume_notes *ret) {
-    const struct policy *old = wanted_of(w->state, w->known);
+    const struct version *version = state_version(w->state, w->known->version);
+    const struct policy *old = &version->policy;
+    struct policy learned = {0}; /* the new version will find these in its image again */
+    policy_image_volumes_add(&learned, version->parsed, version->image_volumes);
     for (const struct spec_mount *mount = old->mounts; mount < old->mounts + old->mount_count; mount++) {
-        if (!mount->writes || policy_mount(&w->policy, mount->name)) continue;
+        if (!mount->writes || policy_mount(&w->policy, mount->name) || policy_mount(&learned, mount->name)) continue;
         if (caches(w->spec, mount->name))
             NOTE("the volume %.60s becomes a cache, so a new copy may start on another machine without its files",
                  mount->name);
@@ -106,6 +109,7 @@ static void left_note(const struct wish *w, struct volume_notes *ret) {
             NOTE("this version does not mount the volume %.60s; its files stay, and conclave rollback returns to them",
                  mount->name);
     }
+    policy_done(&learned);
 }
 
 static const char *first_written(const struct policy *policy) {
@@ -116,6 +120,11 @@ static const char *first_written(const struct policy *policy) {
 }
 
 static void copies_note(const struct policy *policy, struct volume_notes *ret) {
+    if (policy_mount(policy, first_written(policy))->shared) {
+        NOTE("all copies share the volume %.60s, so they run on its machine; x-per-copy: true gives each its own",
+             first_written(policy));
+        return;
+    }
     NOTE("each machine has a volume %.60s of its own, and copies on one machine all write the same directory; "
          "max_replicas_per_node: 1 prevents that",
          first_written(policy));
@@ -138,7 +147,7 @@ static int wish_check(const struct wish *w, struct volume_notes *ret, struct err
     else if (policy->update.overlaps && !w->spec->schedule)
         NOTE("with start-first, the old and the new copy both write the volume %.60s during an update",
              first_written(policy));
-    if (w->count > 1 && w->spec->max_per_machine != 1) copies_note(policy, ret);
+    if (w->count > 1 && policy->max_per_machine != 1) copies_note(policy, ret);
     return 0;
 }
 
@@ -161,7 +170,7 @@ void volume_scale_notes(const struct state *state, const Conclave__Log__ServiceS
     const struct service *service = state_service_by_name(state, scale->name);
     const struct version *version = service ? state_version(state, service->version) : NULL;
     ret->count = 0;
-    if (version && version->policy.writes && version->parsed->max_per_machine != 1 && service->count <= 1 &&
+    if (version && version->policy.writes && version->policy.max_per_machine != 1 && service->count <= 1 &&
         scale->count > 1)
         copies_note(&version->policy, ret);
 }

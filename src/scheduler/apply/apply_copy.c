@@ -153,7 +153,9 @@ static void copy_follow(struct apply *a, struct task *task) {
     if (spent) slot->spent_ms = slot_time(a->state->cluster_ms);
     if (!job && slot->ready_ms && a->state->cluster_ms >= time_add(slot->ready_ms, window_ms)) slot->failures = 0;
     if (task_state_terminal(task->state)) {
-        if (task->number == slot->task)
+        if (task->number == slot->task && build_volumes_take(a, slot, task))
+            slot->task = slot->stop_ms = 0;
+        else if (task->number == slot->task)
             copy_ended(a, slot, task, killed);
         else
             old_copy_ended(a, slot);
@@ -190,7 +192,7 @@ bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
     char id[STATE_ID_MAX + 1];
     if (!slot || slot->version != of->version || slot_step(state, slot, state->cluster_ms) != STEP_launch) return false;
     const struct service *service = state_service(state, slot->service);
-    uint32_t most = state_version(state, slot->version)->parsed->max_per_machine;
+    uint32_t most = state_version(state, slot->version)->policy.max_per_machine;
     const struct agent *agent = state_agent(state, accept->agent);
     return (!agent || slot_may_start_at(state, slot, agent)) && service->framework == accept->framework &&
            service->revision == of->revision && slot_next_id(state, slot, id) == of->attempt &&

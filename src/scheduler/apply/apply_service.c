@@ -69,6 +69,14 @@ static bool can_pin(const struct state *state, const Conclave__Services__Spec *s
     return state_pins_images(state) && spec->image && image_name_moves(spec->image);
 }
 
+/* Several copies would need a machine each, so they keep these volumes only if the service has some already. */
+static bool keeps_image_volumes(const struct service *service, const Conclave__Services__Spec *spec) {
+    bool has_some = false;
+    for (const struct version *other = NULL; (other = service_version_after(service, other));)
+        has_some |= *other->image_volumes != '\0';
+    return spec->stack && spec->image && !service->job && !spec->global && (service->count <= 1 || has_some);
+}
+
 /* Unless `pull` is set, it keeps the build of the wanted version if the image has the same name. */
 static struct version *version_add(struct apply *a, struct service *service, struct bytes spec, bool pull) {
     const struct version *before = state_version(a->state, service->version);
@@ -81,6 +89,7 @@ static struct version *version_add(struct apply *a, struct service *service, str
     version->created_wall_ms = a->wall_ms;
     bytes_set(&version->spec, spec.data, spec.len);
     CHECK(version_parse(version));
+    version->keeps_image_volumes = keeps_image_volumes(service, version->parsed);
     version->pins = can_pin(a->state, version->parsed);
     if (version->pins && !pull && before && text_equal(before->parsed->image, version->parsed->image))
         text_set(&version->digest, before->digest);
@@ -172,13 +181,13 @@ static enum outcome_code put_apply(struct apply *a, const Conclave__Log__Service
     if (!known) known = service_make(a, c);
     if (!known) return OUTCOME_REFUSED;
     struct service *service = service_revise(a, known->number);
+    if (counts) service->count = c->count;
     if (differs) {
         struct version *version = version_add(a, service, spec, c->pull);
         version->if_new = same;
         version->root_right = c->root_right;
     }
     if (c->source) text_set(&service->source, c->source);
-    if (counts) service->count = c->count;
     service->stopped = false;
     if (runs) job_run_now(a, service);
     return OUTCOME_OK;

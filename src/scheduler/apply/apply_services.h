@@ -47,6 +47,8 @@ enum build_verdict {
     BUILD_WRONG,   /* the copy has another build than its version */
     BUILD_NEEDLESS /* the update was to bring a new build, and there is none */
 };
+/* Gives the slot's version the VOLUMEs for which its copy has ended. True: that was the cause, so it is no failure. */
+bool build_volumes_take(struct apply *a, const struct slot *slot, const struct task *task);
 /* Gives the version of the slot's copy the digest that the copy reports, unless it has one. */
 enum build_verdict build_report_take(struct apply *a, const struct slot *slot, const struct task *task);
 

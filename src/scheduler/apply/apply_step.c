@@ -164,6 +164,7 @@ static bool slot_step_apply(struct apply *a, const struct service *service, cons
     if (!found || found->service != service->number) return false;
     enum step due = slot_step(a->state, found, a->state->cluster_ms);
     if (due == STEP_launch) due = phase_old_serves(slot_phase(found)) ? STEP_make_room : STEP_none;
+    if (!strcmp(asked->what, step_name(STEP_vacate)) && slot_may_vacate(a->state, found)) due = STEP_vacate;
     if (due == STEP_none || strcmp(step_name(due), asked->what) != 0) return false;
     struct slot *slot = slot_change(a->state, found->number);
     slot_step_take(a, service, slot, due);

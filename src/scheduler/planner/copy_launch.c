@@ -53,6 +53,7 @@ static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const str
                                        .taken = taken,
                                        .allocation_role = service_role(state, service),
                                        .digest = *version->digest ? version->digest : NULL,
+                                       .image_volumes = version->keeps_image_volumes ? version->image_volumes : NULL,
                                        .pull = version_lacks_digest(version),
                                        .copy = &copy};
     Mesos__V1__TaskInfo *task = spec_task(&recipe, arena);

@@ -72,6 +72,9 @@ static const char *ability_missing(const struct version *version, const struct a
     if (version->parsed->confined && !(agent->capabilities & CAPABILITY_CONFINES)) return "confine an image";
     if (*version->digest && image_disk_path(version->parsed->image) && !agent_pins_images(agent))
         return "check the digest of an image on its disk";
+    const Conclave__Services__Health *health = version->parsed->health;
+    bool of_stack = version->parsed->n_options || version->parsed->n_no_copy || (health && health->of_image);
+    if (of_stack && !(agent->capabilities & CAPABILITY_RUNS_STACKS)) return "run the services of a stack";
     if (agent->capabilities & CAPABILITY_ANY_STOP_SIGNAL) return NULL;
     if (scope && label_scope(scope) == SCOPE_FIRST) return "signal the first process alone";
     return signal && !label_signal_released(signal) ? "send this stop_signal" : NULL;
@@ -79,7 +82,7 @@ static const char *ability_missing(const struct version *version, const struct a
 
 struct placement placement_beside(const struct state *state, const struct version *version, const struct agent *agent,
                                   int more) {
-    uint32_t most = version->parsed->max_per_machine;
+    uint32_t most = version->policy.max_per_machine;
     const struct obstacle obstacle = volumes_obstacle(state, version, agent);
     const char *missing = ability_missing(version, agent);
     if (agent_is_remote(state, agent) && !version->policy.roams && !agent_has_volume_of(state, agent, version))

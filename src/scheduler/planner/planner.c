@@ -48,6 +48,7 @@ static struct service_note *note_follow(struct planner *p, const struct service 
         wants_drop(note);
         note->retry_ms = note->zone_ms = 0;
         note->surplus = (struct surplus){0};
+        census_clear(&note->census);
     }
     note->revision = service->revision;
     note->phase = service->phase;
@@ -61,6 +62,7 @@ static struct service_note *note_follow(struct planner *p, const struct service 
 static void note_free(struct planner *p, struct service_note *note) {
     wants_drop(note);
     ranking_remove(&p->reminders, &note->reminder.due);
+    census_clear(&note->census);
     bits_clear(&note->changed);
     bits_clear(&note->queued);
     bits_clear(&note->launching);
@@ -136,6 +138,8 @@ static void service_follow(struct planner *p, const struct service *s) {
 
 /* The slots that have waited for the version's digest can go on. */
 static void version_follow(struct planner *p, const struct version *version) {
+    if (*version->image_volumes)
+        (void)bits_add(&p->mounting, note_follow(p, state_service(p->view.state, version->service))->number);
     if (*version->digest) walk_begin(p, note_follow(p, state_service(p->view.state, version->service)));
 }
 

@@ -8,6 +8,7 @@
 #include "base/slab.h"
 #include "scheduler/planner/planner.h"
 #include "scheduler/pool/demand.h"
+#include "scheduler/state/service_steps.h"
 
 /* Work is counted, not timed, so that it is the same in the simulator. A look at one slot counts 1. */
 #define WORK_SERVICE 3
@@ -54,6 +55,19 @@ struct zone_tally { /* all zeros is empty */
     uint32_t least; /* of their members; 0: it has to be found */
 };
 
+struct census {          /* of one revision of a global service */
+    uint64_t next_ms;    /* of the next pass over machines and slots */
+    struct bits allowed; /* empty slots for which the last pass has found a machine */
+    struct census_pass {
+        uint32_t agent; /* the last one that it has seen */
+        uint64_t slot;  /* likewise; 0 while it looks at the machines */
+        uint64_t items;
+        uint64_t lacking, taken; /* machines without a copy, and those of them that have a slot */
+        uint64_t last_held;      /* the highest index that is needed */
+        struct bits allowed, spare;
+    } pass;
+};
+
 struct service_note {
     uint64_t number;
     uint64_t revision; /* these three decide the steps of all slots, so a change has them all looked at */
@@ -62,6 +76,7 @@ struct service_note {
     uint32_t gates; /* service_gates at the last visit */
     struct surplus surplus;
     struct zone_tally zones; /* of its slots */
+    struct census census;
 
     struct bits changed; /* slots to look at */
     bool walking;        /* and all behind `walked` */
@@ -160,6 +175,13 @@ typedef bool (*slot_parked)(const struct planner *p, const struct service_note *
 uint64_t surplus_judge(struct planner *p, struct service_note *note, const struct service *service, slot_parked parked);
 /* Whether the slot's STEP_retire waits. All slots are looked at when that may have changed. */
 bool surplus_holds(const struct state *state, const struct service_note *note, const struct slot *slot);
+
+/* global.c */
+/* Goes on counting, and scales the service. Returns when it has to be called again; UINT64_MAX: never. */
+uint64_t census_take(struct planner *p, struct service_note *note, const struct service *service);
+void census_clear(struct census *census);
+/* Returns what becomes of the step that is due, which changes only for a global service. */
+enum step global_step(const struct planner *p, const struct service_note *note, const struct slot *slot, enum step due);
 
 /* rooms.c */
 void room_follow(struct planner *p, uint64_t slot);

@@ -214,6 +214,9 @@ static bool may_begin_more(const struct visit *v) {
 static enum step slot_plan(struct visit *v, const struct slot *slot) {
     enum step due = slot_step(v->state, slot, v->planner->now.cluster_ms), step = due;
     silence_note(v, slot);
+    step = global_step(v->planner, v->note, slot, due);
+    v->polls |= step != due;
+    if (step != due) return step;
     /* A copy that goes down with its host serves nobody any more, so it need not wait for its turn. */
     bool halts = v->service->phase == SERVICE_STEADY && copy_halts(v->state, state_task(v->state, slot->task));
     if (due == STEP_begin && !may_begin_more(v) && !halts) {
@@ -341,6 +344,7 @@ static void slots_visit(struct visit *v, bool grows) {
     if (grows && should_grow(v)) step_add(v, STEP_grow, NULL);
     steps_propose(v);
     uint64_t next_ms = sooner(surplus_ms, mono_of(p, service_next_ms(v->state, v->service, p->now.cluster_ms)));
+    next_ms = sooner(next_ms, census_take(p, note, v->service));
     if (v->service->job) next_ms = sooner(next_ms, job_plan(v));
     /* It waits for agents that return, or for room in the state. */
     bool lacks = !v->service->stopped && v->service->slot_count < v->service->count && (!grows || p->now.agents_return);

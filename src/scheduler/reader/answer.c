@@ -16,6 +16,7 @@
 #include "scheduler/reader/rows.h"
 #include "scheduler/reader/discovery.h"
 #include "scheduler/reader/service_rows.h"
+#include "scheduler/reader/stack_rows.h"
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/summary.h"
 #include "scheduler/reader/volume_rows.h"
@@ -130,6 +131,7 @@ static const struct {
     [QUESTION_FRAMEWORK_ROWS] = {rows_frameworks, 0, NULL},
     [QUESTION_MACHINES] = {machines_write, SOFT_AGENTS, NULL},
     [QUESTION_VOLUMES] = {volumes_write, 0, NULL},
+    [QUESTION_STACKS] = {stacks_write, SOFT_AGENTS, NULL},
     [QUESTION_SERVICES] = {services_write, SOFT_AGENTS, NULL},
     [QUESTION_SERVICE] = {service_write, SOFT_AGENTS, NULL},
     [QUESTION_WHY] = {why_write, SOFT_AGENTS, NULL},

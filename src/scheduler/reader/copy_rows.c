@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/planner/global.h"
 #include "scheduler/reader/copy_rows.h"
 
 #include <string.h>
@@ -83,6 +84,14 @@ static void end_write(struct json_writer *w, const struct view *view, const stru
     arena_done(&arena);
 }
 
+static void progress_write(struct json_writer *w, const struct view *view, const struct task *task) {
+    struct arena arena;
+    arena_init(&arena, ROW_ARENA_MAX);
+    const char *message = view_task_message(view, task, &arena);
+    if (message && *message) member_string(w, "progress", message);
+    arena_done(&arena);
+}
+
 static const char *copy_status(const struct state *state, const struct slot *slot, const struct task *task, bool old) {
     bool wanted = slot_wanted(state_service(state, slot->service), slot);
     enum slot_phase phase = slot_copy_phase(slot);
@@ -122,6 +131,7 @@ static void copy_write(struct json_writer *w, const struct view *view, const str
         member_u64(w, "next_try_ms", view_ms_until(view, slot->not_before_ms));
     if (task && view_agent_silent(view, task->agent)) member_bool(w, "silent", true);
     if (old) member_bool(w, "old", true);
+    if (task && task->state == TASK_STARTING) progress_write(w, view, task);
     member_array(w, "ends");
     for (unsigned i = 0; !old && (end = slot_end(state, slot, i)); i++)
         end_write(w, view, end);
@@ -134,7 +144,7 @@ void copies_write(struct json_writer *w, const struct view *view, const struct s
     const struct slot *(*next)(const struct service *, const struct slot *) =
         service->job ? service_slot_before : service_slot_after;
     for (const struct slot *slot = NULL; view_goes_on(view, w) && (slot = next(service, slot));) {
-        if (!page_takes(page)) continue;
+        if ((!slot->task && slot_is_spare(view->state, slot)) || !page_takes(page)) continue;
         copy_write(w, view, slot, false);
         if (slot->old_task) copy_write(w, view, slot, true);
     }

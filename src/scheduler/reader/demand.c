@@ -134,7 +134,7 @@ static void waiting_write(struct json_writer *w, const struct waiting *waiting) 
     for (size_t i = 0; i < spec->n_constraints; i++)
         json_string(w, spec->constraints[i]);
     json_end_array(w);
-    if (spec->max_per_machine) member_u64(w, "max_per_machine", spec->max_per_machine);
+    if (policy->max_per_machine) member_u64(w, "max_per_machine", policy->max_per_machine);
     member_bool(w, "lasting", policy->writes);
     if (waiting->like) member_string(w, "like", waiting->like->hostname);
     json_end_object(w);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "scheduler/planner/global.h"
 #include "scheduler/reader/quota_reasons.h"
 #include "scheduler/reader/spread.h"
 #include "scheduler/reader/volume_reasons.h"
@@ -34,7 +35,8 @@ struct exam {
     const struct version *wanted;
     struct diagnosis *d;
     int64_t *budget;
-    struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable, overdue, homebound, halting;
+    struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable, overdue, homebound, halting,
+        preparing;
     struct finding due; /* for a launch, with or without a home */
     struct spread spread;
     bool has_home; /* a copy on a silent machine has, so it will not start elsewhere */
@@ -101,6 +103,11 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
         e->surplus += slot_endpoint(state, slot) != NULL;
         return;
     }
+    if (slot_is_spare(state, slot)) {
+        e->d->count--;
+        return;
+    }
+    if (task && task->state == TASK_STARTING) finding_add(&e->preparing, slot);
     e->resting += slot->rested && !task;
     e->d->ready += slot_endpoint(state, slot) != NULL;
     e->d->updated += slot->version == e->service->version && !phase_replaces(slot_phase(slot));
@@ -383,10 +390,10 @@ static const char *job_status(const struct exam *e) {
 
 static const char *service_status(const struct exam *e) {
     const struct service *s = e->service;
-    bool complete = e->d->ready + e->finished >= s->count;
+    bool complete = e->d->ready + e->finished >= e->d->count;
     if (s->phase != SERVICE_STEADY) {
         SAY(e, "The %s to version %" PRIu64 " is under way: %" PRIu32 " of %" PRIu32 " done",
-            s->phase == SERVICE_ROLLING_BACK ? "rollback" : "update", e->wanted->ordinal, e->d->updated, s->count);
+            s->phase == SERVICE_ROLLING_BACK ? "rollback" : "update", e->wanted->ordinal, e->d->updated, e->d->count);
     } else if (version_awaits_scout(e->view->state, e->wanted)) {
         SAY(e, "Its first copy gets the image");
         say_witness(e, state_task(e->view->state, e->wanted->scout), false);
@@ -406,19 +413,21 @@ static const char *service_status(const struct exam *e) {
         SAY(e, "Version %" PRIu64 " was rolled back", e->d->failed->ordinal);
         say_failure(e);
         e->d->trouble = e->view->soft->wall_ms < e->d->failed->created_wall_ms + ROLLED_BACK_MS;
-    } else if (!complete && e->d->ready + e->finished + e->resting >= s->count) {
+    } else if (!complete && e->d->ready + e->finished + e->resting >= e->d->count) {
         say_who(e, e->resting, "has exited with 0, and starts", "have exited with 0, and start");
         SAY(e, " again after the delay of the restart policy");
     } else if (!complete && e->unchecked.count && e->wanted->parsed->health) {
         say_who(e, e->unchecked.count, "has not passed its health check yet", "have not passed their health check yet");
     } else if (!complete) {
-        say_who(e, s->count - e->d->ready - e->finished, "is starting", "are starting");
+        say_who(e, e->d->count - e->d->ready - e->finished, "is starting", "are starting");
+        if (e->preparing.example)
+            say_witness(e, state_task(e->view->state, e->preparing.example->task), e->d->count > 1);
     } else if (e->spread.crowded) {
         SAY(e, "%" PRIu32 " copies are on %.64s, although %.64s has room: conclave rebalance %s spreads them",
             service_copies_on(s, e->spread.crowded->number), e->spread.crowded->hostname, e->spread.roomy->hostname,
             s->name);
     }
-    return !complete ? "starting" : e->finished && e->finished == s->count ? "finished" : "running";
+    return !complete ? "starting" : e->finished && e->finished == e->d->count ? "finished" : "running";
 }
 
 static const char *status_of(const struct exam *e) {
@@ -448,7 +457,7 @@ void diagnose(const struct view *view, const struct service *service, int64_t *b
     struct exam e = {
         .view = view, .service = service, .wanted = state_version(view->state, service->version), .d = ret};
     e.budget = budget;
-    *ret = (struct diagnosis){.service = service, .failed = failed_version(service)};
+    *ret = (struct diagnosis){.service = service, .failed = failed_version(service), .count = service->count};
     buf_init(&ret->reason, REASON_BYTES);
     for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));)
         slot_examine(&e, slot);

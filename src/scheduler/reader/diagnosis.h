@@ -17,6 +17,7 @@ struct diagnosis { /* borrows from the view */
     struct buf reason;            /* empty: there is nothing to say */
     const struct task *witness;   /* whose output explains the reason; NULL: none */
     const struct version *failed; /* of the last update; NULL: it has not failed */
+    uint32_t count;               /* copies that are wanted: of a global service, one for each of its machines */
     uint32_t running, ready, unhealthy, updated;
     struct misfits *misfits; /* NULL unless a copy finds no machine */
 };

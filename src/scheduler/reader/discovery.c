@@ -156,7 +156,7 @@ static void app_write(struct json_writer *w, const struct view *view, const stru
     (void)snprintf(id, sizeof id, "/%s", s->name);
     json_begin_object(w);
     member_string(w, "id", id);
-    member_u64(w, "instances", s->stopped ? 0 : s->count);
+    member_u64(w, "instances", s->stopped ? 0 : d.count);
     app_spec_write(w, state_version(view->state, s->version));
     member_u64(w, "tasksRunning", d.running);
     member_u64(w, "tasksHealthy", d.ready);

@@ -204,6 +204,7 @@ bool question_is_short(const struct question *q, const struct state *state) {
         written = agents;
         passed = 2 * agents;
         break;
+    case QUESTION_STACKS:
     case QUESTION_SERVICES:
     case QUESTION_SERVICE:
     case QUESTION_WHY:

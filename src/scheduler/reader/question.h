@@ -25,6 +25,7 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_FRAMEWORK_ROWS,  /* GET /conclave/v1/frameworks */
                      QUESTION_MACHINES,        /* GET /conclave/v1/machines */
                      QUESTION_VOLUMES,         /* GET /conclave/v1/volumes */
+                     QUESTION_STACKS,          /* GET /conclave/v1/stacks */
                      QUESTION_SERVICES,        /* GET /conclave/v1/services */
                      QUESTION_SERVICE,         /* GET /conclave/v1/services/NAME */
                      QUESTION_WHY,             /* GET /conclave/v1/services/NAME/why */

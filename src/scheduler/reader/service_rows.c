@@ -77,7 +77,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     json_begin_object(w);
     member_string(w, "name", s->name);
     member_string(w, "role", service_role(state, s));
-    member_u64(w, "count", s->count);
+    member_u64(w, "count", d->count);
     member_u64(w, "running", d->running);
     member_u64(w, "ready", d->ready);
     member_string(w, "status", d->status);
@@ -310,7 +310,7 @@ void service_metrics_write(struct json_writer *w, const struct question *q, cons
         for (size_t i = 0; i < l.count; i++) {
             const struct diagnosis *d = &l.items[i];
             const struct service *s = d->service;
-            const uint64_t values[] = {s->stopped ? 0 : s->count,
+            const uint64_t values[] = {s->stopped ? 0 : d->count,
                                        d->running,
                                        d->ready,
                                        d->trouble,

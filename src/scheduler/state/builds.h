@@ -6,7 +6,10 @@
  * reports the digest in its status. The planner launches no other copy meanwhile, and all later ones get that digest.
  *
  * A scout that fails or is cut off is followed by another. If two report different builds, the first report holds, and
- * the other copy is killed. */
+ * the other copy is killed.
+ *
+ * A version of a stack learns the VOLUMEs of its image in a like way. A copy that finds one without a mount ends before
+ * its command starts, and names the paths. From then on they are volumes of the version like any other. */
 #ifndef CONCLAVE_SCHEDULER_STATE_BUILDS_H
 #define CONCLAVE_SCHEDULER_STATE_BUILDS_H
 
@@ -15,6 +18,7 @@
 #define CAPABILITY_PINS_IMAGES     2 /* as in link.proto */
 #define CAPABILITY_ANY_STOP_SIGNAL 16
 #define CAPABILITY_CONFINES        1024
+#define CAPABILITY_RUNS_STACKS     64
 
 static inline bool state_pins_images(const struct state *state) {
     return state_config(state)->level >= 2;

@@ -114,11 +114,14 @@ struct home slot_home(const struct state *state, const struct slot *slot) {
     }
     for (const struct spec_mount *mount = policy->mounts; mount < end && s.home.kind <= HOME_AT; mount++) {
         if (claimed_volume(&s, slot, mount) || lies_at_home(&s, mount)) continue;
-        if (service_single(s.service))
+        if (service_single(s.service) || mount->shared)
             single_follow(&s, mount);
         else if (mount->writes && s.home.kind == HOME_ANY)
             idle_follow(&s, mount);
     }
+    const Conclave__Services__Spec *spec = state_version(state, slot->version)->parsed;
+    for (size_t i = 0; i < spec->n_beside && s.home.kind == HOME_ANY; i++)
+        single_follow(&s, &(struct spec_mount){.name = spec->beside[i]});
     if (s.home.kind == HOME_AT) s.home.agent = volume_agent(state, s.home.volume);
     return s.home;
 }

@@ -7,6 +7,8 @@
  *  - A single copy or a job without a claim goes to the one machine that has a volume of the name. If several have one,
  *    a writer waits for `volume choose`, and a reader goes to the one that is written.
  *  - One of several writers takes a volume that no slot holds, or else any machine. Several readers have no home.
+ *  - In a stack, all copies that mount a shared volume go where a single copy would. While none of a service's own
+ *    volumes exists, it goes to one that another service mounts together with them.
  *  - No writer is sent to a volume that a service of another file writes. */
 #ifndef CONCLAVE_SCHEDULER_HOMES_H
 #define CONCLAVE_SCHEDULER_HOMES_H

@@ -103,7 +103,12 @@ bool version_parse(struct version *version) {
     const struct bytes spec = version->spec;
     if (spec.len == 0 || spec.len > SPEC_PACKED_MAX) return false;
     version->parsed = conclave__services__spec__unpack(NULL, spec.len, spec.data);
-    return version->parsed && spec_read(version->parsed, &version->policy, NULL) == 0;
+    if (!version->parsed || spec_read(version->parsed, &version->policy, NULL) != 0) return false;
+    if (!version->keeps_image_volumes) return !*version->image_volumes;
+    if (!version->parsed->stack || !version->parsed->image || !spec_image_volumes_valid(version->image_volumes))
+        return false;
+    policy_image_volumes_add(&version->policy, version->parsed, version->image_volumes);
+    return true;
 }
 
 void service_join(struct state *state, struct service *service) {

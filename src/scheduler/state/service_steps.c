@@ -299,6 +299,13 @@ static bool vacate_due(const struct look *l) {
     return home.claimed || (home.agent && home.agent->status == AGENT_ACTIVE && !task_predates_volumes(l->state, task));
 }
 
+bool slot_may_vacate(const struct state *state, const struct slot *slot) {
+    const struct service *service = state_service(state, slot->service);
+    return state_version(state, service->version)->parsed->global && !slot->replace_ms && !slot->stop_ms &&
+           lives_on(&(struct look){.state = state}, slot->task) && !copy_unreachable(state, slot->task) &&
+           state_agent(state, state_task(state, slot->task)->agent)->status == AGENT_ACTIVE;
+}
+
 enum step slot_step(const struct state *state, const struct slot *slot, uint64_t cluster_ms) {
     const struct service *service = state_service(state, slot->service);
     const struct look l = {.state = state,

@@ -38,7 +38,7 @@
     X(give_up)   /* its unreachable copies are lost, because an update or a later run waits for them */                \
     X(time_out)  /* its new copy was not healthy in time, so the update fails */                                       \
     X(pin)       /* the volumes that it has used before feature level 2 get their records */                           \
-    X(vacate)    /* its copy goes, because its volume is being moved or lies elsewhere */                              \
+    X(vacate)    /* its copy goes, because of its volume, or because its global service leaves that machine */         \
     X(move)      /* its copy leaves a drained machine in its own version, beside an update or a stalled replacement */ \
     X(cure)      /* its copy has failed its health check too often, and is killed */                                   \
     /* of a service */                                                                                                 \
@@ -57,6 +57,9 @@ const char *step_name(enum step step);
 
 enum step slot_step(const struct state *state, const struct slot *slot, uint64_t cluster_ms);
 enum step service_step(const struct state *state, const struct service *service, uint64_t cluster_ms);
+
+/* Whether apply takes STEP_vacate although it is not due. Only the planner judges the machines of a global service. */
+bool slot_may_vacate(const struct state *state, const struct slot *slot);
 
 /* A step becomes due by a change of the records, by time, or because the service lets its next slot go on. These
  * functions tell the last two, so that the planner need not ask again and again. UINT64_MAX: at no time. */

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The HEALTHCHECK and the VOLUMEs of an image, for a task whose labels ask for them (wire/task_labels.h). */
+#ifndef CONCLAVE_AGENT_PREPARE_IMAGE_WISHES_H
+#define CONCLAVE_AGENT_PREPARE_IMAGE_WISHES_H
+
+#include <jansson.h>
+
+#include "agent/prepare/job.h"
+
+/* Puts the image's test into the order's health check, and leaves its timings for the agent and the shim. */
+int image_check_take(struct job *job, int entry_fd, struct err *err);
+/* Returns the list of those VOLUMEs that have no mount. If the task is to report any, that is an error. */
+int image_volumes_find(const struct job *job, const json_t *config, json_t **ret, struct err *err);
+
+#endif

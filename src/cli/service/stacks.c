@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/stacks.h"
+
+#include <stdio.h>
+
+#include "cli/service/commands.h"
+#include "cli/service/project.h"
+#include "cli/service/volume_find.h"
+#include "cli/term/list.h"
+
+typedef Conclave__Catalog__Stack StackRow;
+
+static const char *texts_cell(char *const *texts, size_t count, char ret[CELL_BYTES]) {
+    size_t len = 0;
+    for (size_t i = 0; i < count && len < CELL_BYTES; i++)
+        len += (size_t)snprintf(ret + len, CELL_BYTES - len, "%s%s", i ? "," : "", texts[i]);
+    return count ? ret : NULL;
+}
+
+/* ---- all stacks ---- */
+
+static const char *stack_up_cell(const void *row, char ret[CELL_BYTES]) {
+    const StackRow *stack = row;
+    return cell_printf(ret, "%u/%u", stack->ready, stack->count);
+}
+
+static const char *stack_ports_cell(const void *row, char ret[CELL_BYTES]) {
+    const StackRow *stack = row;
+    return texts_cell(stack->public_ports, stack->n_public_ports, ret);
+}
+
+static const char *stack_volumes_cell(const void *row, char ret[CELL_BYTES]) {
+    const StackRow *stack = row;
+    return texts_cell(stack->volumes, stack->n_volumes, ret);
+}
+
+static const struct column stack_columns[] = {
+    {"STACK", .field = "name"},
+    {"SERVICES", .field = "services"},
+    {"UP", .cell = stack_up_cell},
+    {"STATUS", .field = "status"},
+    {"PUBLIC", .cell = stack_ports_cell},
+    {"VOLUMES", .cell = stack_volumes_cell},
+    {0},
+};
+
+int stack_ls_main(int argc, char **argv) {
+    struct service_client c = {.shows_only = true};
+    const struct flag table[] = {OPTION_FLAGS(c.o), {0}};
+    ProtobufCMessage *message = NULL;
+    int rest, code;
+    if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
+    int rc =
+        service_get(&c, "/conclave/v1/stacks?limit=10000", &conclave__catalog__stacks__descriptor, &c.arena, &message);
+    if (rc) return service_client_end(&c, rc);
+    const Conclave__Catalog__Stacks *all = (const Conclave__Catalog__Stacks *)message;
+    list_print(c.o.output, stack_columns, all->stacks, all->n_stacks, NULL);
+    for (size_t i = 0; i < all->n_stacks && c.o.output == OUTPUT_TABLE && all->stacks[i]->trouble; i++) {
+        if (i == 0) (void)putchar('\n');
+        service_say(&c, "%s", all->stacks[i]->reason);
+    }
+    if (!all->n_stacks && c.o.output == OUTPUT_TABLE)
+        fprintf(stderr, "conclave: there are no stacks; conclave up -p NAME makes one\n");
+    return service_client_end(&c, 0);
+}
+
+/* ---- one stack ---- */
+
+static const char *up_cell(const void *row, char ret[CELL_BYTES]) {
+    const ServiceRow *s = row;
+    return s->job ? "job" : cell_printf(ret, "%u/%u%s", s->ready, s->count, s->global ? " global" : "");
+}
+
+static const char *volumes_cell(const void *row, char ret[CELL_BYTES]) {
+    const ServiceRow *s = row;
+    return texts_cell(s->volumes, s->n_volumes, ret);
+}
+
+static const struct column service_columns[] = {
+    {"SERVICE", .field = "stack_service"},
+    {"UP", .cell = up_cell},
+    {"STATUS", .field = "status"},
+    {"VERSION", .field = "version"},
+    {"VOLUMES", .cell = volumes_cell},
+    {"NAME", .field = "name"},
+    {0},
+};
+
+static const char *size_cell(const void *row, char ret[CELL_BYTES]) {
+    return size_text(((const VolumeRow *)row)->bytes, ret);
+}
+
+static const struct column volume_columns[] = {
+    {"VOLUME", .field = "name"},
+    {"MACHINE", .field = "machine"},
+    {"STATE", .field = "state"},
+    {"SIZE", .cell = size_cell},
+    {0},
+};
+
+int stack_print(struct service_client *c, const char *name) {
+    ServiceView *view = NULL;
+    VolumeList *list = NULL;
+    size_t kept = 0;
+    int rc = services_of_source(c, name, &view);
+    for (size_t i = 0; rc == 0 && i < view->n_services; i++)
+        if (view->services[i]->stack) view->services[kept++] = view->services[i];
+    if (rc) return rc;
+    if (kept == 0)
+        return err_set(&c->err, ERR_NOT_FOUND, "there is no stack %.63s; conclave stack ls lists them", name);
+    view->n_services = kept;
+    list_print(c->o.output, service_columns, view->services, kept, &view->base);
+    if (c->o.output != OUTPUT_TABLE) return 0;
+    if (volumes_get(c, &(struct volume_query){.source = name}, &c->arena, &list) == 0 && list->n_volumes) {
+        (void)putchar('\n');
+        list_print(OUTPUT_TABLE, volume_columns, list->volumes, list->n_volumes, NULL);
+    }
+    for (size_t i = 0, said = 0; i < kept; i++) {
+        if (!*view->services[i]->reason) continue;
+        if (said++ == 0) (void)putchar('\n');
+        service_say(c, "%s: %s", view->services[i]->stack_service, view->services[i]->reason);
+    }
+    return 0;
+}
+
+int stack_show_main(int argc, char **argv) {
+    static struct service_client c = {.shows_only = true};
+    static struct project p = {.client = &c};
+    const struct flag table[] = {OPTION_FLAGS(c.o), {0}};
+    int rest, code;
+    if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
+    if (rest == argc) project_read_stack_name(&p);
+    const char *name = rest < argc ? argv[rest] : p.stack.name;
+    int rc = name ? stack_name_check(name, &c.err)
+                  : err_set(&c.err, ERR_INVALID, "STACK is missing, and this directory has no compose.yaml");
+    if (name && rc == 0) rc = stack_print(&c, name);
+    project_done(&p);
+    return service_client_end(&c, rc);
+}

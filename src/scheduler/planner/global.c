@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/planner/global.h"
+
+#include "scheduler/planner/placement.h"
+#include "scheduler/planner/private.h"
+#include "scheduler/state/drain.h"
+
+#define PASS_ITEMS   500 /* machines and slots in one visit */
+#define ITEMS_PER_MS 10  /* the pause between two passes grows with the cluster */
+
+bool service_is_global(const struct state *state, const struct service *service) {
+    return state_version(state, service->version)->parsed->global;
+}
+
+static bool is_eligible(const struct state *state, const struct service *service, const struct agent *agent) {
+    return agent && agent->status == AGENT_ACTIVE && !agent_drains(agent) &&
+           !placement_unmet(state_version(state, service->version), agent);
+}
+
+static bool lacks_copy(const struct state *state, const struct service *service, const struct agent *agent) {
+    return agent && service_copies_on(service, agent->number) == 0 && is_eligible(state, service, agent);
+}
+
+bool slot_is_spare(const struct state *state, const struct slot *slot) {
+    const struct service *service = state_service(state, slot->service);
+    if (!service_is_global(state, service) || slot->replace_ms) return false;
+    if (slot->task) return copy_unreachable(state, slot->task);
+    const struct task *last = slot_end(state, slot, 0);
+    if (!last) return slot->attempt > service->attempt_floor; /* the state has forgotten its last copy */
+    return !lacks_copy(state, service, state_agent(state, last->agent));
+}
+
+/* ---- steps ---- */
+
+enum step global_step(const struct planner *p, const struct service_note *note, const struct slot *slot,
+                      enum step due) {
+    const struct state *state = p->view.state;
+    const struct service *service = state_service(state, slot->service);
+    const struct task *copy = state_task(state, slot->task);
+    if (!service_is_global(state, service) || !slot_wanted(service, slot) || slot->replace_ms) return due;
+    if (slot_may_vacate(state, slot) && !is_eligible(state, service, state_agent(state, copy->agent))) {
+        const struct agent *agent = state_agent(state, copy->agent);
+        if (!agent->keep_copies || placement_unmet(state_version(state, service->version), agent)) return STEP_vacate;
+    }
+    bool starts = due == STEP_launch || (due == STEP_begin && !copy);
+    return starts && (copy || !bits_has(&note->census.allowed, slot->number)) ? STEP_none : due;
+}
+
+/* ---- the count ---- */
+
+/* Machines go first to the slots that have theirs still, so a spare one is allowed only when the pass ends. */
+static void slot_count(struct planner *p, struct census_pass *pass, const struct service *service,
+                       const struct slot *slot) {
+    const struct state *state = p->view.state;
+    const struct home home = placement_home(state, slot);
+    if (slot->task || slot->old_task || home.kind != HOME_ANY) pass->last_held = slot->index;
+    if (slot->task || slot->old_task || slot->index > service->count) return;
+    bool spare = home.kind == HOME_ANY ? slot_is_spare(state, slot) : !lacks_copy(state, service, home.agent);
+    if (spare && home.kind == HOME_ANY) (void)bits_add(&pass->spare, slot->number);
+    if (spare) return;
+    if (home.kind == HOME_ANY && !slot->replace_ms && pass->taken >= pass->lacking) return;
+    pass->taken++;
+    pass->last_held = slot->index;
+    (void)bits_add(&pass->allowed, slot->number);
+}
+
+/* Returns the count that the service should have. */
+static uint32_t pass_end(struct planner *p, struct census *census, const struct service *service) {
+    struct census_pass *pass = &census->pass;
+    for (uint64_t number = 0; pass->taken < pass->lacking && (number = bits_next(&pass->spare, number));
+         pass->taken++) {
+        const struct slot *slot = state_slot(p->view.state, number);
+        if (slot && slot->index > pass->last_held) pass->last_held = slot->index;
+        (void)bits_add(&pass->allowed, number);
+    }
+    uint64_t count = pass->taken < pass->lacking ? service->slot_count + pass->lacking - pass->taken : pass->last_held;
+    bits_clear(&census->allowed);
+    bits_add_all(&census->allowed, &pass->allowed);
+    bits_clear(&pass->allowed);
+    bits_clear(&pass->spare);
+    census->next_ms = p->now.mono_ms + POLL_MS + pass->items / ITEMS_PER_MS;
+    *pass = (struct census_pass){0};
+    return (uint32_t)(count < 1 ? 1 : count < SERVICE_COUNT_MAX ? count : SERVICE_COUNT_MAX);
+}
+
+void census_clear(struct census *census) {
+    bits_clear(&census->allowed);
+    bits_clear(&census->pass.allowed);
+    bits_clear(&census->pass.spare);
+    *census = (struct census){0};
+}
+
+/* Returns false when the pass has seen everything. */
+static bool pass_go_on(struct planner *p, struct census_pass *pass, const struct service *service) {
+    const struct state *state = p->view.state;
+    const struct agent *agent = pass->slot ? NULL : state_agent_next(state, pass->agent);
+    pass->items++;
+    if (agent) {
+        pass->agent = agent->number;
+        pass->lacking += lacks_copy(state, service, agent);
+        return true;
+    }
+    const struct slot *slot = state_slot(state, pass->slot);
+    slot = slot || !pass->slot ? service_slot_after(service, slot) : NULL; /* only the last slots are dropped */
+    if (!slot) return false;
+    pass->slot = slot->number;
+    slot_count(p, pass, service, slot);
+    return true;
+}
+
+uint64_t census_take(struct planner *p, struct service_note *note, const struct service *service) {
+    struct census *census = &note->census;
+    if (!service_is_global(p->view.state, service) || service->stopped) return UINT64_MAX;
+    if (p->now.agents_return || note->commands) return p->now.mono_ms + POLL_MS;
+    if (p->now.mono_ms < census->next_ms) return census->next_ms;
+    for (unsigned n = 0; n < PASS_ITEMS; n++, p->work -= 2) {
+        if (pass_go_on(p, &census->pass, service)) continue;
+        uint32_t count = pass_end(p, census, service);
+        bits_add_all(&note->changed, &census->allowed);
+        if (note->changed.count) (void)bits_add(&p->due, note->number);
+        if (count != service->count)
+            (void)planner_propose(p, note,
+                                  COMMAND(service_scale, .name = service->name, .count = count, .has_if_revision = true,
+                                          .if_revision = service->revision),
+                                  (struct planner_ticket){0});
+        return census->next_ms;
+    }
+    (void)bits_add(&p->due, note->number);
+    return p->now.mono_ms + POLL_MS;
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * A global service has one copy on each machine that could have one. Pure.
+ *
+ * Its slots are ordinary ones, with at most one copy on a machine. The planner counts machines and slots, and scales
+ * the service. Slots are numbered without gaps, so the slot of a machine that has left stays as a spare one for the next
+ * that comes. It is not launched meanwhile, or it would take the machine of a copy that is being replaced. */
+#ifndef CONCLAVE_SCHEDULER_PLANNER_GLOBAL_H
+#define CONCLAVE_SCHEDULER_PLANNER_GLOBAL_H
+
+#include "scheduler/state/services.h"
+
+bool service_is_global(const struct state *state, const struct service *service);
+/* Whether the slot is of a global service, and its machine needs it no more. It does not count as a missing copy. */
+bool slot_is_spare(const struct state *state, const struct slot *slot);
+
+#endif
