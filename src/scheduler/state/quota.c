@@ -151,6 +151,14 @@ bool quota_derive(struct state *state, struct role *role) {
     return amounts_read(role->guarantee, &role->quota->guarantee) && amounts_read(role->limit, &role->quota->limit);
 }
 
+void quotas_link(struct state *state) {
+    struct role *role;
+    for (uint64_t number = 0; (role = slab_next(&state->roles, number, &number)); number++) {
+        CHECK(quota_derive(state, role)); /* quota_fault has judged the record */
+        role->uses += role->quota != NULL;
+    }
+}
+
 const char *quota_fault(const struct state *state, const struct role *role) {
     struct resources_amounts amounts;
     if (!role_is_set(role)) return NULL;

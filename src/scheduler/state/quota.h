@@ -78,6 +78,7 @@ uint32_t state_quota_roles(const struct state *state); /* for which anything is 
 bool role_is_set(const struct role *role); /* by the fields of its record */
 /* Makes role->quota follow the record. False: a text is not valid, or not in its one form. */
 bool quota_derive(struct state *state, struct role *role);
+void quotas_link(struct state *state); /* for a state that is loaded, before its volumes */
 void quota_volume_note(struct state *state, const char *role, int by);
 void quota_volumes_recount(struct state *state);
 /* NULL, or what is wrong with the role's fields; and with what follows from them. */

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/quota.h"
 #include "scheduler/state/state_private.h"
 
 struct role *role_get(const struct state *state, uint32_t number) {
@@ -120,8 +119,6 @@ const char *roles_link(struct state *state) {
     char above[ID_BYTES_MAX + 1];
     uint64_t number = 0;
     for (struct role *r = slab_next(&state->roles, 0, &number); r; r = slab_next(&state->roles, number + 1, &number)) {
-        if (!quota_derive(state, r)) return "a quota that is not valid";
-        r->uses += r->quota != NULL;
         if (!name_above(r->name, above)) continue;
         struct role *role = role_find(state, above);
         if (!role) return "a role without the one above it";

@@ -10,6 +10,7 @@
 #include "base/format.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
+#include "scheduler/state/quota.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/snapshot.h"
 #include "scheduler/state/state_private.h"
@@ -283,6 +284,7 @@ static int end_take(struct state_loader *r, const uint8_t *data, size_t len) {
     int rc = read_into(r, RECORD_END, &end, data, len);
     if (rc) return rc;
     if (end.records != r->records) return corrupt(r, "records are missing");
+    quotas_link(r->state);
     const char *fault = roles_link(r->state);
     if (!fault) fault = services_link(r->state);
     if (!fault) fault = volumes_link(r->state);
