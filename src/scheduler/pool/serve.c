@@ -178,7 +178,8 @@ static enum turn services_turn(struct pool *pool, struct services_leaf *leaf, st
 }
 
 static enum turn tree_turn(struct pool *pool, struct machine *m, bool answering_only) {
-    if (!m->open && !m->freed && pool->waiting == 0) return TURN_NOBODY; /* no framework would take or hold it */
+    /* Most launches leave only disk and ports. No framework is offered those, or holds an agent where nothing ended. */
+    if (!m->open && !m->freed && pool->waiting == 0) return TURN_NOBODY;
     for (struct node *leaf = NULL; m->takes && (leaf = tree_next(pool, leaf));) {
         struct bidder *bidder = bidder_of(leaf);
         if (bidder && answering_only && !bidder->subscriber->answers) continue;
