@@ -21,7 +21,7 @@ from source_rules import TOP, tracked
 CONFIGS = TOP / "tools/linters"
 OLD_FILES = "tools/linters/old-files.txt"
 TESTS = ("tests/", "tools/tests/")
-IMPORTED_FROM = ("tools", "tools/dev", "tests/lib")  # The directories that programs add to sys.path.
+IMPORTED_FROM = ("tools", "tools/dev", "tests/lib", "examples")  # The directories that programs add to sys.path.
 WEB_SUFFIXES = (".js", ".mjs", ".cjs", ".jsx", ".ts", ".mts", ".cts", ".tsx")
 SWITCHED_OFF = re.compile(r"^\s*#\s*(mypy:|(ruff|flake8):\s*(noqa|disable|file-ignore))|(//|/\*).*@ts-(nocheck|ignore)")
 TSC_OPTIONS = ("--checkJs", "--strict", "--noEmit", "--skipLibCheck", "--pretty", "false", "--target", "es2022",
@@ -110,6 +110,8 @@ def check_mypy(names: list[str]) -> list[str]:
             "--follow-imports=silent", "--scripts-are-modules", "--no-error-summary"]
     # Old modules need no annotations, so a new file may call functions of theirs that have none.
     mypy += sorted({f"--untyped-calls-exclude={Path(name).stem}" for name in old_files() if name.endswith(".py")})
+    mypy += sorted({f"--untyped-calls-exclude={Path(name).parent.name}.{Path(name).stem}" for name in old_files()
+                    if name.startswith("examples/") and name.endswith(".py")})  # those import each other as packages
     faults = []
     for directory, group in by_directory(names).items():
         path = os.pathsep.join([str(directory), *IMPORTED_FROM])
