@@ -1,5 +1,6 @@
 add_subdirectory(base)
 add_subdirectory(wire)
+add_subdirectory(overlay)
 add_subdirectory(services)
 add_subdirectory(compose)
 add_subdirectory(stack)

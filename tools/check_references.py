@@ -39,7 +39,7 @@ POINTERS = [re.compile(rf"(?<![\w-]){PAGE}"), re.compile(rf"\b[Ss]ee +(?P<headin
 POINTING = ("src/", "web/", "packaging/", "proto/", "java/", "docs/alerts.yml", "docs/dashboard.json")
 GLOSSARY = "docs/GLOSSARY.md"
 ALARM = re.compile(r'\balarms?_add\([^"();]*"([A-Z_]+)"|\{"(AGENT_[A-Z_]+)",|\.code = "([A-Z_]+)"')
-KEYS = re.compile(r"#define CONFIG_KEYS\(X\)((?:.*\\\n)*.*)")
+KEYS = re.compile(r"#define CONFIG_(?:KEYS|TEXTS)\(X\)((?:.*\\\n)*.*)")
 VERB = re.compile(r'\{"([a-z]+)", (?:"([a-z]+)"|NULL), \w+_main,')
 OPERATOR = re.compile(r'X\(\w+, ([a-z]+), ([a-z]+), "')
 OPERATOR_TIME = re.compile(r'X\(\w+, ([a-z]+), "')
@@ -218,8 +218,8 @@ def strings_of(text: str) -> str:
 def to_explain(texts: dict) -> set:
     """What an operator may meet: the codes of alarms, the keys of the configuration."""
     codes = {code for name, text in texts.items() if name.startswith("src/") for groups in ALARM.findall(text) for code in groups}
-    keys = KEYS.search(texts.get("src/scheduler/state/records.h", ""))
-    return codes - {""} | set(re.findall(r"X\(\d+, (\w+)", keys[1]) if keys else [])
+    keys = "".join(KEYS.findall(texts.get("src/scheduler/state/records.h", "")))
+    return codes - {""} | set(re.findall(r"X\(\d+, (\w+)", keys))
 
 
 def command_faults(path: str, text: str, verbs: set, flags: set) -> list:

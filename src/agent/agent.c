@@ -23,6 +23,7 @@
 #include "base/descriptors.h"
 #include "base/exit_status.h"
 #include "base/flag_values.h"
+#include "base/ipv4.h"
 #include "base/log.h"
 #include "base/notify.h"
 #include "base/rng.h"
@@ -30,6 +31,7 @@
 #include "base/text_file.h"
 #include "net/host_file.h"
 #include "net/http_upload.h"
+#include "net/own_address.h"
 #include "net/tls_clock.h"
 #include "operator/files.h"
 #include "wire/resources_use.h"
@@ -71,6 +73,7 @@ struct agent_process {
     uv_loop_t loop;
     struct net *net;
     struct http_server *http;
+    struct fabric *fabric;
     struct uplink *uplink;
     struct relay_watch relay;
     struct volumes *volumes;
@@ -119,6 +122,7 @@ static void agent_stop(struct agent_process *a, int status) {
     halt_watch_close(a->halt);
     agent_api_close(a->api);
     engine_close(a->engine);
+    fabric_close(a->fabric);
     volumes_close(a->volumes);
     a->parts = 2;
     uplink_close(a->uplink, on_part_closed, a);
@@ -371,6 +375,35 @@ static void profile_make(struct agent_process *a) {
     random_bytes(&a->profile.process, sizeof a->profile.process);
 }
 
+static int holdings_send(void *ctx, const Conclave__Networks__Holdings *holdings) {
+    const struct agent_process *a = ctx;
+    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__NETWORKS_HELD,
+                            &holdings->base);
+}
+
+/* An agent that advertises a name or an IPv6 address takes the first IPv4 address of its host. Returns 0 without one. */
+static uint32_t tunnel_host(const struct agent_config *c) {
+    struct address first = {0};
+    uint32_t host = 0;
+    if (ipv4_parse(c->ip, strlen(c->ip), &host)) return host;
+    own_address_first(&first);
+    return ipv4_parse(first.host, strlen(first.host), &host) && !ipv4_is_loopback(host) ? host : 0;
+}
+
+static int fabric_start(struct agent_process *a, struct err *err) {
+    struct fabric_options options = {.loop = &a->loop,
+                                     .store = &a->store,
+                                     .host = tunnel_host(&a->config),
+                                     .upstream = a->config.dns ? a->config.dns_listen.host : NULL,
+                                     .send = holdings_send,
+                                     .on_alarms_changed = on_room_changed,
+                                     .ctx = a};
+    for (size_t i = 0; i < a->config.attribute_n; i++)
+        options.ingress |= !strcmp(a->config.attributes[i].name, "ingress");
+    a->fabric = fabric_open(&options);
+    return a->fabric ? 0 : err_set(err, ERR_NOMEM, "no memory");
+}
+
 static int uplink_start(struct agent_process *a, struct err *err) {
     const struct uplink_options options = {
         .net = a->net,
@@ -385,6 +418,7 @@ static int uplink_start(struct agent_process *a, struct err *err) {
         .dns_sockets = a->dns_sockets,
         .dns_for_tasks = a->config.dns,
         .containment = &a->containment,
+        .fabric = a->fabric,
         .on_permit = on_request,
         .measure = host_use_measure,
         .on_http_masters = on_http_masters,
@@ -427,6 +461,7 @@ static int engine_start(struct agent_process *a, struct err *err) {
         .containment = &a->containment,
         .containers = &a->config.containers,
         .volumes = a->volumes,
+        .fabric = a->fabric,
         .endpoint = a->config.endpoint,
         .ip = a->config.ip[0] ? a->config.ip : NULL,
         .tasks_max = (size_t)a->config.tasks_max,
@@ -447,6 +482,7 @@ static int api_start(struct agent_process *a, struct err *err) {
         .loop = &a->loop,
         .engine = a->engine,
         .volumes = a->volumes,
+        .fabric = a->fabric,
         .masters = uplink_masters(a->uplink),
         .permits = uplink_permits(a->uplink),
         .profile = &a->profile,
@@ -501,14 +537,17 @@ static int parts_open(struct agent_process *a, struct err *err) {
     rc = strays_look(a, &changed, err); /* before a copied directory's tasks are taken for ended */
     if (rc) goto close_http;
     profile_make(a);
-    rc = uplink_start(a, err); /* It gives tasks their resolv.conf, so it comes before any task starts. */
+    rc = fabric_start(a, err);
     if (rc) goto close_http;
+    rc = uplink_start(a, err); /* It gives tasks their resolv.conf, so it comes before any task starts. */
+    if (rc) goto close_fabric;
     rc = volumes_start(a, err);
     if (rc) goto close_uplink;
     rc = engine_start(a, err);
     if (rc) goto close_volumes;
     memory_bound(a);
     volumes_recovered(a->volumes);
+    fabric_recovered(a->fabric);
     rc = uplink_connect(a->uplink, a->engine, a->volumes, err);
     if (rc) goto close_engine;
     rc = api_start(a, err);
@@ -525,6 +564,8 @@ close_volumes:
     volumes_close(a->volumes);
 close_uplink:
     uplink_close(a->uplink, on_part_closed, a);
+close_fabric:
+    fabric_close(a->fabric);
 close_http:
     a->parts++;
     http_server_close(a->http, on_part_closed, a);
@@ -579,6 +620,7 @@ static int agent_run(struct agent_process *a, struct err *err) {
     if (a->gone) (void)network_release_all(a->store.work);
     agent_api_free(a->api);
     volumes_free(a->volumes);
+    fabric_free(a->fabric);
     if (a->engine) engine_free(a->engine);
     uplink_free(a->uplink);
     host_file_free(a->host_file);

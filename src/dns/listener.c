@@ -144,12 +144,13 @@ static void accept_resume(uv_timer_t *timer) {
 /* ---- life ---- */
 
 /* UDP gets no SO_REUSEADDR, because that would let two agents share one address. */
-static int socket_bind(const struct sockaddr_storage *at, int type, int *ret, struct err *err) {
+static int socket_bind(const struct sockaddr_storage *at, int type, bool absent, int *ret, struct err *err) {
     const int on = 1, bytes = RECEIVE_BYTES;
     bool stream = type == SOCK_STREAM;
     int fd = socket(at->ss_family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) return err_sys(err, errno, "making a socket");
     (void)setsockopt(fd, SOL_SOCKET, stream ? SO_REUSEADDR : SO_RCVBUF, stream ? &on : &bytes, sizeof(int));
+    if (absent) (void)setsockopt(fd, SOL_IP, IP_FREEBIND, &on, sizeof on);
     if (bind(fd, (const struct sockaddr *)at, sizeof *at) != 0 || (stream && listen(fd, BACKLOG) != 0)) {
         int sys = errno;
         (void)close(fd);
@@ -162,9 +163,9 @@ static int socket_bind(const struct sockaddr_storage *at, int type, int *ret, st
 int dns_listener_open(struct dns_listener *l, uv_loop_t *loop, struct err *err) {
     struct sockaddr_storage at;
     int rc = address_to_sockaddr(&l->address, &at, err);
-    if (rc == 0) rc = socket_bind(&at, SOCK_DGRAM, &l->udp_fd, err);
+    if (rc == 0) rc = socket_bind(&at, SOCK_DGRAM, l->absent, &l->udp_fd, err);
     if (rc) return rc;
-    rc = socket_bind(&at, SOCK_STREAM, &l->tcp_fd, err);
+    rc = socket_bind(&at, SOCK_STREAM, l->absent, &l->tcp_fd, err);
     if (rc) {
         (void)close(l->udp_fd);
         return rc;

@@ -15,15 +15,16 @@ struct dns_request {
     bool local;             /* it comes from loopback, or from the listener's own address */
     uint64_t begun_ms;
     struct queue on_list; /* for whoever keeps it waiting; a reply takes it off */
+    struct sockaddr_storage from;
     /* private */
     struct dns_listener *listener;
     struct dns_client *client; /* NULL: it came by UDP */
-    struct sockaddr_storage from;
 };
 
 struct dns_listener {
     /* set by the caller */
     struct address address;
+    bool absent; /* The host need not have that IPv4 address yet. */
     unsigned clients_max;
     void (*on_request)(void *ctx, struct dns_request *request); /* must reply, now or later */
     void *ctx;

@@ -1,14 +1,15 @@
 # A room is a directory; every source in it belongs to the room.
 file(GLOB CONCLAVE_CORE_SOURCES CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
      "${CMAKE_CURRENT_SOURCE_DIR}/state/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/pool/*.c"
-     "${CMAKE_CURRENT_SOURCE_DIR}/apply/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/planner/*.c")
+     "${CMAKE_CURRENT_SOURCE_DIR}/apply/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/planner/*.c"
+     "${CMAKE_CURRENT_SOURCE_DIR}/networks/*.c")
 file(GLOB CONCLAVE_SCHEDULER_SOURCES CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
      "${CMAKE_CURRENT_SOURCE_DIR}/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/node/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/agents/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/frameworks/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/offers/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/events/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/reader/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/api/*.c")
 
 # The pure core: no clock, randomness, I/O or writable global (tools/lint looks for them in its objects).
-conclave_library(conclave_core SOURCES ${CONCLAVE_CORE_SOURCES} LIBS conclave_services conclave_proto conclave_resources conclave_base)
+conclave_library(conclave_core SOURCES ${CONCLAVE_CORE_SOURCES} LIBS conclave_services conclave_overlay conclave_proto conclave_resources conclave_base)
 
 # The shells around it.
 conclave_library(conclave_scheduler SOURCES ${CONCLAVE_SCHEDULER_SOURCES}

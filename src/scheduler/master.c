@@ -147,6 +147,9 @@ static void effect_follow(struct master *m, const struct effect *e, bool repeate
     case EFFECT_VOLUMES_CHANGED:
         agents_volumes_changed(m->parts.agents, e->agent);
         break;
+    case EFFECT_BLOCKS_CHANGED:
+        agents_blocks_changed(m->parts.agents, e->agent);
+        break;
     case EFFECT_FRAMEWORK_CHANGED:
     case EFFECT_RESOURCES_FREED:
         break;
@@ -156,6 +159,7 @@ static void effect_follow(struct master *m, const struct effect *e, bool repeate
 static void master_follow_effects(struct master *m, const struct command *command) {
     bool repeated = command->type == COMMAND_task_report && m->outcome.code == OUTCOME_NO_CHANGE;
     if (!m->lead.current) return;
+    agents_applied(m->parts.agents, &m->effects);
     for (size_t i = 0; i < m->effects.count; i++)
         effect_follow(m, &m->effects.items[i], repeated);
 }

@@ -7,12 +7,14 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "services/spec_networks.h"
 #include "wire/health_check.h"
 #include "wire/container_values.h"
 #include "wire/task_labels.h"
 
-#define LOWER_DIGITS    "abcdefghijklmnopqrstuvwxyz0123456789"
-#define DOCKER_CHECK_MS 30000 /* the interval and the timeout of a health check */
+#define LOWER_DIGITS     "abcdefghijklmnopqrstuvwxyz0123456789"
+#define DOCKER_CHECK_MS  30000 /* the interval and the timeout of a health check */
+#define NETWORK_DRAIN_MS 3000  /* All machines of a network hear within a second that a copy leaves. */
 
 /* Reads one key after the other. The first fault is kept, so that nobody has to test in between. */
 struct reading {
@@ -141,9 +143,11 @@ static void process_read(struct reading *r, const Conclave__Services__Spec *spec
     require(r, !spec->stop_scope || label_scope(spec->stop_scope), "x-stop-scope", "must be first or all");
     require(r, !spec->stop_signal || signal_number(spec->stop_signal) > 0, "stop_signal", SIGNAL_RULE);
     ports_read(r, spec);
+    if (r->rc == 0) r->rc = spec_networks_check(spec, r->err);
     if (r->rc == 0) r->rc = spec_container_check(spec, r->err);
     ret->stop_grace_ms = time_read(r, "stop_grace_period", OR_DEFAULT(spec, stop_grace_ms, 10000), 0);
-    ret->drain_ms = time_read(r, "x-drain", OR_DEFAULT(spec, drain_ms, spec->n_port_names ? 10000 : 0), 0);
+    uint64_t drain_ms = spec->n_port_names ? 10000 : spec->n_networks && !spec->schedule ? NETWORK_DRAIN_MS : 0;
+    ret->drain_ms = time_read(r, "x-drain", OR_DEFAULT(spec, drain_ms, drain_ms), 0);
 }
 
 static bool path_valid(const char *path) {
@@ -158,7 +162,7 @@ static void health_read(struct reading *r, const Conclave__Services__Spec *spec,
     bool tcp = h->has_tcp && h->tcp;
     require(r, (h->command != NULL) + (h->n_arguments > 0) + (h->http != NULL) + tcp + (h->of_image != 0) == 1,
             "healthcheck", "needs exactly one check: a command, an HTTP path or a TCP connection");
-    require(r, !(h->http || tcp) || spec->n_port_names > 0, "healthcheck",
+    require(r, !(h->http || tcp) || spec->n_port_names > 0 || spec_first_inside_port(spec), "healthcheck",
             "asks the first port, and the service has none");
     require(r, !h->http || path_valid(h->http), "healthcheck", "the path must begin with '/' and contain no spaces");
     r->section = "healthcheck.";

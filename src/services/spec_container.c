@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/number.h"
+#include "services/spec_networks.h"
 #include "wire/container_values.h"
 #include "wire/docker_parameters.h"
 #include "wire/resources_need.h"
@@ -30,8 +31,9 @@ size_t spec_ports_order(const Conclave__Services__Spec *spec, uint16_t *numbers,
 
 /* A program that listens on a port of its own choice needs a network of its own. */
 const char *spec_network(const Conclave__Services__Spec *spec) {
+    if (spec->n_networks) return NETWORK_OF_STACK;
     if (spec->network_mode) return strcmp(spec->network_mode, "host") ? spec->network_mode : NULL;
-    if (spec->confined) return NETWORK_BRIDGE;
+    if (spec->confined && !spec->network_of) return NETWORK_BRIDGE;
     for (size_t i = 0; i < spec->n_port_names; i++) {
         struct spec_port port = spec_port(spec, i);
         if (port.inside && (spec->image || (port.host && port.host != port.inside))) return NETWORK_BRIDGE;

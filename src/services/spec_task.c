@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "services/spec_networks.h"
 #include "wire/container_values.h"
 #include "wire/resources_mesos.h"
 #include "wire/task_labels.h"
@@ -327,7 +328,8 @@ Mesos__V1__TaskInfo *spec_task(const struct task_recipe *recipe, struct arena *a
     if (!spec_user_of_image(spec)) task->command->user = spec->user;
     task->command->environment = environment_of(arena, spec, recipe->copy, &ports);
     task->labels = labels_of(arena, recipe);
-    task->health_check = health_of(arena, spec->health, policy, ports.inside[0]);
+    task->health_check =
+        health_of(arena, spec->health, policy, ports.count ? ports.inside[0] : spec_first_inside_port(spec));
     if (recipe->copy || spec->has_stop_grace_ms) {
         task->kill_policy = MESOS(kill_policy);
         task->kill_policy->grace_period = MESOS(duration_info);

@@ -78,11 +78,16 @@ static const struct stack_key rollout[] = {
 };
 
 static const struct stack_key deploy[] = {
-    READ("mode", stack_mode_read),           READ("replicas", stack_replicas_read),
-    READ("labels", stack_pairs_read),        GROUP("resources", resources),
-    GROUP("placement", placement),           GROUP("restart_policy", restart_policy),
-    GROUP("update_config", rollout),         GROUP("rollback_config", rollout),
-    REFUSED("endpoint_mode", NULL, NOT_YET), {0},
+    READ("mode", stack_mode_read),
+    READ("replicas", stack_replicas_read),
+    READ("labels", stack_pairs_read),
+    GROUP("resources", resources),
+    GROUP("placement", placement),
+    GROUP("restart_policy", restart_policy),
+    GROUP("update_config", rollout),
+    GROUP("rollback_config", rollout),
+    READ("endpoint_mode", stack_endpoint_mode_read),
+    {0},
 };
 
 static const struct stack_key schedule[] = {SAME("cron"), SAME("zone"),    SAME("overlap"),
@@ -141,21 +146,21 @@ const struct stack_key stack_service_keys[] = {
     REFUSED("depends_on", NULL, NOT_YET),
     REFUSED("secrets", NULL, NOT_YET),
 
-    REFUSED("dns", NULL, NOT_YET),
-    REFUSED("dns_opt", NULL, NOT_YET),
-    REFUSED("dns_search", NULL, NOT_YET),
-    REFUSED("expose", NULL, NOT_YET),
-    REFUSED("external_links", NULL, "join the other stack's network with external: true"),
-    REFUSED("extra_hosts", NULL, NOT_YET),
-    REFUSED("links", NULL, NOT_YET),
+    READ("dns", stack_options_read),
+    READ("dns_opt", stack_options_read),
+    READ("dns_search", stack_options_read),
+    LOOKED_UP("expose"),
+    LOOKED_UP("external_links"),
+    LOOKED_UP("extra_hosts"),
+    LOOKED_UP("links"),
     REFUSED("mac_address", NULL, "the network chooses the addresses, so remove it"),
-    REFUSED("network_mode", "|host|", NOT_YET),
-    REFUSED("networks", NULL, NOT_YET),
-    REFUSED(RESOURCES_PORTS_KEY, NULL, NOT_YET),
+    LOOKED_UP("network_mode"),
+    LOOKED_UP("networks"),
+    LOOKED_UP(RESOURCES_PORTS_KEY),
 
     NOTED("annotations", NULL, "nothing here reads them; labels are shown"),
     NOTED("attach", NULL, "up follows no output; conclave logs does"),
-    NOTED("container_name", NULL, "copies are named after their service"),
+    NOTED("container_name", NULL, "copies are named after their service; it is only a further name on the networks"),
     NOTED("cpu_shares", "|0|", "a copy's share follows from the cpus that it reserves"),
     NOTED("develop", NULL, "no file is watched"),
     NOTED("device_cgroup_rules", NULL, "no control group restricts devices"),
@@ -240,6 +245,46 @@ const struct stack_key stack_volume_keys[] = {
     {0},
 };
 
+#define OWN_ADDRESSES "the cluster gives out the addresses, so remove it and use the service's name"
+
+const struct stack_key stack_network_keys[] = {
+    LOOKED_UP("name"),
+    LOOKED_UP("external"),
+    LOOKED_UP("internal"),
+    READ("driver_opts", stack_network_options_read),
+    NOTED("attachable", "|true|yes|y|on|", "every stack of the role may join a network by its name"),
+    NOTED("enable_ipv6", NO, "copies have only IPv4 addresses"),
+    NOTED("ipam", NULL, "the addresses come from the cluster's network_pool"),
+    NOTED("labels", NULL, "networks have no labels"),
+    REFUSED("driver", "|bridge|overlay|default|", "remove it, or name a CNI network under network_mode"),
+    REFUSED("enable_ipv4", "|true|yes|y|on|", "copies have only IPv4 addresses, so remove it"),
+    {0},
+};
+
+const struct stack_key stack_attachment_keys[] = {
+    LOOKED_UP("aliases"),
+    NOTED("driver_opts", NULL, "all networks are built in the same way"),
+    NOTED("gw_priority", "|0|", "a copy has one interface for all its networks"),
+    NOTED("priority", "|0|", "a copy has one interface for all its networks"),
+    REFUSED("interface_name", "|eth0|", "a copy has the one interface eth0, so remove it"),
+    REFUSED("ipv4_address", NULL, OWN_ADDRESSES),
+    REFUSED("ipv6_address", NULL, OWN_ADDRESSES),
+    REFUSED("link_local_ips", NULL, OWN_ADDRESSES),
+    REFUSED("mac_address", NULL, OWN_ADDRESSES),
+    {0},
+};
+
+const struct stack_key stack_port_keys[] = {
+    LOOKED_UP("target"),
+    LOOKED_UP("published"),
+    LOOKED_UP("host_ip"),
+    LOOKED_UP("protocol"),
+    LOOKED_UP("mode"),
+    NOTED("app_protocol", NULL, "packets are passed on as they are"),
+    NOTED("name", NULL, "a port is known by its number"),
+    {0},
+};
+
 const struct stack_key stack_top_keys[] = {
     LOOKED_UP("services"),
     LOOKED_UP("name"),
@@ -249,7 +294,7 @@ const struct stack_key stack_top_keys[] = {
     REFUSED("configs", NULL, NOT_YET),
     REFUSED("secrets", NULL, NOT_YET),
 
-    REFUSED("networks", NULL, NOT_YET),
+    READ("networks", stack_networks_read),
 
     NOTED("version", NULL, "the Compose specification has no versions"),
     REFUSED("models", NULL, NO_MODELS),
@@ -257,5 +302,5 @@ const struct stack_key stack_top_keys[] = {
 };
 
 void (*const stack_steps[])(struct stack_reader *r) = {
-    stack_health_step, stack_volumes_from_step, stack_beside_step, stack_resources_step, NULL,
+    stack_health_step, stack_volumes_from_step, stack_networks_step, stack_beside_step, stack_resources_step, NULL,
 };

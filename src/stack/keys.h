@@ -6,8 +6,11 @@
 #include "stack/reader.h"
 
 extern const struct stack_key stack_top_keys[], stack_service_keys[];
-extern const struct stack_key stack_volume_keys[]; /* of an entry of the top-level volumes */
-extern const struct stack_key stack_mount_keys[];  /* of the long form of a service's volumes */
+extern const struct stack_key stack_volume_keys[];     /* of an entry of the top-level volumes */
+extern const struct stack_key stack_mount_keys[];      /* of the long form of a service's volumes */
+extern const struct stack_key stack_network_keys[];    /* of an entry of the top-level networks */
+extern const struct stack_key stack_attachment_keys[]; /* of an entry of a service's networks */
+extern const struct stack_key stack_port_keys[];       /* of the long form of a service's ports */
 /* These run in their order when all services have been read, and before each is checked as a whole. NULL ends them. */
 extern void (*const stack_steps[])(struct stack_reader *r);
 
@@ -27,6 +30,11 @@ stack_key_reader stack_option_read, stack_options_read, stack_privileged_read, s
 stack_key_reader stack_mode_read, stack_replicas_read, stack_restart_read, stack_condition_read, stack_constraints_read,
     stack_failure_action_read, stack_schedule_read;
 void stack_resources_step(struct stack_reader *r);
+
+/* networks.c, ports.c */
+stack_key_reader stack_networks_read, stack_network_options_read, stack_endpoint_mode_read;
+void stack_networks_step(struct stack_reader *r);
+void stack_ports_take(struct stack_reader *r); /* The service's networks are known by then. */
 
 /* mounts.c */
 stack_key_reader stack_volumes_read, stack_mounts_read;

@@ -16,6 +16,7 @@
 #define CONTAINER_SANDBOX  "/mnt/mesos/sandbox" /* where a task with an image finds its sandbox */
 #define NETWORK_NONE       "none"
 #define NETWORK_BRIDGE     "bridge"
+#define NETWORK_OF_STACK   "stack" /* all the networks of a copy in a stack; its launch says which */
 #define CAPABILITY_COUNT   41
 #define CAPABILITIES_ALL   ((1ull << CAPABILITY_COUNT) - 1)
 

@@ -29,7 +29,7 @@ static int container_check(const Mesos__V1__TaskInfo *task, struct err *err) {
 
 /* A network that an operator has configured may lead anywhere. */
 static bool confined_network_ok(const char *network) {
-    return !strcmp(network, NETWORK_BRIDGE) || !strcmp(network, NETWORK_NONE);
+    return !strcmp(network, NETWORK_BRIDGE) || !strcmp(network, NETWORK_NONE) || !strcmp(network, NETWORK_OF_STACK);
 }
 
 /* Names the first thing in the request that a confined task cannot have, or returns NULL. */

@@ -37,7 +37,7 @@ principal    501 GET    /system/stats,/logging/toggle,/help
 principal    501 POST   /reserve,/unreserve,/create-volumes,/destroy-volumes
 own-list     200 GET    /state,/master/state.json,/state-summary,/frameworks,/tasks,/v2/apps,/metrics/services
 own-list     200 GET    /tasks?task_id=victim-task,/frameworks?framework_id=$framework
-own-list     200 GET    frameworks,frameworks?find=$framework,frameworks/why?framework=$framework,tasks,tasks?find=vic,services?copies=1,overview,http_sd,events?follow=0
+own-list     200 GET    frameworks,frameworks?find=$framework,frameworks/why?framework=$framework,tasks,tasks?find=vic,services?copies=1,overview,http_sd,traefik,events?follow=0
 own-by-name  200 GET    services/victim-web,services/victim-web/why,services/victim-web/endpoints,/v2/apps/victim-web
 view         200 GET    /metrics,/metrics/snapshot,/flags,/roles,roles,roles?role=*,demand,config,members,hash,read,snapshots
 view         200 GET    /weights,/quota

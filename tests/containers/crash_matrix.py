@@ -11,6 +11,7 @@ Each scenario first runs undisturbed, which lists its points. Then it runs once 
   reboot   all of them; the start marker is lost, and the agent finds another boot id
 
 A case passes if its task has started at most once, was told one end, in order, and has left nothing behind.
+crash_stack.py has the scenarios of networks.
 
 No scenario reaches systemd-run, the hadoop client, the compaction of a journal or an update file, or the exit record of a nested
 container; look_inside.py kills that one's keeper and agent instead. Writes that every task passes alike are not repeated in each scenario."""
@@ -37,6 +38,7 @@ import uuid
 from rig import ENDS, PATIENCE, WHERE, Tasks, docker, enter, network_inventory, plain, volume
 from claims import check, equal, run
 from cluster import BINARY, TOP, Cluster, Timeout, request, wait_until
+from crash_stack import SCENARIOS, stack_case, stack_cases
 from enclosed import groups, remove_group
 from executor_api import executor_info
 from images import Registry, entry, tar, tool
@@ -157,7 +159,7 @@ class Matrix:
             "image": (SCRIPT, docker(image, volumes=[volume(LEDGER, str(LEDGER))]), 0, BESIDE_SPEC),
             "network": (SCRIPT, plain(network_infos=[{"name": "bridge", "port_mappings": ports}]), 31000),
             "executor": ("", None, 0, {"command": None, "executor": executor_info("one", f"exec {sys.executable} -S {LEDGER}/executor {LEDGER}")}),
-            "nested": (SCRIPT,), "registration": (SCRIPT,)}
+            "nested": (SCRIPT,), "registration": (SCRIPT,), **dict.fromkeys(SCENARIOS)}
         shutil.copy(EXECUTOR, LEDGER / "executor")
         points.ours = set(processes()) - {self.agent.pid}
         self.mounts = set(pathlib.Path("/proc/mounts").read_text().splitlines())
@@ -225,6 +227,9 @@ class Matrix:
         wait_until("the strike", PATIENCE, lambda: self.points.struck or not point)
 
     def case(self, scenario: str, point=None, victim: str = "") -> None:
+        if scenario in SCENARIOS:
+            stack_case(self, LEDGER, scenario, point, victim)
+            return
         (LEDGER / "starts").write_text("")
         (LEDGER / "gate").unlink(missing_ok=True)
         shutil.rmtree(self.agent.dir / "cache/images", ignore_errors=True)
@@ -249,6 +254,8 @@ class Matrix:
         for _ in range(1 + (scenario == "network")):    # The first task makes the bridge's rule.
             self.case(scenario)
         seen = dict(self.points.seen)
+        if scenario in SCENARIOS:
+            return stack_cases(scenario, seen)
         points = list(seen)
         if scenario in ("kill", "recovery"):
             points = points[points.index(("after", "updates", 2)) + 1:]
@@ -292,7 +299,7 @@ def claims_of(matrix: Matrix, options: argparse.Namespace):
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev containers crash_matrix", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("--tenth", action="store_true", help="run a tenth of the cases, always the same ones")
-    parser.add_argument("scenario", nargs="*", help="plain, kill, recovery, fetch, image, network, executor, nested or registration (all)")
+    parser.add_argument("scenario", nargs="*", help="plain, kill, recovery, fetch, image, network, executor, nested, registration, stack or unstack (all)")
     options = parser.parse_args()
     enter("-".join(["crash_matrix", *options.scenario]))
     os.environ.update(CONCLAVE_CRASH_POINTS="/run/points", no_proxy="*")

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "network_random.h"
 #include "role_random.h"
 
 #define STEPS_MAX   150
@@ -68,6 +69,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         uint32_t kind = input_below(&in, 16);
         if (kind != 15) {
             struct made made = (kind < 8        ? command_random
+                                : kind == 14    ? network_random
                                 : kind % 2 == 0 ? service_random
                                 : kind == 13    ? role_random
                                                 : volume_random)(&draw, r.state);

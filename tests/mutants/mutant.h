@@ -39,6 +39,8 @@
  *   not-awaited      first-takes-all
  *   run-missing      missed-untold, clock-believed
  *   run-early        clock-believed
+ *   address-again    address-lowest
+ *   view-stale       report-unseen
  *   data_stays       home-ignored, home-early, seal-unawaited
  *   one_writer       writers-overlap, lost-writer-ignored
  *
@@ -113,6 +115,8 @@
     X(FIRST_TAKES_ALL, "first-takes-all", "the first machine that returns replaces the copies of the others")          \
     X(MISSED_UNTOLD, "missed-untold", "runs that were missed are not counted")                                         \
     X(CLOCK_BELIEVED, "clock-believed", "the leader starts runs by its own clock alone")                               \
+    X(ADDRESS_LOWEST, "address-lowest", "a copy gets the lowest free address, and not the next in turn")               \
+    X(REPORT_UNSEEN, "report-unseen", "the views of networks do not follow what happens to tasks")                     \
     X(HOME_IGNORED, "home-ignored", "a copy starts on any machine, wherever its volume is")                            \
     X(HOME_EARLY, "home-early", "a move changes the home before the copy is whole")                                    \
     X(SEAL_UNAWAITED, "seal-unawaited", "a moved volume is used while its old directory could still launch")           \

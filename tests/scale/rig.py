@@ -33,6 +33,7 @@ class Setup:
     program: str = BINARY
     masters: int = 3
     election_ms: int | None = None  # None: the program's default
+    real_agents: int = 0
     per_link: int = 1
     tls: bool = False
     seed: int = 1
@@ -75,7 +76,12 @@ class Rig:
         flags += ["--election-ms", str(setup.election_ms)] if setup.election_ms else []
         flags += ["--shared-links"] if setup.per_link > 1 else []
         self.cluster = Cluster(
-            self.where / "cluster", setup.masters, agents=0, master_flags=tuple(flags), tls=setup.tls, patient=False
+            self.where / "cluster",
+            setup.masters,
+            setup.real_agents,
+            master_flags=tuple(flags),
+            tls=setup.tls,
+            patient=False,
         )
         for master in self.cluster.masters:
             master.arguments[0] = setup.program
@@ -195,8 +201,8 @@ class Rig:
             raise Failed(f"GET {path}: {status} {body.decode()}")
         return json.loads(body)
 
-    def metrics(self, master: Node) -> dict:
-        lines = request(master.host, "GET", "/metrics", timeout=60)[2].decode().splitlines()
+    def metrics(self, node: Node, port: int = 5050) -> dict:
+        lines = request(f"{node.host}:{port}", "GET", "/metrics", timeout=60)[2].decode().splitlines()
         return {line.rpartition(" ")[0]: float(line.rpartition(" ")[2]) for line in lines if line[:1] not in ("#", "")}
 
     def put_service(self, name: str, role: str = "*", copies: int | None = 1, cpus: float = 0, **keys) -> None:

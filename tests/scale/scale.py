@@ -15,6 +15,7 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import fairness
+import networks
 import placement
 import releases
 import size
@@ -26,9 +27,12 @@ LAST_RELEASE = "e321a4b"
 INSIDE = "CONCLAVE_SCALE_INSIDE"
 SMALL = {one.__name__.replace("_", "-"): one for one in fairness.EXPERIMENTS + placement.EXPERIMENTS}
 LARGE = {"cost": size.cost, "huge": size.huge, "links": size.links, "teams": size.teams}
+LARGE |= {"network": networks.network, "backends": networks.backends}
 SIZES = {
     "cost": size.Size(10_000, 100_000, 200, rate=50, seconds=20),
     "huge": size.Size(50_000, 1_000_000, 2_000, rate=500, seconds=600),
+    "network": size.Size(5_000, 5_000, 1, rate=5, seconds=30),
+    "backends": size.Size(100, 10_000, 1, rate=1, seconds=1),
     "links": size.Size(14_000, 140_000, 200, rate=50, seconds=20),
     "teams": size.Size(10_000, 100_000, 1_000, rate=200, seconds=20),
 }

@@ -327,10 +327,42 @@ static void the_manual_has_each_key_under_its_rule(void **state) {
     keys_compare("volumes[].", stack_mount_keys);
 }
 
+static void a_service_joins_its_networks(void **state) {
+    (void)state;
+    assert_means(WEB, "networks: [\"shop_default\"]\n!x-isolated");
+    assert_means("services: {web: {command: a}}", "!networks");
+    assert_means(WEB "  container_name: www\n  networks: {a: {aliases: [x]}, b: }\nnetworks: {a: , b: {name: all}}",
+                 "[\"shop_a\", \"all\"]\nshop_a:x\nall:www\n!all:x\n!default");
+    assert_means(WEB "  networks: [a]\nnetworks: {a: {internal: true}}", "x-isolated: true");
+    assert_means(WEB "  network_mode: host\n  ports: ['80:80']", "network_mode: host\n!networks\n!ports");
+    assert_means(WEB "  network_mode: service:vpn\n vpn: {image: i}", "x-network-of: shop-vpn\n!networks");
+    assert_means(WEB
+                 "  links: ['db:sql']\n  extra_hosts: {h: host-gateway, k: 10.1.1.1}\n  dns: 10.1.1.2\n db: {image: i}",
+                 "db:sql\nhost-gateway:h\nk:10.1.1.1\n10.1.1.2");
+    assert_refused(FILES(WEB "  networks: {a: {ipv4_address: 10.0.0.1}}\n  links: [db]"),
+                   "'a' is not declared\nthe cluster gives out the addresses\nthere is no service 'db'");
+    assert_refused(FILES(WEB "  network_mode: service:web"), "leads into a circle");
+    assert_refused(FILES(WEB "networks: {a: {driver_opts: {encrypted: ''}}, b: {driver: macvlan}}"),
+                   "not encrypted\nnetworks.b.driver");
+}
+
+static void a_port_with_a_public_side_is_published(void **state) {
+    (void)state;
+    assert_means(WEB "  ports: ['80:8080', '127.0.0.1:53:53/udp', '9000-9001:90-91', {target: 1, published: '2000'}]",
+                 "[\"80:8080\", \"127.0.0.1:53:53/udp\", \"9000:90\", \"9001:91\", \"2000:1\"]");
+    assert_means(WEB "  ports: [3000]\n  expose: [5432]", "[\"3000\"]\nexpose: [\"5432\"]\n!x-public-ports");
+    assert_means(WEB "  ports: [{target: 80, published: 31000, mode: host}]", "[\"31000:80\"]\n!x-public-ports");
+    assert_refused(FILES(WEB "  ports: ['1-3:1-2', '70000:1', '1:1/sctp', {published: 1}]"),
+                   "same length\n'70000' is no port\n'sctp'\ntarget is missing");
+    assert_refused(FILES(WEB "  ports: ['80:80', '80:81']"), "repeats a public port");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_begin_with_the_stacks),
         cmocka_unit_test(a_command_becomes_words_for_the_entrypoint),
+        cmocka_unit_test(a_service_joins_its_networks),
+        cmocka_unit_test(a_port_with_a_public_side_is_published),
         cmocka_unit_test(variables_are_read_as_compose_reads_them),
         cmocka_unit_test(later_files_are_merged_onto_earlier_ones),
         cmocka_unit_test(extends_and_include_keep_their_own_directories),

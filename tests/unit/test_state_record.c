@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/rng.h"
+#include "network_random.h"
 #include "volume_random.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/state_private.h"
@@ -37,12 +38,29 @@ static bool once(void *ctx, enum record_kind kind, uint64_t number, const uint8_
     return true;
 }
 
+static void networks_write(unsigned (*met)[FIELDS_MAX]) {
+    struct rng rng;
+    struct world w;
+    struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
+    rng_seed(&rng, 7);
+    for (int history = 0; history < 16; history++) {
+        world_open(&w);
+        w.checked = false;
+        for (int step = 0; step < 1000; step++) {
+            assert_int_equal(world_try(&w, network_random(&draw, w.state)), 0);
+            if (step % 20 == 0) state_records(w.state, once, met);
+        }
+        world_close(&w);
+    }
+}
+
 static void every_field_of_every_record_is_written_sometime(void **unused) {
     (void)unused;
     static unsigned met[RECORD_LAST + 1][FIELDS_MAX];
     struct rng rng;
     struct world w;
     struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
+    networks_write(met);
     rng_seed(&rng, 7);
     world_open(&w);
     w.checked = false;

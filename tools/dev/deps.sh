@@ -31,8 +31,9 @@ packages_of() {
     integration) echo python3-pytest python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ;;
     sanitizers) echo clang lld libclang-rt-14-dev binutils python3-pytest util-linux mount iproute2 ca-certificates ;;
     clients) echo ca-certificates curl procps ;;
-    containers) echo crun runc skopeo umoci containernetworking-plugins iptables iproute2 docker-registry busybox-static zstd ;;
+    containers) echo crun runc skopeo umoci containernetworking-plugins iptables nftables iproute2 docker-registry busybox-static zstd ;;
     applications) echo python3-pytest ca-certificates ;;
+    tunnel) echo python3-pytest iperf3 ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
     bench) echo chromium etcd-server nghttp2-client curl util-linux procps git ;;
     java) echo openjdk-17-jdk-headless maven ca-certificates binutils openssl iproute2 procps util-linux ;;

@@ -32,7 +32,8 @@ cat <<'TEXT'
                               pool: Spark, Hadoop, Cassandra and a web service at once, in three roles
   ./dev containers NAME       crash_matrix (resumable); figures: the start of images and the cost of hostile tasks;
                               applications: nginx, PostgreSQL, Redis and Celery are updated and stopped under load;
-                              tenant_nginx: a user who may only run images runs nginx
+                              tenant_nginx: a user who may only run images runs nginx;
+                              tunnel: the throughput of a virtual address beside plain VXLAN
   ./dev compose WHAT          files DIRECTORY, or variables [CASES]: the plans of stacks beside what Docker Compose reads
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page, volume, logs; on this machine's disk
   ./dev bench nomad           start, memory and failover beside Nomad; headline: the README's five figures, in about six minutes

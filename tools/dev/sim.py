@@ -37,7 +37,7 @@ SERVICES = ["all-at-once", "drain-skipped", "delay-skipped", "withdrawn-early", 
             "deadline-passes", "run-repeated", "queue-ignored", "missed-untold", "clock-believed", "given-up-early",
             "first-takes-all", "reminder-lost", "turn-missed"]
 TASKS += ["schedule-unread", "down-loses-nothing", "window-unseen"]
-SERVICES += ["flees-anywhere"]
+SERVICES += ["flees-anywhere", "address-lowest", "report-unseen"]
 HUNT_VOLUMES = [("f", 3, 2), ("f", 5, 1)]
 VOLUMES = ["home-ignored", "home-early", "seal-unawaited", "writers-overlap", "lost-writer-ignored"]
 # Corrections of the guard that a seed finds soon; the others have their directed test (tests/sim/test_directed.c).

@@ -29,6 +29,7 @@ struct agent_api_options { /* All pointers are borrowed. */
     /* The parts that requests act on. */
     struct engine *engine;
     struct volumes *volumes;
+    const struct fabric *fabric;
     struct master_link *masters;
     struct permits *permits; /* NULL allows every request. */
     /* What answers only show. */

@@ -79,6 +79,17 @@ static void metrics_dns(struct buf *out, const struct dns *dns) {
     put(out, "dns_forwarded_total", "counter", "queries for other names", s.forwarded);
 }
 
+static void metrics_networks(struct buf *out, const struct fabric *fabric) {
+    const struct fabric_stats s = fabric ? fabric_stats(fabric) : (struct fabric_stats){0};
+    put(out, "networks", "gauge", "networks of stacks that it holds; the public ports count as one", s.networks);
+    put(out, "network_backends", "gauge", "copies to which its virtual addresses lead", s.backends);
+    put(out, "network_peers", "gauge", "blocks of addresses of other machines that it knows", s.peers);
+    put(out, "network_peers_silent", "gauge", "those among them that answer no pings", s.peers_silent);
+    put(out, "network_transactions_total", "counter", "runs of nft", s.transactions);
+    put(out, "network_repairs_total", "counter", "times that others had changed its table, tunnel or routes",
+        s.repairs);
+}
+
 static void metrics_alarms(struct buf *out, const struct room *room) {
     for (int i = 0; i < ROOM_LACKS; i++) {
         char name[NAME_BYTES];
@@ -117,6 +128,7 @@ void metrics_write(const struct agent_api_options *o, struct buf *ret) {
     metrics_masters(ret, o->masters);
     metrics_tls(ret, o->tls);
     metrics_dns(ret, o->dns);
+    metrics_networks(ret, o->fabric);
     metrics_tasks(ret, o->engine);
     metrics_alarms(ret, engine_room(o->engine));
     metrics_controllers(ret, o->scope);

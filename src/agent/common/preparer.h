@@ -20,11 +20,13 @@
 #define ORDER_BYTES_MAX (4u << 20)
 
 /* Files in the container's directory: */
-#define PREPARER_ORDER       "order"       /* conclave.prepare.Order, sealed; by the agent */
-#define PREPARER_PROGRESS    "progress"    /* one line for people; left behind by a preparation that was cut off */
-#define PREPARER_NETWORK     "network"     /* exists from before the first CNI ADD until the last DEL has succeeded */
-#define PREPARER_WAIT        "wait"        /* by the agent: another task writes its volume; the text says which */
-#define PREPARER_ADDRESS     "address"     /* the container's IP address */
+#define PREPARER_ORDER       "order"    /* conclave.prepare.Order, sealed; by the agent */
+#define PREPARER_PROGRESS    "progress" /* one line for people; left behind by a preparation that was cut off */
+#define PREPARER_NETWORK     "network"  /* exists from before the first CNI ADD until the last DEL has succeeded */
+#define PREPARER_WAIT        "wait"     /* by the agent: another task writes its volume; the text says which */
+#define PREPARER_ADDRESS     "address"  /* the container's IP address */
+#define PREPARER_JOINED      "joined" /* by the agent, for a copy of a stack: "TAG MTU" once its rules stand, or why not */
+#define PREPARER_HOSTS       "hosts"       /* by the agent, before that: the names of its networks as they were then */
 #define PREPARER_NAMES       "names"       /* empty: the relay is to answer DNS in the container's network */
 #define PREPARER_DIGEST      "digest"      /* that the name of its image was found to have, if that is known */
 #define PREPARER_STOP_SIGNAL "stop-signal" /* the number of the image's stop signal */
@@ -36,6 +38,10 @@
 #define RUNTIME_LOG          RUNTIME_BUNDLE "/log"
 #define RUNTIME_CONSOLE      RUNTIME_BUNDLE "/console"   /* the socket that gets the task's terminal */
 #define RUNTIME_TEMPLATE     RUNTIME_BUNDLE "/exec.json" /* the task's OCI process without `args` */
+
+/* These enclose the names of a stack's networks in the container's /etc/hosts, which lies beside its sandbox. */
+#define HOSTS_BEGIN "# Conclave keeps the following names up to date.\n"
+#define HOSTS_END   "# End of Conclave's names.\n"
 
 /* In meta/ of the work directory. A datagram with the container's path in the work directory asks the relay to listen
  * in its network. The answer is the address, or the reason of a failure. A relay may be older than its agent. */

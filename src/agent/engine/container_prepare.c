@@ -136,6 +136,7 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .image_check = labels.image_check,
                                           .image_volumes = labels.image_volumes,
                                           .image_digest = launch->order->image_digest,
+                                          .attachment = p->task->attachment,
                                           .disk_bytes = resources_limits(&launch->resources).disk_bytes};
     return container_order_make(&order, &p->spec, &p->arena, ret, err);
 }

@@ -183,6 +183,7 @@ static int container_add(struct engine *e, const char *path, const struct launch
     else if (journal_start(e->store->journal, key) != 0)
         rc = refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "The agent's journal is full");
     if (rc == 0) {
+        if (e->options.fabric) fabric_task_add(e->options.fabric, task, &launch->tasks[0]);
         if (!executors_has_member(task)) lifecycle_start(e->lifecycle, task);
         e->flush_wanted = true;
         return 0;
@@ -395,6 +396,7 @@ static int on_resumed(void *ctx, const char *path, const struct launch_task *lau
     updates_init(updates);
     (void)describe(task, launched);           /* if memory runs out, the task runs on with fewer details */
     (void)volumes_claimed(e, task, launched); /* without memory, its shim's locks still tell */
+    if (e->options.fabric) fabric_task_add(e->options.fabric, task, launched);
     if (!executors_resume(e->executors, task, launched)) lifecycle_resume(e->lifecycle, task);
     return 0;
 }

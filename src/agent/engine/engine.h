@@ -21,6 +21,7 @@
 #include "agent/task/launch.h"
 #include "agent/lifecycle/lifecycle.h"
 #include "agent/lifecycle/reporter.h"
+#include "agent/network/fabric.h"
 #include "agent/task/room.h"
 #include "agent/store/store.h"
 #include "agent/store/task_table.h"
@@ -40,6 +41,7 @@ struct engine_options {
     const struct containment *containment;      /* what this host permits; borrowed */
     const struct container_options *containers; /* borrowed */
     struct volumes *volumes;                    /* borrowed; NULL: no task has named volumes */
+    struct fabric *fabric;                      /* borrowed; NULL: no task is on the network of a stack */
     const char *endpoint;                       /* HOST:PORT for the tasks' environment; borrowed */
     const char *ip;                             /* for container_status; NULL: none; borrowed */
     size_t tasks_max;                           /* live or unacknowledged; more are refused with TASK_FAILED */

@@ -56,6 +56,9 @@ static void host_describe(const struct container_order *o, struct arena *arena, 
     m->image_scope = lend(o->image_scope);
     m->has_root_right = m->root_right = o->root_right;
     m->image_digest = lend(o->image_digest);
+    m->has_address = o->attachment != NULL;
+    m->address = o->attachment ? o->attachment->address : 0;
+    m->has_guest = m->guest = o->attachment && o->attachment->guest;
     m->own_resolv_conf = *o->containment->resolv_conf != '\0';
     m->host_paths = lend(o->options->host_paths);
     m->registry_auth = lend(o->options->registry_auth);

@@ -22,10 +22,11 @@ struct container_order { /* all borrowed; paths are absolute */
     size_t volume_n;
     bool any_host_path, root_right;
     bool confined;
-    const char *image_scope;                 /* whose credentials the pull uses; NULL: the agent's */
-    const char *image_digest;                /* NULL: any build will do */
-    uint64_t disk_bytes;                     /* 0: the task asked for none */
-    const char *image_check, *image_volumes; /* as struct task_labels has them */
+    const char *image_scope;                          /* whose credentials the pull uses; NULL: the agent's */
+    const char *image_digest;                         /* NULL: any build will do */
+    const Conclave__Networks__Attachment *attachment; /* NULL: it is on no network of a stack */
+    uint64_t disk_bytes;                              /* 0: the task asked for none */
+    const char *image_check, *image_volumes;          /* as struct task_labels has them */
 };
 
 /* Appends the order's file to `ret`. With an image the commands of `spec` become those of the runtime. */

@@ -1,1 +1,1 @@
-conclave_directory(conclave_agent_lifecycle LIBS conclave_agent_volumes conclave_agent_host PkgConfig::UV)
+conclave_directory(conclave_agent_lifecycle LIBS conclave_agent_network conclave_agent_volumes conclave_agent_host PkgConfig::UV)

@@ -15,6 +15,7 @@
 #include "agent/shim/shim.h"
 #include "agent/task/supervisor.h"
 #include "agent/volumes/volumes.h"
+#include "agent/network/fabric.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -47,6 +48,7 @@ static void on_event(struct lifecycle *l, struct instance *task, enum workload_e
     task->by_agent = event == WORKLOAD_REFUSED || event == WORKLOAD_REBOOTED || event == WORKLOAD_SHIM_LOST ||
                      (event == WORKLOAD_KILL && task->workload.state == WORKLOAD_ENDED);
     if (task->workload.state == WORKLOAD_ENDED) volumes_task_ended(task); /* The list comes before the report. */
+    if (task->workload.state == WORKLOAD_ENDED) fabric_task_ended(task);
     if (event == WORKLOAD_UP) volumes_task_up(task);
     for (unsigned i = 0; i < change.update_n; i++) {
         uint8_t uuid[16];
@@ -235,7 +237,9 @@ static void spawn(struct lifecycle *l, struct instance *task) {
     /* Invariant starts_once: the launch is on disk before anything of it can run. */
     CHECK(task->workload.state == WORKLOAD_ACCEPTED && task->path &&
           journal_find(l->options.store->journal, &task->key));
-    int rc = runner_spawn(l->runner, task, &err);
+    bool hosted = fabric_task_host(task);
+    int rc = hosted ? runner_spawn(l->runner, task, &err)
+                    : err_set(&err, ERR_CLOSED, "The copy whose network it was to share has ended");
     task->network_of = NULL;
     if (rc == 0) {
         on_event(l, task, task->prepared ? WORKLOAD_PREPARE : WORKLOAD_SPAWNED, NULL);
@@ -243,7 +247,7 @@ static void spawn(struct lifecycle *l, struct instance *task) {
         volumes_task_watched(task);
         return;
     }
-    host_watch_start_failed(l->options.host, err.text);
+    if (hosted) host_watch_start_failed(l->options.host, err.text);
     struct workload_outcome outcome = {.state = TASK_FAILED, .reason = REASON_LAUNCH_FAILED};
     (void)snprintf(outcome.text, sizeof outcome.text, "The agent could not start it: %s", err.text);
     on_event(l, task, WORKLOAD_REFUSED, &outcome);
@@ -344,6 +348,7 @@ void lifecycle_resume(struct lifecycle *l, struct instance *task) {
     CHECK(task->path && task->workload.state == WORKLOAD_ACCEPTED);
     if (task_state_terminal(task->updates.latest)) {
         task->workload.state = WORKLOAD_ENDED;
+        fabric_task_ended(task);
         volumes_task_ended(task);
         return;
     }

@@ -11,6 +11,7 @@
 #include "agent/common/crash_point.h"
 #include "agent/common/preparer.h"
 #include "agent/host/shim_image.h"
+#include "agent/network/fabric.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -180,6 +181,7 @@ bool network_release_all(const char *work) {
     if (s.work_fd < 0) return errno == ENOENT;
     CHECK(uv_loop_init(&s.loop) == 0);
     int rc = store_scan(&(struct store){.work_fd = s.work_fd}, container_sweep, &s, NULL);
+    if (!fabric_sweep(&s.loop, s.work_fd)) s.complete = false;
     (void)uv_loop_close(&s.loop);
     (void)close(s.work_fd);
     return s.complete && (rc == 0 || rc == ERR_NOT_FOUND);

@@ -229,20 +229,21 @@ static int shim_start(struct runner *r, const struct instance *task, int notice_
     stray_network_print("self", network_mark);
     buf_init(&mark, 65536);
     bool marked = stray_mark_print(r->endpoint, &task->resources, &mark) == 0;
-    const struct spawn spawn = {.work = r->work,
-                                .directory = directory,
-                                .sandbox = sandbox,
-                                .tmp = tmp,
-                                .resolv_conf = resolv_conf_find(r, task->network_of, resolv_conf, sizeof resolv_conf),
-                                .mark = marked ? (char *)mark.data : NULL,
-                                .network_mark = network_mark,
-                                .program_fd = r->program_fd,
-                                .preparer_fd = task->prepared ? r->preparer_fd : 0,
-                                .volumes = volumes_task_claims(task),
-                                .notice_fd = fd,
-                                .network_fd = task->network_of ? runner_shim_fd(task->network_of) : 0,
-                                .groups = &r->scope->shims,
-                                .containment = r->containment};
+    const struct spawn spawn = {
+        .work = r->work,
+        .directory = directory,
+        .sandbox = sandbox,
+        .tmp = tmp,
+        .resolv_conf = resolv_conf_find(r, task->attached ? NULL : task->network_of, resolv_conf, sizeof resolv_conf),
+        .mark = marked ? (char *)mark.data : NULL,
+        .network_mark = network_mark,
+        .program_fd = r->program_fd,
+        .preparer_fd = task->prepared ? r->preparer_fd : 0,
+        .volumes = volumes_task_claims(task),
+        .notice_fd = fd,
+        .network_fd = task->network_of ? runner_shim_fd(task->network_of) : 0,
+        .groups = &r->scope->shims,
+        .containment = r->containment};
     rc = spawn_shim(&spawn, ret_pid, ret_pid_fd, err);
     if (rc && tasks_scope_renewed(r->scope)) rc = spawn_shim(&spawn, ret_pid, ret_pid_fd, err);
     buf_done(&mark);

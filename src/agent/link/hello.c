@@ -142,7 +142,7 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
     hello.has_capabilities = 1;
     hello.capabilities = CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES | CONCLAVE__LINK__CAPABILITY__PINS_IMAGES |
                          CONCLAVE__LINK__CAPABILITY__ANY_STOP_SIGNAL | CONCLAVE__LINK__CAPABILITY__CONFINES |
-                         CONCLAVE__LINK__CAPABILITY__RUNS_STACKS;
+                         CONCLAVE__LINK__CAPABILITY__RUNS_STACKS | CONCLAVE__LINK__CAPABILITY__JOINS_NETWORKS;
     hello.has_ephemeral = hello.ephemeral = profile->ephemeral;
     if (*profile->domain.zone) hello.region = unconst(profile->domain.region);
     if (*profile->domain.zone) hello.zone = unconst(profile->domain.zone);
@@ -161,7 +161,8 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
     return rc;
 }
 
-int condition_make(const struct agent_profile *profile, const struct engine *engine, struct buf *ret) {
+int condition_make(const struct agent_profile *profile, const struct engine *engine, const struct fabric *fabric,
+                   struct buf *ret) {
     const struct room *room = engine_room(engine);
     Conclave__Link__Condition condition = CONCLAVE__LINK__CONDITION__INIT;
     Conclave__Link__Alarm alarms[ROOM_LACKS], *pointers[ROOM_LACKS];
@@ -172,6 +173,16 @@ int condition_make(const struct agent_profile *profile, const struct engine *eng
         alarm->code = unconst(room_code((enum room_lack)i));
         alarm->text = unconst(room->texts[i]);
         alarm->next = unconst(room_next((enum room_lack)i));
+        pointers[condition.n_alarms++] = alarm;
+    }
+    size_t count = 0;
+    const struct fabric_alarm *of_network = fabric ? fabric_alarms(fabric, &count) : NULL;
+    for (size_t i = 0; i < count && condition.n_alarms < ROOM_ALARMS_MAX; i++) {
+        Conclave__Link__Alarm *alarm = &alarms[condition.n_alarms];
+        conclave__link__alarm__init(alarm);
+        alarm->code = unconst(of_network[i].code);
+        alarm->text = unconst(of_network[i].text);
+        alarm->next = unconst(of_network[i].next);
         pointers[condition.n_alarms++] = alarm;
     }
     condition.alarms = pointers;

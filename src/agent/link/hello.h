@@ -37,7 +37,8 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
 /* Returns the AgentInfo of that Hello, or NULL without memory. */
 Mesos__V1__AgentInfo *hello_info(const struct agent_profile *profile, struct arena *arena);
 /* Appends a packed Condition: what keeps this agent from work. */
-int condition_make(const struct agent_profile *profile, const struct engine *engine, struct buf *ret);
+int condition_make(const struct agent_profile *profile, const struct engine *engine, const struct fabric *fabric,
+                   struct buf *ret);
 /* Sends all tasks of the engine, in as many frames as it takes. */
 void task_list_send(struct master_link *masters, const struct engine *engine);
 

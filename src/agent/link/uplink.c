@@ -33,7 +33,7 @@ static int make_hello(void *ctx, bool watch_only, struct buf *ret) {
 
 static int make_condition(void *ctx, struct buf *ret) {
     const struct uplink *u = ctx;
-    return condition_make(u->options.profile, u->engine, ret);
+    return condition_make(u->options.profile, u->engine, u->options.fabric, ret);
 }
 
 static bool measure(void *ctx, struct host_meter *meter, struct host_use *ret) {
@@ -61,6 +61,7 @@ static void on_lost(void *ctx) {
 static void on_level(void *ctx, uint32_t level) {
     const struct uplink *u = ctx;
     if (u->volumes && !u->closing) volumes_welcome(u->volumes, level);
+    if (u->options.fabric && !u->closing) fabric_welcome(u->options.fabric, level);
 }
 
 /* A type that no part knows comes from a newer master, and is nothing that an agent must know. */
@@ -68,6 +69,8 @@ static int frame_take(struct uplink *u, uint16_t type, const uint8_t *payload, s
     switch (type) {
     case FRAME(VOLUME_ORDERS):
         return u->volumes ? volumes_orders_take(u->volumes, payload, len, err) : 0;
+    case FRAME(NETWORK_UPDATE):
+        return u->options.fabric ? fabric_update_take(u->options.fabric, payload, len, err) : 0;
     case FRAME(ENDPOINTS):
         return dns_endpoints_take(u->dns, payload, len, err);
     case FRAME(CERTIFICATE_NEW):

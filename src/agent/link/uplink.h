@@ -35,6 +35,7 @@ struct uplink_options { /* All pointers are borrowed. */
     unsigned dns_sockets;            /* How many descriptors that server may use. */
     bool dns_for_tasks;              /* Tasks get a resolv.conf that names it, by a change of `containment`. */
     struct containment *containment;
+    struct fabric *fabric; /* NULL if the agent joins no networks of stacks. */
     /* Handles a request again that has waited for its permit. It is needed only with TLS. */
     void (*on_permit)(void *ctx, const struct http_request *request);
     /* These four are as in master_link_options. */

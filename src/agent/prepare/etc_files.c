@@ -10,6 +10,7 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "agent/common/preparer.h"
 #include "agent/prepare/relay_request.h"
 
 struct names {
@@ -52,10 +53,12 @@ static bool is_remote_server(const char *line) {
            strcmp(address, "::1") != 0;
 }
 
-/* Servers of different sources are never mixed, because a resolver may ask any of them first. */
+/* Servers of different sources are never mixed, because a resolver may ask any of them first. The gateway of a
+ * stack passes other names on to the same source, and /etc/hosts has its own names but for tasks.NAME. */
 static void servers_print(const struct names *names, FILE *to) {
     const struct container_request *r = names->request;
     const struct container_texts *given = r->dns.n ? &r->dns : &names->network->servers;
+    if (names->network->gateway && !given->n) (void)fprintf(to, "nameserver %s\n", names->network->gateway);
     for (size_t i = 0; i < given->n; i++)
         (void)fprintf(to, "nameserver %s\n", given->items[i]);
     if (given->n) return;
@@ -87,16 +90,18 @@ static void resolv_conf_print(const struct names *names, FILE *to) {
 
 static void hosts_print(const struct names *names, FILE *to) {
     const struct container_request *r = names->request;
-    if (r->network || !lines_copy("/etc/hosts", NULL, to)) (void)fputs("127.0.0.1 localhost\n::1 localhost\n", to);
+    bool own = r->network || names->network->hosts;
+    if (own || !lines_copy("/etc/hosts", NULL, to)) (void)fputs("127.0.0.1 localhost\n::1 localhost\n", to);
     const char *address = *names->network->address ? names->network->address : "127.0.1.1";
     if (r->domainname)
         (void)fprintf(to, "%s %s.%s %s\n", address, names->host, r->domainname, names->host);
-    else if (r->network || r->hostname)
+    else if (own || r->hostname)
         (void)fprintf(to, "%s %s\n", address, names->host);
     for (size_t i = 0; i < r->hosts.n; i++) {
         int len = (int)strcspn(r->hosts.items[i], ":");
         (void)fprintf(to, "%s %.*s\n", r->hosts.items[i] + len + 1, len, r->hosts.items[i]);
     }
+    if (names->network->hosts) (void)fprintf(to, HOSTS_BEGIN "%s" HOSTS_END, names->network->hosts);
 }
 
 static void hostname_print(const struct names *names, FILE *to) {

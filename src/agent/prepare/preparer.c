@@ -28,6 +28,7 @@
 #include "agent/prepare/link_local.h"
 #include "agent/prepare/oci_process.h"
 #include "agent/prepare/paths.h"
+#include "agent/prepare/stack_network.h"
 #include "agent/prepare/sysctl.h"
 #include "agent/prepare/tool.h"
 #include "agent/common/preparer.h"
@@ -128,7 +129,13 @@ static int uris_fetch(struct preparer *p, struct err *err) {
 static int network_join(struct preparer *p, struct err *err) {
     const struct container_request *r = &p->job.request;
     struct cni_result network = {.address = ""};
-    if (r->network && strcmp(r->network, NETWORK_NONE) != 0) {
+    if (p->job.order->has_address) {
+        p->job.step = "join the networks of its stack";
+        int rc = stack_network_join(&p->job, &network, err);
+        if (rc) return rc;
+    } else if (p->job.order->confined && r->network && !strcmp(r->network, NETWORK_OF_STACK)) {
+        return err_set(err, ERR_INVALID, "only the copies of a stack are on the network " NETWORK_OF_STACK);
+    } else if (r->network && strcmp(r->network, NETWORK_NONE) != 0) {
         p->job.step = text_of("join the network %s", r->network);
         job_progress(&p->job, text_of("Joining the network %s", r->network));
         int rc = cni_add(&p->job, &network, err);

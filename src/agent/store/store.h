@@ -17,6 +17,7 @@
  *   meta/resolv.conf  that of tasks, written at each start with --dns
  *   meta/relay.*      the lock and the socket of the relay (agent/names/relay.h)
  *   meta/halt         a request to stop all tasks (agent/halt/request.h); empty: there is none
+ *   meta/networks     the views of the networks of stacks, while it is on any (agent/network/fabric.h)
  *   meta/launches     the journal (journal.h)
  *   containers/...    container_dir.h
  *

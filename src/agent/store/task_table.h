@@ -15,6 +15,7 @@
 #include "base/queue.h"
 #include "wire/resources.h"
 
+struct attached_copy;
 struct checkup;
 struct disk_walk;
 struct health;
@@ -92,10 +93,11 @@ struct instance {
     struct task_delivering delivering;
     struct task_metering metering;
     struct task_checking checking;
-    struct queue in_release;    /* The task waits until its network can be released. */
-    struct watch *watch;        /* The runner's watch of the shim, or NULL if there is no shim. */
-    struct volume_claim *claim; /* The claim on named volumes until the task ends, or NULL. */
-    struct member *member;      /* The task's place in its executor, or NULL. */
+    struct queue in_release;        /* The task waits until its network can be released. */
+    struct watch *watch;            /* The runner's watch of the shim, or NULL if there is no shim. */
+    struct volume_claim *claim;     /* The claim on named volumes until the task ends, or NULL. */
+    struct attached_copy *attached; /* Its place on the networks of a stack until it ends, or NULL. */
+    struct member *member;          /* The task's place in its executor, or NULL. */
 };
 
 struct kept { /* the directory of an ended, forgotten task */

@@ -69,6 +69,7 @@ static int content_read(struct launch *l, const Conclave__Link__Launch *m) {
             return err_set(&l->fault, ERR_INVALID, "The mark of the volume %.100s is malformed", m->volumes[i]->name);
     l->tasks[0].volumes = m->volumes;
     l->tasks[0].volume_n = m->n_volumes;
+    l->tasks[0].attachment = m->attachment;
     int rc = task_read(l, m->tasks[0], &l->tasks[0]);
     if (rc == 0) owner_read(l, m);
     if (rc == 0) rc = resources_from_log(m->resources, &l->resources, &l->fault);

@@ -19,8 +19,9 @@ struct launch_task {
     const char *role;                          /* that the master allocated it to; NULL: plan_role */
     Conclave__Link__VolumeUse *const *volumes; /* those of its named volumes that the cluster keeps */
     size_t volume_n;
-    bool copy;         /* of a service or job */
-    bool knows_gone;   /* whoever gets its updates understands TASK_GONE */
+    const Conclave__Networks__Attachment *attachment; /* NULL: it is on no network of a stack */
+    bool copy;                                        /* of a service or job */
+    bool knows_gone;                                  /* whoever gets its updates understands TASK_GONE */
     uint64_t drain_ms; /* of a copy: how long its clients need to notice that it has left discovery */
     struct task_group group;
     struct resources resources;

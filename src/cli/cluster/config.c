@@ -21,8 +21,11 @@ static const struct key {
 } keys[] = {
 #define KEY_ROW(number, key, kind, value, smallest, largest, what) {#key, what},
     CONFIG_KEYS(KEY_ROW)
+#define TEXT_ROW(number, key, kind, usual, valid, rule, what) {#key, what},
+        CONFIG_TEXTS(TEXT_ROW)
+#undef TEXT_ROW
 #undef KEY_ROW
-        {"http_names", "further host names that the HTTP ports answer to: NAME,..."},
+            {"http_names", "further host names that the HTTP ports answer to: NAME,..."},
     {"plain_http", "networks whose frameworks may send their secrets without TLS: 10.0.0.0/8,..."},
     {"region", "of the masters; agents of other regions get only work that asks for them"},
     {"level", "feature level, which every master's program must know; it only grows"},
@@ -64,6 +67,15 @@ static void key_value(const Conclave__Admin__ClusterConfig *c, const char *key, 
     }
     if (!strcmp(key, "region")) {
         (void)snprintf(ret, STATE_HTTP_NAMES_MAX, "%s", c->region ? c->region : "");
+        return;
+    }
+#define TEXT_VALUE(number, name, kind, usual, ...)                                                                     \
+    if (!strcmp(key, #name)) text = c->name ? c->name : (usual);
+    const char *text = NULL;
+    CONFIG_TEXTS(TEXT_VALUE)
+#undef TEXT_VALUE
+    if (text) {
+        (void)snprintf(ret, STATE_HTTP_NAMES_MAX, "%s", text);
         return;
     }
 #define KEY_VALUE(key_number, name, ...)                                                                               \
@@ -146,11 +158,13 @@ static bool body_make(const char *key, const char *value, struct buf *ret) {
         (void)buf_append_str(ret, "\"]}");
         return true;
     }
-    if (!strcmp(key, "plain_http") || !strcmp(key, "region")) {
-        Conclave__Log__Config one = {0};
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(&conclave__log__config__descriptor, key);
+    if (field->type == PROTOBUF_C_TYPE_STRING) {
+        Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
         struct err err;
-        *(strcmp(key, "region") ? &one.plain_http : &one.region) = (char *)value;
-        if (config_check(&one, &err)) {
+        memcpy((char *)&config + field->offset, &value, sizeof value);
+        if (config_check(&config, &err)) {
             (void)fail(&err);
             return false;
         }
@@ -163,6 +177,14 @@ static bool body_make(const char *key, const char *value, struct buf *ret) {
     }
     (void)buf_printf(ret, "{\"%s\":%" PRIu64 "}", key, number);
     return true;
+}
+
+static const char *empty_means(const char *key) {
+#define TEXT_USUAL(number, name, kind, usual, ...)                                                                     \
+    if (!strcmp(key, #name)) return (usual);
+    CONFIG_TEXTS(TEXT_USUAL)
+#undef TEXT_USUAL
+    return "empty";
 }
 
 int config_set_main(int argc, char **argv) {
@@ -204,7 +226,7 @@ int config_set_main(int argc, char **argv) {
     buf_done(&body);
     if (rc) return fail(&err);
     if (o.output == OUTPUT_TABLE)
-        printf("%s is now %s\n", key, *value ? value : "empty");
+        printf("%s is now %s\n", key, *value ? value : empty_means(key));
     else
         printf("%.*s\n", (int)answer.body.len, answer.body.data ? (const char *)answer.body.data : "");
     answer_done(&answer);

@@ -110,6 +110,7 @@ static void value_text(const struct record_field *field, const struct record_val
     case FIELD_HTTP_NAMES:
     case FIELD_NETWORKS:
     case FIELD_REGION:
+    case FIELD_SETTING:
     case FIELD_TASK_ID:
     case FIELD_TASK_NAME:
     case FIELD_REASON_TEXT:
@@ -289,6 +290,8 @@ int record_summary(const struct record *record, struct buf *ret) {
         [RECORD_VOLUME] = " role name machine generation phase ",
         [RECORD_CLAIM] = " volume service index slot ",
         [RECORD_MAINTENANCE] = " hostname ip start_ns down ",
+        [RECORD_BLOCK] = " agent base host publishes ",
+        [RECORD_LEASE] = " address task service ",
     };
     char wanted[64];
     const char *separator = "";

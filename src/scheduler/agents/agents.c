@@ -216,6 +216,8 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         frame_message(a, l, payload, len, &arena);
     else if (type == FRAME(VOLUMES) && ours)
         agents_volumes_take(a, l, payload, len);
+    else if (type == FRAME(NETWORKS_HELD) && ours)
+        agents_networks_take(a, l, payload, len, &arena);
     else if (type == FRAME(LOOKUP) && ours)
         agents_lookup_take(a, l, payload, len, &arena);
     else if (type == FRAME(CERTIFICATE_HELD) && ours)
@@ -238,6 +240,7 @@ static void on_close(void *ctx, struct link *link, enum link_reason reason, cons
     queue_remove(&l->on_list);
     queue_remove(&l->on_due);
     queue_remove(&l->pings.on_wheel);
+    agents_networks_reset(l);
     a->link_count--;
     buf_done(&l->list);
     if (agents_link_here(a, l->agent) == l) {
@@ -278,6 +281,8 @@ static void on_accept(void *ctx, struct link *link) {
     l->owner = a;
     l->link = link;
     queue_init(&l->pings.on_wheel);
+    queue_init(&l->networks.held);
+    queue_init(&l->networks.in_review);
     buf_init(&l->hello, 2u << 20);
     buf_init(&l->list, 32u << 20);
     buf_init(&l->volumes.report, COMMAND_BYTES_MAX);
@@ -320,6 +325,7 @@ static void link_serve(struct agents *a, struct agent_link *l) {
     if (due & DUE_MEMBERS) agents_send_members(a, l);
     if (due & DUE_NAMES) agents_send_names(a, l);
     if ((due & DUE_VOLUMES) || ((due & DUE_PING) && l->volumes.again)) agents_volumes_serve(a, l);
+    if (due & (DUE_NETWORKS | DUE_PING)) agents_networks_serve(a, l);
     if (due & DUE_PING) agents_volumes_drain(a, l);
     if (due & DUE_PING) agents_certificate_remind(a, l);
     if (due & DUE_PING) agents_ping(a, l, clock_mono_ms());
@@ -340,7 +346,7 @@ static void on_turn(uv_timer_t *timer) {
         link_serve(a, l);
         work -= work_of(a, l, had_hello);
     }
-    a->turn_planned = !queue_empty(&a->due) || !queue_empty(&a->unswept);
+    a->turn_planned = agents_networks_turn(a) || !queue_empty(&a->due) || !queue_empty(&a->unswept);
     if (a->turn_planned)
         CHECK(uv_timer_start(&a->turn, on_turn, 1, 0) == 0); /* 0 would be this turn of the loop again */
 }
@@ -354,6 +360,7 @@ static void soft_drop(struct agents *a) {
     a->use_sum = (struct host_use){0};
     a->census = (struct agents_census){0};
     agents_census_restart(a);
+    agents_networks_restart(a, a->lead->current);
 }
 
 void agents_leader_changed(struct agents *a) {
@@ -374,6 +381,15 @@ void agents_volumes_changed(struct agents *a, uint32_t agent) {
     if (l) agents_link_due(a, l, DUE_VOLUMES);
 }
 
+void agents_applied(struct agents *a, const struct effects *effects) {
+    if (agents_networks_follow(a, effects)) all_due(a, DUE_NETWORKS);
+}
+
+void agents_blocks_changed(struct agents *a, uint32_t agent) {
+    struct agent_link *l = agents_link_of(a, agent);
+    if (l) agents_link_due(a, l, DUE_NETWORKS);
+}
+
 void agents_current(struct agents *a) {
     a->volumes_known = false;
     random_bytes(a->volume_secret, sizeof a->volume_secret);
@@ -391,6 +407,7 @@ void agents_tick(struct agents *a, uint64_t now_ms) {
     agents_pings_tick(a, now_ms);
     agents_absent_tick(a, now_ms);
     agents_moves_watch(a, now_ms);
+    agents_networks_tick(a, now_ms);
 }
 
 void agents_gone(struct agents *a, uint32_t agent) {
@@ -419,6 +436,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     queue_init(&a->links);
     queue_init(&a->due);
     queue_init(&a->unswept);
+    queue_init(&a->networks.reviews);
     for (size_t i = 0; i < AGENTS_SLOTS; i++)
         queue_init(&a->wheel[i]);
     slab_init(&a->soft, sizeof(struct agent_soft));
@@ -448,6 +466,7 @@ static void agents_closed(void *ctx) {
     struct agents *a = ctx;
     void (*closed)(void *) = a->closed;
     void *closed_ctx = a->closed_ctx;
+    agents_networks_restart(a, false);
     buf_done(&a->out);
     while (a->spare_waiting)
         free(waiting_new(a));

@@ -47,6 +47,12 @@ void agents_members_changed(struct agents *a);
 void agents_names_changed(struct agents *a);
 /* The agent may need other orders for its volumes. */
 void agents_volumes_changed(struct agents *a, uint32_t agent);
+/* A command was applied while this master is current. The views of networks follow it. */
+void agents_applied(struct agents *a, const struct effects *effects);
+/* The agent has got a block of addresses, or its blocks have changed. */
+void agents_blocks_changed(struct agents *a, uint32_t agent);
+/* How much of those views this master has sent since its start. */
+uint64_t agents_network_bytes_sent(const struct agents *a);
 /* Whether a reachable agent may have volumes that the state lacks: after a restore, or when the level was raised. */
 bool agents_volumes_unknown(struct agents *a);
 /* This master is current now: it serves the Hellos that waited. */

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "scheduler/agents/private.h"
+#include "scheduler/networks/atlas.h"
 #include "scheduler/node/authenticate.h"
 #include "scheduler/agents/volume_orders.h"
 #include "scheduler/state/builds.h"
@@ -84,11 +85,20 @@ void agents_send_leader(struct agents *a, struct agent_link *l) {
     (void)agents_send(a, l->link, LINK_CONTROL, FRAME(LEADER), &leader.base);
 }
 
+_Static_assert(CAPABILITY_JOINS_NETWORKS == CONCLAVE__LINK__CAPABILITY__JOINS_NETWORKS, "as in link.proto");
 _Static_assert(CAPABILITY_PINS_IMAGES == CONCLAVE__LINK__CAPABILITY__PINS_IMAGES &&
                    CAPABILITY_ANY_STOP_SIGNAL == CONCLAVE__LINK__CAPABILITY__ANY_STOP_SIGNAL &&
                    CAPABILITY_CONFINES == CONCLAVE__LINK__CAPABILITY__CONFINES &&
                    CAPABILITY_RUNS_STACKS == CONCLAVE__LINK__CAPABILITY__RUNS_STACKS,
                "the state has the numbers of the link");
+
+/* Without its Attachment, a guest would run in the host's network. */
+static bool may_join(const struct state *state, const struct agent_link *l, const struct task *task) {
+    const struct version *version = copy_version(state, task);
+    if (!version || (!version->parsed->n_networks && !version->parsed->network_of)) return true;
+    return (l->capabilities & CAPABILITY_JOINS_NETWORKS) &&
+           (!version->parsed->network_of || guest_host(state, version, state_agent(state, task->agent), task->number));
+}
 
 /* Returns the version of a task that is a copy now, or NULL. */
 static const struct version *version_of(const struct state *state, const struct task *task) {
@@ -138,6 +148,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     volume_uses_make(a->lead->state, task, &uses);
     /* The agent was downgraded after the launch was committed. It would start the task without the check. */
     if (uses.count && !(l->capabilities & CAPABILITY_KEEPS_VOLUMES)) return;
+    if (!may_join(a->lead->state, l, task)) return;
     Conclave__Link__Fence fence = agents_fence(a->lead);
     Conclave__Log__LaunchId id = agents_launch_id(task->launch);
     struct resources taken = task_resources(task);
@@ -168,7 +179,11 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     if (version && version->pins) launch.image_digest = version->digest; /* "": this copy is to look it up */
     launch.has_drain_ms = task->in_slot;
     launch.drain_ms = task->in_slot ? drain_ms_of(a->lead->state, task) : 0;
+    struct arena arena;
+    arena_init(&arena, AGENTS_ARENA_MAX);
+    launch.attachment = attachment_of(a->lead->state, task, &arena);
     (void)agents_send(a, l->link, LINK_BULK, FRAME(LAUNCH), &launch.base);
+    arena_done(&arena);
     conclave__log__resources__free_unpacked(resources, NULL);
     agents_expect(a, l);
     /* The agent answers when it has read all this. The merge then sends the launches that were held back. */

@@ -11,6 +11,7 @@
  *   lookup.c     where the copies of a service are, for DNS
  *   permit.c     whether an agent may answer an HTTP request
  *   volumes.c    what an agent reports of its volumes, and what it is told to do with them
+ *   networks.c   the views of networks that an agent holds, and is sent
  *   census.c     what alarms and metrics count over all agents
  *   absent.c     what time does to agents: those that stay away, and drained ones
  *   orders.c     refusals, orders, who leads
@@ -28,6 +29,7 @@
 #ifndef CONCLAVE_SCHEDULER_AGENTS_PRIVATE_H
 #define CONCLAVE_SCHEDULER_AGENTS_PRIVATE_H
 
+#include "base/map.h"
 #include "base/slab.h"
 #include "conclave/link.pb-c.h"
 #include "scheduler/agents/agents.h"
@@ -58,7 +60,8 @@ enum due {
     DUE_MEMBERS = 4, /* who the masters are */
     DUE_NAMES = 8,   /* the configuration's http_names */
     DUE_PING = 16,
-    DUE_VOLUMES = 32 /* what follows from its volumes: agents_volumes_serve */
+    DUE_NETWORKS = 1024, /* what the state should say of its blocks: agents_networks_serve */
+    DUE_VOLUMES = 32     /* what follows from its volumes: agents_volumes_serve */
 };
 
 struct link_volumes {  /* of volumes.c, for one Welcome */
@@ -69,6 +72,25 @@ struct link_volumes {  /* of volumes.c, for one Welcome */
     uint64_t orders;   /* hash of the last VOLUME_ORDERS; 0: none were sent */
     uint64_t drained;  /* the volume that a drain has last tried to move */
     uint32_t target;   /* the agent at which its search for a machine has ended */
+};
+
+struct link_networks { /* of networks.c, for one Welcome */
+    bool reported;     /* its NETWORKS_HELD has come */
+    bool ingress;      /* these two are of that frame */
+    uint32_t host;
+    bool proposing;         /* an AgentNetwork is under way */
+    struct queue held;      /* struct held_view: what it has once it has read all that was sent */
+    struct map index;       /* of the same, by name */
+    struct queue in_review; /* some of its views may be out of date */
+};
+
+struct agents_networks { /* of networks.c */
+    struct atlas *atlas; /* NULL unless this master is current */
+    struct queue reviews;
+    bool reviews_first;
+    int64_t budget; /* of the piece of work under way */
+    uint64_t gathered_ms, worked_ms;
+    uint64_t bytes_sent;
 };
 
 struct link_pings {        /* of pings.c, for one Welcome */
@@ -99,6 +121,7 @@ struct agent_link {
     uint64_t names_sent;   /* hash of the http_names and the feature level in its last Welcome */
     uint64_t capabilities; /* of its Hello */
     struct link_volumes volumes;
+    struct link_networks networks;
     struct agent_condition *condition; /* what it said last (condition.c); NULL: nothing */
     uint64_t condition_ms;             /* when it became full, or got room again */
     uint64_t answered_ms;              /* when we sent the last ping that it answered */
@@ -181,6 +204,7 @@ struct agents {
     uint32_t volumes_known_to; /* or at least those up to this one */
     uint8_t volume_secret[16]; /* from which the tokens of this term's moves follow */
     uint64_t move_ended_ms;    /* when a VolumeStay was last proposed */
+    struct agents_networks networks;
     struct buf out;
     struct report_waiting *spare_waiting; /* kept for re-use */
     unsigned spare_count;
@@ -273,6 +297,23 @@ void agents_volumes_serve(struct agents *a, struct agent_link *l);
 void agents_volumes_drain(struct agents *a, struct agent_link *l);
 /* Ends the moves that cannot be completed. */
 void agents_moves_watch(struct agents *a, uint64_t now_ms);
+
+/* ---- networks.c ---- */
+
+void agents_networks_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                          struct arena *arena);
+/* Forgets what the link's agent holds. */
+void agents_networks_reset(struct agent_link *l);
+/* Proposes an AgentNetwork if the agent's blocks lack its address, or if it is to begin or stop publishing. */
+void agents_networks_serve(struct agents *a, struct agent_link *l);
+/* Call it after each command. Returns true if that has published the cluster's first port. */
+bool agents_networks_follow(struct agents *a, const struct effects *effects);
+void agents_networks_tick(struct agents *a, uint64_t now_ms);
+/* Does a piece of the work. Returns whether more is left. */
+bool agents_networks_turn(struct agents *a);
+/* Drops all views. A master that is current derives them anew. */
+void agents_networks_restart(struct agents *a, bool current);
+void agents_networks_alarms(const struct agents *a, struct alarms *ret);
 
 /* ---- lookup.c ---- */
 

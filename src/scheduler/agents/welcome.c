@@ -188,6 +188,7 @@ static void link_welcome(struct agents *a, struct agent_link *l, const Conclave_
     l->capabilities = hello->capabilities;
     l->volumes.reported = false;
     l->volumes.orders = 0;
+    agents_networks_reset(l);
     l->state = LINK_WELCOME;
     l->term = a->lead->term;
     agents_here_set(a, l);

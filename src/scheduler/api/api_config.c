@@ -51,6 +51,9 @@ static void reply_config(struct leader *lead, struct http_exchange *x) {
     out.http_names = names;
     out.plain_http = *c->plain_http ? (char *)c->plain_http : NULL;
     out.region = *c->region ? (char *)c->region : NULL;
+#define TEXT_PUT(number, key, kind, usual, ...) out.key = c->level < 2 ? NULL : (char *)(*c->key ? c->key : (usual));
+    CONFIG_TEXTS(TEXT_PUT)
+#undef TEXT_PUT
     reply_message(x, &out.base);
 }
 
@@ -213,8 +216,8 @@ static bool change_allowed(struct call *call, const Conclave__Log__Config *confi
         call_reply_text(call, 400, err.text);
         return false;
     }
-    if ((config->plain_http || config->n_http_names || config->has_open) && !call_require(call, RIGHT_ADMIN))
-        return false;
+    bool exposes = config->plain_http || config->n_http_names || config->has_open || config->public_ports;
+    if (exposes && !call_require(call, RIGHT_ADMIN)) return false;
     if (config->has_open && !config->open && exposure_needs_open(call->lead->config)) {
         call_reply_text(call, 409, "The masters have no TLS, so all of them would end: give them certificates first");
         return false;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * /conclave/v1/services, and the other routes that read services: overview, http_sd, /v2/apps and /metrics/services. */
+ * /conclave/v1/services, and the other routes that read services: overview, http_sd, traefik, /v2/apps and
+ * /metrics/services. */
 #include <stdio.h>
 #include <string.h>
 
@@ -96,6 +97,14 @@ void admin_overview(struct call *call) {
 void admin_http_sd(struct call *call) {
     struct question q = {.kind = QUESTION_TARGETS, .limit = UINT64_MAX};
     if (call_query_text(call, "service", q.service, sizeof q.service)) call_answer(call, &q);
+}
+
+/* Traefik keeps what it has when it gets an error, and that is newer than what a stale master could give. */
+void admin_traefik(struct call *call) {
+    if (call->stale)
+        reply_unavailable(call->x, "This master may have missed changes: ask another master");
+    else
+        call_answer(call, &(struct question){.kind = QUESTION_TRAEFIK, .limit = UINT64_MAX});
 }
 
 void api_apps(struct call *call) {

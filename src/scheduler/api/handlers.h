@@ -46,6 +46,7 @@ void api_metrics_snapshot(struct call *call);
 void admin_services(struct call *call); /* api_services.c */
 void admin_overview(struct call *call);
 void admin_http_sd(struct call *call);
+void admin_traefik(struct call *call);
 void api_apps(struct call *call);
 void admin_stacks(struct call *call);
 void api_metrics_services(struct call *call);

@@ -12,6 +12,7 @@
 #include "scheduler/api/metrics.h"
 #include "scheduler/api/subscribers.h"
 #include "scheduler/state/maintenance.h"
+#include "scheduler/state/networks.h"
 #include "wire/prometheus.h"
 #include "wire/resources_use.h"
 
@@ -193,6 +194,16 @@ static void metrics_resources(const struct metrics *m, struct master_parts *part
     if (m->keys) figures_put_resources(m->keys, "master", &c->total, &c->used);
 }
 
+static void metrics_networks(const struct metrics *m, const struct master_parts *parts) {
+    const struct network_counts n = state_network_counts(parts->lead->state);
+    put(m, "conclave_network_blocks", NULL, "gauge", "blocks of network_pool that machines have", (double)n.blocks);
+    put(m, "conclave_network_blocks_max", NULL, "gauge", "blocks in network_pool", (double)n.blocks_max);
+    put(m, "conclave_network_services", NULL, "gauge", "virtual addresses that are given out", (double)n.services);
+    put(m, "conclave_network_copies", NULL, "gauge", "copies that have an address", (double)n.copies);
+    put(m, "conclave_network_sent_bytes_total", NULL, "counter", "views of networks sent to agents",
+        (double)agents_network_bytes_sent(parts->agents));
+}
+
 static void metrics_tls(const struct metrics *m, const struct master_parts *parts) {
     struct tls_stats t;
     put(m, "conclave_tls", NULL, "gauge", "1 where links between masters and of agents have TLS", parts->tls != NULL);
@@ -252,6 +263,7 @@ static void metrics_write(const struct metrics *m, const struct call *call) {
     put(m, "conclave_services", NULL, "gauge", "services and jobs; /metrics/services has each one",
         (double)state_service_count(parts->lead->state));
     metrics_resources(m, parts);
+    metrics_networks(m, parts);
     metrics_tls(m, parts);
     metrics_http(m, call);
     metrics_alarms(m, call);

@@ -58,6 +58,7 @@ static const struct route routes[] = {
     {"/conclave/v1/stacks", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_stacks},
     {"/conclave/v1/volumes", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_VIEW_OWN, admin_volumes}, /* each change has its own */
     {"/conclave/v1/http_sd", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_http_sd},
+    {"/conclave/v1/traefik", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_traefik},
     {"/conclave/v1/overview", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_overview},
     {"/conclave/v1/machines", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_machines},
     {"/conclave/v1/roles", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_OPERATE, admin_roles},

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/apply/apply.h"
+#include "scheduler/apply/apply_services.h"
 #include "scheduler/state/config.h"
 
 /* Other agents are remote now (domains.h). */
@@ -29,6 +29,11 @@ static enum outcome_code config_merge(struct apply *a, const Conclave__Log__Conf
         return apply_refuse(a, "%s", err.text);
     if (c->plain_http) memcpy(merged.plain_http, c->plain_http, strlen(c->plain_http) + 1);
     if (c->region) memcpy(merged.region, c->region, strlen(c->region) + 1);
+#define TEXT_MERGE(number, key, ...)                                                                                   \
+    if (c->key) memcpy(merged.key, c->key, strlen(c->key) + 1), sets = true;
+    CONFIG_TEXTS(TEXT_MERGE)
+#undef TEXT_MERGE
+    if (network_config_take(a, &merged) != OUTCOME_OK) return OUTCOME_REFUSED;
     if (strcmp(merged.region, a->state->config.region) != 0) regions_follow(a);
     if (merged.set && a->state->config.level < VOLUMES_LEVEL && merged.level >= VOLUMES_LEVEL)
         a->state->volumes_since = a->index;

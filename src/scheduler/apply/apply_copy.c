@@ -135,6 +135,20 @@ static void calm_begin(struct apply *a, const struct slot *slot) {
         time_add(a->state->cluster_ms, HEALTH_RECHECK_MS + (timeout_ms < CALM_CHECK_MS ? timeout_ms : CALM_CHECK_MS));
 }
 
+/* A guest has no network without its host. It is killed through no fault of its own, so it starts again at once. */
+static void guests_kill(struct apply *a, const struct service *service, const struct task *host) {
+    const struct agent *agent = state_agent(a->state, host->agent);
+    for (const struct task *t = agent ? agent_task_first(agent) : NULL; t; t = agent_task_after(agent, t)) {
+        const struct version *v =
+            t->number > host->number && t->framework == host->framework ? copy_version(a->state, t) : NULL;
+        if (v && v->service == service->number) return; /* Later guests have this newer host. */
+        if (!v || !v->parsed->network_of || strcmp(v->parsed->network_of, service->name) != 0) continue;
+        if (t->kill_wanted || task_state_terminal(t->latest_state)) continue;
+        (void)apply_kill(a, slab_get(&a->state->tasks, t->number), STATE_GRACE_DEFAULT);
+        slot_changed(a->state, slot_change(a->state, state_slot_of_task(a->state, t->number)->number));
+    }
+}
+
 static void copy_follow(struct apply *a, struct task *task) {
     const struct slot *found = state_slot_of_task(a->state, task->number);
     bool killed = task->kill_wanted || (task->state == TASK_KILLED && task->mesos_reason != MESOS_REASON_NONE);
@@ -147,6 +161,8 @@ static void copy_follow(struct apply *a, struct task *task) {
     if (task->number == found->task && task->state == TASK_RUNNING) slot_volumes_made(a, found, task);
     build_follow(a, found, task);
     unreachable_follow(a, task);
+    if (task_state_terminal(task->state) && copy_version(a->state, task)->parsed->n_networks)
+        guests_kill(a, service, task);
     struct slot *slot = slot_change(a->state, found->number);
     uint64_t window_ms = state_version(a->state, slot->version)->policy.restart.window_ms;
     bool job = service->job; /* a long run that fails must still use up its attempts */
@@ -194,6 +210,9 @@ bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
     const struct service *service = state_service(state, slot->service);
     uint32_t most = state_version(state, slot->version)->policy.max_per_machine;
     const struct agent *agent = state_agent(state, accept->agent);
+    if (agent && state_version(state, slot->version)->parsed->n_networks && !copy_address_left(state, agent))
+        return false;
+    if (agent && !guest_may_start(state, state_version(state, slot->version), agent)) return false;
     return (!agent || slot_may_start_at(state, slot, agent)) && service->framework == accept->framework &&
            service->revision == of->revision && slot_next_id(state, slot, id) == of->attempt &&
            strcmp(id, launch->task_id) == 0 && (most == 0 || service_copies_on(service, accept->agent) < most);
@@ -211,6 +230,7 @@ void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struc
     slot->not_before_ms = 0;
     slot_changed(a->state, slot);
     slot_bind(a, slot, task);
+    copy_address_give(a, slot, task);
     const struct version *version = state_version(a->state, slot->version);
     if (version_lacks_digest(version) && !version_awaits_scout(a->state, version))
         version_change(a->state, slot->version)->scout = task->number;

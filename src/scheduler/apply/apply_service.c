@@ -134,6 +134,7 @@ static enum outcome_code put_check(struct apply *a, const Conclave__Log__Service
                             known->job ? "job" : "service");
     if (known && c->role && strcmp(c->role, service_role(a->state, known)) != 0)
         return apply_refuse(a, "The role of %s cannot change: remove it first with conclave down", known->name);
+    if (network_put_check(a, c, known) != OUTCOME_OK) return OUTCOME_REFUSED;
     return revision_check(a, known, EXPECTED(c));
 }
 
@@ -187,6 +188,7 @@ static enum outcome_code put_apply(struct apply *a, const Conclave__Log__Service
         version->if_new = same;
         version->root_right = c->root_right;
     }
+    service_address_give(a, c);
     if (c->source) text_set(&service->source, c->source);
     service->stopped = false;
     if (runs) job_run_now(a, service);
@@ -216,6 +218,7 @@ static enum outcome_code put_judge(struct apply *a, Conclave__Log__ServicePut *c
         role_made = role_made || (puts[before]->role && !strcmp(puts[before]->role, role_of(c)));
     }
     enum outcome_code code = put_check(a, c, known);
+    if (code == OUTCOME_OK) code = network_puts_check(a, puts, i);
     if (code != OUTCOME_OK) return code;
     const struct bytes spec = {packed, conclave__services__spec__pack(c->spec, packed)};
     if (known && !c->pull && spec_equal(spec, state_version(state, known->version)->spec)) return OUTCOME_OK;
@@ -265,6 +268,10 @@ enum outcome_code apply_service_scale(struct apply *a, const Conclave__Log__Serv
     if (count_check(a, known->job, c->count) != OUTCOME_OK) return OUTCOME_REFUSED;
     if (role_scale_check(a, known, c->count) != OUTCOME_OK) return OUTCOME_REFUSED;
     if (known->count == c->count && !known->stopped) return OUTCOME_NO_CHANGE;
+    const Conclave__Services__Spec *spec = state_version(a->state, known->version)->parsed;
+    if (c->count > known->count &&
+        network_size_check(a, known->name, service_role(a->state, known), spec, c->count) != OUTCOME_OK)
+        return OUTCOME_REFUSED;
     struct service *service = service_revise(a, known->number);
     service->count = c->count;
     service->stopped = false;
@@ -322,6 +329,8 @@ enum outcome_code apply_service_rollback(struct apply *a, const Conclave__Log__S
         return apply_refuse(a, "%s has no %s version to return to: conclave history lists its versions", known->name,
                             c->has_version ? "such" : "earlier");
     if (target->number == known->version) return OUTCOME_NO_CHANGE;
+    if (public_ports_check(a, known->name, service_role(a->state, known), target->parsed) != OUTCOME_OK)
+        return OUTCOME_REFUSED;
     update_abandon(a, known, "an operator rolled the update back");
     version_want(a, service_revise(a, known->number), target, SERVICE_ROLLING_BACK);
     return OUTCOME_OK;

@@ -6,6 +6,7 @@
  *   apply_step.c      the steps of the planner
  *   apply_copy.c      copies begin, turn healthy and end; updates fail
  *   apply_build.c     versions learn the digests of their images
+ *   apply_network.c   services, copies and machines get addresses
  *   apply_home.c      slots claim their volumes */
 #ifndef CONCLAVE_SCHEDULER_APPLY_SERVICES_H
 #define CONCLAVE_SCHEDULER_APPLY_SERVICES_H
@@ -51,6 +52,22 @@ enum build_verdict {
 bool build_volumes_take(struct apply *a, const struct slot *slot, const struct task *task);
 /* Gives the version of the slot's copy the digest that the copy reports, unless it has one. */
 enum build_verdict build_report_take(struct apply *a, const struct slot *slot, const struct task *task);
+
+/* ---- apply_network.c ---- */
+/* These four refuse, or return OUTCOME_OK. The specification must have been checked. */
+enum outcome_code public_ports_check(struct apply *a, const char *name, const char *role,
+                                     const Conclave__Services__Spec *spec);
+enum outcome_code network_size_check(struct apply *a, const char *name, const char *role,
+                                     const Conclave__Services__Spec *spec, uint32_t count);
+enum outcome_code network_put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct service *known);
+enum outcome_code network_puts_check(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t i);
+/* Both give an address if the version is on a network. The checks have seen that there is one. */
+void service_address_give(struct apply *a, const Conclave__Log__ServicePut *c);
+void copy_address_give(struct apply *a, const struct slot *slot, const struct task *task);
+/* The service is about to be dropped. If it is the last of its stack, the stack's virtual addresses go too. */
+void service_addresses_release(struct apply *a, const struct service *service);
+/* Refuses the configuration, or gets ready for it. Nothing may refuse it afterwards. */
+enum outcome_code network_config_take(struct apply *a, const struct config_record *next);
 
 /* ---- apply_home.c ---- */
 /* The slot's new copy writes its volumes on that agent. Those that have no record get one. */

@@ -198,6 +198,7 @@ static void service_shrink(struct state *state, const struct service *service) {
 /* An inner framework goes with its last service. */
 static void service_forget(struct apply *a, const struct service *service) {
     uint32_t framework = service->framework;
+    service_addresses_release(a, service);
     service_drop(a->state, service->number);
     for (const struct service *other = NULL; (other = state_service_next(a->state, other ? other->number : 0));)
         if (other->framework == framework) return;

@@ -371,6 +371,10 @@ static void tell_config(struct event_watch *w, const struct config_record *now, 
     if (set->n_http_names) (void)buf_printf(&keys, ", http_names is \"%s\"", now->http_names);
     if (set->plain_http) (void)buf_printf(&keys, ", plain_http is \"%s\"", now->plain_http);
     if (set->region) (void)buf_printf(&keys, ", region is \"%s\"", now->region);
+#define TEXT_TELL(number, key, kind, usual, ...)                                                                       \
+    if (set->key) (void)buf_printf(&keys, ", " #key " is %s", *now->key ? now->key : (usual));
+    CONFIG_TEXTS(TEXT_TELL)
+#undef TEXT_TELL
     if (keys.len > 0) tell(w, EVENT_config_changed, buf_append_byte(&keys, 0) ? NULL : (const char *)keys.data + 2);
     buf_done(&keys);
 }

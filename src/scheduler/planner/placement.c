@@ -10,6 +10,7 @@
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/maintenance.h"
+#include "scheduler/state/networks.h"
 #include "wire/container_values.h"
 #include "wire/protobuf.h"
 #include "wire/task_labels.h"
@@ -70,6 +71,9 @@ static const char *free_short(const struct state *state, const struct version *v
 static const char *ability_missing(const struct version *version, const struct agent *agent) {
     const char *signal = version->parsed->stop_signal, *scope = version->parsed->stop_scope;
     if (version->parsed->confined && !(agent->capabilities & CAPABILITY_CONFINES)) return "confine an image";
+    if ((version->parsed->n_networks || version->parsed->network_of) &&
+        !(agent->capabilities & CAPABILITY_JOINS_NETWORKS))
+        return "join the network of a stack";
     if (*version->digest && image_disk_path(version->parsed->image) && !agent_pins_images(agent))
         return "check the digest of an image on its disk";
     const Conclave__Services__Health *health = version->parsed->health;
@@ -93,6 +97,9 @@ struct placement placement_beside(const struct state *state, const struct versio
     if (obstacle.kind != OBSTACLE_NONE)
         return (struct placement){MISFIT_VOLUME,
                                   obstacle.volume ? obstacle.volume->name : version->policy.mounts->name};
+    if (version->parsed->n_networks && !copy_address_left(state, agent))
+        return (struct placement){MISFIT_NO_ADDRESS, NULL};
+    if (!guest_may_start(state, version, agent)) return (struct placement){MISFIT_NO_HOST, version->parsed->network_of};
     if (most && service_copies_on(state_service(state, version->service), agent->number) + more >= most)
         return (struct placement){MISFIT_PER_MACHINE, NULL};
     return (struct placement){MISFIT_NONE, NULL};

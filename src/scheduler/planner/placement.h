@@ -20,6 +20,8 @@ enum misfit {
     MISFIT_TOO_OLD,     /* its agent lacks a capability, or has not reported it yet */
     MISFIT_EPHEMERAL,   /* it must not become a volume's home */
     MISFIT_VOLUME,      /* volumes_obstacle says more; `what` is the volume */
+    MISFIT_NO_ADDRESS,  /* its blocks are full, and network_pool has no other */
+    MISFIT_NO_HOST,     /* no copy of `what` runs there, in whose network it is to run */
     MISFIT_SHUT_DOWN,   /* how readers explain MISFIT_UNREACHABLE and MISFIT_NOT_READY, if that is the cause */
     MISFIT_DOWN,        /* for maintenance */
     MISFIT_REMOTE,      /* it lies in another region than the masters, and the service asks for none */

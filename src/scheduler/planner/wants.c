@@ -83,6 +83,13 @@ static bool home_refuses(const struct state *state, const struct slot *slot, con
     return (misfit != MISFIT_NONE && misfit != MISFIT_FULL) || slot_earlier_writer(state, slot, agent);
 }
 
+/* The machine may take the want later, without any change that the pool would notice. */
+static uint64_t bar(struct want *w) {
+    if (!w->barred) (void)bits_add(&w->planner->due, w->note->number);
+    w->barred = w->note->barred = true;
+    return RANK_NEVER;
+}
+
 static uint64_t want_rank(void *ctx, const struct agent *agent) {
     struct want *w = ctx;
     const struct planner *p = w->planner;
@@ -90,18 +97,15 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
     const struct service *service = state_service(state, w->note->number);
     const struct slot *slot = next_slot(w); /* NULL for a probe */
     uint32_t promised = pool_promised(p->view.pool, service->number, agent->number, w->own);
-    if (placement_beside(state, w->version, agent, (int)promised).misfit != MISFIT_NONE) return RANK_NEVER;
+    enum misfit misfit = placement_beside(state, w->version, agent, (int)promised).misfit;
+    if (misfit != MISFIT_NONE) return misfit == MISFIT_NO_HOST || misfit == MISFIT_NO_ADDRESS ? bar(w) : RANK_NEVER;
     if (!placement_shelters(agent, w->flees_ms)) return RANK_NEVER;
     if (!slot) return 0;
     if (w->version->policy.mount_count &&
         (w->pinned ? home_refuses(state, slot, agent) : !slot_may_start_at(state, slot, agent)))
         return RANK_NEVER;
     const struct task *unreachable = state_task(state, slot->task), *old = state_task(state, slot->old_task);
-    if (unreachable && placement_awaits_return(state, unreachable, agent, p->now.cluster_ms)) {
-        if (!w->barred) (void)bits_add(&w->planner->due, w->note->number);
-        w->barred = w->note->barred = true;
-        return RANK_NEVER;
-    }
+    if (unreachable && placement_awaits_return(state, unreachable, agent, p->now.cluster_ms)) return bar(w);
     uint64_t staying = service_copies_on(service, agent->number) + promised - (old && old->agent == agent->number);
     bool blind = version_lacks_digest(w->version) && !agent_pins_images(agent); /* it could not tell what it runs */
     uint64_t crowding = zone_crowding(p, w->note, slot->number, agent);

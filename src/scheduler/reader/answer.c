@@ -19,6 +19,7 @@
 #include "scheduler/reader/stack_rows.h"
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/summary.h"
+#include "scheduler/reader/traefik.h"
 #include "scheduler/reader/volume_rows.h"
 #include "wire/prometheus.h"
 
@@ -139,6 +140,7 @@ static const struct {
     [QUESTION_SERVICE_METRICS] = {service_metrics_write, SOFT_AGENTS, PROMETHEUS_CONTENT_TYPE},
     [QUESTION_ENDPOINTS] = {endpoints_write, 0, NULL},
     [QUESTION_TARGETS] = {targets_write, 0, "application/json"},
+    [QUESTION_TRAEFIK] = {traefik_write, 0, NULL},
     [QUESTION_APPS] = {apps_write, 0, NULL},
     [QUESTION_ROLE_SHARES] = {role_shares_write, SOFT_FRAMEWORKS, NULL},
     [QUESTION_FRAMEWORK_WHY] = {framework_why_write, SOFT_AGENTS | SOFT_FRAMEWORKS, NULL},

@@ -2,9 +2,11 @@
 #include "scheduler/planner/global.h"
 #include "scheduler/reader/copy_rows.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "scheduler/frameworks/events.h"
+#include "scheduler/state/networks.h"
 #include "scheduler/state/slot_phase.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_need.h"
@@ -16,6 +18,7 @@ bool whereabouts_find(const struct state *state, const struct slot *slot, const 
     if (!task) return false;
     *ret = (struct whereabouts){
         .task = task,
+        .network_address = copy_address(state, task->number),
         .agent = state_agent(state, task->agent),
         .version = state_version(state, task->number == slot->old_task ? slot->old_version : slot->version)};
     struct resources taken = task_resources(task);
@@ -31,6 +34,26 @@ const char *whereabouts_protocol(const struct whereabouts *at, size_t port) {
     return slash ? slash + 1 : "tcp";
 }
 
+void member_ipv4(struct json_writer *w, const char *key, uint32_t address) {
+    char text[IPV4_TEXT_BYTES];
+    (void)snprintf(text, sizeof text, IPV4_FORMAT, IPV4_PARTS(address));
+    member_string(w, key, text);
+}
+
+/* A machine prefers its own copies, so a public port there leads to one of them. */
+static void public_ports_write(struct json_writer *w, const Conclave__Services__Spec *spec) {
+    for (size_t i = 0; i < spec->n_public_ports && i < SPEC_PORTS_MAX; i++) {
+        const struct public_port port = spec_public_port(spec, i);
+        if (port.address) continue;
+        json_begin_object(w);
+        member_string(w, "name", strrchr(spec->public_ports[i], ':') + 1);
+        member_u64(w, "port", port.port);
+        member_string(w, "protocol", port.udp ? "udp" : "tcp");
+        member_bool(w, "published", true);
+        json_end_object(w);
+    }
+}
+
 void whereabouts_write(struct json_writer *w, const struct whereabouts *at) {
     member_string(w, "address", at->address);
     member_array(w, RESOURCES_PORTS_KEY);
@@ -41,7 +64,9 @@ void whereabouts_write(struct json_writer *w, const struct whereabouts *at) {
         member_string(w, "protocol", whereabouts_protocol(at, i));
         json_end_object(w);
     }
+    public_ports_write(w, at->version->parsed);
     json_end_array(w);
+    if (at->network_address) member_ipv4(w, "network_address", at->network_address);
 }
 
 void run_write(struct json_writer *w, const char *key, const struct slot *run) {

@@ -13,6 +13,7 @@ struct whereabouts { /* of a copy; borrows from the state */
     const struct agent *agent;
     char address[256];
     uint16_t numbers[SPEC_PORTS_MAX]; /* of its ports, in the order of the version's names */
+    uint32_t network_address;         /* on the networks of its stack; 0: it is on none */
     size_t port_count;
 };
 
@@ -26,5 +27,6 @@ void whereabouts_write(struct json_writer *w, const struct whereabouts *at);
 /* Writes elements of a list. The page counts slots. A job's newest run comes first. */
 void copies_write(struct json_writer *w, const struct view *view, const struct service *service, struct page *page);
 void run_write(struct json_writer *w, const char *key, const struct slot *run);
+void member_ipv4(struct json_writer *w, const char *key, uint32_t address);
 
 #endif

@@ -212,6 +212,7 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_SERVICE_METRICS:
     case QUESTION_ENDPOINTS:
     case QUESTION_TARGETS:
+    case QUESTION_TRAEFIK:
     case QUESTION_APPS:
     case QUESTION_DEMAND:
         return services_are_short(q, state, agents);

@@ -33,6 +33,7 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_SERVICE_METRICS, /* GET /metrics/services */
                      QUESTION_ENDPOINTS,       /* GET /conclave/v1/services/NAME/endpoints */
                      QUESTION_TARGETS,         /* GET /conclave/v1/http_sd */
+                     QUESTION_TRAEFIK,         /* GET /conclave/v1/traefik */
                      QUESTION_APPS,            /* GET /v2/apps */
                      QUESTION_ROLE_SHARES,     /* GET /conclave/v1/roles */
                      QUESTION_FRAMEWORK_WHY,   /* GET /conclave/v1/frameworks/why */

@@ -9,6 +9,7 @@
 #include "scheduler/reader/copy_rows.h"
 #include "scheduler/reader/demand.h"
 #include "scheduler/reader/diagnosis.h"
+#include "scheduler/state/networks.h"
 #include "scheduler/reader/machines.h"
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/volume_rows.h"
@@ -59,6 +60,21 @@ static void schedule_write(struct json_writer *w, const struct service *job,
     if (job->slot_count) run_write(w, "last_run", service_slot_last(job));
 }
 
+static void texts_write(struct json_writer *w, const char *key, char *const *texts, size_t count) {
+    member_array(w, key);
+    for (size_t i = 0; i < count; i++)
+        json_string(w, texts[i]);
+    json_end_array(w);
+}
+
+static void networks_write(struct json_writer *w, const struct state *state, const struct service *s) {
+    const Conclave__Services__Spec *spec = state_version(state, s->version)->parsed;
+    if (!spec->n_networks) return;
+    member_ipv4(w, "virtual_address", service_address(state, spec->stack, s->name));
+    texts_write(w, "networks", spec->networks, spec->n_networks);
+    texts_write(w, "public_ports", spec->public_ports, spec->n_public_ports);
+}
+
 static void stack_write(struct json_writer *w, const struct version *version) {
     const struct policy *policy = &version->policy;
     member_string(w, "stack", version->parsed->stack);
@@ -94,6 +110,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     if (*wanted->digest) member_string(w, "digest", wanted->digest);
     if (*s->source) member_string(w, "source", s->source);
     if (wanted->parsed->stack) stack_write(w, wanted);
+    networks_write(w, state, s);
     member_string(w, "framework", state_framework(state, s->framework)->id);
     member_u64(w, "created_wall_ms", s->created_wall_ms);
     member_u64(w, "changed_wall_ms", s->changed_wall_ms);

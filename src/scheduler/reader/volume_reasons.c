@@ -156,7 +156,7 @@ static enum home_wait misfit_say(const struct state *state, const struct slot *s
         if (why.misfit == MISFIT_NOT_READY || why.misfit == MISFIT_SHUT_DOWN) return HOME_WAIT_PASSES;
         if (why.misfit == MISFIT_DRAINED) SAY("; conclave agent undrain lets it start there");
         if (name) SAY("; conclave volume move %s MACHINE takes it elsewhere", name);
-        return why.misfit == MISFIT_FULL ? HOME_WAIT_PASSES : HOME_WAIT_STUCK;
+        return why.misfit == MISFIT_FULL || why.misfit == MISFIT_NO_HOST ? HOME_WAIT_PASSES : HOME_WAIT_STUCK;
     }
 }
 

@@ -12,7 +12,8 @@
 #define SPEC_TIMES  8u    /* a version is also kept parsed, where each short text takes a block of the heap */
 
 uint32_t bounds_count(enum record_kind kind, uint64_t len) {
-    bool small = kind == RECORD_TASK || kind == RECORD_SLOT || kind == RECORD_CLAIM;
+    bool small = kind == RECORD_TASK || kind == RECORD_SLOT || kind == RECORD_CLAIM || kind == RECORD_BLOCK ||
+                 kind == RECORD_LEASE;
     if (kind == RECORD_VERSION) len *= SPEC_TIMES;
     uint64_t count = (len + OTHER_LEAST - 1) / OTHER_LEAST * OTHER_LEAST;
     if (small) count = (len + BOUNDS_UNIT - 1) / BOUNDS_UNIT * BOUNDS_UNIT;

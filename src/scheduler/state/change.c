@@ -55,6 +55,8 @@ static struct record_tally *tally_of(enum record_kind kind, void *record) {
     if (kind == RECORD_VOLUME) return &((struct volume *)record)->tally;
     if (kind == RECORD_CLAIM) return &((struct claim *)record)->tally;
     if (kind == RECORD_MAINTENANCE) return &((struct maintenance *)record)->tally;
+    if (kind == RECORD_BLOCK) return &((struct address_block *)record)->tally;
+    if (kind == RECORD_LEASE) return &((struct lease *)record)->tally;
     if (kind == RECORD_AUDIT) return &((struct audit *)record)->tally;
     if (kind == RECORD_SERVICE) return &((struct service *)record)->tally;
     return kind == RECORD_VERSION ? &((struct version *)record)->tally : &((struct slot *)record)->tally;
@@ -340,6 +342,8 @@ void task_complete(struct state *state, struct task *task) {
     task_touch(state, task);
     struct agent *agent = agent_get(state, task->agent);
     struct framework *framework = framework_get(state, task->framework);
+    const struct lease *lease = state_lease_of_task(state, task->number);
+    if (lease) lease_drop(state, lease);
     queue_remove(&task->on_agent);
     agent->task_count--;
     agent->executor_count -= task->is_executor;
@@ -406,6 +410,7 @@ void agent_set_status(struct state *state, struct agent *agent, enum agent_statu
 
 void agent_forget(struct state *state, struct agent *agent) {
     CHECK(agent->task_count == 0 && !agent->touched);
+    blocks_drop(state, agent);
     if (state->epoch.active) epoch_save(state, RECORD_AGENT, agent->number);
     state->agents_by_status[agent->status]--;
     state->hash = hash128_sub(state->hash, agent->hash);

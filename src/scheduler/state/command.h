@@ -72,6 +72,7 @@
     X(job_run, JobRun, 1)                                                                                              \
     X(job_trigger, JobTrigger, 1)                                                                                      \
     X(agent_shutdown, AgentShutdown, 2)                                                                                \
+    X(agent_network, AgentNetwork, 2)                                                                                  \
     X(agent_inventory, AgentInventory, 2)                                                                              \
     X(agent_leave, AgentLeave, 2)                                                                                      \
     X(agent_vacate, AgentVacate, 2)                                                                                    \
@@ -112,6 +113,18 @@
  * skipping them. */
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
+    X(log, config, 300, 2)                                                                                             \
+    X(log, config, 301, 2)                                                                                             \
+    X(log, config, 302, 2)                                                                                             \
+    X(log, config, 303, 2)                                                                                             \
+    X(services, spec, 300, 2)                                                                                          \
+    X(services, spec, 301, 2)                                                                                          \
+    X(services, spec, 302, 2)                                                                                          \
+    X(services, spec, 303, 2)                                                                                          \
+    X(services, spec, 304, 2)                                                                                          \
+    X(services, spec, 305, 2)                                                                                          \
+    X(services, spec, 307, 2)                                                                                          \
+    X(services, spec, 306, 2)                                                                                          \
     X(log, agent_drain, 6, 2)                                                                                          \
     X(log, agent_register, 30, 2)                                                                                      \
     X(log, agent_register, 230, 2)                                                                                     \

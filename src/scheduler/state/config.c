@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "scheduler/state/domains.h"
+#include "scheduler/state/networks.h"
 
 static int key_check(const char *key, bool set, uint64_t value, uint64_t smallest, uint64_t largest, struct err *err) {
     if (!set || (value >= smallest && value <= largest)) return 0;
@@ -24,6 +25,11 @@ int config_check(const Conclave__Log__Config *config, struct err *err) {
                      NETWORKS_BYTES, config->plain_http);
     if (rc == 0 && config->region && !config_region_sound(config->region))
         rc = err_set(err, ERR_INVALID, "region " DOMAIN_NAME_RULE ", not '%.70s'", config->region);
+#define TEXT_CHECK(number, key, kind, usual, valid, rule, what)                                                        \
+    if (rc == 0 && config->key && !valid(config->key))                                                                 \
+        rc = err_set(err, ERR_INVALID, #key " must be " rule ", not '%.40s'", config->key);
+    CONFIG_TEXTS(TEXT_CHECK)
+#undef TEXT_CHECK
     char names[STATE_HTTP_NAMES_MAX];
     if (rc == 0 && config->n_http_names) rc = config_names_join(config->n_http_names, config->http_names, names, err);
     return rc;

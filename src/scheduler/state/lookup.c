@@ -36,10 +36,11 @@ static bool task_id_equal(const void *ctx, const void *key, uint64_t value) {
 }
 
 struct slab_table *table_of(const struct state *state, enum record_kind kind) {
-    const struct slab_table *const tables[] = {&state->agents,   &state->frameworks,  &state->roles, &state->tasks,
-                                               &state->services, &state->versions,    &state->slots, &state->principals,
-                                               &state->audits,   &state->join_tokens, NULL,          &state->volumes,
-                                               &state->claims,   &state->maintenances};
+    const struct slab_table *const tables[] = {
+        &state->agents,   &state->frameworks,   &state->roles,  &state->tasks,
+        &state->services, &state->versions,     &state->slots,  &state->principals,
+        &state->audits,   &state->join_tokens,  NULL,           &state->volumes,
+        &state->claims,   &state->maintenances, &state->blocks, &state->leases};
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return (struct slab_table *)(uintptr_t)tables[kind - RECORD_AGENT];
 }
@@ -58,7 +59,9 @@ uint64_t table_end(const struct state *state, enum record_kind kind) {
                              0,
                              state->volume_last + 1,
                              state->claim_last + 1,
-                             state->maintenance_last + 1};
+                             state->maintenance_last + 1,
+                             state->block_last + 1,
+                             state->lease_last + 1};
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return ends[kind - RECORD_AGENT];
 }

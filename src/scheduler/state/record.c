@@ -161,6 +161,7 @@ static void roles_put(struct packer *p, uint32_t number, char *const *roles, uin
 #define PUT_HTTP_NAMES(tag, name)       bytes_put(p, tag, r->name, strlen(r->name));
 #define PUT_NETWORKS(tag, name)         PUT_TEXT(tag, name)
 #define PUT_REGION(tag, name)           PUT_TEXT(tag, name)
+#define PUT_SETTING(tag, name)          PUT_TEXT(tag, name)
 #define PUT_ROLES(tag, name)            roles_put(p, tag, r->name, r->role_count);
 #define PUT_RESOURCES(tag, name)        resources_put(p, tag, &r->name);
 #define PUT_AGENT_STATUS(tag, name)     number_put(p, tag, r->name);
@@ -405,6 +406,7 @@ static void completed_seq_take(struct unpacker *u, uint32_t number, struct task 
 #define TAKE_HTTP_NAMES(tag, name)       list_take(u, tag, config_names_sound, r->name);
 #define TAKE_NETWORKS(tag, name)         list_take(u, tag, networks_valid, r->name);
 #define TAKE_REGION(tag, name)           list_take(u, tag, config_region_sound, r->name);
+#define TAKE_SETTING(tag, name)          list_take(u, tag, config_text_valid, r->name);
 #define TAKE_ROLES(tag, name)            roles_take(u, tag, r->name, &r->role_count);
 #define TAKE_RESOURCES(tag, name)        resources_take(u, tag, &r->name);
 #define TAKE_AGENT_STATUS(tag, name)     r->name = (enum agent_status)number_take(u, tag, AGENT_STATUSES - 1);
@@ -550,6 +552,10 @@ void slot_done(struct slot *r) {
 
 void volume_done(struct volume *r) {
     VOLUME_RECORD(DONE)
+}
+
+void lease_done(struct lease *r) {
+    LEASE_RECORD(DONE)
 }
 
 void claim_done(struct claim *r) {

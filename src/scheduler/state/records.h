@@ -34,7 +34,9 @@
     X(15, end, END, struct end_record)                                                                                 \
     X(16, volume, VOLUME, struct volume)                                                                               \
     X(17, claim, CLAIM, struct claim)                                                                                  \
-    X(18, maintenance, MAINTENANCE, struct maintenance)
+    X(18, maintenance, MAINTENANCE, struct maintenance)                                                                \
+    X(19, block, BLOCK, struct address_block)                                                                          \
+    X(20, lease, LEASE, struct lease)
 
 #define GLOBALS_RECORD(X)                                                                                              \
     X(1, applied_index, U64) /* position of the last command */                                                        \
@@ -63,7 +65,11 @@
     X(41, volume_last, U64)                                                                                            \
     X(42, claim_last, U64)                                                                                             \
     X(43, volumes_since, U64) /* index of the entry that raised the level to 2; 0 if the cluster began there */        \
-    X(230, maintenance_last, U64)
+    X(230, maintenance_last, U64)                                                                                      \
+    X(300, block_last, U64)                                                                                            \
+    X(301, lease_last, U64)                                                                                            \
+    X(302, block_turn, U32)           /* places in their pools, where the search for the next block */                 \
+    X(303, service_address_turn, U32) /* and for the next virtual address begins */
 
 /* The last leader_started. */
 #define LEADER_RECORD(X)                                                                                               \
@@ -97,6 +103,19 @@
     X(40, open, U32, 0, 0, 1, "1: without TLS and users, masters serve everybody who reaches them")                    \
     X(45, require_agent_domain, U32, 0, 0, 1, "1: an agent without a zone cannot register")
 
+/* X(number, key, kind, default, its check, what it must be, what it is): the keys of networks, which are texts. The
+ * record has "" for a default. */
+#define CONFIG_TEXTS(X)                                                                                                \
+    X(300, network_pool, SETTING, "10.192.0.0/12", config_pool_valid,                                                  \
+      "an IPv4 network of /8 to /24, such as 10.192.0.0/12", "addresses of the copies of stacks")                      \
+    X(301, service_pool, SETTING, "10.208.0.0/16", config_pool_valid,                                                  \
+      "an IPv4 network of /8 to /24, such as 10.208.0.0/16", "virtual addresses of the services of stacks")            \
+    X(302, tunnel_port, SETTING, "4789", config_port_valid, "a port of 1 to 65535",                                    \
+      "UDP port of the tunnels between machines")                                                                      \
+    X(303, public_ports, SETTING, "80,443,1024-65535", config_ports_valid, "a list such as 80,443,1024-65535",         \
+      "ports that stacks may publish")
+#define CONFIG_TEXT_BYTES 256
+
 #define CONFIG_RECORD(X)                                                                                               \
     CONFIG_KEYS(X)                                                                                                     \
     X(100, set, FLAG)          /* there has been a leader */                                                           \
@@ -105,7 +124,8 @@
     X(103, changed_n, U32)                                                                                             \
     X(104, http_names, HTTP_NAMES) /* between commas */                                                                \
     X(120, plain_http, NETWORKS)                                                                                       \
-    X(230, region, REGION) /* domains.h */
+    X(230, region, REGION) /* domains.h */                                                                             \
+    CONFIG_TEXTS(X)
 
 /* A master that was added; those that the cluster began with have no record. */
 #define MEMBER_RECORD(X)                                                                                               \
@@ -367,6 +387,22 @@
     X(8, lead_ms, U64) /* so long before the start the copies of services leave */                                     \
     X(9, down, FLAG)
 
+/* networks.h explains these two. */
+#define BLOCK_RECORD(X)                                                                                                \
+    X(1, number, U64)                                                                                                  \
+    X(2, agent, U32)                                                                                                   \
+    X(3, base, U32)       /* its first address */                                                                      \
+    X(4, turn, U32)       /* the place among its copies where the search for the next address begins */                \
+    X(5, host, U32)       /* the address at which tunnels reach the agent; 0: it has still to say */                   \
+    X(6, publishes, FLAG) /* the agent answers at the public ports */
+
+#define LEASE_RECORD(X)                                                                                                \
+    X(1, number, U64)                                                                                                  \
+    X(2, address, U32)                                                                                                 \
+    X(3, task, U64)   /* 0: it is a virtual address */                                                                 \
+    X(4, stack, TEXT) /* these two name its service then, which may be gone */                                         \
+    X(5, service, TEXT)
+
 /* principals.h explains these two. */
 #define PRINCIPAL_RECORD(X)                                                                                            \
     X(1, number, U64)                                                                                                  \
@@ -404,6 +440,7 @@
 #define MEMBER_HTTP_NAMES(name)                      char name[STATE_HTTP_NAMES_MAX];
 #define MEMBER_NETWORKS(name)                        char name[NETWORKS_BYTES];
 #define MEMBER_REGION(name)                          char name[STATE_DOMAIN_BYTES];
+#define MEMBER_SETTING(name)                         char name[CONFIG_TEXT_BYTES];
 #define MEMBER_ROLES(name)                                                                                             \
     uint32_t role_count;                                                                                               \
     char *name[STATE_ROLES_MAX];
@@ -435,7 +472,7 @@ enum record_kind {
     RECORDS(RECORD_ENUM)
 #undef RECORD_ENUM
 };
-#define RECORD_LAST RECORD_MAINTENANCE
+#define RECORD_LAST RECORD_LEASE
 
 /* From RECORD_AGENT to RECORD_LAST, each kind but RECORD_END has a table by number. This returns the next such kind. */
 static inline enum record_kind record_table_after(enum record_kind kind) {
@@ -452,6 +489,7 @@ enum field_kind {
     FIELD_HTTP_NAMES,
     FIELD_NETWORKS,
     FIELD_REGION,
+    FIELD_SETTING,
     FIELD_ROLES,
     FIELD_RESOURCES,
     FIELD_AGENT_STATUS,

@@ -29,6 +29,8 @@ static void state_init(struct state *state) {
     slab_init(&state->volumes, sizeof(struct volume));
     slab_init(&state->claims, sizeof(struct claim));
     slab_init(&state->maintenances, sizeof(struct maintenance));
+    slab_init(&state->blocks, sizeof(struct address_block));
+    slab_init(&state->leases, sizeof(struct lease));
     slab_init(&state->volumes_moving, sizeof(uint64_t));
     queue_init(&state->history);
     queue_init(&state->removed);
@@ -52,6 +54,7 @@ static void state_done(struct state *state) {
         role_done(r);
     holdings_done(state);
     volumes_done(state);
+    networks_done(state);
     services_done(state);
     principals_done(state);
     audits_done(state);

@@ -122,6 +122,7 @@ struct agent {
     uint32_t executor_count; /* among those tasks */
     uint32_t record_bytes;   /* that its record counts for (bounds.h) */
     uint32_t port_ranges;    /* sum over those that hold resources; bounds what `used` can be split into */
+    uint64_t newest_block;   /* derived from the blocks (networks.h); 0: it has none */
     /* private */
     struct ended *ended; /* ended_tasks.c: agent_ended_tasks */
     uint32_t ended_count, ended_cap;
@@ -201,6 +202,7 @@ enum effect_type {
     EFFECT_AGENT_LOST,        /* agent: it was active, and is unreachable or gone now */
     EFFECT_KILLING,           /* task: it runs, and its kill is wanted from now on */
     EFFECT_RESOURCES_FREED,   /* agent: something of it is free again */
+    EFFECT_BLOCKS_CHANGED,    /* agent: it has got a block of addresses, or its blocks say something else of it */
     EFFECT_VOLUMES_CHANGED    /* agent: something else is wanted of its volumes */
 };
 struct effect {

@@ -16,6 +16,7 @@
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/interned.h"
+#include "scheduler/state/networks.h"
 #include "scheduler/state/principals.h"
 #include "scheduler/state/services.h"
 #include "scheduler/state/state.h"
@@ -68,13 +69,15 @@ struct state {
     struct slab_table agents, frameworks, roles, tasks, services, versions, slots, principals, audits, join_tokens;
     struct slab_table volumes, claims;
     struct slab_table maintenances;
+    struct slab_table blocks, leases;
     struct queue history; /* struct task.in_history, oldest first */
     struct queue removed; /* struct framework.in_removed, oldest first */
 
     /* derived */
     struct map revoked_agents; /* by certificate, which several may share */
     struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids, service_names, slot_tasks, principal_names;
-    struct map volume_places, volume_families, volume_homes, claim_keys; /* volumes.c */
+    struct map volume_places, volume_families, volume_homes, claim_keys;  /* volumes.c */
+    struct map block_bases, lease_addresses, lease_tasks, lease_services; /* networks.c */
     struct holdings holdings;
     struct map maintenance_names;
     uint32_t quota_roles; /* quota.h */
@@ -248,6 +251,22 @@ struct audit *audit_put(struct state *state, uint64_t number);
 void audit_note(const struct apply *a, const struct command *command);
 void audits_done(struct state *state);
 
+/* ---- network_change.c ---- */
+/* These two put an empty record into its table, for networks_link. */
+struct address_block *block_put(struct state *state, uint64_t number);
+struct lease *lease_put(struct state *state, uint64_t number);
+/* Each gives away what is free. The address of a copy must lie in a block of its agent. */
+struct address_block *block_add(struct state *state, const struct agent *agent, uint32_t base);
+void lease_to_copy(struct state *state, const struct task *task, uint32_t address);
+void lease_to_service(struct state *state, const char *stack, const char *service, uint32_t address);
+/* Both drop records that this command has not changed. The blocks must have no leases. */
+void lease_drop(struct state *state, const struct lease *lease);
+void blocks_drop(struct state *state, struct agent *agent);
+void networks_done(struct state *state); /* frees both tables */
+/* Both return NULL, or what is wrong. The first lets the records of a snapshot join, after those of services have. */
+const char *networks_link(struct state *state);
+const char *networks_fault(const struct state *state);
+
 /* ---- snapshot.c ---- */
 /* The record changes or goes: a snapshot that is under way and has not written it yet does so now. */
 void epoch_save(struct state *state, enum record_kind kind, uint64_t number);
@@ -324,6 +343,7 @@ void slot_done(struct slot *slot);
 void volume_done(struct volume *volume);
 void claim_done(struct claim *claim);
 void maintenance_done(struct maintenance *machine);
+void lease_done(struct lease *lease);
 /* The globals, the leader, the configuration and the masters, by their place from 0; false: there are no more. */
 bool head_record(const struct state *state, uint32_t i, enum record_kind *ret_kind, const void **ret);
 

@@ -6,6 +6,7 @@
 
 #include "agent.h"
 #include "base/check.h"
+#include "conclave/networks.pb-c.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "wire/protobuf.h"
 #include "wire/resources_mesos.h"
@@ -13,7 +14,8 @@
 #define AGENTS_MAX     100000
 #define IDLE_CPU_MILLI 20 /* what a machine uses by itself */
 #define IDLE_MEMORY_MB 256
-#define TASKS_MAX      10000 /* that an agent says it can hold */
+#define TUNNEL_HOSTS   0x7f800000u /* 127.128.0.0, to which a machine adds its number */
+#define TASKS_MAX      10000       /* that an agent says it can hold */
 
 static struct agent *agents[AGENTS_MAX];
 static uint64_t agent_count, welcome_count, losses, welcomed_ms;
@@ -61,7 +63,7 @@ static int make_hello(void *ctx, bool watch_only, struct buf *ret) {
     hello.version = (char *)"emulated";
     hello.has_protocol = hello.has_capabilities = hello.has_process = hello.has_watch_only = 1;
     hello.protocol = CONCLAVE__LINK__PROTOCOL__CURRENT;
-    hello.capabilities = CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES;
+    hello.capabilities = CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES | CONCLAVE__LINK__CAPABILITY__JOINS_NETWORKS;
     hello.process = a->process;
     hello.watch_only = watch_only;
     if (!watch_only) tasks_hello(a, &arena, digest, &hello);
@@ -91,9 +93,15 @@ static void on_welcome(void *ctx) {
     tasks_report_again(ctx);
 }
 
+/* It keeps no views of networks, so it asks for all of them after each welcome. */
 static void on_level(void *ctx, uint32_t level) {
+    const struct agent *a = ctx;
+    Conclave__Networks__Holdings holdings = CONCLAVE__NETWORKS__HOLDINGS__INIT;
     Conclave__Link__Volumes none = CONCLAVE__LINK__VOLUMES__INIT;
-    if (level >= 2) (void)master_link_send(((struct agent *)ctx)->masters, LINK_BULK, FRAME(VOLUMES), &none.base);
+    holdings.host = TUNNEL_HOSTS + (uint32_t)load_u64(a->store.uuid);
+    if (level < 2) return;
+    (void)master_link_send(a->masters, LINK_BULK, FRAME(VOLUMES), &none.base);
+    (void)master_link_send(a->masters, LINK_BULK, FRAME(NETWORKS_HELD), &holdings.base);
 }
 
 static void on_lost(void *ctx) {

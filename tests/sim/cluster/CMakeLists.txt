@@ -2,7 +2,7 @@
 # its event loop, clocks, peers and disk instead of the real ones (cluster.h).
 add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange.c fates.c harm.c harm_agents.c host.c judge.c links.c
   kept_agent.c kept_judge.c kept_owner.c restore.c mutants_volumes.c judge_pool.c mutants_pool.c ../../lib/pool_oracle.c ../../lib/pool_judged.c
-  maintenance.c mutants_maintenance.c
+  maintenance.c mutants_maintenance.c networks.c
   quotas.c ../../lib/quota_model.c
   master.c medium.c members.c modes.c mutants.c mutants_services.c nemesis.c owner.c pipe.c shim.c shrink.c tasks.c wire.c wire_file.c wire_link.c work.c world.c
   ../../lib/child_run.c ../../lib/event_queue.c ../../lib/sim_disk.c ../../lib/command_make.c ../../lib/command_random.c)
@@ -13,6 +13,7 @@ foreach(symbol store_append store_truncate store_set_term store_set_vote store_b
                spec_read slot_step copy_ready job_clock placement_awaits_return replica_clock_agreed # mutants_services.c
                slot_home slot_may_start_at slot_earlier_writer volume_awaits_seal found_is_news # mutants_volumes.c
                apply_maintenance_follow task_set_generated placement_shelters agent_vacate_due # mutants_maintenance.c
+               copy_address_next atlas_follow # networks.c
                planner_new book_lend # judge_pool.c, pool_judged.c
                pool_follow tree_touch tree_next bidder_wake book_rescind_machine slot_next_ms slot_awaits_turn # mutants_pool.c
                quota_refusal allowance_cap ledger_allowance accounts_follow # likewise

@@ -7,8 +7,9 @@
 #include "agent/lifecycle/host_watch.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/ipv4.h"
 #include "base/rng.h"
-#include "world.h"
+#include "copies.h"
 
 #define TASKS_MAX 24
 #define KEPT_MAX  4
@@ -170,6 +171,14 @@ static int volumes_send(void *ctx, const Conclave__Link__Volumes *list) {
     return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__VOLUMES, &list->base);
 }
 
+/* An agent's capabilities reach the log with its list of volumes, which is empty here. */
+static int holdings_send(void *ctx, const Conclave__Networks__Holdings *holdings) {
+    const struct sim_agent *a = ctx;
+    (void)volumes_send(ctx, &(Conclave__Link__Volumes)CONCLAVE__LINK__VOLUMES__INIT);
+    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__NETWORKS_HELD,
+                            &holdings->base);
+}
+
 static bool volumes_obey(void *ctx, const Conclave__Link__Fence *fence) {
     return master_link_obeys(uplink_masters(((struct sim_agent *)ctx)->uplink), fence);
 }
@@ -252,7 +261,11 @@ static int parts_open(struct sim_agent *a, struct machine *m, struct err *err) {
     if (rc != 0) return rc;
     struct net *net = net_open(loop);
     strays_look(a, m);
+    struct fabric_options fabric = {.send = holdings_send, .ctx = a};
+    CHECK(ipv4_parse(m->h->address, strcspn(m->h->address, ":"), &fabric.host));
+    if (networks_wanted(m->h->c)) a->fabric = fabric_open(&fabric);
     const struct uplink_options uplink = {.net = net,
+                                          .fabric = a->fabric,
                                           .store = &a->store,
                                           .profile = &a->profile,
                                           .masters = a->config.masters,
@@ -270,6 +283,7 @@ static int parts_open(struct sim_agent *a, struct machine *m, struct err *err) {
                                           .store = &a->store,
                                           .scope = &a->scope,
                                           .volumes = a->volumes,
+                                          .fabric = a->fabric,
                                           .containment = &a->containment,
                                           .endpoint = a->config.endpoint,
                                           .tasks_max = (size_t)a->config.tasks_max,

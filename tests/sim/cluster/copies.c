@@ -97,6 +97,7 @@ static void launch_note(struct cluster *c, const struct state *state, enum owned
             before->version == copy.version && state_cluster_ms(state) < before->failed_ms + COPIES_DELAY_MS)
             cluster_red(c, "no-delay", "%s is launched right after %s has failed", copy.id, before->id);
     }
+    networks_see_launch(c, state, &copy);
     CHECK(all->count < COPIES_MAX);
     all->items[all->count++] = copy;
     if (slot->replace_ms > 0) owner_sees_step(c, "launch");

@@ -3,6 +3,7 @@
  *
  *   owner.c             updates, scales, stops and rolls back; strikes the leader at steps, and a master's clock
  *   copies.c            the invariants, from a ledger of what each copy did on its host and in the log
+ *   networks.c          the addresses of copies, and the views that agents hold
  *   mutants_services.c  the planted bugs
  *
  * "web" has a port and a health check, and starts new copies first. "db" stops the old one first. "job" runs every
@@ -26,6 +27,7 @@ struct copy {
     char id[64], command[8];
     enum owned of;
     uint64_t task, slot, version, revision, due;
+    uint32_t address; /* 0: it is on no network */
     /* on its host */
     const struct machine *on; /* NULL: it has not started */
     bool runs;
@@ -59,6 +61,13 @@ struct copy *copy_find(struct world *w, const char *task_id); /* NULL: it is a t
 uint64_t copy_start(struct machine *m, struct copy *copy);
 /* The master has just applied this command. */
 void copies_judge(struct host *h, struct position at, const uint8_t *command, size_t len);
+
+/* ---- networks.c ---- */
+
+bool networks_wanted(const struct cluster *c);
+void networks_see_launch(struct cluster *c, const struct state *state, struct copy *copy);
+/* Call it when the services are whole, or gone. */
+void networks_settle(struct cluster *c);
 
 /* ---- owner.c ---- */
 

@@ -27,7 +27,7 @@ static const struct service *service_of(const struct cluster *c, enum owned of) 
 
 static void put(struct cluster *c, enum owned of, const char *command, unsigned deadline_ms) {
     static const char *const overlaps[] = {"skip", "queue", "replace"};
-    char text[512], own[128] = "";
+    char text[768], own[256] = "";
     struct arena arena;
     ProtobufCMessage *spec = NULL;
     if (of == OWNED_WEB)
@@ -35,6 +35,10 @@ static void put(struct cluster *c, enum owned of, const char *command, unsigned 
     if (of == OWNED_JOB)
         snprintf(own, sizeof own, ",\"schedule\":{\"cron\":\"*/%d * * * * *\",\"keep\":3,\"overlap\":\"%s\"}",
                  COPIES_PERIOD_S, overlaps[c->proposals % 3]);
+    if (of != OWNED_JOB && networks_wanted(c))
+        snprintf(own + strlen(own), sizeof own - strlen(own),
+                 ",\"stack\":\"s\",\"stack_service\":\"%s\",\"networks\":[\"n\"]%s", owned_names[of],
+                 of == OWNED_WEB ? ",\"public_ports\":[\"80:80\"]" : "");
     int len =
         snprintf(text, sizeof text,
                  "{\"command\":\"%s\",\"user\":\"root\",\"labels\":[{\"key\":\"at\",\"value\":\"%" PRIu64 "\"}],"
@@ -191,6 +195,7 @@ void owner_end(struct cluster *c) {
         tasks_kill_strays(&c->world->machines[i]);
     settle(c, OWNED_DB);
     settle(c, OWNED_WEB);
+    networks_settle(c);
     if (!c->red && nemesis_one_in(c, 2)) update_under_fire(c, commands[nemesis_pick(c, 0, 2)]);
     if (!c->red && nemesis_one_in(c, 3)) all_machines_cut_off(c);
     for (unsigned ms = 0; !c->red && (nemesis_leader(c) == NULL || state_service_count(nemesis_leader(c)->state) > 0);
@@ -200,4 +205,5 @@ void owner_end(struct cluster *c) {
         cluster_run(c, 500);
         if (ms > SETTLE_MS) cluster_red(c, "unsettled", "a service that was removed is still there");
     }
+    networks_settle(c);
 }

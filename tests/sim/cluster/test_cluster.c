@@ -203,6 +203,7 @@ static void planted_bugs_are_found_by_the_invariant_that_is_meant_for_them(void 
         {MUTANT_WITHDRAWN_EARLY, MODE_SERVICES, "gap"},
         {MUTANT_RUN_REPEATED, MODE_SERVICES, "run-twice"},
         {MUTANT_DOWN_LOSES_NOTHING, MODE_TASKS, "down_runs_nothing"},
+        {MUTANT_ADDRESS_LOWEST, MODE_SERVICES, "address-again"},
         {MUTANT_HOME_IGNORED, MODE_VOLUMES, "data_stays"},
         {MUTANT_HOME_EARLY, MODE_VOLUMES, "data_stays"},
         {MUTANT_SEAL_UNAWAITED, MODE_VOLUMES, "data_stays"},

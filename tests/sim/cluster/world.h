@@ -36,6 +36,7 @@ struct sim_agent { /* an agent's process: the shipped parts, without HTTP, DNS a
     uv_timer_t strays_timer;
     struct uplink *uplink;
     struct volumes *volumes; /* NULL but in mode f */
+    struct fabric *fabric;   /* NULL but in some seeds of mode e */
     struct engine *engine;
     bool stopping;
 };
@@ -44,6 +45,7 @@ struct machine { /* of an agent: what outlives its process */
     struct host *h;
     struct resources total;
     struct work *work;
+    struct buf views; /* its file meta/networks */
     struct queue shims;
     uint32_t pids;
     unsigned boot;

@@ -1,0 +1,3 @@
+add_subdirectory(kernel)
+conclave_directory(conclave_agent_network
+  LIBS conclave_network_kernel conclave_agent_host conclave_agent_store conclave_overlay conclave_dns conclave_net PkgConfig::UV)

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The agent's side of a copy's way onto its networks. The preparer makes the interface, but only after the file
+ * PREPARER_JOINED has told it that the rules stand. So a copy's first packet is already judged, and arrives. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/common/preparer.h"
+#include "agent/common/sealed.h"
+#include "agent/network/hosts_file.h"
+#include "agent/network/names.h"
+#include "agent/network/private.h"
+#include "agent/store/container_dir.h"
+#include "base/check.h"
+#include "base/log.h"
+#include "wire/protobuf.h"
+
+static struct attached_copy *attached_of(struct queue *item) {
+    return QUEUE_ENTRY(item, struct attached_copy, copy.in_picture);
+}
+
+static int file_write(const struct attached_copy *a, const char *name, const void *data, size_t len, struct err *err) {
+    int fd = openat(a->fabric->options.store->work_fd, a->task->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return err_set(err, ERR_IO, "its directory cannot be opened");
+    int rc = file_replace(fd, name, data, len, false, err);
+    (void)close(fd);
+    return rc;
+}
+
+static void names_renew(struct attached_copy *a) {
+    const struct fabric *f = a->fabric;
+    char sandbox[TASK_PATH_MAX], path[TASK_PATH_MAX + 16], answer[32];
+    struct err err = {0};
+    struct buf lines;
+    buf_init(&lines, HOSTS_BYTES_MAX / 2);
+    names_print(&f->picture, a->copy.attachment, &lines);
+    task_dir_sandbox(a->task->path, a->task->key.task_id, sandbox);
+    (void)snprintf(path, sizeof path, "%s/../hosts", sandbox);
+    if (!a->answered) {
+        int len = snprintf(answer, sizeof answer, "%s %u", f->picture.tag, (unsigned)f->tunnel.mtu);
+        a->answered = file_write(a, PREPARER_HOSTS, lines.data, lines.len, &err) == 0 &&
+                      file_write(a, PREPARER_JOINED, answer, (size_t)len, &err) == 0;
+        if (a->answered) a->names_version = f->picture.names_version;
+        if (!a->answered) log_event(LOG_WARN, "network_not_joined", "task=%s %s", a->task->key.task_id, err.text);
+    } else if (hosts_file_update(f->options.store->work_fd, path, &lines) || a->task->workload.up_ms) {
+        a->names_version = f->picture.names_version; /* A copy that runs without the marks has removed them. */
+    }
+    buf_done(&lines);
+}
+
+void attachments_ruled(struct fabric *f) {
+    for (struct queue *q = f->picture.copies.next; q != &f->picture.copies; q = q->next)
+        attached_of(q)->ruled = attached_of(q)->copy.admitted;
+}
+
+void attachments_serve(struct fabric *f) {
+    for (struct queue *q = f->picture.copies.next; q != &f->picture.copies; q = q->next) {
+        struct attached_copy *a = attached_of(q);
+        if (a->ruled && (!a->answered || a->names_version != f->picture.names_version)) names_renew(a);
+    }
+}
+
+void attachments_refuse(struct fabric *f, const char *why) {
+    for (struct queue *q = f->picture.copies.next; q != &f->picture.copies; q = q->next) {
+        struct attached_copy *a = attached_of(q);
+        if (!a->answered) a->answered = file_write(a, PREPARER_JOINED, why, strlen(why), NULL) == 0;
+    }
+}
+
+static Conclave__Networks__Attachment *attachment_copy(const Conclave__Networks__Attachment *from) {
+    struct buf packed;
+    buf_init(&packed, NETVIEW_FRAME_MAX * 2);
+    CHECK(protobuf_print(&from->base, &packed) == 0);
+    Conclave__Networks__Attachment *ret = conclave__networks__attachment__unpack(NULL, packed.len, packed.data);
+    CHECK(ret);
+    buf_done(&packed);
+    return ret;
+}
+
+struct attached_copy *attachment_new(struct fabric *f, struct instance *task, const struct launch_task *launched) {
+    struct attached_copy *a = calloc(1, sizeof *a);
+    struct container_request request;
+    (void)container_request_read(launched->info->container, &request, NULL);
+    CHECK(a);
+    a->fabric = f;
+    a->task = task;
+    a->answered = container_dir_has(f->options.store->work_fd, task->path, PREPARER_JOINED);
+    a->copy.attachment = attachment_copy(launched->attachment);
+    a->copy.ports = calloc(request.port_n + 1, sizeof *a->copy.ports);
+    CHECK(a->copy.ports);
+    a->copy.port_count = request.port_n;
+    memcpy(a->copy.ports, request.mappings, request.port_n * sizeof *a->copy.ports);
+    picture_copy_add(&f->picture, &a->copy, a->answered);
+    return a;
+}
+
+void attachment_free(struct attached_copy *a) {
+    picture_copy_remove(&a->fabric->picture, &a->copy);
+    conclave__networks__attachment__free_unpacked(a->copy.attachment, NULL);
+    free(a->copy.ports);
+    free(a);
+}

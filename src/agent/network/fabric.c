@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Brings the kernel to the picture, one transaction at a time, and looks each second whether it still is there. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "agent/common/sealed.h"
+#include "agent/network/kernel/netlink.h"
+#include "agent/network/listeners.h"
+#include "agent/network/private.h"
+#include "base/clock.h"
+#include "base/log.h"
+
+#define FABRIC_LEVEL   2
+#define TICK_MS        1000
+#define SURVEY_TICKS   3
+#define NFT_TICKS_MAX  120
+#define LOCK_TICKS_MAX 10 /* The nft of an agent that was killed may still hold the lock. */
+
+static void on_soon(uv_timer_t *timer);
+static void on_tick(uv_timer_t *timer);
+
+static void follow_soon(struct fabric *f) {
+    if (!f->recovered || f->closing) return;
+    (void)uv_timer_start(&f->soon, on_soon, 0, 0);
+    if (!uv_is_active((uv_handle_t *)&f->tick)) (void)uv_timer_start(&f->tick, on_tick, TICK_MS, TICK_MS);
+}
+
+/* ---- descriptors ---- */
+
+static void descriptors_close(struct fabric *f) {
+    int *const all[] = {&f->lock_fd, &f->routes_fd, &f->firewall_fd, &f->probes_fd};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        if (*all[i] >= 0) (void)close(*all[i]);
+        *all[i] = -1;
+    }
+}
+
+/* An abstract socket belongs to the network namespace, as the table does. Returns an errno. */
+static int lock_take(struct fabric *f) {
+    struct sockaddr_un at = {.sun_family = AF_UNIX};
+    int len = snprintf(at.sun_path + 1, sizeof at.sun_path - 1, "conclave-networks-%s", f->picture.tag);
+    f->lock_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    socklen_t size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)len);
+    return f->lock_fd < 0 || bind(f->lock_fd, (struct sockaddr *)&at, size) != 0 ? errno : 0;
+}
+
+static int descriptors_open(struct fabric *f, struct err *err) {
+    if (f->lock_fd >= 0) return 0;
+    int sys = lock_take(f);
+    if (!sys && ((f->routes_fd = netlink_open(NETLINK_ROUTE)) < 0 ||
+                 (f->firewall_fd = netlink_open(NETLINK_NETFILTER)) < 0 || (f->probes_fd = probes_open()) < 0))
+        sys = errno;
+    if (!sys) return 0;
+    descriptors_close(f);
+    if (sys != EADDRINUSE) return err_sys(err, sys, "opening the sockets for the networks of stacks");
+    return err_set(err, ERR_LOCKED, "another agent of this host has the networks of stacks, and only one can");
+}
+
+/* ---- the views on disk ---- */
+
+/* It is not synced, because after a crash of the host the kernel has no rules either. */
+static int views_save(struct fabric *f, struct err *err) {
+    static const uint8_t head[SEALED_HEAD];
+    struct buf file;
+    buf_init(&file, KEPT_BYTES_MAX);
+    (void)buf_append(&file, head, sizeof head);
+    int rc = picture_save(&f->picture, &file) ? err_set(err, ERR_LIMIT, "the views are too large") : 0;
+    if (rc == 0) sealed_close(file.data, file.len, KEPT_MAGIC);
+    if (rc == 0) rc = file_replace(f->options.store->meta_fd, KEPT_FILE, file.data, file.len, false, err);
+    buf_done(&file);
+    f->unsaved = rc != 0;
+    return rc;
+}
+
+static void views_load(struct fabric *f) {
+    struct buf file;
+    struct err err = {0};
+    buf_init(&file, KEPT_BYTES_MAX);
+    int rc = file_load(f->options.store->meta_fd, KEPT_FILE, &file, &err);
+    f->present = rc != ERR_NOT_FOUND;
+    if (rc == 0) rc = sealed_check(file.data, file.len, KEPT_MAGIC, &err);
+    if (rc == 0) rc = picture_load(&f->picture, file.data + SEALED_HEAD, file.len - SEALED_HEAD, &err);
+    if (rc && f->present) log_event(LOG_WARN, "networks_not_kept", "%s; the leader sends them again", err.text);
+    buf_done(&file);
+}
+
+/* ---- transactions ---- */
+
+static uint64_t table_find(const struct fabric *f) {
+    char name[RULES_TABLE_BYTES];
+    rules_table_name(f->picture.tag, name);
+    return firewall_table(f->firewall_fd, name, RULES_MAIN_CHAIN);
+}
+
+/* The last network has gone, and so has the table. */
+static void withdraw(struct fabric *f) {
+    if (f->present && picture_is_empty(&f->picture)) (void)interfaces_sweep(f->picture.tag, NULL);
+    if (f->present) (void)unlinkat(f->options.store->meta_fd, KEPT_FILE, 0);
+    descriptors_close(f);
+    tunnel_done(&f->tunnel);
+    slab_done(&f->picture.ports_taken);
+    f->failure = f->tunnel_failure = (struct err){0};
+    f->findings = (struct probe_findings){0};
+    *f->dropping_table = '\0';
+    f->present = false;
+    f->unsaved = true;
+}
+
+static void fail(struct fabric *f, const struct err *why) {
+    f->failure = *why;
+    attachments_refuse(f, why->text);
+}
+
+/* A change fails if somebody has changed the table. The whole table is tried before that counts as a failure. */
+static void on_applied(void *ctx, const struct err *failure) {
+    struct fabric *f = ctx;
+    bool whole = f->change.whole, removal = !f->rules.loaded;
+    if (!failure && f->change.left_count) (void)flows_end(f->firewall_fd, f->change.left, f->change.left_count);
+    rules_change_done(&f->change);
+    if (f->closing) return;
+    f->failure = (struct err){0};
+    if (failure) rules_forget(&f->rules);
+    if (removal && (!failure || failure->code == ERR_NOT_FOUND)) {
+        withdraw(f);
+    } else if (!failure) {
+        if (whole) f->table = table_find(f);
+        attachments_serve(f);
+    } else if (whole) {
+        fail(f, failure);
+    } else {
+        log_event(LOG_WARN, "network_repaired", "what=table why=\"%s\"", failure->text);
+        f->repairs++;
+    }
+    troubles_judge(f);
+    if (!f->failure.code) follow_soon(f);
+}
+
+static void rules_follow(struct fabric *f) {
+    rules_derive(&f->rules, &f->picture, &f->change);
+    attachments_ruled(f);
+    if (f->change.script.failed) {
+        rules_forget(&f->rules);
+        fail(f, &(struct err){ERR_LIMIT, "the rules of this machine's networks are too large"});
+    } else if (f->change.script.len) {
+        f->transactions++;
+        f->ticks_running = 0;
+        nft_start(&f->nft, f->options.loop, &f->change.script, f->lock_fd);
+        return;
+    } else {
+        f->failure = (struct err){0};
+        attachments_serve(f);
+    }
+    rules_change_done(&f->change);
+}
+
+/* Rules for a pool in which the host itself lies could cut it off. */
+static int host_prepare(struct fabric *f, struct err *err) {
+    struct picture *p = &f->picture;
+    struct err unsaved = {0};
+    if (!f->tunnel.mtu) tunnel_survey(&f->tunnel, f->routes_fd, p);
+    if (ipv4_range_has(p->settings.pool, p->host) || ipv4_range_has(p->settings.service_pool, p->host))
+        return err_set(err, ERR_INVALID,
+                       "its own address " IPV4_FORMAT " lies in network_pool or service_pool: set another pool",
+                       IPV4_PARTS(p->host));
+    if (f->unsaved && views_save(f, &unsaved) != 0 && !f->present) return err_set(err, ERR_IO, "%s", unsaved.text);
+    f->present = true;
+    if (!f->rules.loaded || p->stale_all || slab_count(&p->stale_services)) listeners_look(p, clock_mono_ms());
+    if (tunnel_follow(&f->tunnel, f->routes_fd, p, &f->tunnel_failure) == 0) f->tunnel_failure = (struct err){0};
+    return 0;
+}
+
+static void follow(struct fabric *f) {
+    struct picture *p = &f->picture;
+    struct err err = {0};
+    if (f->nft.running) return; /* on_applied comes back here. */
+    picture_settle(p);
+    bool empty = picture_is_empty(p);
+    if (empty && !f->present) {
+        withdraw(f);
+        return;
+    }
+    if (!empty && !p->settings.tunnel_port) return; /* Copies run, and the views were lost: the table stays as it is. */
+    int rc = descriptors_open(f, &err);
+    if (rc == 0 && !empty) rc = host_prepare(f, &err);
+    gateways_follow(&f->gateways, rc == 0);
+    if (rc == 0) rules_follow(f);
+    if (rc && (rc != ERR_LOCKED || f->ticks_locked_out >= LOCK_TICKS_MAX)) fail(f, &err);
+}
+
+static void on_soon(uv_timer_t *timer) {
+    follow(timer->data);
+    troubles_judge(timer->data);
+}
+
+/* ---- each second ---- */
+
+/* A firewall that is loaded anew removes the table, or brings back an old copy of it. */
+static void firewall_look(struct fabric *f) {
+    uint32_t generation = firewall_generation(f->firewall_fd);
+    if (f->nft.running || !f->rules.loaded || generation == f->generation) return;
+    f->generation = generation;
+    if (!firewall_drops_forwarded(f->firewall_fd, f->dropping_table)) *f->dropping_table = '\0';
+    if (f->table && table_find(f) == f->table) return;
+    log_event(LOG_WARN, "network_repaired", "what=table why=\"the firewall was flushed\"");
+    f->repairs++;
+    rules_forget(&f->rules);
+}
+
+static void on_tick(uv_timer_t *timer) {
+    struct fabric *f = timer->data;
+    gateways_reap(&f->gateways);
+    if (f->nft.running && ++f->ticks_running > NFT_TICKS_MAX) nft_kill(&f->nft);
+    f->ticks_locked_out = f->lock_fd < 0 && !picture_is_empty(&f->picture) ? f->ticks_locked_out + 1 : 0;
+    if (f->lock_fd >= 0 && !picture_is_empty(&f->picture)) {
+        picture_settle(&f->picture);
+        firewall_look(f);
+        if (++f->ticks % SURVEY_TICKS == 0) tunnel_survey(&f->tunnel, f->routes_fd, &f->picture);
+        listeners_look(&f->picture, clock_mono_ms());
+        if (f->tunnel.index) f->findings = probes_round(f->probes_fd, &f->picture, f->tunnel.mtu);
+    }
+    on_soon(timer);
+}
+
+/* ---- the leader ---- */
+
+void fabric_welcome(struct fabric *f, uint32_t level) {
+    struct arena arena;
+    if (level < FABRIC_LEVEL || !f->options.host || geteuid() != 0) return;
+    arena_init(&arena, NETVIEW_ARENA_BYTES);
+    Conclave__Networks__Holdings *holdings = picture_holdings(&f->picture, &arena);
+    holdings->ingress = f->options.ingress;
+    (void)f->options.send(f->options.ctx, holdings);
+    arena_done(&arena);
+}
+
+int fabric_update_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
+    int rc = picture_take(&f->picture, payload, len, err);
+    f->unsaved |= rc == 0;
+    follow_soon(f);
+    return rc;
+}
+
+/* ---- tasks ---- */
+
+void fabric_task_add(struct fabric *f, struct instance *task, const struct launch_task *launched) {
+    if (!launched->attachment || !task->path) return;
+    task->attached = attachment_new(f, task, launched);
+    if (launched->attachment->guest) task->own_network = true;
+    if (!f->options.host) attachments_refuse(f, "this machine has no IPv4 address, which the networks of stacks need");
+    follow_soon(f);
+}
+
+bool fabric_task_host(struct instance *task) {
+    const struct attached_copy *own = task->attached;
+    if (!own || !own->copy.attachment->guest) return true;
+    const struct local_copy *host = picture_copy_at(&own->fabric->picture, own->copy.attachment->address);
+    task->network_of = host ? QUEUE_ENTRY(host, struct attached_copy, copy)->task : NULL;
+    return host != NULL;
+}
+
+void fabric_task_ended(struct instance *task) {
+    if (!task->attached) return;
+    struct fabric *f = task->attached->fabric;
+    attachment_free(task->attached);
+    task->attached = NULL;
+    follow_soon(f);
+}
+
+/* ---- life ---- */
+
+struct fabric_stats fabric_stats(const struct fabric *f) {
+    struct fabric_stats ret = {.networks = f->picture.network_count,
+                               .backends = f->rules.backends,
+                               .peers_silent = f->findings.silent,
+                               .transactions = f->transactions,
+                               .repairs = f->repairs + f->tunnel.repairs};
+    for (size_t i = 0; i < f->picture.peer_count; i++)
+        ret.peers += f->picture.peers[i].host != f->picture.host;
+    return ret;
+}
+
+struct fabric *fabric_open(const struct fabric_options *options) {
+    struct fabric *f = calloc(1, sizeof *f);
+    if (!f) return NULL;
+    f->options = *options;
+    f->lock_fd = f->routes_fd = f->firewall_fd = f->probes_fd = -1;
+    f->nft = (struct nft_run){.done = on_applied, .ctx = f};
+    picture_init(&f->picture, options->host);
+    rules_init(&f->rules);
+    gateways_init(&f->gateways, options->loop, &f->picture, options->upstream);
+    (void)uv_timer_init(options->loop, &f->tick);
+    (void)uv_timer_init(options->loop, &f->soon);
+    f->tick.data = f->soon.data = f;
+    if (options->host) views_load(f);
+    return f;
+}
+
+void fabric_recovered(struct fabric *f) {
+    f->recovered = true;
+    if (f->present) follow_soon(f);
+}
+
+void fabric_close(struct fabric *f) {
+    f->closing = true;
+    gateways_follow(&f->gateways, false);
+    uv_close((uv_handle_t *)&f->tick, NULL);
+    uv_close((uv_handle_t *)&f->soon, NULL);
+}
+
+void fabric_free(struct fabric *f) {
+    if (!f) return;
+    while (!queue_empty(&f->picture.copies))
+        attachment_free(QUEUE_ENTRY(f->picture.copies.next, struct attached_copy, copy.in_picture));
+    gateways_reap(&f->gateways);
+    descriptors_close(f);
+    tunnel_done(&f->tunnel);
+    rules_forget(&f->rules);
+    picture_done(&f->picture);
+    free(f);
+}

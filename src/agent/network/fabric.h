@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The directory agent/network connects this machine to the networks of stacks, and the fabric is its entrance.
+ * docs/DESIGN-NETWORKS.md gives the reasons. Its parts:
+ *
+ *   picture     what the leader has said, and what runs here
+ *   rules       the nftables table that follows from it, which nft applies
+ *   tunnel      the VXLAN device and its routes
+ *   probes      which peers answer
+ *   listeners   which public ports the host uses itself
+ *   names       for /etc/hosts (hosts_file) and for the name servers (gateways)
+ *   attachments lets the preparer of a copy go on when its rules stand
+ *   troubles    the alarms
+ *
+ * The kernel is not touched before the first view comes, and all is removed when the last has gone. Rules and routes
+ * outlive the agent, and the views are kept in meta/networks, so copies go on without an agent and without a leader. */
+#ifndef CONCLAVE_AGENT_NETWORK_FABRIC_H
+#define CONCLAVE_AGENT_NETWORK_FABRIC_H
+
+#include <uv.h>
+
+#include "agent/store/store.h"
+#include "agent/store/task_table.h"
+#include "agent/task/launch.h"
+#include "conclave/networks.pb-c.h"
+
+#define FABRIC_ALARMS_MAX 6
+
+struct fabric;
+
+struct fabric_options {
+    uv_loop_t *loop;
+    const struct store *store; /* borrowed */
+    uint32_t host;             /* where tunnels reach this machine; 0: it has no IPv4 address */
+    bool ingress;              /* It has that attribute. */
+    const char *upstream;      /* the name server for all other names; NULL: those of the host. Borrowed */
+    int (*send)(void *ctx, const Conclave__Networks__Holdings *holdings);
+    void (*on_alarms_changed)(void *ctx);
+    void *ctx;
+};
+
+struct fabric_alarm {
+    const char *code; /* static */
+    char text[160], next[160];
+};
+
+struct fabric_stats {
+    uint64_t networks, backends, peers, peers_silent; /* now */
+    uint64_t transactions, repairs;
+};
+
+/* Reads the views that an earlier process has kept. Returns NULL without memory. */
+struct fabric *fabric_open(const struct fabric_options *options);
+/* All tasks of earlier processes were added, so the rules may be written. */
+void fabric_recovered(struct fabric *f);
+/* Leaves the kernel as it is. Run the loop until idle, and then call fabric_free, which takes NULL. */
+void fabric_close(struct fabric *f);
+void fabric_free(struct fabric *f);
+
+/* A leader has announced this feature level. */
+void fabric_welcome(struct fabric *f, uint32_t level);
+int fabric_update_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
+
+/* Both do nothing for a task that is on no network of a stack. */
+void fabric_task_add(struct fabric *f, struct instance *task, const struct launch_task *launched);
+void fabric_task_ended(struct instance *task);
+/* Sets `network_of` of a guest that is about to be spawned. Returns false if the copy whose network it shares has ended. */
+bool fabric_task_host(struct instance *task);
+
+const struct fabric_alarm *fabric_alarms(const struct fabric *f, size_t *ret_count);
+struct fabric_stats fabric_stats(const struct fabric *f);
+
+/* Removes the table and the interfaces of a work directory that no agent will use again. Returns false if some stay. */
+bool fabric_sweep(uv_loop_t *loop, int work_fd);
+
+#endif

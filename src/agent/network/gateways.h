@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * A name server at the gateway of each of the agent's blocks. It answers a copy by its networks (names.h), and passes
+ * other names on. While the agent is down the port is closed, so a resolver goes on to its next server at once. */
+#ifndef CONCLAVE_AGENT_NETWORK_GATEWAYS_H
+#define CONCLAVE_AGENT_NETWORK_GATEWAYS_H
+
+#include <uv.h>
+
+#include "agent/network/picture.h"
+
+struct gateways {
+    uv_loop_t *loop;
+    const struct picture *picture;
+    const char *upstream;      /* as in fabric_options */
+    struct queue open, closed; /* private */
+};
+
+void gateways_init(struct gateways *g, uv_loop_t *loop, const struct picture *picture, const char *upstream);
+/* Opens and closes servers as the picture has it. Without `wanted` it closes all. */
+void gateways_follow(struct gateways *g, bool wanted);
+/* Frees the servers that were closed. The loop must have turned since then. */
+void gateways_reap(struct gateways *g);
+
+#endif

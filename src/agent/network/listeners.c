@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/network/listeners.h"
+
+#include <arpa/inet.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define TAKEN_MS    10000
+#define WORD_DIGITS 8
+
+struct listener {
+    uint32_t address; /* 0: all of IPv4 */
+    uint32_t port, state;
+    bool ipv4; /* It may get clients of IPv4. */
+};
+
+/* The kernel prints each four bytes of an address as one number of this processor. */
+static uint32_t word_read(const char *digits) {
+    char word[WORD_DIGITS + 1] = "";
+    memcpy(word, digits, WORD_DIGITS);
+    return ntohl((uint32_t)strtoul(word, NULL, 16));
+}
+
+/* Reads "0: 0100007F:0050 00000000:0000 0A ...". The heading of the file is no such line. */
+static bool listener_read(const char *line, struct listener *ret) {
+    char local[33], port[5], state[3];
+    if (sscanf(line, "%*[ 0-9]: %32[0-9A-F]:%4[0-9A-F] %*s %2[0-9A-F]", local, port, state) != 3) return false;
+    size_t len = strlen(local);
+    if (len < WORD_DIGITS) return false;
+    ret->address = word_read(local + len - WORD_DIGITS);
+    ret->port = (uint32_t)strtoul(port, NULL, 16);
+    ret->state = (uint32_t)strtoul(state, NULL, 16);
+    ret->ipv4 = len == WORD_DIGITS || strspn(local, "0") == len ||
+                (len == sizeof local - 1 && strspn(local, "0") >= 16 && word_read(local + 16) == 0xffff);
+    return true;
+}
+
+/* `bound` is the address of the public port, as in its route. ruleset.c says which addresses 0 stands for. */
+static bool would_lose_clients(const struct picture *p, const struct listener *l, uint32_t bound) {
+    if (!bound && ipv4_is_loopback(p->host)) bound = p->host;
+    if (!l->ipv4 || !l->address) return l->ipv4;
+    if (bound) return l->address == bound;
+    return !ipv4_range_has(p->settings.pool, l->address) &&
+           (!ipv4_is_loopback(l->address) || l->address == INADDR_LOOPBACK);
+}
+
+/* TCP's listeners come first, so its connections need not be read. */
+static void file_look(struct picture *p, const char *path, bool udp, const struct slab_table *wanted, uint64_t now_ms) {
+    FILE *file = fopen(path, "re");
+    char line[512];
+    for (struct listener l; file && fgets(line, sizeof line, file);) {
+        if (!listener_read(line, &l)) continue;
+        if (!udp && l.state != TCP_LISTEN) break;
+        uint32_t key = l.port << 1 | udp;
+        const uint32_t *bound = slab_get(wanted, key);
+        if (!bound || (udp && l.state != TCP_CLOSE) || !would_lose_clients(p, &l, *bound)) continue;
+        uint64_t *seen_ms = slab_get(&p->ports_taken, key);
+        p->stale_all |= !seen_ms;
+        *(uint64_t *)(seen_ms ? seen_ms : slab_put(&p->ports_taken, key)) = now_ms;
+    }
+    if (file) (void)fclose(file);
+}
+
+void listeners_look(struct picture *p, uint64_t now_ms) {
+    const struct held_network *public = p->publishes ? picture_network(p, NETWORK_PUBLIC) : NULL;
+    struct slab_table wanted;
+    bool protocols[2] = {false, false};
+    const uint64_t *seen_ms;
+    slab_init(&wanted, sizeof(uint32_t));
+    for (size_t i = 0; public && i < public->view.service_count; i++) {
+        const Conclave__Networks__Service *s = public->view.services[i]->parsed;
+        for (size_t k = 0; k < s->n_routes; k++) {
+            bool udp = s->routes[k]->udp;
+            uint32_t key = s->routes[k]->port << 1 | udp;
+            if (!slab_get(&wanted, key)) *(uint32_t *)slab_put(&wanted, key) = s->routes[k]->address;
+            protocols[udp] = true;
+        }
+    }
+    if (protocols[0]) file_look(p, "/proc/net/tcp", false, &wanted, now_ms);
+    if (protocols[0]) file_look(p, "/proc/net/tcp6", false, &wanted, now_ms);
+    if (protocols[1]) file_look(p, "/proc/net/udp", true, &wanted, now_ms);
+    if (protocols[1]) file_look(p, "/proc/net/udp6", true, &wanted, now_ms);
+    for (uint64_t key = 0; (seen_ms = slab_next(&p->ports_taken, key, &key)); key++) {
+        if (slab_get(&wanted, key) && now_ms < *seen_ms + TAKEN_MS) continue;
+        slab_drop(&p->ports_taken, key);
+        p->stale_all = true;
+    }
+    slab_done(&wanted);
+}

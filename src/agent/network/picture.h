@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * All that an agent knows of the networks of stacks: the views that the leader has sent, its own copies, and which
+ * peers answer. It also notes what has changed since the rules were last derived from it (rules.h). Pure. */
+#ifndef CONCLAVE_AGENT_NETWORK_PICTURE_H
+#define CONCLAVE_AGENT_NETWORK_PICTURE_H
+
+#include "agent/network/kernel/interfaces.h"
+#include "base/queue.h"
+#include "base/slab.h"
+#include "overlay/netview.h"
+#include "wire/container_request.h"
+
+#define PICTURE_NETWORKS_MAX 20000
+#define PEER_MISSES          3 /* pings in a row, after which a peer is passed over */
+
+struct held_network {
+    uint32_t id; /* names its set in the table; never used twice by one process */
+    struct netview view;
+    char name[];
+};
+
+struct local_copy {
+    struct queue in_picture;
+    Conclave__Networks__Attachment *attachment; /* owned */
+    struct container_port *ports;               /* of this machine that lead to it; owned */
+    size_t port_count;
+    bool admitted; /* Its networks know it, so it has rules. */
+};
+
+struct peer_block {
+    uint32_t block, host;
+    bool needed;          /* It has copies that get clients from here. */
+    uint8_t missed;       /* small pings in a row without an answer, the one under way included */
+    uint8_t missed_large; /* the same for pings of full size */
+    bool silent;          /* It has missed PEER_MISSES small ones. */
+};
+
+struct picture {
+    uint32_t host; /* where tunnels reach this machine. A loopback address: agents share the host, and have no tunnel */
+    char tag[TAG_BYTES];
+    struct network_settings settings; /* of the newest view */
+    struct held_network **networks;
+    size_t network_count;
+    struct queue copies;
+    struct peer_block *peers; /* of all views, with our own blocks; they ascend */
+    size_t peer_count;
+    bool publishes;
+    struct slab_table ports_taken;         /* has the keys (port << 1 | udp) at which a program of the host listens */
+    uint64_t names_version, peers_version; /* count the changes */
+
+    /* for rules.c */
+    struct slab_table stale_services; /* by virtual address */
+    bool stale_all, stale_machine;
+
+    /* private */
+    struct slab_table copy_addresses; /* a pointer to each admitted copy */
+    uint32_t id_last;
+    bool peers_stale, needs_stale;
+};
+
+void picture_init(struct picture *p, uint32_t host);
+void picture_done(struct picture *p); /* The copies are the caller's, and must have been removed. */
+static inline bool picture_is_empty(const struct picture *p) {
+    return p->network_count == 0 && slab_count(&p->copy_addresses) == 0;
+}
+
+/* Takes a NETWORK_UPDATE frame. After an error nothing has changed. */
+int picture_take(struct picture *p, const uint8_t *data, size_t len, struct err *err);
+const struct held_network *picture_network(const struct picture *p, const char *name); /* NULL: it is not held */
+/* Makes the NETWORKS_HELD frame, but for `ingress`, in the arena. */
+Conclave__Networks__Holdings *picture_holdings(const struct picture *p, struct arena *arena);
+/* Appends a Kept, and takes the views of one. */
+int picture_save(const struct picture *p, struct buf *ret);
+int picture_load(struct picture *p, const uint8_t *data, size_t len, struct err *err);
+
+/* A copy that has run before is admitted at once. */
+void picture_copy_add(struct picture *p, struct local_copy *copy, bool has_run);
+void picture_copy_remove(struct picture *p, struct local_copy *copy);
+const struct local_copy *picture_copy_at(const struct picture *p, uint32_t address); /* NULL unless it is admitted */
+
+/* Derives the peers, and admits copies. Call it before reading either. */
+void picture_settle(struct picture *p);
+/* Derives `needed` of the peers. */
+void picture_needs(struct picture *p);
+struct peer_block *picture_peer(const struct picture *p, uint32_t address); /* that has it in its block, or NULL */
+static inline bool peer_is_remote(const struct picture *p, const struct peer_block *peer) {
+    return peer->host != p->host && !ipv4_is_loopback(p->host) && !ipv4_is_loopback(peer->host);
+}
+
+#endif

@@ -1,0 +1,374 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/network/rules.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/hash.h"
+
+#define SCRIPT_BYTES_MAX (256u << 20)
+#define PER_COMMAND      500 /* elements */
+
+/* In the order in which they are added. They are deleted in the opposite one. A port is its number << 1 | udp. */
+enum element_kind {
+    ELEMENT_NETWORK,      /* id: its set */
+    ELEMENT_CHAIN,        /* a copy, and a hash of its rules, which the next three have too */
+    ELEMENT_ALLOW,        /* copy, hash, id of a network */
+    ELEMENT_REST,         /* copy, hash, whether it is isolated */
+    ELEMENT_COPY,         /* copy, hash: its interface leads to its chain */
+    ELEMENT_SELF,         /* copy */
+    ELEMENT_HOST,         /* of a peer */
+    ELEMENT_COPY_PORT,    /* port, copy, port inside */
+    ELEMENT_MEMBER,       /* id of a network, address */
+    ELEMENT_BACKEND,      /* service, place, copy */
+    ELEMENT_SERVICE,      /* service, number of backends */
+    ELEMENT_PORT_BACKEND, /* port, place, copy, port inside */
+    ELEMENT_PORT,         /* port, number of backends */
+    ELEMENT_BOUND_PORT    /* port, number of backends, address of the machine */
+};
+
+struct element {
+    uint32_t kind, a, b, c, d;
+};
+
+struct backend {
+    uint32_t address, inside;
+};
+
+struct backends {
+    struct backend items[NETVIEW_COPIES_MAX];
+    size_t count;
+    int rank; /* of all of them */
+};
+
+static void element_add(struct elements *to, struct element element) {
+    to->items = array_grow(to->items, to->count, sizeof element);
+    to->items[to->count++] = element;
+}
+#define ADD(to, name, ...) element_add((to), (struct element){.kind = ELEMENT_##name, __VA_ARGS__})
+
+static int element_order(const void *a, const void *b) {
+    const uint32_t *x = a, *y = b;
+    for (size_t i = 0; i < sizeof(struct element) / sizeof *x; i++)
+        if (x[i] != y[i]) return x[i] < y[i] ? -1 : 1;
+    return 0;
+}
+
+static void elements_sort(struct elements *e) {
+    size_t kept = 0;
+    if (e->count) qsort(e->items, e->count, sizeof *e->items, element_order);
+    for (size_t i = 0; i < e->count; i++)
+        if (kept == 0 || element_order(&e->items[kept - 1], &e->items[i])) e->items[kept++] = e->items[i];
+    e->count = kept;
+}
+
+/* ---- what a service needs ---- */
+
+enum rank { RANK_NONE, RANK_SILENT, RANK_REACHED, RANK_LOCAL };
+
+/* The agent knows sooner than the leader that one of its own copies has ended. */
+static enum rank rank_of(const struct picture *p, uint32_t address, bool prefers_local) {
+    const struct peer_block *peer = picture_peer(p, address);
+    if (!peer) return RANK_NONE;
+    if (peer->host != p->host) return peer->silent ? RANK_SILENT : RANK_REACHED;
+    return !picture_copy_at(p, address) ? RANK_NONE : prefers_local ? RANK_LOCAL : RANK_REACHED;
+}
+
+/* Keeps those of the best rank, so silent ones get clients only when no other is left. */
+static void backends_offer(const struct picture *p, const uint32_t *addresses, size_t count, uint32_t inside,
+                           struct backends *to) {
+    for (size_t i = 0; i < count; i++) {
+        int rank = (int)rank_of(p, addresses[i], inside != 0);
+        size_t place = 0;
+        if (rank == RANK_NONE || rank < to->rank) continue;
+        if (rank > to->rank) to->count = 0;
+        to->rank = rank;
+        while (place < to->count && to->items[place].address != addresses[i])
+            place++;
+        if (place == to->count && place < NETVIEW_COPIES_MAX)
+            to->items[to->count++] = (struct backend){addresses[i], inside};
+    }
+}
+
+static uint32_t port_of(const Conclave__Networks__Route *route) {
+    return route->port << 1 | (route->udp != 0);
+}
+
+/* A port has a route for each version that has it, and the first is that of the wanted one. */
+static void ports_derive(const struct picture *p, const Conclave__Networks__Service *s, struct elements *ret) {
+    for (size_t i = 0, first; i < s->n_routes; i++) {
+        uint32_t port = port_of(s->routes[i]), address = s->routes[i]->address;
+        struct backends b = {0};
+        for (first = 0; port_of(s->routes[first]) != port;)
+            first++;
+        if (first < i || slab_get(&p->ports_taken, port)) continue;
+        for (size_t k = i; k < s->n_routes; k++)
+            if (port_of(s->routes[k]) == port)
+                backends_offer(p, s->routes[k]->serving, s->routes[k]->n_serving, s->routes[k]->inside, &b);
+        for (uint32_t k = 0; k < b.count; k++)
+            ADD(ret, PORT_BACKEND, .a = port, .b = k, .c = b.items[k].address, .d = b.items[k].inside);
+        if (address)
+            ADD(ret, BOUND_PORT, .a = port, .b = (uint32_t)b.count, .c = address);
+        else
+            ADD(ret, PORT, .a = port, .b = (uint32_t)b.count);
+    }
+}
+
+static bool is_public(const struct held_network *network) {
+    return !strcmp(network->name, NETWORK_PUBLIC);
+}
+
+static void members_derive(uint32_t id, const Conclave__Networks__Service *s, struct elements *ret) {
+    ADD(ret, MEMBER, .a = id, .b = s->address);
+    for (size_t i = 0; i < s->n_serving + s->n_others; i++)
+        ADD(ret, MEMBER, .a = id, .b = i < s->n_serving ? s->serving[i] : s->others[i - s->n_serving]);
+}
+
+static void service_derive(const struct picture *p, uint32_t address, struct elements *ret) {
+    struct backends b = {0};
+    bool known = false;
+    for (size_t i = 0; i < p->network_count; i++) {
+        const struct netview_service *found = netview_service(&p->networks[i]->view, address);
+        if (!found) continue;
+        known = true;
+        backends_offer(p, found->parsed->serving, found->parsed->n_serving, 0, &b);
+        if (!is_public(p->networks[i]))
+            members_derive(p->networks[i]->id, found->parsed, ret);
+        else if (p->publishes)
+            ports_derive(p, found->parsed, ret);
+    }
+    for (uint32_t i = 0; i < b.count; i++)
+        ADD(ret, BACKEND, .a = address, .b = i, .c = b.items[i].address);
+    if (known) ADD(ret, SERVICE, .a = address, .b = (uint32_t)b.count);
+}
+
+/* ---- what the machine needs ---- */
+
+static void copy_derive(const struct picture *p, const struct local_copy *copy, struct elements *ret) {
+    const Conclave__Networks__Attachment *a = copy->attachment;
+    uint32_t hash = a->isolated != 0;
+    size_t first = ret->count;
+    for (size_t i = 0; i < a->n_networks; i++) {
+        const struct held_network *network = picture_network(p, a->networks[i]);
+        if (!network || is_public(network)) continue;
+        hash += (uint32_t)hash64_of(&network->id, sizeof network->id);
+        ADD(ret, ALLOW, .a = a->address, .c = network->id);
+    }
+    for (size_t i = first; i < ret->count; i++)
+        ret->items[i].b = hash;
+    ADD(ret, CHAIN, .a = a->address, .b = hash);
+    ADD(ret, REST, .a = a->address, .b = hash, .c = a->isolated != 0);
+    ADD(ret, COPY, .a = a->address, .b = hash);
+    ADD(ret, SELF, .a = a->address);
+    for (const struct container_port *port = copy->ports; port < copy->ports + copy->port_count; port++)
+        ADD(ret, COPY_PORT, .a = (uint32_t)port->host << 1 | port->udp, .b = a->address, .c = port->inside);
+}
+
+static void machine_derive(const struct picture *p, struct elements *ret) {
+    for (size_t i = 0; i < p->network_count; i++)
+        if (!is_public(p->networks[i])) ADD(ret, NETWORK, .a = p->networks[i]->id);
+    for (const struct queue *q = p->copies.next; q != &p->copies; q = q->next) {
+        const struct local_copy *copy = QUEUE_ENTRY(q, struct local_copy, in_picture);
+        if (picture_copy_at(p, copy->attachment->address) == copy) copy_derive(p, copy, ret);
+    }
+    for (size_t i = 0; i < p->peer_count; i++)
+        if (peer_is_remote(p, &p->peers[i])) ADD(ret, HOST, .a = p->peers[i].host);
+}
+
+/* ---- the script ---- */
+
+static void address_print(const char *before, uint32_t address, struct buf *ret) {
+    (void)buf_printf(ret, "%s" IPV4_FORMAT, before, IPV4_PARTS(address));
+}
+
+static void port_print(uint32_t port, struct buf *ret) {
+    (void)buf_printf(ret, "%s . %u", port & 1 ? "udp" : "tcp", (unsigned)(port >> 1));
+}
+
+static void key_print(const char *tag, const struct element *e, struct buf *ret) {
+    char name[INTERFACE_NAME_BYTES];
+    if (e->kind == ELEMENT_COPY) {
+        interface_name(tag, e->a, name);
+        (void)buf_printf(ret, "\"%s\"", name);
+        return;
+    }
+    if (e->kind == ELEMENT_BOUND_PORT) (void)buf_printf(ret, IPV4_FORMAT " . ", IPV4_PARTS(e->c));
+    if (e->kind == ELEMENT_COPY_PORT || e->kind >= ELEMENT_PORT_BACKEND)
+        port_print(e->a, ret);
+    else
+        address_print("", e->kind == ELEMENT_MEMBER ? e->b : e->a, ret);
+    if (e->kind == ELEMENT_SELF) address_print(" . ", e->a, ret);
+    if (e->kind == ELEMENT_BACKEND || e->kind == ELEMENT_PORT_BACKEND) (void)buf_printf(ret, " . %u", (unsigned)e->b);
+}
+
+static void value_print(const struct element *e, struct buf *ret) {
+    bool chooses = e->kind == ELEMENT_SERVICE || e->kind >= ELEMENT_PORT;
+    if (e->kind == ELEMENT_COPY) (void)buf_printf(ret, " : goto copy_%08x", (unsigned)e->a);
+    if (e->kind == ELEMENT_COPY_PORT)
+        (void)buf_printf(ret, " : " IPV4_FORMAT " . %u", IPV4_PARTS(e->b), (unsigned)e->c);
+    if (e->kind == ELEMENT_BACKEND || e->kind == ELEMENT_PORT_BACKEND) address_print(" : ", e->c, ret);
+    if (e->kind == ELEMENT_PORT_BACKEND) (void)buf_printf(ret, " . %u", (unsigned)e->d);
+    if (chooses && e->b)
+        (void)buf_printf(ret, " : goto %s%u", e->kind == ELEMENT_SERVICE ? "pick" : "port", (unsigned)e->b);
+    if (chooses && !e->b) (void)buf_append_str(ret, " : goto refuse");
+}
+
+/* Sets and chains. The rules of a chain go with it. */
+static void object_print(const char *table, bool adds, const struct element *e, struct buf *ret) {
+    unsigned a = e->a;
+    if (e->kind == ELEMENT_NETWORK)
+        (void)buf_printf(ret, "%s set ip %s network%u%s\n", adds ? "add" : "delete", table, a,
+                         adds ? " { type ipv4_addr; }" : "");
+    if (e->kind == ELEMENT_CHAIN && !adds) (void)buf_printf(ret, "flush chain ip %s copy_%08x\n", table, a);
+    if (e->kind == ELEMENT_CHAIN)
+        (void)buf_printf(ret, "%s chain ip %s copy_%08x\n", adds ? "add" : "delete", table, a);
+    if (e->kind == ELEMENT_ALLOW && adds)
+        (void)buf_printf(ret, "add rule ip %s copy_%08x ct original ip daddr @network%u accept\n", table, a,
+                         (unsigned)e->c);
+    if (e->kind == ELEMENT_REST && adds)
+        (void)buf_printf(ret, "add rule ip %s copy_%08x goto %s\n", table, a, e->c ? "refuse" : "outside");
+}
+
+static bool same_set(const struct element *x, const struct element *y) {
+    return x->kind == y->kind && (x->kind != ELEMENT_MEMBER || x->a == y->a);
+}
+
+static void elements_print(const char *tag, bool adds, const struct elements *all, struct buf *ret) {
+    static const char *const sets[] = {[ELEMENT_COPY] = "copies",      [ELEMENT_SELF] = "selves",
+                                       [ELEMENT_HOST] = "hosts",       [ELEMENT_COPY_PORT] = "copy_ports",
+                                       [ELEMENT_MEMBER] = "network",   [ELEMENT_BACKEND] = "backends",
+                                       [ELEMENT_SERVICE] = "services", [ELEMENT_PORT_BACKEND] = "port_backends",
+                                       [ELEMENT_PORT] = "ports",       [ELEMENT_BOUND_PORT] = "bound_ports"};
+    char table[RULES_TABLE_BYTES];
+    rules_table_name(tag, table);
+    for (size_t i = 0, run = 0; i < all->count; i++) {
+        const struct element *e = &all->items[adds ? i : all->count - 1 - i];
+        if (e->kind < ELEMENT_COPY) {
+            object_print(table, adds, e, ret);
+            continue;
+        }
+        if (run == 0) (void)buf_printf(ret, "%s element ip %s %s", adds ? "add" : "delete", table, sets[e->kind]);
+        if (run == 0 && e->kind == ELEMENT_MEMBER) (void)buf_printf(ret, "%u", (unsigned)e->a);
+        (void)buf_append_str(ret, run++ ? ", " : " { ");
+        key_print(tag, e, ret);
+        if (adds) value_print(e, ret);
+        if (i + 1 < all->count && run < PER_COMMAND && same_set(e, adds ? e + 1 : e - 1)) continue;
+        (void)buf_append_str(ret, " }\n");
+        run = 0;
+    }
+}
+
+/* ---- differences ---- */
+
+struct difference {
+    struct elements deletes, adds;
+    struct rules_change *change;
+};
+
+static bool is_backend(const struct element *e) {
+    return e->kind == ELEMENT_BACKEND || e->kind == ELEMENT_PORT_BACKEND;
+}
+
+static void left_note(const struct element *gone, const struct elements *now, struct rules_change *ret) {
+    for (size_t i = 0; i < now->count; i++)
+        if (is_backend(&now->items[i]) && now->items[i].c == gone->c) return;
+    ret->left = array_grow(ret->left, ret->left_count, sizeof *ret->left);
+    ret->left[ret->left_count++] = gone->c;
+}
+
+/* Takes `now` in the place of `installed`. */
+static void elements_replace(struct elements *installed, struct elements *now, struct difference *d) {
+    elements_sort(now);
+    for (size_t i = 0, k = 0; i < installed->count || k < now->count;) {
+        int order = i == installed->count ? 1
+                    : k == now->count     ? -1
+                                          : element_order(&installed->items[i], &now->items[k]);
+        if (order < 0) element_add(&d->deletes, installed->items[i]);
+        if (order < 0 && is_backend(&installed->items[i])) left_note(&installed->items[i], now, d->change);
+        if (order > 0) element_add(&d->adds, now->items[k]);
+        i += order <= 0;
+        k += order >= 0;
+    }
+    free(installed->items);
+    *installed = *now;
+}
+
+static void service_renew(struct rules *r, const struct picture *p, uint32_t address, struct difference *d) {
+    struct elements *installed = slab_get(&r->services, address), now = {0};
+    if (!installed) installed = slab_put(&r->services, address);
+    service_derive(p, address, &now);
+    elements_replace(installed, &now, d);
+    if (installed->count) return;
+    free(installed->items);
+    slab_drop(&r->services, address);
+}
+
+static void all_mark(struct picture *p) {
+    for (size_t i = 0; i < p->network_count; i++)
+        for (size_t k = 0; k < p->networks[i]->view.service_count; k++) {
+            uint32_t address = p->networks[i]->view.services[k]->address;
+            if (!slab_get(&p->stale_services, address)) (void)slab_put(&p->stale_services, address);
+        }
+    p->stale_machine = true;
+}
+
+static uint64_t backends_count(const struct elements *e) {
+    uint64_t count = 0;
+    for (size_t i = 0; i < e->count; i++)
+        count += e->items[i].kind == ELEMENT_BACKEND;
+    return count;
+}
+
+static void changes_print(struct rules *r, struct picture *p, struct rules_change *ret) {
+    struct difference d = {.change = ret};
+    struct elements machine = {0};
+    if (p->stale_all || ret->whole) all_mark(p);
+    if (p->stale_machine) machine_derive(p, &machine);
+    if (p->stale_machine) elements_replace(&r->machine, &machine, &d);
+    for (uint64_t address = 0; slab_next(&p->stale_services, address, &address); address++)
+        service_renew(r, p, (uint32_t)address, &d);
+    r->backends += backends_count(&d.adds) - backends_count(&d.deletes);
+    elements_sort(&d.deletes);
+    elements_sort(&d.adds);
+    elements_print(p->tag, false, &d.deletes, &ret->script);
+    elements_print(p->tag, true, &d.adds, &ret->script);
+    if (ret->left_count) qsort(ret->left, ret->left_count, sizeof *ret->left, ipv4_order);
+    free(d.deletes.items);
+    free(d.adds.items);
+}
+
+void rules_derive(struct rules *r, struct picture *p, struct rules_change *ret) {
+    bool empty = picture_is_empty(p);
+    *ret = (struct rules_change){.whole = !r->loaded || empty ||
+                                          memcmp(&r->settings, &p->settings, sizeof r->settings) != 0};
+    buf_init(&ret->script, SCRIPT_BYTES_MAX);
+    if (ret->whole) rules_forget(r);
+    if (ret->whole) ruleset_print_removal(p->tag, &ret->script);
+    if (ret->whole && !empty) ruleset_print(p, &ret->script);
+    if (!empty) changes_print(r, p, ret);
+    r->loaded = !empty;
+    r->settings = p->settings;
+    slab_done(&p->stale_services);
+    p->stale_all = p->stale_machine = false;
+}
+
+void rules_change_done(struct rules_change *change) {
+    buf_done(&change->script);
+    free(change->left);
+    *change = (struct rules_change){0};
+}
+
+void rules_init(struct rules *r) {
+    *r = (struct rules){0};
+    slab_init(&r->services, sizeof(struct elements));
+}
+
+void rules_forget(struct rules *r) {
+    struct elements *installed;
+    for (uint64_t address = 0; (installed = slab_next(&r->services, address, &address)); address++)
+        free(installed->items);
+    slab_done(&r->services);
+    free(r->machine.items);
+    rules_init(r);
+}

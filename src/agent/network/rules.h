@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Derives the agent's nftables table from its picture, as scripts for nft. Pure.
+ *
+ * The table has fixed chains (ruleset.c) and shared maps. This module remembers the elements that it has added, so the
+ * script for a change has only what differs, and its cost does not grow with the number of services. */
+#ifndef CONCLAVE_AGENT_NETWORK_RULES_H
+#define CONCLAVE_AGENT_NETWORK_RULES_H
+
+#include "agent/network/picture.h"
+
+#define RULES_TABLE_BYTES 16
+#define RULES_MAIN_CHAIN  "forward"
+
+struct elements {
+    struct element *items;
+    size_t count;
+};
+
+struct rules { /* what the kernel has once the last script has run */
+    bool loaded;
+    struct network_settings settings;
+    struct slab_table services; /* struct elements by virtual address */
+    struct elements machine;
+    uint64_t backends;
+};
+
+struct rules_change {
+    struct buf script; /* empty: nothing differs */
+    bool whole;        /* it replaces the table */
+    uint32_t *left;    /* the copies that get no more clients from here; they ascend */
+    size_t left_count;
+};
+
+void rules_init(struct rules *r);
+/* Forgets all, so that the next script replaces the table. */
+void rules_forget(struct rules *r);
+/* Makes the script that brings the table up to the picture, or removes it if the picture is empty. */
+void rules_derive(struct rules *r, struct picture *p, struct rules_change *ret);
+void rules_change_done(struct rules_change *change);
+
+/* ---- ruleset.c ---- */
+void rules_table_name(const char *tag, char ret[RULES_TABLE_BYTES]);
+/* Appends the commands that remove the table if there is one. */
+void ruleset_print_removal(const char *tag, struct buf *ret);
+/* Appends the table without elements. */
+void ruleset_print(const struct picture *p, struct buf *ret);
+
+#endif

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The fixed part of the agent's table. rules.c adds the elements, a set for each network and a chain for each copy. */
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/network/rules.h"
+
+static const char sets[] =
+    "map services { type ipv4_addr : verdict; }\n"
+    "map backends { typeof ip daddr . numgen random mod 1 : ip daddr; }\n"
+    "map ports { type inet_proto . inet_service : verdict; }\n"
+    "map bound_ports { type ipv4_addr . inet_proto . inet_service : verdict; }\n"
+    "map port_backends { typeof meta l4proto . th dport . numgen random mod 1 : ip daddr . th dport; }\n"
+    "map copy_ports { type inet_proto . inet_service : ipv4_addr . inet_service; }\n"
+    "map copies { type ifname : verdict; }\n"
+    "set selves { type ipv4_addr . ipv4_addr; }\n"
+    "set hosts { type ipv4_addr; }\n"
+    "chain refuse { meta l4proto tcp reject with tcp reset; reject; }\n";
+
+/* These come before connections are tracked. A copy sends only from its own address, reaches nothing on the host's
+ * loopback, and cannot put packets into a tunnel by itself. Only peers may send to the tunnel. */
+static const char guards[] =
+    "chain guard_copy {\n"
+    "  fib saddr . iif oif missing drop\n"
+    "  udp dport $TUNNEL_PORT @th,96,24 $VNI drop\n"
+    "}\n"
+    "chain guard_ours { ip saddr 127.0.0.0/8 drop; ip daddr 127.0.0.0/8 drop; iifname $OWN goto guard_copy; }\n"
+    "chain guard_tunnel { ip saddr != @hosts drop; notrack; }\n"
+    "chain raw_in {\n"
+    "  type filter hook prerouting priority -300;\n"
+    "  iifname $OURS goto guard_ours\n"
+    "  udp dport $TUNNEL_PORT @th,96,24 $VNI goto guard_tunnel\n"
+    "}\n"
+    "chain raw_out { type filter hook output priority -300; udp dport $TUNNEL_PORT @th,96,24 $VNI notrack; }\n";
+
+/* The priority lets the host's own translations go first. A packet for 127.0.0.1 that comes from outside is left for
+ * the kernel to drop. A port is public at all addresses but those of $PRIVATE: an agent that shares its host has only
+ * its own, and name servers keep theirs. */
+static const char translations[] = "chain published {\n"
+                                   "  ip daddr . meta l4proto . th dport vmap @bound_ports\n"
+                                   "  ip daddr $PRIVATE return\n"
+                                   "  ip daddr $POOL th dport 53 return\n"
+                                   "  meta l4proto { tcp, udp } dnat ip to meta l4proto . th dport map @copy_ports\n"
+                                   "  meta l4proto . th dport vmap @ports\n"
+                                   "}\n"
+                                   "chain nat_in {\n"
+                                   "  type nat hook prerouting priority -95;\n"
+                                   "  iifname $OWN ip daddr vmap @services\n"
+                                   "  ip daddr != 127.0.0.0/8 fib daddr type local goto published\n"
+                                   "}\n"
+                                   "chain nat_out {\n"
+                                   "  type nat hook output priority -95;\n"
+                                   "  ip daddr vmap @services\n"
+                                   "  fib daddr type local goto published\n"
+                                   "}\n"
+                                   "chain nat_source {\n"
+                                   "  type nat hook postrouting priority 95;\n"
+                                   "  ip saddr $POOL ip daddr != $POOL oifname != \"lo\" masquerade fully-random\n"
+                                   "  oifname $TUNNEL ip saddr != $POOL masquerade fully-random\n"
+                                   "  oifname $OURS ip saddr 127.0.0.0/8 masquerade fully-random\n"
+                                   "  ip saddr . ip daddr @selves masquerade fully-random\n"
+                                   "}\n";
+
+/* A connection is judged once, on the machine that begins it. The chain of a copy accepts its networks, and then goes
+ * to `outside` or to `refuse`. */
+static const char policy[] = "chain outside {\n"
+                             "  ct original ip daddr $SERVICE_POOL goto refuse\n"
+                             "  ct status dnat accept\n"
+                             "  ip daddr $POOL goto refuse\n"
+                             "  accept\n"
+                             "}\n"
+                             "chain from_copy { ct state != new drop; iifname vmap @copies; drop; }\n"
+                             "chain to_copy { iifname $OURS accept; ct status dnat accept; drop; }\n"
+                             "chain to_tunnel { ct status dnat accept; drop; }\n"
+                             "chain " RULES_MAIN_CHAIN " {\n"
+                             "  type filter hook forward priority -10;\n"
+                             "  ct state established,related accept\n"
+                             "  iifname $OWN goto from_copy\n"
+                             "  oifname $OWN goto to_copy\n"
+                             "  oifname $TUNNEL goto to_tunnel\n"
+                             "  iifname $TUNNEL drop\n"
+                             "}\n";
+
+void rules_table_name(const char *tag, char ret[RULES_TABLE_BYTES]) {
+    bool alone = !strcmp(tag, TAG_ALONE);
+    (void)snprintf(ret, RULES_TABLE_BYTES, "conclave%s%.4s", alone ? "" : "_", alone ? "" : tag);
+}
+
+void ruleset_print_removal(const char *tag, struct buf *ret) {
+    char table[RULES_TABLE_BYTES];
+    rules_table_name(tag, table);
+    (void)buf_printf(ret, "add table ip %s\ndelete table ip %s\n", table, table);
+}
+
+static void range_define(const char *name, struct ipv4_range range, struct buf *ret) {
+    (void)buf_printf(ret, "define %s = " IPV4_FORMAT "/%u\n", name, IPV4_PARTS(range.base), (unsigned)range.bits);
+}
+
+/* The drop is for a packet that meets a change between its two lookups. Its sender tries again. */
+static void picks_print(struct buf *ret) {
+    for (unsigned n = 1; n <= NETVIEW_COPIES_MAX; n++)
+        (void)buf_printf(
+            ret,
+            "chain pick%u { dnat to ip daddr . numgen random mod %u map @backends; drop; }\n"
+            "chain port%u { meta l4proto != icmp dnat ip to meta l4proto . th dport . numgen random mod %u "
+            "map @port_backends; drop; }\n",
+            n, n, n, n);
+}
+
+void ruleset_print(const struct picture *p, struct buf *ret) {
+    bool shares = ipv4_is_loopback(p->host);
+    char table[RULES_TABLE_BYTES];
+    rules_table_name(p->tag, table);
+    range_define("POOL", p->settings.pool, ret);
+    range_define("SERVICE_POOL", p->settings.service_pool, ret);
+    if (shares)
+        (void)buf_printf(ret, "define PRIVATE = { 0.0.0.0-" IPV4_FORMAT ", " IPV4_FORMAT "-255.255.255.255 }\n",
+                         IPV4_PARTS(p->host - 1), IPV4_PARTS(p->host + 1));
+    else
+        (void)buf_append_str(ret, "define PRIVATE = 127.0.0.2-127.255.255.255\n");
+    (void)buf_printf(ret, "define TUNNEL_PORT = %u\ndefine VNI = %u\n", (unsigned)p->settings.tunnel_port, TUNNEL_VNI);
+    (void)buf_printf(ret, "define OURS = \"" INTERFACE_PREFIX "*\"\ndefine OWN = \"" INTERFACE_PREFIX "%s*\"\n",
+                     p->tag);
+    (void)buf_printf(ret, "define TUNNEL = \"" INTERFACE_TUNNEL "\"\ntable ip %s {\n%s", table, sets);
+    picks_print(ret);
+    (void)buf_printf(ret, "%s%s%s}\n", guards, translations, policy);
+}

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What is wrong with this machine's networks and cannot be repaired from here. docs/ALARMS.md explains each code. */
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/network/private.h"
+#include "base/check.h"
+#include "base/log.h"
+
+struct alarm_list {
+    struct fabric_alarm items[FABRIC_ALARMS_MAX];
+    size_t count;
+};
+
+static struct fabric_alarm *alarm_add(struct alarm_list *list, const char *code) {
+    CHECK(list->count < FABRIC_ALARMS_MAX);
+    list->items[list->count].code = code;
+    return &list->items[list->count++];
+}
+#define SAY(field, ...) (void)snprintf(field, sizeof(field), __VA_ARGS__)
+
+static void host_judge(const struct fabric *f, struct alarm_list *list) {
+    const struct err *failure = f->failure.code ? &f->failure : &f->tunnel_failure;
+    struct fabric_alarm *a;
+    if (failure->code) {
+        a = alarm_add(list, "NETWORK_FAILED");
+        SAY(a->text, "%.159s", failure->text);
+        SAY(a->next, "remove that cause, or drain the machine; the agent tries again each second");
+    }
+    if (f->tunnel.overlap.found) {
+        const struct ipv4_range range = f->tunnel.overlap.range;
+        a = alarm_add(list, "NETWORK_OVERLAP");
+        SAY(a->text, "its network " IPV4_FORMAT "/%u%s%.15s overlaps %s, so packets for one of the two go astray",
+            IPV4_PARTS(range.base), (unsigned)range.bits, *f->tunnel.overlap.interface ? " on " : "",
+            f->tunnel.overlap.interface,
+            ipv4_ranges_overlap(range, f->picture.settings.pool) ? "network_pool" : "service_pool");
+        SAY(a->next, "take the stacks down, give the pool an unused range with conclave config set, and bring them up");
+    }
+    if (*f->dropping_table) {
+        a = alarm_add(list, "NETWORK_FORWARD_DROPPED");
+        SAY(a->text, "the table %.40s of its firewall drops forwarded packets, and so those of stacks",
+            f->dropping_table);
+        SAY(a->next, "accept the interfaces " INTERFACE_PREFIX "* there: iptables -I FORWARD -i " INTERFACE_PREFIX
+                     "+ -j ACCEPT; iptables -I FORWARD -o " INTERFACE_PREFIX "+ -j ACCEPT");
+    }
+}
+
+static void peers_judge(const struct fabric *f, struct alarm_list *list) {
+    const struct probe_findings *found = &f->findings;
+    struct fabric_alarm *a;
+    if (found->silent) {
+        a = alarm_add(list, "NETWORK_PEER_SILENT");
+        SAY(a->text, IPV4_FORMAT "%s not answer through the tunnel, so copies there are passed over",
+            IPV4_PARTS(found->silent_host), found->silent > 1 ? " and others do" : " does");
+        SAY(a->next,
+            "if that machine is up, open the UDP port %u between the two, and allow pings on " INTERFACE_TUNNEL,
+            (unsigned)f->picture.settings.tunnel_port);
+    }
+    if (found->narrow) {
+        a = alarm_add(list, "NETWORK_MTU");
+        SAY(a->text, "packets of %u bytes do not get to " IPV4_FORMAT " and back, although small ones do",
+            (unsigned)f->tunnel.mtu + TUNNEL_OVERHEAD, IPV4_PARTS(found->narrow_host));
+        SAY(a->next,
+            "give the interfaces of both machines an MTU that the path between them carries; the tunnel follows");
+    }
+}
+
+static void ports_judge(const struct fabric *f, struct alarm_list *list) {
+    uint64_t key;
+    if (!slab_next(&f->picture.ports_taken, 0, &key)) return;
+    struct fabric_alarm *a = alarm_add(list, "PUBLIC_PORT_TAKEN");
+    SAY(a->text, "a program of the host listens at the public port %u/%s%s, which is therefore not published there",
+        (unsigned)(key >> 1), key & 1 ? "udp" : "tcp", slab_count(&f->picture.ports_taken) > 1 ? " and at others" : "");
+    SAY(a->next, "stop that program (ss -lntup names it), or publish another port");
+}
+
+static bool has_alarm(const struct fabric *f, const struct fabric_alarm *a) {
+    for (size_t i = 0; i < f->alarm_count; i++)
+        if (f->alarms[i].code == a->code && !strcmp(f->alarms[i].text, a->text)) return true;
+    return false;
+}
+
+void troubles_judge(struct fabric *f) {
+    struct alarm_list list = {0};
+    host_judge(f, &list);
+    peers_judge(f, &list);
+    ports_judge(f, &list);
+    bool changed = list.count != f->alarm_count;
+    for (size_t i = 0; i < list.count; i++) {
+        if (has_alarm(f, &list.items[i])) continue;
+        log_event(LOG_WARN, "network_alarm", "code=%s %s", list.items[i].code, list.items[i].text);
+        changed = true;
+    }
+    memcpy(f->alarms, list.items, sizeof f->alarms);
+    f->alarm_count = list.count;
+    if (changed) f->options.on_alarms_changed(f->options.ctx);
+}
+
+const struct fabric_alarm *fabric_alarms(const struct fabric *f, size_t *ret_count) {
+    *ret_count = f->alarm_count;
+    return f->alarms;
+}

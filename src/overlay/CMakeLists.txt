@@ -1,0 +1,1 @@
+conclave_directory(conclave_overlay LIBS conclave_wire)

@@ -1,0 +1,247 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Sends agents the views of their networks. An agent says once what it holds. From then on the leader knows, because a
+ * link loses nothing, and sends only what differs. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "scheduler/agents/private.h"
+#include "scheduler/networks/atlas.h"
+#include "wire/protobuf.h"
+
+#define GATHER_MS   200  /* between two rounds */
+#define PIECE_UNITS 4000 /* of work in one turn, which is about a millisecond */
+#define PAUSE_MS    4    /* between two pieces, so that they take a fifth of the thread */
+#define SEND_UNITS  40
+#define UNIT_BYTES  200
+#define BACKLOG_MAX (1u << 20) /* bytes; a link with more gets no view now */
+#define HELD_MAX    20000
+
+struct held_view {
+    struct queue in_link;
+    uint64_t digest;
+    char network[];
+};
+
+/* ---- what an agent holds ---- */
+
+static struct held_view *held_of(uint64_t value) {
+    return (struct held_view *)(uintptr_t)value;
+}
+
+static bool has_name(const void *ctx, const void *key, uint64_t value) {
+    (void)ctx;
+    return !strcmp(held_of(value)->network, key);
+}
+
+static struct held_view *held_find(const struct link_networks *n, const char *network) {
+    return held_of(map_get(&n->index, hash64_of(network, strlen(network)), has_name, NULL, network));
+}
+
+static void held_set(struct link_networks *n, const char *network, uint64_t digest) {
+    struct held_view *held = held_find(n, network);
+    if (!held) {
+        size_t len = strlen(network);
+        held = malloc(sizeof *held + len + 1);
+        CHECK(held);
+        memcpy(held->network, network, len + 1);
+        queue_push(&n->held, &held->in_link);
+        map_put(&n->index, hash64_of(network, len), (uintptr_t)held);
+    }
+    held->digest = digest;
+}
+
+static void held_drop(struct link_networks *n, struct held_view *held) {
+    CHECK(map_drop(&n->index, hash64_of(held->network, strlen(held->network)), (uintptr_t)held));
+    queue_remove(&held->in_link);
+    free(held);
+}
+
+void agents_networks_reset(struct agent_link *l) {
+    struct link_networks *n = &l->networks;
+    while (!queue_empty(&n->held))
+        held_drop(n, QUEUE_ENTRY(n->held.next, struct held_view, in_link));
+    map_done(&n->index);
+    queue_remove(&n->in_review);
+    n->reported = false;
+}
+
+static void review_plan(struct agents *a, struct agent_link *l) {
+    if (queue_empty(&l->networks.in_review)) queue_push(&a->networks.reviews, &l->networks.in_review);
+}
+
+/* ---- the agent's blocks ---- */
+
+static void blocks_proposed(void *ctx, int status, const struct outcome *outcome) {
+    struct agent_link *l = ctx;
+    CHECK_MAGIC(l, AGENT_LINK_MAGIC);
+    (void)status, (void)outcome; /* The next ping looks again. */
+    l->uses--;
+    l->networks.proposing = false;
+    agents_link_drop(l);
+}
+
+static bool may_publish(const struct state *state, const struct agent_link *l) {
+    struct state_counts counts;
+    state_counts(state, &counts);
+    return l->networks.ingress || counts.agents_active + counts.agents_unreachable <= PUBLISHERS_ALL_MAX;
+}
+
+void agents_networks_serve(struct agents *a, struct agent_link *l) {
+    const struct state *state = a->lead->state;
+    const struct link_networks *n = &l->networks;
+    if (!n->reported || !n->host || n->proposing || !a->networks.atlas || !state_has_networks(state)) return;
+    const struct agent *agent = state_agent(state, l->agent);
+    if (!agent) return;
+    const struct address_block *block = agent_block_after(state, agent, NULL);
+    bool publishes = ((block && block->publishes) || atlas_has_public(a->networks.atlas)) && may_publish(state, l);
+    if (block ? block->host == n->host && block->publishes == publishes
+              : !publishes || !copy_address_left(state, agent))
+        return;
+    const struct command *command = COMMAND(agent_network, .agent = l->agent, .host = n->host, .publishes = publishes);
+    l->networks.proposing = leader_propose(a->lead, NULL, command, blocks_proposed, l) == 0;
+    l->uses += l->networks.proposing;
+}
+
+/* A second report on one link is older than the views that are on their way. */
+void agents_networks_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                          struct arena *arena) {
+    ProtobufCMessage *message = NULL;
+    if (l->networks.reported) return;
+    int rc = protobuf_parse(&conclave__networks__holdings__descriptor, payload, len, 0, arena, &message, NULL);
+    const Conclave__Networks__Holdings *holdings = (Conclave__Networks__Holdings *)message;
+    if (rc || holdings->n_held > HELD_MAX) {
+        agents_refuse(a, l, "the list of networks is not valid", false);
+        return;
+    }
+    for (size_t i = 0; i < holdings->n_held; i++)
+        held_set(&l->networks, holdings->held[i]->network, holdings->held[i]->digest);
+    l->networks.reported = true;
+    l->networks.host = holdings->host;
+    l->networks.ingress = holdings->ingress;
+    if (holdings->n_held || state_has_networks(a->lead->state)) review_plan(a, l);
+    agents_networks_serve(a, l);
+}
+
+/* ---- views ---- */
+
+static void frame_send(struct agents *a, struct agent_link *l, const struct buf *frame) {
+    a->networks.budget -= SEND_UNITS + (int64_t)(frame->len / UNIT_BYTES);
+    a->networks.bytes_sent += frame->len;
+    if (link_send(l->link, LINK_BULK, FRAME(NETWORK_UPDATE), frame->data, frame->len, NULL, 0) == ERR_BUSY)
+        link_close_overflow(l->link); /* as agents_send */
+}
+
+/* Brings one network up to date. Returns false if that has to wait. */
+static bool view_offer(struct agents *a, struct agent_link *l, const char *network) {
+    struct chart *chart = atlas_chart_for(a->networks.atlas, network, l->agent);
+    struct held_view *held = held_find(&l->networks, network);
+    if (chart ? held && held->digest == chart_digest(chart) : !held) return true;
+    if (a->networks.budget <= 0 || link_backlog(l->link) > BACKLOG_MAX) return false;
+    if (chart) {
+        const struct buf *frame = atlas_frame(a->networks.atlas, chart, held ? &held->digest : NULL);
+        if (frame) frame_send(a, l, frame);
+        if (frame) held_set(&l->networks, network, chart_digest(chart));
+        return true;
+    }
+    buf_clear(&a->out);
+    if (netview_print(network, NULL, NULL, &a->out) == 0) frame_send(a, l, &a->out);
+    held_drop(&l->networks, held);
+    return true;
+}
+
+static void on_tell(void *ctx, const char *network, uint32_t agent) {
+    struct agents *a = ctx;
+    struct agent_link *l = agents_link_of(a, agent);
+    if (l && l->link && l->networks.reported && !view_offer(a, l, network)) review_plan(a, l);
+}
+
+static bool copy_review(struct agents *a, struct agent_link *l, const struct task *task) {
+    struct arena arena;
+    bool done = true;
+    arena_init(&arena, AGENTS_ARENA_MAX);
+    const Conclave__Networks__Attachment *attachment = attachment_of(a->lead->state, task, &arena);
+    for (size_t i = 0; done && attachment && i < attachment->n_networks; i++)
+        done = view_offer(a, l, attachment->networks[i]);
+    arena_done(&arena);
+    return done;
+}
+
+/* Brings all of an agent's networks up to date. Returns false if some have to wait. */
+static bool link_review(struct agents *a, struct agent_link *l) {
+    const struct agent *agent = state_agent(a->lead->state, l->agent);
+    if (!agent || agents_link_of(a, l->agent) != l) return true;
+    bool done = view_offer(a, l, NETWORK_PUBLIC);
+    for (struct queue *q = l->networks.held.next, *next; done && q != &l->networks.held; q = next) {
+        next = q->next;
+        done = view_offer(a, l, QUEUE_ENTRY(q, struct held_view, in_link)->network);
+    }
+    for (const struct task *task = agent_task_first(agent); done && task; task = agent_task_after(agent, task))
+        done = copy_review(a, l, task);
+    a->networks.budget -= SEND_UNITS + (int64_t)agent->task_count;
+    return done;
+}
+
+static bool has_work(const struct agents *a) {
+    const struct atlas *atlas = a->networks.atlas;
+    return atlas && (atlas_busy(atlas) || (atlas_complete(atlas) && !queue_empty(&a->networks.reviews)));
+}
+
+/* Rounds and reviews take turns in going first. */
+bool agents_networks_turn(struct agents *a) {
+    struct agents_networks *n = &a->networks;
+    if (!has_work(a)) return false;
+    if (clock_mono_ms() < n->worked_ms + PAUSE_MS) return true;
+    n->budget = PIECE_UNITS;
+    n->reviews_first = !n->reviews_first;
+    if (!n->reviews_first) atlas_work(n->atlas, &n->budget, on_tell, a);
+    while (n->budget > 0 && atlas_complete(n->atlas) && !queue_empty(&n->reviews)) {
+        struct agent_link *l = QUEUE_ENTRY(n->reviews.next, struct agent_link, networks.in_review);
+        queue_remove(&l->networks.in_review);
+        if (!link_review(a, l)) review_plan(a, l);
+    }
+    if (n->reviews_first) atlas_work(n->atlas, &n->budget, on_tell, a);
+    n->worked_ms = clock_mono_ms();
+    return has_work(a);
+}
+
+void agents_networks_tick(struct agents *a, uint64_t now_ms) {
+    struct agents_networks *n = &a->networks;
+    if (n->atlas && now_ms >= n->gathered_ms + GATHER_MS && atlas_gather(n->atlas)) n->gathered_ms = now_ms;
+    if (has_work(a)) agents_turn_plan(a);
+}
+
+bool agents_networks_follow(struct agents *a, const struct effects *effects) {
+    struct atlas *atlas = a->networks.atlas;
+    if (!atlas) return false;
+    bool had_public = atlas_has_public(atlas);
+    atlas_follow(atlas, effects);
+    return !had_public && atlas_has_public(atlas);
+}
+
+void agents_networks_restart(struct agents *a, bool current) {
+    atlas_free(a->networks.atlas);
+    a->networks.atlas = current ? atlas_new(a->lead->state) : NULL;
+    while (!queue_empty(&a->networks.reviews))
+        queue_remove(a->networks.reviews.next);
+}
+
+void agents_networks_alarms(const struct agents *a, struct alarms *ret) {
+    const char *oversized = a->networks.atlas ? atlas_oversized(a->networks.atlas) : NULL;
+    if (oversized)
+        alarms_add(ret, "NETWORK_TOO_LARGE", 0, "spread its services over several networks",
+                   "the view of the network %.100s has more than 2 MB, so further machines cannot join it", oversized);
+    if (!state_has_networks(a->lead->state)) return;
+    const struct network_counts counts = state_network_counts(a->lead->state);
+    if (counts.blocks >= counts.blocks_max)
+        alarms_add(ret, "NETWORK_POOL_FULL", 0,
+                   "forget machines that are gone (conclave agent forget), or take the stacks down and enlarge "
+                   "network_pool",
+                   "all %llu blocks of network_pool are given out, so further machines run and publish no stacks",
+                   (unsigned long long)counts.blocks_max);
+}
+
+uint64_t agents_network_bytes_sent(const struct agents *a) {
+    return a->networks.bytes_sent;
+}

@@ -1,0 +1,303 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/networks/draft.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/slab.h"
+#include "services/proxy_labels.h"
+
+#define SERVICE_COST 8 /* units of work, beside its slots */
+#define VERSIONS_MAX 4 /* that serve public ports at a time */
+
+/* ---- sets of numbers ---- */
+
+static uint64_t hash_of(uint64_t number) {
+    return hash64_of(&number, sizeof number);
+}
+
+static bool is_number(const void *ctx, const void *key, uint64_t value) {
+    (void)ctx;
+    return value == *(const uint64_t *)key;
+}
+
+bool number_set_has(const struct number_set *set, uint64_t number) {
+    return map_get(&set->index, hash_of(number), is_number, NULL, &number) != 0;
+}
+
+void number_set_add(struct number_set *set, uint64_t number) {
+    if (number_set_has(set, number)) return;
+    map_put(&set->index, hash_of(number), number);
+    set->items = array_grow(set->items, set->count, sizeof number);
+    set->items[set->count++] = number;
+}
+
+void number_set_done(struct number_set *set) {
+    free(set->items);
+    map_done(&set->index);
+    *set = (struct number_set){0};
+}
+
+/* ---- the draft ---- */
+
+enum draft_phase { DRAFT_OWNERS, DRAFT_SERVICES, DRAFT_PUBLISHERS, DRAFT_PEERS, DRAFT_COMPLETE };
+
+struct copies {
+    uint32_t addresses[NETVIEW_COPIES_MAX];
+    size_t count;
+};
+
+struct found {       /* of one service so far */
+    uint64_t slot;   /* the last one that was looked at; 0: none */
+    uint64_t newest; /* of the versions that have a copy on the network; 0: none has */
+    struct copies serving, others;
+    size_t version_count;
+    struct {
+        uint64_t number;
+        struct copies serving;
+    } versions[VERSIONS_MAX];
+};
+
+struct port_owner {
+    uint64_t rank, service;
+};
+
+struct draft {
+    const struct state *state;
+    char name[NETWORK_NAME_MAX + 1]; /* without the role; "": it is the public view */
+    const struct number_set *candidates;
+    enum draft_phase phase;
+    uint64_t at; /* in the list or table of that phase */
+    struct found found;
+    struct slab_table owners; /* struct port_owner by public_port_key */
+    struct netview view;
+    struct number_set agents, services;
+};
+
+void network_key(const struct state *state, const struct service *service, const char *name,
+                 char ret[NETWORK_KEY_BYTES]) {
+    (void)snprintf(ret, NETWORK_KEY_BYTES, "%s@%s", name, service_role(state, service));
+}
+
+bool version_is_public(const struct version *version) {
+    return version->parsed->n_public_ports > 0 || spec_is_proxied(version->parsed);
+}
+
+static bool is_on(const struct draft *d, const struct version *version) {
+    return *d->name ? spec_on_network(version->parsed, d->name) : version_is_public(version);
+}
+
+/* Returns the wanted version if it is on the network, or else the one that an update may return to, if that is. */
+static const struct version *wanted_on(const struct draft *d, const struct service *service) {
+    const uint64_t numbers[] = {service->version, service->previous};
+    for (size_t i = 0; i < 2 && numbers[i] && !service->removed; i++)
+        if (is_on(d, state_version(d->state, numbers[i]))) return state_version(d->state, numbers[i]);
+    return NULL;
+}
+
+/* ---- public ports ---- */
+
+/* Apply has seen that rivals are of one stack. A wanted version goes before one that is being replaced. */
+static void ports_claim(struct draft *d, const struct service *service, uint64_t number, int64_t *budget) {
+    const Conclave__Services__Spec *spec = state_version(d->state, number)->parsed;
+    uint64_t rank = number | (uint64_t)(number == service->version) << 63;
+    for (size_t i = 0; i < spec->n_public_ports; i++, --*budget) {
+        const struct public_port port = spec_public_port(spec, i);
+        if (public_port_judge(state_config(d->state), port) != PORT_ALLOWED) continue;
+        struct port_owner *owner = slab_get(&d->owners, public_port_key(port));
+        if (!owner) owner = slab_put(&d->owners, public_port_key(port));
+        if (rank > owner->rank) *owner = (struct port_owner){rank, service->number};
+    }
+}
+
+static void owners_find(struct draft *d, const struct service *service, int64_t *budget) {
+    if (!service || service->removed) return;
+    ports_claim(d, service, service->version, budget);
+    if (service->previous) ports_claim(d, service, service->previous, budget);
+}
+
+/* Returns NULL if too many versions have copies. */
+static struct copies *serving_of(struct found *f, uint64_t version) {
+    size_t i = 0;
+    while (i < f->version_count && f->versions[i].number != version)
+        i++;
+    if (i == VERSIONS_MAX) return NULL;
+    if (i == f->version_count) f->versions[f->version_count++].number = version;
+    return &f->versions[i].serving;
+}
+
+static void routes_add(struct draft *d, const struct service *service, struct arena *arena,
+                       Conclave__Networks__Service *to) {
+    to->routes = arena_alloc(arena, (size_t)VERSIONS_MAX * SPEC_PUBLIC_PORTS_MAX * sizeof(void *));
+    CHECK(to->routes);
+    for (size_t i = 0; i < d->found.version_count; i++) {
+        const struct version *version = state_version(d->state, d->found.versions[i].number);
+        for (size_t k = 0; version && k < version->parsed->n_public_ports; k++) {
+            const struct public_port port = spec_public_port(version->parsed, k);
+            const struct port_owner *owner = slab_get(&d->owners, public_port_key(port));
+            if (!owner || owner->service != service->number) continue;
+            Conclave__Networks__Route *route = to->routes[to->n_routes++] = arena_alloc(arena, sizeof *route);
+            CHECK(route);
+            conclave__networks__route__init(route);
+            route->port = port.port;
+            route->udp = port.udp;
+            route->address = port.address;
+            route->inside = port.inside;
+            route->serving = d->found.versions[i].serving.addresses;
+            route->n_serving = d->found.versions[i].serving.count;
+        }
+    }
+}
+
+/* ---- services ---- */
+
+static void copies_add(struct copies *copies, uint32_t address) {
+    if (copies && copies->count < NETVIEW_COPIES_MAX) copies->addresses[copies->count++] = address;
+}
+
+static void copy_note(struct draft *d, uint64_t task, uint64_t version, const struct task *endpoint) {
+    uint32_t address = task && is_on(d, state_version(d->state, version)) ? copy_address(d->state, task) : 0;
+    if (!address) return;
+    if (version > d->found.newest) d->found.newest = version;
+    number_set_add(&d->agents, state_task(d->state, task)->agent);
+    bool serves = endpoint && endpoint->number == task;
+    if (serves && !*d->name) copies_add(serving_of(&d->found, version), address);
+    if (serves || *d->name) copies_add(serves ? &d->found.serving : &d->found.others, address);
+}
+
+/* Returns false if the budget has run out. A service drops its last slots, so one that has gone was at the end. A job
+ * drops its first ones, and has few. */
+static bool slots_walk(struct draft *d, const struct service *service, int64_t *budget) {
+    const struct slot *slot = state_slot(d->state, d->found.slot);
+    if (d->found.slot && !slot) return true;
+    while ((slot = service_slot_after(service, slot))) {
+        const struct task *endpoint = slot_endpoint(d->state, slot);
+        copy_note(d, slot->task, slot->version, endpoint);
+        copy_note(d, slot->old_task, slot->old_version, endpoint);
+        d->found.slot = slot->number;
+        if (--*budget <= 0 && !service->job) return false;
+    }
+    return true;
+}
+
+static void names_add(const struct draft *d, const struct service *service, const Conclave__Services__Spec *spec,
+                      Conclave__Networks__Service *to) {
+    size_t len = strlen(d->name);
+    to->stack = spec->stack;
+    to->has_direct = to->direct = spec->direct;
+    if (spec->stack_service && host_name_valid(spec->stack_service)) to->names[to->n_names++] = spec->stack_service;
+    to->names[to->n_names++] = service->name;
+    for (size_t i = 0; i < spec->n_aliases; i++)
+        if (!strncmp(spec->aliases[i], d->name, len) && spec->aliases[i][len] == ':')
+            to->names[to->n_names++] = spec->aliases[i] + len + 1;
+}
+
+static void service_finish(struct draft *d, const struct service *service, const struct version *version) {
+    Conclave__Networks__Service entry = CONCLAVE__NETWORKS__SERVICE__INIT;
+    char *names[SPEC_ALIASES_MAX + 2];
+    struct arena arena;
+    arena_init(&arena, NETVIEW_ARENA_BYTES);
+    entry.address = service_address(d->state, version->parsed->stack, service->name);
+    entry.names = names;
+    entry.serving = d->found.serving.addresses;
+    entry.n_serving = d->found.serving.count;
+    entry.others = d->found.others.addresses;
+    entry.n_others = d->found.others.count;
+    if (*d->name)
+        names_add(d, service, version->parsed, &entry);
+    else
+        routes_add(d, service, &arena, &entry);
+    netview_service_add(&d->view, &entry);
+    number_set_add(&d->services, service->number);
+    arena_done(&arena);
+}
+
+/* Returns false if the budget has run out. A slot without a copy must not count, because nothing tells of its end. */
+static bool service_walk(struct draft *d, const struct service *service, int64_t *budget) {
+    const struct version *version = service ? wanted_on(d, service) : NULL;
+    if (version && !*d->name) (void)serving_of(&d->found, version->number); /* Its ports count before it has copies. */
+    if (service && !slots_walk(d, service, budget)) return false;
+    if (service && !version) version = state_version(d->state, d->found.newest);
+    if (version) service_finish(d, service, version);
+    memset(&d->found, 0, sizeof d->found);
+    *budget -= SERVICE_COST;
+    return true;
+}
+
+/* ---- machines ---- */
+
+static void peers_add(struct draft *d, const struct agent *agent) {
+    for (const struct address_block *b = NULL; agent && (b = agent_block_after(d->state, agent, b));)
+        if (b->host) netview_peer_add(&d->view, (struct netview_peer){b->base, b->host, b->publishes && !*d->name});
+}
+
+/* Each takes one step, and returns false at the end of its phase. */
+static bool candidate_step(struct draft *d, int64_t *budget) {
+    if (d->at == d->candidates->count) return false;
+    const struct service *service = state_service(d->state, d->candidates->items[d->at]);
+    if (d->phase == DRAFT_OWNERS) owners_find(d, service, budget);
+    d->at += d->phase == DRAFT_OWNERS || service_walk(d, service, budget);
+    return true;
+}
+
+static bool publisher_step(struct draft *d) {
+    const struct address_block *block = *d->name || !d->services.count ? NULL : state_block_next(d->state, d->at);
+    if (!block) return false;
+    if (block->publishes && !agent_given_up(state_agent(d->state, block->agent)))
+        number_set_add(&d->agents, block->agent);
+    d->at = block->number;
+    return true;
+}
+
+static bool peer_step(struct draft *d) {
+    if (d->at == d->agents.count) return false;
+    peers_add(d, state_agent(d->state, (uint32_t)d->agents.items[d->at++]));
+    return true;
+}
+
+bool draft_work(struct draft *d, int64_t *budget) {
+    for (; d->phase != DRAFT_COMPLETE && *budget > 0; --*budget) {
+        bool goes_on = d->phase == DRAFT_PEERS        ? peer_step(d)
+                       : d->phase == DRAFT_PUBLISHERS ? publisher_step(d)
+                                                      : candidate_step(d, budget);
+        if (goes_on) continue;
+        d->phase = (enum draft_phase)(d->phase + 1);
+        d->at = 0;
+    }
+    return d->phase == DRAFT_COMPLETE;
+}
+
+struct draft *draft_new(const struct state *state, const char *key, const struct number_set *candidates) {
+    struct draft *d = calloc(1, sizeof *d);
+    const char *at = strchr(key, '@');
+    CHECK(d);
+    d->state = state;
+    d->candidates = candidates;
+    d->phase = at ? DRAFT_SERVICES : DRAFT_OWNERS;
+    if (at) (void)snprintf(d->name, sizeof d->name, "%.*s", (int)(at - key), key);
+    d->view.settings = network_settings_of(state_config(state));
+    slab_init(&d->owners, sizeof(struct port_owner));
+    return d;
+}
+
+void draft_take(struct draft *d, struct netview *ret_view, struct number_set *ret_agents,
+                struct number_set *ret_services) {
+    CHECK(d->phase == DRAFT_COMPLETE);
+    netview_sort(&d->view);
+    *ret_view = d->view;
+    *ret_agents = d->agents;
+    *ret_services = d->services;
+    d->view = (struct netview){0};
+    d->agents = d->services = (struct number_set){0};
+}
+
+void draft_free(struct draft *d) {
+    if (!d) return;
+    netview_done(&d->view);
+    number_set_done(&d->agents);
+    number_set_done(&d->services);
+    slab_done(&d->owners);
+    free(d);
+}

@@ -1,0 +1,360 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The networks and public ports of stacks on three machines: what reaches what, which faults no client notices, and
+what is repaired or named. The tests share one cluster and the stack `shop`, and each leaves both as it found them.
+
+With CONCLAVE_TEST_TIMES=1 the masters stay down for a minute, and a lost machine must be passed over within 10 s."""
+
+import functools
+import json
+import os
+import shutil
+import socket
+import subprocess
+import time
+
+import pytest
+from apart import enter, name_server, needs_root
+from cluster import request, wait_until
+from images import tool
+from rig import PATIENCE, WHERE
+from stack_hosts import OUTSIDE, Hosts, Load, fetch, kernel_inventory, network_of, who
+
+pytestmark = needs_root
+TIMED = bool(os.environ.get("CONCLAVE_TEST_TIMES"))
+SHOP = """
+x-quick: &quick {image: IMAGE, command: SERVE, stop_signal: SIGKILL}
+services:
+  web:
+    <<: *quick
+    environment: {V: VERSION}
+    ports: ["80:8000"]
+    networks: {front: {aliases: [www]}, back: }
+    healthcheck: {x-tcp: true, interval: 1s, timeout: 60s}
+    deploy:
+      replicas: 2
+      placement: {constraints: [node.hostname != a1]}
+      update_config: {parallelism: 0, monitor: 0s}
+  proxy:
+    <<: *quick
+    networks: [front]
+    links: ["web:site"]
+    extra_hosts: ["machine:host-gateway", "printer=192.0.2.9"]
+    deploy: {placement: {constraints: [node.hostname == a1]}}
+  db:
+    <<: *quick
+    container_name: the-db
+    networks: [back]
+    deploy: {placement: {constraints: [node.hostname == a1]}}
+networks: {front: , back: {internal: true}}
+"""
+ONE = "services: {one: {image: IMAGE, command: SERVE, stop_signal: SIGKILL, x-drain: 0s, %s}}\n"
+
+
+@pytest.fixture(scope="module")
+def hosts():
+    enter("test_networks")
+    (WHERE / "resolv.conf").write_text(f"nameserver {OUTSIDE}\noptions timeout:30\n")
+    tool("mount", "--bind", WHERE / "resolv.conf", "/etc/resolv.conf")
+    with Hosts(masters=3) as made, name_server(OUTSIDE, "192.0.2.7"):
+        made.up("shop", SHOP.replace("VERSION", "one"))
+        for agent in made.agents:
+            wait_until(f"port 80 of {agent.name}", PATIENCE, functools.partial(who, agent.host))
+        yield made
+
+
+def address_of(hosts: Hosts, service: str) -> str:
+    return hosts.ps(service)["services"][0]["virtual_address"]
+
+
+def heard(hosts: Hosts, service: str, target: str) -> list:
+    """As Hosts.asks, for a copy that has only just come up."""
+    line = f"until wget -qO- http://{target}/cgi-bin/who 2>/dev/null; do sleep 0.2; done"
+    return hosts.inside(service, line).split()
+
+
+def test_a_name_reaches_every_copy_on_other_machines(hosts):
+    own = hosts.copies("shop-proxy")[0]["network_address"]
+    lines = hosts.inside("shop-proxy", "for i in $(seq 40); do wget -qO- http://web:8000/cgi-bin/who; done")
+    assert {tuple(line.split()) for line in lines.splitlines()} == {
+        (copy["task"], "one", own) for copy in hosts.copies("shop-web")
+    }
+    names = "for name in www site shop-web; do wget -qO- http://$name:8000/cgi-bin/who; done"
+    assert hosts.inside("shop-proxy", names).count("shop-web.") == 3
+    assert hosts.asks("shop-web", "the-db:8000")[0].startswith("shop-db.")
+    assert hosts.inside("shop-web", "wget -qO- http://db:8000/large | wc -c").split() == ["200000"]
+
+
+def test_the_gateway_answers_by_the_askers_networks(hosts):
+    lookups = "nslookup -type=a tasks.web $GW; nslookup -type=a web $GW; nslookup -type=a a.example $GW"
+    gateway = "GW=$(awk '/ machine$/ {print $1}' /etc/hosts); grep -m1 nameserver /etc/resolv.conf | grep -q $GW && "
+    told = hosts.inside("shop-proxy", f"{gateway}({lookups}; nslookup -type=a db $GW; grep printer /etc/hosts)")
+    wanted = [*(copy["network_address"] for copy in hosts.copies("shop-web")), address_of(hosts, "shop-web")]
+    assert all(f"Address: {address}\n" in told for address in [*wanted, "192.0.2.7"]), told
+    assert "192.0.2.9 printer" in told
+    assert address_of(hosts, "shop-db") not in told
+
+
+def test_only_what_shares_a_network_is_reached(hosts):
+    db, web = hosts.copies("shop-db")[0], hosts.copies("shop-web")[0]
+    assert " db" not in hosts.inside("shop-proxy", "cat /etc/hosts")
+    for address in address_of(hosts, "shop-db"), db["network_address"]:
+        assert hosts.is_refused("shop-proxy", f"{address}:8000")
+    assert hosts.asks("shop-proxy", f"{web['network_address']}:8000")[0] == web["task"]
+    for agent in hosts.agents:
+        with pytest.raises(ConnectionRefusedError):
+            fetch(agent.host, 8000)
+    tool("ip", "route", "add", f"{db['network_address']}/32", "via", hosts.agent_of(db).host)
+    with pytest.raises(TimeoutError):
+        fetch(db["network_address"], 8000, timeout=1)
+
+
+def test_an_internal_network_leads_nowhere_else(hosts):
+    with socket.create_server((OUTSIDE, 0)) as server:
+        port = server.getsockname()[1]
+        assert hosts.is_refused("shop-db", f"{OUTSIDE}:{port}")
+        hosts.inside("shop-proxy", f"nc {OUTSIDE} {port} -e true")
+        peer, (address, _) = server.accept()
+        peer.close()
+    assert address == hosts.agents[0].host
+
+
+def test_a_public_port_answers_on_every_machine_and_prefers_a_local_copy(hosts):
+    for copy in hosts.copies("shop-web"):
+        assert who(hosts.agent_of(copy).host) == [copy["task"], "one", OUTSIDE]
+        assert f"{hosts.agent_of(copy).host}:80" in hosts.cli("ps", "shop-web").stdout
+    assert who(hosts.agents[0].host)[0].startswith("shop-web.")
+    for agent in hosts.agents:
+        with network_of(hosts.namespace(agent)):
+            assert who("127.0.0.1")[1] == "one"
+    own = hosts.copies("shop-web")[0]
+    assert hosts.asks("shop-web", hosts.agent_of(own).host)[0] == own["task"]
+
+
+def test_a_port_has_one_owner_and_lies_in_the_allowed_range(hosts):
+    for port, words in ("80", "belongs to shop-web"), ("22", "public_ports"), ("5051", "Conclave's own"):
+        done = hosts.up("other", ONE % f"ports: ['{port}:8000']", status=1)
+        assert words in done.stdout + done.stderr
+
+
+def test_a_second_stack_has_its_own_network_and_ports(hosts):
+    ports = "ports: ['8080:8000', '127.0.0.1:8081:8000', '8000']"
+    hosts.up("blog", ONE % f"{ports}, dns: [192.0.2.53], dns_search: [blog.example], dns_opt: ['ndots:3']")
+    copy = hosts.copies("blog-one")[0]
+    for agent in hosts.agents:
+        assert wait_until("port 8080", PATIENCE, functools.partial(who, agent.host, 8080))[0] == copy["task"]
+        with pytest.raises(ConnectionRefusedError):
+            fetch(agent.host, 8081)
+        with network_of(hosts.namespace(agent)):
+            assert who("127.0.0.1", 8081)[0] == copy["task"]
+    free = next(port["port"] for port in copy["ports"] if not port.get("published"))
+    assert who(copy["address"], free)[0] == copy["task"]
+    assert hosts.is_refused("blog-one", f"{address_of(hosts, 'shop-web')}:8000")
+    assert hosts.asks("blog-one", hosts.agents[0].host)[1] == "one"
+    resolv_conf = hosts.inside("blog-one", "cat /etc/resolv.conf").splitlines()
+    assert resolv_conf == ["nameserver 192.0.2.53", "search blog.example", "options ndots:3"]
+    hosts.down("blog")
+
+
+def test_another_stack_joins_by_name_and_running_copies_learn_of_it(hosts):
+    joins = "networks: [shared], external_links: ['shop-web:old'], deploy: {endpoint_mode: vip}"
+    hosts.up("tool", ONE % joins + "networks: {shared: {external: true, name: shop_front}}")
+    assert hosts.asks("tool-one", "old:8000")[1] == "one"
+    hosts.inside("shop-proxy", "until grep -q tool-one /etc/hosts; do sleep 0.2; done")
+    assert heard(hosts, "shop-proxy", "one:8000")[0].startswith("tool-one.")
+    hosts.down("tool")
+    hosts.inside("shop-proxy", "while grep -q tool-one /etc/hosts; do sleep 0.2; done; grep -q printer /etc/hosts")
+
+
+LABELLED = """expose: [8000], networks: [edge], environment: {V: NAME}, labels: [
+  'traefik.http.routers.site.rule=Host(`NAME.example`)', traefik.http.routers.site.middlewares=short@docker,
+  'traefik.http.middlewares.short.stripprefix.prefixes=/a,/b', traefik.http.routers.site.priority=7]"""
+
+
+@pytest.fixture
+def sites(hosts):
+    for name in "red", "blue":
+        hosts.up(name, ONE % LABELLED.replace("NAME", name) + "networks: {edge: }")
+    yield hosts
+    for name in "red", "blue":
+        hosts.down(name)
+
+
+def test_labels_become_a_configuration_for_traefik(sites):
+    master, a1 = sites.cluster.leading(), sites.agents[0]
+    http = json.loads(request(master.host, "GET", "/conclave/v1/traefik", timeout=PATIENCE)[2])["http"]
+    assert sorted(http["routers"]) == ["blue-one:site", "red-one:site"]
+    wanted = {"rule": "Host(`red.example`)", "middlewares": ["red-one:short"], "service": "red-one:default"}
+    assert http["routers"]["red-one:site"] == {**wanted, "priority": "7"}
+    assert http["middlewares"]["red-one:short"] == {"stripprefix": {"prefixes": ["/a", "/b"]}}
+    address = address_of(sites, "red-one")
+    assert http["services"]["red-one:default"] == {"loadbalancer": {"servers": [{"url": f"http://{address}:8000"}]}}
+    with network_of(sites.namespace(a1)):
+        assert wait_until("the server", PATIENCE, lambda: who(address, 8000, timeout=2))[1] == "red"
+    if not shutil.which("traefik"):  # Debian has none. With one in PATH, it is asked too.
+        return
+    flags = ["--global.checknewversion=false", "--global.sendanonymoususage=false", "--entrypoints.web.address=:9000"]
+    flags += [f"--providers.http.endpoint=http://{master.host}:5050/conclave/v1/traefik"]
+    proxy = subprocess.Popen(["nsenter", f"--net={sites.namespace(a1)}", "traefik", *flags])
+    try:
+        for name in "red", "blue":
+            ask = functools.partial(who, a1.host, 9000, path="/b/cgi-bin/who", name=f"{name}.example")
+            assert wait_until("Traefik", PATIENCE, ask, 0.3)[1] == name
+    finally:
+        proxy.kill()
+        proxy.wait()
+
+
+def test_a_guest_shares_a_network_and_follows_its_host(hosts):
+    pair = """
+x-quick: &quick {image: IMAGE, stop_signal: SIGKILL, x-drain: 0s}
+services:
+  vpn: {<<: *quick, command: [sleep, '999'], ports: ['8082:8000'], deploy: {update_config: {monitor: 0s}}}
+  app: {<<: *quick, command: SERVE, network_mode: 'service:vpn'}
+  peer: {<<: *quick, command: SERVE, deploy: {endpoint_mode: dnsrr}}
+"""
+    hosts.up("pair", pair)
+    first = heard(hosts, "pair-vpn", "127.0.0.1:8000")[0]
+    assert first.startswith("pair-app.")
+    assert heard(hosts, "pair-app", "peer:8000")[1] == hosts.copies("pair-vpn")[0]["network_address"]
+    assert hosts.copies("pair-peer")[0]["network_address"] in hosts.inside("pair-app", "nslookup -type=a peer", None)
+    hosts.cli("restart", "pair-vpn")
+    wait_until("a new guest", PATIENCE, lambda: who(hosts.agents[0].host, 8082, timeout=5)[0] != first, 0.2)
+    hosts.down("pair")
+
+
+def test_no_request_fails_while_the_cluster_changes(hosts):
+    with Load([agent.host for agent in hosts.agents]) as load:
+        hosts.up("shop", SHOP.replace("VERSION", "two"))
+        load.goes_on()
+        assert load.answers[-1][1] == "two"
+        hosts.cli("rollback", "shop-web")
+        load.goes_on()
+        assert load.answers[-1][1] == "one"
+        hosts.cluster.leading().kill()
+        load.goes_on()
+        for master in hosts.cluster.masters:
+            master.kill()
+            master.reap()
+        for agent in hosts.agents[:2]:  # Each must find its views on its disk.
+            agent.kill()
+            agent.reap()
+            load.goes_on()
+            agent.start()
+        time.sleep(60 * TIMED)
+        load.goes_on(60)
+        assert hosts.on(hosts.agents[0], "nft", "list", "map", "ip", "conclave", "ports").count("goto port2") == 1
+        for master in hosts.cluster.masters:
+            master.start()
+        hosts.cluster.ready(PATIENCE)
+        hosts.cli("agent", "drain", "a3")
+        wait_until(
+            "the move", PATIENCE, lambda: [one["host"] for one in hosts.ps("shop-web")["copies"]] == ["a2"] * 2, 0.5
+        )
+        load.goes_on()
+    print(f"{len(load.answers)} requests succeeded, {len(load.failures)} failed")
+    assert load.failures == []
+    hosts.cli("agent", "undrain", "a3")
+    for count in 1, 2:
+        hosts.cli("scale", "shop-web", str(count))
+    assert sorted(copy["host"] for copy in hosts.copies("shop-web")) == ["a2", "a3"]
+
+
+def all_answer(host: str, timeout: float) -> bool:
+    return all(who(host, timeout=timeout) for _ in range(20))
+
+
+def test_a_machine_without_power_is_passed_over_before_the_masters_notice(hosts):
+    tool("ip", "link", "set", "a3", "down")
+    begun = time.monotonic()
+    wait_until("all requests succeed", PATIENCE, lambda: all_answer(hosts.agents[0].host, 0.5 if TIMED else 2))
+    took = time.monotonic() - begun
+    print(f"requests succeed again after {took:.1f} s")
+    assert not TIMED or took < 10
+    assert len(hosts.copies("shop-web")) == 2
+    tool("ip", "link", "set", "a3", "up")
+    wait_until("both copies", PATIENCE, lambda: len({who(hosts.agents[0].host)[0] for _ in range(10)}) == 2, 0.3)
+    hosts.calm()
+
+
+def test_a_blocked_tunnel_port_is_named_and_a_waiting_client_gets_another_copy(hosts):
+    a1, _, a3 = hosts.agents
+    rule = "chain in { type filter hook input priority 0; udp dport 4789 drop; };"
+    hosts.on(a3, "nft", f"table ip wall {{ {rule} }}")
+    assert all_answer(a1.host, PATIENCE)
+    hosts.alarm("NETWORK_PEER_SILENT", f"a1: {a3.host}")
+    assert "open the UDP port 4789" in hosts.cli("doctor", status=None).stdout
+    hosts.on(a3, "nft", "delete table ip wall")
+    hosts.calm()
+
+
+def test_a_wrong_mtu_is_named_and_the_tunnel_follows_the_remedy(hosts):
+    tool("ip", "link", "set", "a1", "mtu", "1300")
+    hosts.alarm("NETWORK_MTU", "a1: packets of 1500 bytes")
+    assert "NETWORK_MTU" in hosts.cli("doctor", status=None).stdout
+    for agent in hosts.agents:
+        hosts.on(agent, "ip", "link", "set", "eth0", "mtu", "1300")
+    hosts.calm()
+    assert hosts.inside("shop-web", "wget -qO- http://db:8000/large | wc -c").split() == ["200000"]
+    tool("ip", "link", "set", "a1", "mtu", "1500")
+    for agent in hosts.agents:
+        hosts.on(agent, "ip", "link", "set", "eth0", "mtu", "1500")
+
+
+@pytest.mark.parametrize(
+    "harm",
+    [
+        "nft flush ruleset",
+        "nft flush table ip conclave",
+        "ip link delete cnv-tunnel",
+        "ip nexthop flush",
+        "echo 0 >/proc/sys/net/ipv4/ip_forward",
+    ],
+)
+def test_what_others_remove_is_repaired(hosts, harm):
+    hosts.on(hosts.agents[0], "sh", "-c", harm)
+    assert wait_until("an answer", PATIENCE, lambda: who(hosts.agents[0].host, timeout=1), 0.2)[1] == "one"
+
+
+def test_a_firewall_that_drops_forwarded_packets_is_named(hosts):
+    hosts.on(hosts.agents[0], "iptables", "-P", "FORWARD", "DROP")
+    hosts.alarm("NETWORK_FORWARD_DROPPED")
+    hosts.on(
+        hosts.agents[0], "sh", "-c", "iptables -I FORWARD -i cnv+ -j ACCEPT; iptables -I FORWARD -o cnv+ -j ACCEPT"
+    )
+    hosts.calm()
+    assert who(hosts.agents[0].host)[1] == "one"
+
+
+def test_a_pool_that_overlaps_a_network_of_the_host_is_named(hosts):
+    hosts.on(hosts.agents[1], "ip", "address", "add", "10.200.0.5/24", "dev", "eth0")
+    hosts.alarm("NETWORK_OVERLAP", "10.200.0.0/24 on eth0 overlaps network_pool")
+    assert "NETWORK_OVERLAP" in hosts.cli("doctor", status=None).stdout
+    assert "conclave down" in hosts.cli("config", "set", "network_pool", "10.64.0.0/16", status=1).stderr
+    hosts.on(hosts.agents[1], "ip", "address", "delete", "10.200.0.5/24", "dev", "eth0")
+    hosts.calm()
+
+
+def test_a_program_of_the_host_keeps_its_port(hosts):
+    a1, a2, _ = hosts.agents
+    with network_of(hosts.namespace(a1)):
+        server = socket.create_server(("", 2222))
+    with server:
+        hosts.up("ssh", ONE % "ports: ['2222:8000']")
+        hosts.alarm("PUBLIC_PORT_TAKEN", "a1: a program of the host listens at the public port 2222/tcp")
+        assert wait_until("the other machine", PATIENCE, lambda: who(a2.host, 2222))[0].startswith("ssh-one.")
+        server.settimeout(PATIENCE)
+        with socket.create_connection((a1.host, 2222), PATIENCE):
+            server.accept()[0].close()
+    hosts.down("ssh")
+    hosts.calm()
+
+
+def test_nothing_stays_after_the_last_stack_and_the_pool_can_change_then(hosts):
+    hosts.down("shop")
+    for agent in hosts.agents:
+        run = functools.partial(hosts.on, agent)
+        wait_until(f"{agent.name} is clean", PATIENCE, lambda run=run: not kernel_inventory(run), 0.3)
+    hosts.cli("config", "set", "network_pool", "10.64.0.0/16")
+    hosts.cli("config", "set", "tunnel_port", "4790")
+    hosts.up("shop", SHOP.replace("VERSION", "one"))
+    assert heard(hosts, "shop-proxy", "web:8000")[2].startswith("10.64.")

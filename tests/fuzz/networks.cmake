@@ -1,0 +1,1 @@
+conclave_fuzzer(fuzz_networks SOURCES fuzz_networks.c LIBS conclave_agent_network conclave_core)

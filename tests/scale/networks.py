@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What large networks of stacks cost the leader, and an agent."""
+
+import dataclasses
+import os
+import pathlib
+import time
+
+from rig import Rig, Setup, process_cpu_us
+from size import Size, Span
+from verdicts import Figure
+
+ON_NETWORK = {"x-stack": "big", "networks": ["big_default"], "x-drain": "0s"}
+CHANGES = 30
+
+
+def _put(rig: Rig, name: str, copies: int, where: str, **keys) -> None:
+    deploy = {"placement": {"constraints": [f"node.hostname {where}"]}, "update_config": {"monitor": "0s"}}
+    rig.put_service(name, copies=copies, cpus=0.1, deploy=deploy, **ON_NETWORK, **{"x-stack-service": name}, **keys)
+
+
+def _sent(rig: Rig) -> float:
+    return rig.metrics(rig.leader())["conclave_network_sent_bytes_total"]
+
+
+def _await_rest(rig: Rig, tasks: int) -> None:
+    rig.until(f"{tasks} copies run", 600, lambda: rig.count()["running"] == tasks)
+    before = -1.0
+    while before != (before := _sent(rig)):
+        time.sleep(2)
+
+
+def network(setup: Setup, size: Size):
+    """5,000 agents on one network, whose copies end and are replaced."""
+    with Rig(setup) as rig:
+        rig.add_agents(size.agents)
+        joined = rig.metrics(rig.leader())["conclave_loop_long_turns_total"]
+        for first in range(0, size.tasks, 100):
+            _put(rig, f"s{first}", min(100, size.tasks - first), "!= a1")
+        _await_rest(rig, size.tasks)
+        yield Figure("machines with a copy", sum(map(bool, rig.tasks_by_host())), least=0.9 * size.agents)
+        yield Figure("sent until all have their views", _sent(rig) / 1e6, "MB")
+        span, sent = Span(rig), _sent(rig)
+        rig.churn(size.rate)
+        time.sleep(size.seconds)
+        rig.churn(0)
+        yield Figure(
+            f"CPU while {size.rate} copies end in a second", span.cpu_us() / span.seconds() / 1e4, "% of a core"
+        )
+        yield Figure("sent meanwhile", (_sent(rig) - sent) / span.seconds() / 1e6, "MB/s")
+        _await_rest(rig, size.tasks)
+        metrics = rig.metrics(rig.leader())
+        yield Figure(
+            "turns over 10 ms since the agents joined", metrics["conclave_loop_long_turns_total"] - joined, most=0
+        )
+        yield Figure("the longest turn since the start", 1000 * metrics["conclave_loop_cpu_max_seconds"], "ms")
+        yield Figure("links of agents that were lost", rig.count()["links_lost"], most=0)
+
+
+def _agent_cpu_ms(pid: int) -> float:
+    """With that of the children that have ended, which are the runs of nft."""
+    children = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[13:15]
+    return process_cpu_us(pid) / 1000 + sum(map(int, children)) * 1000 / os.sysconf("SC_CLK_TCK")
+
+
+def backends(setup: Setup, size: Size):
+    """A real agent on a network of 10,000 services, one of which changes. It needs root."""
+    with Rig(dataclasses.replace(setup, real_agents=1)) as rig:
+        agent, others = rig.cluster.agents[0], size.tasks - 1
+
+        def has(count: int) -> bool:
+            return rig.metrics(agent, 5051)["conclave_agent_network_backends"] == count
+
+        def transactions() -> float:
+            return rig.metrics(agent, 5051)["conclave_agent_network_transactions_total"]
+
+        rig.add_agents(size.agents)
+        for number in range(others):
+            _put(rig, f"s{number}", 1, "!= a1")
+        _await_rest(rig, others)
+        used = _agent_cpu_ms(agent.pid)
+        _put(rig, "own", 1, "== a1", command="sleep 9999")
+        rig.until("the agent has all backends", 300, lambda: has(size.tasks))
+        yield Figure("CPU to join the network", _agent_cpu_ms(agent.pid) - used, "ms")
+        used, before, begun = _agent_cpu_ms(agent.pid), transactions(), time.monotonic()
+        for change in range(CHANGES):
+            _put(rig, "s0", 2 - change % 2, "!= a1")
+            rig.until("the agent has the change", 60, lambda change=change: has(size.tasks + 1 - change % 2))
+            time.sleep(0.5)
+        used, runs = _agent_cpu_ms(agent.pid) - used, transactions() - before
+        yield Figure("seconds that the changes took", time.monotonic() - begun)
+        yield Figure("transactions for a copy that comes or goes", runs / CHANGES)
+        yield Figure("all CPU of the agent and nft meanwhile, for one transaction", used / runs, "ms", most=20)
