@@ -381,7 +381,7 @@ static int holdings_send(void *ctx, const Conclave__Networks__Holdings *holdings
                             &holdings->base);
 }
 
-/* An agent that advertises a name or an IPv6 address takes the first IPv4 address of its host. Returns 0 without one. */
+/* An agent that advertises a name or an IPv6 address takes its host's first IPv4 address. Returns 0 without one. */
 static uint32_t tunnel_host(const struct agent_config *c) {
     struct address first = {0};
     uint32_t host = 0;

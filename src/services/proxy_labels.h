@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The labels traefik.* of a service on the networks of a stack, which say under which host names a proxy serves it. Pure. */
+ * The labels traefik.* of a service on a stack's networks, which say under which host names a proxy serves it. Pure. */
 #ifndef CONCLAVE_SERVICES_PROXY_LABELS_H
 #define CONCLAVE_SERVICES_PROXY_LABELS_H
 
@@ -18,7 +18,7 @@ struct proxy_label {      /* traefik.PROTOCOL.KIND.NAME.SETTING=VALUE; all texts
     const char *setting, *value;
 };
 
-/* Finds the next such label, also among deploy.labels. *at begins at 0. A service with traefik.enable=false has none. */
+/* Finds the next such label, also among deploy.labels. *at begins at 0. With traefik.enable=false there is none. */
 bool proxy_label_next(const Conclave__Services__Spec *spec, size_t *at, struct proxy_label *ret);
 const char *proxy_kind_name(enum proxy_kind kind); /* "routers" */
 /* Whether the service is on a network and has such labels. */

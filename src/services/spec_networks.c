@@ -7,6 +7,7 @@
 #include "base/number.h"
 #include "overlay/layout.h"
 #include "wire/container_values.h"
+#include "wire/resources_need.h"
 
 static uint16_t port_number(const char *text, size_t len) {
     uint64_t number;
@@ -91,10 +92,12 @@ static int ports_check(const Conclave__Services__Spec *spec, struct err *err) {
     struct public_port port;
     for (size_t i = 0; i < spec->n_public_ports; i++) {
         if (!public_port_parse(spec->public_ports[i], &port))
-            return refuse("ports", spec->public_ports[i], "must be [ADDRESS:]PORT:PORT, or that with /udp", err);
+            return refuse(RESOURCES_PORTS_KEY, spec->public_ports[i], "must be [ADDRESS:]PORT:PORT, or that with /udp",
+                          err);
         keys[i] = public_port_key(port);
         for (size_t before = 0; before < i; before++)
-            if (keys[before] == keys[i]) return refuse("ports", spec->public_ports[i], "repeats a public port", err);
+            if (keys[before] == keys[i])
+                return refuse(RESOURCES_PORTS_KEY, spec->public_ports[i], "repeats a public port", err);
     }
     for (size_t i = 0; i < spec->n_expose; i++)
         if (!inside_parse(spec->expose[i], &port.udp))

@@ -7,6 +7,7 @@
 #include "base/number.h"
 #include "services/spec_networks.h"
 #include "stack/keys.h"
+#include "wire/resources_need.h"
 
 struct port_range {
     uint32_t first, count; /* count 0: any free port */
@@ -167,8 +168,9 @@ static void expose_read(struct stack_reader *r, const struct tree_item *item) {
 }
 
 void stack_ports_take(struct stack_reader *r) {
-    const struct tree_item *ports = stack_find(r->definition, "ports"), *expose = stack_find(r->definition, "expose");
-    size_t entered = stack_enter(r, "ports");
+    const struct tree_item *ports = stack_find(r->definition, RESOURCES_PORTS_KEY),
+                           *expose = stack_find(r->definition, "expose");
+    size_t entered = stack_enter(r, RESOURCES_PORTS_KEY);
     if (ports) ports_read(r, ports);
     stack_leave(r, entered);
     entered = stack_enter(r, "expose");

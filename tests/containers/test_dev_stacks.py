@@ -29,6 +29,7 @@ def test_a_stack_works_without_a_tunnel_and_clean_removes_every_rule():
     variables = {
         "XDG_STATE_HOME": str(WHERE / "state"),
         "HOME": str(WHERE),
+        "CONCLAVE_RUN_DIR": str(WHERE / "run"),
         "CONCLAVE_ELECTION_MS": "3000",
         "no_proxy": "*",
     }

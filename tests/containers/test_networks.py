@@ -242,7 +242,7 @@ def test_no_request_fails_while_the_cluster_changes(hosts):
             agent.start()
         time.sleep(60 * TIMED)
         load.goes_on(60)
-        assert hosts.on(hosts.agents[0], "nft", "list", "map", "ip", "conclave", "ports").count("goto port2") == 1
+        assert hosts.on(hosts.agents[0], "nft", "list", "map", "ip", "conclave", "open_ports").count("goto port2") == 1
         for master in hosts.cluster.masters:
             master.start()
         hosts.cluster.ready(PATIENCE)

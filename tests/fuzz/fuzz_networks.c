@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What an agent reads of networks: frames of the leader, its own file, a copy's /etc/hosts and the kernel's answers. And
- * the texts of a cluster's configuration and of a service. */
+ * What an agent reads of networks: frames of the leader, its own file, a copy's /etc/hosts and the kernel's answers.
+ * And the texts of a cluster's configuration and of a service. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -6,17 +6,17 @@ import os
 import pathlib
 import time
 
-from rig import Rig, Setup, process_cpu_us
+from rig import CPUS, Rig, Setup, process_cpu_us
 from size import Size, Span
 from verdicts import Figure
 
-ON_NETWORK = {"x-stack": "big", "networks": ["big_default"], "x-drain": "0s"}
+ON_NETWORK = {"x-stack": "big", "networks": ["big_default"], "x-drain": "0s", "restart": "always"}
 CHANGES = 30
 
 
-def _put(rig: Rig, name: str, copies: int, where: str, **keys) -> None:
+def _put(rig: Rig, name: str, copies: int, where: str, cpus: float = 0.1, **keys) -> None:
     deploy = {"placement": {"constraints": [f"node.hostname {where}"]}, "update_config": {"monitor": "0s"}}
-    rig.put_service(name, copies=copies, cpus=0.1, deploy=deploy, **ON_NETWORK, **{"x-stack-service": name}, **keys)
+    rig.put_service(name, copies=copies, cpus=cpus, deploy=deploy, **ON_NETWORK, **{"x-stack-service": name}, **keys)
 
 
 def _sent(rig: Rig) -> float:
@@ -36,7 +36,7 @@ def network(setup: Setup, size: Size):
         rig.add_agents(size.agents)
         joined = rig.metrics(rig.leader())["conclave_loop_long_turns_total"]
         for first in range(0, size.tasks, 100):
-            _put(rig, f"s{first}", min(100, size.tasks - first), "!= a1")
+            _put(rig, f"s{first}", min(100, size.tasks - first), "!= a1", CPUS * size.agents // size.tasks * 0.9)
         _await_rest(rig, size.tasks)
         yield Figure("machines with a copy", sum(map(bool, rig.tasks_by_host())), least=0.9 * size.agents)
         yield Figure("sent until all have their views", _sent(rig) / 1e6, "MB")

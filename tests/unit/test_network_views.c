@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * From the state to the rules, under random commands. A leader's atlas sends changes to the pictures of agents, and each
- * of those sends changes to a table. Both must end where a new leader and a new agent would begin. */
+ * From the state to the rules, under random commands. A leader's atlas sends changes to the pictures of agents, and
+ * each of those sends changes to a table. Both must end where a new leader and a new agent would begin. */
 #include "../lib/cmocka_all.h"
 
 #include <stdio.h>

@@ -20,12 +20,12 @@
 #define ORDER_BYTES_MAX (4u << 20)
 
 /* Files in the container's directory: */
-#define PREPARER_ORDER       "order"    /* conclave.prepare.Order, sealed; by the agent */
-#define PREPARER_PROGRESS    "progress" /* one line for people; left behind by a preparation that was cut off */
-#define PREPARER_NETWORK     "network"  /* exists from before the first CNI ADD until the last DEL has succeeded */
-#define PREPARER_WAIT        "wait"     /* by the agent: another task writes its volume; the text says which */
-#define PREPARER_ADDRESS     "address"  /* the container's IP address */
-#define PREPARER_JOINED      "joined" /* by the agent, for a copy of a stack: "TAG MTU" once its rules stand, or why not */
+#define PREPARER_ORDER       "order"       /* conclave.prepare.Order, sealed; by the agent */
+#define PREPARER_PROGRESS    "progress"    /* one line for people; left behind by a preparation that was cut off */
+#define PREPARER_NETWORK     "network"     /* exists from before the first CNI ADD until the last DEL has succeeded */
+#define PREPARER_WAIT        "wait"        /* by the agent: another task writes its volume; the text says which */
+#define PREPARER_ADDRESS     "address"     /* the container's IP address */
+#define PREPARER_JOINED      "joined"      /* by the agent: "TAG MTU" once the copy's rules stand, or why not */
 #define PREPARER_HOSTS       "hosts"       /* by the agent, before that: the names of its networks as they were then */
 #define PREPARER_NAMES       "names"       /* empty: the relay is to answer DNS in the container's network */
 #define PREPARER_DIGEST      "digest"      /* that the name of its image was found to have, if that is known */

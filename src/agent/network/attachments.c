@@ -88,10 +88,10 @@ struct attached_copy *attachment_new(struct fabric *f, struct instance *task, co
     a->task = task;
     a->answered = container_dir_has(f->options.store->work_fd, task->path, PREPARER_JOINED);
     a->copy.attachment = attachment_copy(launched->attachment);
-    a->copy.ports = calloc(request.port_n + 1, sizeof *a->copy.ports);
-    CHECK(a->copy.ports);
+    a->copy.mappings = calloc(request.port_n + 1, sizeof *a->copy.mappings);
+    CHECK(a->copy.mappings);
     a->copy.port_count = request.port_n;
-    memcpy(a->copy.ports, request.mappings, request.port_n * sizeof *a->copy.ports);
+    memcpy(a->copy.mappings, request.mappings, request.port_n * sizeof *a->copy.mappings);
     picture_copy_add(&f->picture, &a->copy, a->answered);
     return a;
 }
@@ -99,6 +99,6 @@ struct attached_copy *attachment_new(struct fabric *f, struct instance *task, co
 void attachment_free(struct attached_copy *a) {
     picture_copy_remove(&a->fabric->picture, &a->copy);
     conclave__networks__attachment__free_unpacked(a->copy.attachment, NULL);
-    free(a->copy.ports);
+    free(a->copy.mappings);
     free(a);
 }

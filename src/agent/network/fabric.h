@@ -63,7 +63,7 @@ int fabric_update_take(struct fabric *f, const uint8_t *payload, size_t len, str
 /* Both do nothing for a task that is on no network of a stack. */
 void fabric_task_add(struct fabric *f, struct instance *task, const struct launch_task *launched);
 void fabric_task_ended(struct instance *task);
-/* Sets `network_of` of a guest that is about to be spawned. Returns false if the copy whose network it shares has ended. */
+/* Sets `network_of` of a guest that is about to be spawned. Returns false if the copy that is its host has ended. */
 bool fabric_task_host(struct instance *task);
 
 const struct fabric_alarm *fabric_alarms(const struct fabric *f, size_t *ret_count);

@@ -22,7 +22,7 @@ struct held_network {
 struct local_copy {
     struct queue in_picture;
     Conclave__Networks__Attachment *attachment; /* owned */
-    struct container_port *ports;               /* of this machine that lead to it; owned */
+    struct container_port *mappings;            /* of this machine that lead to it; owned */
     size_t port_count;
     bool admitted; /* Its networks know it, so it has rules. */
 };

@@ -13,7 +13,7 @@
 #define ANSWER_BYTES  96 /* enough for both headers */
 #define BUFFER_BYTES  (16 << 20)
 #define READS_MAX     50000
-#define RAW_FILTER    1 /* ICMP_FILTER of linux/icmp.h, which does not go with the C library's headers */
+#define RAW_FILTER    1 /* the option of raw(7); the kernel's header for it clashes with the C library's */
 
 enum ping_size { PING_SMALL, PING_LARGE }; /* the sequence number */
 

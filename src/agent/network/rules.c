@@ -161,7 +161,7 @@ static void copy_derive(const struct picture *p, const struct local_copy *copy, 
     ADD(ret, REST, .a = a->address, .b = hash, .c = a->isolated != 0);
     ADD(ret, COPY, .a = a->address, .b = hash);
     ADD(ret, SELF, .a = a->address);
-    for (const struct container_port *port = copy->ports; port < copy->ports + copy->port_count; port++)
+    for (const struct container_port *port = copy->mappings; port < copy->mappings + copy->port_count; port++)
         ADD(ret, COPY_PORT, .a = (uint32_t)port->host << 1 | port->udp, .b = a->address, .c = port->inside);
 }
 
@@ -239,7 +239,7 @@ static void elements_print(const char *tag, bool adds, const struct elements *al
                                        [ELEMENT_HOST] = "hosts",       [ELEMENT_COPY_PORT] = "copy_ports",
                                        [ELEMENT_MEMBER] = "network",   [ELEMENT_BACKEND] = "backends",
                                        [ELEMENT_SERVICE] = "services", [ELEMENT_PORT_BACKEND] = "port_backends",
-                                       [ELEMENT_PORT] = "ports",       [ELEMENT_BOUND_PORT] = "bound_ports"};
+                                       [ELEMENT_PORT] = "open_ports",  [ELEMENT_BOUND_PORT] = "bound_ports"};
     char table[RULES_TABLE_BYTES];
     rules_table_name(tag, table);
     for (size_t i = 0, run = 0; i < all->count; i++) {

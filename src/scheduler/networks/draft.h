@@ -28,7 +28,7 @@ bool version_is_public(const struct version *version);
 
 struct draft;
 
-/* `key` is such a name, or NETWORK_PUBLIC. `candidates` has the numbers of all services that may be on the network. Both
+/* `key` is such a name, or NETWORK_PUBLIC. `candidates` has the numbers of all services that may be on it. Both
  * are borrowed, and the second may grow. */
 struct draft *draft_new(const struct state *state, const char *key, const struct number_set *candidates);
 /* Works until *budget is used up, at about one unit for each record. Returns true when the draft is complete. */

@@ -82,7 +82,7 @@ uint32_t service_address_next(const struct state *state);
 
 /* Returns the version of a task that is a copy now, or NULL. */
 const struct version *copy_version(const struct state *state, const struct task *task);
-/* A *guest* runs in the network namespace of its *host*, which is a copy of the service Spec.network_of. This returns the
+/* A *guest* runs in the network namespace of its *host*, a copy of the service Spec.network_of. This returns the
  * host on that agent for the task with that number: the newest such copy that is older. It may be NULL. */
 const struct task *guest_host(const struct state *state, const struct version *guest, const struct agent *agent,
                               uint64_t task);

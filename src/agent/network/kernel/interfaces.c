@@ -149,7 +149,7 @@ struct route_walk {
     void *ctx;
 };
 
-/* With nexthop_compat_mode off, a route over a next-hop object names no interface. Ours have their block as its id. */
+/* A route over a next-hop object need not name its interface. Ours have their block as its id. */
 static void on_route(void *ctx, struct netlink_bytes payload) {
     const struct route_walk *walk = ctx;
     struct rtmsg fixed;
