@@ -21,12 +21,13 @@ import { Overview } from './screens/overview.js';
 import { Roles } from './screens/roles.js';
 import { Service } from './screens/service.js';
 import { Services } from './screens/services.js';
+import { Stack } from './screens/stack.js';
 import { Task } from './screens/task.js';
 import { Tasks } from './screens/tasks.js';
 import { Volumes } from './screens/volumes.js';
 
 const MENU = { Overview, Services, Tasks, Volumes, Machines, Masters, Frameworks, Roles, History };
-const DETAILS = { Service, Task, Machine };
+const DETAILS = { Service, Stack, Task, Machine };
 const root = document.documentElement;
 
 const find = () => open(Find, { screens: Object.keys(MENU) });

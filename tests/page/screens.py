@@ -327,6 +327,18 @@ class Screens:
         self.cluster.change("DELETE", "services/orders", {})
         self.tab.sees("orders.1 (down)", "table")
 
+    def a_stack_is_listed_and_shows_its_services(self) -> None:
+        self.cluster.put("till-agent", {"command": "sleep 1000", "x-stack": "till", "x-stack-service": "Agent", "deploy": {"mode": "global"}})
+        self.tab.go("services")
+        self.tab.sees("Public ports")
+        self._accessible()
+        self.tab.click("till", "link")
+        self.tab.sees("Agent", "table")
+        self.tab.sees("global", "table")
+        self._accessible()
+        self.cluster.change("DELETE", "services/till-agent", {})
+        self.tab.sees("This stack has no services")
+
     def a_machine_is_drained_undrained_and_forgotten(self) -> None:
         self.tab.go("machines")
         self.tab.sees("% used", "table")

@@ -80,12 +80,13 @@ def busy(cluster: Shop, tab) -> list:
         cluster.put("shop", shop_spec(4, 20))
         cluster.put("search", spec("sleep 3000", 6, 2, "1G"))
         cluster.put("orders", spec("date >/mnt/rows; sleep 3000", volumes=["orders:/mnt"]))
+        cluster.put("blog-db", {**spec("sleep 3000", volumes=["blog_rows:/mnt"]), "x-stack": "blog", "x-stack-service": "db"})
         cluster.put("backup", {"command": "echo done", "x-schedule": {"cron": "0 3 * * *"}})
         cluster.service("shop", ready=4)
         before = cluster.status()["commit"]
         cluster.put("shop", shop_spec(4, 50))
         cluster.service("shop", ready=4, phase="steady")
-        flaws = tour(tab, "busy", {**LISTS, **details(cluster, "shop"), "job": "service?id=backup",
+        flaws = tour(tab, "busy", {**LISTS, **details(cluster, "shop"), "stack": "stack?id=blog", "job": "service?id=backup",
                                    "comparison": f"history?from={before}&to={before + 1}"})
     for_readme(tab, "service", "service?id=shop", "dark")
     tab.go("services")

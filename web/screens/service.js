@@ -3,7 +3,7 @@
 import { servicePath, useRead } from '../lib/api.js';
 import { count, duration, moment, percent, resources, sentence, taskState } from '../lib/format.js';
 import { html } from '../lib/html.js';
-import { machineLink, serviceLink, taskLink } from '../lib/route.js';
+import { machineLink, serviceLink, stackLink, taskLink } from '../lib/route.js';
 import * as actions from '../parts/actions.js';
 import {
   Ago, Badge, Bar, Card, Empty, Facts, Loaded, Notice, pageQuery, Pager, Table, Title
@@ -29,7 +29,8 @@ function Copies({ service, copies, more }) {
       (task ? html`<a class="name" href=${taskLink(task, service.framework)}>${task}</a>`
         : run?.label ?? `Copy ${slot}`),
     State: (copy) => html`
-      <${Badge} word=${copy.status} />${copy.old && html`<span class="dim"> being replaced</span>`}`,
+      <${Badge} word=${copy.status} />${copy.old && html`<span class="dim"> being replaced</span>`}
+      ${copy.progress && html`<span class="dim"> ${copy.progress}</span>`}`,
     Version: (copy) => copy.version,
     Machine: (copy) => (copy.host ? html`<a href=${machineLink(copy.agent)}>${copy.host}</a>` : '–'),
     ...(service.job ? { Due: ({ run }) => run && `${moment(run.due_wall_ms)}${run.late ? ', late' : ''}` }
@@ -91,6 +92,7 @@ function Summary(props) {
         Ready: !service.job && html`<${Ready} service=${service} />`,
         Schedule: service.cron && `${service.cron} (${service.zone ?? 'UTC'})`,
         'Next run': service.next_due_wall_ms && moment(service.next_due_wall_ms),
+        Stack: service.stack && html`<a href=${stackLink(service.stack)}>${service.stack}</a>`,
         Version: service.version,
         Digest: service.digest && html`<code title=${service.digest}>${shortDigest(service)}</code>`,
         'Each task gets': resources(versions.find((one) => one.wanted)?.stored.resources),
@@ -139,7 +141,7 @@ function Buttons({ service, versions }) {
   const previous = versions.find((one) => one.version === wanted?.from);
   const button = (word, act) => html`<button onClick=${() => act(service, wanted, previous)}>${word}</button>`;
   return html`
-    ${service.job ? button('Run now', actions.runNow) : button('Scale', actions.scale)}
+    ${service.job ? button('Run now', actions.runNow) : !service.global && button('Scale', actions.scale)}
     ${button('Update', actions.update)}
     ${previous && button('Roll back', actions.rollBack)}
     ${service.stopped ? button('Start', actions.restart) : !service.job && button('Restart', actions.restart)}

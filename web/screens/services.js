@@ -8,6 +8,7 @@ import * as actions from '../parts/actions.js';
 import {
   Ago, Badge, Bar, Card, Empty, Loaded, pageQuery, Pager, Search, Setting, Table, Title
 } from '../parts/basics.js';
+import { StackCard } from '../parts/stacks.js';
 
 const DOTS_MAX = 8;
 const FAILURE_GAP_MS = 600000; // twice the longest delay between restarts
@@ -61,7 +62,7 @@ export function ServiceTable({ services, filtered }) {
     'Last change': lastChange,
     Actions: (one) => html`
       <a href=${serviceLink(one.name, 'logs')} aria-label="Logs of ${one.name}">Logs</a>
-      ${one.job ? action('Run', actions.runNow, one) : action('Scale', actions.scale, one)}
+      ${one.job ? action('Run', actions.runNow, one) : !one.global && action('Scale', actions.scale, one)}
       ${action('Update', actions.update, one)}`,
   };
   const note = (one) => one.reason && html`<p class="reason ${troubleTone(one)}"><${Reason} service=${one} /></p>`;
@@ -77,6 +78,7 @@ export const Services = ({ search, kind }) => html`
     <${Setting} label="Kind" name="kind" options=${{ '': 'Services and jobs', service: 'Services', job: 'Jobs' }} />
     <button class="solid busy" onClick=${actions.run}>Run a command</button>
   <//>
+  <${StackCard} search=${search} />
   <${Card}>
     <${Loaded} from=${useRead('services', { search, kind, ...pageQuery() })}>
       ${({ services, left_out: more }) => html`

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// The table of stacks, for the screen of services. It shows nothing if there are none.
+import { useRead } from '../lib/api.js';
+import { number, sentence } from '../lib/format.js';
+import { html } from '../lib/html.js';
+import { stackLink } from '../lib/route.js';
+import { Badge, Card, PAGE_ROWS, Table } from './basics.js';
+
+/**
+ * A Stack of catalog.proto.
+ * @typedef {{name: string, services: number, count: number, ready: number, status: string, trouble: boolean,
+ *   reason: string, volumes?: string[], public_ports?: string[]}} Stack
+ */
+
+/** @type {(names?: string[]) => string} */
+export const listed = (names = []) => names.join(', ') || '–';
+
+/** @type {Record<string, (stack: Stack) => unknown>} */
+const COLUMNS = {
+  Stack: (one) => html`<a class="name" href=${stackLink(one.name)}>${one.name}</a>`,
+  State: (one) => html`<${Badge} word=${one.status} />`,
+  Services: (one) => number(one.services),
+  Ready: (one) => `${number(one.ready)} of ${number(one.count)}`,
+  'Public ports': (one) => listed(one.public_ports),
+  Volumes: (one) => listed(one.volumes),
+};
+
+/** @type {(stack: Stack) => unknown} */
+const note = (one) => one.trouble && html`<p class="reason warn">${sentence(one.reason)}</p>`;
+
+/** @param {{search?: string}} props */
+export function StackCard({ search }) {
+  /** @type {{data?: {stacks: Stack[], left_out: number}}} */
+  const { data } = useRead('stacks', { search, limit: PAGE_ROWS });
+  const stacks = data?.stacks ?? [], more = data?.left_out ?? 0;
+  return stacks.length > 0 && html`
+    <${Card} title="Stacks" aside=${more > 0 && `and ${number(more)} more: conclave stack ls`}>
+      <${Table} rows=${stacks} id=${(/** @type {Stack} */ one) => one.name} columns=${COLUMNS} note=${note} />
+    <//>`;
+}

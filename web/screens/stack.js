@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+// One stack: its services with their order and their public ports, and its volumes.
+import { useRead } from '../lib/api.js';
+import { html } from '../lib/html.js';
+import { serviceLink } from '../lib/route.js';
+import { Badge, Card, Empty, Loaded, pageQuery, Pager, Table, Title } from '../parts/basics.js';
+import { listed } from '../parts/stacks.js';
+import { VolumeCard } from '../parts/volumes.js';
+import { Ready, Reason, troubleTone } from './services.js';
+
+/**
+ * A Service of catalog.proto, as far as this screen shows it.
+ * @typedef {{service: string, condition: string, state: string}} Awaited
+ * @typedef {{name: string, stack?: string, stack_service: string, status: string, trouble: boolean, reason: string,
+ *   global?: boolean, volumes?: string[], public_ports?: string[], depends_on?: Awaited[]}} Member
+ */
+
+/** @type {Record<string, string>} */
+const CONDITIONS = { service_started: 'started', service_healthy: 'healthy', service_completed_successfully: 'done' };
+
+/** @type {(members: Member[]) => Record<string, (member: Member) => unknown>} */
+function columnsOf(members) {
+  const awaited = (/** @type {Awaited} */ { service, condition, state }) => {
+    const name = members.find((one) => one.name === service)?.stack_service ?? service;
+    return `${name} is ${CONDITIONS[condition]}${state === 'met' ? '' : ` (${state})`}`;
+  };
+  return {
+    Service: (one) => html`<a class="name" href=${serviceLink(one.name)}>${one.stack_service}</a>`,
+    State: (one) => html`<${Badge} word=${one.status} tone=${one.trouble ? troubleTone(one) : undefined} />`,
+    Ready: (one) => html`<${Ready} service=${one} />${one.global && html`<span class="dim"> global</span>`}`,
+    'Starts when': (one) => listed(one.depends_on?.map(awaited)),
+    'Public ports': (one) => listed(one.public_ports),
+    Volumes: (one) => listed(one.volumes),
+  };
+}
+
+/** @type {(member: Member) => unknown} */
+const note = (one) => one.reason && html`<p class="reason ${troubleTone(one)}"><${Reason} service=${one} /></p>`;
+
+/** @type {(props: {services: Member[], left_out?: number}) => unknown} */
+function Members({ services, left_out: more }) {
+  const members = services.filter((one) => one.stack);
+  return html`
+    <${Table} rows=${members} id=${(/** @type {Member} */ one) => one.name} columns=${columnsOf(members)} note=${note}
+      empty=${html`<${Empty} text="This stack has no services." type="conclave up" />`} />
+    <${Pager} shown=${services.length} more=${more} />`;
+}
+
+/** @type {(props: {id: string}) => unknown} */
+export const Stack = ({ id }) => html`
+  <${Title} kind="Stack" text=${id} />
+  <${Card} title="Services">
+    <${Loaded} from=${useRead('services', { source: id, ...pageQuery() }, { every: 2000 })}>${Members}<//>
+  <//>
+  <${VolumeCard} query=${{ source: id }} />`;
