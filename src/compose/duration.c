@@ -21,8 +21,9 @@ bool compose_time_read(const char *text, uint64_t *ret_ms) {
     if (duration_parse(text, ret_ms)) return true;
     do {
         size_t len = strspn(text, DIGITS), unit = 0;
-        uint64_t milli;
-        if (!number_parse(text, len, WHOLE_MAX, &milli) || sum > UINT64_MAX / 2) return false;
+        uint64_t milli = 0;
+        bool bare = *text == '.' && strspn(text + 1, DIGITS); /* ".5s" */
+        if ((!bare && !number_parse(text, len, WHOLE_MAX, &milli)) || sum > UINT64_MAX / 2) return false;
         milli *= 1000;
         text += len + (text[len] == '.');
         for (uint64_t weight = 100; *text >= '0' && *text <= '9'; weight /= 10)

@@ -123,6 +123,8 @@ int compose_finish(struct compose_service *service, struct arena *arena, struct 
     if (spec->schedule || spec->global) service->has_count = false;
     spec_defaults_mark(spec);
     cron_finish(spec->schedule);
+    /* An image's check asks for its server, which a job that shares the image does not start. */
+    if (spec->schedule && spec->health && spec->health->of_image) spec->health = NULL;
     int rc = spec->stack && spec->image ? words_finish(spec, arena, err) : ports_finish(spec, arena, err);
     if (rc == 0) rc = spec_read(spec, &policy, err);
     if (rc == 0) policy_done(&policy);

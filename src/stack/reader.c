@@ -152,10 +152,14 @@ bool stack_set(struct stack_reader *r, const struct tree_item *item, const char 
     return false;
 }
 
+bool stack_has_image(const struct stack_reader *r) {
+    return tree_find(r->definition->value, "image") || tree_find(r->definition->value, "build");
+}
+
 void stack_option(struct stack_reader *r, const struct tree_item *item, const char *option, const char *value) {
     struct container_request alone;
     CHECK(container_request_read(NULL, &alone, NULL) == 0);
-    const char *fault = r->spec->image ? docker_parameter_read(&alone, option, value) : "needs an image";
+    const char *fault = stack_has_image(r) ? docker_parameter_read(&alone, option, value) : "needs an image";
     if (!fault && !compose_option_add(r->spec, option, value, r->arena)) fault = "is one too many for a container";
     if (fault) stack_mistake(r, item, "'%.80s' %s", value, fault);
 }

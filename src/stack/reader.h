@@ -81,6 +81,8 @@ bool stack_number(struct stack_reader *r, const struct tree_item *item, uint32_t
 const struct tree_item *stack_list(struct stack_reader *r, const struct tree_item *item);
 /* Sets a key of the service in the form that the HTTP API takes (compose/keys.c), such as "deploy.replicas". */
 bool stack_set(struct stack_reader *r, const struct tree_item *item, const char *path, const char *value);
+/* Tells whether the service is meant to have an image, also if that has had a mistake. */
+bool stack_has_image(const struct stack_reader *r);
 /* Adds an option of docker run, such as "dns" or "add-host", to the service's container. compose/keys.c needs a row
  * KEY_OPTIONS for it. */
 void stack_option(struct stack_reader *r, const struct tree_item *item, const char *option, const char *value);

@@ -163,7 +163,7 @@ static void services_read(struct stack_reader *r) {
     }
     for (size_t i = 0; i < file->count && stack_spend(r, r->whole, 0); i++) {
         stack_service_enter(r, &file->services[i]);
-        service_finish(r, faulty[i] || stack_find(r->definition, "build"));
+        service_finish(r, faulty[i] || (r->faults && stack_has_image(r)));
     }
 }
 

@@ -137,6 +137,7 @@ static void errors_name_the_line_and_the_key(void **state) {
     static const char *const cases[][2] = {
         {"", "line 1: the document is empty"},
         {"web: {command: x}", "line 1: the file needs the key services"},
+        {WEB3 "  volumes: [{type: bind}]", "line 4: volumes: a single value"},
         {WEB3 "networks: {}", "line 4: networks: this key is not supported"},
         {WEB3 " My_App: {command: x}", "line 4: the name"},
         {WEB3 " other: {user: x}", "line 4: command: is missing"},

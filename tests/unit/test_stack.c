@@ -246,6 +246,14 @@ static void one_run_names_all_mistakes(void **state) {
     assert_int_equal(stack.mistakes.count, 13);
 }
 
+static void a_missing_image_causes_no_further_mistakes(void **state) {
+    (void)state;
+    assert_refused(FILES("services:\n a: {image: '${I:?}', hostname: h}\n b: {build: ., cap_add: [KILL]}"), "I is required");
+    assert_int_equal(stack.mistakes.count, 2);
+    assert_means(WEB "  healthcheck: {interval: .5s}", "x-image: true\ninterval: 500ms");
+    assert_means(WEB "  deploy: {mode: replicated-job}", "x-schedule\n!healthcheck");
+}
+
 static void aliases_meet_a_bound(void **state) {
     (void)state;
     char yaml[2000], *end = stpcpy(yaml, "x-0: &a0 [x, x, x, x, x, x, x, x, x]\n");
@@ -371,6 +379,7 @@ int main(void) {
         cmocka_unit_test(resources_have_dockers_units),
         cmocka_unit_test(a_key_without_effect_gets_one_note),
         cmocka_unit_test(one_run_names_all_mistakes),
+        cmocka_unit_test(a_missing_image_causes_no_further_mistakes),
         cmocka_unit_test(aliases_meet_a_bound),
         cmocka_unit_test(files_may_be_saved_in_other_ways),
         cmocka_unit_test(the_manual_has_each_key_under_its_rule),

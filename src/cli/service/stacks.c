@@ -76,12 +76,17 @@ static const char *volumes_cell(const void *row, char ret[CELL_BYTES]) {
     return texts_cell(s->volumes, s->n_volumes, ret);
 }
 
+static const char *ports_cell(const void *row, char ret[CELL_BYTES]) {
+    const ServiceRow *s = row;
+    return texts_cell(s->public_ports, s->n_public_ports, ret);
+}
+
 static const struct column service_columns[] = {
     {"SERVICE", .field = "stack_service"},
     {"UP", .cell = up_cell},
     {"STATUS", .field = "status"},
     {"VERSION", .field = "version"},
-    {"VOLUMES", .cell = volumes_cell},
+    {"PUBLIC", .cell = ports_cell}, {"VOLUMES", .cell = volumes_cell},
     {"NAME", .field = "name"},
     {0},
 };

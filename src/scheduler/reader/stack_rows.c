@@ -80,6 +80,11 @@ static void row_write(struct json_writer *w, const struct member *first, const s
     member_bool(w, "trouble", worst->trouble);
     member_text(w, "reason", &reason);
     volume_names_write(w, first, end);
+    member_array(w, "public_ports");
+    for (const struct member *m = first; m < end; m++)
+        for (size_t i = 0; i < m->version->parsed->n_public_ports; i++)
+            json_string(w, m->version->parsed->public_ports[i]);
+    json_end_array(w);
     json_end_object(w);
     buf_done(&reason);
 }
