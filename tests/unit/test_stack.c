@@ -248,7 +248,8 @@ static void one_run_names_all_mistakes(void **state) {
 
 static void a_missing_image_causes_no_further_mistakes(void **state) {
     (void)state;
-    assert_refused(FILES("services:\n a: {image: '${I:?}', hostname: h}\n b: {build: ., cap_add: [KILL]}"), "I is required");
+    assert_refused(FILES("services:\n a: {image: '${I:?}', hostname: h}\n b: {build: ., cap_add: [KILL]}"),
+                   "I is required");
     assert_int_equal(stack.mistakes.count, 2);
     assert_means(WEB "  healthcheck: {interval: .5s}", "x-image: true\ninterval: 500ms");
     assert_means(WEB "  deploy: {mode: replicated-job}", "x-schedule\n!healthcheck");

@@ -39,7 +39,8 @@ static int stack_look(struct service_client *c, const char *stack, const char *k
 /* *ret is the service that has exactly this name, or NULL. That one stays if it is of the file in this directory. */
 static int beside_look(struct service_client *c, const char *key, ServiceView **ret) {
     const ServiceRow *exact = *ret ? (*ret)->services[0] : NULL;
-    if ((exact && exact->stack) || !project_usual_file()) return 0;
+    /* Without a quorum no master can say that a name does not exist. */
+    if ((exact && (exact->stack || c->stale)) || !project_usual_file()) return 0;
     struct project *p = project_here(c);
     project_read_stack_name(p);
     bool own = exact && exact->source && p->plain_source && !strcmp(exact->source, p->plain_source);

@@ -86,7 +86,8 @@ static const struct column service_columns[] = {
     {"UP", .cell = up_cell},
     {"STATUS", .field = "status"},
     {"VERSION", .field = "version"},
-    {"PUBLIC", .cell = ports_cell}, {"VOLUMES", .cell = volumes_cell},
+    {"PUBLIC", .cell = ports_cell},
+    {"VOLUMES", .cell = volumes_cell},
     {"NAME", .field = "name"},
     {0},
 };
