@@ -7,7 +7,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-/* Converts UTF-16, drops a byte order mark, and turns CRLF into LF. A bare CR ends a line only in a text without any LF.
+/* Converts UTF-16, drops a byte order mark, and turns CRLF into LF. A bare CR ends a line only in a text without LF.
  * ERR_PARSE names another encoding, or a NUL. ERR_LIMIT: the result does not fit the buffer. */
 int saved_text_clean(struct buf *text, struct err *err);
 

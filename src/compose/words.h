@@ -6,8 +6,9 @@
 #include "base/err.h"
 #include "wire/arena.h"
 
-/* Quotes and backslashes work as in a shell, but \n and \t are a line end and a tab, and nothing is expanded. The words end before the first ; & | < or >
- * outside of quotes, and *ret_rest is what remains of the line. ERR_INVALID: a quote or a bracket is left open. */
+/* Quotes and backslashes work as in a shell, but \n and \t are a line end and a tab, and nothing is expanded. The words
+ * end before the first ; & | < or > outside of quotes, and *ret_rest is what remains of the line. ERR_INVALID: a quote
+ * or a bracket is left open. */
 int words_read_quoted(const char *line, struct arena *arena, char ***ret_words, size_t *ret_count,
                       const char **ret_rest, struct err *err);
 

@@ -50,7 +50,7 @@ struct tree *stack_tree_new(struct stack_reader *r, enum tree_kind kind, const c
 void stack_tree_put(struct stack_reader *r, struct tree *to, const char *key, const struct tree_item *like,
                     const struct tree *value) {
     struct tree_item *item = key ? to->first : NULL;
-    while (item && strcmp(item->key, key) != 0)
+    while (item && (!item->key || strcmp(item->key, key) != 0))
         item = item->next;
     if (!stack_spend(r, like, ITEM_COST)) return;
     if (!item && to->count == STACK_WIDTH_MAX) {

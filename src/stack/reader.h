@@ -91,7 +91,7 @@ void stack_option(struct stack_reader *r, const struct tree_item *item, const ch
 
 /* Returns the entry of a top-level section, such as "networks" and "inner", or NULL. Its value may be null. */
 const struct tree_item *stack_declared(const struct stack_reader *r, const char *section, const char *key);
-/* Returns what the cluster calls such an entry: its `name`, or else its key, behind the stack's name unless external. */
+/* Returns what the cluster calls such an entry: its `name`, or else its key, after the stack's unless external. */
 const char *stack_object_name(struct stack_reader *r, const struct tree_item *declared, bool *ret_external);
 /* Returns the service with this name in the file, or NULL if there is none or no profile enables it. All services have
  * their names from the start, but their other keys only in the steps that follow the last one (keys.c). */

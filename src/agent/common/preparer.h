@@ -30,9 +30,9 @@
 #define PREPARER_NAMES       "names"       /* empty: the relay is to answer DNS in the container's network */
 #define PREPARER_DIGEST      "digest"      /* that the name of its image was found to have, if that is known */
 #define PREPARER_STOP_SIGNAL "stop-signal" /* the number of the image's stop signal */
-#define PREPARER_CHECK       "image-check" /* the timings of the image's HEALTHCHECK (task/health.h); missing: it has none */
+#define PREPARER_CHECK       "image-check" /* the timings of the image's HEALTHCHECK, if it has one */
 #define PREPARER_CHECK_MS    "check-timeout" /* the timeout among those, for the shim */
-#define PREPARER_VOLUMES     "image-volumes" /* the VOLUMEs for which it has failed, as LABEL_IMAGE_VOLUMES has them */
+#define PREPARER_VOLUMES     "image-volumes" /* the VOLUMEs for which it has failed: LABEL_IMAGE_VOLUMES */
 #define RUNTIME_BUNDLE       "bundle" /* a tmpfs in the shim's namespace, with the OCI bundle and the runtime's state */
 #define RUNTIME_PID          RUNTIME_BUNDLE "/pid"
 #define RUNTIME_LOG          RUNTIME_BUNDLE "/log"

@@ -2,8 +2,8 @@
  * A global service has one copy on each machine that could have one. Pure.
  *
  * Its slots are ordinary ones, with at most one copy on a machine. The planner counts machines and slots, and scales
- * the service. Slots are numbered without gaps, so the slot of a machine that has left stays as a spare one for the next
- * that comes. It is not launched meanwhile, or it would take the machine of a copy that is being replaced. */
+ * the service. Slots are numbered without gaps, so the slot of a machine that has left stays as a spare one for the
+ * next that comes. It is not launched meanwhile, or it would take the machine of a copy that is being replaced. */
 #ifndef CONCLAVE_SCHEDULER_PLANNER_GLOBAL_H
 #define CONCLAVE_SCHEDULER_PLANNER_GLOBAL_H
 
