@@ -11,6 +11,7 @@
 
 #define WEB          (char *)"web"
 #define SERVER(more) "{'port_names':['http'],'command':'v1'" more "}"
+#define GLOBAL       SERVER(",'stack':'s','stack_service':'web','global':true")
 #define AGENTS       6
 #define MINUTE_MS    60000
 
@@ -180,6 +181,24 @@ static void the_copy_of_a_machine_that_goes_down_starts_elsewhere(void **unused)
     assert_true(on(2) == 1 && agent_maintenance_phase(agent(2)) == NULL);
 }
 
+static void the_copy_of_a_global_service_stays_until_its_machine_goes_down(void **unused) {
+    (void)unused;
+    (void)rig_apply(&rig, make_drain(6, -1));
+    put(1, GLOBAL);
+    rig_run(&rig, 2000);
+    uint64_t copy = agent_task_first(agent(1))->number;
+    vacate(1, 30);
+    (void)rig_apply(&rig, make_undrain(6));
+    rig_run(&rig, MINUTE_MS);
+    assert_true(serving() == AGENTS && state_task(rig.w.state, copy)->state == TASK_RUNNING);
+    assert_int_equal(RIG_DO(&rig, maintenance_down, .machines = named(1), .n_machines = 1), OUTCOME_OK);
+    rig_run(&rig, 5000);
+    assert_true(on(1) == 0 && serving() == AGENTS - 1);
+    assert_int_equal(RIG_DO(&rig, maintenance_up, .machines = named(1), .n_machines = 1), OUTCOME_OK);
+    rig_run(&rig, 5000);
+    assert_true(on(1) == 1 && serving() == AGENTS);
+}
+
 /* ---- fault domains ---- */
 
 /* Zone a has four machines. Zones b and c have one each. */
@@ -238,6 +257,15 @@ static void a_remote_machine_takes_only_a_service_that_asks_for_it(void **unused
     assert_zones(0, 0, 2);
 }
 
+static void a_global_service_does_not_wait_for_a_remote_machine(void **unused) {
+    (void)unused;
+    zones_make("us");
+    put(1, GLOBAL);
+    rig_run(&rig, 2000);
+    assert_zones(4, 1, 0);
+    assert_int_equal(state_service_by_name(rig.w.state, WEB)->count, 5);
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
@@ -247,10 +275,12 @@ int main(void) {
         TEST(copies_move_only_to_a_later_window),
         TEST(a_new_copy_takes_a_vacating_machine_last),
         TEST(the_copy_of_a_machine_that_goes_down_starts_elsewhere),
+        TEST(the_copy_of_a_global_service_stays_until_its_machine_goes_down),
         TEST(copies_spread_over_zones_and_then_over_machines),
         TEST(the_spread_outlasts_updates_and_new_leaders),
         TEST(scaling_down_keeps_a_copy_in_each_zone),
         TEST(a_remote_machine_takes_only_a_service_that_asks_for_it),
+        TEST(a_global_service_does_not_wait_for_a_remote_machine),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

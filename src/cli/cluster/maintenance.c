@@ -90,8 +90,7 @@ static const char *lead_cell(const void *row, char ret[CELL_BYTES]) {
 static const char *tasks_cell(const void *row, char ret[CELL_BYTES]) {
     const Machine *m = row;
     if (m->n_agents == 0) return "no agent";
-    return m->staying ? cell_printf(ret, "%u, %u with volumes", m->running, m->staying)
-                      : cell_printf(ret, "%u", m->running);
+    return m->staying ? cell_printf(ret, "%u, %u to stay", m->running, m->staying) : cell_printf(ret, "%u", m->running);
 }
 
 static const char *answers_cell(const void *row, char ret[CELL_BYTES]) {
@@ -248,8 +247,8 @@ int maintenance_add_main(int argc, char **argv) {
     return job_end(&j, rc);
 }
 
-/* Returns a machine that is not down and has tasks, or NULL. With --wait, copies that stay with their volumes do not
- * count, because they would never leave. */
+/* Returns a machine that is not down and has tasks, or NULL. With --wait, copies with volumes and those of global
+ * services do not count, because they would never leave. */
 static const Machine *busy_find(const struct job *j, const char **ret_name) {
     for (int i = 0; i < j->count; i++) {
         const Machine *m = machine_find(j, *ret_name = j->names[i]);
@@ -281,7 +280,7 @@ int maintenance_down_main(int argc, char **argv) {
     struct job j = {0};
     const struct flag table[] = {
         OPTION_FLAGS(j.o),
-        {"wait", FLAG_BOOL, &j.wait, 0, 0, false, "", "first wait until only copies with volumes run there"},
+        {"wait", FLAG_BOOL, &j.wait, 0, 0, false, "", "first wait until all tasks that can leave have left"},
         {"force", FLAG_BOOL, &j.force, 0, 0, false, "", "even if tasks run there"},
         {0}};
     int code;

@@ -42,7 +42,7 @@ static uint32_t staying_count(const struct state *state, const struct agent *age
         const struct slot *slot = t->in_slot && t->holds ? state_slot_of_task(state, t->number) : NULL;
         if (!slot || state_service(state, slot->service)->job) continue;
         const struct home home = placement_home(state, slot);
-        count += home.kind > HOME_AT || home.agent == agent;
+        count += home.kind > HOME_AT || home.agent == agent || state_version(state, slot->version)->parsed->global;
     }
     return count;
 }

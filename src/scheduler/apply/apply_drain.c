@@ -9,8 +9,8 @@ bool agent_drains(const struct agent *agent) {
     return agent->drained || agent->down;
 }
 
-bool agent_sheds_copies(const struct agent *agent) {
-    return (agent->drained && !agent->keep_copies) || agent->vacating;
+bool agent_sheds_copies(const struct agent *agent, bool of_global) {
+    return (agent->drained && !agent->keep_copies) || (agent->vacating && !of_global);
 }
 
 bool agent_evict_due(const struct agent *agent, uint64_t cluster_ms) {

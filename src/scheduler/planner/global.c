@@ -3,6 +3,7 @@
 
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
+#include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
 
 #define PASS_ITEMS   500 /* machines and slots in one visit */
@@ -13,8 +14,9 @@ bool service_is_global(const struct state *state, const struct service *service)
 }
 
 static bool is_eligible(const struct state *state, const struct service *service, const struct agent *agent) {
-    return agent && agent->status == AGENT_ACTIVE && !agent_drains(agent) &&
-           !placement_unmet(state_version(state, service->version), agent);
+    const struct version *version = state_version(state, service->version);
+    return agent && agent->status == AGENT_ACTIVE && !agent_drains(agent) && !placement_unmet(version, agent) &&
+           (version->policy.roams || !agent_is_remote(state, agent));
 }
 
 static bool lacks_copy(const struct state *state, const struct service *service, const struct agent *agent) {

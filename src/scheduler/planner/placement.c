@@ -197,6 +197,7 @@ uint64_t placement_flees(const struct state *state, const struct slot *slot) {
     const struct task *copy = state_task(state, slot->old_task ? slot->old_task : slot->task);
     const struct agent *agent = copy ? state_agent(state, copy->agent) : NULL;
     if (!agent || !agent->vacating || (slot->old_task && slot->old_version != slot->version)) return 0;
+    if (state_version(state, slot->version)->parsed->global) return 0;
     return (agent->drained && !agent->keep_copies) || agent->shutdown_wall_ms ? 0 : window_wall_ms(agent->start_ns);
 }
 

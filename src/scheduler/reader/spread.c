@@ -27,7 +27,7 @@ struct spread spread_of(const struct view *view, const struct service *service, 
         const struct agent *agent = task ? state_agent(view->state, task->agent) : NULL;
         movable &= slot->failures == 0; /* such a copy may have fled the machine that has room */
         if (!agent || !slot_wanted(service, slot)) continue;
-        if (agent->vacating && spread.awaiting_window++ == 0) spread.vacating = agent;
+        if (agent->vacating && !version->parsed->global && spread.awaiting_window++ == 0) spread.vacating = agent;
         /* Attributes change only when the agent registers. */
         const char *unmet = agent->registered > task->launch.index ? placement_unmet(version, agent) : NULL;
         if (unmet && spread.misplaced++ == 0) {

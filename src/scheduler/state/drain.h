@@ -18,8 +18,9 @@
 
 /* Whether the agent is kept free of new tasks: by a drain, or because its machine is down (maintenance.h). */
 bool agent_drains(const struct agent *agent);
-/* Whether the copies of services move away from it: by a drain, or because its maintenance is near. */
-bool agent_sheds_copies(const struct agent *agent);
+/* Whether the copies of services move away from it: by a drain, or because its maintenance is near. A global
+ * service is needed there until the machine goes down. */
+bool agent_sheds_copies(const struct agent *agent, bool of_global);
 /* How many of its tasks have not ended, as far as the state knows. At 0 a drained agent can be taken away: the log has
  * the last word of each task. */
 uint32_t agent_running_tasks(const struct agent *agent);

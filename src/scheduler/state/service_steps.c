@@ -82,7 +82,9 @@ static bool at_home(const struct look *l, uint64_t number) {
 
 static bool on_drained_machine(const struct look *l, uint64_t number) {
     const struct agent *agent = lives_on(l, number) ? state_agent(l->state, state_task(l->state, number)->agent) : NULL;
-    return agent && agent_sheds_copies(agent) && !at_home(l, number);
+    if (!agent || !(agent->drained || agent->vacating)) return false;
+    return agent_sheds_copies(agent, state_version(l->state, l->service->version)->parsed->global) &&
+           !at_home(l, number);
 }
 
 /* Whether the copy goes down with its host, and another machine may take its place. */
