@@ -10,10 +10,11 @@
 #include "copies.h"
 #include "scheduler/state/maintenance.h"
 
-#define NS_PER_MS  INT64_C(1000000)
-#define FAR_MS     (10 * INT64_C(86400000))
-#define VACATE_MS  60000
-#define HEAL_TRIES 50
+#define NS_PER_MS     INT64_C(1000000)
+#define FAR_MS        (10 * INT64_C(86400000))
+#define VACATE_MS     60000
+#define ONE_WINDOW_MS 15000
+#define HEAL_TRIES    50
 /* Each slot of web and db may have been launched by a leader that had not applied the last change of a window. */
 #define VAIN_MOVES_MAX 2
 
@@ -75,8 +76,19 @@ static bool all_vacate(struct cluster *c) {
     return true;
 }
 
+/* With one window for all machines no copy has anywhere to go. The rounds seldom lead there, and never for long. */
+static void all_get_one_window(struct cluster *c) {
+    for (unsigned i = 0; i < c->world->machine_count; i++) {
+        MachineName name = CONCLAVE__LOG__MACHINE_NAME__INIT, *names = &name;
+        name.hostname = c->world->machines[i].h->name;
+        window_wish(nemesis_leader(c), &names, (int64_t)WALL_BEGIN_MS, false);
+    }
+    cluster_run(c, ONE_WINDOW_MS);
+}
+
 void maintenance_end(struct cluster *c) {
     if (!is_on(c)) return;
+    if (c->cfg.seed % 2 == 0) all_get_one_window(c);
     if (!cluster_until(c, all_vacate, VACATE_MS) && !c->red)
         cluster_red(c, "vacates_in_time", "the window of an agent has begun, and its copies are not asked to leave");
     for (unsigned tries = 0; !c->red; tries++) {
