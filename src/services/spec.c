@@ -370,7 +370,7 @@ void policy_image_volumes_add(struct policy *policy, const Conclave__Services__S
         mounts += policy->mount_count++;
         *mounts = (struct spec_mount){.name = calloc(1, strlen(name) + 1), .writes = true};
         CHECK(mounts->name);
-        memcpy(mounts->name, name, strlen(name));
+        memcpy(mounts->name, name, strlen(name) + 1);
         policy->writes = true;
         policy->max_per_machine = 1;
     }

@@ -116,7 +116,7 @@ int image_volumes_find(const struct job *job, const json_t *config, json_t **ret
         (void)json_array_append_new(*ret, json_string(path));
         if (!is_scratch(path)) kept = text_of("%s%s%s", kept, count++ ? ":" : "", path);
     }
-    if (count == 0 || strcmp(job->order->image_volumes, LABEL_REPORT) != 0) return 0;
+    if (count == 0 || !job->order->image_volumes || strcmp(job->order->image_volumes, LABEL_REPORT) != 0) return 0;
     int rc = text_save(job, PREPARER_VOLUMES, kept, err);
     return rc ? rc
               : err_set(err, ERR_EXISTS, "it declares the VOLUME %.100s, so the copy starts again with a volume there",
