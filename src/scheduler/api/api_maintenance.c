@@ -76,7 +76,7 @@ static const struct scheduled_agent *machine_write(struct message_writer *w, con
     field_number(w, "start_wall_ms", window_wall_ms(machine->start_ns));
     if (machine->has_duration) field_number(w, "duration_ms", machine->duration_ns / 1000000);
     field_number(w, "lead_ms", machine->lead_ms);
-    for (; end->machine == machine->number; end++) {
+    for (; end->agent && end->machine == machine->number; end++) {
         field_string(w, "agents", end->agent->id);
         running += agent_running_tasks(end->agent);
         staying += staying_count(call->lead->state, end->agent);

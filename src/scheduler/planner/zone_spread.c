@@ -39,7 +39,7 @@ static uint32_t tally_get(const struct zone_tally *t, uint64_t zone) {
 
 static void tally_add(struct zone_tally *t, uint64_t zone) {
     uint32_t at = tally_place(t, zone);
-    if (at == t->count || t->rows[at].zone != zone) {
+    if (!t->rows || at == t->count || t->rows[at].zone != zone) {
         t->rows = realloc(t->rows, (t->count + 1) * sizeof *t->rows);
         CHECK(t->rows);
         memmove(t->rows + at + 1, t->rows + at, (t->count++ - at) * sizeof *t->rows);
