@@ -100,7 +100,7 @@ def start_web(cluster: Any) -> list[str]:
     cluster.wait("the web service has its guarantee", lambda: service(cluster, "web")["services"][0]["ready"] == 3)
     told = service(cluster, "web")
     check("its limit is cpus:3" in told["services"][0]["reason"], f"the fourth copy: {told['services'][0]}")
-    return [copy["address"] for copy in told["copies"] if copy.get("ready")]
+    return [f"{copy['address']}:{copy['ports'][0]['port']}" for copy in told["copies"] if copy.get("ready")]
 
 
 def answers(address: str) -> bool:
