@@ -28,6 +28,11 @@ TERMS = {
     "analytics": ["--limit", "cpus:12;mem:12G"],
 }
 SPARK_CPUS = 18 - 10 - 3  # what no guarantee holds back
+SPARK_SETTINGS = {
+    "spark.cores.max": 100,
+    "spark.executor.cores": 1,
+    "spark.shuffle.readHostLocalDisk": "false",  # an executor does not see the sandbox of another on its machine
+}
 
 
 def install() -> None:
@@ -118,7 +123,7 @@ def run(cluster: Any) -> str:
         env = {**hadoop.start_daemons(singularity), "PACKAGES": str(PACKAGES)}
         words: collections.Counter[str] = hadoop.store_words(cluster, env)
         cassandra.start_load(cluster, HOSTS)
-        spark.submit(cluster, "analytics", {"spark.cores.max": 100, "spark.executor.cores": 1})
+        spark.submit(cluster, "analytics", SPARK_SETTINGS)
         spark.await_stage(cluster, "map", SPARK_CPUS)
         equal(cpus(cluster), {"data": 10, "analytics": SPARK_CPUS, "web": 0}, "processors before the web service")
         addresses = start_web(cluster)
