@@ -1,6 +1,7 @@
 add_subdirectory(base)
 add_subdirectory(wire)
 add_subdirectory(overlay)
+add_subdirectory(parcel)
 add_subdirectory(services)
 add_subdirectory(compose)
 add_subdirectory(stack)

@@ -19,6 +19,7 @@
 #include "cli/log/commands.h"
 #include "cli/manual.h"
 #include "cli/run/commands.h"
+#include "cli/secret/commands.h"
 #include "cli/service/commands.h"
 #include "cli/setup/commands.h"
 #include "cli/task/commands.h"
@@ -107,6 +108,14 @@ static const struct verb commands[] = {
      .like = "cron schedule"},
     {"job", "ls", job_ls_main, .help = "list the jobs, with their last and next runs", .like = "jobs"},
     {"job", "history", job_history_main, "JOB", .help = "list the runs of a job, also missed ones"},
+    {"secret", "ls", secret_ls_main, .help = "list the secrets and configs, and who uses them",
+     .like = "secrets configs"},
+    {"secret", "set", secret_set_main, "NAME [FILE]", .help = "store a secret, and update the services that mount it",
+     .about = "The value is the content of FILE or of standard input, byte for byte. On a terminal it is asked for.",
+     .like = "secret-create"},
+    {"secret", "show", secret_show_main, "NAME", .help = "print a config; nobody can print a secret",
+     .like = "secret-inspect"},
+    {"secret", "rm", secret_rm_main, "NAME [NAME...]", .help = "remove a secret or a config that no service has"},
     {"volume", "ls", volume_ls_main, .help = "list the named volumes, with their machines, sizes and users",
      .like = "volumes"},
     {"volume", "show", volume_show_main, "VOLUME", .help = "show each directory of a volume, and what is wrong with it",

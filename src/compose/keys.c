@@ -81,9 +81,32 @@ static const struct compose_key deploy[] = {
 };
 
 static const struct compose_key schedule[] = {
-    {"cron", KEY_TEXT, .field = "cron"},          {"zone", KEY_TEXT, .field = "zone"},
-    {"overlap", KEY_TEXT, .field = "overlap"},    {"keep", KEY_NUMBER, .field = "keep"},
-    {"timeout", KEY_TIME, .field = "timeout_ms"}, {0},
+    {"cron", KEY_TEXT, .field = "cron"},
+    {"zone", KEY_TEXT, .field = "zone"},
+    {"overlap", KEY_TEXT, .field = "overlap"},
+    {"keep", KEY_NUMBER, .field = "keep"},
+    {"timeout", KEY_TIME, .field = "timeout_ms"},
+    {"awaited", KEY_SWITCH, .field = "awaited"},
+    {0},
+};
+
+static const struct compose_key dependency[] = {
+    {"service", KEY_TEXT, .field = "service"},
+    {"condition", KEY_TEXT, .field = "condition"},
+    {"required", KEY_SWITCH, .field = "required"},
+    {0},
+};
+
+static const struct compose_key secret_use[] = {
+    {"source", KEY_TEXT, .field = "name"},
+    {"x-version", KEY_NUMBER, .field = "version"},
+    {"target", KEY_TEXT, .field = "target"},
+    {"uid", KEY_NUMBER, .field = "uid"},
+    {"gid", KEY_NUMBER, .field = "gid"},
+    {"mode", KEY_TEXT, .field = "mode"},
+    {"x-writable", KEY_SWITCH, .field = "writable"},
+    {"x-seed", KEY_SWITCH, .field = "seed"},
+    {0},
 };
 
 const struct compose_key compose_keys[] = {
@@ -143,7 +166,10 @@ const struct compose_key compose_keys[] = {
     {"build", KEY_REFUSED, .field = "images are not built here; push one to a registry and name it under image"},
     {"container_name", KEY_REFUSED, .field = "copies are named after their service; a stack (-p NAME) takes this key"},
     {"replicas", KEY_REFUSED, .field = "this key belongs under deploy"},
-    {"depends_on", KEY_REFUSED, .field = "this key is not supported; a copy that starts too early is started again"},
+    {"depends_on", KEY_RECORDS, "depends_on", dependency, .of_stack = true},
+    {"secrets", KEY_RECORDS, "secrets", secret_use, .of_stack = true},
+    {"configs", KEY_RECORDS, "configs", secret_use, .of_stack = true},
+    {"x-pull-secret", KEY_TEXT, .field = "pull_secret"},
     {0},
 };
 

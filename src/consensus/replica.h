@@ -70,6 +70,9 @@ void replica_read(struct replica *replica, void (*cb)(void *ctx, int status), vo
 /* Has this node take a snapshot when it applies its next entry, unless it is writing one that includes `index`. */
 void replica_snapshot_wanted(struct replica *replica, uint64_t index);
 
+/* Sends a few bytes to the application of another member, past the log. They are lost if it is not connected. */
+void replica_note(struct replica *replica, uint64_t id, const uint8_t *data, size_t len);
+
 /* ---- membership ---- */
 
 /* Changes the membership, one change at a time, on the leader. Returns 0 and done(ctx, status, why) comes once, later:

@@ -120,6 +120,15 @@ static void on_pinged(void *ctx, uint64_t id, const struct peer_health *health) 
     peer_healths_note(&r->healths, id, health);
 }
 
+static void on_note(void *ctx, uint64_t id, const uint8_t *data, size_t len) {
+    struct replica *r = of(ctx);
+    if (local_runs(&r->local) && r->local.app.note) r->local.app.note(r->local.app.ctx, id, data, len);
+}
+
+void replica_note(struct replica *r, uint64_t id, const uint8_t *data, size_t len) {
+    if (local_runs(&r->local)) peers_note(r->local.peers, id, data, len);
+}
+
 void replica_listen_to_peers(struct replica *r, struct peers_config *ret) {
     ret->ctx = r;
     ret->on_message = on_message;
@@ -132,6 +141,7 @@ void replica_listen_to_peers(struct replica *r, struct peers_config *ret) {
     ret->on_removed = on_removed;
     ret->own_health = on_ping;
     ret->on_health = on_pinged;
+    ret->on_note = on_note;
     snapshot_files_ops(&r->snapshot_files, &ret->files);
 }
 

@@ -27,6 +27,7 @@
 #include "scheduler/node/exposure.h"
 #include "scheduler/frameworks/frameworks.h"
 #include "scheduler/frameworks/inverse_offers.h"
+#include "scheduler/node/keyring.h"
 #include "scheduler/node/members.h"
 #include "scheduler/node/region.h"
 #include "scheduler/state/level.h"
@@ -232,6 +233,10 @@ static void master_dropped(void *ctx, void *ticket) {
     leader_proposed(&m->lead, ticket, ERR_UNKNOWN_OUTCOME, NULL);
 }
 
+static void master_note(void *ctx, uint64_t id, const uint8_t *data, size_t len) {
+    keyring_note_take(((struct master *)ctx)->lead.keyring, id, data, len);
+}
+
 static void master_snapshot_begin(void *ctx) {
     struct master *m = ctx;
     archiver_snapshot_begins(&m->parts.archiver);
@@ -381,6 +386,7 @@ void master_tick(struct master *m, uint64_t now_ms) {
     agents_tick(p->agents, now_ms);
     master_keep_certificate(m, now_ms, false);
     master_keep_snapshot(m, now_ms);
+    keyring_tick(m->lead.keyring, now_ms);
     archiver_tick(&p->archiver, now_ms);
     capacity_tick(&p->capacity, m->lead.state, CAPACITY_PIECE);
     freshness_tick(&p->freshness, &m->lead, now_ms);
@@ -470,6 +476,7 @@ static int open_replica(struct master *m, struct err *err) {
                                     .loader_free = master_loader_free,
                                     .loader_term = master_loader_term,
                                     .loaded = master_loaded,
+                                    .note = master_note,
                                     .fatal = master_fatal};
     struct replica_config replica = m->lead.config->replica;
     replica.net = m->parts.net;
@@ -503,6 +510,7 @@ int master_open(const struct master_config *config, const struct master_process 
     event_ring_init(&p->events, p->shares.events);
     m->watch = (struct event_watch){.on_event = master_event, .ctx = p};
     m->lead.state = state_new();
+    m->lead.keyring = keyring_new(&m->lead);
     m->admitted = command_batch_new();
     p->net = net_open(loop);
     if (!m->lead.state || !p->net) return err_set(err, ERR_NOMEM, "out of memory");
@@ -557,6 +565,7 @@ void master_free(struct master *m) {
     effects_done(&m->effects);
     command_batch_free(m->admitted);
     tls_close(m->parts.tls);
+    keyring_free(m->lead.keyring);
     issuer_done(&m->parts.issuer);
     state_free(m->lead.state);
     kept_snapshot_done(&m->parts.kept);

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "services/spec_networks.h"
+#include "services/spec_order.h"
 #include "wire/health_check.h"
 #include "wire/container_values.h"
 #include "wire/task_labels.h"
@@ -239,7 +240,8 @@ static void deploy_read(struct reading *r, const Conclave__Services__Spec *spec,
 static void schedule_read(struct reading *r, const Conclave__Services__Schedule *from, struct policy *ret) {
     if (!from) return;
     r->section = "x-schedule.";
-    ret->overlap = (enum overlap)choice_read(r, "overlap", from->overlap, "skip, queue, replace", OVERLAP_SKIP);
+    ret->overlap = (enum overlap)choice_read(r, "overlap", from->overlap, "skip, queue, replace",
+                                             from->awaited ? OVERLAP_QUEUE : OVERLAP_SKIP);
     if (from->has_timeout_ms) (void)time_read(r, "timeout", from->timeout_ms, 1);
     ret->keep = OR_DEFAULT(from, keep, 10);
     require(r, ret->keep >= 1 && ret->keep <= SPEC_KEEP_MAX, "keep", "must be between 1 and 1000");
@@ -395,6 +397,7 @@ int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct e
     need_read(&r, spec, &policy);
     volume_names_read(&r, spec, "x-caches", spec->caches, spec->n_caches);
     stack_keys_check(&r, spec);
+    if (r.rc == 0) r.rc = spec_order_check(spec, err);
     if (r.rc == 0) mounts_read(spec, &policy);
     if (r.rc)
         policy_done(&policy);

@@ -5,6 +5,7 @@
 
 #include "base/number.h"
 #include "services/spec_networks.h"
+#include "services/spec_secrets.h"
 #include "wire/container_values.h"
 #include "wire/docker_parameters.h"
 #include "wire/resources_need.h"
@@ -83,6 +84,7 @@ int spec_container_check(const Conclave__Services__Spec *spec, struct err *err) 
         rc = judge("volumes", spec->volumes[i], docker_parameter_read_stored(&r, "volume", spec->volumes[i]), err);
     for (size_t i = 0; rc == 0 && i < spec->n_tmpfs && !spec->stack; i++) /* spec_options.h judges a stack's */
         rc = judge("tmpfs", spec->tmpfs[i], docker_parameter_read_stored(&r, "tmpfs", spec->tmpfs[i]), err);
+    if (rc == 0) rc = spec_secrets_check(spec, &r, err);
     for (size_t i = 0; rc == 0 && i < spec->n_port_names; i++)
         rc = judge(RESOURCES_PORTS_KEY, spec->port_names[i], port_fault(spec, i), err);
     return rc;

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "services/spec_networks.h"
+#include "services/spec_secrets.h"
 #include "wire/container_values.h"
 #include "wire/resources_mesos.h"
 #include "wire/task_labels.h"
@@ -193,6 +194,22 @@ static Mesos__V1__Volume *volume_of(struct arena *arena, const char *text) {
     return ret;
 }
 
+/* The task only names a secret. Its value travels beside the launch. */
+static void secret_volumes_add(struct arena *arena, const Conclave__Services__Spec *spec,
+                               Mesos__V1__ContainerInfo *to) {
+    const Conclave__Services__SecretUse *use;
+    for (size_t i = 0; (use = spec_secret(spec, i)); i++) {
+        if (use->seed) continue;
+        Mesos__V1__Volume *volume = to->volumes[to->n_volumes++] = MESOS(volume);
+        volume->container_path = spec_secret_path(spec, i, memory(arena, SECRET_PATH_BYTES));
+        volume->mode = use->writable ? MESOS__V1__VOLUME__MODE__RW : MESOS__V1__VOLUME__MODE__RO;
+        volume->source = MESOS(volume__source);
+        volume->source->secret = MESOS(secret);
+        volume->source->secret->reference = MESOS(secret__reference);
+        volume->source->secret->reference->name = use->name;
+    }
+}
+
 static Mesos__V1__NetworkInfo *network_of(struct arena *arena, const Conclave__Services__Spec *spec,
                                           const struct copy_ports *ports) {
     Mesos__V1__NetworkInfo *ret = MESOS(network_info);
@@ -250,16 +267,17 @@ static Mesos__V1__ContainerInfo__DockerInfo *docker_of(struct arena *arena, cons
 
 static Mesos__V1__ContainerInfo *container_of(struct arena *arena, const Conclave__Services__Spec *spec,
                                               const struct copy_ports *ports) {
-    if (!spec->image && !spec->n_volumes && !spec_network(spec)) return NULL;
+    if (!spec->image && !spec->n_volumes && !spec_secret(spec, 0) && !spec_network(spec)) return NULL;
     Mesos__V1__ContainerInfo *ret = MESOS(container_info);
     ret->type = spec->image ? MESOS__V1__CONTAINER_INFO__TYPE__DOCKER : MESOS__V1__CONTAINER_INFO__TYPE__MESOS;
     if (spec->image) ret->docker = docker_of(arena, spec);
     ret->n_network_infos = spec_network(spec) != NULL;
     if (ret->n_network_infos) ret->network_infos = list_of_one(arena, network_of(arena, spec, ports));
-    ret->volumes = memory(arena, spec->n_volumes * sizeof *ret->volumes);
+    ret->volumes = memory(arena, (spec->n_volumes + spec->n_secrets + spec->n_configs) * sizeof *ret->volumes);
     for (size_t i = 0; i < spec->n_volumes; i++)
         if (!stays_unfilled(spec, spec->volumes[i]))
             ret->volumes[ret->n_volumes++] = volume_of(arena, spec->volumes[i]);
+    secret_volumes_add(arena, spec, ret);
     return ret;
 }
 

@@ -142,9 +142,10 @@ const struct stack_key stack_service_keys[] = {
     READ("x-confined", stack_same_switch_read),
     {"x-schedule", STACK_HONOURED, .read = stack_schedule_read, .keys = schedule},
 
-    REFUSED("configs", NULL, NOT_YET),
-    REFUSED("depends_on", NULL, NOT_YET),
-    REFUSED("secrets", NULL, NOT_YET),
+    READ("configs", stack_values_read),
+    READ("depends_on", stack_depends_on_read),
+    READ("secrets", stack_values_read),
+    READ("x-pull-secret", stack_pull_secret_read),
 
     READ("dns", stack_options_read),
     READ("dns_opt", stack_options_read),
@@ -291,8 +292,8 @@ const struct stack_key stack_top_keys[] = {
     LOOKED_UP("include"),
     READ("volumes", stack_volumes_read),
 
-    REFUSED("configs", NULL, NOT_YET),
-    REFUSED("secrets", NULL, NOT_YET),
+    READ("configs", stack_values_declare),
+    READ("secrets", stack_values_declare),
 
     READ("networks", stack_networks_read),
 
@@ -302,5 +303,6 @@ const struct stack_key stack_top_keys[] = {
 };
 
 void (*const stack_steps[])(struct stack_reader *r) = {
-    stack_health_step, stack_volumes_from_step, stack_networks_step, stack_beside_step, stack_resources_step, NULL,
+    stack_health_step, stack_volumes_from_step, stack_networks_step,  stack_relative_step,
+    stack_beside_step, stack_order_step,        stack_resources_step, NULL,
 };

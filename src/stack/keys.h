@@ -41,6 +41,13 @@ stack_key_reader stack_volumes_read, stack_mounts_read;
 void stack_volumes_from_step(struct stack_reader *r);
 void stack_beside_step(struct stack_reader *r);
 void stack_tmpfs_add(struct stack_reader *r, const struct tree_item *item, const char *text); /* PATH[:OPTIONS] */
+
+/* order.c, secrets.c */
+stack_key_reader stack_depends_on_read, stack_values_declare, stack_values_read, stack_pull_secret_read;
+void stack_order_step(struct stack_reader *r);
+
+/* relative.c */
+void stack_relative_step(struct stack_reader *r);
 /* Mounts a file or a directory that lies beside the Compose file. `source` is as the file has it. */
 void stack_relative_mount(struct stack_reader *r, const struct tree_item *item, const char *source, const char *target,
                           bool read_only);

@@ -319,6 +319,7 @@ const struct scope *stack_load(struct stack_reader *r) {
         top = map_changed(r, top, "services", tidy);
     }
     r->whole = top;
+    r->directory = like.directory;
     r->top = top ? top->value : NULL;
     return top && stack_spend(r, top, 0) ? own : NULL;
 }

@@ -121,13 +121,6 @@ static void anonymous_mount(struct stack_reader *r, const struct mount *m, const
     if (named_add(r, m, name, name, false) && own) name_add(r, &r->spec->per_copy, &r->spec->n_per_copy, name);
 }
 
-void stack_relative_mount(struct stack_reader *r, const struct tree_item *item, const char *source, const char *target,
-                          bool read_only) {
-    (void)target, (void)read_only;
-    stack_mistake(r, item, "'%.80s' lies beside this file, and not on the machines; name a volume or an absolute path",
-                  source);
-}
-
 static void path_mount(struct stack_reader *r, const struct mount *m) {
     if (strstr(m->source, "docker.sock") || strstr(m->source, "docker_engine")) {
         stack_mistake(r, m->item,

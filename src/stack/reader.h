@@ -26,6 +26,7 @@ struct stack_reader {
     struct arena *arena;
     const struct tree *top;        /* has services, volumes, networks, secrets and configs; see stack_declared */
     const struct tree_item *whole; /* the same as an item, for messages */
+    const char *directory;         /* of the first file */
     /* These three are NULL outside of a service. */
     struct compose_service *service;
     Conclave__Services__Spec *spec;

@@ -13,11 +13,19 @@
 
 #define STACK_REMARKS_MAX 200 /* mistakes, and as many notes */
 
+struct stack_entry {
+    enum { STACK_FILE, STACK_DIRECTORY, STACK_OTHER } kind;
+    unsigned mode;
+};
+
 struct stack_host {
     void *arg;
     const char *(*variable)(void *arg, const char *name); /* of the caller's environment; NULL: it is not set */
     /* Appends the bytes of a file. ERR_NOT_FOUND: there is none. */
     int (*file)(void *arg, const char *path, struct buf *ret, struct err *err);
+    /* Says what a path leads to, or ERR_NOT_FOUND. Unless `names` is NULL, it gets those in a directory, sorted, with a
+     * NUL after each. May be NULL. */
+    int (*look)(void *arg, const char *path, struct stack_entry *ret, struct buf *names, struct err *err);
 };
 
 struct stack_texts {
@@ -54,6 +62,16 @@ struct stack_volume { /* a named volume that some service mounts */
     bool external;          /* it must exist already */
 };
 
+struct stack_value { /* a secret or a config whose bytes the files have, or what lies beside them */
+    struct stack_value *next;
+    const char *name, *kind; /* in the cluster */
+    const char *source;      /* for people */
+    ProtobufCBinaryData bytes;
+    uint32_t mode;
+    const struct tree_item *item; /* its first relative mount, or NULL */
+    bool written;                 /* one of those is writable */
+};
+
 struct stack {
     const char *name;
     struct compose_file file;   /* the services that the profiles enable, under their names in the cluster */
@@ -61,6 +79,7 @@ struct stack {
     const char **files;         /* for each: where it is defined */
     const struct tree *defined; /* all services of the files */
     struct stack_volume *volumes;
+    struct stack_value *values;
     struct stack_remarks mistakes, notes;
     struct arena arena; /* holds all of this */
 };
@@ -68,6 +87,7 @@ struct stack {
 /* Returns 0, or ERR_PARSE if `mistakes` has any. Either way the result is filled in, and needs stack_done. */
 int stack_read(const struct stack_request *request, const struct stack_host *host, struct stack *ret);
 void stack_done(struct stack *stack);
+struct stack_value *stack_value_find(const struct stack *stack, const char *name); /* or NULL */
 /* Tells whether the files have this service, whether or not a profile enables it. */
 bool stack_has_key(const struct stack *stack, const char *key);
 

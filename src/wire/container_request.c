@@ -99,7 +99,7 @@ static const char *volume_read(const Mesos__V1__Volume *from, struct container_r
     struct container_volume v = {.target = from->container_path,
                                  .read_only = from->mode == MESOS__V1__VOLUME__MODE__RO};
     const Mesos__V1__Volume__Source none = MESOS__V1__VOLUME__SOURCE__INIT, *s = from->source ? from->source : &none;
-    if (!!from->host_path + !!s->host_path + !!s->sandbox_path + !!s->docker_volume != 1)
+    if (!!from->host_path + !!s->host_path + !!s->sandbox_path + !!s->docker_volume + !!s->secret != 1)
         return "needs exactly one of 'host_path' and 'source'";
     if (from->host_path) {
         v.source = from->host_path;
@@ -107,6 +107,9 @@ static const char *volume_read(const Mesos__V1__Volume *from, struct container_r
     } else if (s->host_path) {
         v.source = s->host_path->path;
         v.kind = VOLUME_HOST;
+    } else if (s->secret) {
+        v.source = s->secret->reference ? s->secret->reference->name : "";
+        v.kind = VOLUME_SECRET;
     } else if (s->sandbox_path) {
         v.of_parent = s->sandbox_path->type == MESOS__V1__VOLUME__SOURCE__SANDBOX_PATH__TYPE__PARENT;
         v.source = s->sandbox_path->path;

@@ -20,7 +20,7 @@
 #define CAPABILITY_COUNT   41
 #define CAPABILITIES_ALL   ((1ull << CAPABILITY_COUNT) - 1)
 
-enum volume_kind { VOLUME_HOST, VOLUME_SANDBOX, VOLUME_NAMED, VOLUME_TMPFS, VOLUME_DEVICE };
+enum volume_kind { VOLUME_HOST, VOLUME_SANDBOX, VOLUME_NAMED, VOLUME_TMPFS, VOLUME_DEVICE, VOLUME_SECRET };
 
 struct container_volume {
     enum volume_kind kind;

@@ -84,7 +84,7 @@ bool volume_name_valid(const char *name) {
 }
 
 static const char *source_fault(const struct container_volume *v) {
-    if (v->kind == VOLUME_TMPFS) return NULL;
+    if (v->kind == VOLUME_TMPFS || v->kind == VOLUME_SECRET) return NULL;
     if (v->kind == VOLUME_NAMED)
         return volume_name_valid(v->source) ? NULL : "needs an absolute path, or a name of letters, digits and ._-";
     if (!container_path_valid(v->source)) return "needs a source of 1 to 1024 bytes without '..'";

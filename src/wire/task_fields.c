@@ -42,14 +42,13 @@ static const struct task_field uri[] = {
 
 static const struct task_field environment[] = {HONOURED(variables)};
 
-static const struct task_field variable[] = {
-    HONOURED(name),
-    HONOURED(type),
-    HONOURED(value),
-    REFUSED(secret, "give the variable a 'value'"),
-};
+static const struct task_field variable[] = {HONOURED(name), HONOURED(type), HONOURED(value), HONOURED(secret)};
 
-#define AUTH_FILE "give the agents a file with --registry-auth"
+static const struct task_field secret[] = {
+    HONOURED(type), HONOURED(reference),
+    REFUSED(value, "it would lie in the log; store it with conclave secret set, and give a 'reference'")};
+
+static const struct task_field secret_reference[] = {HONOURED(name), REFUSED(key, "make a secret of each value")};
 
 /* container_request.h checks the values in a container. */
 static const struct task_field container_info[] = {HONOURED(type),       HONOURED(volumes),     HONOURED(hostname),
@@ -61,18 +60,15 @@ static const struct task_field mesos_info[] = {HONOURED(image)};
 static const struct task_field image[] = {HONOURED(type), HONOURED(docker), HONOURED(cached),
                                           REFUSED(appc, "use a Docker or OCI image")};
 
-static const struct task_field docker_image[] = {HONOURED(name), REFUSED(credential, AUTH_FILE),
-                                                 REFUSED(config, AUTH_FILE)};
+static const struct task_field docker_image[] = {HONOURED(name), REFUSED(credential, "name a secret in 'config'"),
+                                                 HONOURED(config)};
 
 static const struct task_field volume[] = {HONOURED(mode), HONOURED(container_path), HONOURED(host_path),
                                            HONOURED(source), REFUSED(image, LEAVE_OUT)};
 
-static const struct task_field volume_source[] = {HONOURED(type),
-                                                  HONOURED(docker_volume),
-                                                  HONOURED(host_path),
-                                                  HONOURED(sandbox_path),
-                                                  REFUSED(secret, "use a host path"),
-                                                  REFUSED(csi_volume, "use a host path")};
+static const struct task_field volume_source[] = {HONOURED(type),      HONOURED(docker_volume),
+                                                  HONOURED(host_path), HONOURED(sandbox_path),
+                                                  HONOURED(secret),    REFUSED(csi_volume, "use a host path")};
 
 static const struct task_field docker_volume[] = {HONOURED(driver), HONOURED(name), REFUSED(driver_options, LEAVE_OUT)};
 
@@ -98,9 +94,17 @@ static const struct task_field seccomp[] = {HONOURED(unconfined),
 
 static const struct task_field kill_policy[] = {HONOURED(grace_period)};
 
+static const struct task_field check_variable[] = {
+    HONOURED(name), HONOURED(type), HONOURED(value),
+    REFUSED(secret, "give it to the task, whose variables a check has too")};
+static const struct task_field_type check_variable_type = ROWS(environment__variable, check_variable);
+static const struct task_field check_environment[] = {INSIDE(variables, &check_variable_type)};
+static const struct task_field_type check_environment_type = ROWS(environment, check_environment);
+
 /* The command of a check runs beside the task, as the task's user and with its files. */
 static const struct task_field check_command[] = {
-    WARNED(uris), HONOURED(environment), HONOURED(shell), HONOURED(value), HONOURED(arguments), WARNED(user),
+    WARNED(uris), INSIDE(environment, &check_environment_type), HONOURED(shell), HONOURED(value), HONOURED(arguments),
+    WARNED(user),
 };
 static const struct task_field_type check_command_type = ROWS(command_info, check_command);
 
@@ -133,6 +137,8 @@ static const struct task_field_type types[] = {
     ROWS(command_info__uri, uri),
     ROWS(environment, environment),
     ROWS(environment__variable, variable),
+    ROWS(secret, secret),
+    ROWS(secret__reference, secret_reference),
     ROWS(container_info, container_info),
     ROWS(container_info__mesos_info, mesos_info),
     ROWS(image, image),

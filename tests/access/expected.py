@@ -52,6 +52,10 @@ owner        200 DELETE services/victim-web?dry_run=1
 owner        200 POST   services/victim-web/scale?dry_run=1 {"count": 2}
 owner        200 POST   services/victim-web/restart?dry_run=1,services/victim-web/rollback?dry_run=1
 owner        200 POST   services/victim-web/stop?dry_run=1,services/victim-web/run?dry_run=1
+own-list     200 GET    secrets
+own-by-name  200 GET    secrets/victim-config?role=private
+owner        200 PUT    secrets/victim-config?role=private&dry_run=1 {"text": "other"}
+inside       404 DELETE secrets/none?role=private
 principal    200 GET    volumes,stacks
 inside       404 GET    volumes/archive?role=private&name=v&agent=none
 inside       404 POST   volumes/archive?role=private&name=v&agent=none&load=1

@@ -66,6 +66,7 @@ class Matrix:
         self.c, self.leader, self.cells, self.failures = c, c.leading(), collections.Counter(), []
         self.callers = self._callers()
         c.must("agent", "drain", "a2")
+        c.must("secret", "set", "victim-config", "--config", "--role", "private", stdin=ENVIRONMENT.decode())
         c.must("run", "--name", "victim-web", "--role", "private", "--user", ME, "-e", f"KEY={ENVIRONMENT.decode()}", "--health-cmd", "true",
                "echo victim $PORT; sleep 900", secret=self.callers["owner"][0])
         self.owner = self._subscribe()

@@ -30,6 +30,7 @@ import shutil
 import signal
 import socket
 import struct
+import subprocess
 import sys
 import threading
 import time
@@ -53,6 +54,9 @@ OF_EXECUTORS = {"launch", "journal", "journal sync", "token", "started", "update
 # These give a container the two files beside its spec.
 BESIDE_SPEC = {"limits": {"mem": {"value": "Infinity"}}, "labels": {"labels": [{"key": "conclave.stop_scope", "value": "all"}]}}
 EXECUTOR = pathlib.Path(__file__).with_name("one_task_executor.py")
+SECRET = "planted-in-the-matrix"
+REFERENCE = {"type": "REFERENCE", "reference": {"name": "key"}}
+VARIABLE = {"name": "KEY", "type": "SECRET", "secret": REFERENCE}
 ORDER = ("TASK_STARTING", "TASK_RUNNING", *ENDS)
 
 
@@ -159,7 +163,11 @@ class Matrix:
             "image": (SCRIPT, docker(image, volumes=[volume(LEDGER, str(LEDGER))]), 0, BESIDE_SPEC),
             "network": (SCRIPT, plain(network_infos=[{"name": "bridge", "port_mappings": ports}]), 31000),
             "executor": ("", None, 0, {"command": None, "executor": executor_info("one", f"exec {sys.executable} -S {LEDGER}/executor {LEDGER}")}),
+            "secrets": ({"value": f"grep -q {SECRET[:7]} key && test $KEY = $(cat key) && {SCRIPT}", "environment": {"variables": [VARIABLE]}},
+                        plain(volumes=[{"container_path": "key", "mode": "RO", "source": {"secret": REFERENCE}}])),
             "nested": (SCRIPT,), "registration": (SCRIPT,), **dict.fromkeys(SCENARIOS)}
+        (WHERE / "key").write_text(SECRET)
+        cluster.conclave("secret", "set", "key", WHERE / "key", timeout=PATIENCE, status=0)
         shutil.copy(EXECUTOR, LEDGER / "executor")
         points.ours = set(processes()) - {self.agent.pid}
         self.mounts = set(pathlib.Path("/proc/mounts").read_text().splitlines())
@@ -184,6 +192,9 @@ class Matrix:
             self.points.counts["after", "updates"] >= 2 and (LEDGER / "starts").read_text()))
         if scenario == "nested":
             self.nest(running)
+        if scenario == "secrets":
+            found = subprocess.run(["grep", "-rlsF", SECRET, self.agent.dir], capture_output=True, text=True, check=False).stdout
+            equal(found, "", "files of the agent with the secret")
         if scenario == "kill":
             tasks.framework.must("KILL", {"task_id": running["task_id"]})
         elif scenario == "recovery":
@@ -299,7 +310,7 @@ def claims_of(matrix: Matrix, options: argparse.Namespace):
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev containers crash_matrix", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("--tenth", action="store_true", help="run a tenth of the cases, always the same ones")
-    parser.add_argument("scenario", nargs="*", help="plain, kill, recovery, fetch, image, network, executor, nested, registration, stack or unstack (all)")
+    parser.add_argument("scenario", nargs="*", help="plain, kill, recovery, fetch, image, network, executor, secrets, nested, registration, stack or unstack (all)")
     options = parser.parse_args()
     enter("-".join(["crash_matrix", *options.scenario]))
     os.environ.update(CONCLAVE_CRASH_POINTS="/run/points", no_proxy="*")

@@ -116,6 +116,11 @@ static void applied(struct world *w) {
     planner_follow(rig->planner);
 }
 
+static bool opens(void *ctx, const struct version *version) {
+    (void)version;
+    return !((const struct rig *)ctx)->keyless;
+}
+
 static bool utc(void *ctx, const char *name, const struct zone **ret) {
     (void)ctx, (void)name;
     *ret = NULL;
@@ -220,6 +225,7 @@ void rig_open_with(struct rig *rig, struct made leader, uint32_t agents, struct 
                                                       .heard = heard,
                                                       .places = places,
                                                       .zone = utc,
+                                                      .opens = opens,
                                                       .propose = propose});
     rig->w.applied = applied;
     pool_time(rig->pool, rig->now_ms);

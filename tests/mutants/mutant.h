@@ -117,6 +117,10 @@
     X(CLOCK_BELIEVED, "clock-believed", "the leader starts runs by its own clock alone")                               \
     X(ADDRESS_LOWEST, "address-lowest", "a copy gets the lowest free address, and not the next in turn")               \
     X(REPORT_UNSEEN, "report-unseen", "the views of networks do not follow what happens to tasks")                     \
+    X(OLD_RUN_COUNTS, "old-run-counts", "a new release takes the migration of an earlier one for its own")             \
+    X(FAILED_RUN_COUNTS, "failed-run-counts", "a migration that has failed counts as completed")                       \
+    X(HEALTH_UNAWAITED, "health-unawaited", "service_healthy is met by any service")                                   \
+    X(RESTART_HELD, "restart-held", "a copy that has ended waits again for what it depends on")                        \
     X(HOME_IGNORED, "home-ignored", "a copy starts on any machine, wherever its volume is")                            \
     X(HOME_EARLY, "home-early", "a move changes the home before the copy is whole")                                    \
     X(SEAL_UNAWAITED, "seal-unawaited", "a moved volume is used while its old directory could still launch")           \

@@ -1,5 +1,6 @@
 add_library(conclave_command_make STATIC ../lib/command_make.c ../lib/command_random.c ../lib/service_random.c
-  ../lib/maintenance_random.c ../lib/volume_random.c ../lib/role_random.c ../lib/network_random.c)
+  ../lib/maintenance_random.c ../lib/volume_random.c ../lib/role_random.c ../lib/network_random.c
+  ../lib/secret_random.c)
 target_link_libraries(conclave_command_make PUBLIC conclave_core)
 target_include_directories(conclave_command_make PUBLIC ../lib)
 add_library(conclave_state_world STATIC ../lib/state_world.c ../lib/planner_rig.c ../lib/pool_oracle.c ../lib/pool_players.c
@@ -29,6 +30,8 @@ conclave_test(test_planner SOURCES test_planner.c LIBS conclave_state_world)
 conclave_test(test_maintenance SOURCES test_maintenance.c LIBS conclave_state_world)
 conclave_test(test_state_builds SOURCES test_state_builds.c LIBS conclave_state_world)
 conclave_test(test_bad_days SOURCES test_bad_days.c LIBS conclave_state_world)
+conclave_test(test_order SOURCES test_order.c LIBS conclave_state_world conclave_scheduler)
+conclave_test(test_secrets SOURCES test_secrets.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_homes SOURCES test_homes.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_addresses SOURCES test_addresses.c LIBS conclave_state_world)
 conclave_test(test_network_views SOURCES test_network_views.c LIBS conclave_state_world conclave_agent_network)

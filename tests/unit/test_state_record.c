@@ -8,6 +8,7 @@
 
 #include "base/rng.h"
 #include "network_random.h"
+#include "secret_random.h"
 #include "volume_random.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/state_private.h"
@@ -49,6 +50,22 @@ static void networks_write(unsigned (*met)[FIELDS_MAX]) {
         for (int step = 0; step < 1000; step++) {
             assert_int_equal(world_try(&w, network_random(&draw, w.state)), 0);
             if (step % 20 == 0) state_records(w.state, once, met);
+        }
+        world_close(&w);
+    }
+}
+
+static void secrets_and_order_meet(unsigned (*met)[FIELDS_MAX]) {
+    struct rng rng;
+    struct world w;
+    struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
+    rng_seed(&rng, 7);
+    for (int history = 0; history < 8; history++) {
+        world_open(&w);
+        w.checked = false;
+        for (int step = 0; step < 3000; step++) {
+            assert_int_equal(world_try(&w, secret_random(&draw, w.state)), 0);
+            if (step % 50 == 0) state_records(w.state, once, met);
         }
         world_close(&w);
     }
@@ -109,6 +126,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&role->guarantee, "cpus:1");
     text_set(&role->limit, "cpus:2");
     state_records(w.state, once, met);
+    secrets_and_order_meet(met);
     for (enum record_kind kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
         const struct record_field *fields = record_fields(kind);
         for (unsigned i = 0; kind != RECORD_END && fields[i].number; i++)

@@ -303,8 +303,8 @@ static void what_cannot_be_done_is_refused_by_its_name(void **state) {
         {CONTAINER("\"volumes\":[{\"mode\":\"RW\",\"container_path\":\"/x\"}]"), "'container.volumes'"},
         {CONTAINER("\"hostname\":\"h h\""), "'container.hostname'"},
         {",\"command\":{\"value\":\"x\",\"environment\":{\"variables\":[{\"name\":\"V\",\"type\":\"SECRET\",\"secret\":"
-         "{}}]}}",
-         "'command.environment.variables.secret'"},
+         "{\"value\":{\"data\":\"eA==\"}}}]}}",
+         "'command.environment.variables.secret.value'"},
         {",\"command\":{\"value\":\"x\",\"user\":\"u\",\"uris\":[{\"value\":\"/f\",\"cache\":true}]}", ""},
         {TASK_COMMAND ",\"labels\":{},\"discovery\":{\"visibility\":\"CLUSTER\"},\"data\":\"AAAA\"", ""},
     };

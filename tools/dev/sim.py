@@ -38,6 +38,7 @@ SERVICES = ["all-at-once", "drain-skipped", "delay-skipped", "withdrawn-early", 
             "first-takes-all", "reminder-lost", "turn-missed"]
 TASKS += ["schedule-unread", "down-loses-nothing", "window-unseen"]
 SERVICES += ["flees-anywhere", "address-lowest", "report-unseen"]
+SERVICES += ["old-run-counts", "failed-run-counts", "health-unawaited", "restart-held"]
 HUNT_VOLUMES = [("f", 3, 2), ("f", 5, 1)]
 VOLUMES = ["home-ignored", "home-early", "seal-unawaited", "writers-overlap", "lost-writer-ignored"]
 # Corrections of the guard that a seed finds soon; the others have their directed test (tests/sim/test_directed.c).

@@ -137,6 +137,7 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .image_volumes = labels.image_volumes,
                                           .image_digest = launch->order->image_digest,
                                           .attachment = p->task->attachment,
+                                          .image_scope = p->on->role_pulls ? launch->role : NULL,
                                           .disk_bytes = resources_limits(&launch->resources).disk_bytes};
     return container_order_make(&order, &p->spec, &p->arena, ret, err);
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "agent/engine/container_prepare.h"
+#include "agent/engine/held_parcel.h"
 #include "agent/engine/recovery.h"
 #include "agent/engine/retention.h"
 #include "agent/lifecycle/checkups.h"
@@ -31,6 +32,7 @@ struct engine {
     struct retention *retention;
     struct lifecycle *lifecycle;
     struct executors *executors;
+    struct held_parcel parcel;
     struct engine_stats stats;
     uv_check_t turn_check;
     uv_timer_t second_timer;
@@ -184,6 +186,8 @@ static int container_add(struct engine *e, const char *path, const struct launch
         rc = refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "The agent's journal is full");
     if (rc == 0) {
         if (e->options.fabric) fabric_task_add(e->options.fabric, task, &launch->tasks[0]);
+        task->secrets_fd = e->parcel.fd;
+        e->parcel.fd = 0;
         if (!executors_has_member(task)) lifecycle_start(e->lifecycle, task);
         e->flush_wanted = true;
         return 0;
@@ -197,12 +201,12 @@ static int container_add(struct engine *e, const char *path, const struct launch
 
 static int container_launch(struct engine *e, const struct launch *launch, struct workload_outcome *refusal) {
     char sandbox[TASK_PATH_MAX];
-    const struct prepare_host host = {.store = e->store,
-                                      .executor_sandbox = executors_sandbox(e->executors, &launch->tasks[0], sandbox),
-                                      .options = e->options.containers,
-                                      .containment = e->options.containment,
-                                      .groups = &e->options.scope->groups,
-                                      .endpoint = e->options.endpoint};
+    struct prepare_host host = {.store = e->store,
+                                .executor_sandbox = executors_sandbox(e->executors, &launch->tasks[0], sandbox),
+                                .options = e->options.containers,
+                                .containment = e->options.containment,
+                                .groups = &e->options.scope->groups,
+                                .endpoint = e->options.endpoint};
     char path[CONTAINER_PATH_MAX];
     char why[WORKLOAD_TEXT_MAX];
     if (e->halt) {
@@ -214,6 +218,9 @@ static int container_launch(struct engine *e, const struct launch *launch, struc
                       e->options.few_files ? "The agent holds as many tasks as its limit of open files permits"
                                            : "The agent holds as many tasks as its --tasks-max permits");
     if (launch->fault.code) return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, launch->fault.text);
+    const char *lack = held_parcel_judge(&e->parcel, &launch->tasks[0]);
+    if (lack) return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, lack);
+    host.role_pulls = e->parcel.pulls;
     container_dir_path(&launch->tasks[0].key, path);
     int rc = container_prepare(&host, path, launch, refusal);
     if (rc == ERR_IO) host_watch_start_failed(e->host, refusal->text);
@@ -254,7 +261,12 @@ void engine_launch(struct engine *e, struct launch *launch) {
         e->stats.launches_again++;
     else if (container_launch(e, launch, &refusal) != 0)
         refused_report(e, launch, &refusal);
+    held_parcel_drop(&e->parcel);
     launch_free(launch);
+}
+
+int engine_secrets(struct engine *e, const uint8_t *payload, size_t len, struct err *err) {
+    return held_parcel_take(&e->parcel, payload, len, err);
 }
 
 /* ---- kill and acknowledge ---- */
@@ -430,6 +442,7 @@ static int recover(struct engine *e, struct err *err) {
 }
 
 static void parts_free(struct engine *e) {
+    held_parcel_drop(&e->parcel);
     executors_free(e->executors);
     if (e->lifecycle) lifecycle_free(e->lifecycle);
     if (e->retention) retention_free(e->retention);

@@ -79,6 +79,8 @@ void engine_free(struct engine *e);
 
 /* Starts the container, or ends its tasks with the reason why not. Takes the launch. */
 void engine_launch(struct engine *e, struct launch *launch);
+/* Takes a frame SECRETS for the launch that follows. An error says that it is malformed. */
+int engine_secrets(struct engine *e, const uint8_t *payload, size_t len, struct err *err);
 /* Kills the task. An unknown launch is reported as TASK_KILLED and can no longer start. A `grace_ms` of UINT64_MAX
  * selects the task's own grace period. */
 void engine_kill(struct engine *e, const struct launch_key *key, uint64_t grace_ms);

@@ -123,6 +123,7 @@ static const char *steps_take(const struct child *child) {
     if (s->notice_fd >= 0 && files_set(s) != 0) return "setting up files";
     if (s->preparer_fd && preparer_files_set(s) != 0) return "opening the cache";
     if (s->preparer_fd && s->volumes && volume_locks_set() != 0) return "opening the locks of volumes";
+    if (s->secrets_fd && dup2(s->secrets_fd, SHIM_FD_SECRETS) < 0) return "passing the secrets";
     if (chdir(s->directory) != 0) return "entering the directory of the launch";
     const char *failed = s->containment->namespaces ? spawn_mounts_make(s) : NULL;
     if (failed || s->program_fd < 0) return failed;

@@ -59,6 +59,7 @@ static void on_event(struct lifecycle *l, struct instance *task, enum workload_e
     }
     if (task->workload.state == WORKLOAD_ENDED) {
         CHECK(change.update_n > 0 && task_state_terminal(change.updates[change.update_n - 1].state));
+        task_secrets_close(task);
         disk_limits_remove(l->limits, task);
         checkups_remove(l->checkups, task);
         network_release_cancel(task);
@@ -241,6 +242,7 @@ static void spawn(struct lifecycle *l, struct instance *task) {
     int rc = hosted ? runner_spawn(l->runner, task, &err)
                     : err_set(&err, ERR_CLOSED, "The copy whose network it was to share has ended");
     task->network_of = NULL;
+    task_secrets_close(task);
     if (rc == 0) {
         on_event(l, task, task->prepared ? WORKLOAD_PREPARE : WORKLOAD_SPAWNED, NULL);
         disk_limits_add(l->limits, task);

@@ -74,6 +74,7 @@ static int message_take(struct engine *engine, const uint8_t *payload, size_t le
 int order_take(struct master_link *masters, struct engine *engine, uint16_t type, const uint8_t *payload, size_t len,
                struct err *err) {
     if (type == FRAME(LAUNCH)) return launch_take(masters, engine, payload, len, err);
+    if (type == FRAME(SECRETS)) return engine_secrets(engine, payload, len, err);
     if (type == FRAME(KILL) || type == FRAME(ACK)) return small_take(masters, engine, type, payload, len, err);
     if (type == FRAME(EXECUTOR_MESSAGE)) return message_take(engine, payload, len, err);
     return 0;

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Registries count requests for manifests, so a pull asks for each once. A look-up of a tag is therefore the pull
  * itself: it costs no layer that the store has. */
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agent/prepare/image_pull.h"
+#include "agent/prepare/secret_files.h"
 #include "agent/prepare/tool.h"
 
 #ifdef __aarch64__
@@ -58,7 +60,10 @@ static int tag_look_up(struct pull *p, struct err *err) {
 }
 
 int registry_pull(struct pull *p, struct err *err) {
-    if (*p->job->order->registry_auth) (void)setenv("REGISTRY_AUTH_FILE", p->job->order->registry_auth, 1);
+    const Conclave__Secrets__Item *own = secret_find(p->job, ITEM_USE(PULL), "");
+    const char *credentials = own ? secret_path_make(own) : p->job->order->registry_auth;
+    if (!credentials) return err_sys(err, errno, "passing on the registry's credentials");
+    if (*credentials) (void)setenv("REGISTRY_AUTH_FILE", credentials, 1);
     int rc = layers_offer(p, err);
     if (rc) return rc;
     rc = p->job->request.force_pull && !p->pin ? tag_look_up(p, err) : image_copy(p, p->source, err);

@@ -11,6 +11,7 @@
 
 #include "base/err.h"
 #include "conclave/prepare.pb-c.h"
+#include "conclave/secrets.pb-c.h"
 #include "wire/container_request.h"
 
 #define JOB_GROUPS_MAX 64
@@ -25,6 +26,7 @@ struct job_user {
 
 struct job {
     const Conclave__Prepare__Order *order;
+    const Conclave__Secrets__Parcel *parcel; /* NULL: the task has no secrets, or this is the fetcher */
     struct container_request request;
     struct job_user user; /* who runs the task */
     int dir_fd;           /* the container's directory */

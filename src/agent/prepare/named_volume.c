@@ -12,6 +12,7 @@
 
 #include "agent/common/crash_point.h"
 #include "agent/prepare/paths.h"
+#include "agent/prepare/secret_files.h"
 #include "agent/prepare/tool.h"
 #include "agent/common/preparer.h"
 #include "agent/common/tree.h"
@@ -99,7 +100,10 @@ static int fill(const struct job *job, const struct container_volume *v, const c
         (void)unlinkat(notes, NOTE_BLANK, 0);
         return 0;
     }
-    int source = image_directory_open(image, v->target);
+    const Conclave__Secrets__Item *shipped = secret_find(job, ITEM_USE(SEED), v->target);
+    int tree = shipped ? secret_mount_make(job, shipped, err) : 0;
+    if (tree < 0) return tree;
+    int source = shipped ? path_open(tree, ".", O_RDONLY | O_DIRECTORY, 0) : image_directory_open(image, v->target);
     if (source >= 0) {
         rc = seed_make(job, v->source, source, notes, err);
         (void)close(source);

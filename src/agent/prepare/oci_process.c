@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 
+#include "parcel/task_secrets.h"
 #include "wire/container_values.h"
 #include "wire/tty_info.h"
 
@@ -54,6 +55,12 @@ static json_t *env_make(const struct job *job, const json_t *image, const char *
         env_set(env, job->order->env[i]);
     for (size_t i = 0; i < job->request.env.n; i++)
         env_set(env, job->request.env.items[i]);
+    for (size_t i = 0; job->parcel && i < job->parcel->n_items; i++) {
+        const Conclave__Secrets__Item *item = job->parcel->items[i];
+        if (item->use == ITEM_USE(VARIABLE))
+            env_set(env, text_of("%s=%.*s", item->target, (int)item->value.len,
+                                 item->value.len ? (const char *)item->value.data : ""));
+    }
     return env;
 }
 

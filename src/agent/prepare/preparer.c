@@ -28,6 +28,7 @@
 #include "agent/prepare/link_local.h"
 #include "agent/prepare/oci_process.h"
 #include "agent/prepare/paths.h"
+#include "agent/prepare/secret_files.h"
 #include "agent/prepare/stack_network.h"
 #include "agent/prepare/sysctl.h"
 #include "agent/prepare/tool.h"
@@ -155,6 +156,7 @@ static int task_view_finish(struct preparer *p, struct err *err) {
 
 static int prepare(struct preparer *p, struct err *err) {
     int rc = job_open(&p->job, err);
+    if (rc == 0) rc = secrets_read(&p->job, err);
     bool mounts = rc == 0 && container_needs_mounts(&p->job.request);
     if (mounts) rc = host_view_enter(p, err);
     if (rc == 0 && p->job.request.image) rc = image_get(p, err);

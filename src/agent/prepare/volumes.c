@@ -13,6 +13,7 @@
 #include "agent/common/mount_calls.h"
 #include "agent/prepare/named_volume.h"
 #include "agent/prepare/paths.h"
+#include "agent/prepare/secret_files.h"
 #include "base/check.h"
 #include "wire/uri.h"
 
@@ -57,6 +58,11 @@ static int volume_open(const struct job *job, const struct container_volume *v, 
     uint64_t attributes = (v->read_only ? MOUNT_ATTR_RDONLY : 0) | (v->no_exec ? MOUNT_ATTR_NOEXEC : 0) |
                           (devices ? 0 : MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID);
     if (v->kind == VOLUME_TMPFS) return mount_keep(mounts, tmpfs_make(v), v->target, attributes, err);
+    if (v->kind == VOLUME_SECRET) {
+        const Conclave__Secrets__Item *item = secret_find(job, ITEM_USE(MOUNT), v->target);
+        int fd = item ? secret_mount_make(job, item, err) : err_set(err, ERR_NOT_FOUND, "its secret has not come");
+        return fd < 0 ? fd : mount_keep(mounts, fd, v->target, attributes, err);
+    }
     if (v->no_copy) image = NULL;
     int source = v->kind == VOLUME_NAMED ? named_volume_open(job, v, image, err) : source_open(job, v, err);
     return source < 0 ? source : mounts_add(mounts, source, v->target, attributes, err);

@@ -9,6 +9,7 @@
 
 struct shim_files {
     int volumes_fd;  /* PREPARER_FD_VOLUMES; -1: the container has no named volumes */
+    int secrets_fd;  /* SHIM_FD_SECRETS; -1: the task has none */
     int go_fd;       /* a socket; one byte: go on; end of file: the shim gave up */
     int status_fd;   /* takes the reason of a failure; exec closes it */
     int tmp_fd;      /* the host's /tmp, -1 where the task sees it anyway */

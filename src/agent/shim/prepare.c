@@ -60,7 +60,8 @@ pid_t shim_preparer_start(const struct shim_files *files, int host_network, int 
     if (pass(errors_fd, STDERR_FILENO) && (host_network < 0 || setns(host_network, CLONE_NEWNET) == 0) &&
         pass(locks, PREPARER_FD_LOCKS) && pass(PREPARER_FD_CACHE, PREPARER_FD_CACHE) &&
         pass(files->tmp_fd, SHIM_FD_TMP) && pass(files->var_tmp_fd, SHIM_FD_VAR_TMP) &&
-        (files->volumes_fd < 0 || pass(files->volumes_fd, PREPARER_FD_VOLUMES)))
+        (files->volumes_fd < 0 || pass(files->volumes_fd, PREPARER_FD_VOLUMES)) &&
+        pass(files->secrets_fd, SHIM_FD_SECRETS))
         (void)CRASH_POINT("preparer", fexecve(PREPARER_FD_PROGRAM, argv, envp));
     (void)dprintf(STDERR_FILENO, "Cannot start the container's preparer: %s\n", strerror(errno));
     _exit(1);

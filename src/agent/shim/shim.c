@@ -30,6 +30,7 @@
 #include "agent/shim/nested.h"
 #include "agent/shim/prepare.h"
 #include "agent/common/spec.h"
+#include "agent/shim/secrets.h"
 #include "agent/shim/stop.h"
 #include "agent/shim/terminal.h"
 #include "base/clock.h"
@@ -155,10 +156,11 @@ static int marker_make(const char *name, const struct shim *s) {
     return written == n ? 0 : -EIO;
 }
 
-/* The host's /tmp and the cache are for the preparer only. */
+/* The host's /tmp, the secrets and the cache are for the preparer only. */
 static void files_release(const struct shim *s) {
     if (s->files.tmp_fd >= 0) (void)close(s->files.tmp_fd);
     if (s->files.var_tmp_fd >= 0) (void)close(s->files.var_tmp_fd);
+    if (s->files.secrets_fd >= 0) (void)close(s->files.secrets_fd);
     if (s->preparer_files) (void)close_range(PREPARER_FD_PROGRAM, PREPARER_FD_CACHE, 0);
 }
 
@@ -230,6 +232,11 @@ static bool group_make(struct shim *s) {
 /* Forks the child into its group, makes the marker and lets it go. Returns -1 to go on. */
 static int child_start(struct shim *s) {
     int go[2], status[2], host_network;
+    if (s->files.secrets_fd >= 0 && !spec.runtime && shim_secrets_export(s->files.secrets_fd, &spec.command) != 0) {
+        record_fail(s, "reading the task's secrets", errno);
+        s->record.code = 0; /* no fault of the host */
+        return record_write(s);
+    }
     if (shim_namespaces_make(&spec, &host_network) != 0) {
         record_fail(s, "making the task's network and host name", errno);
         return record_write(s);
@@ -507,7 +514,9 @@ int shim_main(int argc, char **argv) {
     if (!shim_joined_network()) (void)close(SHIM_FD_NETWORK);
     bool volumes = s.preparer_files && fcntl(PREPARER_FD_VOLUMES, F_SETFD, FD_CLOEXEC) == 0;
     s.files.volumes_fd = volumes ? PREPARER_FD_VOLUMES : -1;
-    (void)close_range(PREPARER_FD_VOLUMES + volumes, ~0U, 0);
+    if (!volumes) (void)close(PREPARER_FD_VOLUMES);
+    s.files.secrets_fd = shim_secrets_take();
+    (void)close_range(SHIM_FD_SECRETS + 1, ~0U, 0);
     if (fcntl(SHIM_FD_NOTICE, F_SETFD, FD_CLOEXEC) < 0) (void)open("/dev/null", O_WRONLY | O_CLOEXEC);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     (void)umask(022);

@@ -39,11 +39,16 @@
 #define SHIM_FD_NOTICE  3
 #define SHIM_FD_TMP     4 /* the host's /tmp and /var/tmp, where the task has its own: URIs are fetched from there */
 #define SHIM_FD_VAR_TMP 5
-#define SHIM_FD_NETWORK 9 /* the host's network, if the shim was started in that of a task group */
+#define SHIM_FD_NETWORK 9  /* the host's network, if the shim was started in that of a task group */
+#define SHIM_FD_SECRETS 11 /* below; only of a task that has secrets */
 #define SHIM_TERMINATE  SIGTERM
 #define SHIM_FORCE      SIGUSR1
 #define SHIM_CHECK      SIGUSR2
 #define SHIM_INFO_CHECK SIGURG
+
+/* SHIM_FD_SECRETS is a sealed file in memory, so that no value is in `spec` or `order`. It has a length u32, so many
+ * bytes of NAME=VALUE with a NUL after each, and then a conclave.secrets.Parcel for the preparer. */
+#define SHIM_SECRETS_HEAD 4
 
 /* What a shim can do beyond those of the first release, which name no capabilities. A shim outlives upgrades. */
 #define SHIM_LOCKS_VOLUMES 1u

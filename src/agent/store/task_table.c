@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "agent/task/status.h"
 #include "base/check.h"
@@ -59,6 +60,11 @@ struct instance *task_table_add(struct task_table *t, const struct launch_key *k
     return task;
 }
 
+void task_secrets_close(struct instance *task) {
+    if (task->secrets_fd) (void)close(task->secrets_fd);
+    task->secrets_fd = 0;
+}
+
 void task_table_remove(struct task_table *t, struct instance *task) {
     CHECK(!task->watch);
     queue_remove(&task->in_bucket);
@@ -68,6 +74,7 @@ void task_table_remove(struct task_table *t, struct instance *task) {
     queue_remove(&task->delivering.in_send);
     queue_remove(&task->metering.in_measure);
     queue_remove(&task->in_release);
+    task_secrets_close(task);
     launch_key_done(&task->key);
     updates_done(&task->updates);
     resources_done(&task->resources);

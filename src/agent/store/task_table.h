@@ -84,6 +84,7 @@ struct instance {
     struct updates updates;
     uint64_t ordered_us;         /* when its LAUNCH arrived; 0 if that was before a restart */
     struct instance *network_of; /* until it is spawned: the executor whose network it joins; NULL: none */
+    int secrets_fd;              /* until it is spawned: its SHIM_FD_SECRETS; 0: none */
     bool by_agent;               /* its end was decided here, not by its command */
 
     /* Each of the rest is private to one module, and other modules use its functions. Lint holds them to that
@@ -134,5 +135,7 @@ struct kept *kept_next(const struct task_table *t, const struct kept *after);
 /* Returns the directory of a task's container with this id, live or kept, or NULL. No id means the newest one. */
 const char *task_table_path(const struct task_table *t, const char *framework_id, const char *task_id,
                             const char *container);
+
+void task_secrets_close(struct instance *task);
 
 #endif

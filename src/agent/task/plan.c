@@ -117,18 +117,18 @@ static int env_full(struct workload_outcome *refusal) {
     return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "The environment is over %d variables", SPEC_STRINGS_MAX);
 }
 
-/* What the framework sets. */
-static int variables_plan(const Mesos__V1__CommandInfo *c, struct arena *arena, struct spec_command *ret,
+/* What the framework sets. The secrets of a task's own command are added later, because a plan goes to the disk. */
+static int variables_plan(const Mesos__V1__CommandInfo *c, bool own, struct arena *arena, struct spec_command *ret,
                           struct workload_outcome *refusal) {
     const Mesos__V1__Environment *env = c->environment;
     for (size_t i = 0; env && i < env->n_variables; i++) {
         const Mesos__V1__Environment__Variable *v = env->variables[i];
         if (!*v->name || strchr(v->name, '='))
             return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "An environment variable has no proper name");
+        if (v->secret && own) continue;
         if (v->secret || !v->value)
             return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID,
-                          "Environment variable %.100s has no value (secrets are not supported by this agent yet)",
-                          v->name);
+                          "Environment variable %.100s has no value, and only a task's own can be a secret", v->name);
         if (!env_set(ret, arena, v->name, v->value)) return env_full(refusal);
     }
     return 0;
@@ -194,7 +194,7 @@ static int env_plan(const Mesos__V1__TaskInfo *task, const struct launch_key *ke
     if (host->user && plain)
         ok = ok && env_set(ret, arena, "USER", host->user) && env_set(ret, arena, "LOGNAME", host->user);
     ok = ok && ports_set(task, arena, ret) && (!host->token || executor_set(task, host, arena, ret));
-    return ok ? variables_plan(task->command, arena, ret, refusal) : env_full(refusal);
+    return ok ? variables_plan(task->command, true, arena, ret, refusal) : env_full(refusal);
 }
 
 /* A check of another kind is none of the shim's business. */
@@ -208,7 +208,7 @@ static int check_plan(const Mesos__V1__TaskInfo *task, struct arena *arena, stru
     if (check.kind != HEALTH_CHECK_COMMAND) return 0;
     ret->check_timeout_ms = check.timeout_ms;
     int rc = command_plan(check.command, &ret->check, refusal);
-    return rc ? rc : variables_plan(check.command, arena, &ret->check, refusal);
+    return rc ? rc : variables_plan(check.command, false, arena, &ret->check, refusal);
 }
 
 static int info_check_plan(const Mesos__V1__TaskInfo *task, struct arena *arena, struct spec *ret,
@@ -220,7 +220,7 @@ static int info_check_plan(const Mesos__V1__TaskInfo *task, struct arena *arena,
     if (!check.command) return 0;
     ret->info_check_timeout_ms = check.timeout_ms;
     int rc = command_plan(check.command, &ret->info_check, refusal);
-    return rc ? rc : variables_plan(check.command, arena, &ret->info_check, refusal);
+    return rc ? rc : variables_plan(check.command, false, arena, &ret->info_check, refusal);
 }
 
 static int labels_plan(const Mesos__V1__TaskInfo *task, struct spec *ret, struct workload_outcome *refusal) {
@@ -325,7 +325,7 @@ int plan_nested(const Mesos__V1__CommandInfo *command, const Mesos__V1__Containe
     ret->sandbox = "";
     terminal_plan(container, ret);
     int rc = command_plan(command, &ret->command, refusal);
-    return rc ? rc : variables_plan(command, arena, &ret->command, refusal);
+    return rc ? rc : variables_plan(command, false, arena, &ret->command, refusal);
 }
 
 int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, const struct resources *resources,

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/backup/commands.h"
+#include "cli/backup/secret_key.h"
 #include "cli/backup/snapshot_info.h"
 #include "cli/log/replay.h"
 #include "cli/log/snapshot_fetch.h"
@@ -101,6 +102,7 @@ static int save(const struct options *o, bool before_damage, const char *file, s
     if (rc == 0) {
         snapshot_info_make(&info, file, size, cluster, &archive, replay.state);
         info_out(o, &info);
+        secret_key_remind(replay.state);
     }
     archive_done(&archive);
     replay_done(&replay);

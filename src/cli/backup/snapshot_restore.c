@@ -10,13 +10,14 @@
 #include "base/number.h"
 #include "cli/backup/commands.h"
 #include "cli/backup/incarnation.h"
+#include "cli/backup/secret_key.h"
 #include "cli/client/options.h"
 #include "cli/term/print.h"
 #include "cli/backup/snapshot_info.h"
 #include "scheduler/peers_parse.h"
 
 struct restore {
-    const char *peers, *cluster_text, *data_dir;
+    const char *peers, *cluster_text, *data_dir, *key_file;
     uint64_t node, incarnation;
     bool set_aside;
     uint64_t wall_ms; /* of the last change in the file */
@@ -153,11 +154,13 @@ static int restore(const char *file, struct restore *r, struct incarnation *next
     struct state *state = NULL;
     struct fault fault;
     uint8_t cluster[16];
+    struct keys keys = {0};
     uint64_t bytes;
     int rc = snapshot_open(file, cluster, &archive, &state, &bytes, &fault, err);
     if (rc) return rc;
     r->wall_ms = snapshot_wall_ms(state);
     rc = cluster_check(r, cluster, err);
+    if (rc == 0 && r->key_file) rc = keys_load(&keys, r->key_file, err);
     if (rc == 0) {
         uint32_t number = r->incarnation ? (uint32_t)r->incarnation
                                          : state_incarnation_after(state_incarnation(state), clock_wall_ms());
@@ -167,7 +170,9 @@ static int restore(const char *file, struct restore *r, struct incarnation *next
     for (unsigned i = 0; rc == 0 && i < r->directory_count; i++) {
         if (r->set_aside) rc = archive_set_aside(r->directories[i].dir, r->directories[i].aside, err);
         if (rc == 0) rc = archive_found(r->directories[i].dir, cluster, r->directories[i].node, &begin, err);
+        if (rc == 0) rc = secret_key_place(r->directories[i].dir, &keys, err);
     }
+    if (rc == 0) secret_key_warn(state, &keys);
     archive_done(&begin);
     archive_done(&archive);
     state_free(state);
@@ -184,6 +189,8 @@ int snapshot_restore_main(int argc, char **argv) {
         {"data-dir", FLAG_STRING, &r.data_dir, 0, 0, false, "DIR", "its directory, which must be empty or not exist"},
         {"set-aside", FLAG_BOOL, &r.set_aside, 0, 0, false, "",
          "keep the old files of a master in a new directory inside DIR, instead of refusing DIR"},
+        {"secret-key", FLAG_STRING, &r.key_file, 0, 0, false, "FILE",
+         "the saved key of the secrets, if DIR has lost it"},
         {"cluster-id", FLAG_STRING, &r.cluster_text, 0, 64, false, "HEX", "refuse a file of another cluster"},
         {"incarnation", FLAG_U64, &r.incarnation, 1, UINT32_MAX, false, "N",
          "number of the new incarnation; default: from the clock"},

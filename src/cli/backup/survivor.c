@@ -27,7 +27,9 @@ struct names {
 
 static void on_name(void *data, const char *name) {
     struct names *l = data;
-    if (!strcmp(name, DISK_LOCK_FILE) || !strncmp(name, DISK_TEMP_PREFIX, strlen(DISK_TEMP_PREFIX))) return;
+    if (!strcmp(name, DISK_LOCK_FILE) || !strcmp(name, DISK_KEY_FILE) ||
+        !strncmp(name, DISK_TEMP_PREFIX, strlen(DISK_TEMP_PREFIX)))
+        return;
     if (l->n == NAMES_MAX) l->failed = true;
     if (l->failed) return;
     if (l->n == l->cap) {

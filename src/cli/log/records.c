@@ -136,6 +136,7 @@ static void value_text(const struct record_field *field, const struct record_val
     case FIELD_AGENT_INFO:
     case FIELD_FRAMEWORK_INFO:
     case FIELD_CONSTRAINTS:
+    case FIELD_SEALED:
     case FIELD_SERVICE_SPEC:
     case FIELD_TASK_INFO:
     case FIELD_TASK_STATUS:
@@ -287,6 +288,7 @@ int record_summary(const struct record *record, struct buf *ret) {
         [RECORD_PRINCIPAL] = " kind rights ",
         [RECORD_AUDIT] = " principal action ",
         [RECORD_JOIN_TOKEN] = " agent expires_wall_ms member ",
+        [RECORD_SECRET] = " role name version kind ",
         [RECORD_VOLUME] = " role name machine generation phase ",
         [RECORD_CLAIM] = " volume service index slot ",
         [RECORD_MAINTENANCE] = " hostname ip start_ns down ",

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/saved_text.h"
 #include "cli/service/plain_notes.h"
+#include "cli/service/stack_values.h"
 #include "cli/service/volume_find.h"
 #include "cli/term/plain.h"
 #include "compose/tree.h"
@@ -24,19 +25,22 @@ static int stream_append(FILE *f, const char *path, struct buf *ret, struct err 
     return ferror(f) ? err_sys(err, errno, "%.160s", path) : 0;
 }
 
-/* The standard input is kept, because a file is read more than once. */
-static int file_append(void *arg, const char *path, struct buf *ret, struct err *err) {
-    struct project *p = arg;
-    if (!strcmp(path, "-")) {
-        int rc = p->has_piped ? 0 : stream_append(stdin, path, &p->piped, err);
-        p->has_piped = true;
-        return rc || !p->piped.len ? rc : buf_append(ret, p->piped.data, p->piped.len);
-    }
+int project_bytes_append(const char *path, struct buf *ret, struct err *err) {
+    if (!strcmp(path, "-")) return stream_append(stdin, path, ret, err);
     FILE *f = fopen(path, "re");
     if (!f) return err_sys(err, errno, "%.160s", path);
     int rc = stream_append(f, path, ret, err);
     (void)fclose(f);
     return rc;
+}
+
+/* The standard input is kept, because a file is read more than once. */
+static int file_append(void *arg, const char *path, struct buf *ret, struct err *err) {
+    struct project *p = arg;
+    if (strcmp(path, "-") != 0) return project_bytes_append(path, ret, err);
+    int rc = p->has_piped ? 0 : project_bytes_append(path, &p->piped, err);
+    p->has_piped = true;
+    return rc || !p->piped.len ? rc : buf_append(ret, p->piped.data, p->piped.len);
 }
 
 static int text_append(struct project *p, const char *path, struct buf *ret, struct err *err) {
@@ -169,7 +173,8 @@ static struct stack_texts texts_of(const struct flag_list *list) {
 }
 
 static int project_stack_read(struct project *p, struct stack_texts services, bool name_only) {
-    const struct stack_host host = {.arg = p, .variable = environment_get, .file = file_append};
+    const struct stack_host host = {
+        .arg = p, .variable = environment_get, .file = file_append, .look = stack_path_look};
     char *directory = getcwd(NULL, 0);
     const struct stack_request request = {
         .name = p->client->stack,

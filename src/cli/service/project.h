@@ -47,6 +47,9 @@ int project_read_names(struct project *p);
 void project_read_stack_name(struct project *p);
 /* Prints the first line of a plan, and the notes about the file. */
 void project_tell(struct project *p, bool plan_only);
+/* Appends a file as it is, or the standard input for "-". */
+int project_bytes_append(const char *path, struct buf *ret, struct err *err);
+
 void project_done(struct project *p);
 
 /* Returns the name of the Compose file in the current directory, or NULL. */

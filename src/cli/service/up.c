@@ -8,9 +8,11 @@
 #include "cli/service/down.h"
 #include "cli/service/names.h"
 #include "cli/service/put.h"
+#include "cli/service/stack_values.h"
 #include "cli/service/take_over.h"
 #include "cli/service/volume_find.h"
 #include "cli/service/volume_notes.h"
+#include "services/spec_order.h"
 #include "wire/names.h"
 
 struct up {
@@ -18,6 +20,7 @@ struct up {
     struct project project;
     struct waiting waiting;
     struct take_over plain;
+    struct values_plan values;
     bool take_over, pull, plan_only, remove_orphans;
     bool differs; /* some service does */
     size_t count; /* of the services that are meant */
@@ -73,6 +76,8 @@ static int service_plan(struct up *u, size_t i) {
     if (rc == 0 && !u->take_over)
         rc = service_source_check(c, before, p->source,
                                   "names are shared by the whole cluster, so rename yours or give --take-over");
+    if (rc == 0 && p->is_stack && values_plan(c, &u->values, &p->stack, service, before))
+        rc = err_wrap(&c->err, "%s", service->name);
     if (rc) return rc;
     const ServiceRow *old = before ? before->services[0] : NULL;
     buf_init(&changes, COMPOSE_FILE_MAX);
@@ -105,6 +110,19 @@ static bool is_meant(const struct up *u, const struct compose_service *service) 
     for (size_t i = 0; i < u->count; i++)
         if (u->services[i] == service) return true;
     return false;
+}
+
+/* Where the masters take the services one by one, none may see the old version of one that it depends on. */
+static void services_sort(struct up *u) {
+    struct order_node nodes[COMPOSE_FILE_SERVICES];
+    struct compose_service *given[COMPOSE_FILE_SERVICES];
+    for (size_t i = 0; i < u->count; i++) {
+        given[i] = u->services[i];
+        nodes[i] = (struct order_node){.name = given[i]->name, .spec = given[i]->spec};
+    }
+    if (order_rank(nodes, u->count)) return; /* the reader has refused a circle */
+    for (size_t i = 0; i < u->count; i++)
+        u->services[nodes[i].rank - 1] = given[i];
 }
 
 /* The reader of a stack has chosen already, because there a service brings along those that it depends on. */
@@ -204,12 +222,14 @@ static int up(struct up *u, struct stack_texts names) {
     if (rc == 0 && u->remove_orphans && !p->is_stack)
         rc = err_set(&c->err, ERR_INVALID, "--remove-orphans is for a stack; conclave down SERVICE removes a service");
     if (rc) return rc;
+    services_sort(u);
     project_tell(p, u->plan_only);
     if ((p->is_stack && take_over_prepare(p, u->take_over, &u->plain)) || plan_make(u, &together))
         return err_wrap(&c->err, "nothing was changed");
     if (p->is_stack) rc = orphans_treat(u);
     if (rc || u->plan_only) return rc;
-    if (u->plain.count) rc = plain_end(u);
+    rc = values_apply(c, &u->values);
+    if (rc == 0 && u->plain.count) rc = plain_end(u);
     if (rc == 0) rc = changes_make(u, together);
     if (rc) return rc;
     for (size_t i = 0; i < u->count; i++)

@@ -11,6 +11,7 @@
 #include "cli/term/print.h"
 #include "cli/service/logs.h"
 #include "cli/service/show.h"
+#include "services/spec_order.h"
 
 #define WAIT_MS         10000
 #define LOOK_MS         200
@@ -36,6 +37,8 @@ struct watch {
     bool unpinned; /* its version had no digest at the last look */
     bool stays;    /* the update has turned out to be needless, and its new copy leaves */
     char said[400];
+    const struct watch *all; /* of this command */
+    size_t count;
 };
 
 static bool time_over(const struct watch *w, uint64_t more_ms) {
@@ -244,6 +247,46 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     return start_give_up(w, view, &t);
 }
 
+/* ---- order ---- */
+
+/* The version has no time limit while this command follows what it waits for. */
+static enum outcome held_judge(struct watch *w, const ServiceRow *s) {
+    const struct watch *other = w->all;
+    while (other < w->all + w->count && strcmp(other->awaited.name, s->waits_for) != 0)
+        other++;
+    bool followed = other < w->all + w->count, hopeless = followed && other->outcome == FAILED;
+    if (followed && other->outcome == GOES_ON && !w->how->ms) w->begun_ms = w->since_ms = clock_mono_ms();
+    for (size_t i = 0; i < s->n_depends_on; i++)
+        hopeless |= !strcmp(s->depends_on[i]->state, "blocked") && !(followed && other->outcome == GOES_ON);
+    if (hopeless || time_over(w, 0)) return give_up(w, "%s The masters start it when that is so.", s->reason);
+    if (!s->trouble) progress_say(w, s->reason);
+    return GOES_ON;
+}
+
+/* Others wait for this job, so its run is followed to its end. */
+static enum outcome run_judge(struct watch *w, const ServiceView *view) {
+    const ServiceRow *job = view->services[0];
+    const char *result = job->last_run ? job->last_run->result : "waiting";
+    if (!strcmp(result, "finished")) {
+        service_say(w->c, "%s: finished (version %" PRIu64 ")", job->name, job->version);
+        return SUCCEEDED;
+    }
+    if (strcmp(result, "running") != 0 && strcmp(result, "waiting") != 0) {
+        (void)give_up(w, "%s", *job->reason ? job->reason : "its run has not succeeded");
+        service_last_output(w->c, job, job->reason_task, stderr);
+        return FAILED;
+    }
+    bool stuck = job->trouble && strcmp(job->status, "running") != 0;
+    if (!stuck && !w->how->ms) w->since_ms = clock_mono_ms();
+    if (!time_over(w, 0)) {
+        progress_say(w, stuck ? job->reason : "waiting for the end of its run");
+        return GOES_ON;
+    }
+    (void)give_up(w, "its run has not ended%s%s", *job->reason ? ": " : "", job->reason);
+    service_last_output(w->c, job, job->reason_task, stderr);
+    return FAILED;
+}
+
 static enum outcome job_judge(const struct watch *w, const ServiceView *view) {
     const ServiceRow *job = view->services[0];
     const Conclave__Services__Restart *restart = service_wanted(view).spec->restart;
@@ -272,6 +315,9 @@ static enum outcome judge(struct watch *w, const ServiceView *view) {
     if (!w->awaited.version) return end_judge(w, view);
     if (!view || view->services[0]->stopped) return give_up(w, "it is stopped or removed");
     const ServiceRow *s = view->services[0];
+    const Conclave__Services__Spec *spec = service_wanted(view).spec;
+    if (s->waits_for && !(s->job && s->cron)) return held_judge(w, s);
+    if (spec_is_awaited(spec)) return run_judge(w, view);
     if (s->job) return job_judge(w, view);
     const VersionRow *ours = service_version(view, w->awaited.version);
     if (ours && ours->same_build && !ours->wanted && ours->from) {
@@ -308,8 +354,10 @@ int service_wait(struct service_client *c, const struct waiting *how, const stru
     int rc = 0;
     CHECK(watches);
     interrupt_catch();
+    uint64_t now = clock_mono_ms();
     for (size_t i = 0; i < count; i++)
-        watches[i] = (struct watch){c, how, services[i], .begun_ms = clock_mono_ms(), .since_ms = clock_mono_ms()};
+        watches[i] =
+            (struct watch){c, how, services[i], .begun_ms = now, .since_ms = now, .all = watches, .count = count};
     while (open && rc == 0 && !interrupted()) {
         for (size_t i = 0; i < count && rc == 0; i++) {
             if (watches[i].outcome != GOES_ON) continue;

@@ -36,7 +36,8 @@ int files_move(const char *from, const char *to, struct err *err) {
     int rc = 0;
     while (rc == 0 && (e = readdir(d))) {
         struct stat st;
-        if (!strcmp(e->d_name, DISK_LOCK_FILE) || !strcmp(e->d_name, IDENTITY_FILE) || !strcmp(e->d_name, VOTE_FILE))
+        if (!strcmp(e->d_name, DISK_LOCK_FILE) || !strcmp(e->d_name, DISK_KEY_FILE) ||
+            !strcmp(e->d_name, IDENTITY_FILE) || !strcmp(e->d_name, VOTE_FILE))
             continue;
         if (fstatat(dirfd(d), e->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0 || S_ISDIR(st.st_mode)) continue;
         rc = file_move(from, to, e->d_name, err);

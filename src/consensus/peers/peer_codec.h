@@ -15,6 +15,7 @@
  *   MESSAGE  one message of the core or of the guard          see peer_message_encode
  *   PING     how the sender is                                u64 number, struct peer_health
  *   PONG                                                      u64 number, echoed
+ *   NOTE     from one application to the other                opaque; only to a program_level of 2 or more
  *   FILE     on a bulk connection: a snapshot begins          u64 size of its file, then as MESSAGE, data left out
  *   PIECE    the next bytes of the file                       u64 offset, bytes
  *   TAKEN    the other side has dealt with so much of it      u64 bytes
@@ -54,6 +55,7 @@ enum peer_frame {
     PEER_FRAME_PIECE = 9,
     PEER_FRAME_TAKEN = 10,
     PEER_FRAME_MEMBERS = 11,
+    PEER_FRAME_NOTE = 12,
 };
 
 /* What a connection is for. */

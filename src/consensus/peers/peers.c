@@ -222,6 +222,13 @@ static int send_message(struct peer *peer, const struct raft_message *message) {
                      NULL, 0);
 }
 
+void peers_note(struct peers *p, uint64_t id, const uint8_t *data, size_t len) {
+    CHECK_MAGIC(p, PEERS_MAGIC);
+    const struct peer *peer = p->closing ? NULL : peers_find(p, id);
+    if (peer && peer->welcomed && peer->program_level >= 2)
+        (void)link_send(peer->out, LINK_CONTROL, PEER_FRAME_NOTE, data, len, NULL, 0);
+}
+
 int peers_send(struct peers *p, const struct raft_message *message, struct raft_io_send *req, raft_io_send_cb cb) {
     CHECK_MAGIC(p, PEERS_MAGIC);
     struct peer *peer = p->closing ? NULL : peers_find(p, message->server_id);

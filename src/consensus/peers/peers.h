@@ -103,6 +103,8 @@ struct peers_config {
     /* Fills in what our next PING says; and what a PING of `id` has said. Each may be NULL. */
     void (*own_health)(void *ctx, struct peer_health *ret);
     void (*on_health)(void *ctx, uint64_t id, const struct peer_health *health);
+    /* `id` has sent this with peers_note. The bytes are borrowed. May be NULL. */
+    void (*on_note)(void *ctx, uint64_t id, const uint8_t *data, size_t len);
     struct peers_files files;
     /* `from`, which need not be a member, shows the newest committed configuration that it has, before its hello is
      * judged: here peers_member_set may make it a member. May be NULL. */
@@ -130,6 +132,9 @@ void peers_members_show(struct peers *peers, const struct peer_members *members)
  * is called exactly once, in a later loop turn: 0 when the peer's core has it, RAFT_NOCONNECTION or RAFT_CANCELED
  * otherwise. For other types `cb` is not used. */
 int peers_send(struct peers *peers, const struct raft_message *message, struct raft_io_send *req, raft_io_send_cb cb);
+
+/* Sends a few bytes that no log has, and that may be lost. A program that would not know the frame gets nothing. */
+void peers_note(struct peers *peers, uint64_t id, const uint8_t *data, size_t len);
 
 #define PEERS_FAULT_MAX 160u
 

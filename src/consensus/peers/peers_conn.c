@@ -392,6 +392,8 @@ static void on_inbound_frame(void *ctx, struct link *link, uint16_t type, const 
         inbound_message(in, payload, len);
     } else if (type == PEER_FRAME_PING) {
         inbound_ping(in, payload, len);
+    } else if (type == PEER_FRAME_NOTE && in->stream == PEER_STREAM_MESSAGES) {
+        if (p->config.on_note) p->config.on_note(p->config.ctx, in->peer->id, payload, len);
     } else if (in->stream == PEER_STREAM_BULK) {
         inbound_bulk_frame(in, type, payload, len);
     } else {

@@ -72,6 +72,8 @@ struct replica_app {
      * A restore that returns non-zero is fatal; its bytes are borrowed. */
     int (*snapshot)(void *ctx, struct buf *ret);
     int (*restore)(void *ctx, const uint8_t *data, size_t len, struct err *err);
+    /* The member `id` has sent this with replica_note. The bytes are borrowed. May be NULL. */
+    void (*note)(void *ctx, uint64_t id, const uint8_t *data, size_t len);
     /* The process must end with `exit_status` (1: restart it; 4: corrupt or incompatible; 0: this node was removed from
      * the cluster, there is nothing left to do). `why` has been logged. Nothing is promised afterwards. */
     void (*fatal)(void *ctx, int exit_status, const char *why);

@@ -5,9 +5,11 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "scheduler/agents/parcels.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/networks/atlas.h"
 #include "scheduler/node/authenticate.h"
+#include "scheduler/node/keyring.h"
 #include "scheduler/agents/volume_orders.h"
 #include "scheduler/state/builds.h"
 #include "scheduler/state/obligations.h"
@@ -86,6 +88,7 @@ void agents_send_leader(struct agents *a, struct agent_link *l) {
 }
 
 _Static_assert(CAPABILITY_JOINS_NETWORKS == CONCLAVE__LINK__CAPABILITY__JOINS_NETWORKS, "as in link.proto");
+_Static_assert(CAPABILITY_HOLDS_SECRETS == CONCLAVE__LINK__CAPABILITY__HOLDS_SECRETS, "the state has its number");
 _Static_assert(CAPABILITY_PINS_IMAGES == CONCLAVE__LINK__CAPABILITY__PINS_IMAGES &&
                    CAPABILITY_ANY_STOP_SIGNAL == CONCLAVE__LINK__CAPABILITY__ANY_STOP_SIGNAL &&
                    CAPABILITY_CONFINES == CONCLAVE__LINK__CAPABILITY__CONFINES &&
@@ -140,6 +143,21 @@ void agents_list_ask(struct agents *a, struct agent_link *l) {
     (void)agents_send(a, l->link, LINK_BULK, FRAME(TASK_LIST_WANTED), &wanted.base);
 }
 
+/* An agent without the capability gets no values. It refuses a task that names secrets, as it always did. */
+static void parcel_send(struct agents *a, struct agent_link *l, const struct task *task, Conclave__Log__LaunchId *id) {
+    const struct state *state = a->lead->state;
+    struct parcel parcel;
+    if (!(l->capabilities & CAPABILITY_HOLDS_SECRETS) ||
+        !parcel_make(state, keyring_keys(a->lead->keyring), task, version_of(state, task), &parcel))
+        return;
+    Conclave__Secrets__Parcel message = parcel.message;
+    message.launch = id;
+    if (message.failure) message.n_items = 0;
+    (void)agents_send(a, l->link, LINK_BULK, FRAME(SECRETS), &message.base);
+    explicit_bzero(a->out.data, a->out.len);
+    parcel_done(&parcel);
+}
+
 void agents_send_launch(struct agents *a, const struct task *task) {
     struct agent_link *l = agents_link_of(a, task->agent);
     const struct framework *f = state_framework(a->lead->state, task->framework);
@@ -182,6 +200,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     struct arena arena;
     arena_init(&arena, AGENTS_ARENA_MAX);
     launch.attachment = attachment_of(a->lead->state, task, &arena);
+    parcel_send(a, l, task, &id);
     (void)agents_send(a, l->link, LINK_BULK, FRAME(LAUNCH), &launch.base);
     arena_done(&arena);
     conclave__log__resources__free_unpacked(resources, NULL);

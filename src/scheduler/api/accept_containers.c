@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "scheduler/agents/parcels.h"
 #include "scheduler/api/confinement.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/frameworks/validate.h"
@@ -52,6 +53,10 @@ static int executor_rights_check(struct draft *d, const Mesos__V1__TaskInfo *as_
     return a->role ? run_rights_task(a->caller, a->role, a->framework->user, as_task, &d->refusal) : 0;
 }
 
+static int secrets_check(struct draft *d, const Mesos__V1__TaskInfo *t) {
+    return d->accept->role ? parcel_check(d->accept->state, d->accept->role, t, &d->refusal) : 0;
+}
+
 /* Takes resources out of what is left of the offers. `who` is the subject of a refusal. */
 static int pool_take(struct draft *d, const char *who, const Mesos__V1__TaskInfo *t, const struct resources *wanted) {
     struct accept *a = d->accept;
@@ -79,7 +84,8 @@ static int executor_check(struct draft *d, const Mesos__V1__TaskInfo *as_task, s
     if (owner && strcmp(owner->value, d->accept->framework->id) != 0)
         return refuse(d, "Executor's 'framework_id' is not that of the framework: leave it out");
     int rc = executor_rights_check(d, as_task);
-    return rc ? rc : validate_executor(d->executor, as_task, ret, &d->refusal);
+    if (rc == 0) rc = validate_executor(d->executor, as_task, ret, &d->refusal);
+    return rc ? rc : secrets_check(d, as_task);
 }
 
 /* Only the first task of a new executor pays for it. */
@@ -139,6 +145,7 @@ static int task_check(struct draft *d, Mesos__V1__TaskInfo *t, struct resources 
     if (custom) checked.command = NULL;
     if (rc == 0) rc = memory_check(d, t);
     if (rc == 0) rc = validate_task(&checked, d->accept->valid ? d->accept->agent_id : NULL, ret, &d->refusal);
+    if (rc == 0 && !custom) rc = secrets_check(d, t);
     return rc ? rc : pool_take(d, "Task", t, ret);
 }
 

@@ -10,6 +10,7 @@
 #include "scheduler/api/volume_advice.h"
 #include "scheduler/agents/agents.h"
 #include "scheduler/frameworks/events.h"
+#include "scheduler/node/keyring.h"
 #include "scheduler/node/region.h"
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/level.h"
@@ -83,6 +84,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     http_server_stats(call->server, &http);
     alarm_of_share(&parts->shares, "clients", http.connections - http.idle, parts->shares.http, ret);
     agents_alarms(parts->agents, ret);
+    keyring_alarms(parts->lead->keyring, ret);
     planning_alarms(parts->planning, ret);
     if (parts->lead->current) volume_alarms(parts->lead->state, ret);
     if (parts->lead->current) alarms_of_join_tokens(parts->lead->state, ret);

@@ -19,6 +19,7 @@
 #include "conclave/admin.pb-c.h"
 #include "net/ports.h"
 #include "scheduler/frameworks/events.h"
+#include "scheduler/node/keyring.h"
 #include "scheduler/node/members.h"
 #include "wire/json.h"
 
@@ -183,6 +184,8 @@ static void members_post(struct call *call) {
     int rc = members_changing(call->parts->members)
                  ? err_set(&err, ERR_BUSY, "Another change is under way: wait for its end")
                  : replica_change_check(lead->replica, &change, &err);
+    if (rc == 0 && change.type == REPLICA_PROMOTE && !change.force && keyring_owes(lead->keyring, change.id))
+        rc = err_set(&err, ERR_BUSY, "That master does not have the key of the secrets yet: try again in a moment");
     struct member_call *c = rc ? NULL : malloc(sizeof *c);
     if (!c) {
         answer(call->x, rc ? rc : ERR_BUSY, rc ? err.text : "Out of memory");

@@ -51,6 +51,7 @@ void api_apps(struct call *call);
 void admin_stacks(struct call *call);
 void api_metrics_services(struct call *call);
 
+void admin_secrets(struct call *call); /* api_secrets.c */
 void admin_volumes(struct call *call); /* api_volumes.c */
 
 void admin_status(struct call *call); /* api_admin.c: /conclave/v1, like the following */

@@ -11,6 +11,7 @@
 #include "scheduler/api/relay.h"
 #include "scheduler/api/metrics.h"
 #include "scheduler/api/subscribers.h"
+#include "scheduler/node/keyring.h"
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/networks.h"
 #include "wire/prometheus.h"
@@ -204,6 +205,13 @@ static void metrics_networks(const struct metrics *m, const struct master_parts 
         (double)agents_network_bytes_sent(parts->agents));
 }
 
+static void metrics_secrets(const struct metrics *m, const struct leader *lead) {
+    put(m, "conclave_secret_versions", NULL, "gauge", "versions of secrets and configs in the state",
+        (double)state_secret_count(lead->state));
+    put(m, "conclave_secret_versions_lost", NULL, "gauge", "those of them whose key this master lacks",
+        (double)secrets_lost(lead->state, keyring_keys(lead->keyring), NULL));
+}
+
 static void metrics_tls(const struct metrics *m, const struct master_parts *parts) {
     struct tls_stats t;
     put(m, "conclave_tls", NULL, "gauge", "1 where links between masters and of agents have TLS", parts->tls != NULL);
@@ -264,6 +272,7 @@ static void metrics_write(const struct metrics *m, const struct call *call) {
         (double)state_service_count(parts->lead->state));
     metrics_resources(m, parts);
     metrics_networks(m, parts);
+    metrics_secrets(m, parts->lead);
     metrics_tls(m, parts);
     metrics_http(m, call);
     metrics_alarms(m, call);

@@ -171,7 +171,7 @@ void relay_change(const struct call *call, const char *leader) {
                                                 .answer_bytes_max = CHANGE_MAX};
     if (relay_brought(r))
         reply_unavailable(call->x, "No leader elected");
-    else if (r->body_len > CHANGE_MAX)
+    else if (r->body_len > CHANGE_MAX && !strstr(r->path, "/v1/secrets/")) /* that route has a limit of its own */
         call_reply_text(call, 413, "The request is larger than 256 KiB");
     else if (!relay_start(&relay, &request))
         reply_unavailable(call->x, "Too many changes wait for the leader: try again");

@@ -57,6 +57,7 @@ static const struct route routes[] = {
     {"/conclave/v1/services", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_RUN, admin_services},
     {"/conclave/v1/stacks", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_stacks},
     {"/conclave/v1/volumes", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_VIEW_OWN, admin_volumes}, /* each change has its own */
+    {"/conclave/v1/secrets", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_RUN, admin_secrets},
     {"/conclave/v1/http_sd", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_http_sd},
     {"/conclave/v1/traefik", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_traefik},
     {"/conclave/v1/overview", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_overview},

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/confinement.h"
+#include "scheduler/api/put_links.h"
 #include "scheduler/api/volume_advice.h"
 #include "scheduler/planner/global.h"
 #include "scheduler/state/builds.h"
@@ -147,6 +148,11 @@ static void propose(const struct call *call, struct change *c, const struct comm
         return;
     }
     root_right_note(call, c->name, command->message);
+    if (put) put_secrets_settle(call->lead->state, put, c->dry_run);
+    if (put && !c->dry_run && puts_order_check(call->lead->state, &put, 1, &err)) { /* a file may reverse an order */
+        call_reply_text(call, 409, err.text);
+        return;
+    }
     if (command->type == COMMAND_service_scale)
         volume_scale_notes(call->lead->state, command->message->service_scale, &c->notes);
     if (put) fixed_port_note(call->lead->state, put->spec, &c->notes);
@@ -367,6 +373,9 @@ void services_put_serve(struct call *call) {
         rc = puts[i] ? batch_put_make(call, &file.services[i], source, puts[i], &err)
                      : err_set(&err, ERR_LIMIT, "The body is too large");
     }
+    for (size_t i = 0; i < file.count && rc == 0; i++)
+        put_secrets_settle(call->lead->state, puts[i], dry_run != 0);
+    if (rc == 0) rc = puts_order_check(call->lead->state, puts, file.count, &err);
     if (rc)
         call_reply_text(call, err_http_status(rc), err.text);
     else

@@ -92,6 +92,8 @@ static void copy_ended(struct apply *a, struct slot *slot, const struct task *ta
         slot->replace_ms = slot_time(a->state->cluster_ms); /* the next machine gets the whole deadline */
     if (service->job) service_change(a->state, service->number)->progress_ms = slot_time(a->state->cluster_ms);
     if (service->job && end == SLOT_FINISHED) service_change(a->state, service->number)->success_wall_ms = a->wall_ms;
+    if (service->job && end == SLOT_FINISHED && state_config(a->state)->level >= 2)
+        version_change(a->state, slot->version)->succeeded = true;
     if (service->phase != SERVICE_UPDATING || slot->version != service->version) return;
     if (end == SLOT_FAILED || (end == SLOT_FINISHED && stays_up && !slot->rested)) {
         char why[STATE_ID_MAX + 64];

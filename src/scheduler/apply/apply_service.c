@@ -9,6 +9,7 @@
 #include "scheduler/apply/apply_services.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/builds.h"
+#include "scheduler/state/order.h"
 #include "wire/container_values.h"
 #include "wire/task_labels.h"
 
@@ -100,6 +101,14 @@ static struct version *version_add(struct apply *a, struct service *service, str
     return version;
 }
 
+void service_respecify(struct apply *a, const struct service *known, struct bytes spec) {
+    bool root_right = state_version(a->state, known->version)->root_right;
+    struct service *service = service_revise(a, known->number);
+    struct version *version = version_add(a, service, spec, false);
+    version->root_right = root_right;
+    if (spec_is_awaited(version->parsed) && !service->stopped) job_run_now(a, service);
+}
+
 static enum outcome_code room_check(struct apply *a, struct bytes spec) {
     const char *full = growth_refusal(a->state, NULL, bounds_count(RECORD_VERSION, spec.len));
     return full ? apply_refuse(a, "%s", full) : OUTCOME_OK;
@@ -111,6 +120,27 @@ static enum outcome_code count_check(struct apply *a, bool job, uint32_t count) 
     if (job) return apply_refuse(a, "A job has one task in each run, so it takes no number of copies");
     return count > SERVICE_COUNT_MAX ? apply_refuse(a, "A service has at most %d copies", SERVICE_COUNT_MAX)
                                      : OUTCOME_OK;
+}
+
+static enum outcome_code secrets_check(struct apply *a, const char *role, const Conclave__Services__Spec *spec) {
+    const Conclave__Services__SecretUse *use = spec_secret_missing(a->state, role, spec);
+    const char *missing = use ? use->name : spec->pull_secret;
+    uint64_t bytes = 0;
+    if (missing && !state_secret(a->state, role, missing, 0))
+        return apply_refuse(a, "The role %.40s has no secret %.100s: make it with conclave secret set", role, missing);
+    if (use)
+        return apply_refuse(a, "The secret %.100s has no version %" PRIu32 ": leave x-version out to get the newest",
+                            use->name, use->version);
+    for (size_t i = 0; (use = spec_secret(spec, i)); i++)
+        bytes += secret_bytes(state_secret(a->state, role, use->name, use->version));
+    if (bytes <= SECRETS_OF_TASK_BYTES) return OUTCOME_OK;
+    return apply_refuse(a, "The secrets and configs of one copy have at most 1,500 KB: put some into the image");
+}
+
+/* Whether the same put gives an awaited job another run, because the last one has not succeeded. */
+static bool runs_again(const struct state *state, const struct service *known) {
+    const struct version *wanted = state_version(state, known->version);
+    return spec_is_awaited(wanted->parsed) && !wanted->succeeded && known->open == 0;
 }
 
 static enum outcome_code put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct service *known) {
@@ -135,6 +165,8 @@ static enum outcome_code put_check(struct apply *a, const Conclave__Log__Service
     if (known && c->role && strcmp(c->role, service_role(a->state, known)) != 0)
         return apply_refuse(a, "The role of %s cannot change: remove it first with conclave down", known->name);
     if (network_put_check(a, c, known) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (secrets_check(a, known ? service_role(a->state, known) : c->role ? c->role : "*", c->spec) != OUTCOME_OK)
+        return OUTCOME_REFUSED;
     return revision_check(a, known, EXPECTED(c));
 }
 
@@ -174,7 +206,8 @@ static enum outcome_code put_apply(struct apply *a, const Conclave__Log__Service
     bool same = known && spec_equal(spec, state_version(a->state, known->version)->spec);
     bool differs = !same || (c->pull && can_pin(a->state, c->spec));
     bool counts = c->has_count && !c->spec->schedule, runs = differs && c->spec->schedule && !c->spec->schedule->cron;
-    if (!differs && !known->stopped && !(counts && c->count != known->count) &&
+    runs |= same && runs_again(a->state, known);
+    if (!differs && !runs && !known->stopped && !(counts && c->count != known->count) &&
         (!c->source || text_equal(c->source, known->source)))
         return OUTCOME_NO_CHANGE;
     if (differs && room_check(a, spec) != OUTCOME_OK) return OUTCOME_REFUSED;
@@ -221,7 +254,8 @@ static enum outcome_code put_judge(struct apply *a, Conclave__Log__ServicePut *c
     if (code == OUTCOME_OK) code = network_puts_check(a, puts, i);
     if (code != OUTCOME_OK) return code;
     const struct bytes spec = {packed, conclave__services__spec__pack(c->spec, packed)};
-    if (known && !c->pull && spec_equal(spec, state_version(state, known->version)->spec)) return OUTCOME_OK;
+    if (known && !c->pull && spec_equal(spec, state_version(state, known->version)->spec) && !runs_again(state, known))
+        return OUTCOME_OK;
     if (!known && state_service_count(state) + ++load->services > STATE_SERVICES_MAX)
         return apply_refuse(a, "There would be more than %d services and jobs: remove some with conclave down",
                             STATE_SERVICES_MAX);
@@ -292,7 +326,10 @@ enum outcome_code apply_service_restart(struct apply *a, const Conclave__Log__Se
     if (room_check(a, wanted->spec) != OUTCOME_OK) return OUTCOME_REFUSED;
     bool root_right = c->root_right || (c->keep_build && wanted->root_right); /* a new build is the caller's */
     struct service *service = service_revise(a, known->number);
-    version_add(a, service, wanted->spec, !c->keep_build)->root_right = root_right;
+    bool cleared = wanted->cleared; /* a restart does not wait for what the service depends on */
+    struct version *version = version_add(a, service, wanted->spec, !c->keep_build);
+    version->root_right = root_right;
+    version->cleared = cleared;
     service->stopped = false;
     return OUTCOME_OK;
 }

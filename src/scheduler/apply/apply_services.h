@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What the apply functions of services share. A file calls only those below it:
  *
+ *   apply_secret.c    secrets and configs are set and removed
  *   apply_service.c   what operators want of a service or job
  *   apply_job.c       runs
  *   apply_step.c      the steps of the planner
@@ -20,6 +21,10 @@
 static inline bool spec_equal(struct bytes a, struct bytes b) {
     return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
 }
+
+/* ---- apply_service.c ---- */
+/* Updates the service to a specification that differs from the wanted one only in the versions of secrets. */
+void service_respecify(struct apply *a, const struct service *service, struct bytes spec);
 
 /* ---- apply_job.c ---- */
 /* Adds a run that an operator asked for. The state has room for it. */

@@ -108,7 +108,7 @@ static void slot_cure(struct apply *a, const struct service *service, struct slo
 static void slot_step_take(struct apply *a, const struct service *service, struct slot *slot, enum step step) {
     switch (step) {
     case STEP_begin:
-        copies_exchange(slot, 0, service->phase == SERVICE_PAUSED ? slot->version : service->version);
+        copies_exchange(slot, 0, service_keeps_versions(a->state, service) ? slot->version : service->version);
         slot->replace_ms = now_of(a);
         break;
     case STEP_withdraw:
@@ -210,6 +210,8 @@ static bool service_step_apply(struct apply *a, const struct service *service, c
     if (due == STEP_none || strcmp(step_name(due), asked) != 0) return false;
     if (due == STEP_grow) {
         service_grow(a->state, service);
+    } else if (due == STEP_clear) {
+        version_change(a->state, service->version)->cleared = true;
     } else if (due == STEP_shrink) {
         service_shrink(a->state, service);
     } else if (due == STEP_complete) {

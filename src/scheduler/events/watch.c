@@ -161,7 +161,7 @@ static void version_events(struct event_watch *w, const struct state *state, con
                            const Conclave__Log__Command *c) {
     const struct version *wanted = state_version(state, s->version), *left = state_version(state, s->before.version);
     bool moved = s->version != s->before.version, turned = s->phase != s->before.phase;
-    bool wished = c->service_put || c->service_put_all || c->service_restart;
+    bool wished = c->service_put || c->service_put_all || c->service_restart || c->secret_set;
     if (moved && (c->service_rollback || c->service_stop || c->service_remove))
         tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 " by an operator", wanted->ordinal);
     else if (moved && left && left->same_build && !wished)
@@ -397,6 +397,18 @@ static void tell_master(struct event_watch *w, enum cluster_event_type type, uin
     tell(w, type, text);
 }
 
+static void tell_secret(struct event_watch *w, const Conclave__Log__Command *c) {
+    char detail[EVENT_TEXT_MAX + 1];
+    const Conclave__Log__SecretSet *set = c->secret_set;
+    if (set)
+        (void)snprintf(detail, sizeof detail, "Version %" PRIu64 " of the %.9s %.128s of role %.64s", set->version,
+                       set->kind, set->name, set->role);
+    else
+        (void)snprintf(detail, sizeof detail, "The secret or config %.128s of role %.64s", c->secret_remove->name,
+                       c->secret_remove->role);
+    tell(w, set ? EVENT_secret_set : EVENT_secret_removed, detail);
+}
+
 static void command_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c,
                            const struct outcome *outcome) {
     /* A master that the cluster began with has no record, so its removal may change nothing in the state. */
@@ -410,6 +422,7 @@ static void command_events(struct event_watch *w, const struct state *state, con
     if (c->config_set) tell_config(w, state_config(state), c->config_set->config);
     for (size_t i = 0; c->role_set && i < c->role_set->n_roles; i++)
         tell_role(w, state, c->role_set->roles[i]->role);
+    if (c->secret_set || c->secret_remove) tell_secret(w, c);
     if (c->member_add) tell_master(w, EVENT_master_added, outcome->member);
     agent_events(w, state, c, outcome);
     maintenance_events(w, state, c);

@@ -173,7 +173,7 @@ static int validate_workload(const Mesos__V1__TaskInfo *t, struct err *err) {
         return err_set(err, ERR_INVALID, "Command has neither 'value' nor 'arguments'");
     if (t->command->environment)
         for (size_t i = 0; i < t->command->environment->n_variables; i++)
-            if (!t->command->environment->variables[i]->value)
+            if (!t->command->environment->variables[i]->value && !t->command->environment->variables[i]->secret)
                 return err_set(err, ERR_INVALID, "Environment variable '%.80s' has no value",
                                t->command->environment->variables[i]->name);
     return 0;

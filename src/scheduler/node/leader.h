@@ -24,6 +24,7 @@
  * frameworks and agents are listed in one answer. */
 #define LEADER_INFO_BYTES_MAX 65536
 
+struct keyring;
 struct ticket;
 
 struct master_config { /* of the process, for its life */
@@ -69,6 +70,7 @@ struct leader {
     const struct master_config *config;
     struct replica *replica;         /* set by master.c */
     struct state *state;             /* set by master.c */
+    struct keyring *keyring;         /* set by master.c */
     struct leader_listener listener; /* set by master.c */
     size_t stream_bytes;      /* of events that may wait for readers, all together; 0: no bound. Set by master.c */
     size_t history_bytes;     /* seeds the configuration; 0: the default. Set by master.c */

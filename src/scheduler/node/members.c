@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "scheduler/node/keyring.h"
 
 #define LOOK_MS  200u   /* between two looks at the configuration */
 #define SWEEP_MS 10000u /* a record without a member belongs to one that is being added, or that never joined */
@@ -151,7 +152,8 @@ static void promote_joined(struct members *members, const struct replica_status 
         if (!record || !record->awaits_vote) continue;
         if (peer->voter)
             (void)leader_propose(lead, NULL, COMMAND(member_promoted, .id = peer->id), NULL, NULL);
-        else if (replica_change_check(lead->replica, &asked, &err) == 0 && ready++ == 0)
+        else if (!keyring_owes(lead->keyring, peer->id) && replica_change_check(lead->replica, &asked, &err) == 0 &&
+                 ready++ == 0)
             change.id = peer->id;
     }
     if (ready < (voters % 2 ? 2 : 1) || !members_change_begin(members)) return;

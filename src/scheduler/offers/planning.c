@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "scheduler/agents/agent_condition.h"
+#include "scheduler/node/keyring.h"
 #include "scheduler/planner/planner.h"
 
 #define GAP_MS           2   /* between two pieces, at least */
@@ -70,6 +71,11 @@ static uint32_t view_places(void *ctx, uint32_t agent) {
     struct agents *agents = ((struct planning *)ctx)->agents;
     if (!agents_offerable(agents, agent)) return 0;
     return agents_tasks_max(agents, agent) ? agents_tasks_max(agents, agent) : UINT32_MAX;
+}
+
+static bool view_opens(void *ctx, const struct version *version) {
+    const struct leader *lead = ((struct planning *)ctx)->lead;
+    return !version_secret_lost(lead->state, version, keyring_keys(lead->keyring));
 }
 
 static bool view_zone(void *ctx, const char *name, const struct zone **ret) {
@@ -156,6 +162,7 @@ int planning_new(struct leader *lead, uv_loop_t *loop, struct agents *agents, st
                                                     .heard = view_heard,
                                                     .places = view_places,
                                                     .zone = view_zone,
+                                                    .opens = view_opens,
                                                     .propose = view_propose});
     CHECK(uv_timer_init(loop, &p->timer) == 0);
     p->timer.data = p;

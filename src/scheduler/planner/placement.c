@@ -11,6 +11,7 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/networks.h"
+#include "scheduler/state/secrets.h"
 #include "wire/container_values.h"
 #include "wire/protobuf.h"
 #include "wire/task_labels.h"
@@ -79,6 +80,9 @@ static const char *ability_missing(const struct version *version, const struct a
     const Conclave__Services__Health *health = version->parsed->health;
     bool of_stack = version->parsed->n_options || version->parsed->n_no_copy || (health && health->of_image);
     if (of_stack && !(agent->capabilities & CAPABILITY_RUNS_STACKS)) return "run the services of a stack";
+    if ((spec_secret(version->parsed, 0) || version->parsed->pull_secret) &&
+        !(agent->capabilities & CAPABILITY_HOLDS_SECRETS))
+        return "hold secrets";
     if (agent->capabilities & CAPABILITY_ANY_STOP_SIGNAL) return NULL;
     if (scope && label_scope(scope) == SCOPE_FIRST) return "signal the first process alone";
     return signal && !label_signal_released(signal) ? "send this stop_signal" : NULL;

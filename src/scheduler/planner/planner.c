@@ -136,11 +136,12 @@ static void service_follow(struct planner *p, const struct service *s) {
     if (p->leads) service_mark(p, note_follow(p, s));
 }
 
-/* The slots that have waited for the version's digest can go on. */
+/* The slots that have waited for the version's digest, or for other services, can go on. */
 static void version_follow(struct planner *p, const struct version *version) {
     if (*version->image_volumes)
         (void)bits_add(&p->mounting, note_follow(p, state_service(p->view.state, version->service))->number);
-    if (*version->digest) walk_begin(p, note_follow(p, state_service(p->view.state, version->service)));
+    if (*version->digest || version->cleared)
+        walk_begin(p, note_follow(p, state_service(p->view.state, version->service)));
 }
 
 static void services_mark(struct planner *p) {

@@ -44,6 +44,7 @@ struct planner_view {
     bool (*heard)(void *ctx, uint32_t agent, uint64_t since_ms); /* its link has shown life since that mono_ms */
     uint32_t (*places)(void *ctx, uint32_t agent);               /* as in struct pool_view */
     bool (*zone)(void *ctx, const char *name, const struct zone **ret);
+    bool (*opens)(void *ctx, const struct version *version); /* the leader has the keys of its secrets */
     /* Returns 0 if the command is under way. It is applied, and planner_settle follows, when planner_run or pool_run
      * has returned. */
     int (*propose)(void *ctx, const struct command *command, struct planner_ticket ticket);

@@ -6,7 +6,9 @@
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/order.h"
 #include "scheduler/state/quota.h"
+#include "scheduler/state/secrets.h"
 #include "scheduler/state/service_steps.h"
 #include "scheduler/state/shutdown.h"
 
@@ -192,6 +194,15 @@ static bool all_machines_away(struct visit *v, const struct slot *slot) {
     return true;
 }
 
+/* No copy is ended for a successor that could not get its secrets, and none is launched only to fail. */
+static bool key_missing(const struct visit *v, const struct slot *slot, enum step step) {
+    bool takes_wanted = step == STEP_begin && !service_keeps_versions(v->state, v->service);
+    const struct version *next = state_version(v->state, takes_wanted ? v->service->version : slot->version);
+    if (step != STEP_begin && step != STEP_move && step != STEP_launch) return false;
+    return (spec_secret(next->parsed, 0) || next->parsed->pull_secret) &&
+           !v->planner->view.opens(v->planner->view.ctx, next);
+}
+
 static bool step_waits(struct visit *v, const struct slot *slot, enum step step) {
     if (home_holds(v, slot, step)) return true;
     if (step == STEP_give_up) return all_machines_away(v, slot);
@@ -229,7 +240,9 @@ static enum step slot_plan(struct visit *v, const struct slot *slot) {
     if (due == STEP_retire && surplus_holds(v->state, v->note, slot)) return STEP_none;
     /* The last slots of a rollback finish as soon as all others have begun. */
     v->polls |= v->service->phase == SERVICE_ROLLING_BACK && slot->replace_ms && !slot->old_task;
-    if (due == STEP_launch)
+    if (key_missing(v, slot, due))
+        step = STEP_none;
+    else if (due == STEP_launch)
         step = launch_plan(v, slot);
     else if (step_waits(v, slot, due))
         step = STEP_none;
@@ -348,6 +361,7 @@ static void slots_visit(struct visit *v, bool grows) {
     if (v->service->job) next_ms = sooner(next_ms, job_plan(v));
     /* It waits for agents that return, or for room in the state. */
     bool lacks = !v->service->stopped && v->service->slot_count < v->service->count && (!grows || p->now.agents_return);
+    lacks |= !v->service->stopped && version_held(state_version(v->state, v->service->version)); /* or for others */
     if (wants_tidy(p, note, grows || more || v->probed) || lacks) next_ms = sooner(next_ms, p->now.mono_ms + POLL_MS);
     service_remind(p, note, next_ms);
     if (more && note->commands == 0) (void)bits_add(&p->due, note->number);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "scheduler/planner/global.h"
+#include "scheduler/reader/order_reasons.h"
 #include "scheduler/reader/quota_reasons.h"
 #include "scheduler/reader/spread.h"
 #include "scheduler/reader/volume_reasons.h"
@@ -369,6 +370,23 @@ static const char *maintenance_trouble(const struct exam *e) {
     return "running";
 }
 
+static const char *order_trouble(const struct exam *e) {
+    const struct order_wait wait = order_wait(e->view->state, e->wanted);
+    if (wait.state <= ORDER_PENDING) return NULL;
+    order_say(e->view->state, e->service, wait, &e->d->reason);
+    e->d->stuck = e->service->phase != SERVICE_STEADY;
+    return "waiting";
+}
+
+static const char *key_trouble(const struct exam *e) {
+    const struct secret *lost = version_secret_lost(e->view->state, e->wanted, &e->view->soft->keys);
+    if (!lost) return NULL;
+    SAY(e, "No new copy can start, because the key of the %s %s is lost: put the key back, or set the value anew",
+        lost->kind, lost->name);
+    e->d->stuck = e->service->phase != SERVICE_STEADY;
+    return "waiting";
+}
+
 /* ---- without trouble ---- */
 
 static const char *job_status(const struct exam *e) {
@@ -431,10 +449,11 @@ static const char *service_status(const struct exam *e) {
 }
 
 static const char *status_of(const struct exam *e) {
-    static const char *(*const troubles[])(const struct exam *) = {
-        home_trouble,      stuck_trouble,      update_trouble,      room_trouble,  quota_trouble,
-        placing_trouble,   failing_trouble,    unreachable_trouble, clock_trouble, last_run_trouble,
-        misplaced_trouble, maintenance_trouble}; /* the first one that applies is told */
+    static const char *(*const troubles[])(
+        const struct exam *) = {key_trouble,       order_trouble,       home_trouble,  stuck_trouble,
+                                update_trouble,    room_trouble,        quota_trouble, placing_trouble,
+                                failing_trouble,   unreachable_trouble, clock_trouble, last_run_trouble,
+                                misplaced_trouble, maintenance_trouble}; /* the first one that applies is told */
     if (e->service->removed) return "removing";
     if (e->service->stopped) return e->alive ? "stopping" : "stopped";
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
@@ -442,6 +461,9 @@ static const char *status_of(const struct exam *e) {
         e->d->trouble = status != NULL;
         if (status) return status;
     }
+    const struct order_wait wait = order_wait(e->view->state, e->wanted);
+    if (wait.dependency) order_say(e->view->state, e->service, wait, &e->d->reason);
+    if (wait.dependency) return "waiting";
     return e->service->job ? job_status(e) : service_status(e);
 }
 

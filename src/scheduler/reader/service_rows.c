@@ -11,6 +11,7 @@
 #include "scheduler/reader/diagnosis.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/reader/machines.h"
+#include "scheduler/reader/order_reasons.h"
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/volume_rows.h"
 #include "scheduler/state/builds.h"
@@ -114,6 +115,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     member_string(w, "framework", state_framework(state, s->framework)->id);
     member_u64(w, "created_wall_ms", s->created_wall_ms);
     member_u64(w, "changed_wall_ms", s->changed_wall_ms);
+    order_write(w, state, s);
     if (s->phase != SERVICE_STEADY) deployment_write(w, state, d);
     misfits_write(w, d->misfits ? d->misfits : &none);
     if (s->job) schedule_write(w, s, wanted->parsed->schedule);

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "scheduler/node/keyring.h"
 
 #define AT_ONCE         32 /* records between two looks at the clock */
 #define INHERITED_LEAST 2000
@@ -28,6 +29,8 @@ static void master_copy(struct soft *s, const struct soft_sources *from) {
     s->wall_ms = clock_wall_ms();
     s->cluster_ms = s->current ? leader_cluster_ms(from->lead) : cluster_ms_guess(from->lead, s->wall_ms);
     s->started_wall_ms = from->started_wall_ms;
+    for (const struct keys *keys = keyring_keys(from->lead->keyring); s->keys.count < keys->count; s->keys.count++)
+        memcpy(s->keys.items[s->keys.count].id, keys->items[s->keys.count].id, sizeof keys->items->id);
     leader_master_id(from->lead, s->master_id, sizeof s->master_id);
     (void)snprintf(s->http, sizeof s->http, "%s", from->lead->config->http_advertise);
     (void)snprintf(s->leader_http, sizeof s->leader_http, "%s", leader);

@@ -5,6 +5,7 @@
 #define CONCLAVE_SCHEDULER_READER_SOFT_H
 
 #include "scheduler/agents/agents.h"
+#include "scheduler/node/keys.h"
 #include "scheduler/node/leader.h"
 #include "scheduler/node/members.h"
 #include "scheduler/offers/offers.h"
@@ -53,6 +54,7 @@ struct soft {
     unsigned member_count;
     char master_id[96], http[REPLICA_ADDRESS_MAX], leader_http[REPLICA_ADDRESS_MAX], hostname[256];
     struct fault_domain domain; /* as this master's flags have it */
+    struct keys keys;           /* of secrets: their ids only */
     char containments[SOFT_CONTAINMENTS][48];
     struct soft_agent *agents; /* by number */
     struct soft_framework *frameworks;

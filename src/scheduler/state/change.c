@@ -52,6 +52,7 @@ void task_touch(struct state *state, struct task *task) {
 static struct record_tally *tally_of(enum record_kind kind, void *record) {
     if (kind == RECORD_PRINCIPAL) return &((struct principal *)record)->tally;
     if (kind == RECORD_JOIN_TOKEN) return &((struct join_token *)record)->tally;
+    if (kind == RECORD_SECRET) return &((struct secret *)record)->tally;
     if (kind == RECORD_VOLUME) return &((struct volume *)record)->tally;
     if (kind == RECORD_CLAIM) return &((struct claim *)record)->tally;
     if (kind == RECORD_MAINTENANCE) return &((struct maintenance *)record)->tally;

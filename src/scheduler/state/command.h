@@ -71,6 +71,8 @@
     X(service_step, ServiceStep, 1)                                                                                    \
     X(job_run, JobRun, 1)                                                                                              \
     X(job_trigger, JobTrigger, 1)                                                                                      \
+    X(secret_set, SecretSet, 2)                                                                                        \
+    X(secret_remove, SecretRemove, 2)                                                                                  \
     X(agent_shutdown, AgentShutdown, 2)                                                                                \
     X(agent_network, AgentNetwork, 2)                                                                                  \
     X(agent_inventory, AgentInventory, 2)                                                                              \
@@ -133,6 +135,11 @@
     X(log, config, 231, 2)                                                                                             \
     X(services, spec, 230, 2)                                                                                          \
     X(log, join_token_add, 4, 2)                                                                                       \
+    X(services, spec, 280, 2)                                                                                          \
+    X(services, spec, 281, 2)                                                                                          \
+    X(services, spec, 282, 2)                                                                                          \
+    X(services, spec, 283, 2)                                                                                          \
+    X(services, schedule, 280, 2)                                                                                      \
     X(services, spec, 140, 2)                                                                                          \
     X(services, spec, 141, 2)                                                                                          \
     X(services, spec, 250, 2)                                                                                          \

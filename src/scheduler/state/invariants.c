@@ -347,6 +347,8 @@ static int services_check(const struct state *state, struct totals *totals, stru
     if (fault) return broken(err, "maintenance", 0, fault);
     fault = networks_fault(state);
     if (fault) return broken(err, "networks", 0, fault);
+    fault = secrets_fault(state);
+    if (fault) return broken(err, "secrets", 0, fault);
     fault = volumes_fault(state);
     return fault ? broken(err, "volumes", 0, fault) : 0;
 }

@@ -40,7 +40,8 @@ struct slab_table *table_of(const struct state *state, enum record_kind kind) {
         &state->agents,   &state->frameworks,   &state->roles,  &state->tasks,
         &state->services, &state->versions,     &state->slots,  &state->principals,
         &state->audits,   &state->join_tokens,  NULL,           &state->volumes,
-        &state->claims,   &state->maintenances, &state->blocks, &state->leases};
+        &state->claims,   &state->maintenances, &state->blocks, &state->leases,
+        &state->secrets};
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return (struct slab_table *)(uintptr_t)tables[kind - RECORD_AGENT];
 }
@@ -61,7 +62,8 @@ uint64_t table_end(const struct state *state, enum record_kind kind) {
                              state->claim_last + 1,
                              state->maintenance_last + 1,
                              state->block_last + 1,
-                             state->lease_last + 1};
+                             state->lease_last + 1,
+                             state->secret_last + 1};
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return ends[kind - RECORD_AGENT];
 }

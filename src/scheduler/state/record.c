@@ -170,6 +170,7 @@ static void roles_put(struct packer *p, uint32_t number, char *const *roles, uin
 #define PUT_FRAMEWORK_INFO(tag, name)   message_put(p, tag, r->name);
 #define PUT_CONSTRAINTS(tag, name)      message_put(p, tag, r->name);
 #define PUT_SERVICE_SPEC(tag, name)     message_put(p, tag, r->name);
+#define PUT_SEALED(tag, name)           message_put(p, tag, r->name);
 #define PUT_TASK_ID(tag, name)          bytes_put(p, tag, r->name, strlen(r->name));
 #define PUT_TASK_NAME(tag, name)        bytes_put(p, tag, r->name, strlen(r->name));
 #define PUT_REASON_TEXT(tag, name)                                                                                     \
@@ -415,6 +416,7 @@ static void completed_seq_take(struct unpacker *u, uint32_t number, struct task 
 #define TAKE_FRAMEWORK_INFO(tag, name)   message_take(u, tag, &r->name);
 #define TAKE_CONSTRAINTS(tag, name)      message_take(u, tag, &r->name);
 #define TAKE_SERVICE_SPEC(tag, name)     message_take(u, tag, &r->name);
+#define TAKE_SEALED(tag, name)           message_take(u, tag, &r->name);
 #define TAKE_TASK_ID(tag, name)          task_id_take(u, tag);
 #define TAKE_TASK_NAME(tag, name)        task_name_take(u, tag);
 #define TAKE_REASON_TEXT(tag, name)      r->name = reason_text_take(u, tag);
@@ -497,6 +499,7 @@ static void roles_done(char **roles, uint32_t count) {
 #define DONE_ROLES(name)          roles_done(r->name, r->role_count);
 #define DONE_RESOURCES(name)      resources_done(&r->name);
 #define DONE_SERVICE_SPEC(name)   bytes_done(&r->name);
+#define DONE_SEALED(name)         bytes_done(&r->name);
 #define DONE_AGENT_INFO(name)     bytes_done(&r->name);
 #define DONE_FRAMEWORK_INFO(name) bytes_done(&r->name);
 #define DONE_CONSTRAINTS(name)    bytes_done(&r->name);
@@ -548,6 +551,10 @@ void version_done(struct version *r) {
 
 void slot_done(struct slot *r) {
     SLOT_RECORD(DONE)
+}
+
+void secret_done(struct secret *r) {
+    SECRET_RECORD(DONE)
 }
 
 void volume_done(struct volume *r) {

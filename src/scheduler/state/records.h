@@ -36,7 +36,8 @@
     X(17, claim, CLAIM, struct claim)                                                                                  \
     X(18, maintenance, MAINTENANCE, struct maintenance)                                                                \
     X(19, block, BLOCK, struct address_block)                                                                          \
-    X(20, lease, LEASE, struct lease)
+    X(20, lease, LEASE, struct lease)                                                                                  \
+    X(21, secret, SECRET, struct secret)
 
 #define GLOBALS_RECORD(X)                                                                                              \
     X(1, applied_index, U64) /* position of the last command */                                                        \
@@ -66,6 +67,7 @@
     X(42, claim_last, U64)                                                                                             \
     X(43, volumes_since, U64) /* index of the entry that raised the level to 2; 0 if the cluster began there */        \
     X(230, maintenance_last, U64)                                                                                      \
+    X(280, secret_last, U64)                                                                                           \
     X(300, block_last, U64)                                                                                            \
     X(301, lease_last, U64)                                                                                            \
     X(302, block_turn, U32)           /* places in their pools, where the search for the next block */                 \
@@ -311,7 +313,9 @@
     X(135, root_right, FLAG)   /* whoever made it may run as root */                                                   \
     X(250, keeps_image_volumes, FLAG) /* the VOLUMEs of its image become named volumes: builds.h */                    \
     X(251, image_volumes, TEXT)       /* those that its copies have found, joined by ':' */                            \
-    X(252, volumes_index, U64)        /* of the entry that last added to them */
+    X(252, volumes_index, U64)        /* of the entry that last added to them */                                       \
+    X(280, cleared, FLAG)             /* what it depends on was there once, so it waits no more (order.h) */           \
+    X(281, succeeded, FLAG)           /* a run of it has finished */
 
 #define SLOT_RECORD(X)                                                                                                 \
     X(1, number, U64)                                                                                                  \
@@ -403,6 +407,18 @@
     X(4, stack, TEXT) /* these two name its service then, which may be gone */                                         \
     X(5, service, TEXT)
 
+/* One version of a secret or a config: secrets.h. */
+#define SECRET_RECORD(X)                                                                                               \
+    X(1, number, U64)                                                                                                  \
+    X(2, role, TEXT)                                                                                                   \
+    X(3, name, TEXT)                                                                                                   \
+    X(4, version, U64) /* 1, 2, 3 for each name */                                                                     \
+    X(5, kind, TEXT)                                                                                                   \
+    X(6, key_id, BYTES16)                                                                                              \
+    X(7, sealed, SEALED)                                                                                               \
+    X(8, of_file, FLAG) /* it goes with the last version of a service that mounts it */                                \
+    X(9, created_wall_ms, U64)
+
 /* principals.h explains these two. */
 #define PRINCIPAL_RECORD(X)                                                                                            \
     X(1, number, U64)                                                                                                  \
@@ -451,6 +467,7 @@
 #define MEMBER_CONSTRAINTS(name)      struct bytes name; /* mesos.v1.scheduler.OfferConstraints */
 #define MEMBER_FRAMEWORK_INFO(name)   struct bytes name; /* mesos.v1.FrameworkInfo */
 #define MEMBER_SERVICE_SPEC(name)     struct bytes name; /* conclave.services.Spec */
+#define MEMBER_SEALED(name)           struct bytes name; /* that only a master with the key can read */
 #define MEMBER_TASK_ID(name)          char *name;
 #define MEMBER_TASK_NAME(name)        char *name;
 #define MEMBER_REASON_TEXT(name)      char *name;
@@ -472,7 +489,7 @@ enum record_kind {
     RECORDS(RECORD_ENUM)
 #undef RECORD_ENUM
 };
-#define RECORD_LAST RECORD_LEASE
+#define RECORD_LAST RECORD_SECRET
 
 /* From RECORD_AGENT to RECORD_LAST, each kind but RECORD_END has a table by number. This returns the next such kind. */
 static inline enum record_kind record_table_after(enum record_kind kind) {
@@ -498,6 +515,7 @@ enum field_kind {
     FIELD_FRAMEWORK_INFO,
     FIELD_CONSTRAINTS,
     FIELD_SERVICE_SPEC,
+    FIELD_SEALED,
     FIELD_TASK_ID,
     FIELD_TASK_NAME,
     FIELD_REASON_TEXT,

@@ -119,6 +119,7 @@ void version_join(struct state *state, struct version *version) {
     struct service *service = slab_get(&state->services, version->service);
     queue_push(&service->versions, &version->in_service);
     service->version_count++;
+    secrets_count(state, version, 1);
 }
 
 void slot_join(struct state *state, struct slot *slot) {
@@ -211,6 +212,7 @@ void version_drop(struct state *state, uint64_t number) {
     struct service *service = slab_get(&state->services, version->service);
     CHECK(version->slots == 0 && version->old_slots == 0);
     service->version_count--;
+    secrets_count(state, version, -1);
     queue_remove(&version->in_service);
     version_done(version);
     slab_drop(&state->versions, number);

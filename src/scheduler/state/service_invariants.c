@@ -2,6 +2,7 @@
  * What the records of services must be. A snapshot is held to it when it is loaded, and state_check asks too. */
 #include <string.h>
 
+#include "scheduler/state/order.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/slot_phase.h"
 #include "wire/container_values.h"
@@ -44,6 +45,7 @@ static const char *version_fault(const struct state *state, const struct version
     if (version->pins ? !version->parsed->image || (*version->digest && !image_digest_valid(version->digest))
                       : *version->digest)
         return "the digest of a version";
+    if (spec_secret_missing(state, service_role(state, service), version->parsed)) return "a secret of a version";
     return strlen(version->failure) > STATE_TEXT_MAX ? "the failure of a version" : NULL;
 }
 
@@ -76,6 +78,7 @@ static const char *slot_fault(const struct state *state, const struct service *s
     if ((slot->ready_ms != 0) != copy_ready(state, slot->task, slot->version) || (slot->stop_ms && !slot->task))
         return "the times of a slot";
     if ((slot->unhealthy && !slot->task) || (slot->spent_ms && !slot->unhealthy)) return "the health of a slot";
+    if (slot->task && version_held(state_version(state, slot->version))) return "a copy has started out of order";
     if (slot->move_for && !replaces) return "the move of a slot";
     return tasks_fault(state, service, slot);
 }

@@ -4,6 +4,7 @@
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/homes.h"
+#include "scheduler/state/order.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/shutdown.h"
 #include "scheduler/state/slot_phase.h"
@@ -28,6 +29,10 @@ static bool is_rolling(const struct service *service) {
     return service->phase == SERVICE_UPDATING || service->phase == SERVICE_ROLLING_BACK;
 }
 
+bool service_keeps_versions(const struct state *state, const struct service *service) {
+    return service->phase == SERVICE_PAUSED || version_held(state_version(state, service->version));
+}
+
 /* A move may wait for a machine for ever, so it holds up no update. */
 uint32_t service_turns_taken(const struct service *service) {
     return service->replacing - (service->phase == SERVICE_STEADY ? 0 : service->counts.moving);
@@ -47,7 +52,9 @@ static bool may_move(const struct state *state, const struct service *service) {
     if (!rollout->stop_first)
         return n->moving - n->stalled_moves < rollout->parallelism &&
                (service->phase != SERVICE_STEADY || n->stalled + n->stalled_moves > 0);
-    return n->moving < rollout->parallelism && (service->phase == SERVICE_PAUSED || (is_rolling(service) && held_up));
+    return n->moving < rollout->parallelism &&
+           ((service->phase != SERVICE_STEADY && service_keeps_versions(state, service)) ||
+            (is_rolling(service) && held_up));
 }
 
 const struct slot *service_turn_holder(const struct state *state, const struct service *service) {
@@ -98,6 +105,7 @@ static bool kill_due(const struct look *l, uint64_t task, uint64_t stop_ms) {
 }
 
 static enum step launch_step(const struct look *l) {
+    if (version_held(state_version(l->state, l->slot->version))) return STEP_none;
     return slot_copy_phase(l->slot) == SLOT_EMPTY && l->now >= l->slot->not_before_ms ? STEP_launch : STEP_none;
 }
 
@@ -124,6 +132,9 @@ static enum step unwanted_step(const struct look *l) {
 
 /* A run waits until all earlier ones have ended: invariant runs_do_not_overlap. */
 static enum step run_step(const struct look *l) {
+    if (l->slot->version != l->service->version && l->phase == SLOT_EMPTY &&
+        spec_is_awaited(state_version(l->state, l->service->version)->parsed))
+        return STEP_retire;                                          /* the wanted version has a run of its own */
     if (l->outdated && l->phase == SLOT_EMPTY) return STEP_retarget; /* an update may mend it */
     if (launch_step(l) == STEP_none) return STEP_none;
     for (const struct slot *run = NULL; l->service->open > 1 && (run = service_slot_after(l->service, run)) != l->slot;)
@@ -166,7 +177,7 @@ static bool deadline_over(const struct look *l) {
 }
 
 static bool new_copy_overdue(const struct look *l) {
-    if (l->slot->move_for || l->slot->rested) return false;
+    if (l->slot->move_for || l->slot->rested || service_keeps_versions(l->state, l->service)) return false;
     if (l->service->phase != SERVICE_UPDATING || l->slot->ready_ms || l->slot->result == SLOT_FINISHED) return false;
     if (copy_halts(l->state, state_task(l->state, l->slot->task))) return false; /* no fault of the version */
     return deadline_over(l);
@@ -229,7 +240,7 @@ static bool may_begin(const struct look *l) {
 static bool move_gives_way(const struct look *l) {
     const struct slot *slot = l->slot;
     if (!slot->move_for || slot->task || slot->version == l->service->version || !is_rolling(l->service)) return false;
-    return !new_copy_passed(l) && may_begin(l) &&
+    return !new_copy_passed(l) && may_begin(l) && !service_keeps_versions(l->state, l->service) &&
            (slot->not_before_ms ? l->now >= slot->not_before_ms : deadline_over(l));
 }
 
@@ -315,7 +326,7 @@ enum step slot_step(const struct state *state, const struct slot *slot, uint64_t
                            .slot = slot,
                            .phase = slot_phase(slot),
                            .now = slot_time(cluster_ms),
-                           .outdated = slot->version != service->version && service->phase != SERVICE_PAUSED &&
+                           .outdated = slot->version != service->version && !service_keeps_versions(state, service) &&
                                        slot->move_for != service->version};
     if (pin_due(&l)) return STEP_pin;
     if (kill_due(&l, slot->task, slot->stop_ms) || kill_due(&l, slot->old_task, slot->old_stop_ms)) return STEP_kill;
@@ -382,8 +393,10 @@ const char *slot_growth_refusal(const struct state *state) {
 enum step service_step(const struct state *state, const struct service *service, uint64_t cluster_ms) {
     if (service_spare_slot(state, service)) return STEP_shrink;
     if (service->removed) return service->slot_count == 0 ? STEP_forget : STEP_none;
+    const struct version *wanted = state_version(state, service->version);
+    if (version_held(wanted) && !service->stopped && order_wait(state, wanted).state == ORDER_MET) return STEP_clear;
     if (service->job) {
-        bool once = !state_version(state, service->version)->parsed->schedule->cron;
+        bool once = !wanted->parsed->schedule->cron && !spec_is_awaited(wanted->parsed);
         bool over = once && service->open == 0 && cluster_ms >= time_add(service->progress_ms, JOB_ONCE_KEPT_MS);
         return over ? STEP_expire : STEP_none;
     }

@@ -42,6 +42,7 @@
     X(move)      /* its copy leaves a drained machine in its own version, beside an update or a stalled replacement */ \
     X(cure)      /* its copy has failed its health check too often, and is killed */                                   \
     /* of a service */                                                                                                 \
+    X(clear)    /* what its wanted version depends on is there (order.h) */                                            \
     X(grow)     /* it gets more slots */                                                                               \
     X(shrink)   /* it drops empty slots, or old runs */                                                                \
     X(complete) /* its update or rollback is over */                                                                   \
@@ -70,6 +71,8 @@ bool slot_awaits_turn(const struct state *state, const struct slot *slot);
 /* Returns bits for the other conditions of the whole service on which steps of its slots depend. When a bit appears,
  * a step of any slot may have become due. */
 uint32_t service_gates(const struct state *state, const struct service *service, uint64_t cluster_ms);
+/* Whether no slot takes the wanted version now, because its update is paused, or it is held (order.h). */
+bool service_keeps_versions(const struct state *state, const struct service *service);
 /* Returns how many replacements count against `parallelism`. */
 uint32_t service_turns_taken(const struct service *service);
 /* Returns the slot whose copy is being replaced for its health, or NULL. In an outage all others wait for it. */

@@ -135,6 +135,7 @@ static int service_part_take(struct state_loader *r, enum record_kind kind, cons
     if (!number) return ERR_CORRUPT;
     if (kind == RECORD_SERVICE) return read_into(r, kind, service_put(r->state, number), data, len);
     if (kind == RECORD_VERSION) return read_into(r, kind, version_put(r->state, number), data, len);
+    if (kind == RECORD_SECRET) return read_into(r, kind, secret_put(r->state, number), data, len);
     if (kind == RECORD_VOLUME) return read_into(r, kind, volume_put(r->state, number), data, len);
     if (kind == RECORD_CLAIM) return read_into(r, kind, claim_put(r->state, number), data, len);
     if (kind == RECORD_BLOCK) return read_into(r, kind, block_put(r->state, number), data, len);
@@ -288,6 +289,7 @@ static int end_take(struct state_loader *r, const uint8_t *data, size_t len) {
     if (end.records != r->records) return corrupt(r, "records are missing");
     quotas_link(r->state);
     const char *fault = roles_link(r->state);
+    if (!fault) fault = secrets_link(r->state);
     if (!fault) fault = services_link(r->state);
     if (!fault) fault = volumes_link(r->state);
     if (!fault) fault = networks_link(r->state);
@@ -346,6 +348,7 @@ static int record_take(struct state_loader *r, enum record_kind kind, const uint
     case RECORD_SERVICE:
     case RECORD_VERSION:
     case RECORD_SLOT:
+    case RECORD_SECRET:
     case RECORD_VOLUME:
     case RECORD_CLAIM:
     case RECORD_BLOCK:

@@ -26,6 +26,7 @@ static void state_init(struct state *state) {
     slab_init(&state->principals, sizeof(struct principal));
     slab_init(&state->audits, sizeof(struct audit));
     slab_init(&state->join_tokens, sizeof(struct join_token));
+    slab_init(&state->secrets, sizeof(struct secret));
     slab_init(&state->volumes, sizeof(struct volume));
     slab_init(&state->claims, sizeof(struct claim));
     slab_init(&state->maintenances, sizeof(struct maintenance));
@@ -56,6 +57,7 @@ static void state_done(struct state *state) {
     volumes_done(state);
     networks_done(state);
     services_done(state);
+    secrets_done(state);
     principals_done(state);
     audits_done(state);
     maintenances_done(state);

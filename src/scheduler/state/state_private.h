@@ -18,6 +18,7 @@
 #include "scheduler/state/interned.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/principals.h"
+#include "scheduler/state/secrets.h"
 #include "scheduler/state/services.h"
 #include "scheduler/state/state.h"
 #include "scheduler/state/volumes.h"
@@ -67,6 +68,7 @@ struct state {
 
     /* records */
     struct slab_table agents, frameworks, roles, tasks, services, versions, slots, principals, audits, join_tokens;
+    struct slab_table secrets;
     struct slab_table volumes, claims;
     struct slab_table maintenances;
     struct slab_table blocks, leases;
@@ -78,6 +80,8 @@ struct state {
     struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids, service_names, slot_tasks, principal_names;
     struct map volume_places, volume_families, volume_homes, claim_keys;  /* volumes.c */
     struct map block_bases, lease_addresses, lease_tasks, lease_services; /* networks.c */
+    struct map secret_names;                                              /* of the newest versions */
+    bool secrets_left;                                                    /* some secret has `left` set */
     struct holdings holdings;
     struct map maintenance_names;
     uint32_t quota_roles; /* quota.h */
@@ -292,6 +296,22 @@ bool agent_marked_as(const struct agent *agent, const struct maintenance *machin
 /* NULL, or how an agent contradicts the schedule. */
 const char *maintenance_fault(const struct state *state);
 
+/* ---- secrets.c ---- */
+struct secret *secret_put(struct state *state, uint64_t number); /* empty and touched */
+/* Makes a record that is filled in the newest version of its name. */
+void secret_join(struct state *state, struct secret *secret);
+void secret_drop(struct state *state, uint64_t number);
+/* Counts a version of a service in (1) or out (-1) for the secrets that it mounts. */
+void secrets_count(struct state *state, const struct version *version, int by);
+/* Has secrets_sweep look at the secret. */
+void secret_leave(struct state *state, uint64_t number);
+/* Drops what has lost its use. That waits for the end of the command, whose later puts may name it again. */
+void secrets_sweep(struct state *state);
+void secrets_done(struct state *state);
+/* Each returns NULL, or what is wrong. The first lets the records of a snapshot join, before its services do. */
+const char *secrets_link(struct state *state);
+const char *secrets_fault(const struct state *state);
+
 /* ---- members.c: masters ---- */
 /* Appends a record; its id is above all others, and there is room. */
 void member_put(struct state *state, uint64_t id, const char *peer, const char *http, const char *link);
@@ -340,6 +360,7 @@ void audit_done(struct audit *audit);
 void service_done(struct service *service);
 void version_done(struct version *version);
 void slot_done(struct slot *slot);
+void secret_done(struct secret *secret);
 void volume_done(struct volume *volume);
 void claim_done(struct claim *claim);
 void maintenance_done(struct maintenance *machine);

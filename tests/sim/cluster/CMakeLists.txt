@@ -1,6 +1,7 @@
 # A cluster of real replicas in one thread. The linker puts the simulator between the replica and its store, and takes
 # its event loop, clocks, peers and disk instead of the real ones (cluster.h).
 add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange.c fates.c harm.c harm_agents.c host.c judge.c links.c
+  order.c mutants_order.c
   kept_agent.c kept_judge.c kept_owner.c restore.c mutants_volumes.c judge_pool.c mutants_pool.c ../../lib/pool_oracle.c ../../lib/pool_judged.c
   maintenance.c mutants_maintenance.c networks.c
   quotas.c ../../lib/quota_model.c
@@ -14,6 +15,7 @@ foreach(symbol store_append store_truncate store_set_term store_set_vote store_b
                slot_home slot_may_start_at slot_earlier_writer volume_awaits_seal found_is_news # mutants_volumes.c
                apply_maintenance_follow task_set_generated placement_shelters agent_vacate_due # mutants_maintenance.c
                copy_address_next atlas_follow # networks.c
+               order_wait # mutants_order.c
                planner_new book_lend # judge_pool.c, pool_judged.c
                pool_follow tree_touch tree_next bidder_wake book_rescind_machine slot_next_ms slot_awaits_turn # mutants_pool.c
                quota_refusal allowance_cap ledger_allowance accounts_follow # likewise

@@ -25,7 +25,7 @@
 #include "base/check.h"
 #include "scheduler/state/slot_phase.h"
 
-const char *const owned_names[OWNED_COUNT] = {"web", "db", "job"};
+const char *const owned_names[OWNED_ALL] = {"web", "db", "job", "migrate", "app"};
 
 #define EACH_COPY(name, all) for (struct copy *name = (all)->items; name < (all)->items + (all)->count; name++)
 
@@ -48,7 +48,7 @@ static unsigned surplus(struct copies *all, enum owned of) {
     unsigned pairs = 0;
     EACH_COPY(copy, all) {
         for (const struct copy *before = all->items; counts(copy, of) && before < copy; before++)
-            pairs += counts(before, of) && (before->slot == copy->slot || of == OWNED_JOB);
+            pairs += counts(before, of) && (before->slot == copy->slot || copy_is_run(copy));
     }
     return pairs;
 }
@@ -69,11 +69,12 @@ uint64_t copy_start(struct machine *m, struct copy *copy) {
     copy->on = m;
     copy->runs = true;
     if (surplus(c->world->copies, copy->of) > (copy->of == OWNED_WEB ? 1 : 0))
-        cluster_red(c, copy->of == OWNED_JOB ? "run-overlaps" : "too-many", "%s is one process too many", copy->id);
+        cluster_red(c, copy_is_run(copy) ? "run-overlaps" : "too-many", "%s is one process too many", copy->id);
     if (copy->of == OWNED_JOB) {
         judge_run(c, copy);
         return rng_between(&c->rng, 1, 3000);
     }
+    if (copy->of == OWNED_MIGRATE) return rng_between(&c->rng, 1, 3000);
     if (strcmp(copy->command, "exit") == 0) return rng_between(&c->rng, 1, 600);
     return c->world->calm || rng_below(&c->rng, 6) > 0 ? 0 : rng_between(&c->rng, 1, 5000);
 }
@@ -89,7 +90,7 @@ static void launch_note(struct cluster *c, const struct state *state, enum owned
                         .slot = slot->number,
                         .version = slot->version,
                         .revision = state_service(state, slot->service)->revision,
-                        .due = slot->due};
+                        .due = of == OWNED_JOB ? slot->due : 0};
     snprintf(copy.id, sizeof copy.id, "%s", state_task(state, slot->task)->id);
     snprintf(copy.command, sizeof copy.command, "%s", state_version(state, slot->version)->parsed->command);
     EACH_COPY(before, all) {
@@ -199,6 +200,7 @@ void copies_judge(struct host *h, struct position at, const uint8_t *command, si
         cluster_say(h->c, h, "%s: %s in slot %" PRIu64, steps->name, steps->steps[i]->what, steps->steps[i]->slot);
         owner_sees_step(h->c, steps->steps[i]->what);
     }
-    for (enum owned of = 0; of < OWNED_COUNT; of++)
+    for (enum owned of = 0; of < OWNED_ALL; of++)
         judge_service(h->c, h->state, of, steps);
+    order_commands_judge(h->c, h->state);
 }

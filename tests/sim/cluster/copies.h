@@ -4,6 +4,7 @@
  *   owner.c             updates, scales, stops and rolls back; strikes the leader at steps, and a master's clock
  *   copies.c            the invariants, from a ledger of what each copy did on its host and in the log
  *   networks.c          the addresses of copies, and the views that agents hold
+ *   order.c             in every third seed, a migration and a service that depends on it
  *   mutants_services.c  the planted bugs
  *
  * "web" has a port and a health check, and starts new copies first. "db" stops the old one first. "job" runs every
@@ -20,8 +21,9 @@
 #define COPIES_PERIOD_S 2   /* of the job */
 #define COPIES_MAX      4096
 
-enum owned { OWNED_WEB, OWNED_DB, OWNED_JOB, OWNED_COUNT };
-extern const char *const owned_names[OWNED_COUNT];
+/* The owner's wishes are about the first OWNED_COUNT. The others are those of order.c. */
+enum owned { OWNED_WEB, OWNED_DB, OWNED_JOB, OWNED_COUNT, OWNED_MIGRATE = OWNED_COUNT, OWNED_APP, OWNED_ALL };
+extern const char *const owned_names[OWNED_ALL];
 
 struct copy {
     char id[64], command[8];
@@ -46,12 +48,17 @@ struct copies {
     struct command_batch *batch;
     struct copy items[COPIES_MAX];
     unsigned count;
-    unsigned listed[OWNED_COUNT];
-    uint32_t phase[OWNED_COUNT];
+    unsigned listed[OWNED_ALL];
+    uint32_t phase[OWNED_ALL];
     uint64_t last_run, next_due; /* the job's newest slot, and the due time behind it; 0: not known */
     uint64_t windows;            /* maintenance.c: the windows as they were at the last move that gained no time, */
     unsigned vain_moves;         /* and the number of such moves since they changed */
     unsigned step_crashes;       /* the leader crashes at so many of the next steps */
+    struct ordered {             /* the numbers are those of releases, which count the owner's files */
+        uint64_t written, put;   /* the last that the owner has made, and that the log has */
+        uint64_t migrated, seen; /* the highest whose migration has finished, and that has seen web healthy */
+        unsigned judged;         /* copies */
+    } order;
 };
 
 /* ---- copies.c ---- */
@@ -68,6 +75,17 @@ bool networks_wanted(const struct cluster *c);
 void networks_see_launch(struct cluster *c, const struct state *state, struct copy *copy);
 /* Call it when the services are whole, or gone. */
 void networks_settle(struct cluster *c);
+
+static inline bool copy_is_run(const struct copy *copy) {
+    return copy->of == OWNED_JOB || copy->of == OWNED_MIGRATE;
+}
+
+/* ---- order.c ---- */
+
+void order_round(struct cluster *c);
+void order_commands_judge(struct cluster *c, const struct state *state);
+/* After healing, when web is whole: a release must arrive, and its copies must come back without web. */
+void order_end(struct cluster *c);
 
 /* ---- owner.c ---- */
 

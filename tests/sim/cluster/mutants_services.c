@@ -4,6 +4,7 @@
 #include "consensus/replica.h"
 #include "scheduler/planner/job_clock.h"
 #include "scheduler/planner/placement.h"
+#include "scheduler/state/order.h"
 #include "scheduler/state/service_steps.h"
 #include "scheduler/state/slot_phase.h"
 
@@ -30,6 +31,10 @@ enum step __wrap_slot_step(const struct state *state, const struct slot *slot, u
     if (MUTANT(DEADLINE_IGNORED) && step == STEP_time_out) return STEP_none;
     if (MUTANT(DEADLINE_PASSES) && step == STEP_time_out && slot->old_task == 0) return STEP_finish;
     if (MUTANT(GIVEN_UP_EARLY) && step == STEP_launch && slot->task != 0) return STEP_give_up;
+    const struct version *version = state_version(state, slot->version);
+    for (size_t i = 0;
+         MUTANT(RESTART_HELD) && step == STEP_launch && slot->attempt && i < version->parsed->n_depends_on; i++)
+        if (order_judge(state, version, version->parsed->depends_on[i]) == ORDER_STOPPED) return STEP_none;
     if (step != STEP_none) return step;
     if (MUTANT(WITHDRAWN_EARLY) && slot->task != 0 && phase_old_serves(slot_phase(slot))) return STEP_withdraw;
     if (MUTANT(QUEUE_IGNORED) && slot->due != 0 && slot->task == 0 && slot->result == SLOT_OPEN) return STEP_launch;

@@ -88,6 +88,7 @@ void owner_round(struct cluster *c) {
     for (enum owned of = 0; of < OWNED_COUNT; of++)
         if (service_of(c, of) == NULL) put(c, of, "good", 3000);
     if (!nemesis_one_in(c, 4)) wish(c);
+    order_round(c);
     if (nemesis_one_in(c, 8)) clock_jumps(c);
     if (nemesis_one_in(c, 6) && nemesis_may(c, "the leader crashes at the next step"))
         c->world->copies->step_crashes = 1;
@@ -198,9 +199,10 @@ void owner_end(struct cluster *c) {
     networks_settle(c);
     if (!c->red && nemesis_one_in(c, 2)) update_under_fire(c, commands[nemesis_pick(c, 0, 2)]);
     if (!c->red && nemesis_one_in(c, 3)) all_machines_cut_off(c);
+    if (!c->red) order_end(c);
     for (unsigned ms = 0; !c->red && (nemesis_leader(c) == NULL || state_service_count(nemesis_leader(c)->state) > 0);
          ms += 500) {
-        for (enum owned of = 0; of < OWNED_COUNT; of++)
+        for (enum owned of = 0; of < (c->world->copies->order.written ? OWNED_ALL : OWNED_COUNT); of++)
             WISH(c, service_remove, .name = (char *)owned_names[of]);
         cluster_run(c, 500);
         if (ms > SETTLE_MS) cluster_red(c, "unsettled", "a service that was removed is still there");

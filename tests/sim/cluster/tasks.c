@@ -125,7 +125,7 @@ static void run(void *ctx) {
     resources_done(&all);
     struct copy *copy = copy_find(c->world, s->task_id);
     if (copy == NULL && s->tenant == NULL) fate_start(s->machine, s->task_id);
-    bool fails = rng_below(&c->rng, 8) == 0 || (copy != NULL && copy->of != OWNED_JOB) ||
+    bool fails = rng_below(&c->rng, 8) == 0 || (copy != NULL && !copy_is_run(copy)) ||
                  (s->tenant != NULL && s->tenant->app != APP_JOB);
     uint64_t life_ms = s->tenant != NULL ? tenant_start(c, s->tenant)
                        : copy == NULL    ? rng_between(&c->rng, 1, most)

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/backup/secret_key.h"
+
+#include <limits.h>
+#include <stdio.h>
+
+#include "base/owner.h"
+#include "consensus/log/disk_file.h"
+
+#define NAMED_MAX 50
+
+void secret_key_remind(const struct state *state) {
+    if (state_secret_count(state))
+        fprintf(stderr, "conclave: note: the back-up has secrets, but not their key; keep a copy of " DISK_KEY_FILE
+                        " from a master's data directory in another place, for snapshot restore --secret-key\n");
+}
+
+int secret_key_place(const char *data_dir, struct keys *keys, struct err *err) {
+    char path[PATH_MAX], lock[PATH_MAX];
+    struct owner owner;
+    (void)snprintf(path, sizeof path, "%s/" DISK_KEY_FILE, data_dir);
+    (void)snprintf(lock, sizeof lock, "%s/" DISK_LOCK_FILE, data_dir);
+    int rc = keys_load(keys, path, err);
+    if (rc == ERR_NOT_FOUND) rc = 0;
+    if (rc || keys->count == 0) return rc;
+    owner_become(lock, &owner);
+    rc = keys_save(keys, path, err);
+    owner_leave(&owner);
+    return rc;
+}
+
+void secret_key_warn(const struct state *state, const struct keys *keys) {
+    unsigned lost = 0;
+    for (const struct secret *s = NULL; (s = state_secret_next(state, s ? s->number : 0));) {
+        if (!secret_is_newest(s) || keys_find(keys, s->key_id) || lost++ >= NAMED_MAX) continue;
+        fprintf(stderr, "%s%s", lost == 1 ? "conclave: warning: without their key, these secrets are lost: " : ", ",
+                s->name);
+    }
+    if (lost > NAMED_MAX) fprintf(stderr, ", and %u more", lost - NAMED_MAX);
+    if (lost)
+        fprintf(stderr, "\nconclave: append the saved key to " DISK_KEY_FILE
+                        " in one master's data directory, now or later; or set them anew\n");
+}

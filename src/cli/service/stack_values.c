@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/stack_values.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/check.h"
+#include "cli/service/secret_client.h"
+#include "services/spec_secrets.h"
+
+struct planned_value {
+    struct planned_value *next;
+    const char *role, *name;
+    const struct stack_value *value; /* NULL: it is external */
+    uint64_t version;
+    bool differs, wanted; /* from the newest version; by some service */
+};
+
+static int entry_compare(const struct dirent **a, const struct dirent **b) {
+    return strcmp((*a)->d_name, (*b)->d_name);
+}
+
+int stack_path_look(void *arg, const char *path, struct stack_entry *ret, struct buf *names, struct err *err) {
+    struct dirent **entries;
+    struct stat st;
+    (void)arg;
+    if (stat(path, &st) != 0) return err_sys(err, errno, "%.160s", path);
+    ret->kind = S_ISREG(st.st_mode) ? STACK_FILE : S_ISDIR(st.st_mode) ? STACK_DIRECTORY : STACK_OTHER;
+    ret->mode = st.st_mode & 0777;
+    if (!names) return 0;
+    int count = scandir(path, &entries, NULL, entry_compare);
+    if (count < 0) return err_sys(err, errno, "%.160s", path);
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+        if (strcmp(name, ".") != 0 && strcmp(name, "..") != 0) (void)buf_append(names, name, strlen(name) + 1);
+        free(entries[i]);
+    }
+    free(entries);
+    return 0;
+}
+
+static int value_send(struct service_client *c, const struct planned_value *p, bool dry_run,
+                      Conclave__Secrets__Changed **ret) {
+    Conclave__Secrets__Put put = CONCLAVE__SECRETS__PUT__INIT;
+    put.has_value = put.has_update = put.has_of_file = put.of_file = true;
+    put.value = p->value->bytes;
+    put.kind = (char *)p->value->kind;
+    return secret_send(c, p->role, p->name, &put, dry_run, ret);
+}
+
+static int version_ask(struct service_client *c, struct planned_value *p) {
+    Conclave__Secrets__Changed *changed = NULL;
+    Conclave__Secrets__Secrets *found = NULL;
+    int rc = p->value ? value_send(c, p, true, &changed) : secrets_get(c, p->role, p->name, &found);
+    if (!p->value && (rc == ERR_NOT_FOUND || (rc == 0 && !found->n_secrets)))
+        return err_set(&c->err, ERR_NOT_FOUND,
+                       "the cluster has no secret or config %.100s: conclave secret set%s%.40s %.60s FILE makes it",
+                       p->name, strcmp(p->role, "*") ? " --role " : "", strcmp(p->role, "*") ? p->role : "", p->name);
+    if (rc) return rc;
+    p->version = changed ? changed->version : found->secrets[0]->version;
+    p->differs = changed && changed->changed;
+    return 0;
+}
+
+static int planned_find(struct service_client *c, struct values_plan *plan, const struct stack *stack, const char *role,
+                        const char *name, struct planned_value **ret) {
+    struct planned_value **at = &plan->first;
+    while (*at && (strcmp((*at)->name, name) != 0 || strcmp((*at)->role, role) != 0))
+        at = &(*at)->next;
+    bool known = *at != NULL;
+    if (!known) *at = arena_alloc(&c->arena, sizeof **at);
+    *ret = *at;
+    CHECK(*ret);
+    if (known) return 0;
+    **ret = (struct planned_value){.role = role, .name = name, .value = stack_value_find(stack, name)};
+    return version_ask(c, *ret);
+}
+
+static void planned_want(const struct service_client *c, struct planned_value *p) {
+    if (p->differs && !p->wanted)
+        service_say(c, "%s %s: %s from %s", strcmp(p->value->kind, SECRET_KIND_SECRET) ? "config" : "secret", p->name,
+                    p->version == 1 ? "create" : "update", p->value->source);
+    p->wanted = true;
+}
+
+/* Returns the use by which the service has filled that volume already, or NULL. */
+static const Conclave__Services__SecretUse *seed_before(const ServiceView *before, const char *name) {
+    const Conclave__Services__Spec *spec = before ? service_wanted(before).spec : NULL;
+    for (size_t i = 0; spec && i < spec->n_configs; i++)
+        if (spec->configs[i]->seed && !strcmp(spec->configs[i]->name, name)) return spec->configs[i];
+    return NULL;
+}
+
+int values_plan(struct service_client *c, struct values_plan *plan, const struct stack *stack,
+                const struct compose_service *service, const ServiceView *before) {
+    const char *role = service->role ? service->role : before ? before->services[0]->role : "*";
+    Conclave__Services__SecretUse *use;
+    struct planned_value *p;
+    for (size_t i = 0; (use = spec_secret(service->spec, i)); i++) {
+        int rc = planned_find(c, plan, stack, role, use->name, &p);
+        if (rc) return rc;
+        const Conclave__Services__SecretUse *seed = use->seed ? seed_before(before, use->name) : NULL;
+        use->has_version = true;
+        use->version = seed ? seed->version : (uint32_t)p->version;
+        if (!seed) planned_want(c, p);
+        if (seed && p->value && seed->version != p->version)
+            service_say(c, "note: %s has changed, but that does not reach %s, whose volume %s was filled before",
+                        p->value->source, service->name, use->name);
+    }
+    if (!service->spec->pull_secret) return 0;
+    int rc = planned_find(c, plan, stack, role, service->spec->pull_secret, &p);
+    if (rc == 0) planned_want(c, p);
+    return rc;
+}
+
+int values_apply(struct service_client *c, const struct values_plan *plan) {
+    for (const struct planned_value *p = plan->first; p; p = p->next) {
+        Conclave__Secrets__Changed *changed = NULL;
+        if (!p->differs || !p->wanted) continue;
+        if (value_send(c, p, false, &changed)) return err_wrap(&c->err, "no service was changed: %s", p->name);
+        if (changed->version != p->version)
+            return err_set(&c->err, ERR_EXISTS,
+                           "somebody else has changed %.128s meanwhile, and no service was changed: "
+                           "repeat this",
+                           p->name);
+    }
+    return 0;
+}

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What `up` does about a stack's secrets, configs and shipped files. It plans their versions by dry runs, and sets them
+ * right before it puts the services. Setting one updates nothing, so a failure in between changes no copy. */
+#ifndef CONCLAVE_CLI_SERVICE_STACK_VALUES_H
+#define CONCLAVE_CLI_SERVICE_STACK_VALUES_H
+
+#include "cli/service/client.h"
+#include "stack/stack.h"
+
+struct values_plan { /* begins as all zeros, and lives in the client's arena */
+    struct planned_value *first;
+};
+
+/* The callback `look` of a stack's host, for this machine's files. */
+int stack_path_look(void *arg, const char *path, struct stack_entry *ret, struct buf *names, struct err *err);
+
+/* Gives the service's secrets and configs the versions that they will have. `before` may be NULL. */
+int values_plan(struct service_client *c, struct values_plan *plan, const struct stack *stack,
+                const struct compose_service *service, const ServiceView *before);
+/* Sets those that have changed. */
+int values_apply(struct service_client *c, const struct values_plan *plan);
+
+#endif

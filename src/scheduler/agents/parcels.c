@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/agents/parcels.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "parcel/task_secrets.h"
+#include "wire/executor_info.h"
+#include "wire/protobuf.h"
+#include "wire/utf8.h"
+
+#define ITEMS_MAX   256
+#define ARENA_BYTES (32u << 20)
+
+struct packing {
+    const struct state *state;
+    const struct keys *keys;
+    const char *role;
+    struct parcel *parcel;
+};
+
+static void *memory(struct parcel *parcel, size_t size) {
+    void *ret = arena_alloc(&parcel->arena, size + 1);
+    CHECK(ret);
+    return ret;
+}
+
+static int value_open(const struct packing *p, const struct task_secret *named, const struct secret *secret,
+                      Conclave__Secrets__Item *item, struct err *err) {
+    item->directory = item->has_directory = !strcmp(secret->kind, SECRET_KIND_DIRECTORY);
+    item->value = (ProtobufCBinaryData){secret_bytes(secret), memory(p->parcel, secret_bytes(secret))};
+    if (keys_open(p->keys, secret, item->value.data))
+        return err_set(err, ERR_CORRUPT, "The leader cannot open the secret %.100s: see conclave status", secret->name);
+    if (named->use == ITEM_USE(SEED) ? !item->directory : item->directory && named->use != ITEM_USE(MOUNT))
+        return err_set(err, ERR_INVALID, "%.100s is a %s, which cannot be used there", secret->name, secret->kind);
+    if (named->use == ITEM_USE(VARIABLE) &&
+        (memchr(item->value.data, '\0', item->value.len) || !utf8_text_valid(item->value.data, item->value.len)))
+        return err_set(err, ERR_INVALID, "The secret %.100s is no UTF-8 text, so it cannot be a variable",
+                       secret->name);
+    return 0;
+}
+
+/* Version 0 is the newest. Returns NULL after the parcel's first failure. */
+static Conclave__Secrets__Item *item_add(const struct packing *p, const struct task_secret *named, uint64_t version) {
+    const struct secret *secret = state_secret(p->state, p->role, named->name, version);
+    struct parcel *parcel = p->parcel;
+    Conclave__Secrets__Parcel *m = &parcel->message;
+    if (parcel->failure.code) return NULL;
+    parcel->bytes += secret ? secret_bytes(secret) : 0;
+    if (!secret) {
+        (void)err_set(&parcel->failure, ERR_NOT_FOUND, "The secret %.100s was removed", named->name);
+    } else if (m->n_items == ITEMS_MAX || parcel->bytes > SECRETS_OF_TASK_BYTES) {
+        (void)err_set(&parcel->failure, ERR_LIMIT, "A task has at most %d secrets, of 1,500 KB together", ITEMS_MAX);
+    } else {
+        if (!m->items) m->items = memory(parcel, ITEMS_MAX * sizeof *m->items);
+        Conclave__Secrets__Item *item = m->items[m->n_items++] = memory(parcel, sizeof *item);
+        conclave__secrets__item__init(item);
+        item->use = named->use;
+        item->target = (char *)named->target;
+        if (value_open(p, named, secret, item, &parcel->failure) == 0) return item;
+    }
+    return NULL;
+}
+
+static void copy_items_add(const struct packing *p, const Conclave__Services__Spec *spec) {
+    const Conclave__Services__SecretUse *use;
+    for (size_t i = 0; (use = spec_secret(spec, i)); i++) {
+        const struct task_secret named = {use->seed ? ITEM_USE(SEED) : ITEM_USE(MOUNT),
+                                          spec_secret_path(spec, i, memory(p->parcel, SECRET_PATH_BYTES)), use->name};
+        Conclave__Secrets__Item *item = item_add(p, &named, use->version);
+        if (!item) return;
+        item->has_uid = use->has_uid, item->uid = use->uid;
+        item->has_gid = use->has_gid, item->gid = use->gid;
+        item->has_mode = use->mode && secret_mode_read(use->mode, &item->mode);
+    }
+    if (spec->pull_secret) (void)item_add(p, &(struct task_secret){ITEM_USE(PULL), "", spec->pull_secret}, 0);
+}
+
+/* A custom executor gets its tasks as they are. */
+static void task_items_add(const struct packing *p, const struct task *task) {
+    const struct bytes packed = task->is_executor ? task_view(task) : task_info(task);
+    const Mesos__V1__ExecutorInfo *executor = NULL;
+    const Mesos__V1__TaskInfo *info = NULL;
+    struct task_secret named;
+    if (task->is_executor)
+        executor = protobuf_load(&mesos__v1__executor_info__descriptor, packed.data, packed.len, &p->parcel->arena);
+    else
+        info = protobuf_load(&mesos__v1__task_info__descriptor, packed.data, packed.len, &p->parcel->arena);
+    if (!executor && (!info || executor_is_custom(info->executor))) return;
+    const Mesos__V1__CommandInfo *command = executor ? executor->command : info->command;
+    const Mesos__V1__ContainerInfo *container = executor ? executor->container : info->container;
+    for (size_t at = 0; task_secret_next(command, container, &at, &named);)
+        (void)item_add(p, &named, 0);
+}
+
+bool parcel_make(const struct state *state, const struct keys *keys, const struct task *task,
+                 const struct version *version, struct parcel *ret) {
+    if (state_secret_count(state) == 0) return false; /* An agent fails a task whose parcel has not come. */
+    if (version && !spec_secret(version->parsed, 0) && !version->parsed->pull_secret) return false;
+    const struct packing p = {state, keys, state_role(state, task_role(task))->name, ret};
+    *ret = (struct parcel){.message = CONCLAVE__SECRETS__PARCEL__INIT};
+    arena_init(&ret->arena, ARENA_BYTES);
+    if (version)
+        copy_items_add(&p, version->parsed);
+    else
+        task_items_add(&p, task);
+    if (ret->failure.code) ret->message.failure = ret->failure.text;
+    if (ret->message.n_items || ret->message.failure) return true;
+    parcel_done(ret);
+    return false;
+}
+
+void parcel_done(struct parcel *parcel) {
+    for (size_t i = 0; i < parcel->message.n_items; i++)
+        explicit_bzero(parcel->message.items[i]->value.data, parcel->message.items[i]->value.len);
+    arena_done(&parcel->arena);
+}
+
+int parcel_check(const struct state *state, const char *role, const Mesos__V1__TaskInfo *task, struct err *err) {
+    struct task_secret named;
+    for (size_t at = 0; task_secret_next(task->command, task->container, &at, &named);) {
+        if (!*named.name) return err_set(err, ERR_INVALID, "Task has a 'secret' without the name of a 'reference'");
+        if (!state_secret(state, role, named.name, 0))
+            return err_set(err, ERR_INVALID, "The role %.40s has no secret '%.100s': make it with conclave secret set",
+                           role, named.name);
+    }
+    return 0;
+}

@@ -1,0 +1,305 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * /conclave/v1/secrets: GET lists secrets and configs, PUT sets one, and DELETE removes one (secrets.proto). */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/slab.h"
+#include "conclave/secrets.pb-c.h"
+#include "scheduler/api/handlers.h"
+#include "scheduler/api/run_rights.h"
+#include "scheduler/node/keyring.h"
+#include "scheduler/state/sight.h"
+#include "wire/json.h"
+#include "parcel/tree.h"
+
+#define USERS_SHOWN 100
+#define NAME_BYTES  130 /* a longer name stays too long */
+
+typedef Conclave__Secrets__Secret Row;
+
+struct asked {
+    char name[NAME_BYTES], role[STATE_ID_MAX + 1];
+    uint64_t dry_run;
+};
+
+static void *memory(struct arena *arena, size_t size) {
+    void *ret = arena_alloc(arena, size + 1);
+    CHECK(ret); /* the state's bounds are far below CALL_ANSWER_MAX */
+    return ret;
+}
+
+/* ---- reading ---- */
+
+static void row_fill(const struct call *call, const struct secret *secret, Row *ret) {
+    conclave__secrets__secret__init(ret);
+    ret->name = secret->name;
+    ret->role = secret->role;
+    ret->kind = secret->kind;
+    ret->version = secret->version;
+    ret->bytes = secret_bytes(secret);
+    ret->created_wall_ms = secret->created_wall_ms;
+    ret->of_file = secret->of_file;
+    ret->state = (char *)(keys_find(keyring_keys(call->lead->keyring), secret->key_id) ? "kept" : "lost");
+}
+
+static void user_add(const struct call *call, const struct slab_table *rows, const struct service *service,
+                     const char *name) {
+    const struct state *state = call->lead->state;
+    const struct secret *secret = name ? state_secret(state, service_role(state, service), name, 0) : NULL;
+    Row *row = secret ? slab_get(rows, secret->number) : NULL;
+    if (!row || row->n_services == USERS_SHOWN) return;
+    if (!row->services) row->services = memory(call->arena, USERS_SHOWN * sizeof *row->services);
+    if (!row->n_services || row->services[row->n_services - 1] != service->name)
+        row->services[row->n_services++] = service->name;
+}
+
+static void users_add(const struct call *call, const struct slab_table *rows) {
+    const struct state *state = call->lead->state;
+    const Conclave__Services__SecretUse *use;
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
+        const Conclave__Services__Spec *spec = state_version(state, s->version)->parsed;
+        for (size_t i = 0; (use = spec_secret(spec, i)); i++)
+            user_add(call, rows, s, use->name);
+        user_add(call, rows, s, spec->pull_secret);
+    }
+}
+
+/* Nobody gets the value of a secret. That of a config is hidden from viewers, as an environment is. */
+static void value_add(const struct call *call, const struct secret *secret, Row *row) {
+    if (!strcmp(secret->kind, SECRET_KIND_SECRET) || !caller_runs(call->caller, secret->role, NULL)) return;
+    row->value = (ProtobufCBinaryData){row->bytes, memory(call->arena, row->bytes)};
+    row->has_value = keys_open(keyring_keys(call->lead->keyring), secret, row->value.data) == 0;
+}
+
+static void list_serve(const struct call *call, const struct asked *a) {
+    const struct state *state = call->lead->state;
+    Conclave__Secrets__Secrets out = CONCLAVE__SECRETS__SECRETS__INIT;
+    struct slab_table rows;
+    slab_init(&rows, sizeof(Row));
+    out.secrets = memory(call->arena, state_secret_count(state) * sizeof *out.secrets);
+    for (const struct secret *s = NULL; (s = state_secret_next(state, s ? s->number : 0));) {
+        if (!secret_is_newest(s) || (*a->name && strcmp(s->name, a->name)) || (*a->role && strcmp(s->role, a->role)))
+            continue;
+        if (!caller_sees_role(call->caller, s->role)) continue;
+        Row *row = out.secrets[out.n_secrets++] = slab_put(&rows, s->number);
+        row_fill(call, s, row);
+        if (*a->name) value_add(call, s, row);
+    }
+    users_add(call, &rows);
+    if (*a->name && !out.n_secrets)
+        call_reply_format(call, 404, "The role %.40s has no secret %s: conclave secret ls lists them", a->role,
+                          a->name);
+    else
+        reply_message(call->x, &out.base);
+    slab_done(&rows);
+}
+
+/* ---- changes ---- */
+
+struct change {
+    struct key_waiter waiter;
+    struct call call; /* without its arena */
+    struct asked asked;
+    uint64_t version;
+    bool updates;
+};
+
+static void changed_reply(const struct change *c, bool changed) {
+    const struct state *state = c->call.lead->state;
+    Conclave__Secrets__Changed out = CONCLAVE__SECRETS__CHANGED__INIT;
+    Conclave__Secrets__Updated *rows = calloc(SERVICE_PUTS_MAX, sizeof *rows), *list[SERVICE_PUTS_MAX];
+    CHECK(rows);
+    out.name = (char *)c->asked.name;
+    out.changed = changed;
+    out.version = c->version;
+    out.applied = state_applied_index(state);
+    out.services = list;
+    for (const struct service *s = NULL; changed && c->updates && (s = state_service_next(state, s ? s->number : 0));) {
+        if (out.n_services == SERVICE_PUTS_MAX || !service_follows_secret(state, s, c->asked.role, c->asked.name))
+            continue;
+        Conclave__Secrets__Updated *row = list[out.n_services] = &rows[out.n_services];
+        conclave__secrets__updated__init(row);
+        row->name = s->name;
+        row->version = s->stopped ? 0 : state_version(state, s->version)->ordinal;
+        out.n_services++;
+    }
+    reply_message(c->call.x, &out.base);
+    free(rows);
+}
+
+static void on_applied(void *ctx, int status, const struct outcome *outcome) {
+    struct change *c = ctx;
+    if (status)
+        reply_outcome_unknown(c->call.x);
+    else if (outcome->code == OUTCOME_OK)
+        changed_reply(c, true);
+    else
+        http_reply_text(c->call.x, outcome->code == OUTCOME_NOT_FOUND ? 404 : 409, outcome->reason);
+    free(c);
+}
+
+static struct change *change_keep(const struct change *c) {
+    struct change *kept = malloc(sizeof *kept);
+    CHECK(kept);
+    *kept = *c;
+    kept->call.arena = NULL;
+    return kept;
+}
+
+static void propose(const struct change *c, const struct command *command) {
+    struct change *kept = change_keep(c);
+    int rc = leader_propose(c->call.lead, c->call.principal, command, on_applied, kept);
+    if (rc == 0) return;
+    free(kept);
+    call_reply_not_proposed(&c->call, rc);
+}
+
+/* A new version of a service needs the rights that its copies run with. */
+static int followers_check(const struct change *c, struct err *err) {
+    const struct state *state = c->call.lead->state;
+    int rc = 0;
+    for (const struct service *s = NULL; rc == 0 && (s = state_service_next(state, s ? s->number : 0));)
+        if (service_follows_secret(state, s, c->asked.role, c->asked.name) &&
+            run_rights_service(c->call.caller, state, s, false, err))
+            rc = err_wrap(err, "%s mounts it", s->name);
+    return rc;
+}
+
+/* Leaves the value in `value`, and gives `kind` its default. */
+static int put_read(const struct change *c, const struct secret *before, Conclave__Secrets__Put *ret, struct err *err) {
+    const struct http_request *r = c->call.request;
+    ProtobufCMessage *message = NULL;
+    if (json_parse_exact(&conclave__secrets__put__descriptor, r->body, r->body_len, c->call.arena, &message, NULL))
+        return err_set(err, ERR_INVALID, /* The parser's own words might quote the value. */
+                       "The body must be a JSON object with text, or with value in base64; it may have kind, update "
+                       "and of_file");
+    *ret = *(Conclave__Secrets__Put *)message;
+    if (!ret->text == !ret->has_value) return err_set(err, ERR_INVALID, "The body needs one of text and value");
+    if (ret->text) ret->value = (ProtobufCBinaryData){strlen(ret->text), (uint8_t *)ret->text};
+    if (!ret->kind) ret->kind = before ? before->kind : (char *)SECRET_KIND_SECRET;
+    const char *fault =
+        secret_fields_fault(c->asked.role, c->asked.name, ret->kind, ret->value.len + SECRET_SEAL_BYTES);
+    if (fault) return err_set(err, ret->value.len > SECRET_BYTES_MAX ? ERR_LIMIT : ERR_INVALID, "%s", fault);
+    if (before && secret_kind_differs(before, ret->kind))
+        return err_set(err, ERR_EXISTS, SECRET_OTHER_KIND, before->name, before->kind);
+    if (!strcmp(ret->kind, SECRET_KIND_DIRECTORY) &&
+        !secret_tree_read(ret->value.data, ret->value.len, &c->call.arena->allocator))
+        return err_set(err, ERR_INVALID, "The value of a directory must be a conclave.secrets.Tree with sound paths");
+    return 0;
+}
+
+static bool is_same(const struct call *call, const struct secret *before, const Conclave__Secrets__Put *put) {
+    size_t len = put->value.len;
+    if (!before || secret_bytes(before) != len || strcmp(before->kind, put->kind) != 0) return false;
+    uint8_t *value = memory(call->arena, len);
+    bool same = keys_open(keyring_keys(call->lead->keyring), before, value) == 0 &&
+                (len == 0 || memcmp(value, put->value.data, len) == 0);
+    explicit_bzero(value, len);
+    return same;
+}
+
+static void put_serve(struct change *c, bool may_wait);
+
+static void on_client_gone(void *ctx) {
+    struct change *c = ctx;
+    queue_remove(&c->waiter.in_ring);
+    free(c);
+}
+
+static void on_key_settled(struct key_waiter *waiter) {
+    struct change *c = (struct change *)waiter;
+    struct arena arena;
+    arena_init(&arena, CALL_ANSWER_MAX);
+    c->call.arena = &arena;
+    http_exchange_on_closed(c->call.x, NULL, NULL);
+    put_serve(c, false);
+    arena_done(&arena);
+    free(c);
+}
+
+static void seal_and_propose(const struct change *c, const Conclave__Secrets__Put *put, Conclave__Log__SecretSet *set,
+                             bool may_wait) {
+    const struct key *key = NULL;
+    struct err err;
+    int rc = keyring_sealer(c->call.lead->keyring, &key, &err);
+    if (rc == ERR_BUSY && may_wait) {
+        struct change *kept = change_keep(c);
+        kept->waiter.done = on_key_settled;
+        keyring_await(c->call.lead->keyring, &kept->waiter);
+        http_exchange_on_closed(c->call.x, on_client_gone, kept);
+    } else if (rc == ERR_BUSY) {
+        reply_unavailable(c->call.x, err.text);
+    } else if (rc) {
+        call_reply_text(&c->call, 409, err.text);
+    } else {
+        set->key_id = (ProtobufCBinaryData){sizeof key->id, (uint8_t *)(uintptr_t)key->id};
+        set->sealed.len = put->value.len + SECRET_SEAL_BYTES;
+        set->sealed.data = memory(c->call.arena, set->sealed.len);
+        key_seal(key, &(struct seal_label){set->role, set->name, set->kind, set->version}, put->value.data,
+                 put->value.len, set->sealed.data);
+        propose(c, COMMAND_OF(secret_set, set));
+    }
+}
+
+static void put_serve(struct change *c, bool may_wait) {
+    const struct secret *before = state_secret(c->call.lead->state, c->asked.role, c->asked.name, 0);
+    Conclave__Secrets__Put put = CONCLAVE__SECRETS__PUT__INIT;
+    Conclave__Log__SecretSet set = CONCLAVE__LOG__SECRET_SET__INIT;
+    struct err err;
+    int rc = put_read(c, before, &put, &err);
+    c->updates = !put.has_update || put.update;
+    if (rc == 0 && c->updates && !caller_may(c->call.caller, RIGHT_ADMIN)) rc = followers_check(c, &err);
+    if (rc) {
+        call_reply_text(&c->call, rc == ERR_EXISTS ? 409 : err_http_status(rc), err.text);
+        return;
+    }
+    bool same = is_same(&c->call, before, &put);
+    c->version = set.version = (before ? before->version : 0) + !same;
+    set.role = c->asked.role;
+    set.name = c->asked.name;
+    set.kind = put.kind;
+    set.has_of_file = set.of_file = put.of_file;
+    set.has_update = set.update = c->updates;
+    rc = same ? 0 : leader_would_propose(c->call.lead, COMMAND_OF(secret_set, &set));
+    if (rc)
+        call_reply_not_proposed(&c->call, rc);
+    else if (same || c->asked.dry_run)
+        changed_reply(c, !same);
+    else
+        seal_and_propose(c, &put, &set, may_wait);
+}
+
+/* A mistyped dry_run or role must not make a change that nobody meant. */
+static bool query_is_known(const char *at) {
+    for (; at && *at; at += strcspn(at, "&"), at += *at == '&')
+        if (*at != '&' && strncmp(at, "role=", 5) && strncmp(at, "dry_run=", 8)) return false;
+    return true;
+}
+
+void admin_secrets(struct call *call) {
+    const char *method = call->request->method, *name = strstr(call->request->path, "/secrets") + strlen("/secrets");
+    bool puts = !strcmp(method, "PUT"), removes = !strcmp(method, "DELETE");
+    struct change c = {.call = *call};
+    struct asked *a = &c.asked;
+    (void)snprintf(a->name, sizeof a->name, "%s", name + (*name == '/'));
+    if (*a->name) *a->role = '*';
+    if (!call_query_text(call, "role", a->role, sizeof a->role) || !call_query_u64(call, "dry_run", &a->dry_run))
+        return;
+    if (*a->name && (!secret_name_valid(a->name) || !*a->role))
+        call_reply_text(call, 400, *a->role ? "The name of a secret " SECRET_NAME_RULE : "role: is empty");
+    else if (!strcmp(method, "GET") || !strcmp(method, "HEAD"))
+        list_serve(call, a);
+    else if (!*a->name || !(puts || removes))
+        call_reply_text(call, 405, "GET secrets; or GET, PUT or DELETE secrets/NAME");
+    else if (!query_is_known(call->request->query) || (removes && a->dry_run))
+        call_reply_text(call, 400, "The query has an unknown key: a change takes role=ROLE, and PUT also dry_run=1");
+    else if (!caller_runs(call->caller, a->role, NULL))
+        call_reply_format(call, 403, "The principal '%s' needs the right 'run %.50s': choose one of its roles (--role)",
+                          call->principal, a->role);
+    else if (puts)
+        put_serve(&c, true);
+    else
+        propose(&c, COMMAND(secret_remove, .role = a->role, .name = a->name));
+}

@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Sets and removes secrets and configs. Their values are sealed, and stay so. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "scheduler/apply/apply_services.h"
+#include "scheduler/state/bounds.h"
+
+/* Packs the service's wanted specification with the new version of the secret. Returns no bytes if that is too
+ * large. *ret_values is the size of all its values. */
+static struct bytes spec_follow(const struct state *state, const struct service *service,
+                                const Conclave__Log__SecretSet *c, uint8_t packed[SPEC_PACKED_MAX],
+                                uint64_t *ret_values) {
+    const struct bytes before = state_version(state, service->version)->spec;
+    Conclave__Services__Spec *spec = conclave__services__spec__unpack(NULL, before.len, before.data);
+    Conclave__Services__SecretUse *use;
+    struct bytes ret = {packed, 0};
+    CHECK(spec);
+    *ret_values = 0;
+    for (size_t i = 0; (use = spec_secret(spec, i)); i++) {
+        bool follows = !use->seed && !strcmp(use->name, c->name);
+        if (follows) use->version = (uint32_t)c->version;
+        *ret_values += follows ? c->sealed.len - SECRET_SEAL_BYTES
+                               : secret_bytes(state_secret(state, c->role, use->name, use->version));
+    }
+    if (conclave__services__spec__get_packed_size(spec) <= SPEC_PACKED_MAX)
+        ret.len = conclave__services__spec__pack(spec, packed);
+    conclave__services__spec__free_unpacked(spec, NULL);
+    return ret;
+}
+
+static const struct service *follower_after(const struct state *state, const struct service *service,
+                                            const Conclave__Log__SecretSet *c) {
+    while (c->update && c->version > 1 && (service = state_service_next(state, service ? service->number : 0)))
+        if (service_follows_secret(state, service, c->role, c->name)) return service;
+    return NULL;
+}
+
+static enum outcome_code room_check(struct apply *a, const Conclave__Log__SecretSet *c) {
+    uint64_t bytes = bounds_count(RECORD_SECRET, c->sealed.len), services = 0, jobs = 0, values;
+    uint8_t packed[SPEC_PACKED_MAX];
+    if (state_secret_count(a->state) >= STATE_SECRETS_MAX)
+        return apply_refuse(a, "There are %d versions of secrets already: remove some with conclave secret rm",
+                            STATE_SECRETS_MAX);
+    for (const struct service *service = NULL; (service = follower_after(a->state, service, c));) {
+        const struct bytes spec = spec_follow(a->state, service, c, packed, &values);
+        if (++services > SERVICE_PUTS_MAX)
+            return apply_refuse(a, "More than %d services mount it: give --no-update, and update them yourself",
+                                SERVICE_PUTS_MAX);
+        if (spec.len == 0 || values > SECRETS_OF_TASK_BYTES)
+            return apply_refuse(a, "%s would be too large: the secrets and configs of one copy have at most 1,500 KB",
+                                service->name);
+        bytes += bounds_count(RECORD_VERSION, spec.len);
+        jobs += service->job;
+    }
+    const char *full = growth_refusal(a->state, NULL, bytes);
+    if (!full && jobs) full = slots_growth_refusal(a->state, jobs);
+    return full ? apply_refuse(a, "%s", full) : OUTCOME_OK;
+}
+
+enum outcome_code apply_secret_set(struct apply *a, const Conclave__Log__SecretSet *c) {
+    const char *fault = secret_fields_fault(c->role, c->name, c->kind, c->sealed.len);
+    if (fault || c->key_id.len != 16) return apply_refuse(a, "%s", fault ? fault : "The id of a key has 16 bytes");
+    const struct secret *before = state_secret(a->state, c->role, c->name, 0);
+    if (c->version != (before ? before->version + 1 : 1) || c->version > UINT32_MAX) {
+        (void)apply_refuse(a, "Somebody else has changed %s meanwhile: repeat this", c->name);
+        return OUTCOME_CONFLICT;
+    }
+    if (before && secret_kind_differs(before, c->kind))
+        return apply_refuse(a, SECRET_OTHER_KIND, c->name, before->kind);
+    if (room_check(a, c) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (before) secret_leave(a->state, before->number);
+    struct secret *secret = secret_put(a->state, ++a->state->secret_last);
+    text_set(&secret->role, c->role);
+    text_set(&secret->name, c->name);
+    text_set(&secret->kind, c->kind);
+    memcpy(secret->key_id, c->key_id.data, sizeof secret->key_id);
+    bytes_set(&secret->sealed, c->sealed.data, c->sealed.len);
+    secret->version = c->version;
+    secret->of_file = c->of_file;
+    secret->created_wall_ms = a->wall_ms;
+    secret_join(a->state, secret);
+    uint8_t packed[SPEC_PACKED_MAX];
+    uint64_t values;
+    for (const struct service *service = NULL; (service = follower_after(a->state, service, c));)
+        service_respecify(a, service, spec_follow(a->state, service, c, packed, &values));
+    return OUTCOME_OK;
+}
+
+static bool version_names(const struct state *state, const struct version *version,
+                          const Conclave__Log__SecretRemove *c) {
+    const Conclave__Services__SecretUse *use;
+    bool named = version->parsed->pull_secret && !strcmp(version->parsed->pull_secret, c->name);
+    for (size_t i = 0; !named && (use = spec_secret(version->parsed, i)); i++)
+        named = !strcmp(use->name, c->name);
+    return named && !strcmp(service_role(state, state_service(state, version->service)), c->role);
+}
+
+enum outcome_code apply_secret_remove(struct apply *a, const Conclave__Log__SecretRemove *c) {
+    struct state *state = a->state;
+    const struct version *version;
+    const struct secret *secret;
+    if (!state_secret(state, c->role, c->name, 0)) {
+        (void)apply_refuse(a, "The role %.40s has no secret %.100s: conclave secret ls lists them", c->role, c->name);
+        return OUTCOME_NOT_FOUND;
+    }
+    for (uint64_t number = 0; (version = slab_next(&state->versions, number, &number)); number++) {
+        const struct service *service = state_service(state, version->service);
+        bool in_use = number == service->version || number == service->previous || version->slots || version->old_slots;
+        if (in_use && version_names(state, version, c))
+            return apply_refuse(a, "Version %" PRIu64 " of %s still has it: update or remove that %s first",
+                                version->ordinal, service->name, service->job ? "job" : "service");
+    }
+    for (uint64_t number = 0; (version = slab_next(&state->versions, number, &number)); number++)
+        if (version_names(state, version, c)) version_drop(state, number);
+    while ((secret = state_secret(state, c->role, c->name, 0)))
+        secret_drop(state, secret->number);
+    return OUTCOME_OK;
+}

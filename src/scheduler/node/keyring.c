@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/node/keyring.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/rng.h"
+#include "conclave/secrets.pb-c.h"
+#include "consensus/log/disk_file.h"
+#include "wire/protobuf.h"
+
+#define ASK_MS      100   /* between two notes to a master that is not known to have all keys */
+#define LOOK_MS     2000  /* between two notes to the others, and between two looks at the file */
+#define ARRIVAL_MS  2500  /* in which a key that another master has would have come */
+#define OVERDUE_MS  15000 /* after which a master that is connected should have them */
+#define NOTE_BYTES  2048
+#define NOTE_ARENA  65536
+#define ANSWERS_MAX 3 /* what it has; the keys that it lacks; what it has then */
+
+struct holder { /* another master, as its last note was */
+    uint64_t id;
+    uint32_t held;       /* bit i: it has keys.items[i] */
+    uint64_t lacking_ms; /* since when it is connected without all of them; 0: it is not */
+};
+
+struct keyring {
+    struct leader *lead;
+    char path[PATH_MAX], lock[PATH_MAX];
+    struct keys keys;
+    struct err failure; /* of the file; code 0: none */
+    struct holder holders[REPLICA_MEMBERS_MAX];
+    unsigned holder_count;
+    uint64_t begun_ms, ask_ms, look_ms;
+    struct queue waiters;
+};
+
+static uint32_t all_keys(const struct keyring *ring) {
+    return (1u << ring->keys.count) - 1;
+}
+
+const struct keys *keyring_keys(const struct keyring *ring) {
+    static const struct keys none;
+    return ring ? &ring->keys : &none;
+}
+
+/* ---- the file ---- */
+
+static int failure_note(struct keyring *ring, int rc, const struct err *err) {
+    if (rc && strcmp(err->text, ring->failure.text) != 0) log_event(LOG_ERROR, "secret_key_file", "%s", err->text);
+    ring->failure = rc ? *err : (struct err){0};
+    return rc;
+}
+
+/* Makes file and memory the union of both and of `more`. A file that cannot be read is left as it is, because it may
+ * have the only copy of a key. */
+static int keys_merge(struct keyring *ring, const ProtobufCBinaryData *more, size_t count) {
+    struct keys stored = {0}, all = ring->keys;
+    struct err err = {0};
+    int rc = keys_load(&stored, ring->path, &err);
+    if (rc == ERR_NOT_FOUND) rc = 0;
+    for (unsigned i = 0; i < stored.count; i++)
+        if (!keys_add(&all, stored.items[i].bytes))
+            rc = err_set(&err, ERR_LIMIT, "with %.150s there are more than %d keys", ring->path, KEYS_MAX);
+    ring->keys = all;
+    for (size_t i = 0; i < count; i++)
+        if (more[i].len == SEAL_KEY_BYTES) (void)keys_add(&all, more[i].data);
+    if (rc == 0 && all.count > stored.count) /* A directory that somebody has emptied stays empty. */
+        rc = access(ring->lock, F_OK) ? err_set(&err, ERR_IO, "the data directory is gone")
+                                      : keys_save(&all, ring->path, &err);
+    if (rc == 0 && all.count > ring->keys.count) log_event(LOG_INFO, "secret_key_stored", "file=%s", ring->path);
+    if (rc == 0) ring->keys = all;
+    explicit_bzero(&stored, sizeof stored);
+    explicit_bzero(&all, sizeof all);
+    return failure_note(ring, rc, &err);
+}
+
+struct keyring *keyring_new(struct leader *lead) {
+    struct keyring *ring = calloc(1, sizeof *ring);
+    CHECK(ring);
+    ring->lead = lead;
+    ring->begun_ms = clock_mono_ms();
+    queue_init(&ring->waiters);
+    (void)snprintf(ring->path, sizeof ring->path, "%s/" DISK_KEY_FILE, lead->config->replica.data_dir);
+    (void)snprintf(ring->lock, sizeof ring->lock, "%s/" DISK_LOCK_FILE, lead->config->replica.data_dir);
+    (void)keys_merge(ring, NULL, 0);
+    return ring;
+}
+
+void keyring_free(struct keyring *ring) {
+    if (ring) explicit_bzero(ring, sizeof *ring);
+    free(ring);
+}
+
+/* ---- the other masters ---- */
+
+static struct holder *holder_find(const struct keyring *ring, uint64_t id) {
+    for (unsigned i = 0; i < ring->holder_count; i++)
+        if (ring->holders[i].id == id) return (struct holder *)(uintptr_t)&ring->holders[i];
+    return NULL;
+}
+
+static uint32_t held_by(const struct keyring *ring, uint64_t id) {
+    const struct holder *holder = holder_find(ring, id);
+    return id == ring->lead->config->replica.node_id ? all_keys(ring) : holder ? holder->held : 0;
+}
+
+bool keyring_owes(const struct keyring *ring, uint64_t id) {
+    return ring && held_by(ring, id) != all_keys(ring);
+}
+
+/* `wanted` has a bit for each key that is sent itself. */
+static void note_send(struct keyring *ring, uint64_t id, uint32_t wanted, uint32_t answers) {
+    Conclave__Secrets__KeyNote note = CONCLAVE__SECRETS__KEY_NOTE__INIT;
+    ProtobufCBinaryData held[KEYS_MAX], keys[KEYS_MAX];
+    uint8_t packed[NOTE_BYTES];
+    note.held = held;
+    note.keys = keys;
+    note.answers = answers;
+    for (unsigned i = 0; i < ring->keys.count; i++) {
+        struct key *key = &ring->keys.items[i];
+        held[note.n_held++] = (ProtobufCBinaryData){sizeof key->id, key->id};
+        if (wanted >> i & 1) keys[note.n_keys++] = (ProtobufCBinaryData){sizeof key->bytes, key->bytes};
+    }
+    replica_note(ring->lead->replica, id, packed, conclave__secrets__key_note__pack(&note, packed));
+    explicit_bzero(packed, sizeof packed);
+}
+
+static void holders_ask(struct keyring *ring, bool all, uint64_t now_ms) {
+    struct holder holders[REPLICA_MEMBERS_MAX];
+    struct replica_status status;
+    unsigned count = 0;
+    replica_status(ring->lead->replica, &status);
+    for (const struct replica_peer_status *p = status.peers; p < status.peers + status.peer_count; p++) {
+        const struct holder *known = holder_find(ring, p->id);
+        if (p->id == status.node_id) continue;
+        struct holder *holder = &holders[count++];
+        *holder = known ? *known : (struct holder){.id = p->id};
+        bool lacks = p->connected && holder->held != all_keys(ring);
+        if (!lacks || !holder->lacking_ms) holder->lacking_ms = lacks ? now_ms : 0;
+        if (all || (lacks && now_ms < holder->lacking_ms + OVERDUE_MS)) note_send(ring, p->id, 0, ANSWERS_MAX);
+    }
+    memcpy(ring->holders, holders, count * sizeof *holders);
+    ring->holder_count = count;
+}
+
+static bool majority_holds(const struct keyring *ring, unsigned key) {
+    struct replica_status status;
+    unsigned voters = 0, holders = 0;
+    replica_status(ring->lead->replica, &status);
+    for (const struct replica_peer_status *p = status.peers; p < status.peers + status.peer_count; p++) {
+        voters += p->voter;
+        holders += p->voter && (held_by(ring, p->id) >> key & 1);
+    }
+    return holders > voters / 2;
+}
+
+/* ---- sealing ---- */
+
+uint64_t secrets_lost(const struct state *state, const struct keys *keys, const struct secret **ret_example) {
+    uint64_t count = 0;
+    for (const struct secret *s = NULL; (s = state_secret_next(state, s ? s->number : 0));)
+        if (!keys_find(keys, s->key_id) && count++ == 0 && ret_example) *ret_example = s;
+    return count;
+}
+
+/* Right after its start, a master does not take a key for lost. */
+static bool keys_may_arrive(const struct keyring *ring) {
+    return clock_mono_ms() < ring->begun_ms + ARRIVAL_MS && secrets_lost(ring->lead->state, &ring->keys, NULL) > 0;
+}
+
+/* All masters prefer the same key, in whatever order they have got theirs. */
+static unsigned key_preferred(const struct keyring *ring) {
+    const struct secret *oldest = state_secret_next(ring->lead->state, 0);
+    const struct key *key = oldest ? keys_find(&ring->keys, oldest->key_id) : NULL;
+    return key ? (unsigned)(key - ring->keys.items) : 0;
+}
+
+static bool is_settled(const struct keyring *ring) {
+    return !keys_may_arrive(ring) && (ring->keys.count == 0 || majority_holds(ring, key_preferred(ring)));
+}
+
+int keyring_sealer(struct keyring *ring, const struct key **ret, struct err *err) {
+    if (ring->keys.count == 0 && !keys_may_arrive(ring) && keys_merge(ring, NULL, 0) == 0 && ring->keys.count == 0) {
+        uint8_t bytes[SEAL_KEY_BYTES];
+        random_bytes(bytes, sizeof bytes);
+        if (keys_merge(ring, &(ProtobufCBinaryData){sizeof bytes, bytes}, 1) == 0)
+            holders_ask(ring, true, clock_mono_ms());
+        explicit_bzero(bytes, sizeof bytes);
+    }
+    if (ring->keys.count == 0 && ring->failure.code)
+        return err_set(err, ERR_IO, "The leader cannot keep the key of the secrets: %.180s", ring->failure.text);
+    if (ring->keys.count == 0 || !is_settled(ring))
+        return err_set(err, ERR_BUSY, "The key of the secrets has not reached a majority of the masters: try again");
+    *ret = &ring->keys.items[key_preferred(ring)];
+    return 0;
+}
+
+void keyring_await(struct keyring *ring, struct key_waiter *waiter) {
+    waiter->until_ms = clock_mono_ms() + KEYRING_WAIT_MS;
+    queue_push(&ring->waiters, &waiter->in_ring);
+}
+
+static void waiters_wake(struct keyring *ring, uint64_t now_ms) {
+    while (!queue_empty(&ring->waiters)) {
+        struct key_waiter *waiter = QUEUE_ENTRY(ring->waiters.next, struct key_waiter, in_ring);
+        if (now_ms < waiter->until_ms && ring->lead->current && !is_settled(ring)) return;
+        queue_remove(&waiter->in_ring);
+        waiter->done(waiter);
+    }
+}
+
+/* ---- events ---- */
+
+static void note_follow(struct keyring *ring, uint64_t id, const Conclave__Secrets__KeyNote *note) {
+    struct holder *holder = holder_find(ring, id);
+    unsigned before = ring->keys.count;
+    uint32_t held = 0;
+    if (note->n_keys) (void)keys_merge(ring, note->keys, note->n_keys);
+    for (size_t i = 0; i < note->n_held; i++) {
+        const struct key *key = note->held[i].len == 16 ? keys_find(&ring->keys, note->held[i].data) : NULL;
+        if (key) held |= 1u << (key - ring->keys.items);
+    }
+    if (holder) holder->held = held;
+    bool news = note->answers == ANSWERS_MAX || ring->keys.count > before || held != all_keys(ring);
+    if (news && note->answers > 0 && note->answers <= ANSWERS_MAX)
+        note_send(ring, id, all_keys(ring) & ~held, note->answers - 1);
+}
+
+void keyring_note_take(struct keyring *ring, uint64_t id, const uint8_t *data, size_t len) {
+    struct arena arena;
+    arena_init(&arena, NOTE_ARENA);
+    const Conclave__Secrets__KeyNote *note =
+        len <= NOTE_BYTES ? protobuf_load(&conclave__secrets__key_note__descriptor, data, len, &arena) : NULL;
+    if (note) note_follow(ring, id, note);
+    arena_done(&arena);
+}
+
+void keyring_tick(struct keyring *ring, uint64_t now_ms) {
+    bool looks = now_ms >= ring->look_ms;
+    if (looks) ring->look_ms = now_ms + LOOK_MS;
+    if (looks && (ring->keys.count || ring->failure.code || state_secret_count(ring->lead->state)))
+        (void)keys_merge(ring, NULL, 0);
+    if (ring->keys.count && (looks || now_ms >= ring->ask_ms)) {
+        ring->ask_ms = now_ms + ASK_MS;
+        holders_ask(ring, looks, now_ms);
+    }
+    waiters_wake(ring, now_ms);
+}
+
+void keyring_alarms(const struct keyring *ring, struct alarms *ret) {
+    const char *repair = "repair " DISK_KEY_FILE " in that master's data directory; its log says what is wrong";
+    const struct secret *example = NULL;
+    uint64_t now_ms = clock_mono_ms();
+    uint64_t lost =
+        ring->lead->current && !keys_may_arrive(ring) ? secrets_lost(ring->lead->state, &ring->keys, &example) : 0;
+    if (lost)
+        alarms_add(ret, "SECRETS_LOST", 0,
+                   "append the saved key to " DISK_KEY_FILE " in a master's data directory, or set them anew; "
+                   "conclave secret ls names them",
+                   "the leader lacks the key of %" PRIu64 " versions of secrets, such as %.100s, so no copy starts "
+                   "that mounts one",
+                   lost, example->name);
+    if (ring->failure.code)
+        alarms_add(ret, "SECRET_KEY", 0, repair, "the key of the secrets cannot be kept: %.180s", ring->failure.text);
+    for (const struct holder *h = ring->holders; ring->lead->current && h < ring->holders + ring->holder_count; h++)
+        if (h->lacking_ms && now_ms >= h->lacking_ms + OVERDUE_MS)
+            alarms_add(ret, "SECRET_KEY", h->lacking_ms, repair,
+                       "master %" PRIu64 " does not take the key of the secrets", h->id);
+}

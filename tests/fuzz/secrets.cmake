@@ -1,0 +1,1 @@
+conclave_fuzzer(fuzz_secrets SOURCES fuzz_secrets.c LIBS conclave_scheduler conclave_agent_engine conclave_agent_shim)
