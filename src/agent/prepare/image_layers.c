@@ -131,6 +131,11 @@ static int device_remove(const char *path, const struct stat *st, int kind, stru
     return S_ISCHR(st->st_mode) || S_ISBLK(st->st_mode) ? unlink(path) : 0;
 }
 
+/* Returns whether it is kept. If not, the source is asked for it when a task needs it. */
+static bool original_keep(const json_t *manifest) {
+    return link(blob_of(json_object_get(manifest, "config")), "entry/" IMAGE_ORIGINAL) == 0;
+}
+
 static int entry_make(struct pull *p, const json_t *manifest, bool converted, struct err *err) {
     int rc = tree_remove(AT_FDCWD, "entry", err);
     if (rc == 0 && mkdir("entry", 0700) != 0) rc = err_sys(err, errno, "making its directory");
@@ -143,9 +148,7 @@ static int entry_make(struct pull *p, const json_t *manifest, bool converted, st
     if (rc == 0 && nftw("entry", device_remove, 32, FTW_PHYS) != 0) rc = err_sys(err, errno, "removing its devices");
     if (rc) return rc;
     (void)layers_keep(p, json_object_get(manifest, "layers"), "entry");
-    if (!converted)
-        (void)link(text_of(PULL_LAYOUT "/%s", descriptor_path(json_object_get(manifest, "config"))),
-                   "entry/" IMAGE_ORIGINAL);
+    if (!converted) (void)original_keep(manifest);
     if (CRASH_POINT("image files", syncfs(p->cache.dir_fd)) != 0) return err_sys(err, errno, "writing it to disk");
     return cache_commit(&p->cache, text_of("%s/entry", p->tmp), p->entry, err);
 }
