@@ -73,6 +73,7 @@ struct load {
     size_t connections, depth, wanted_tasks, launched;
     char framework_id[256];
     struct buf out, status;
+    struct rng rng;
     bool measuring, ending;
     uint64_t begin_us, end_us, last_us;
     uint64_t rate, due; /* reports a second, 0: as many as are answered; how many of them were sent */
@@ -126,6 +127,7 @@ static void agent_report(struct load_agent *a, const struct load_task *t, uint32
     report.state = report.latest_state = state;
     report.uuid.data = uuid;
     report.uuid.len = 16;
+    load_status_vary(&l->status, &l->rng);
     report.status.data = l->status.data;
     report.status.len = l->status.len;
     report.has_want_committed = 1;
@@ -607,6 +609,7 @@ int main(int argc, char **argv) {
     buf_init(&l.out, 1u << 20);
     buf_init(&l.status, 4096);
     load_status(STATUS_BYTES, &l.status);
+    rng_seed(&l.rng, clock_mono_us());
     (void)snprintf(f.http, sizeof f.http, "%s", http);
     f.load = &l;
     l.framework = &f;

@@ -12,6 +12,8 @@
 
 #define ENDLESS "cpus:1000000000;mem:1000000000;ports:[31000-32000]"
 
+#define VARIED_BYTES ((size_t)96)
+
 void load_hello(const uint8_t uuid[16], const char *host, struct buf *ret) {
     Conclave__Log__Resources *resources = resources_message_of(ENDLESS);
     Conclave__Link__Hello hello = CONCLAVE__LINK__HELLO__INIT;
@@ -52,4 +54,12 @@ void load_status(size_t bytes, struct buf *ret) {
     while (mesos__v1__task_status__get_packed_size(&status) > bytes && n-- > 0);
     CHECK(protobuf_print(&status.base, ret) == 0);
     free(message);
+}
+
+void load_status_vary(struct buf *status, struct rng *rng) {
+    CHECK(status->len >= 2 * VARIED_BYTES);
+    for (size_t at = status->len - VARIED_BYTES; at < status->len; at += 8) { /* the message is the last field */
+        uint64_t characters = (rng_next(rng) & UINT64_C(0x3f3f3f3f3f3f3f3f)) + UINT64_C(0x3030303030303030);
+        memcpy(status->data + at, &characters, sizeof characters);
+    }
 }

@@ -18,7 +18,9 @@ static bool on_entry(void *ctx, uint64_t index, uint64_t term, int type, const u
 }
 
 static void as_chunk(const uint8_t *data, size_t len) {
-    struct log_chunk chunk = {.data = malloc(len)}; /* no longer than the file, so that a read behind it is seen */
+    /* Unless the file is compressed, the memory ends with it, so that a read behind it is seen. */
+    bool compressed = len >= 8 && len < LOG_CHUNK_BYTES && data[7] == '2';
+    struct log_chunk chunk = {.data = malloc(compressed ? LOG_CHUNK_BYTES : len)};
     CHECK(chunk.data);
     memcpy(chunk.data, data, len);
     if (len >= 12) store_u32(chunk.data + 8, crc32c(0, data + 12, len - 12));

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Events reach their reader exactly once while masters are killed, and the history of the cluster outlives its snapshots."""
+import base64
 import contextlib
 import datetime
 import http.client
@@ -154,7 +155,8 @@ class Events:
             taken.add(max((file.name for file in leader.dir.glob("snapshot-*")), default=""))
             with contextlib.suppress(AssertionError, EOFError):     # an election
                 for _ in range(4):
-                    subscribe_and_leave(self.cluster, "filler", 60_000)
+                    noise = {"key": "k", "value": base64.b64encode(os.urandom(45_000)).decode()}     # the archive cannot compress it
+                    subscribe_and_leave(self.cluster, "filler", labels={"labels": [noise]})
             wait_until("all have it", 60, self.cluster.same_applied, pause=0.002)     # nobody falls behind and gets a snapshot
             return len(taken) > count
         wait_until("snapshots", 120, more, pause=0)

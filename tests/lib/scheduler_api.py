@@ -177,9 +177,11 @@ def subscribe_once(host: str, name: str, framework_id: str = "", **info) -> tupl
 
 def subscribe_and_leave(cluster, name: str, size: int = 1, **info) -> None:
     """One more framework in the log, with labels of so many bytes. Another master may lead by the time that the call comes."""
+    info.setdefault("labels", labels(size))
+
     def answered():
         leader = cluster.likely_leader()
-        status = subscribe_once(leader.host, name, labels=labels(size), **info)[0] if leader else 307
+        status = subscribe_once(leader.host, name, **info)[0] if leader else 307
         return status != 307 and status
     equal(wait_until("SUBSCRIBE is answered by a leader", 20, answered), 200, f"SUBSCRIBE of {name}")
 

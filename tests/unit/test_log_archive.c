@@ -8,9 +8,11 @@
 #include <unistd.h>
 
 #undef fail /* the CLI has a function of this name */
+#include "base/rng.h"
 #include "cli/log/moment.h"
 
-#define CLUSTER ((const uint8_t *)"0123456789abcdef")
+#define CLUSTER    ((const uint8_t *)"0123456789abcdef")
+#define FULL_ENTRY (LOG_CHUNK_BYTES - 56) /* the headers of the file and of the entry take the rest */
 
 static void fill(struct log_chunk *chunk, uint64_t first, uint64_t last) {
     log_chunk_clear(chunk);
@@ -24,24 +26,58 @@ static bool on_entry(void *ctx, uint64_t index, uint64_t term, int type, const u
            !memcmp(data, CLUSTER, len);
 }
 
-static void no_byte_of_a_chunk_changes_unseen(void **unused) {
-    (void)unused;
+static void changes_are_seen(bool compress) {
     struct log_chunk *chunk = log_chunk_new();
     uint64_t next = 12;
     fill(chunk, 10, 40);
     assert_false(log_chunk_add(chunk, 42, 3, LOG_ENTRY_BARRIER, NULL, 0));
+    chunk->compress = compress;
     size_t size = log_chunk_seal(chunk, CLUSTER);
+    assert_memory_equal(chunk->data, compress ? "CNCLVEN2" : "CNCLVEN1", 8);
     for (size_t at = 0; at < size; at++) {
         assert_int_equal(log_chunk_decode(chunk, at, CLUSTER, NULL), ERR_CORRUPT);
-        chunk->data[at] ^= 1;
+        chunk->data[at] ^= 0x40;
         assert_int_equal(log_chunk_decode(chunk, size, CLUSTER, NULL), ERR_CORRUPT);
-        chunk->data[at] ^= 1;
+        chunk->data[at] ^= 0x40;
     }
     assert_int_equal(log_chunk_decode(chunk, size, (const uint8_t *)"another cluster!", NULL), ERR_CORRUPT);
     assert_int_equal(log_chunk_decode(chunk, size, CLUSTER, NULL), 0);
     assert_true(log_chunk_walk(chunk, 12, 30, on_entry, &next));
     assert_int_equal(next, 31);
     log_chunk_free(chunk);
+}
+
+static void no_byte_of_a_chunk_changes_unseen(void **unused) {
+    (void)unused;
+    changes_are_seen(false);
+    changes_are_seen(true);
+}
+
+static bool entry_is(void *ctx, uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len) {
+    return index == 7 && term == 3 && type == LOG_ENTRY_COMMANDS && len == FULL_ENTRY && !memcmp(data, ctx, len);
+}
+
+/* Returns the size of the file. */
+static size_t full_chunk_comes_back(uint8_t *entry) {
+    struct log_chunk *chunk = log_chunk_new();
+    assert_true(log_chunk_add(chunk, 7, 3, LOG_ENTRY_COMMANDS, entry, FULL_ENTRY));
+    assert_int_equal(chunk->len, LOG_CHUNK_BYTES);
+    chunk->compress = true;
+    size_t size = log_chunk_seal(chunk, CLUSTER);
+    memset(chunk->data + size, 0xff, LOG_CHUNK_BYTES - size);
+    assert_int_equal(log_chunk_decode(chunk, size, CLUSTER, NULL), 0);
+    assert_true(chunk->last == 7 && log_chunk_walk(chunk, 7, 7, entry_is, entry));
+    log_chunk_free(chunk);
+    return size;
+}
+
+static void a_chunk_is_compressed_only_if_that_makes_it_shorter(void **unused) {
+    (void)unused;
+    uint8_t *entry = calloc(1, FULL_ENTRY);
+    assert_in_range(full_chunk_comes_back(entry), DISK_BLOCK, LOG_CHUNK_BYTES / 100);
+    random_bytes(entry, FULL_ENTRY);
+    assert_int_equal(full_chunk_comes_back(entry), LOG_CHUNK_BYTES);
+    free(entry);
 }
 
 /* Each file has 100 bytes, and was written at the time of its last entry. */
@@ -147,6 +183,7 @@ static void a_moment_is_read_strictly(void **unused) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_byte_of_a_chunk_changes_unseen),
+        cmocka_unit_test(a_chunk_is_compressed_only_if_that_makes_it_shorter),
         cmocka_unit_test(history_reaches_back_to_the_last_gap),
         cmocka_unit_test(the_oldest_files_go_up_to_a_snapshot),
         cmocka_unit_test(a_snapshot_is_kept_behind_a_gap_and_for_each_part),

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <lz4.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,11 +17,14 @@
 
 #define MAGIC        UINT64_C(0x314e45564c434e43) /* "CNCLVEN1" */
 #define CHUNK_PREFIX "entries-"
+#define ACCELERATION 8 /* of LZ4: it passes quickly over ids and other bytes that never repeat */
 
 enum { AT_FORMAT = 7, AT_CRC = 8, AT_LEN = 12, AT_CLUSTER = 16, AT_FIRST = 32, HEADER_BYTES = 40 };
 enum { ENTRY_TYPE = 8, ENTRY_LEN = 12, ENTRY_BYTES = 16 }; /* an entry begins with its term */
+enum { AT_BLOCK_LEN = HEADER_BYTES, AT_BLOCK = 44 };       /* a compressed file has these in place of the entries */
+enum { FORMAT_COMPRESSED = '2' };
 
-static const struct format chunk_format = {"it", "format", .oldest = 1, .newest = 1};
+static const struct format chunk_format = {"it", "format", .oldest = 1, .newest = 2};
 
 /* ---- chunks ---- */
 
@@ -42,6 +46,7 @@ void log_chunk_free(struct log_chunk *chunk) {
 void log_chunk_clear(struct log_chunk *chunk) {
     chunk->first = chunk->last = 0;
     chunk->len = HEADER_BYTES;
+    chunk->compress = false;
 }
 
 bool log_chunk_add(struct log_chunk *chunk, uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len) {
@@ -57,10 +62,41 @@ bool log_chunk_add(struct log_chunk *chunk, uint64_t index, uint64_t term, int t
     return true;
 }
 
+/* Replaces the entries by one LZ4 block, and returns where that ends. Returns 0 if it would not be shorter, or if there
+ * is no memory for it. */
+static size_t entries_compress(struct log_chunk *chunk) {
+    char *block = chunk->len > AT_BLOCK ? malloc(chunk->len - AT_BLOCK) : NULL;
+    if (!block) return 0;
+    int len = LZ4_compress_fast((const char *)chunk->data + HEADER_BYTES, block, (int)(chunk->len - HEADER_BYTES),
+                                (int)(chunk->len - AT_BLOCK), ACCELERATION);
+    if (len > 0) {
+        store_u32(chunk->data + AT_BLOCK_LEN, (uint32_t)len);
+        memcpy(chunk->data + AT_BLOCK, block, (size_t)len);
+    }
+    free(block);
+    return len > 0 ? AT_BLOCK + (size_t)len : 0;
+}
+
+/* Replaces the block in a file of `size` bytes by the entries, which must end at `len`. */
+static int entries_decompress(struct log_chunk *chunk, size_t size, size_t len, struct err *err) {
+    size_t block_len = size > AT_BLOCK ? load_u32(chunk->data + AT_BLOCK_LEN) : 0;
+    if (block_len == 0 || block_len > size - AT_BLOCK || len < HEADER_BYTES || len > LOG_CHUNK_BYTES)
+        return err_set(err, ERR_CORRUPT, "its lengths are wrong");
+    char *block = malloc(block_len);
+    if (!block) return err_set(err, ERR_NOMEM, "there is no memory to decompress it");
+    memcpy(block, chunk->data + AT_BLOCK, block_len);
+    int wanted = (int)(len - HEADER_BYTES);
+    int got = LZ4_decompress_safe(block, (char *)chunk->data + HEADER_BYTES, (int)block_len, wanted);
+    free(block);
+    return got == wanted ? 0 : err_set(err, ERR_CORRUPT, "its entries cannot be decompressed");
+}
+
 size_t log_chunk_seal(struct log_chunk *chunk, const uint8_t cluster_id[16]) {
-    size_t size = (chunk->len + DISK_BLOCK - 1) / DISK_BLOCK * DISK_BLOCK;
-    memset(chunk->data + chunk->len, 0, size - chunk->len);
+    size_t compressed = chunk->compress ? entries_compress(chunk) : 0, end = compressed ? compressed : chunk->len;
+    size_t size = (end + DISK_BLOCK - 1) / DISK_BLOCK * DISK_BLOCK;
+    memset(chunk->data + end, 0, size - end);
     store_u64(chunk->data, MAGIC);
+    if (compressed) chunk->data[AT_FORMAT] = FORMAT_COMPRESSED;
     store_u32(chunk->data + AT_LEN, (uint32_t)chunk->len);
     memcpy(chunk->data + AT_CLUSTER, cluster_id, 16);
     store_u64(chunk->data + AT_FIRST, chunk->first);
@@ -91,6 +127,11 @@ int log_chunk_decode(struct log_chunk *chunk, size_t size, const uint8_t cluster
     if (memcmp(data + AT_CLUSTER, cluster_id, 16) != 0)
         return err_set(err, ERR_CORRUPT, "it belongs to another cluster");
     size_t len = load_u32(data + AT_LEN);
+    if (data[AT_FORMAT] == FORMAT_COMPRESSED) {
+        rc = entries_decompress(chunk, size, len, err);
+        if (rc) return rc;
+        size = len;
+    }
     uint64_t first = load_u64(data + AT_FIRST), count = len <= size ? entries_count(data, len) : 0;
     if (count == 0 || first == 0 || first > INT64_MAX) return err_set(err, ERR_CORRUPT, "its entries are malformed");
     chunk->first = first;

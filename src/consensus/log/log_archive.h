@@ -25,6 +25,7 @@ struct log_chunk {
     uint64_t first, last; /* 0 while it is empty */
     uint8_t *data;        /* LOG_CHUNK_BYTES, aligned to a block */
     size_t len;
+    bool compress; /* its file may have format 2, which programs of feature level 1 cannot read */
 };
 
 struct log_chunk *log_chunk_new(void);        /* NULL without memory */
@@ -32,9 +33,10 @@ void log_chunk_free(struct log_chunk *chunk); /* NULL is fine */
 void log_chunk_clear(struct log_chunk *chunk);
 /* False: the entry does not fit, or does not follow the last one. */
 bool log_chunk_add(struct log_chunk *chunk, uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len);
-/* Adds header, padding and checksum. Returns the size of the file. */
+/* Makes the bytes of the file, and returns their number. The entries can be read again only after log_chunk_decode. */
 size_t log_chunk_seal(struct log_chunk *chunk, const uint8_t cluster_id[16]);
-/* Checks a file of `size` bytes in chunk->data, and sets the other fields. ERR_CORRUPT leaves the chunk empty. */
+/* Checks a file of `size` bytes in chunk->data, decompresses it there, and sets the other fields. An error leaves the
+ * chunk empty. */
 int log_chunk_decode(struct log_chunk *chunk, size_t size, const uint8_t cluster_id[16], struct err *err);
 /* Reads a file and decodes it. */
 int log_chunk_read(struct log_chunk *chunk, const char *path, const uint8_t cluster_id[16], struct err *err);

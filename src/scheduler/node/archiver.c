@@ -75,8 +75,9 @@ static struct log_chunk *chunk_open(struct archiver *a) {
 }
 
 static void chunk_close(struct archiver *a) {
-    const struct log_chunk *chunk = chunk_open(a);
+    struct log_chunk *chunk = chunk_open(a);
     if (!chunk || !chunk->first) return;
+    chunk->compress = state_config(a->lead->state)->level >= 2;
     a->waiting++;
     job_start(a);
 }
