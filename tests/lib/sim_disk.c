@@ -52,7 +52,7 @@ struct sim_disk {
     size_t n_journal, cap_journal;
     struct item pending[PENDING_MAX];
     size_t n_pending;
-    uint64_t next_id, steps, countdown, capacity, failures, refusals;
+    uint64_t next_id, steps, countdown, capacity, failures, refusals, filled;
     enum sim_disk_fault fault;
     bool dead, forgetful;
     void (*notify)(void *data, uint64_t id, enum sim_disk_kind kind, size_t len);
@@ -250,8 +250,8 @@ static int op_list(struct disk *face, void (*cb)(void *data, const char *name), 
 }
 
 static int op_create(struct disk *face, const char *name, uint64_t size, int fill, struct err *err) {
-    (void)fill;
     struct sim_disk *d = self(face);
+    if (fill) d->filled += size;
     int rv = step_begin(d, err, "create");
     if (rv < 0) return rv;
     if (!fits(d, size)) return err_set(err, ERR_LIMIT, "%s: no space left on device", name);
@@ -452,6 +452,10 @@ struct sim_disk *sim_disk_copy(const struct sim_disk *d, uint64_t seed) {
 }
 
 /* ---- pending items ---- */
+
+uint64_t sim_disk_filled(const struct sim_disk *d) {
+    return d->filled;
+}
 
 size_t sim_disk_pending(const struct sim_disk *d) {
     return d->n_pending;

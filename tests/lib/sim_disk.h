@@ -61,7 +61,8 @@ bool sim_disk_dead(const struct sim_disk *d);
 /* How often a FAIL or TEAR has struck, and how often something did not fit. */
 uint64_t sim_disk_failures(const struct sim_disk *d);
 uint64_t sim_disk_refusals(const struct sim_disk *d);
-uint64_t sim_disk_used(const struct sim_disk *d); /* bytes */
+uint64_t sim_disk_filled(const struct sim_disk *d); /* zeros that were written into new files */
+uint64_t sim_disk_used(const struct sim_disk *d);   /* bytes */
 /* Total bytes that fit (default: no bound). */
 void sim_disk_set_capacity(struct sim_disk *d, uint64_t bytes);
 

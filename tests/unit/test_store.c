@@ -147,6 +147,35 @@ static void one_write_is_in_flight_and_the_rest_share_the_next(void **state) {
     end(&node);
 }
 
+static void writes_make(struct node *node, uint64_t *id, unsigned count, size_t len) {
+    for (unsigned i = 0; i < count; i++) {
+        node_append(node, 1, (*id)++, len, NULL);
+        node_settle(node);
+    }
+}
+
+static void large_writes_get_segments_without_zeros_and_small_ones_leave_them(void **state) {
+    (void)state;
+    const uint64_t segment = 2u << 20;
+    struct node node = {.disk = sim_disk_new(1), .segment_bytes = segment};
+    uint64_t id = 100;
+    node_format(node.disk);
+    node_bootstrap(&node);
+    writes_make(&node, &id, 30, 100000);
+    uint64_t filled = sim_disk_filled(node.disk);
+    writes_make(&node, &id, 60, 100000);
+    assert_int_equal(sim_disk_filled(node.disk), filled);
+    /* These take less than the rest of the segment. The log passes the bare one after it, and then stays. */
+    writes_make(&node, &id, 200, 64);
+    assert_int_equal(sim_disk_filled(node.disk), filled + 2 * segment);
+    node_stop(&node);
+    assert_true(node_start(&node));
+    assert_int_equal(node.n, 1 + 290);
+    for (size_t i = 1; i < node.n; i++)
+        assert_int_equal(node.entries[i].id, 99 + i);
+    end(&node);
+}
+
 static unsigned order[8], order_n;
 
 struct ordered {
@@ -577,6 +606,7 @@ int main(void) {
         cmocka_unit_test(a_second_bootstrap_is_refused),
         cmocka_unit_test(acknowledged_entries_of_every_length_come_back),
         cmocka_unit_test(one_write_is_in_flight_and_the_rest_share_the_next),
+        cmocka_unit_test(large_writes_get_segments_without_zeros_and_small_ones_leave_them),
         cmocka_unit_test(completions_come_in_order_and_never_inside_the_call),
         cmocka_unit_test(an_entry_that_is_too_large_is_refused_and_changes_nothing),
         cmocka_unit_test(a_truncation_is_ordered_between_the_appends_around_it),

@@ -239,10 +239,19 @@ static void group_write(struct wal *w, struct wal_group *g) {
     }
 }
 
+static bool segment_fits(struct wal *w, const struct wal_group *g) {
+    return w->offset + wal_group_size(g->length) + DISK_BLOCK <= segment_last(w)->bytes;
+}
+
+/* Whether the group is to go into the next segment. */
+static bool segment_ends(struct wal *w, const struct wal_group *g) {
+    return !segment_fits(w, g) || (segment_last(w)->bare && w->next_ready && w->mean_write < WAL_SMALL_WRITE);
+}
+
 void wal_pump(struct wal *w) {
     struct wal_group *g = w->head;
     if (w->writing || w->dead || w->stopped || !g) return;
-    bool full = w->seq && !w->final && w->offset + wal_group_size(g->length) + DISK_BLOCK > segment_last(w)->bytes;
+    bool full = w->seq && !w->final && segment_ends(w, g);
     bool roll = w->seq == 0 || w->final || full;
     if (roll && !w->next_ready) {
         if (!w->stalled) w->stalled_since_ms = w->now_ms;
@@ -252,6 +261,7 @@ void wal_pump(struct wal *w) {
     }
     w->stalled = false;
     if (full) {
+        if (!segment_fits(w, g)) segment_last(w)->bare = false; /* it was written up to its end */
         seal_write(w, WAL_SEAL | WAL_FINAL);
     } else {
         group_write(w, g);
@@ -267,8 +277,8 @@ static bool segment_opened(struct wal *w) {
         w->cap_segments = cap;
     }
     const struct wal_segment_header *h = &w->segment_header;
-    w->segments[w->n_segments++] =
-        (struct wal_segment){.seq = h->seq, .bytes = h->bytes, .nonce = h->nonce, .first_index = h->first_index};
+    w->segments[w->n_segments++] = (struct wal_segment){
+        .seq = h->seq, .bytes = h->bytes, .nonce = h->nonce, .first_index = h->first_index, .bare = w->next_bare};
     w->seq = h->seq;
     w->offset = DISK_BLOCK;
     w->final = false;
@@ -329,6 +339,7 @@ static void group_written(void *data, const struct err *err, uint64_t took_us) {
     w->groups++;
     w->seals += !g;
     w->bytes += wal_group_size(w->header.length);
+    w->mean_write = (w->mean_write * (WAL_WRITES_MEAN - 1) + wal_group_size(w->header.length)) / WAL_WRITES_MEAN;
     w->idle_since_ms = w->now_ms;
     if (g) group_durable(w, g);
     wal_pump(w);

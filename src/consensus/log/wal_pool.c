@@ -35,7 +35,7 @@ static int prepare(struct wal *w, struct wal_pool *p) {
     /* We do not try without room, because the attempt would briefly fill the disk for all its other users. */
     if (p->n_spares == 0 && disk_free_space(disk, &room, &p->err) == 0 && room < w->config.segment_bytes)
         return err_set(&p->err, ERR_LIMIT, "no room for a segment");
-    if (p->n_spares == 0) return disk_create(disk, name, w->config.segment_bytes, 1, &p->err);
+    if (p->n_spares == 0) return disk_create(disk, name, w->config.segment_bytes, !p->bare, &p->err);
     wal_spare_name(p->spares[p->n_spares - 1], spare);
     int rc = disk_rename(disk, spare, name, &p->err);
     if (rc == 0) rc = disk_sync_dir(disk, &p->err);
@@ -65,7 +65,10 @@ static void pool_done(void *data) {
     }
     if (w->dead) return;
     if (p->status == 0) {
-        if (p->prepare) w->next_ready = true;
+        if (p->prepare) {
+            w->next_ready = true;
+            w->next_bare = p->bare;
+        }
     } else if (p->status == ERR_LIMIT) {
         w->retry_at_ms = w->now_ms + WAL_RETRY_MS; /* the disk is full: appends wait, nothing is lost */
     } else {
@@ -83,7 +86,7 @@ static void recycle_choose(struct wal *w) {
     while (n < WAL_RECYCLE_MAX && n + 1 < w->n_segments && w->segments[n].last_live <= w->cut) {
         const struct wal_segment *s = &w->segments[n];
         p->recycle[n] = s->seq;
-        p->recycle_keep[n] = s->bytes == w->config.segment_bytes;
+        p->recycle_keep[n] = s->bytes == w->config.segment_bytes && !s->bare;
         if (w->start <= s->last_live) w->start = s->last_live + 1;
         n++;
     }
@@ -100,6 +103,7 @@ void wal_pool_run(struct wal *w) {
     recycle_choose(w);
     p->prepare = w->next_ready ? 0 : w->seq + 1;
     if (p->n_recycle == 0 && (p->prepare == 0 || w->now_ms < w->retry_at_ms)) return;
+    p->bare = p->n_spares == 0 && p->n_recycle == 0 && w->mean_write >= WAL_LARGE_WRITE;
     p->busy = true;
     p->job = (struct disk_job){.work = pool_work, .done = pool_done, .data = w};
     disk_run(w->config.disk, &p->job);

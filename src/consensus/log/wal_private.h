@@ -13,6 +13,13 @@
 #define WAL_KEPT_MAX    2u   /* group buffers kept for re-use */
 #define WAL_NONE        UINT64_MAX
 
+/* Filling a new segment with zeros spares each later write an update of the file's metadata, but the disk gets every
+ * byte twice. So while writes are large, a new segment is only allocated: it is bare. When they are small again, the log
+ * leaves a bare segment early. */
+#define WAL_LARGE_WRITE (32u << 10)
+#define WAL_SMALL_WRITE (16u << 10)
+#define WAL_WRITES_MEAN 64u /* about so many writes make up the mean */
+
 struct wal_waiter {
     wal_done_cb done;
     void *data;
@@ -45,6 +52,7 @@ struct wal_pool {
     bool recycle_keep[WAL_RECYCLE_MAX]; /* has the right size for a spare */
     size_t n_recycle;
     uint64_t prepare; /* seq to make ready, 0 none */
+    bool bare;        /* it is made without zeros */
     uint64_t spares[WAL_SPARES_MAX];
     size_t n_spares;
     int status;
@@ -70,6 +78,8 @@ struct wal {
     uint64_t start, durable_next;
     uint64_t cut;    /* entries up to here are not needed */
     bool next_ready; /* file seq + 1 is prepared */
+    bool next_bare;
+    uint64_t mean_write; /* bytes, of the latest writes */
 
     /* accepted */
     struct wal_terms terms;

@@ -40,6 +40,7 @@ struct wal_segment {
     uint64_t nonce;       /* of this use of the file */
     uint64_t first_index; /* as in its header */
     uint64_t last_live;   /* highest index in it that no later record took back; 0 none */
+    bool bare;            /* some of its blocks were never written; known only to the process that made it */
 };
 
 struct wal_scan {
