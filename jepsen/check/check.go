@@ -233,6 +233,9 @@ var checkers = []struct {
 	{"nothing_ends_by_itself", noProcessEnded},
 	{"hosts_stay_clean", hostAsBefore},
 	{"end_means_ended", nothingOutlivesItsEnd},
+	{"stock_is_total", reservationsAddUp},
+	{"limit_is_never_passed", limitIsKept},
+	{"data_stays", rowsAreKept},
 }
 
 // report collects what one checker finds.

@@ -22,6 +22,9 @@ type (
 		Update *struct {
 			Status Status `json:"status"`
 		} `json:"update"`
+		Operation *struct {
+			Status OperationStatus `json:"status"`
+		} `json:"update_operation_status"`
 		Error *struct {
 			Message string `json:"message"`
 		} `json:"error"`
@@ -41,12 +44,22 @@ type (
 		Resources []Resource `json:"resources"`
 	}
 	Resource struct {
-		Name   string  `json:"name"`
-		Type   string  `json:"type"`
-		Scalar *Scalar `json:"scalar,omitempty"`
+		Name         string  `json:"name"`
+		Type         string  `json:"type"`
+		Scalar       *Scalar `json:"scalar,omitempty"`
+		Reservations []struct {
+			Labels struct{ Labels []struct{ Value string } }
+		} `json:"reservations,omitempty"`
 	}
 	Scalar struct {
 		Value float64 `json:"value"`
+	}
+	OperationStatus struct {
+		ID      ID     `json:"operation_id"`
+		AgentID ID     `json:"agent_id"`
+		State   string `json:"state"`
+		Message string `json:"message"`
+		UUID    ID     `json:"uuid"`
 	}
 	Status struct {
 		TaskID  ID     `json:"task_id"`
@@ -68,6 +81,14 @@ func (o *Offer) Scalar(name string) float64 {
 		}
 	}
 	return sum
+}
+
+// Mark is the value of the first label of a reserved resource; "": it has none.
+func (r *Resource) Mark() string {
+	if len(r.Reservations) == 0 || len(r.Reservations[0].Labels.Labels) == 0 {
+		return ""
+	}
+	return r.Reservations[0].Labels.Labels[0].Value
 }
 
 // Term of the leader that made an id: ids are CLUSTER-INCARNATION-TERM, an offer's has -O and a number behind it. 0: none.

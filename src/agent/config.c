@@ -222,7 +222,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
         {"advertise", FLAG_STRING, &t.advertise, 0, 0, false, "HOST[:PORT]", "where others reach that server"},
         {"hostname", FLAG_STRING, &t.hostname, 0, 253, false, "NAME", "name for frameworks; this host's"},
         {"resources", FLAG_STRING, &t.resources, 0, 0, false, "TEXT",
-         RESOURCES_AGENT_USUAL "; any name:N, name:{a,b}, name:[1-9]; found where not given"},
+         RESOURCES_AGENT_USUAL "; any name:N, name:{a,b}, name:[1-9], name(role):N; found where not given"},
         {"attributes", FLAG_STRING, &t.attributes, 0, 0, false, "TEXT", "name:value;name:value"},
         DOMAIN_FLAGS(t.domain),
         {"cluster-id", FLAG_STRING, &t.cluster_id, 0, 64, false, "HEX", "obey this cluster only; else the first met"},

@@ -9,6 +9,7 @@
 #include "wire/json.h"
 #include "wire/mesos_version.h"
 #include "wire/resources_mesos.h"
+#include "wire/resources_reserved.h"
 
 void legacy_empty_array(struct json_writer *w, const char *key) {
     member_array(w, key);
@@ -63,9 +64,18 @@ void legacy_resources_full(struct json_writer *w, const char *key, const struct 
 }
 
 void legacy_agent_resources(struct json_writer *w, const struct resources *total) {
+    struct resources plain = {0}, reserved = {0};
     legacy_resources(w, "resources", total);
-    legacy_empty_object(w, "reserved_resources");
-    legacy_resources(w, "unreserved_resources", total);
+    resources_copy(&plain, total);
+    resources_split(&plain, &reserved);
+    json_key(w, "reserved_resources");
+    resources_json_by_role(w, &reserved, false);
+    legacy_resources(w, "unreserved_resources", &plain);
+    json_key(w, "reserved_resources_full");
+    resources_json_by_role(w, &reserved, true);
+    legacy_resources_full(w, "unreserved_resources_full", &plain);
+    resources_done(&plain);
+    resources_done(&reserved);
 }
 
 void legacy_agent_capabilities(struct json_writer *w) {

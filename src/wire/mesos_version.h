@@ -6,6 +6,8 @@
 #define MESOS_VERSION "1.11.0"
 
 /* What every agent can do, as names of mesos.v1.AgentInfo.Capability.Type. */
-#define MESOS_AGENT_CAPABILITIES "MULTI_ROLE", "HIERARCHICAL_ROLE", "AGENT_DRAINING"
+#define MESOS_AGENT_CAPABILITIES                                                                                       \
+    "MULTI_ROLE", "HIERARCHICAL_ROLE", "RESERVATION_REFINEMENT", "RESIZE_VOLUME", "AGENT_OPERATION_FEEDBACK",          \
+        "AGENT_DRAINING"
 
 #endif

@@ -12,7 +12,11 @@
  * Amounts are whole thousandths, so that sums are exact and equal on every replica: no float enters here. Pure: no
  * I/O, no clock. Running out of memory ends the process (CHECK): a set is small and its size has a bound.
  *
- * Invariants: no part is empty, and no two have one name; amounts are in 1..RESOURCES_MILLI_MAX; items are sorted and
+ * A part may be reserved for a role, or be a persistent volume. These terms belong to its key, so the arithmetic keeps
+ * such parts apart from plain ones of the same name. Sums over agents add them all up. See resources_reserved.h.
+ *
+ * Invariants: no part is empty, and no two have one key;
+ * amounts are in 1..RESOURCES_MILLI_MAX; items are sorted and
  * differ; ranges are sorted and apart. An all-zero struct is the empty set. A function that fails changes nothing. */
 #ifndef CONCLAVE_WIRE_RESOURCES_H
 #define CONCLAVE_WIRE_RESOURCES_H
@@ -26,13 +30,13 @@
 #include "conclave/log.pb-c.h"
 
 #define RESOURCES_MILLI_MAX  INT64_C(1000000000000000000) /* 10^15 whole units; two of them still add up in 64 bits */
-#define RESOURCES_PARTS_MAX  64                           /* of an agent or a task */
+#define RESOURCES_PARTS_MAX  64                           /* names of an agent or a task */
 #define RESOURCES_RANGES_MAX 1024                         /* of a part */
 #define RESOURCES_ITEMS_MAX  256                          /* of a part */
 #define RESOURCES_NAME_MAX   31                           /* bytes */
 #define RESOURCES_ITEM_MAX   63                           /* bytes */
 
-struct resource; /* a part; private: resources_private.h */
+struct resource; /* a part; private: resources/private.h */
 
 struct resources {
     struct resource *parts; /* private; owned */
@@ -67,7 +71,7 @@ void resources_remain(struct resources *a, const struct resources *b);
 
 /* How many ranges all parts have together: it bounds into how many pieces a set can be cut. */
 uint32_t resources_range_count(const struct resources *r);
-/* Thousandths of the scalar called `name`; 0: it has none. */
+/* Thousandths of the scalar called `name`, whether it is reserved or not; 0: it has none. */
 int64_t resources_amount(const struct resources *r, const char *name);
 #define RESOURCES_MEMORY_MB(r) (resources_amount(r, "mem") / 1000)
 
@@ -116,8 +120,8 @@ int resources_bytes_take(const uint8_t *data, size_t len, struct resources *ret,
 /* The same for bytes that this process wrote itself and kept in memory: in a third of the time, and CHECKed. */
 void resources_bytes_load(const uint8_t *data, size_t len, struct resources *ret);
 
-/* From a message of a command or a link; NULL is nothing. What the format has and this version does not (reservations,
- * disks with an identity, shared, revocable) is refused by name. ERR_INVALID, ERR_LIMIT. */
+/* From a message of a command or a link; NULL is nothing. It must be plain: reservations, disks with an identity, and
+ * what is shared or revocable are refused by name. ERR_INVALID, ERR_LIMIT. */
 int resources_from_log(const Conclave__Log__Resources *from, struct resources *ret, struct err *err);
 /* To a message in the allocator's memory, or malloc's for NULL (conclave__log__resources__free_unpacked frees it then).
  * NULL: there is no room. */

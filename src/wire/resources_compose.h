@@ -17,7 +17,7 @@ struct resource_limit {
     int64_t milli;
 };
 #define RESOURCE_LIMITS 2
-/* Agents take this for no limit (resources_task.c). Unlike infinity it is a number that every reader of JSON takes. */
+/* Agents take this for no limit (resources/task.c). Unlike infinity it is a number that every reader of JSON takes. */
 #define RESOURCE_UNLIMITED INT64_C(1000000000000000)
 /* Reads those two values, which may be NULL. A limit must not be below what is reserved. */
 int resources_compose_limits(const char *cpu, const char *memory, const struct resources *reserved,

@@ -40,7 +40,8 @@ void resources_need_done(struct resources_need *need);
 void resources_need_raise(struct resources_need *most, const struct resources_need *need);
 bool resources_need_equal(const struct resources_need *a, const struct resources_need *b);
 
-/* Makes what the task takes of an offer. False: that has not enough, and *ret is empty. */
+/* Makes what the task takes of an offer, the reserved parts first. It leaves volumes, and reservations with labels.
+ * False: the offer has not enough, and *ret is empty. */
 bool resources_need_take(const struct resources_need *need, const struct resources *offer, struct resources *ret);
 /* The same, but `seed` decides which ports it takes, instead of the lowest. */
 bool resources_need_take_from(const struct resources_need *need, const struct resources *offer, uint64_t seed,

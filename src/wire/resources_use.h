@@ -19,7 +19,7 @@ struct resources_limits {
 };
 struct resources_limits resources_limits(const struct resources *r);
 
-/* Whether an offer of it could run anything: at least 0.01 cpus and 32 MB. */
+/* Whether an offer of it is of use: it has at least 0.01 cpus and 32 MB, or something reserved, which may be given back. */
 bool resources_worth_offering(const struct resources *free_now);
 /* Whether it is offered only to frameworks with the capability GPU_RESOURCES. */
 bool resources_need_gpu_framework(const struct resources *free_now);

@@ -34,7 +34,9 @@ public   403|307 POST   join {"token": "guessed", "host_secret": "h.0"}
 public       307 GET    /redirect
 principal    200 GET    /slaves,status,agents,machines,masters,series,whoami
 principal    501 GET    /system/stats,/logging/toggle,/help
-principal    501 POST   /reserve,/unreserve,/create-volumes,/destroy-volumes
+operate      400 POST   /reserve,/unreserve,/create-volumes,/destroy-volumes
+principal    200 GET    reservations
+operate      404 POST   reservations/add,reservations/release {"machine": "none", "role": "r", "resources": "cpus:1"}
 own-list     200 GET    /state,/master/state.json,/state-summary,/frameworks,/tasks,/v2/apps,/metrics/services
 own-list     200 GET    /tasks?task_id=victim-task,/frameworks?framework_id=$framework
 own-list     200 GET    frameworks,frameworks?find=$framework,frameworks/why?framework=$framework,tasks,tasks?find=vic,services?copies=1,overview,http_sd,traefik,events?follow=0
@@ -126,8 +128,8 @@ admin        404 LIST_FILES,READ_FILE {"path": "/none", "offset": 0}
 operate      400 TEARDOWN {"framework_id": $id}
 operate      400 DRAIN_AGENT,DEACTIVATE_AGENT,REACTIVATE_AGENT {"agent_id": $id}
 operate      404 MARK_AGENT_GONE {"agent_id": $id}
-principal    501 RESERVE_RESOURCES,UNRESERVE_RESOURCES,CREATE_VOLUMES,DESTROY_VOLUMES {"agent_id": $id}
-principal    501 GROW_VOLUME,SHRINK_VOLUME {"volume": $disk, "addition": $disk, "subtract": {"value": 1}}
+operate      400 RESERVE_RESOURCES,UNRESERVE_RESOURCES,CREATE_VOLUMES,DESTROY_VOLUMES {"agent_id": $id}
+operate      400 GROW_VOLUME,SHRINK_VOLUME {"volume": $disk, "addition": $disk, "subtract": {"value": 1}}
 principal    200 GET_MAINTENANCE_STATUS,GET_MAINTENANCE_SCHEDULE
 operate      200 UPDATE_MAINTENANCE_SCHEDULE {"schedule": {}}
 operate      400 START_MAINTENANCE,STOP_MAINTENANCE {"machines": [{"hostname": "none"}]}

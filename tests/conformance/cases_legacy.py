@@ -179,10 +179,8 @@ def every_process_answers_for_itself(w):
         expect(w.http("GET", "/redirect", 307, host=host).headers, {"location": f"//{w.leader}:5050"})
 
 
-@case("F1.reserve", "F1.later", "A6.scope")
+@case("F1.later", "A6.scope")
 def addresses_that_are_not_built_name_themselves(w):
-    for path in ("/reserve", "/unreserve", "/create-volumes", "/destroy-volumes"):
-        expect(w.http("POST", path, 501, "slaveId=x", FORM).text, says(path))
     for path in ("/system/stats.json", "/logging/toggle", "/help"):
         for host in (w.follower, first_agent(w)):
             expect(w.http("GET", path, 501, host=host).text, says(path))

@@ -266,16 +266,6 @@ def malformed_calls_are_refused(w):
             expect(w.operator(kind, want=400, agent=host), says(f"'{kind}'"))
 
 
-@case("D1.RESERVATIONS", "D1.VOLUMES")
-def a_master_names_what_it_does_not_have(w):
-    disk = {"name": "disk", "type": "SCALAR", "scalar": value(1)}
-    calls = {"RESERVE_RESOURCES": NOBODY, "UNRESERVE_RESOURCES": NOBODY, "CREATE_VOLUMES": NOBODY,
-             "DESTROY_VOLUMES": NOBODY, "GROW_VOLUME": {"volume": disk, "addition": disk},
-             "SHRINK_VOLUME": {"volume": disk, "subtract": value(1)}}
-    for kind, body in calls.items():
-        expect(w.operator(kind, body, 501), says(f"^{kind} "))
-
-
 def nested_in_a_task(w) -> tuple:
     """The agent's address, and the id for a nested container."""
     running = start(w.framework(), "a1", "outer")

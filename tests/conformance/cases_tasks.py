@@ -151,15 +151,16 @@ def an_invalid_group_and_a_launch_with_an_id_fail_all_their_tasks(w):
 
 
 @case("B2.id", "B2.reserve", "B5.UPDATE_OPERATION_STATUS", "E.reserved")
-def reservations_and_volumes_are_refused_by_name(w):
+def an_operation_that_fails_is_answered_only_if_it_has_an_id(w):
     f = w.framework()
     kinds = "RESERVE UNRESERVE CREATE DESTROY GROW_VOLUME SHRINK_VOLUME CREATE_DISK DESTROY_DISK".split()
     accept(f, [f.offer()], {"type": "RESERVE"}, *({"type": kind, "id": value(kind)} for kind in kinds))
     expect(so_far(f, "UPDATE_OPERATION_STATUS"), [{"status": {
-        "operation_id": value(kind), "state": "OPERATION_ERROR", "uuid": ABSENT, "message": says(f"^{kind} is not")}} for kind in kinds])
+        "operation_id": value(kind), "state": "OPERATION_ERROR", "uuid": ABSENT,
+        "message": says(f"^{kind} is not" if kind.endswith("_DISK") else "no resources")}} for kind in kinds])
     all_are_invalid(f, [("reservations", {"resources": [CPU | {"reservations": [{"type": "DYNAMIC", "role": "r"}]}]}),
-                        ("role", {"resources": [CPU | {"role": "r"}]}),
-                        ("volumes", {"resources": [scalar("disk", 1) | {"disk": {"persistence": {"id": "v"}}}]})])
+                        ("reservations", {"resources": [CPU | {"role": "r"}]}),
+                        ("'volume'", {"resources": [scalar("disk", 1) | {"disk": {"persistence": {"id": "v"}}}]})])
 
 
 @case("B1.KILL", "B6.lifecycle")

@@ -2,7 +2,7 @@
  * Text of resources: what is read prints, reads back the same, and adds and subtracts without a trace. Canonical bytes:
  * what is read gives the same bytes again. */
 #include "base/check.h"
-#include "wire/resources.h"
+#include "wire/resources_reserved.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -35,11 +35,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         bytes_try(&r);
         resources_done(&r);
     }
-    if (resources_parse_text(text, &r, &err) == 0) {
+    if (resources_parse_reserved(text, &r, &err) == 0) {
         struct buf b;
         buf_init(&b, 1 << 20);
         CHECK(resources_print_text(&r, &b) == 0 && buf_append_byte(&b, 0) == 0);
-        CHECK(resources_parse_text((char *)b.data, &again, &err) == 0);
+        CHECK(resources_parse_reserved((char *)b.data, &again, &err) == 0);
         CHECK(resources_equal(&r, &again));
         CHECK(resources_sub(&again, &r) == 0 && resources_empty(&again));
         CHECK(resources_add(&again, &r) == 0 && resources_equal(&r, &again));

@@ -9,6 +9,8 @@
 #include "base/check.h"
 #include "network_random.h"
 #include "role_random.h"
+#include "stock_random.h"
+#include "volume_random.h"
 
 #define STEPS_MAX   150
 #define CHECKED_ALL 30
@@ -68,11 +70,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     for (int i = 0; i < STEPS_MAX && in.len > 0; i++) {
         uint32_t kind = input_below(&in, 16);
         if (kind != 15) {
-            struct made made = (kind < 8        ? command_random
-                                : kind == 14    ? network_random
-                                : kind % 2 == 0 ? service_random
-                                : kind == 13    ? role_random
-                                                : volume_random)(&draw, r.state);
+            struct made made = (kind == 6 || kind == 7 ? stock_random
+                                : kind < 8             ? command_random
+                                : kind == 14           ? network_random
+                                : kind % 2 == 0        ? service_random
+                                : kind == 13           ? role_random
+                                                       : volume_random)(&draw, r.state);
             step(&r, made);
             continue;
         }

@@ -445,11 +445,11 @@ def pool(c: World) -> None:
         equal(f.update("not-a-launch")["state"], "TASK_LOST", "an operation that is no LAUNCH")
         offer = f.offer()
         f.must("ACCEPT", {"offer_ids": [offer["id"]], "filters": {"refuse_seconds": 0},
-                          "operations": [{"type": "CREATE", "id": {"value": "made"}},
+                          "operations": [{"type": "CREATE_DISK", "id": {"value": "made"}},
                                          {"type": "LAUNCH", "launch": {"task_infos": [task(offer, "behind", cpus=0.1)]}}]})
         status = f.next("UPDATE_OPERATION_STATUS")["status"]
         equal((status["operation_id"]["value"], status["state"], status["message"], status["agent_id"], "uuid" in status),
-              ("made", "OPERATION_ERROR", "CREATE is not supported by this version", offer["agent_id"], False), status)
+              ("made", "OPERATION_ERROR", "CREATE_DISK is not supported by this version", offer["agent_id"], False), status)
         f.update("behind", "TASK_RUNNING")
         group = {"type": "LAUNCH_GROUP", "launch_group": {"executor": {"executor_id": {"value": "e"}, "type": "DEFAULT"},
                                                           "task_group": {"tasks": [task(offer, "g1", cpus=400)]}}}

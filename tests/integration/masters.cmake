@@ -2,3 +2,4 @@
 foreach(name master_disks master_moves reading prometheus)
   conclave_pytest(test_${name} test_${name}.py 400)
 endforeach()
+conclave_pytest(test_reservations test_reservations.py 300)

@@ -3,7 +3,7 @@ import static org.apache.mesos.Protos.TaskState.*;
 
 import java.io.File;
 import java.util.*;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.*;
 import org.apache.mesos.Protos.*;
 
 /** The driver against three real masters and an agent. */
@@ -67,6 +67,45 @@ public class ClusterClaims extends Claims {
 
     public void a_zk_string_may_name_the_http_ports_of_masters() throws Exception {
         runTask(new Framework("zk://" + ask("masters") + "/mesos"));
+    }
+
+    private static Offer.Operation.Builder operation(String type) {
+        return Offer.Operation.newBuilder().setType(Offer.Operation.Type.valueOf(type));
+    }
+
+    /** What a stateful framework does with an offer: it makes its volume, or launches a task on the one it is offered. */
+    private static List<Offer.Operation> keep(Offer offer, String command) {
+        for (Resource offered : offer.getResourcesList()) {
+            if (!offered.getDisk().hasPersistence()) continue;
+            TaskInfo.Builder task = Framework.task(UUID.randomUUID().toString(), offer.getSlaveId(), command).toBuilder();
+            var launch = Offer.Operation.Launch.newBuilder().addTaskInfos(task.addResources(offered));
+            return List.of(operation("LAUNCH").setLaunch(launch).build());
+        }
+        Resource.Builder disk = Resource.newBuilder().setName("disk").setType(Value.Type.SCALAR).setRole("keeper");
+        disk.setReservation(Resource.ReservationInfo.getDefaultInstance()).getScalarBuilder().setValue(64);
+        var reserve = operation("RESERVE").setReserve(Offer.Operation.Reserve.newBuilder().addResources(disk.build()));
+        disk.getDiskBuilder().getPersistenceBuilder().setId("rows");
+        disk.getDiskBuilder().getVolumeBuilder().setContainerPath("data").setMode(Volume.Mode.RW);
+        return List.of(reserve.build(), operation("CREATE").setCreate(Offer.Operation.Create.newBuilder().addVolumes(disk)).build());
+    }
+
+    public void a_persistent_volume_keeps_its_file_through_a_failover() throws Exception {
+        Framework framework = new Framework(ask("masters"), Framework.info().setRole("keeper"));
+        var command = new AtomicReference<>("echo kept >data/file");
+        framework.skipped.addAll(List.of("registered", "resourceOffers", "offerRescinded"));
+        framework.hooks.put("resourceOffers", callback -> {
+            for (Offer offer : callback.<List<Offer>>get(1)) {
+                List<Offer.Operation> operations = command.get() == null ? List.of() : keep(offer, command.get());
+                if (operations.size() == 1) command.set(null);
+                framework.driver.acceptOffers(List.of(offer.getId()), operations, Filters.newBuilder().setRefuseSeconds(0.2).build());
+            }
+        });
+        reaches(framework.start(), TASK_FINISHED);
+        ask("kill_leader");
+        framework.driver.reconcileTasks(List.of(Framework.status("none")));
+        while (!framework.next("statusUpdate").<TaskStatus>get(1).getTaskId().getValue().equals("none")) continue;
+        command.set("grep kept data/file");
+        reaches(framework, TASK_FINISHED);
     }
 
     public void the_loss_of_the_quorum_is_not_hidden_and_the_task_survives() throws Exception {

@@ -165,7 +165,7 @@ def main(jar: str, pattern: str = "") -> int:
                   "-d", f"{scratch}/classes", *sources)
         clusters = []
         for kind, flags in (Cluster, ("--zk-port", "2181")), (SecuredCluster, ()):
-            cluster = kind(pathlib.Path(scratch) / kind.__name__, agents=1, resources="cpus:16;mem:8192;ports:[31000-31999]", master_flags=flags)
+            cluster = kind(pathlib.Path(scratch) / kind.__name__, agents=1, resources="cpus:16;mem:8192;disk:1024;ports:[31000-31999]", master_flags=flags)
             cluster.agents[0].arguments.append("--shared-tmp")      # An executor needs the classes there.
             cleanup.callback(cluster.stop)
             cluster.start()

@@ -6,7 +6,9 @@
 #include "base/check.h"
 #include "scheduler/pool/private.h"
 #include "scheduler/state/domains.h"
+#include "scheduler/state/holdings.h"
 #include "scheduler/state/homes.h"
+#include "scheduler/state/stock.h"
 
 #define ROUNDING 1e-9 /* the pool's shares have 40 bits */
 
@@ -70,6 +72,17 @@ static void held_add(const struct state *state, struct quota_view *v, uint32_t r
     if (place != MODEL_NONE) amount_add(&v->model.roles[place].own, r);
 }
 
+static void reservations_add(const struct state *state, struct quota_view *v, const struct resources *stock) {
+    for (uint32_t i = 0; i < resources_count(stock); i++) {
+        const struct resources_part part = resources_part(stock, i);
+        struct resources plain = {0};
+        resources_map(&part.alone, RESOURCES_PLAIN, &plain);
+        const struct role *role = part.role ? state_role_by_name(state, part.role) : NULL;
+        if (role) held_add(state, v, role->number, &plain);
+        resources_done(&plain);
+    }
+}
+
 static void view_of_state(const struct state *state, struct quota_view *ret) {
     ret->model.count = 0;
     ret->model.free = (struct model_amount){{0}};
@@ -81,6 +94,8 @@ static void view_of_state(const struct state *state, struct quota_view *ret) {
         held_add(state, ret, task_role(task), &taken);
         resources_done(&taken);
     }
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));)
+        if (!agent_given_up(a)) reservations_add(state, ret, &a->stock);
 }
 
 bool pool_oracle_quotas(const struct pool *pool, struct quota_view *ret) {
@@ -145,6 +160,15 @@ static bool demand_allowed(const struct pool *pool, const struct demand *d) {
 
 /* ---- who could use it ---- */
 
+/* Returns what is free for all, and what is reserved for the leaf. Its framework must have all capabilities. */
+static struct resources own_part(const struct pool *pool, const struct node *leaf, const struct resources *free_now) {
+    const struct role *role = state_role(pool->view.state, leaf->role);
+    struct resources own = {0};
+    resources_copy(&own, free_now);
+    resources_keep_for(&own, role ? role->name : "*");
+    return own;
+}
+
 static bool bidder_could(const struct pool *pool, const struct bidder *b, const struct agent *agent,
                          const struct resources *free_now) {
     const struct framework *f = state_framework(pool->view.state, b->node.framework);
@@ -182,8 +206,11 @@ static bool services_could(const struct pool *pool, const struct services_leaf *
 
 static bool leaf_could(const struct pool *pool, const struct node *node, const struct agent *agent,
                        const struct resources *free_now, bool patient) {
-    if (bidder_of(node)) return bidder_could(pool, bidder_of(node), agent, free_now);
-    return services_of(node) && services_could(pool, services_of(node), agent, free_now, patient);
+    struct resources own = own_part(pool, node, free_now);
+    bool could = bidder_of(node) ? bidder_could(pool, bidder_of(node), agent, &own)
+                                 : services_of(node) && services_could(pool, services_of(node), agent, &own, patient);
+    resources_done(&own);
+    return could;
 }
 
 /* ---- shares ---- */
@@ -244,7 +271,7 @@ static const char *offer_fault(const struct pool *pool, const struct bidder *bid
                                const struct resources *offered, const struct resources *free_now) {
     const struct agent *agent = machine_agent(pool, m);
     if (!takes_tasks(pool, agent) || !resources_contains(free_now, offered)) return "that is not free";
-    if (!bidder_could(pool, bidder, agent, free_now)) return "it does not want that";
+    if (!leaf_could(pool, &bidder->node, agent, free_now, false)) return "it does not want that";
     if (m->holder) return m->holder == &bidder->wish ? NULL : "the agent is held for another";
     for (const struct queue *q = pool->nodes.next; !m->owed && q != &pool->nodes; q = q->next) {
         const struct node *other = QUEUE_ENTRY(q, struct node, in_all);

@@ -50,6 +50,10 @@
  *   vacates_in_time         window-unseen
  *
  *   pool_follows_state      freed-unseen, share-stale, offer-outlives, account-stale
+ *   stock_is_total          reserve-doubled
+ *   reserved_for_role       reserved-to-all
+ *   volume_taken_once       volume-unchecked
+ *   operation_told_once     status-unrepeated
  *   poorest_is_first        richer-first
  *   pool_rests_empty        expiry-unseen
  *   limit_is_never_passed   limit-unchecked
@@ -102,6 +106,10 @@
     X(DOWN_LOSES_NOTHING, "down-loses-nothing", "the tasks of a machine that goes down still count as alive")          \
     X(FLEES_ANYWHERE, "flees-anywhere", "a copy leaves a machine for one whose window is no later")                    \
     X(WINDOW_UNSEEN, "window-unseen", "the leader does not notice that a window is near")                              \
+    X(RESERVED_TO_ALL, "reserved-to-all", "what is reserved is offered to every role")                                 \
+    X(RESERVE_DOUBLED, "reserve-doubled", "a RESERVE is applied twice if there is room")                               \
+    X(VOLUME_UNCHECKED, "volume-unchecked", "apply believes the leader that a task's persistent volume is free")       \
+    X(STATUS_UNREPEATED, "status-unrepeated", "a new stream is not told the operations that are not acknowledged")     \
     X(ALL_AT_ONCE, "all-at-once", "an update replaces all copies at the same time")                                    \
     X(DRAIN_SKIPPED, "drain-skipped", "a copy is killed in the moment in which it leaves discovery")                   \
     X(DELAY_SKIPPED, "delay-skipped", "a copy that has failed is launched again at once")                              \
@@ -128,13 +136,14 @@
     X(LOST_WRITER_IGNORED, "lost-writer-ignored", "a writer starts beside a lost one that has come back")
 
 enum mutant {
+    MUTANT_NONE,
 #define MUTANT_ENUM(name, text, bug) MUTANT_##name,
     MUTANTS(MUTANT_ENUM)
 #undef MUTANT_ENUM
         MUTANT_COUNT
 };
 
-extern uint64_t mutant_bits; /* 1 << enum mutant */
-#define MUTANT(name) ((mutant_bits >> MUTANT_##name & 1) != 0)
+extern enum mutant mutant_planted; /* a run has at most one */
+#define MUTANT(name) (mutant_planted == MUTANT_##name)
 
 #endif

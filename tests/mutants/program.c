@@ -24,7 +24,7 @@ bool mutant(const char *name) {
 
 __attribute__((constructor)) static void choose(void) {
 #define CHOOSE(name, text, bug)                                                                                        \
-    if (mutant(text)) mutant_bits |= UINT64_C(1) << MUTANT_##name;
+    if (mutant(text)) mutant_planted = MUTANT_##name;
     MUTANTS(CHOOSE)
 #undef CHOOSE
 }

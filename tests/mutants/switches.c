@@ -3,5 +3,5 @@
 #include "consensus/raft/corrections.h"
 #include "mutant.h"
 
-uint64_t mutant_bits;
+enum mutant mutant_planted;
 unsigned guard_test_off;

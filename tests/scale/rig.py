@@ -2,6 +2,7 @@
 """Real masters of some program on loopback, with the emulators that play their agents and frameworks."""
 
 import collections
+import concurrent.futures
 import dataclasses
 import json
 import math
@@ -222,6 +223,23 @@ class Rig:
             status, _, text = request(self.leader().host, "POST", "/conclave/v1/roles", body, timeout=60)
             if status != 200:
                 raise Failed(f"POST roles: {status} {text.decode()}")
+
+    def reserve(self, roles: list, each: int) -> None:
+        """Every agent keeps 1 GB of disk for `each` of the roles, which take turns."""
+        host, disk = self.leader().host, {"name": "disk", "type": "SCALAR", "scalar": {"value": 1024}}
+
+        def on_agent(number: int, agent: dict) -> None:
+            chosen = (roles[(number * each + n) % len(roles)] for n in range(each))
+            resources = [disk | {"reservations": [{"type": "DYNAMIC", "role": role}]} for role in chosen]
+            body = {"agent_id": {"value": agent["id"]}, "resources": resources}
+            call = json.dumps({"type": "RESERVE_RESOURCES", "reserve_resources": body})
+            status, _, text = request(host, "POST", "/api/v1", call, {"Content-Type": "application/json"}, timeout=60)
+            if status != 202:
+                raise Failed(f"RESERVE_RESOURCES: {status} {text.decode()}")
+
+        agents = json.loads(request(host, "GET", "/slaves", timeout=60)[2])["slaves"]
+        with concurrent.futures.ThreadPoolExecutor(16) as threads:
+            list(threads.map(on_agent, range(len(agents)), agents))
 
     def cli(self, *words, status: int | None = 0) -> subprocess.CompletedProcess:
         done = run_cli(

@@ -26,7 +26,7 @@ from run_cli import BINARY
 LAST_RELEASE = "e321a4b"
 INSIDE = "CONCLAVE_SCALE_INSIDE"
 SMALL = {one.__name__.replace("_", "-"): one for one in fairness.EXPERIMENTS + placement.EXPERIMENTS}
-LARGE = {"cost": size.cost, "huge": size.huge, "links": size.links, "teams": size.teams}
+LARGE = {"cost": size.cost, "huge": size.huge, "links": size.links, "teams": size.teams, "reserved": size.reserved}
 LARGE |= {"network": networks.network, "backends": networks.backends}
 SIZES = {
     "cost": size.Size(10_000, 100_000, 200, rate=50, seconds=20),
@@ -35,6 +35,7 @@ SIZES = {
     "backends": size.Size(100, 10_000, 1, rate=1, seconds=1),
     "links": size.Size(14_000, 140_000, 200, rate=50, seconds=20),
     "teams": size.Size(10_000, 100_000, 1_000, rate=200, seconds=20),
+    "reserved": size.Size(10_000, 100_000, 1_000, rate=200, seconds=20),
 }
 SMALL_LIMIT_S, LARGE_LIMIT_S = 600, 7200
 SMALL_ELECTION_MS = 3000  # they are not about elections, and may run side by side
@@ -52,7 +53,7 @@ def arguments() -> argparse.Namespace:
     add("names", nargs="+", choices=[*SMALL, *LARGE, "small"], metavar="NAME")
     add("--program", metavar="PATH|COMMIT", help="measure this program or release instead of ours")
     add("--against", metavar="PATH|COMMIT", default=LAST_RELEASE, help=f"cost: the other program ({LAST_RELEASE})")
-    add("--turns", type=int, default=3, help="cost, teams: of each side (3)")
+    add("--turns", type=int, default=3, help="cost, teams, reserved: of each side (3)")
     for key, text in (
         ("agents", "machines"),
         ("tasks", "that fill them; a multiple of the agents"),
@@ -106,7 +107,8 @@ def figures_of(name: str, options: argparse.Namespace):
         with Rig(dataclasses.replace(setup, election_ms=options.election_ms or SMALL_ELECTION_MS)) as rig:
             yield from SMALL[name](rig)
     else:
-        more = {"cost": [options.against, options.turns], "teams": [options.turns]}.get(name, [])
+        turns = [options.turns]
+        more = {"cost": [options.against, *turns], "teams": turns, "reserved": turns}.get(name, [])
         yield from LARGE[name](setup, size_of(name, options), *more)
 
 

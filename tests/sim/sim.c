@@ -98,7 +98,7 @@ void sim_init(struct sim *sim, const struct sim_config *cfg) {
     CHECK(cfg->voters >= 1 && cfg->voters <= SIM_NODES_MAX);
     memset(sim, 0, sizeof *sim);
     sim->cfg = *cfg;
-    mutant_bits = cfg->mutants;
+    mutant_planted = (enum mutant)cfg->mutant;
     guard_test_off = cfg->off;
     rng_seed(&sim->rng, cfg->seed * 1000003u + cfg->voters * 101u);
     queue_init(&sim->held);

@@ -38,10 +38,10 @@ struct sim_result {
 struct sim_config {
     uint64_t seed;
     unsigned voters;
-    unsigned off;     /* enum correction bits */
-    uint64_t mutants; /* mutant.h */
-    bool large;       /* entries of up to 1 MiB, where it is 64 KiB */
-    bool trace;       /* one line an event, on stderr */
+    unsigned off;    /* enum correction bits */
+    unsigned mutant; /* enum mutant */
+    bool large;      /* entries of up to 1 MiB, where it is 64 KiB */
+    bool trace;      /* one line an event, on stderr */
 };
 
 struct sim_alloc { /* list of what a node's core and guard have allocated */

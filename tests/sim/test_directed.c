@@ -566,11 +566,11 @@ static void lone_voter_restarts(struct sim *sim) {
 
 /* ---- the tests ---- */
 
-static uint64_t mutants; /* mutant.h */
+static enum mutant planted;
 
 static struct sim_result run(void (*schedule)(struct sim *sim), unsigned voters, unsigned off) {
     struct sim_config cfg = {
-        .seed = 7, .voters = voters, .off = off, .mutants = mutants, .large = schedule == far_behind};
+        .seed = 7, .voters = voters, .off = off, .mutant = planted, .large = schedule == far_behind};
     cfg.trace = getenv("SIM_TRACE") != NULL;
     struct sim_result r;
     sim_fork(&cfg, schedule, &r);
@@ -725,9 +725,9 @@ static void r_the_only_voter_does_not_lead_a_term_twice(void **state) {
 
 static void a_vote_survives_a_crash(void **state) {
     (void)state;
-    mutants = UINT64_C(1) << MUTANT_VOTE_FORGOTTEN;
+    planted = MUTANT_VOTE_FORGOTTEN;
     struct sim_result r = run(crash_after_vote, 3, 0);
-    mutants = 0;
+    planted = MUTANT_NONE;
     assert_string_equal(r.invariant, "two-leaders");
     expect_green(crash_after_vote, 3, 0);
 }

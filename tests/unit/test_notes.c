@@ -23,6 +23,9 @@ static void notes_come_back_whole_and_in_order(void **state) {
         {.kind = NOTE_OPERATION, .task_id = "o", .agent_id = "a", .message = "CREATE is not supported"},
         {.kind = NOTE_RESCIND, .number = 3},
         {.kind = NOTE_EXIT, .number = 7, .task_id = "e", .reason = 9},
+        {.kind = NOTE_FINISHED, .number = 4},
+        {.kind = NOTE_LISTED, .number = 5},
+        {.kind = NOTE_ASKED, .task_id = "o", .agent_id = "a"},
         {.kind = NOTE_ALL},
     };
     const size_t n = sizeof notes / sizeof *notes;

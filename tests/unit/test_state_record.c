@@ -9,6 +9,7 @@
 #include "base/rng.h"
 #include "network_random.h"
 #include "secret_random.h"
+#include "stock_random.h"
 #include "volume_random.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/state_private.h"
@@ -78,6 +79,15 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     struct world w;
     struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
     networks_write(met);
+    rng_seed(&rng, 1);
+    world_open(&w);
+    w.checked = false;
+    for (int step = 0; step < 2000; step++) {
+        assert_int_equal(world_try(&w, stock_random(&draw, w.state)), 0);
+        if (step % 4 == 0) state_records(w.state, once, met);
+    }
+    world_close(&w);
+    draw.cluster_ms = 1000;
     rng_seed(&rng, 7);
     world_open(&w);
     w.checked = false;
@@ -95,6 +105,10 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     struct agent *agent = agent_get(w.state, state_agent_next(w.state, 0)->number);
     struct framework *framework = framework_get(w.state, state_framework_next(w.state, 0)->number);
     w.state->applied_n = w.state->incarnation = w.state->config.changed_n = w.state->config.open = 1;
+    (void)stpcpy(w.state->config.network_pool, "10.64.0.0/16");
+    (void)stpcpy(w.state->config.service_pool, "10.9.0.0/24");
+    (void)stpcpy(w.state->config.tunnel_port, "8472");
+    (void)stpcpy(w.state->config.public_ports, "443");
     framework->sweep_next = framework->sweep_last = 1;
     text_set(&agent->boot_id, "boot");
     text_set(&agent->certificate, "conclave://30313233343536373839616263646566/agent");

@@ -590,6 +590,16 @@ static void accept_operations(struct stage *s, bool valid, Conclave__Log__Operat
     (void)world_apply(&s->w, make_packed(command->message));
 }
 
+static void stage_open_at_level_1(struct stage *s) {
+    Conclave__Log__Config seed = CONCLAVE__LOG__CONFIG__INIT;
+    seed.has_level = true;
+    seed.level = 1;
+    world_open(&s->w);
+    assert_int_equal(world_apply(&s->w, make_leader_seeded(1, WORLD_CLUSTER, &seed)), OUTCOME_OK);
+    s->framework = world_framework(&s->w, 0, 0);
+    s->agent = world_agent(&s->w, 1);
+}
+
 /* An operation that is refused takes nothing, and does not keep the ones behind it from what they do. */
 static void operations_are_decided_in_order_and_refused_by_name(void **unused) {
     (void)unused;
@@ -600,7 +610,7 @@ static void operations_are_decided_in_order_and_refused_by_name(void **unused) {
                    {11, "GROW_VOLUME"}, {12, "SHRINK_VOLUME"}, {13, "CREATE_DISK"}, {14, "DESTROY_DISK"}};
     enum { REFUSED = sizeof refused / sizeof *refused };
     struct stage s;
-    stage_open(&s, 0);
+    stage_open_at_level_1(&s);
     Conclave__Log__Resources *resources = resources_message_of("cpus:5");
     Conclave__Log__TaskLaunch tasks[] = {launch_of("first", resources), launch_of("second", resources)};
     Conclave__Log__TaskLaunch *rows[] = {&tasks[0], &tasks[1]};

@@ -63,7 +63,7 @@ static const char *task_said(const char *id, const char *resources, const char *
         text, sizeof text,
         "{\"name\":\"n\",\"task_id\":{\"value\":\"%s\"},\"agent_id\":{\"value\":\"A\"},\"resources\":[%s]%s}", id,
         resources, more);
-    int rc = validate_task(message(&mesos__v1__task_info__descriptor, text), "A", &r, &err);
+    int rc = validate_task(message(&mesos__v1__task_info__descriptor, text), "A", false, &r, &err);
     assert_true(rc == 0 || err.text[0]);
     if (rc == 0) assert_false(resources_empty(&r));
     if (rc == 0) resources_done(&r);
@@ -237,9 +237,9 @@ static void a_task_has_an_id_its_agent_and_one_workload(void **state) {
     Mesos__V1__TaskInfo *t = message(&mesos__v1__task_info__descriptor,
                                      "{\"name\":\"n\",\"task_id\":{\"value\":\"t\"},\"agent_id\":{\"value\":\"A\"},"
                                      "\"resources\":[" CPU "]" TASK_COMMAND "}");
-    assert_int_equal(validate_task(t, "B", &r, &err), ERR_INVALID);
+    assert_int_equal(validate_task(t, "B", false, &r, &err), ERR_INVALID);
     assert_said(err.text, "invalid agent A");
-    assert_int_equal(validate_task(t, NULL, &r, &err), 0); /* offers are not valid: no agent is expected */
+    assert_int_equal(validate_task(t, NULL, false, &r, &err), 0); /* offers are not valid: no agent is expected */
     assert_int_equal(resources_amount(&r, "cpus"), 500);
     resources_done(&r);
 }
@@ -259,7 +259,7 @@ static void a_task_uses_something_that_can_be_counted(void **state) {
     struct resources r;
     struct err err;
     t->resources[0]->scalar->value = NAN; /* protobuf can say it */
-    assert_int_equal(validate_task(t, "A", &r, &err), ERR_INVALID);
+    assert_int_equal(validate_task(t, "A", false, &r, &err), ERR_INVALID);
     assert_said(task_said("t", MEM("\"Infinity\""), TASK_COMMAND), "resources");
     assert_fine(task_said("t", CPU ",{\"name\":\"gpus\",\"type\":\"SCALAR\",\"scalar\":{\"value\":0}}", TASK_COMMAND));
 }

@@ -6,7 +6,7 @@
 
 #include "../lib/resources_of.h"
 #include "base/rng.h"
-#include "wire/resources_private.h"
+#include "wire/resources/private.h"
 #include "wire/resources_need.h"
 #include "wire/resources_use.h"
 

@@ -30,6 +30,7 @@ OFF_SEEDS, OFF_MIN = 2000, {"a": 0.005, "c": 0.10}
 HUNT = [("b", 3, 3), ("a", 3, 1), ("c", 5, 1), ("b", 5, 1)]
 HUNT_TASKS = [("d", 3, 2), ("d", 5, 1)] # those of agents and offers: only mode d has either
 TASKS = ["offer-freed", "offer-kept", "list-cut", "update-dropped", "journal-unsynced",
+         "reserved-to-all", "reserve-doubled", "volume-unchecked", "status-unrepeated",
          "freed-unseen", "share-stale", "richer-first", "expiry-unseen", "offer-outlives",
          "limit-unchecked", "offer-uncut", "guarantee-lent", "account-stale"]
 HUNT_SERVICES = [("e", 3, 2), ("e", 5, 1)]

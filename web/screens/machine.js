@@ -1,13 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 // One machine: its load, its tasks and its history.
 import { useRead } from '../lib/api.js';
-import { duration, moment, sentence } from '../lib/format.js';
+import { duration, moment, resources, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { Card, Empty, Facts, Loaded, Notice, Title } from '../parts/basics.js';
 import { EventCard } from '../parts/events.js';
 import { VolumeCard } from '../parts/volumes.js';
 import { Load, MachineButton, machineState, machineTone } from './machines.js';
 import { TaskTable } from './tasks.js';
+
+/** @type {(pair: [string, Record<string, number | string>]) => string} */
+const reservation = ([role, amounts]) => {
+  const kinds = Object.entries(amounts).filter(([, amount]) => amount);
+  return `${role}: ${resources(kinds.map((pair) => pair.join(':')).join(';'))}`;
+};
 
 const About = ({ machine }) => html`
   ${machine.reason && html`<${Notice} tone=${machineTone(machine)}>${sentence(machine.reason)}<//>`}
@@ -22,6 +28,7 @@ const About = ({ machine }) => html`
       Address: machine.http,
       Agent: machine.id,
       Version: machine.version,
+      Reserved: Object.entries(machine.reserved ?? {}).map(reservation).join('; '),
       Attributes: Object.entries(machine.attributes).map((pair) => pair.join('=')).join(', '),
     }} />
   <//>

@@ -156,6 +156,7 @@ func campaignCommand(args []string) int {
 	flags.IntVar(&o.masters, "masters", 3, "3 or 5")
 	flags.IntVar(&o.agents, "agents", 2, "1 to 9")
 	flags.StringVar(&o.disks, "disks", "", "file systems of the masters, in turn; default ext4 and xfs where the fault needs them")
+	stateful := flags.Bool("stateful", false, "add W-10, a framework with reservations and persistent volumes")
 	if err := flags.Parse(args[1:]); err != nil {
 		return exitUsage
 	}
@@ -166,6 +167,9 @@ func campaignCommand(args []string) int {
 		return usageError("no binary: --bin, or CONCLAVE_BIN")
 	case o.masters != 3 && o.masters != 5 || o.agents < 1 || o.agents > 9 || o.count < 1 || o.life < 1 || o.jobs < 1 || o.jobs > 9 || o.pauseMax <= 500*time.Millisecond:
 		return usageError("wants 3 or 5 masters, 1 to 9 agents, 1 to 9 jobs, and at least one round")
+	}
+	if *stateful {
+		o.workloads = append(o.workloads, "W-10")
 	}
 	if o.disks == "" && nemesis.NeedsDisks(c.family) {
 		o.disks = diskKinds

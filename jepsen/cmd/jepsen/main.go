@@ -91,8 +91,8 @@ func runCommand(args []string) int {
 	o.workloads, o.faults, o.seconds = list(*workloads), list(*faults), time.Duration(*seconds)*time.Second
 	launching := false
 	for _, w := range o.workloads {
-		if w != "W-01" && w != "W-02" && w != "W-03" && w != "W-08" && w != "W-09" {
-			return usageError("unknown workload %q; there are W-01,W-02,W-03,W-08,W-09", w)
+		if w != "W-01" && w != "W-02" && w != "W-03" && w != "W-08" && w != "W-09" && w != "W-10" {
+			return usageError("unknown workload %q; there are W-01,W-02,W-03,W-08,W-09,W-10", w)
 		}
 		launching = launching || w == "W-01" || w == "W-02" || w == "W-03"
 	}

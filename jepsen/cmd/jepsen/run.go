@@ -86,6 +86,7 @@ type test struct {
 	frameworks   []*workload.Framework
 	stopRegister func()
 	stopLists    func()
+	stopKeeper   func()
 	archive      *archive         // nil where the log stays whole
 	plan         []nemesis.Period // nil: drawn from the seed
 	warmUp       time.Duration
@@ -273,6 +274,7 @@ func (t *test) play(ctx context.Context, id *identity) error {
 	defer t.stopRegister()
 	t.startLists(ctx)
 	defer t.stopLists()
+	t.startKeeper(running)
 	for _, f := range t.frameworks {
 		all.Add(1)
 		go func(f *workload.Framework) {
@@ -439,6 +441,27 @@ func (t *test) startLists(ctx context.Context) {
 	}
 }
 
+// startKeeper is W-10. stopKeeper waits for its last reading.
+func (t *test) startKeeper(ctx context.Context) {
+	t.stopKeeper = func() {}
+	if !t.wants("W-10") {
+		return
+	}
+	ctx, end := context.WithCancel(ctx)
+	k := &workload.Keeper{Masters: t.cluster.served, Recorder: t.recorder, Seed: t.seed,
+		Client: mesos.NewClient(t.cluster.site.Dialer(clientHost, time.Second), 2*time.Second)}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		k.Run(ctx)
+	}()
+	t.stopKeeper = func() {
+		k.Closing.Store(true)
+		defer time.AfterFunc(killLimit, end).Stop()
+		<-done
+	}
+}
+
 // each does something for all frameworks at once.
 func (t *test) each(do func(f *workload.Framework)) {
 	var all sync.WaitGroup
@@ -531,6 +554,7 @@ func (t *test) finish(ctx context.Context) error {
 	})
 	t.stopRegister()
 	t.stopLists()
+	t.stopKeeper()
 	t.recorder.Event("run", "final", edn.Map{})
 	t.each(func(f *workload.Framework) { f.FinalRead(ctx, 10*time.Second) })
 	if err := t.readProcesses(); err != nil {

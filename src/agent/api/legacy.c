@@ -104,8 +104,6 @@ static void additions_write(struct json_writer *w, const struct agent_api_option
 static void resources_write(struct json_writer *w, const struct agent_api_options *o) {
     struct resources used = task_table_used(engine_tasks(o->engine));
     legacy_agent_resources(w, o->resources);
-    legacy_empty_object(w, "reserved_resources_full");
-    legacy_resources_full(w, "unreserved_resources_full", o->resources);
     legacy_empty_object(w, "reserved_resources_allocated");
     legacy_resources(w, "unreserved_resources_allocated", &used);
     legacy_empty_array(w, "resource_providers");

@@ -24,6 +24,7 @@
 #include "cli/dev/commands.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
+#include "wire/resources_reserved.h"
 #include "wire/resources_use.h"
 
 #define DEV_STOP_MS     10000
@@ -155,7 +156,7 @@ static int dev_up_check(const struct dev *d, struct err *err) {
     struct resources each = {0};
     const char *now = c->resources[0] ? c->resources : RESOURCES_AGENT_USUAL;
     int rc = dev_directory_free(c, err);
-    if (rc == 0 && d->resources) rc = resources_parse_text(d->resources, &each, err);
+    if (rc == 0 && d->resources) rc = resources_parse_reserved(d->resources, &each, err);
     resources_done(&each);
     for (unsigned i = DEV_MASTERS; rc == 0 && d->resources && strcmp(d->resources, now) != 0 && i < DEV_NODES; i++)
         if (dev_node_state(&c->nodes[i]) != DEV_DOWN)

@@ -294,6 +294,7 @@ int record_summary(const struct record *record, struct buf *ret) {
         [RECORD_MAINTENANCE] = " hostname ip start_ns down ",
         [RECORD_BLOCK] = " agent base host publishes ",
         [RECORD_LEASE] = " address task service ",
+        [RECORD_OPERATION] = " framework id agent_id type ",
     };
     char wanted[64];
     const char *separator = "";

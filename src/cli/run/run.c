@@ -165,7 +165,7 @@ static void on_offer(struct run *r, const Mesos__V1__Offer *offer) {
     struct resources has = {0}, taken = {0};
     struct err err = {0};
     bool take = !r->launched && !r->stop && (!r->host || is_of_host(offer, r->host)) &&
-                resources_from_mesos(offer->n_resources, offer->resources, &has, &err) == 0 &&
+                resources_from_mesos_reserved(offer->n_resources, offer->resources, &has, &err) == 0 &&
                 resources_need_take(&r->need, &has, &taken);
     if (!take) {
         (void)run_decline(&r->task, offer, r->launched ? 3600 : 1);

@@ -27,6 +27,8 @@ static const char *users_cell(const void *row, char ret[CELL_BYTES]) {
     size_t len = 0;
     for (size_t i = 0; i < v->n_users && len < USERS_BYTES; i++)
         len += (size_t)snprintf(ret + len, USERS_BYTES - len, "%s%s", i ? ", " : "", user_text(v->users[i], one));
+    for (size_t i = 0; v->persistent && i < v->persistent->n_tasks && len < USERS_BYTES; i++)
+        len += (size_t)snprintf(ret + len, USERS_BYTES - len, "%s%s", i ? ", " : "", v->persistent->tasks[i]);
     return len ? ret : NULL;
 }
 
@@ -63,6 +65,11 @@ static void details_print(const struct service_client *c, const VolumeRow *v) {
     service_say(c, "  role       %s", v->role);
     service_say(c, "  agent      %s", v->agent_id ? v->agent_id : "forgotten");
     service_say(c, "  created    %s", wall_text(v->created_wall_ms, when));
+    if (v->persistent)
+        service_say(c, "  persistent %s, takes %s%s", v->persistent->id, v->persistent->resources,
+                    v->persistent->shared ? ", shared" : "");
+    for (size_t i = 0; v->persistent && i < v->persistent->n_tasks; i++)
+        service_say(c, "  %-10s %s", i ? "" : "tasks", v->persistent->tasks[i]);
     for (size_t i = 0; i < v->n_users; i++)
         service_say(c, "  %-10s %s%s%s", i ? "" : "users", user_text(v->users[i], user),
                     v->users[i]->task ? ", open in " : "", v->users[i]->task ? v->users[i]->task : "");

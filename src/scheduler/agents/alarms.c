@@ -9,11 +9,12 @@ static void alarms_of_overcommitted(const struct agents *a, const struct agents_
     const struct agent *first = census->overcommitted ? state_agent(a->lead->state, census->first_overcommitted) : NULL;
     if (!first) return;
     alarms_add(ret, "OVERCOMMITTED", 0,
-               "conclave agent ls names them; give them what they had (--resources), or end tasks there",
-               "the tasks of %" PRIu32
-               " agents use more than these have since they came back with less; one is %.60s on "
+               first->uncovered
+                   ? "give them what they had (--resources), or release some: conclave reservation ls"
+                   : "conclave agent ls names them; give them what they had (--resources), or end tasks there",
+               "the %s of %" PRIu32 " agents use more than these have since they came back with less; one is %.60s on "
                "%.60s",
-               census->overcommitted, first->id, first->hostname);
+               first->uncovered ? "reservations" : "tasks", census->overcommitted, first->id, first->hostname);
 }
 
 void agents_alarms(struct agents *a, struct alarms *ret) {

@@ -5,6 +5,7 @@
 
 #include "base/domain_name.h"
 #include "base/hex.h"
+#include "wire/resources_reserved.h"
 
 #define HOST_BYTES_MAX 300 /* of a host's name with a port, a version, a boot id */
 
@@ -28,7 +29,7 @@ int validate_hello(const Conclave__Link__Hello *hello, struct err *err) {
 
 static bool same_resources(const Conclave__Log__Resources *reported, const struct resources *known) {
     struct resources now;
-    if (resources_from_log(reported, &now, NULL)) return false;
+    if (resources_from_log_reserved(reported, &now, NULL)) return false;
     bool same = resources_equal(&now, known);
     resources_done(&now);
     return same;

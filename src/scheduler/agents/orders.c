@@ -17,6 +17,7 @@
 #include "services/spec_options.h"
 #include "wire/executor_info.h"
 #include "wire/protobuf.h"
+#include "wire/resources_reserved.h"
 
 #define FRAMEWORK_INFO_SENT_MAX 4096       /* bytes; every launch carries it */
 #define LAUNCH_BACKLOG_MAX      (4u << 20) /* bytes: half of the lane */
@@ -158,6 +159,18 @@ static void parcel_send(struct agents *a, struct agent_link *l, const struct tas
     parcel_done(&parcel);
 }
 
+/* Reservations are the masters' matter, so an agent of any version gets plain amounts. The caller frees them. */
+static Conclave__Log__Resources *container_resources(const struct task *task) {
+    struct resources taken = task_resources(task), plain = {0};
+    bool reserved = resources_have_reserved(&taken);
+    if (reserved) resources_map(&taken, RESOURCES_SANDBOX, &plain);
+    Conclave__Log__Resources *made = resources_to_log(reserved ? &plain : &taken, NULL);
+    CHECK(made);
+    resources_done(&taken);
+    resources_done(&plain);
+    return made;
+}
+
 void agents_send_launch(struct agents *a, const struct task *task) {
     struct agent_link *l = agents_link_of(a, task->agent);
     const struct framework *f = state_framework(a->lead->state, task->framework);
@@ -169,11 +182,14 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     if (!may_join(a->lead->state, l, task)) return;
     Conclave__Link__Fence fence = agents_fence(a->lead);
     Conclave__Log__LaunchId id = agents_launch_id(task->launch);
-    struct resources taken = task_resources(task);
-    Conclave__Log__Resources *resources = resources_to_log(&taken, NULL);
     struct bytes info = task->is_executor ? task_view(task) : task_info(task);
-    resources_done(&taken);
-    CHECK(resources);
+    struct arena arena;
+    arena_init(&arena, AGENTS_ARENA_MAX);
+    if (!volume_mounts_add(a->lead->state, task, &arena, &info)) {
+        arena_done(&arena);
+        return;
+    }
+    Conclave__Log__Resources *resources = container_resources(task);
     Conclave__Link__Launch launch = CONCLAVE__LINK__LAUNCH__INIT;
     Conclave__Link__LaunchTask launched = CONCLAVE__LINK__LAUNCH_TASK__INIT, *tasks[] = {&launched};
     launch.fence = &fence;
@@ -197,13 +213,11 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     if (version && version->pins) launch.image_digest = version->digest; /* "": this copy is to look it up */
     launch.has_drain_ms = task->in_slot;
     launch.drain_ms = task->in_slot ? drain_ms_of(a->lead->state, task) : 0;
-    struct arena arena;
-    arena_init(&arena, AGENTS_ARENA_MAX);
     launch.attachment = attachment_of(a->lead->state, task, &arena);
     parcel_send(a, l, task, &id);
     (void)agents_send(a, l->link, LINK_BULK, FRAME(LAUNCH), &launch.base);
-    arena_done(&arena);
     conclave__log__resources__free_unpacked(resources, NULL);
+    arena_done(&arena);
     agents_expect(a, l);
     /* The agent answers when it has read all this. The merge then sends the launches that were held back. */
     if (link_backlog(l->link) > LAUNCH_BACKLOG_MAX) agents_list_ask(a, l);

@@ -9,6 +9,10 @@
 #include "net/credential.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/service_steps.h"
+#include "scheduler/state/stock.h"
+#include "wire/executor_info.h"
+#include "wire/protobuf.h"
+#include "wire/resources_operation.h"
 
 #define TOKEN_BYTES 16
 
@@ -31,9 +35,33 @@ static ProtobufCBinaryData mark_of(const struct volume *volume) {
 
 /* ---- a launch ---- */
 
+static Conclave__Link__VolumeUse *use_add(const struct volume *volume, struct volume_uses *ret) {
+    Conclave__Link__VolumeUse *use = ret->list[ret->count] = &ret->items[ret->count];
+    ret->count++;
+    conclave__link__volume_use__init(use);
+    use->name = volume->name;
+    use->mark = mark_of(volume);
+    use->generation = volume->generation;
+    use->expect = expect_of(volume);
+    return use;
+}
+
+static void persistent_uses_add(const struct state *state, const struct task *task, struct volume_uses *ret) {
+    const struct agent *agent = state_agent(state, task->agent);
+    if (!resources_have_volumes(&agent->used)) return;
+    struct resources taken = task_resources(task);
+    for (uint32_t i = 0; i < resources_count(&taken) && ret->count < sizeof ret->items / sizeof *ret->items; i++) {
+        const struct resources_part part = resources_part(&taken, i);
+        const struct volume *volume = part.volume ? agent_volume_of(state, agent, &part) : NULL;
+        if (volume) (void)use_add(volume, ret);
+    }
+    resources_done(&taken);
+}
+
 void volume_uses_make(const struct state *state, const struct task *task, struct volume_uses *ret) {
     const struct slot *slot = task->in_slot ? state_slot_of_task(state, task->number) : NULL;
     ret->count = 0;
+    if (!slot) persistent_uses_add(state, task, ret);
     if (!slot || task_predates_volumes(state, task) || (task->number != slot->task && task->number != slot->old_task))
         return;
     const struct policy *policy =
@@ -44,17 +72,29 @@ void volume_uses_make(const struct state *state, const struct task *task, struct
         const struct spec_mount *mount = &policy->mounts[i];
         const struct volume *volume = state_volume_at(state, service_role(state, service), mount->name, agent->uuid);
         if (!volume) continue;
-        Conclave__Link__VolumeUse *use = ret->list[ret->count] = &ret->items[ret->count];
-        ret->count++;
-        conclave__link__volume_use__init(use);
-        use->name = mount->name;
-        use->mark = mark_of(volume);
-        use->generation = volume->generation;
-        use->expect = expect_of(volume);
+        Conclave__Link__VolumeUse *use = use_add(volume, ret);
         if (!mount->writes || service_rollout(state, service)->overlaps) continue;
         (void)snprintf(ret->writer, sizeof ret->writer, "%s.%" PRIu64, service->name, claim_index(service, slot));
         use->writer = ret->writer;
     }
+}
+
+bool volume_mounts_add(const struct state *state, const struct task *task, struct arena *arena, struct bytes *info) {
+    if (task->in_slot || !resources_have_volumes(&state_agent(state, task->agent)->used)) return true;
+    ProtobufCMessage *message =
+        protobuf_load(task->is_executor ? &mesos__v1__executor_info__descriptor : &mesos__v1__task_info__descriptor,
+                      info->data, info->len, arena);
+    Mesos__V1__ExecutorInfo *e = (Mesos__V1__ExecutorInfo *)message;
+    Mesos__V1__TaskInfo *t = (Mesos__V1__TaskInfo *)message;
+    if (!message) return !arena->error; /* the agent refuses it */
+    if (!task->is_executor && executor_is_custom(t->executor)) return true;
+    if (task->is_executor
+            ? persistent_mounts_add(e->n_resources, e->resources, NULL, &e->container, arena, NULL)
+            : persistent_mounts_add(t->n_resources, t->resources, t->executor, &t->container, arena, NULL))
+        return false;
+    uint8_t *data = arena_alloc(arena, protobuf_c_message_get_packed_size(message));
+    if (data) *info = (struct bytes){data, protobuf_c_message_pack(message, data)};
+    return data != NULL;
 }
 
 /* ---- standing orders ---- */
@@ -69,7 +109,7 @@ static Conclave__Link__VolumeOrder__What wanted_at_home(const struct state *stat
     switch ((enum volume_phase)v->phase) {
     case VOLUME_KEPT:
         if (v->found == FOUND(ARRIVED)) return volume_awaits_seal(state, v) ? 0 : ORDER(KEEP);
-        return v->made == VOLUME_UNMARKED && (v->claim_count || v->found == FOUND(REPLACED)) ? ORDER(KEEP) : 0;
+        return v->made == VOLUME_UNMARKED && (volume_relied_on(v) || v->found == FOUND(REPLACED)) ? ORDER(KEEP) : 0;
     case VOLUME_MOVING:
         return is_at_rest(state, v) ? ORDER(SERVE) : 0;
     case VOLUME_LEFT:

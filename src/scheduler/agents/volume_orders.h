@@ -14,8 +14,11 @@ struct volume_uses { /* borrows from the state */
     char writer[SERVICE_NAME_MAX + 22];
 };
 
-/* Makes Launch.volumes. It is empty for a task that is no copy or run, or was launched below feature level 2. */
+/* Makes Launch.volumes. That has the volumes of a copy or a run from feature level 2 on, and persistent volumes. */
 void volume_uses_make(const struct state *state, const struct task *task, struct volume_uses *ret);
+/* Replaces the TaskInfo or ExecutorInfo of a task with one whose container mounts its persistent volumes. False: the
+ * arena is full, and the task must not start without them. */
+bool volume_mounts_add(const struct state *state, const struct task *task, struct arena *arena, struct bytes *info);
 
 /* Fills in `orders` of the message, from the arena and the state. Tokens follow from `secret`. False: no memory. */
 bool volume_orders_make(const struct state *state, const struct agent *agent, const uint8_t secret[16],

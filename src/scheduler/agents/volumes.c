@@ -131,6 +131,11 @@ bool agents_volumes_unknown(struct agents *a) {
     return false;
 }
 
+bool agents_keep_volumes(struct agents *a, const struct agent *agent) {
+    const struct agent_link *l = agents_link_of(a, agent->number);
+    return l ? (l->capabilities & CAPABILITY_KEEPS_VOLUMES) != 0 : agent_keeps_volumes(agent);
+}
+
 /* ---- moves ---- */
 
 static void link_wake(struct agents *a, const struct agent *agent) {

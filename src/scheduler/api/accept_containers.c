@@ -9,8 +9,11 @@
 #include "scheduler/frameworks/validate.h"
 #include "scheduler/state/executors.h"
 #include "scheduler/state/quota.h"
+#include "scheduler/state/stock.h"
 #include "wire/executor_info.h"
+#include "wire/resources_operation.h"
 #include "wire/resources_task.h"
+#include "wire/task_container.h"
 #include "wire/task_labels.h"
 #include "wire/task_view.h"
 #include "wire/utf8.h"
@@ -57,6 +60,23 @@ static int secrets_check(struct draft *d, const Mesos__V1__TaskInfo *t) {
     return d->accept->role ? parcel_check(d->accept->state, d->accept->role, t, &d->refusal) : 0;
 }
 
+/* A shared volume stays for the next task. */
+static int pool_sub(struct resources *pool, const struct resources *wanted) {
+    int rc = resources_sub(pool, wanted);
+    for (uint32_t i = 0; rc == 0 && i < resources_count(wanted); i++) {
+        const struct resources_part part = resources_part(wanted, i);
+        if (part.shared) rc = resources_add(pool, &part.alone);
+    }
+    return rc;
+}
+
+/* Checks the container as its agent will get it, with the persistent volumes. `parent` is the executor of a group. */
+static int mounts_check(struct draft *d, const Mesos__V1__TaskInfo *t, const Mesos__V1__ExecutorInfo *parent) {
+    Mesos__V1__TaskInfo sent = *t;
+    int rc = persistent_mounts_add(t->n_resources, t->resources, parent, &sent.container, d->arena, &d->refusal);
+    return rc || sent.container == t->container ? rc : task_container_check(&sent, &d->refusal);
+}
+
 /* Takes resources out of what is left of the offers. `who` is the subject of a refusal. */
 static int pool_take(struct draft *d, const char *who, const Mesos__V1__TaskInfo *t, const struct resources *wanted) {
     struct accept *a = d->accept;
@@ -69,10 +89,18 @@ static int pool_take(struct draft *d, const char *who, const Mesos__V1__TaskInfo
     }
     if (!a->valid) return 0;
     const char *missing = resources_short(&a->pool, wanted);
+    if (missing &&
+        (resources_have_reserved(wanted) || resources_amount(&a->pool, missing) >= resources_amount(wanted, missing)) &&
+        (resources_have_reserved(wanted) || resources_have_reserved(&a->pool)))
+        return err_set(
+            &d->refusal, ERR_INVALID,
+            "%s uses %s that the offers have not left under these terms: copy the reservations and the 'disk' "
+            "of the offered resources",
+            who, missing);
     if (missing)
         return err_set(&d->refusal, ERR_INVALID, "%s uses more %s than the offers have left after the tasks before it",
                        who, missing);
-    if (resources_sub(&a->pool, wanted) == 0) return 0;
+    if (pool_sub(&a->pool, wanted) == 0) return 0;
     return err_set(&d->refusal, ERR_INVALID, "%s would cut the ranges of the offers into too many pieces", who);
 }
 
@@ -84,8 +112,12 @@ static int executor_check(struct draft *d, const Mesos__V1__TaskInfo *as_task, s
     if (owner && strcmp(owner->value, d->accept->framework->id) != 0)
         return refuse(d, "Executor's 'framework_id' is not that of the framework: leave it out");
     int rc = executor_rights_check(d, as_task);
-    if (rc == 0) rc = validate_executor(d->executor, as_task, ret, &d->refusal);
-    return rc ? rc : secrets_check(d, as_task);
+    if (rc == 0) rc = validate_executor(d->executor, as_task, state_reserves(d->accept->state), ret, &d->refusal);
+    if (rc) return rc;
+    rc = secrets_check(d, as_task);
+    if (rc == 0) rc = mounts_check(d, as_task, NULL);
+    if (rc) resources_done(ret);
+    return rc;
 }
 
 /* Only the first task of a new executor pays for it. */
@@ -118,7 +150,7 @@ static int group_join(struct draft *d, Mesos__V1__TaskInfo *t) {
     if (t->executor && d->container->executor) {
         if (!t->executor->framework_id) t->executor->framework_id = d->executor->framework_id;
         ProtobufCBinaryData own = packed(&t->executor->base, d->arena), common = d->container->executor->info;
-        if (!own.data || own.len != common.len || memcmp(own.data, common.data, own.len) != 0)
+        if (!own.data || !common.data || own.len != common.len || memcmp(own.data, common.data, own.len) != 0)
             return refuse(d, "Task's 'executor' differs from that of its group: leave it out");
     }
     t->executor = d->executor;
@@ -144,7 +176,13 @@ static int task_check(struct draft *d, Mesos__V1__TaskInfo *t, struct resources 
     Mesos__V1__TaskInfo checked = *t;
     if (custom) checked.command = NULL;
     if (rc == 0) rc = memory_check(d, t);
-    if (rc == 0) rc = validate_task(&checked, d->accept->valid ? d->accept->agent_id : NULL, ret, &d->refusal);
+    if (rc == 0)
+        rc = validate_task(&checked, d->accept->valid ? d->accept->agent_id : NULL, state_reserves(d->accept->state),
+                           ret, &d->refusal);
+    if (rc == 0 && custom && resources_have_volumes(ret))
+        rc =
+            refuse(d, "Task of a custom executor has a persistent volume: put that into the resources of the executor");
+    if (rc == 0 && !custom) rc = mounts_check(d, t, d->executor);
     if (rc == 0 && !custom) rc = secrets_check(d, t);
     return rc ? rc : pool_take(d, "Task", t, ret);
 }
@@ -221,12 +259,64 @@ size_t accept_size(const Mesos__V1__Scheduler__Call__Accept *a) {
     return n;
 }
 
+/* ---- operations that launch nothing ---- */
+
+/* A role may be offered what is reserved for one above it. To give that back is for those who may run there. */
+static int release_check(const struct accept *a, const struct resources *from, struct err *err) {
+    for (uint32_t i = 0; i < resources_count(from); i++) {
+        const char *role = resources_part(from, i).role;
+        if (!caller_runs(a->caller, role, NULL))
+            return err_set(err, ERR_FORBIDDEN, "The principal '%s' needs the right 'run %.50s' to unreserve this",
+                           a->caller->name, role);
+    }
+    return 0;
+}
+
+static int conversion_draw(struct accept *a, uint32_t type, const struct resources *from, const struct resources *to,
+                           struct err *err) {
+    const char *missing = resources_short(&a->pool, from);
+    if (missing)
+        return err_set(err, ERR_INVALID, "The offers have not that much %s left, with these very reservations",
+                       missing);
+    if (type == CONVERSION_UNRESERVE && release_check(a, from, err)) return ERR_FORBIDDEN;
+    if (type == CONVERSION_CREATE && !a->keeps_volumes)
+        return err_set(err, ERR_INVALID, "The agent is too old to keep volumes: upgrade it, or choose another");
+    for (uint32_t i = 0; i < resources_count(to); i++) {
+        const struct resources_part part = resources_part(to, i);
+        if (part.shared && !framework_can(a->framework, CAP_SHARED_RESOURCES))
+            return err_set(err, ERR_INVALID, "A shared volume needs the capability SHARED_RESOURCES");
+        if (part.refined_from && !framework_can(a->framework, CAP_RESERVATION_REFINEMENT))
+            return err_set(err, ERR_INVALID, "A refined reservation needs the capability RESERVATION_REFINEMENT");
+    }
+    if (resources_sub(&a->pool, from)) return err_set(err, ERR_LIMIT, "The ranges would be cut into too many pieces");
+    (void)resources_add(&a->pool, to);
+    return 0;
+}
+
+static void conversion_make(struct accept *a, const Mesos__V1__Offer__Operation *op, struct arena *arena,
+                            Conclave__Log__Operation *ret) {
+    const struct conversion_asker asker = {a->role, a->framework->principal};
+    struct resources from = {0}, to = {0};
+    struct err err = {0};
+    if (conversion_from_mesos(op, &asker, &from, &to, &err) || conversion_draw(a, op->type, &from, &to, &err)) {
+        char *text = arena_strndup(arena, err.text, strlen(err.text));
+        ret->refusal = text ? utf8_repair(text) : NULL;
+    } else {
+        ret->from = resources_to_log(&from, &arena->allocator);
+        ret->to = resources_to_log(&to, &arena->allocator);
+    }
+    resources_done(&from);
+    resources_done(&to);
+}
+
 int accept_containers(struct accept *accept, const Mesos__V1__Offer__Operation *op, struct arena *arena,
                       Conclave__Log__Operation *ret) {
     Mesos__V1__TaskInfo **tasks;
     bool group = op->type == OPERATION(LAUNCH_GROUP);
     size_t n = operation_tasks(op, &tasks), each = group ? n : 1;
     ret->containers = arena_alloc(arena, (n + 1) * sizeof *ret->containers);
+    if (accept->role && conversion_name(op->type) && state_reserves(accept->state))
+        conversion_make(accept, op, arena, ret);
     for (size_t i = 0; i < n && !arena->error; i += each) {
         struct draft d = {.accept = accept,
                           .arena = arena,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Turns the launches of an ACCEPT into containers of the log. It checks rights and fields, and draws on the offers. */
+ * Turns the operations of an ACCEPT into those of the log. It checks rights and fields, and draws on the offers. */
 #ifndef CONCLAVE_SCHEDULER_API_ACCEPT_CONTAINERS_H
 #define CONCLAVE_SCHEDULER_API_ACCEPT_CONTAINERS_H
 
@@ -20,13 +20,15 @@ struct accept {
     const struct framework *framework;
     const char *role;                     /* of the offers; NULL unless they are valid */
     const struct new_executor *executors; /* whose resources were taken from the pool */
+    bool keeps_volumes;                   /* the agent's program does */
     unsigned groups;                      /* so far */
     struct resources pool;                /* what is left of them while tasks are taken out */
 };
 
 /* Counts the tasks, and the operations that are no launches. */
 size_t accept_size(const Mesos__V1__Scheduler__Call__Accept *a);
-/* Makes a container for each task of a LAUNCH, or one for a LAUNCH_GROUP. ERR_LIMIT: the arena is full. */
+/* Makes a container for each task of a LAUNCH, or one for a LAUNCH_GROUP; or what another operation takes and makes.
+ * ERR_LIMIT: the arena is full. */
 int accept_containers(struct accept *accept, const Mesos__V1__Offer__Operation *op, struct arena *arena,
                       Conclave__Log__Operation *ret);
 

@@ -45,6 +45,7 @@ struct pending {
     size_t task_count;
     char **operation_ids; /* ACCEPT: in the order of the command, NULL where there is none */
     size_t operation_count;
+    bool converts; /* ACCEPT: it changes reservations or volumes */
     char *agent_id;
 };
 
@@ -138,6 +139,7 @@ static int accept_make(const struct call *call, const Mesos__V1__Scheduler__Call
     accept->role = ret->role;
     accept->state = call->lead->state;
     accept->framework = f;
+    accept->keeps_volumes = agent && agents_keep_volumes(call->parts->agents, agent);
     ret->operations = arena_alloc(arena, (a->n_operations + 1) * sizeof *ret->operations);
     if (!ret->operations) return ERR_LIMIT;
     for (size_t i = 0; rc == 0 && i < a->n_operations; i++) {
@@ -164,6 +166,8 @@ static void accept_release(const struct pending *p, bool launched) {
 
 /* As in Mesos, a framework hears of an operation that it gave an id. Of the others the log of the master tells. */
 static void operation_tell(const struct pending *p, const char *id, const char *refusal) {
+    const struct operation_record *done = id ? state_operation_by_id(p->parts->lead->state, p->framework, id) : NULL;
+    if (!refusal && done) sessions_operation_finished(p->parts->sessions, done);
     if (!refusal) return;
     if (id)
         sessions_operation_refused(p->parts->sessions, p->framework, id, p->agent_id, refusal);
@@ -179,7 +183,7 @@ static void done_accept(void *ctx, int status, const struct outcome *outcome) {
         return;
     }
     reply_accepted(p->x);
-    bool launched = false;
+    bool launched = p->converts && outcome->code == OUTCOME_OK && outcome->task_count == 0;
     for (uint32_t i = 0; i < outcome->task_count && i < p->task_count; i++) {
         const struct task_outcome *t = &outcome->tasks[i];
         launched |= t->launched;
@@ -209,19 +213,33 @@ static int pending_names(struct pending *p, const Conclave__Log__Accept *command
     for (; p->operation_count < command->n_operations; p->operation_count++) {
         const char *id = command->operations[p->operation_count]->id;
         char **copy = &p->operation_ids[p->operation_count];
+        p->converts |= command->operations[p->operation_count]->to != NULL;
         if (id && !(*copy = strdup(id))) return ERR_NOMEM;
     }
     return 0;
+}
+
+/* As in Mesos, what an operation has made is not refused. So it is offered again at once. */
+static void left_note(struct pending *p, const struct accept *accept) {
+    struct resources offered = {0};
+    for (size_t i = 0; p->converts && i < accept->offer_count; i++)
+        (void)resources_add(&offered, &accept->offers[i]->resources);
+    if (p->converts)
+        resources_common(&accept->pool, &offered, &p->left);
+    else
+        resources_copy(&p->left, &accept->pool);
+    resources_done(&offered);
 }
 
 static int pending_fill(struct pending *p, const struct accept *accept, const Conclave__Log__Accept *command) {
     p->offers = calloc(accept->offer_count + 1, sizeof *p->offers);
     if (accept->agent_id) p->agent_id = strdup(accept->agent_id);
     if (!p->offers || (accept->agent_id && !p->agent_id)) return ERR_NOMEM;
-    if (accept->valid) resources_copy(&p->left, &accept->pool);
     for (size_t i = 0; i < accept->offer_count; i++)
         p->offers[p->offer_count++] = accept->offers[i]->number;
-    return pending_names(p, command);
+    int rc = pending_names(p, command);
+    if (accept->valid) left_note(p, accept);
+    return rc;
 }
 
 static void call_accept(struct call *call, const Mesos__V1__Scheduler__Call__Accept *a, const struct framework *f,
@@ -352,6 +370,17 @@ static void call_acknowledge(struct call *call, const Mesos__V1__Scheduler__Call
                      f->number);
 }
 
+static void call_acknowledge_operation(struct call *call,
+                                       const Mesos__V1__Scheduler__Call__AcknowledgeOperationStatus *a,
+                                       const struct framework *f) {
+    if (state_operation_by_id(call->lead->state, f->number, a->operation_id->value))
+        propose_accepted(
+            call, COMMAND(operation_acknowledge, .framework = f->number, .id = a->operation_id->value, .uuid = a->uuid),
+            f->number);
+    else
+        reply_accepted(call->x);
+}
+
 /* Bits of the named roles; all of them for none. False if one is not the framework's. */
 static bool role_bits(const struct framework *f, size_t n, char *const *roles, uint32_t *ret) {
     uint32_t bits = 0;
@@ -479,6 +508,9 @@ static void call_dispatch(struct call *call, Mesos__V1__Scheduler__Call *c, cons
     case CALL(REQUEST):
         call_request(call, c->request, f);
         return;
+    case CALL(ACKNOWLEDGE_OPERATION_STATUS):
+        call_acknowledge_operation(call, c->acknowledge_operation_status, f);
+        return;
     case CALL(ACCEPT_INVERSE_OFFERS):
         call_answer_inverse(call, f->number, INVERSE_ACCEPT, c->accept_inverse_offers->inverse_offer_ids,
                             c->accept_inverse_offers->n_inverse_offer_ids, c->accept_inverse_offers->filters);
@@ -486,10 +518,6 @@ static void call_dispatch(struct call *call, Mesos__V1__Scheduler__Call *c, cons
     case CALL(DECLINE_INVERSE_OFFERS):
         call_answer_inverse(call, f->number, INVERSE_DECLINE, c->decline_inverse_offers->inverse_offer_ids,
                             c->decline_inverse_offers->n_inverse_offer_ids, c->decline_inverse_offers->filters);
-        return;
-    /* No operation ever awaits an answer. */
-    case CALL(ACKNOWLEDGE_OPERATION_STATUS):
-        reply_accepted(call->x);
         return;
     case CALL(SHUTDOWN):
         call_shutdown(call, c->shutdown, f, arena);

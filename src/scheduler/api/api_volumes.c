@@ -60,27 +60,10 @@ static void propose(const struct call *call, const struct volume *volume, const 
     call_reply_not_proposed(call, rc);
 }
 
-/* Returns the one agent with that id or host name. NULL: the call is answered. */
-static const struct agent *machine_find(const struct call *call, const char *text) {
-    const struct state *state = call->lead->state;
-    const struct agent *found = state_agent_by_id(state, text);
-    if (found) return found;
-    for (const struct agent *agent = NULL; (agent = state_agent_next(state, agent ? agent->number : 0));) {
-        if (agent_given_up(agent) || match_agent(agent, text) < MATCH_HOST) continue;
-        if (found) {
-            call_reply_format(call, 400, "Several agents are called %.64s: give the id of one", text);
-            return NULL;
-        }
-        found = agent;
-    }
-    if (!found) call_reply_format(call, 404, "There is no machine %.64s: conclave agent ls lists them", text);
-    return found;
-}
-
 /* Apply refuses what is unsafe. This refuses a machine on which the volume's copies could not start. */
 static void move_serve(const struct call *call, const struct volume *volume, const char *machine) {
     const struct state *state = call->lead->state;
-    const struct agent *target = machine_find(call, machine);
+    const struct agent *target = call_machine(call, machine);
     const struct service *service = NULL;
     if (!target) return;
     bool ready = agents_offerable(call->parts->agents, target->number);

@@ -135,3 +135,19 @@ void reply_proposal_refused(struct http_exchange *x, int rc) {
     else
         reply_unavailable(x, rc == ERR_BUSY ? "The master is busy, try again" : "Leadership is changing, try again");
 }
+
+const struct agent *call_machine(const struct call *call, const char *text) {
+    const struct state *state = call->lead->state;
+    const struct agent *found = state_agent_by_id(state, text);
+    if (found) return found;
+    for (const struct agent *agent = NULL; (agent = state_agent_next(state, agent ? agent->number : 0));) {
+        if (agent_given_up(agent) || match_agent(agent, text) < MATCH_HOST) continue;
+        if (found) {
+            call_reply_format(call, 400, "Several agents are called %.64s: give the id of one", text);
+            return NULL;
+        }
+        found = agent;
+    }
+    if (!found) call_reply_format(call, 404, "There is no machine %.64s: conclave agent ls lists them", text);
+    return found;
+}

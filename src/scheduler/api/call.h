@@ -64,6 +64,9 @@ bool call_query_choice(const struct call *call, const char *name, const char *ch
 /* The same for what lists have in common: search, offset and limit. */
 bool call_query_page(const struct call *call, struct question *ret);
 
+/* Returns the one agent with that id or host name. NULL: the call is answered. */
+const struct agent *call_machine(const struct call *call, const char *text);
+
 /* These need no call, because they may come later: */
 
 /* 200 with the message as JSON, or 413. */

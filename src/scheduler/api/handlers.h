@@ -3,6 +3,7 @@
 #ifndef CONCLAVE_SCHEDULER_API_HANDLERS_H
 #define CONCLAVE_SCHEDULER_API_HANDLERS_H
 
+#include "operator/call.h"
 #include "scheduler/api/call.h"
 
 void api_scheduler(struct call *call); /* api_scheduler.c: the calls of frameworks */
@@ -53,6 +54,13 @@ void api_metrics_services(struct call *call);
 
 void admin_secrets(struct call *call); /* api_secrets.c */
 void admin_volumes(struct call *call); /* api_volumes.c */
+
+void api_reserve(struct call *call); /* api_reservations.c */
+void api_unreserve(struct call *call);
+void api_create_volumes(struct call *call);
+void api_destroy_volumes(struct call *call);
+void admin_reservations(struct call *call);
+void operator_convert(struct call *call, const struct operator_call *op); /* the same as calls of the operator API */
 
 void admin_status(struct call *call); /* api_admin.c: /conclave/v1, like the following */
 void admin_hash(struct call *call);

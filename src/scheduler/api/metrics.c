@@ -191,6 +191,9 @@ static void metrics_resources(const struct metrics *m, struct master_parts *part
     if (!c->known) return;
     metrics_sum(m, "conclave_resources_capacity", "what active agents have; mem and disk in bytes", &c->total);
     metrics_sum(m, "conclave_resources_used", "what tasks have of it", &c->used);
+    metrics_sum(m, "conclave_resources_reserved", "what is reserved of it for roles, used or not", &c->reserved);
+    put(m, "conclave_operations_unacknowledged", NULL, "gauge",
+        "operations whose frameworks have not acknowledged them", (double)state_operation_count(parts->lead->state));
     metrics_former_total(m, &c->total);
     if (m->keys) figures_put_resources(m->keys, "master", &c->total, &c->used);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/apply/apply_conversion.h"
 #include "scheduler/apply/apply_services.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
@@ -11,7 +12,7 @@
 #include "scheduler/state/executors.h"
 #include "scheduler/state/quota.h"
 
-/* mesos.v1.Offer.Operation.Type. What is not built is refused by its name. */
+/* mesos.v1.Offer.Operation.Type. What is not built, or not at this feature level, is refused by its name. */
 enum operation_type { OPERATION_LAUNCH = 1, OPERATION_LAUNCH_GROUP = 6 };
 
 #define UNSUPPORTED(type) type " is not supported by this version"
@@ -51,6 +52,7 @@ struct accept {
     const char *refusal;          /* of the operation that is being decided; NULL: none */
     bool group;                   /* that operation is a LAUNCH_GROUP */
     bool executor;                /* the container that is being decided has one */
+    bool converted;               /* an operation has changed reservations or volumes */
     uint32_t k;                   /* ordinal of the next task */
     const struct verdict *shared; /* of the container, for its tasks that are in order themselves; NULL: none */
 };
@@ -107,6 +109,15 @@ static const char *room_refusal(const struct accept *accept, const struct agent 
     return quota_refusal(state, accept->role, wanted);
 }
 
+/* Invariant reserved_for_role. False: *ret is empty. */
+static bool resources_read(const struct accept *accept, const Conclave__Log__TaskLaunch *launch,
+                           struct resources *ret) {
+    if (state_resources_read(accept->a->state, launch->resources, ret, NULL)) return false;
+    if (resources_serve(ret, accept->c->role) && !(launch->copy_of && resources_have_volumes(ret))) return true;
+    resources_done(ret);
+    return false;
+}
+
 static struct verdict verdict_of(const struct accept *accept, const Conclave__Log__TaskLaunch *launch,
                                  struct resources *ret_resources) {
     const struct state *state = accept->a->state;
@@ -129,8 +140,7 @@ static struct verdict verdict_of(const struct accept *accept, const Conclave__Lo
     if (agent_drains(agent) &&
         !(launch->copy_of && slot_returns_to_drained(state, state_slot(state, launch->copy_of->slot), agent)))
         return verdict_lost(framework, MESOS_REASON_INVALID_OFFERS, "Agent is being drained: it gets no new tasks");
-    if (resources_from_log(launch->resources, ret_resources, NULL))
-        return verdict_error("Task's resources are not valid", true);
+    if (!resources_read(accept, launch, ret_resources)) return verdict_error("Task's resources are not valid", true);
     if (accept->shared) return *accept->shared;
     if (!accept->executor && !launch->copy_of && RESOURCES_MEMORY_MB(ret_resources) == 0 &&
         quota_limits_memory(state, state_role(state, accept->role)))
@@ -188,6 +198,7 @@ static void task_decide(struct accept *accept, const Conclave__Log__TaskLaunch *
                                                            .reason = verdict.reason,
                                                            .mesos_reason = verdict.mesos_reason};
     if (!verdict.launch) return;
+    CHECK(task);
     if (launch->copy_of) copy_launched(a, launch->copy_of, task);
     apply_drain_renew(a, agent_get(a->state, task->agent));
     effect_task(a, EFFECT_LAUNCH, task);
@@ -201,9 +212,9 @@ struct demand { /* of the tasks and a new executor together */
     bool invalid;
 };
 
-static void demand_add(struct demand *demand, const Conclave__Log__TaskLaunch *launch) {
+static void demand_add(const struct accept *accept, struct demand *demand, const Conclave__Log__TaskLaunch *launch) {
     struct resources own = {0};
-    demand->invalid |= resources_from_log(launch->resources, &own, NULL) || resources_add(&demand->resources, &own);
+    demand->invalid |= !resources_read(accept, launch, &own) || resources_add(&demand->resources, &own);
     demand->bytes += growth_of_launch(launch);
     demand->ranges += resources_range_count(&own);
     demand->records++;
@@ -215,10 +226,10 @@ static struct verdict demand_verdict(const struct accept *accept, const Conclave
     const struct state *state = accept->a->state;
     const struct agent *agent = agent_get(state, accept->c->agent);
     struct demand demand = {.records = state->tasks_live,
-                            .ranges = agent->port_ranges + resources_range_count(&agent->total)};
-    if (executor) demand_add(&demand, executor);
+                            .ranges = agent->port_ranges + resources_range_count(agent_stock(agent))};
+    if (executor) demand_add(accept, &demand, executor);
     for (size_t i = 0; i < container->n_tasks; i++)
-        demand_add(&demand, container->tasks[i]);
+        demand_add(accept, &demand, container->tasks[i]);
     const char *full = growth_refusal(state, accept->framework, demand.bytes);
     if (!full) full = room_refusal(accept, agent, &demand.resources);
     if (!full && (demand.records > STATE_TASKS_MAX || demand.ranges > RESOURCES_RANGES_MAX))
@@ -249,7 +260,7 @@ static struct verdict tasks_verdict(const struct accept *accept, const Conclave_
 static void executor_add(const struct accept *accept, const Conclave__Log__TaskLaunch *launch) {
     const struct verdict staging = {.launch = true, .state = TASK_STAGING, .mesos_reason = MESOS_REASON_NONE};
     struct resources resources = {0};
-    CHECK(resources_from_log(launch->resources, &resources, NULL) == 0);
+    CHECK(resources_read(accept, launch, &resources));
     struct task *executor = task_make(accept, launch, &staging, &resources);
     executor->launch.k += OUTCOME_TASKS_MAX; /* No task has this ordinal. */
     resources_done(&resources);
@@ -297,6 +308,11 @@ static void container_decide(struct accept *accept, const Conclave__Log__Contain
 
 /* NULL, or why the operation is refused as a whole. */
 static const char *operation_decide(struct accept *accept, const Conclave__Log__Operation *operation) {
+    if (state_reserves(accept->a->state) && conversion_name(operation->type) && !operation->n_containers) {
+        const char *refusal = conversion_decide(accept->a, accept->c, accept->role, operation);
+        accept->converted |= !refusal && accept->role;
+        return refusal;
+    }
     accept->refusal = operation_refusal(operation->type);
     accept->group = operation->type == OPERATION_LAUNCH_GROUP;
     for (size_t i = 0; i < operation->n_containers; i++)
@@ -330,5 +346,5 @@ enum outcome_code apply_accept(struct apply *a, const Conclave__Log__Accept *c) 
     CHECK(accept.k == tasks);
     a->outcome->task_count = (uint32_t)tasks;
     a->outcome->operation_count = (uint32_t)c->n_operations;
-    return tasks ? OUTCOME_OK : OUTCOME_NO_CHANGE;
+    return tasks || accept.converted ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }

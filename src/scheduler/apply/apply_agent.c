@@ -50,6 +50,32 @@ static void agent_turn(struct apply *a, struct agent *agent, enum agent_status s
     agent->since = a->index;
     agent->away_cluster_ms = status == AGENT_ACTIVE ? 0 : a->state->cluster_ms;
     agent_set_status(a->state, agent, status);
+    agent_restock(a->state, agent);
+}
+
+/* A forgotten agent has lost its reservations, but the records of its volumes have stayed. Those keep their disk. */
+static void reservations_recover(const struct state *state, struct agent *agent) {
+    struct resources disk = {0};
+    for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(state, agent), v));) {
+        resources_map(&v->persistent, RESOURCES_DYNAMIC, &disk);
+        (void)resources_add(&agent->reserved, &disk);
+    }
+    resources_done(&disk);
+}
+
+/* What an agent says of itself has only static reservations. */
+static int total_read(const struct state *state, const Conclave__Log__Resources *from, struct resources *ret,
+                      struct err *err) {
+    struct resources base = {0};
+    int rc = state_resources_read(state, from, ret, err);
+    if (rc || !resources_have_reserved(ret)) return rc;
+    resources_map(ret, RESOURCES_BASE, &base);
+    const char *refusal =
+        resources_equal(&base, ret) ? stock_refusal(state, ret) : "only static reservations are its own";
+    resources_done(&base);
+    if (!refusal) return 0;
+    resources_done(ret);
+    return err_set(err, ERR_INVALID, "%s", refusal);
 }
 
 static struct agent *agent_make(struct apply *a, const Conclave__Log__AgentRegister *c) {
@@ -61,6 +87,7 @@ static struct agent *agent_make(struct apply *a, const Conclave__Log__AgentRegis
     memcpy(agent->uuid, c->uuid.data, sizeof agent->uuid);
     agent->registered_wall_ms = a->wall_ms;
     agent_index(state, agent);
+    reservations_recover(state, agent);
     return agent;
 }
 
@@ -97,7 +124,7 @@ enum outcome_code apply_agent_register(struct apply *a, const Conclave__Log__Age
     enum outcome_code code = fields_check(a, c);
     if (code != OUTCOME_OK) return code;
     struct err err;
-    if (resources_from_log(c->resources, &total, &err))
+    if (total_read(a->state, c->resources, &total, &err))
         return apply_refuse(a, "The agent's resources are not valid: %.100s", err.text);
     const struct agent *known = state_agent_by_uuid(a->state, c->uuid.data);
     code = known_check(a, known, c->certificate ? c->certificate : "");

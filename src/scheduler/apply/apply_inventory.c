@@ -114,15 +114,15 @@ static enum volume_phase phase_of(const Found *f) {
 static bool identity_learn(const struct volume *v, const Found *f, struct facts *ret) {
     bool same = has_mark(v, f->mark.data);
     if (same && f->generation == v->generation) return true;
-    if (same ? f->generation < v->generation : v->made == VOLUME_MARKED && v->claim_count) return false;
+    if (same ? f->generation < v->generation : v->made == VOLUME_MARKED && volume_relied_on(v)) return false;
     bool chosen = same && v->phase == VOLUME_KEPT && v->found == FOUND(REPLACED) && v->made == VOLUME_UNMARKED;
-    if (v->phase == VOLUME_MOVING || (v->claim_count && phase_of(f) == VOLUME_STRAY && !chosen)) return false;
+    if (v->phase == VOLUME_MOVING || (volume_relied_on(v) && phase_of(f) == VOLUME_STRAY && !chosen)) return false;
     memcpy(ret->mark, f->mark.data, sizeof ret->mark);
     ret->generation = f->generation;
     bool dropped = v->phase == VOLUME_REMOVING || v->phase == VOLUME_ASIDE;
     ret->phase = dropped && !f->generation ? VOLUME_ASIDE : phase_of(f); /* what a move has brought was not dropped */
     if (chosen) ret->phase = VOLUME_KEPT;
-    if (chosen || v->made == VOLUME_UNMADE || !v->claim_count) ret->made = VOLUME_MARKED;
+    if (chosen || v->made == VOLUME_UNMADE || !volume_relied_on(v)) ret->made = VOLUME_MARKED;
     return true;
 }
 
@@ -191,7 +191,8 @@ const struct volume *lineage_newer(const struct volume *volume) {
 }
 
 void lineage_settle(struct apply *a, const struct volume *volume) {
-    if (volume->phase == VOLUME_STRAY && is_void(volume)) volume_phase_set(a->state, volume, VOLUME_REMOVING);
+    if (volume->phase == VOLUME_STRAY && !volume_persistent(volume) && is_void(volume))
+        volume_phase_set(a->state, volume, VOLUME_REMOVING);
     const struct volume *newest = newest_of_mark(volume);
     if (!newest) return;
     if (newest->phase == VOLUME_STRAY) volume_phase_set(a->state, newest, VOLUME_KEPT);
@@ -199,7 +200,7 @@ void lineage_settle(struct apply *a, const struct volume *volume) {
         if (!has_mark(v, volume->mark) || v->generation >= newest->generation || !volume_current(v)) continue;
         if (v->phase == VOLUME_MOVING) move_end(a, v->move, "another machine has a newer copy of it");
         if (v->phase != VOLUME_LEFT) volume_change(a->state, v)->move = newest->generation;
-        if (volume_current(newest)) claims_transfer(a->state, v, newest);
+        if (volume_current(newest) && !volume_persistent(newest)) claims_transfer(a->state, v, newest);
         volume_phase_set(a->state, v, v->claim_count ? VOLUME_LEFT : VOLUME_MOVED);
         volume_tell(a, v);
     }
@@ -257,7 +258,7 @@ static void found_follow(struct apply *a, const struct agent *agent, const Found
 /* ---- no directory ---- */
 
 static bool absence_ends(const struct volume *v) {
-    return v->claim_count == 0 && v->phase != VOLUME_MOVING && (v->phase != VOLUME_KEPT || v->made != VOLUME_MARKED);
+    return !volume_relied_on(v) && v->phase != VOLUME_MOVING && (v->phase != VOLUME_KEPT || v->made != VOLUME_MARKED);
 }
 
 bool absence_is_news(const struct volume *v) {
@@ -269,6 +270,7 @@ static bool absence_follow(struct apply *a, const struct agent *agent, uint64_t 
     if (!volume || volume->tally.touched || volume_agent(a->state, volume) != agent || !absence_is_news(volume))
         return false;
     successor_tell(a, volume);
+    if (!resources_empty(&volume->wiped)) volume_tell(a, volume); /* its disk is free */
     if (absence_ends(volume))
         volume_drop(a->state, volume);
     else

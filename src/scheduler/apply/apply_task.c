@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "scheduler/apply/apply.h"
+#include "scheduler/apply/apply_conversion.h"
 
 #define UPDATE_REPEAT_MS 10000 /* an unacknowledged update is not shown again earlier, as in Mesos */
 
@@ -75,6 +76,7 @@ bool apply_latest(struct apply *a, struct task *task, uint32_t latest) {
     if (task_state_terminal(task->latest_state) || task->latest_state == latest) return false;
     task_touch(a->state, task);
     task->latest_state = (uint8_t)latest;
+    if (latest == TASK_RUNNING || latest == TASK_FINISHED) persistent_made(a, task);
     if (task_state_terminal(latest)) {
         ended_add(agent_get(a->state, task->agent), task->framework);
         apply_release(a, task);

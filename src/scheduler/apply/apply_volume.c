@@ -3,6 +3,7 @@
  * volume_abandon and volume_remove. */
 #include <string.h>
 
+#include "scheduler/apply/apply_conversion.h"
 #include "scheduler/apply/apply_volumes.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/homes.h"
@@ -27,6 +28,8 @@ static enum outcome_code refuse_moving(struct apply *a, const struct volume *vol
 
 static enum outcome_code mover_check(struct apply *a, const struct volume *v, const struct agent *target) {
     if (v->phase == VOLUME_MOVING) return refuse_moving(a, v);
+    if (volume_persistent(v))
+        return apply_refuse(a, "%.60s is a framework's persistent volume, which stays with its reservation", v->name);
     if (!volume_movable(v))
         return apply_refuse(a, "%.60s cannot be moved, because its state is %s: conclave volume show says what to do",
                             v->name, volume_state_name(v));
@@ -119,6 +122,7 @@ enum outcome_code apply_volume_stay(struct apply *a, const Conclave__Log__Volume
 /* Returns the next service that the choice is for. NULL begins, and is the end. */
 static const struct service *chooser_after(const struct state *state, const struct volume *volume, const char *only,
                                            const struct service *s) {
+    if (volume_persistent(volume)) return NULL;
     while ((s = state_service_next(state, s ? s->number : 0))) {
         const struct spec_mount *mount = policy_mount(&state_version(state, s->version)->policy, volume->name);
         if (!mount || !mount->writes || !service_single(s) || strcmp(service_role(state, s), volume->role) != 0)
@@ -188,8 +192,8 @@ enum outcome_code apply_volume_choose(struct apply *a, const Conclave__Log__Volu
     if (volume->found == FOUND(REPLACED)) volume_change(a->state, volume)->made = VOLUME_UNMARKED;
     for (const struct service *s = NULL; (s = chooser_after(a->state, volume, c->service, s));)
         service_choose(a, s, volume);
-    for (const struct volume *v = NULL; (v = family_after(volume->family, v));) {
-        if (v == volume || !volume_current(v) || v->holders) continue;
+    for (const struct volume *v = NULL; !volume_persistent(volume) && (v = family_after(volume->family, v));) {
+        if (v == volume || !volume_current(v) || v->holders || volume_persistent(v)) continue;
         claims_drop(a->state, v);
         volume_phase_set(a->state, v, v->phase == VOLUME_LEFT ? VOLUME_MOVED : VOLUME_ASIDE);
     }
@@ -225,6 +229,9 @@ static const struct service *wanted_by(const struct state *state, const struct v
 enum outcome_code apply_volume_abandon(struct apply *a, const Conclave__Log__VolumeAbandon *c) {
     const struct volume *volume = state_volume(a->state, c->volume);
     if (!volume) return not_found(a);
+    if (volume_persistent(volume))
+        return apply_refuse(a, "%.50s is a framework's persistent volume: conclave volume rm destroys it",
+                            volume->name);
     if (!volume_current(volume)) return OUTCOME_NO_CHANGE;
     if (volume->phase == VOLUME_MOVING) return refuse_moving(a, volume);
     const struct task *task = running_task(a->state, volume);
@@ -251,6 +258,7 @@ enum outcome_code apply_volume_remove(struct apply *a, const Conclave__Log__Volu
         return OUTCOME_OK;
     }
     if (volume->phase == VOLUME_REMOVING) return OUTCOME_NO_CHANGE;
+    if (volume_persistent(volume)) persistent_destroy(a, volume);
     volume_phase_set(a->state, volume, VOLUME_REMOVING);
     volume_tell(a, volume);
     return OUTCOME_OK;

@@ -73,7 +73,7 @@
     X(task_killed, false, "Task $t was killed on $h$:")                                                                \
     X(task_lost, true, "Task $t on $h is lost$:")                                                                      \
     X(task_unreachable, true, "Task $t on $h is unreachable")                                                          \
-    /* Those of volumes and secrets come last: without a service, only who may view all roles sees them. */            \
+    /* Those from here on come last: without a service, only who may view all roles sees them. */                      \
     X(volume_created, false, "Volume $d has its home on $h")                                                           \
     X(volume_found, false, "Volume $d was found on $h")                                                                \
     X(volume_moving, false, "Volume $d")                                                                               \
@@ -84,7 +84,9 @@
     X(volume_set_aside, false, "Volume $d on $h was set aside")                                                        \
     X(volume_removing, false, "Volume $d on $h is being deleted")                                                      \
     X(secret_set, false, "$d was set")                                                                                 \
-    X(secret_removed, false, "$d was removed")
+    X(secret_removed, false, "$d was removed")                                                                         \
+    X(reservation_added, false, "$h keeps $d")                                                                         \
+    X(reservation_released, false, "$h no longer keeps $d")
 
 enum cluster_event_type {
 #define EVENT_ENUM(type, ...) EVENT_##type,

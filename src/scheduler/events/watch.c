@@ -9,6 +9,7 @@
 #include "scheduler/state/homes.h"
 #include "scheduler/state/quota.h"
 #include "wire/canonical.h"
+#include "wire/resources_reserved.h"
 
 /* Keys of the first fields of mesos.v1.TaskStatus. */
 enum { KEY_TASK_ID = 0x0a, KEY_STATE = 0x10, KEY_DATA = 0x1a, KEY_MESSAGE = 0x22 };
@@ -241,9 +242,9 @@ static void volume_events(struct event_watch *w, const struct state *state, cons
          turned = v->phase != before.phase;
     if (!before.existed)
         tell_volume(w, state, v,
-                    v->predecessor ? EVENT_volume_moved
-                    : c->accept    ? EVENT_volume_created
-                                   : EVENT_volume_found,
+                    v->predecessor                  ? EVENT_volume_moved
+                    : c->accept || c->agent_operate ? EVENT_volume_created
+                                                    : EVENT_volume_found,
                     "", "");
     else if (c->volume_choose && c->volume_choose->volume == v->number)
         tell_volume(w, state, v, EVENT_volume_chosen, "", "");
@@ -358,6 +359,34 @@ static void framework_events(struct event_watch *w, const struct state *state, c
         tell_framework(w, EVENT_framework_removed, state_framework_by_id(state, c->framework_teardown->framework_id));
 }
 
+/* ---- reservations ---- */
+
+static void tell_reservation(struct event_watch *w, const struct agent *agent, uint32_t type,
+                             const Conclave__Log__Resources *from, const Conclave__Log__Resources *to) {
+    struct resources named = {0};
+    struct buf text;
+    if (type != CONVERSION_RESERVE && type != CONVERSION_UNRESERVE) return;
+    buf_init(&text, RESOURCES_RESERVED_BYTES_MAX);
+    if (resources_from_log_reserved(type == CONVERSION_RESERVE ? to : from, &named, NULL) == 0)
+        (void)resources_print_text(&named, &text);
+    name_agent(w, agent);
+    tell(w, type == CONVERSION_RESERVE ? EVENT_reservation_added : EVENT_reservation_released,
+         buf_append_byte(&text, 0) ? NULL : (const char *)text.data);
+    resources_done(&named);
+    buf_done(&text);
+}
+
+static void reservation_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c,
+                               const struct outcome *outcome) {
+    const Conclave__Log__AgentOperate *o = c->agent_operate;
+    if (o) tell_reservation(w, state_agent_by_id(state, o->agent_id), o->type, o->from, o->to);
+    for (size_t i = 0; c->accept && c->accept->offers_valid && i < outcome->operation_count; i++) {
+        const Conclave__Log__Operation *op = c->accept->operations[i];
+        if (op->to && !op->n_containers && !outcome->operations[i])
+            tell_reservation(w, state_agent(state, c->accept->agent), op->type, op->from, op->to);
+    }
+}
+
 /* ---- the cluster ---- */
 
 static void tell_config(struct event_watch *w, const struct config_record *now, const Conclave__Log__Config *set) {
@@ -427,6 +456,7 @@ static void command_events(struct event_watch *w, const struct state *state, con
     agent_events(w, state, c, outcome);
     maintenance_events(w, state, c);
     framework_events(w, state, c, outcome);
+    reservation_events(w, state, c, outcome);
 }
 
 void event_watch_before(struct event_watch *w, const struct state *state, const Conclave__Log__Command *command) {

@@ -268,12 +268,32 @@ Mesos__V1__Offer *event_offer_of(const struct state *state, const char *master, 
     bool multi_role = framework->capabilities & CAP_MULTI_ROLE;
     if (resources_to_mesos(&offer->resources, multi_role ? role : NULL, arena, &o->n_resources, &o->resources))
         return NULL;
-    for (size_t i = 0; framework_can(framework, CAP_RESERVATION_REFINEMENT) && i < o->n_resources; i++)
-        o->resources[i]->role = NULL; /* the newer format has no such field */
+    resources_mesos_format(o->n_resources, o->resources, framework_can(framework, CAP_RESERVATION_REFINEMENT));
     if (multi_role && !(o->allocation_info = event_allocation(role, arena))) return NULL;
     event_attributes(agent, o, arena);
     if (!event_executor_ids(agent, framework->number, o, arena)) return NULL;
     return o->framework_id && o->agent_id && o->url ? o : NULL;
+}
+
+Mesos__V1__OperationStatus *event_operation(const struct state *state, const struct operation_record *operation,
+                                            bool reconciliation, struct arena *arena) {
+    const struct framework *f = state_framework(state, operation->framework);
+    Mesos__V1__OperationStatus *s = ARENA_MESSAGE(arena, Mesos__V1__OperationStatus, MESOS__V1__OPERATION_STATUS__INIT);
+    Mesos__V1__OperationID *id = ARENA_MESSAGE(arena, Mesos__V1__OperationID, MESOS__V1__OPERATION_ID__INIT);
+    Mesos__V1__UUID *uuid = ARENA_MESSAGE(arena, Mesos__V1__UUID, MESOS__V1__UUID__INIT);
+    if (!s || !id || !uuid ||
+        resources_to_mesos(&operation->to, framework_can(f, CAP_MULTI_ROLE) ? operation->role : NULL, arena,
+                           &s->n_converted_resources, &s->converted_resources))
+        return NULL;
+    resources_mesos_format(s->n_converted_resources, s->converted_resources,
+                           framework_can(f, CAP_RESERVATION_REFINEMENT));
+    id->value = operation->id;
+    uuid->value = (ProtobufCBinaryData){sizeof operation->uuid, (uint8_t *)(uintptr_t)operation->uuid};
+    s->operation_id = id;
+    s->state = MESOS__V1__OPERATION_STATE__OPERATION_FINISHED;
+    s->uuid = reconciliation ? NULL : uuid;
+    s->agent_id = event_agent_id(operation->agent_id, arena);
+    return s->agent_id ? s : NULL;
 }
 
 Mesos__V1__Offer *event_offer(const struct leader *lead, const struct offer *offer, struct arena *arena) {

@@ -8,6 +8,7 @@
 #include "scheduler/pool/offer.h"
 #include "scheduler/node/leader.h"
 #include "scheduler/node/master_info.h"
+#include "scheduler/state/stock.h"
 #include "wire/arena.h"
 
 /* The TaskStatus of a task as a framework sees it now. With `reconciliation`: source MASTER, reason RECONCILIATION, no
@@ -29,6 +30,10 @@ Mesos__V1__TaskStatus *event_status_generated(const char *task_id, const char *a
 /* Adds the task's executor and agent to such a status, and its container to a TASK_RUNNING. */
 void event_add_task(const struct state *state, const struct task *task, Mesos__V1__TaskStatus *status,
                     struct arena *arena);
+/* OPERATION_FINISHED, with what it has made. With `reconciliation` it has no uuid. */
+Mesos__V1__OperationStatus *event_operation(const struct state *state, const struct operation_record *operation,
+                                            bool reconciliation, struct arena *arena);
+
 Mesos__V1__Offer *event_offer(const struct leader *lead, const struct offer *offer, struct arena *arena);
 /* The same from any copy of the state. `master` is the text of leader_master_id. */
 Mesos__V1__Offer *event_offer_of(const struct state *state, const char *master, const struct offer *offer,

@@ -8,7 +8,8 @@
 #include "base/err.h"
 
 static bool has_number(enum note_kind kind) {
-    return kind == NOTE_TASK || kind == NOTE_RESCIND || kind == NOTE_FAILURE || kind == NOTE_EXIT;
+    return kind == NOTE_TASK || kind == NOTE_RESCIND || kind == NOTE_FAILURE || kind == NOTE_EXIT ||
+           kind == NOTE_FINISHED || kind == NOTE_LISTED;
 }
 
 static bool has_message(enum note_kind kind) {
@@ -16,7 +17,7 @@ static bool has_message(enum note_kind kind) {
 }
 
 static bool has_names(enum note_kind kind) {
-    return kind == NOTE_NAME || has_message(kind);
+    return kind == NOTE_NAME || kind == NOTE_ASKED || has_message(kind);
 }
 
 void notes_init(struct notes *q) {

@@ -20,6 +20,9 @@ enum note_kind {
     NOTE_RESCIND,  /* the offer `number` is void */
     NOTE_EXIT,     /* the executor `task_id` of the agent `number` has ended with the wait status `reason` */
     NOTE_FAILURE,  /* the agent `number` was lost */
+    NOTE_FINISHED, /* the status of the operation `number`, to be acknowledged */
+    NOTE_LISTED,   /* the same in an implicit reconciliation */
+    NOTE_ASKED,    /* the status of the operation with the id `task_id` (of `agent_id`, may be NULL) */
     NOTE_OPERATION /* the operation with the id `task_id` is in the OperationState `state`: `message` */
 };
 

@@ -208,4 +208,5 @@ void sessions_subscribed(struct sessions *s, uint32_t framework, struct http_exc
     session_send_greeting(session, f);
     session_send_heartbeat(session);
     session_redeliver(session); /* offers come behind that */
+    sessions_operations_redeliver(s, f);
 }

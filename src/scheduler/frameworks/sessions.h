@@ -27,6 +27,7 @@
 #include "net/http.h"
 #include "scheduler/pool/offer.h"
 #include "scheduler/node/leader.h"
+#include "scheduler/state/stock.h"
 #include "wire/encoding.h"
 
 #define SESSIONS_HEARTBEAT_MS  5000
@@ -75,6 +76,9 @@ void sessions_update_generated(struct sessions *s, uint32_t framework, const cha
 /* Says that an operation of an ACCEPT, which has an id, was refused: OPERATION_ERROR, with nothing to acknowledge. */
 void sessions_operation_refused(struct sessions *s, uint32_t framework, const char *operation_id, const char *agent_id,
                                 const char *message);
+/* Sends the status of an operation that is done, and of all that the framework has not acknowledged. */
+void sessions_operation_finished(struct sessions *s, const struct operation_record *operation);
+void sessions_operations_redeliver(struct sessions *s, const struct framework *f);
 /* Whether the framework's stream has room for offers now. */
 bool sessions_take_offers(struct sessions *s, uint32_t framework);
 /* Sends one OFFERS event. On error nothing is sent. ERR_BUSY: the stream has no room now. Another error: the event

@@ -78,6 +78,26 @@ static Mesos__V1__TaskStatus *status_of_note(const struct state *state, uint32_t
     return status;
 }
 
+/* An operation is known from when it is done until that is acknowledged. One that has failed never is. */
+static int operation_send(struct session *session, const struct note *note) {
+    const struct state *state = session->owner->lead->state;
+    const struct operation_record *operation = note->kind != NOTE_ASKED
+                                                   ? state_operation(state, note->number)
+                                                   : state_operation_by_id(state, session->framework, note->task_id);
+    struct note unknown = *note;
+    struct arena arena;
+    unknown.state = MESOS__V1__OPERATION_STATE__OPERATION_UNKNOWN;
+    unknown.reason = MESOS_REASON_RECONCILIATION;
+    unknown.message = "Reconciliation: Operation is unknown";
+    if (!operation) return note->kind != NOTE_ASKED ? 0 : session_send_operation(session, &unknown);
+    arena_init(&arena, SESSION_ARENA_MAX);
+    int rc =
+        session_send_operation_status(session, event_operation(state, operation, note->kind != NOTE_FINISHED, &arena));
+    session->owner->work -= (int64_t)session->owner->record.len / 64;
+    arena_done(&arena);
+    return rc;
+}
+
 /* Makes the event of a note from the state as it is now, and sends it. It returns what session_send does. */
 static int note_send(struct session *session, const struct note *note) {
     struct sessions *s = session->owner;
@@ -86,6 +106,8 @@ static int note_send(struct session *session, const struct note *note) {
     s->work -= WORK_EVENT;
     if (note->kind == NOTE_RESCIND) return session_send_rescind(session, note->number);
     if (note->kind == NOTE_FAILURE || note->kind == NOTE_EXIT) return session_send_failure(session, note);
+    if (note->kind == NOTE_FINISHED || note->kind == NOTE_LISTED || note->kind == NOTE_ASKED)
+        return operation_send(session, note);
     if (note->kind == NOTE_OPERATION) return session_send_operation(session, note);
     const struct task *task = note->kind == NOTE_TASK ? state_task(lead->state, note->number) : NULL;
     if (note->kind == NOTE_TASK && !task) return 0; /* acknowledged and forgotten */
@@ -304,6 +326,17 @@ void sessions_operation_refused(struct sessions *s, uint32_t framework, const ch
     if (session && !session_deliver(session, &note)) session_cut(session);
 }
 
+void sessions_operation_finished(struct sessions *s, const struct operation_record *operation) {
+    struct session *session = sessions_find(s, operation->framework);
+    const struct note note = {.kind = NOTE_FINISHED, .number = operation->number};
+    if (session && !session_deliver(session, &note)) session_cut(session);
+}
+
+void sessions_operations_redeliver(struct sessions *s, const struct framework *f) {
+    for (const struct operation_record *o = NULL; (o = framework_operation_after(f, o));)
+        sessions_operation_finished(s, o);
+}
+
 void sessions_rescind(struct sessions *s, const struct offer *offer) {
     struct session *session = sessions_find(s, offer->framework);
     const struct note note = {.kind = NOTE_RESCIND, .number = offer->number};
@@ -392,18 +425,25 @@ int sessions_reconcile_tasks(struct sessions *s, uint32_t framework, const Mesos
     return session_ask(sessions_find(s, framework), r, r->n_tasks, task_note);
 }
 
-/* Every operation with an id is refused, so none is ever pending. */
 static struct note operation_note(const void *call, size_t i) {
     const Mesos__V1__Scheduler__Call__ReconcileOperations *r = call;
     const Mesos__V1__AgentID *agent = r->operations[i]->agent_id;
-    return (struct note){.kind = NOTE_OPERATION,
-                         .state = MESOS__V1__OPERATION_STATE__OPERATION_UNKNOWN,
-                         .task_id = r->operations[i]->operation_id->value,
-                         .agent_id = agent ? agent->value : NULL,
-                         .message = "Reconciliation: Operation is unknown"};
+    return (struct note){
+        .kind = NOTE_ASKED, .task_id = r->operations[i]->operation_id->value, .agent_id = agent ? agent->value : NULL};
 }
 
 int sessions_reconcile_operations(struct sessions *s, uint32_t framework,
                                   const Mesos__V1__Scheduler__Call__ReconcileOperations *r) {
-    return session_ask(sessions_find(s, framework), r, r->n_operations, operation_note);
+    struct session *session = sessions_find(s, framework);
+    const struct framework *f = state_framework(s->lead->state, framework);
+    struct note note = {.kind = NOTE_LISTED};
+    if (r->n_operations || !session) return session_ask(session, r, r->n_operations, operation_note);
+    size_t size = f->operation_count * note_size(&note);
+    if (size > notes_room(&session->asked) || s->note_bytes + size > SESSIONS_NOTES_MAX) return ERR_BUSY;
+    for (const struct operation_record *o = NULL; (o = framework_operation_after(f, o));) {
+        note.number = o->number;
+        if (note_keep(session, &session->asked, &note)) session_cut(session); /* no memory */
+    }
+    session_busy(session);
+    return 0;
 }

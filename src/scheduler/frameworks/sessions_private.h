@@ -68,7 +68,8 @@ int session_send_status(struct session *session, Mesos__V1__TaskStatus *status);
 int session_send_rescind(struct session *session, uint64_t offer);
 int session_send_failure(struct session *session, const struct note *note); /* NOTE_FAILURE or NOTE_EXIT */
 int session_send_message(struct session *session, const struct task *executor, ProtobufCBinaryData data);
-int session_send_operation(struct session *session, const struct note *note); /* NOTE_OPERATION */
+int session_send_operation(struct session *session, const struct note *note);                   /* NOTE_OPERATION */
+int session_send_operation_status(struct session *session, Mesos__V1__OperationStatus *status); /* may be NULL */
 /* As sessions_offers. */
 int session_send_offers(struct session *session, struct offer *const *offers, size_t count);
 void session_send_heartbeat(struct session *session);

@@ -80,24 +80,29 @@ int session_send_status(struct session *session, Mesos__V1__TaskStatus *status) 
     return session_send(session, &event);
 }
 
+int session_send_operation_status(struct session *session, Mesos__V1__OperationStatus *status) {
+    Mesos__V1__Scheduler__Event__UpdateOperationStatus update =
+        MESOS__V1__SCHEDULER__EVENT__UPDATE_OPERATION_STATUS__INIT;
+    Mesos__V1__Scheduler__Event event = MESOS__V1__SCHEDULER__EVENT__INIT;
+    if (!status) return ERR_LIMIT;
+    update.status = status;
+    event.has_type = 1;
+    event.type = EVENT(UPDATE_OPERATION_STATUS);
+    event.update_operation_status = &update;
+    return session_send(session, &event);
+}
+
 int session_send_operation(struct session *session, const struct note *note) {
     Mesos__V1__OperationID id = MESOS__V1__OPERATION_ID__INIT;
     Mesos__V1__AgentID agent = MESOS__V1__AGENT_ID__INIT;
     Mesos__V1__OperationStatus status = MESOS__V1__OPERATION_STATUS__INIT;
-    Mesos__V1__Scheduler__Event__UpdateOperationStatus update =
-        MESOS__V1__SCHEDULER__EVENT__UPDATE_OPERATION_STATUS__INIT;
-    Mesos__V1__Scheduler__Event event = MESOS__V1__SCHEDULER__EVENT__INIT;
     id.value = (char *)note->task_id;
     agent.value = (char *)note->agent_id;
     status.operation_id = &id;
     status.agent_id = note->agent_id ? &agent : NULL;
     status.state = (Mesos__V1__OperationState)note->state;
     status.message = (char *)note->message;
-    update.status = &status;
-    event.has_type = 1;
-    event.type = EVENT(UPDATE_OPERATION_STATUS);
-    event.update_operation_status = &update;
-    return session_send(session, &event);
+    return session_send_operation_status(session, &status);
 }
 
 int session_send_rescind(struct session *session, uint64_t number) {

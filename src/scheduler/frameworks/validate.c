@@ -179,7 +179,8 @@ static int validate_workload(const Mesos__V1__TaskInfo *t, struct err *err) {
     return 0;
 }
 
-int validate_task(const Mesos__V1__TaskInfo *t, const char *agent_id, struct resources *ret, struct err *err) {
+int validate_task(const Mesos__V1__TaskInfo *t, const char *agent_id, bool reserved, struct resources *ret,
+                  struct err *err) {
     if (!id_valid(t->task_id->value)) return err_set(err, ERR_INVALID, "Task id is invalid: " ID_RULE);
     if (agent_id && strcmp(t->agent_id->value, agent_id))
         return err_set(err, ERR_INVALID, "Task uses invalid agent %.80s while agent %.80s is expected",
@@ -199,7 +200,7 @@ int validate_task(const Mesos__V1__TaskInfo *t, const char *agent_id, struct res
     if (rc) return rc;
     if (t->n_resources == 0) return err_set(err, ERR_INVALID, "Task uses no resources");
     struct resources r = {0};
-    rc = resources_from_mesos(t->n_resources, t->resources, &r, err);
+    rc = (reserved ? resources_from_mesos_reserved : resources_from_mesos)(t->n_resources, t->resources, &r, err);
     if (rc) return err_wrap(err, "Task uses invalid resources");
     if (resources_empty(&r)) {
         resources_done(&r);
@@ -209,8 +210,8 @@ int validate_task(const Mesos__V1__TaskInfo *t, const char *agent_id, struct res
     return 0;
 }
 
-int validate_executor(const Mesos__V1__ExecutorInfo *e, const Mesos__V1__TaskInfo *as_task, struct resources *ret,
-                      struct err *err) {
+int validate_executor(const Mesos__V1__ExecutorInfo *e, const Mesos__V1__TaskInfo *as_task, bool reserved,
+                      struct resources *ret, struct err *err) {
     char id[ID_BYTES_MAX + 1];
     struct task_labels labels;
     if (!executor_record_id(0, e->executor_id->value, id))
@@ -223,7 +224,8 @@ int validate_executor(const Mesos__V1__ExecutorInfo *e, const Mesos__V1__TaskInf
         return err_set(err, ERR_INVALID, "Executor's 'shutdown_grace_period' must be non-negative");
     int rc = validate_workload(as_task, err);
     if (rc == 0) rc = task_labels_read(as_task, &labels, err);
-    if (rc == 0) rc = resources_from_mesos(e->n_resources, e->resources, ret, err);
+    if (rc == 0)
+        rc = (reserved ? resources_from_mesos_reserved : resources_from_mesos)(e->n_resources, e->resources, ret, err);
     return rc ? err_wrap(err, "In 'executor'") : 0;
 }
 

@@ -23,12 +23,14 @@ size_t validate_roles_of(const Mesos__V1__FrameworkInfo *info, char *const **ret
 /* failover_timeout in milliseconds, after validate_framework. */
 uint64_t validate_failover_ms(const Mesos__V1__FrameworkInfo *info);
 /* One task of a LAUNCH: ERR_INVALID with the text of its TASK_ERROR, else its resources (owned by the caller). */
-int validate_task(const Mesos__V1__TaskInfo *task, const char *agent_id, struct resources *ret, struct err *err);
+/* With `reserved` the resources may have reservations and persistent volumes. */
+int validate_task(const Mesos__V1__TaskInfo *task, const char *agent_id, bool reserved, struct resources *ret,
+                  struct err *err);
 /* Filters.refuse_seconds as milliseconds: default 5 s; negative or NaN 5 s; at most 365 days. */
 uint64_t validate_refuse_ms(const Mesos__V1__Filters *filters);
 
 /* Checks an executor, and returns its resources, which may be empty. `as_task` is from executor_as_task. */
-int validate_executor(const Mesos__V1__ExecutorInfo *e, const Mesos__V1__TaskInfo *as_task, struct resources *ret,
-                      struct err *err);
+int validate_executor(const Mesos__V1__ExecutorInfo *e, const Mesos__V1__TaskInfo *as_task, bool reserved,
+                      struct resources *ret, struct err *err);
 
 #endif

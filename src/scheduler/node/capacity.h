@@ -12,12 +12,12 @@
 #define CAPACITY_PIECE 2000u /* agents: less than 1 ms of CPU time */
 
 struct capacity { /* begins as all zero */
-    struct resources total, used;
-    bool known; /* the two above are those of a whole pass */
+    struct resources total, used, reserved;
+    bool known; /* the three above are those of a whole pass */
     /* The pass under way. */
     bool adding;
     uint32_t last; /* number of the last agent that is in it */
-    struct resources next_total, next_used;
+    struct resources next_total, next_used, next_reserved;
 };
 
 /* Somebody wants to know: begins a pass, or goes on with it. */

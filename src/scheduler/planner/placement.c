@@ -12,6 +12,7 @@
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/secrets.h"
+#include "scheduler/state/stock.h"
 #include "wire/container_values.h"
 #include "wire/protobuf.h"
 #include "wire/task_labels.h"
@@ -57,6 +58,7 @@ static const char *free_short(const struct state *state, const struct version *v
     const struct resources_need *need = &version->policy.need;
     struct resources free_now = {0};
     agent_free_resources(agent, &free_now);
+    resources_keep_for(&free_now, service_role(state, state_service(state, version->service)));
     if (!agent_has_volume_of(state, agent, version)) homes_keep_room(state, agent, &free_now);
     if (leaving && leaving->holds && !agent_overcommitted(agent)) {
         struct resources freed = task_resources(leaving);
@@ -65,6 +67,17 @@ static const char *free_short(const struct state *state, const struct version *v
     }
     const char *missing = resources_need_short(need, &free_now);
     resources_done(&free_now);
+    return missing;
+}
+
+/* Returns what the version could not have even on the idle agent, because it is reserved for others; or NULL. */
+static const char *reserved_short(const struct state *state, const struct version *version, const struct agent *agent) {
+    struct resources own = {0};
+    if (resources_empty(&agent->stock)) return NULL;
+    resources_copy(&own, &agent->stock);
+    resources_keep_for(&own, service_role(state, state_service(state, version->service)));
+    const char *missing = resources_need_short(&version->policy.need, &own);
+    resources_done(&own);
     return missing;
 }
 
@@ -120,6 +133,7 @@ static struct placement judge(const struct state *state, const struct version *v
     if (drained) return (struct placement){MISFIT_DRAINED, NULL};
     const struct placement beside = placement_beside(state, version, agent, leaving ? -1 : 0);
     if (beside.misfit != MISFIT_NONE) return beside;
+    if ((what = reserved_short(state, version, agent))) return (struct placement){MISFIT_RESERVED, what};
     if ((what = free_short(state, version, agent, leaving))) return (struct placement){MISFIT_FULL, what};
     return (struct placement){ready ? MISFIT_NONE : MISFIT_NOT_READY, NULL};
 }

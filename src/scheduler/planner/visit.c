@@ -11,6 +11,7 @@
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/service_steps.h"
 #include "scheduler/state/shutdown.h"
+#include "wire/resources_reserved.h"
 
 #define VISIT_SLOTS    1000
 #define WAITING_SLOTS  1000 /* of one service, while the cluster has few slots; else those of one step */
@@ -101,7 +102,7 @@ static bool old_is_in_the_way(const struct visit *v, const struct slot *slot, bo
     if (!quota_breach(v->state, task_role(old), need, NULL).role) return fits_in_old_place(v, slot);
     struct resources freed = task_resources(old);
     bool helps = state_agent(v->state, old->agent)->status == AGENT_ACTIVE &&
-                 !quota_breach(v->state, task_role(old), need, &freed).role;
+                 (!quota_breach(v->state, task_role(old), need, &freed).role || resources_have_reserved(&freed));
     resources_done(&freed);
     return helps && (fits_in_old_place(v, slot) || (!has_home && want_probe(v->planner, v->note, slot)));
 }

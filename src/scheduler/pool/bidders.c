@@ -10,6 +10,7 @@
 #include "scheduler/pool/private.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/holdings.h"
+#include "wire/resources_reserved.h"
 
 #define BUSY_MS 30000 /* after a launch, in which declining an offer that is too small does not make it sated */
 
@@ -152,15 +153,17 @@ static enum answer part_wanted(struct pool *pool, struct bidder *bidder, const s
     return answer;
 }
 
-enum answer bidder_takes(struct pool *pool, struct bidder *bidder, struct machine *m,
-                         const struct resources *free_now) {
+static enum answer view_judge(struct pool *pool, struct bidder *bidder, struct machine *m,
+                              const struct resources *free_now) {
     bool as_it_is = free_now == &m->free, bound = leaf_is_bound(pool, &bidder->node);
     struct allowance allowance;
     pool->work -= WORK_LOOK;
-    if (!(as_it_is ? m->open : resources_worth_offering(free_now))) return ANSWER_NO;
+    if (!(as_it_is ? m->open_to_all : resources_worth_offering(free_now))) return ANSWER_NO;
     if (!bidder->subscriber->devices && (as_it_is ? m->devices : resources_need_gpu_framework(free_now)))
         return ANSWER_NO;
-    if (filter_holds(pool, bidder, m, free_now) || (bound && runs_dry(pool, bidder, &allowance))) return ANSWER_NO;
+    if (filter_holds(pool, bidder, m, free_now)) return ANSWER_NO;
+    if (bound && runs_dry(pool, bidder, &allowance) && (as_it_is || !resources_have_reserved(free_now)))
+        return ANSWER_NO;
     const struct agent *agent = machine_agent(pool, m);
     if (!bidder->subscriber->regions && agent_is_remote(pool->view.state, agent)) return ANSWER_NO;
     if (hoards_ends(pool, agent, bidder->node.framework)) {
@@ -170,6 +173,15 @@ enum answer bidder_takes(struct pool *pool, struct bidder *bidder, struct machin
     if (!pool->view.wanted) return ANSWER_YES;
     if (bound) return part_wanted(pool, bidder, agent, &allowance, free_now);
     return pool->view.wanted(pool->view.ctx, bidder->node.framework, bidder->index, agent, free_now);
+}
+
+enum answer bidder_takes(struct pool *pool, struct bidder *bidder, struct machine *m,
+                         const struct resources *free_now) {
+    if (!m->reserved_for) return view_judge(pool, bidder, m, free_now);
+    struct resources room = {0};
+    enum answer answer = view_judge(pool, bidder, m, leaf_view(pool, &bidder->node, m, free_now, &room));
+    resources_done(&room);
+    return answer;
 }
 
 /* ---- coming and going ---- */

@@ -59,9 +59,10 @@ static void spare_follow(struct pool *pool, struct machine *m) {
 
 void book_lend(struct pool *pool, struct bidder *bidder, struct machine *m, const struct resources *resources,
                bool cut) {
-    struct resources part = {0};
+    struct resources room = {0}, part = {0};
     struct allowance allowance;
     uint32_t capped = 0;
+    resources = leaf_view(pool, &bidder->node, m, resources, &room);
     if (leaf_is_bound(pool, &bidder->node)) {
         ledger_allowance(&pool->ledger, bidder->node.account, ASKING_NEW, &allowance);
         resources_copy(&part, resources);
@@ -78,6 +79,7 @@ void book_lend(struct pool *pool, struct bidder *bidder, struct machine *m, cons
     pool->work -= WORK_OFFER;
     spare_follow(pool, m);
     bidder_asked(pool, bidder, &loan->offer.resources);
+    resources_done(&room);
 }
 
 struct offer *pool_reserve(struct demand *demand, uint64_t service, uint32_t agent, const struct resources *taken) {

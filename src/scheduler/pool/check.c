@@ -6,6 +6,7 @@
 
 #include "scheduler/pool/private.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/stock.h"
 
 static int broken(struct err *err, const char *kind, uint64_t number, const char *what) {
     return err_set(err, ERR_CORRUPT, "the pool's %s %" PRIu64 ": %s", kind, number, what);
@@ -15,29 +16,40 @@ static bool sizes_equal(struct resources_size a, struct resources_size b) {
     return memcmp(&a, &b, sizeof a) == 0;
 }
 
+/* A shared volume may be in many offers, and counts once. */
+static void offered_add(struct resources *offered, const struct resources *more) {
+    for (uint32_t i = 0; i < resources_count(more); i++) {
+        const struct resources_part part = resources_part(more, i);
+        if (!part.shared || !resources_contains(offered, &part.alone)) (void)resources_add(offered, &part.alone);
+    }
+}
+
 /* An offer whose ACCEPT is applied overlaps its tasks until it ends, so those are only held against each other. */
 static const char *loans_fault(const struct pool *pool, const struct machine *m) {
     const struct agent *agent = machine_agent(pool, m);
     struct resources lent = {0}, offered = {0};
     uint32_t reservations = 0;
-    bool apart = true;
+    bool apart = true, own = true;
     for (const struct queue *q = m->loans.next; q != &m->loans; q = q->next) {
         const struct loan *loan = QUEUE_ENTRY(q, struct loan, on_machine);
         reservations += loan->service != 0;
         apart = apart && resources_add(&lent, &loan->offer.resources) != ERR_INVALID;
-        if (!loan->offer.accepting) (void)resources_add(&offered, &loan->offer.resources);
+        if (!loan->offer.accepting) offered_add(&offered, &loan->offer.resources);
+        const struct role *role = loan->leaf ? state_role(pool->view.state, loan->leaf->role) : NULL;
+        own = own && (!role || resources_serve(&loan->offer.resources, role->name));
     }
-    bool fits = resources_empty(&offered) || (agent && resources_fit(&agent->total, &agent->used, &offered));
+    bool fits = resources_empty(&offered) || (agent && resources_fit(agent_stock(agent), &agent->used, &offered));
     resources_done(&lent);
     resources_done(&offered);
     if (!apart || !fits) return "something is lent twice, or is lent and used";
+    if (!own) return "what is reserved for one role is lent to another"; /* invariant reserved_for_role */
     return reservations == m->reservations ? NULL : "its number of reservations";
 }
 
 static const char *free_fault(const struct pool *pool, const struct machine *m) {
     const struct agent *agent = machine_agent(pool, m);
     bool active = agent && agent->status == AGENT_ACTIVE;
-    struct resources free_now = {0}, spare = {0};
+    struct resources free_now = {0}, spare = {0}, reserved = {0};
     if (m->linked != (active && pool->view.places(pool->view.ctx, m->number) > 0)) return "whether it is linked";
     if (m->takes != (m->linked && !agent_drains(agent))) return "whether it takes tasks";
     for (const struct queue *q = m->loans.next; !m->takes && q != &m->loans; q = q->next)
@@ -49,13 +61,17 @@ static const char *free_fault(const struct pool *pool, const struct machine *m) 
     if (m->takes) machine_available(pool, m, NULL, true, &spare);
     bool anything = !resources_empty(&spare) || !resources_empty(&free_now);
     resources_raise(&spare, &free_now);
-    bool same = resources_equal(&free_now, &m->free) && sizes_equal(resources_size(&spare), m->spare);
+    bool open = resources_worth_offering(&free_now);
+    resources_split(&free_now, &reserved);
+    bool same = resources_equal(&free_now, &m->free) && resources_equal(&reserved, &m->reserved) &&
+                sizes_equal(resources_size(&spare), m->spare);
     uint32_t bucket = anything ? bucket_of(&m->spare) : 0;
     resources_done(&free_now);
     resources_done(&spare);
+    resources_done(&reserved);
     if (!same) return "what is free";
     if (m->bucket != bucket || (bucket && !bits_has(&pool->buckets[bucket], m->number))) return "its bucket";
-    return bits_has(&pool->open, m->number) == resources_worth_offering(&m->free) ? NULL : "whether it is open";
+    return bits_has(&pool->open, m->number) == open ? NULL : "whether it is open";
 }
 
 static int machines_check(const struct pool *pool, struct err *err) {

@@ -206,12 +206,17 @@ static enum answer demand_cleared(struct pool *pool, struct demand *demand) {
 enum answer demand_place(struct pool *pool, struct demand *demand, struct machine *seed, bool at_once) {
     struct choice choice;
     enum answer cleared = demand_cleared(pool, demand);
-    if (cleared == ANSWER_NO) seek_set(demand, false);
-    if (cleared != ANSWER_YES) return cleared;
-    if (!packing_choose(pool, demand, seed, at_once, &choice)) return ANSWER_LATER;
+    bool beyond_quota = cleared == ANSWER_NO && leaf_has_reservations(pool, demand->wish.leaf);
+    if (cleared == ANSWER_NO && !beyond_quota) seek_set(demand, false);
+    if (cleared != ANSWER_YES && !beyond_quota) return cleared;
+    demand->beyond_quota = beyond_quota;
+    bool searched = packing_choose(pool, demand, seed, at_once, &choice);
+    demand->beyond_quota = false;
+    if (!searched) return ANSWER_LATER;
+    if (beyond_quota) demand->seen_unfit = false;
     if (choice.machine && (!choice.offered || offers_yield(pool, demand, choice.machine)))
         return grant(pool, demand, choice.machine);
-    if (!choice.machine) await_end(demand);
+    if (!choice.machine && !beyond_quota) await_end(demand);
     if (!choice.machine && demand->outbid)
         timer_set(pool, &demand->awaits, pool->now_ms + POOL_PATIENCE_MS, on_awaited);
     seek_set(demand, false);

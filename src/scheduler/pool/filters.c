@@ -150,6 +150,7 @@ void filter_refuse_capped(struct pool *pool, const struct loan *loan, const stru
     struct resources whole = {0};
     if (refuse_ms == 0 || !agent || !resources_worth_offering(refused)) return;
     agent_free_resources(agent, &whole);
+    reserved_replace(&whole, refused); /* what it has just reserved is not refused */
     filter_refuse(pool, bidder, loan->machine, &whole, refuse_ms);
     resources_done(&whole);
     (void)bits_add(&bidder->refused_capped, agent->number);

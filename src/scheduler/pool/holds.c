@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "scheduler/pool/private.h"
 #include "scheduler/state/services.h"
+#include "scheduler/state/stock.h"
 
 #define HELD_PART      50    /* at most one agent in so many is held, but at least one */
 #define CHOOSY_MS      30000 /* of waiting, in which it counts only on a framework whose task has just ended */
@@ -81,7 +82,8 @@ static bool may_end(const struct pool *pool, const struct wish *wish, const stru
 static bool will_fit(struct pool *pool, const struct wish *wish, const struct machine *m) {
     const struct agent *agent = machine_agent(pool, m);
     struct resources rest = {0};
-    resources_copy(&rest, &agent->total);
+    resources_copy(&rest, agent_stock(agent));
+    resources_keep_for(&rest, "*"); /* a hold collects only what is free for all */
     for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
         pool->work -= WORK_LOOK;
         if (may_end(pool, wish, m, task)) continue;

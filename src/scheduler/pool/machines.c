@@ -10,6 +10,7 @@
 #include "scheduler/pool/private.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/homes.h"
+#include "scheduler/state/stock.h"
 
 /* The classes of each axis: nothing or less than the unit, and then one for each doubling, or each fourfold. */
 #define DEVICE_CLASSES    5
@@ -74,6 +75,8 @@ void machine_available(const struct pool *pool, const struct machine *m, const s
         const struct offer *offer = &QUEUE_ENTRY(q, struct loan, on_machine)->offer;
         if (offer->accepting || !with_offers) resources_remain(ret, &offer->resources);
     }
+    struct resources reserved = {0};
+    if (!resources_empty(&agent->stock)) resources_split(ret, &reserved); /* room is kept of what is free for all */
     /* Copies that have their home on one machine do not keep room from each other, or two could wait for ever. */
     if (!claimant || !claimant->pinned) homes_keep_room(pool->view.state, agent, ret);
     for (const struct queue *q = m->rooms.next; q != &m->rooms; q = q->next) {
@@ -81,6 +84,11 @@ void machine_available(const struct pool *pool, const struct machine *m, const s
         if (claimant && room->number == claimant->room) break; /* likewise with rooms: the older one comes first */
         room_subtract(room, ret);
     }
+    if (resources_empty(&reserved)) return;
+    const struct role *role = demand ? state_role(pool->view.state, demand->shape->leaf->node.role) : NULL;
+    if (demand) resources_keep_for(&reserved, role ? role->name : "*");
+    (void)resources_add(ret, &reserved);
+    resources_done(&reserved);
 }
 
 static void total_follow(struct pool *pool, struct machine *m, const struct agent *agent) {
@@ -103,6 +111,14 @@ static bool has_offers(const struct machine *m) {
     for (const struct queue *q = m->loans.next; q != &m->loans; q = q->next)
         if (!QUEUE_ENTRY(q, struct loan, on_machine)->offer.accepting) return true;
     return false;
+}
+
+static void reserved_set_aside(struct machine *m, const struct agent *agent) {
+    uint64_t before = m->reserved_for;
+    m->reserved_for = m->takes ? resources_roles_mask(&agent->stock) : 0;
+    if (!before && !m->reserved_for) return;
+    resources_split(&m->free, &m->reserved);
+    m->size = resources_size(&m->free);
 }
 
 void machine_refresh(struct pool *pool, struct machine *m) {
@@ -131,12 +147,15 @@ void machine_refresh(struct pool *pool, struct machine *m) {
         m->spare = resources_size(&spare);
         resources_done(&spare);
     }
-    bool open = resources_worth_offering(&m->free);
+    anything |= !resources_empty(&m->free);
+    reserved_set_aside(m, agent);
+    m->open_to_all = resources_worth_offering(&m->free);
+    bool open = m->open_to_all || !resources_empty(&m->reserved);
     member_set(&pool->open, m->number, m->open, open);
     m->open = open;
     if (open) ledger_free(&pool->ledger, &m->free, 1);
     m->devices = m->size.milli[AXIS_DEVICES] > 0;
-    bucket_set(pool, m, anything || !resources_empty(&m->free) ? bucket_of(&m->spare) : 0);
+    bucket_set(pool, m, anything ? bucket_of(&m->spare) : 0);
     filters_refresh(pool, m);
     if (agent) queue_remove(&m->in_stale);
 }
@@ -149,6 +168,7 @@ static void machine_drop(struct pool *pool, struct machine *m) {
     queue_remove(&m->in_stale);
     resources_done(&m->counted);
     resources_done(&m->free);
+    resources_done(&m->reserved);
     slab_drop(&pool->machines, m->number);
 }
 

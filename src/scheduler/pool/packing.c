@@ -45,8 +45,7 @@ static bool fits_available(const struct pool *pool, const struct demand *demand,
 
 bool demand_fits(const struct pool *pool, const struct demand *demand, const struct machine *m) {
     if (demand->claim == m) return (demand->pinned ? m->linked : m->takes) && fits_available(pool, demand, m, false);
-    return resources_size_within(&demand->shape->size, &m->size) &&
-           !resources_need_short(&demand->shape->need, &m->free);
+    return shape_fits(pool, demand->shape, m, &m->free, &m->size);
 }
 
 static bool fits_in_offers(struct pool *pool, const struct demand *demand, const struct machine *m) {
@@ -121,6 +120,7 @@ static enum verdict consider(struct search *s, struct machine *m) {
     if (m->holder && m->holder != &s->demand->wish && s->demand->claim != m) return VERDICT_UNFIT;
     bool offered = !demand_fits(s->pool, s->demand, m);
     if (offered && (s->at_once || !fits_in_offers(s->pool, s->demand, m))) return VERDICT_UNFIT;
+    if (s->demand->beyond_quota && !demand_lives_on_reserved(s->pool, s->demand, m, offered)) return VERDICT_UNFIT;
     enum answer admitted = demand_admitted(s->pool, s->demand, m, &rank);
     s->postponed |= admitted == ANSWER_LATER;
     if (admitted != ANSWER_YES) return VERDICT_UNFIT;

@@ -153,6 +153,8 @@ void pool_follow(struct pool *pool, const struct effects *effects) {
             volume_follow(pool, state_volume(pool->view.state, ((const struct claim *)t->record)->volume));
         if (t->kind == RECORD_FRAMEWORK) subscriber_follow(pool, ((const struct framework *)t->record)->number);
     }
+    for (uint32_t role = 0; (role = state_restocked_next(pool->view.state, role));)
+        accounts_follow(pool, role);
     for (size_t i = 0; i < effects->count; i++)
         effect_follow(pool, &effects->items[i]);
 }

@@ -13,6 +13,7 @@
  *   marks.c       what events leave behind for that
  *   tree.c        roles and leaves, in the order of their dominant shares over their weights
  *   machines.c    what is free on each agent, the index by size, and the rooms of slots
+ *   reserved.c    which of its reservations and volumes a leaf may have
  *   serve.c       who gets an agent
  *   book.c        offers, and what launches of copies reserve
  *   bidders.c     frameworks as leaves: hungry, sated or silent

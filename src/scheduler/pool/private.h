@@ -50,6 +50,7 @@ struct node {
     uint32_t role, framework; /* numbers; HOLDERS_ALL unless it is a leaf */
     struct node *parent;
     uint32_t children;
+    uint64_t lineage;           /* of a leaf: role_lineage_mask */
     struct ranking wanting;     /* the children below which a leaf wants something, the poorest first */
     struct ranked in_parent;    /* its key is `weighted` */
     struct resources_size lent; /* what its offers and reservations count for */
@@ -92,10 +93,13 @@ struct machine {
 
     /* These follow from the rest. They are empty unless it is linked. */
     bool linked, takes;          /* it can start tasks; it is not drained either */
-    bool open, devices;          /* `free` is worth an offer; it is only for frameworks with GPU_RESOURCES */
-    struct resources free;       /* neither used, nor kept, nor lent */
+    bool open, open_to_all;      /* `free` with `reserved` is worth an offer; `free` alone is */
+    bool devices;                /* `free` is only for frameworks with GPU_RESOURCES */
+    struct resources free;       /* neither reserved, nor used, nor kept, nor lent */
+    struct resources reserved;   /* what is reserved for any role, and neither used nor lent */
+    uint64_t reserved_for;       /* resources_roles_mask of its stock */
     struct resources_size size;  /* of `free` */
-    struct resources_size spare; /* the same with the offers that could be rescinded */
+    struct resources_size spare; /* the same with `reserved`, and the offers that could be rescinded */
     uint32_t bucket;             /* in the index, by `spare`; 0: none */
 
     struct queue loans;     /* struct loan.on_machine */
@@ -114,6 +118,7 @@ struct machine {
     struct queue failures; /* filters.c */
 
     struct wish *holder;
+    bool reserved_only; /* for the moment: it is held, so only its reservations are given out */
     struct queue in_holds;
     struct timer lapse;
 
@@ -218,6 +223,7 @@ struct demand {
     struct wish wish;    /* has the count */
     struct bits seen;    /* agents that the sweep over the index has passed */
     bool seen_unfit;     /* none of them takes a copy */
+    bool beyond_quota;   /* during a search: only reservations can take the copy */
     bool outbid;         /* but one would, if a poorer framework had no offer of it */
     bool crowded;        /* the last search found no machine without a copy of the service */
     struct timer awaits; /* the end of an offer */
@@ -342,12 +348,29 @@ bool loan_outbids(const struct loan *loan, const struct demand *demand);
 void machine_refresh(struct pool *pool, struct machine *m);
 void machines_settle(struct pool *pool);
 void machines_forget(struct pool *pool);
-/* Computes what could be taken of the machine, by this demand if it is not NULL. `ret` is initialised. */
+/* Computes what could be taken of the machine, by this demand if it is not NULL, and else by anybody, reservations
+ * included. `ret` is initialised. */
 void machine_available(const struct pool *pool, const struct machine *m, const struct demand *demand, bool with_offers,
                        struct resources *ret);
 uint32_t bucket_of(const struct resources_size *size);
 /* Whether a machine of that bucket may have as much as one of the bucket `least`. */
 bool bucket_reaches(uint32_t bucket, uint32_t least);
+
+/* reserved.c */
+/* Returns what the leaf may have of the machine: what serves it of `free_now`, and of m->reserved. That is `free_now`
+ * itself where no reservation has a part in it. Else it is `room`, which is initialised, and which the caller frees. */
+const struct resources *leaf_view(const struct pool *pool, const struct node *leaf, const struct machine *m,
+                                  const struct resources *free_now, struct resources *room);
+/* Whether anything is reserved for its role, or for one above or beside it. */
+bool leaf_has_reservations(const struct pool *pool, const struct node *leaf);
+/* Whether a copy that its quota has no room for finds so much reserved on the machine that the rest is allowed. */
+bool demand_lives_on_reserved(struct pool *pool, const struct demand *demand, const struct machine *m,
+                              bool with_offers);
+/* Gives `r` the reserved parts of `like` in the place of its own. */
+void reserved_replace(struct resources *r, const struct resources *like);
+/* Whether a copy fits into what leaf_view makes of `free_now`, whose size is `size`. */
+bool shape_fits(const struct pool *pool, const struct shape *shape, const struct machine *m,
+                const struct resources *free_now, const struct resources_size *size);
 
 /* serve.c */
 enum line { LINE_CHANGED, LINE_WOKEN, LINE_IDLE };

@@ -2,7 +2,7 @@
  * Says who gets what is free on one machine. They come in this order:
  *
  *   1. copies with a claim on it: it has their volume, or the room that their slot has kept
- *   2. whoever holds it, and then nobody else
+ *   2. whoever holds it; all others then get only what is reserved for them
  *   3. after a task has ended, one sated framework, if it is poorer than the next in this list
  *   4. hungry frameworks and waiting copies, in the order of the tree
  *   5. sated frameworks in turns, POOL_SATED_PER_SECOND for all of them together
@@ -26,13 +26,17 @@ static enum turn turn_of(enum answer answer) {
 
 /* ---- who could use it ---- */
 
+static bool demand_is_allowed(struct pool *pool, struct demand *demand, const struct machine *m) {
+    return wish_is_allowed(pool, &demand->wish, demand->asking) || demand_lives_on_reserved(pool, demand, m, false);
+}
+
 /* Finds the first demand of the shape that the machine would take, if it had the resources. */
 static enum answer shape_admitted(struct pool *pool, const struct shape *shape, struct machine *m) {
     enum answer answer = ANSWER_NO;
     uint64_t rank;
     for (const struct queue *q = shape->demands.next; q != &shape->demands && answer == ANSWER_NO; q = q->next) {
         struct demand *demand = QUEUE_ENTRY(q, struct demand, in_turn);
-        if (wish_is_allowed(pool, &demand->wish, demand->asking)) answer = demand_admitted(pool, demand, m, &rank);
+        if (demand_is_allowed(pool, demand, m)) answer = demand_admitted(pool, demand, m, &rank);
     }
     return answer;
 }
@@ -46,8 +50,7 @@ static enum answer leaf_takes(struct pool *pool, const struct node *leaf, struct
     for (const struct queue *q = services->shapes.next; q != &services->shapes && answer == ANSWER_NO; q = q->next) {
         const struct shape *shape = QUEUE_ENTRY(q, struct shape, in_turn);
         pool->work -= WORK_LOOK;
-        if (resources_size_within(&shape->size, &size) && !resources_need_short(&shape->need, free_now))
-            answer = shape_admitted(pool, shape, m);
+        if (shape_fits(pool, shape, m, free_now, &size)) answer = shape_admitted(pool, shape, m);
     }
     return answer;
 }
@@ -153,7 +156,7 @@ static enum turn bidder_turn(struct pool *pool, struct bidder *bidder, struct ma
 static enum turn demand_turn(struct pool *pool, struct demand *demand, struct machine *m, bool fits) {
     uint64_t rank;
     if (!fits && !hold_is_due(pool, &demand->wish, m)) return TURN_NOBODY;
-    if (!wish_is_allowed(pool, &demand->wish, demand->asking)) return TURN_NOBODY;
+    if (!demand_is_allowed(pool, demand, m)) return TURN_NOBODY;
     enum answer answer = demand_admitted(pool, demand, m, &rank);
     if (answer != ANSWER_YES) return turn_of(answer);
     if (!fits) return hold_take(pool, &demand->wish, m) ? TURN_OVER : TURN_NOBODY;
@@ -165,7 +168,7 @@ static enum turn demand_turn(struct pool *pool, struct demand *demand, struct ma
 static enum turn services_turn(struct pool *pool, struct services_leaf *leaf, struct machine *m) {
     for (struct queue *s = leaf->shapes.next; s != &leaf->shapes; s = s->next) {
         struct shape *shape = QUEUE_ENTRY(s, struct shape, in_turn);
-        bool fits = resources_size_within(&shape->size, &m->size) && !resources_need_short(&shape->need, &m->free);
+        bool fits = shape_fits(pool, shape, m, &m->free, &m->size);
         pool->work -= WORK_LOOK;
         if (shape->constraints && bits_has(&shape->unmet, m->number)) continue;
         for (struct queue *d = shape->demands.next; d != &shape->demands; d = d->next) {
@@ -232,15 +235,24 @@ static enum turn sated_turn(struct pool *pool, struct machine *m, enum line line
     return TURN_OVER;
 }
 
-static enum turn one_turn(struct pool *pool, struct machine *m, enum line line) {
-    enum turn turn = claimants_turn(pool, m);
-    if (turn == TURN_NOBODY && m->holder) return holder_turn(pool, m);
-    if (!m->bucket) return turn;
-    if (turn == TURN_NOBODY && m->owed) turn = tree_turn(pool, m, true);
+static enum turn others_turn(struct pool *pool, struct machine *m, enum line line) {
+    enum turn turn = m->owed ? tree_turn(pool, m, true) : TURN_NOBODY;
     if (turn == TURN_NOBODY && m->owed) turn = line_turn(pool, m, MOOD_SATED);
     if (turn == TURN_NOBODY) turn = tree_turn(pool, m, false);
     if (turn == TURN_NOBODY) turn = sated_turn(pool, m, line);
     return turn == TURN_NOBODY ? line_turn(pool, m, MOOD_SILENT) : turn;
+}
+
+static enum turn one_turn(struct pool *pool, struct machine *m, enum line line) {
+    enum turn turn = claimants_turn(pool, m);
+    if (turn != TURN_NOBODY) return turn;
+    if (!m->holder) return m->bucket ? others_turn(pool, m, line) : TURN_NOBODY;
+    turn = holder_turn(pool, m);
+    if (turn != TURN_OVER || resources_empty(&m->reserved)) return turn;
+    m->reserved_only = true;
+    turn = others_turn(pool, m, line);
+    m->reserved_only = false;
+    return turn;
 }
 
 bool machine_serve(struct pool *pool, struct machine *m, enum line line) {
@@ -251,7 +263,8 @@ bool machine_serve(struct pool *pool, struct machine *m, enum line line) {
         if (pool->ledger.guarantees && m->linked) machines_settle(pool); /* what is spare depends on all of them */
         tree_settle(pool);
         pool->work -= WORK_LOOK;
-        bool all_lent = resources_empty(&m->free) && queue_empty(&m->claimants) && !m->holder;
+        bool all_lent =
+            resources_empty(&m->free) && resources_empty(&m->reserved) && queue_empty(&m->claimants) && !m->holder;
         turn = m->linked && !all_lent ? one_turn(pool, m, line) : TURN_NOBODY;
     }
     if (turn == TURN_LATER) return false;

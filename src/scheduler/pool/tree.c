@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "scheduler/pool/private.h"
 #include "scheduler/state/holdings.h"
+#include "wire/resources_reserved.h"
 
 #define DRIFT 100 /* the divisor is renewed when the total has moved by one part in so many */
 
@@ -80,6 +81,7 @@ static struct role_nodes *role_make(struct pool *pool, uint32_t role) {
 
 void leaf_join(struct pool *pool, struct node *leaf, enum node_kind kind, uint32_t framework, uint32_t role) {
     *leaf = (struct node){.kind = kind, .role = role, .framework = framework};
+    leaf->lineage = role_lineage_mask(state_role(pool->view.state, role)->name);
     node_join(pool, leaf, &role_make(pool, role)->own);
 }
 

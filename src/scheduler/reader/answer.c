@@ -12,6 +12,7 @@
 #include "scheduler/reader/legacy.h"
 #include "scheduler/reader/machines.h"
 #include "scheduler/reader/operator_rows.h"
+#include "scheduler/reader/reservation_rows.h"
 #include "scheduler/reader/role_rows.h"
 #include "scheduler/reader/rows.h"
 #include "scheduler/reader/discovery.h"
@@ -126,6 +127,7 @@ static const struct {
     [QUESTION_FRAMEWORKS] = {write_frameworks, SOFT_FRAMEWORKS, NULL},
     [QUESTION_ROLES] = {roles_write, SOFT_FRAMEWORKS, NULL},
     [QUESTION_EXECUTORS] = {NULL, 0, NULL},
+    [QUESTION_OPERATIONS] = {NULL, 0, NULL},
     [QUESTION_TASKS] = {write_tasks, 0, NULL},
     [QUESTION_AGENT_ROWS] = {rows_agents, SOFT_AGENTS, NULL},
     [QUESTION_TASK_ROWS] = {rows_tasks, 0, NULL},
@@ -133,6 +135,7 @@ static const struct {
     [QUESTION_MACHINES] = {machines_write, SOFT_AGENTS, NULL},
     [QUESTION_VOLUMES] = {volumes_write, 0, NULL},
     [QUESTION_STACKS] = {stacks_write, SOFT_AGENTS, NULL},
+    [QUESTION_RESERVATIONS] = {reservations_write, 0, NULL},
     [QUESTION_SERVICES] = {services_write, SOFT_AGENTS, NULL},
     [QUESTION_SERVICE] = {service_write, SOFT_AGENTS, NULL},
     [QUESTION_WHY] = {why_write, SOFT_AGENTS, NULL},

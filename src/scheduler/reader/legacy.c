@@ -40,7 +40,7 @@ void legacy_slave_summary(struct json_writer *w, const struct view *view, const 
     if (*agent->zone) legacy_message(w, "domain", domain_message(agent->region, agent->zone, &domain));
     member_string(w, "pid", view_agent_pid(agent, pid));
     legacy_seconds(w, "registered_time", agent->registered_wall_ms);
-    legacy_agent_resources(w, &agent->total);
+    legacy_agent_resources(w, agent_stock(agent));
     legacy_resources(w, "used_resources", &agent->used);
     legacy_resources(w, "offered_resources", &soft_agent(view->soft, agent->number)->offered);
     member_bool(w, "active", view_agent_active(view, agent));
@@ -48,8 +48,6 @@ void legacy_slave_summary(struct json_writer *w, const struct view *view, const 
     member_string(w, "version", MESOS_VERSION);
     member_string(w, "conclave_version", agent->version);
     legacy_agent_capabilities(w);
-    legacy_empty_object(w, "reserved_resources_full");
-    legacy_resources_full(w, "unreserved_resources_full", &agent->total);
     legacy_resources_full(w, "used_resources_full", &agent->used);
     legacy_resources_full(w, "offered_resources_full", &soft_agent(view->soft, agent->number)->offered);
     if (!view_agent_drain(agent, &drain)) return;

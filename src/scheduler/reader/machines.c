@@ -47,6 +47,7 @@ static const char *reason_of(const struct view *view, const struct agent *a) {
     if (a->status != AGENT_ACTIVE) return "It is unreachable: start its agent again, or forget it.";
     if (view->soft->current && !soft->here) return "Its agent has no link to the leader.";
     if (soft->here && !soft->offerable) return "It can start no tasks; its alarm says why.";
+    if (a->uncovered) return "It has less than is reserved on it, and takes no tasks.";
     if (agent_overcommitted(a)) return "Its tasks were given more than it has now.";
     if (a->keep_copies) return "It is deactivated, and takes no new tasks.";
     if (agent_drains(a)) return a->task_count ? "It is being drained." : "It is drained, and takes no tasks.";
@@ -112,6 +113,10 @@ static void machine_write(struct json_writer *w, const struct view *view, const 
     member_u64(w, "tasks", a->task_count);
     legacy_slave_attributes(w, a);
     amounts_write(w, &a->total, &a->used);
+    if (!resources_empty(&a->stock)) {
+        json_key(w, "reserved");
+        resources_json_by_role(w, &a->stock, false);
+    }
     if (use_message(soft->use, &use)) member_message(w, "use", &use.base);
     reason_write(w, view, a);
     json_end_object(w);

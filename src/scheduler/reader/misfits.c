@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "wire/resources_reserved.h"
 #include "wire/resources_use.h"
 
 static const struct {
@@ -35,6 +36,8 @@ static const struct {
                      "keep their room for copies that are about to start again"},
     [MISFIT_HELD] = {"held", "is held for a large task that has waited longer",
                      "are held for large tasks that have waited longer"},
+    [MISFIT_RESERVED] = {"reserved", "has reserved for others too much of its ",
+                         "have reserved for others too much of their "},
     [MISFIT_ELSEWHERE] = {"elsewhere", "does not have the volume ", "do not have the volume "},
 };
 
@@ -56,6 +59,7 @@ enum misfit misfit_promised(const struct view *view, const struct version *versi
     if (soft->held_for && soft->held_for != state_service(view->state, version->service)->framework) return MISFIT_HELD;
     if (!soft->kept_for || soft->kept_for >> version->service % 64 & 1) return MISFIT_NONE;
     agent_free_resources(agent, &free_now);
+    resources_keep_for(&free_now, service_role(view->state, state_service(view->state, version->service)));
     resources_remain(&free_now, &soft->kept);
     bool lacks = resources_need_short(&version->policy.need, &free_now) != NULL;
     resources_done(&free_now);
@@ -128,6 +132,7 @@ static void verdict_write(struct json_writer *w, const struct version *version, 
     buf_init(&text, MISFIT_TEXT_BYTES);
     (void)buf_printf(&text, "It %s%.100s", words[why.misfit].one, why.what);
     if (why.misfit == MISFIT_FULL) has -= resources_amount(&agent->used, why.what);
+    if (why.misfit == MISFIT_FULL && !resources_empty(&agent->stock)) wanted = 0; /* not all of that is for this role */
     if (wanted > 0) {
         (void)buf_append_str(&text, ": it has ");
         resources_print_milli(&text, has > 0 ? has : 0);

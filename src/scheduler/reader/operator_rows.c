@@ -6,6 +6,7 @@
 #include "mesos/v1/master.pb-c.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/reader/mesos_view.h"
+#include "scheduler/reader/reservation_rows.h"
 #include "scheduler/reader/role_rows.h"
 #include "wire/mesos_version.h"
 #include "wire/protobuf.h"
@@ -41,7 +42,7 @@ void field_agent(struct message_writer *w, const char *name, const struct view *
     field_string(w, "version", MESOS_VERSION);
     field_string(w, "pid", view_agent_pid(agent, pid));
     field_time(w, "registered_time", agent->registered_wall_ms);
-    field_resources(w, "total_resources", &agent->total, NULL);
+    field_resources(w, "total_resources", agent_stock(agent), NULL);
     field_resources(w, "allocated_resources", &agent->used, NULL);
     field_resources(w, "offered_resources", &soft_agent(view->soft, agent->number)->offered, NULL);
     for (size_t i = 0; i < sizeof capabilities / sizeof *capabilities; i++) {
@@ -163,6 +164,7 @@ void operator_answer_write(const struct question *q, const struct view *view, st
         [QUESTION_FRAMEWORKS] = {"GET_FRAMEWORKS", frameworks_write},
         [QUESTION_ROLES] = {"GET_ROLES", roles_message_write},
         [QUESTION_TASKS] = {"GET_TASKS", tasks_write},
+        [QUESTION_OPERATIONS] = {"GET_OPERATIONS", operations_write},
         [QUESTION_EXECUTORS] = {"GET_EXECUTORS", executors_write},
     };
     struct message_writer w;

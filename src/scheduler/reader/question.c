@@ -156,6 +156,14 @@ static uint64_t roles_count(const struct state *state) {
     return n;
 }
 
+/* The parts of all stocks. The caller knows that there are few agents. */
+static uint64_t reserved_count(const struct state *state) {
+    uint64_t n = 0;
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));)
+        n += resources_count(&a->stock);
+    return n;
+}
+
 /* Any service may have a copy that waits, and then its reason needs a verdict on every machine. */
 static bool services_are_short(const struct question *q, const struct state *state, uint64_t agents) {
     const struct service *one = *q->service ? state_service_by_name(state, q->service) : NULL;
@@ -220,6 +228,11 @@ bool question_is_short(const struct question *q, const struct state *state) {
         written = state_volume_count(state);
         passed = written * (COMPARED + counts.tasks_live);
         break;
+    case QUESTION_RESERVATIONS:
+        return agents <= SHORT_ROWS && reserved_count(state) <= SHORT_ROWS;
+    case QUESTION_OPERATIONS:
+        written = COMPARED * state_operation_count(state);
+        break;
     case QUESTION_MACHINES:
         written = agents;
         passed = COMPARED * agents;
@@ -236,6 +249,8 @@ bool question_is_short(const struct question *q, const struct state *state) {
         if (*q->search || q->by_agent) passed *= COMPARED;
         break;
     }
+    bool has_stocks = q->kind == QUESTION_STATE || q->kind == QUESTION_SUMMARY || q->kind == QUESTION_SLAVES;
+    if (has_stocks && agents <= SHORT_ROWS) written += reserved_count(state) / 2;
     if (q->kind >= QUESTION_TASKS && written > q->limit) written = q->limit;
     return written <= SHORT_ROWS && passed <= SHORT_PASSED;
 }

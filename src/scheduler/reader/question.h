@@ -19,6 +19,7 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_FRAMEWORKS,      /* GET /frameworks */
                      QUESTION_ROLES,           /* GET /roles */
                      QUESTION_EXECUTORS,       /* of the operator API only */
+                     QUESTION_OPERATIONS,      /* likewise */
                      QUESTION_TASKS,           /* GET /tasks */
                      QUESTION_AGENT_ROWS,      /* GET /conclave/v1/agents */
                      QUESTION_TASK_ROWS,       /* GET /conclave/v1/tasks */
@@ -26,6 +27,7 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_MACHINES,        /* GET /conclave/v1/machines */
                      QUESTION_VOLUMES,         /* GET /conclave/v1/volumes */
                      QUESTION_STACKS,          /* GET /conclave/v1/stacks */
+                     QUESTION_RESERVATIONS,    /* GET /conclave/v1/reservations */
                      QUESTION_SERVICES,        /* GET /conclave/v1/services */
                      QUESTION_SERVICE,         /* GET /conclave/v1/services/NAME */
                      QUESTION_WHY,             /* GET /conclave/v1/services/NAME/why */

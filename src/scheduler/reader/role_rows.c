@@ -74,7 +74,8 @@ static void rows_write(const struct view *view, struct buf *out,
         struct role_row row = {.role = r};
         row_fill(view, (const void *)all.data, n, &row);
         /* The state also keeps the roles of the tasks in its history. */
-        if (row.subscribed || r->quota || !resources_empty(&row.held)) write(writer, &row);
+        if (row.subscribed || r->quota || !resources_empty(&r->reserved) || !resources_empty(&row.held))
+            write(writer, &row);
         resources_done(&row.offered);
         resources_done(&row.held);
     }
@@ -109,7 +110,7 @@ static void row_json(void *writer, const struct role_row *row) {
     legacy_resources(w, "resources", &row->held);
     legacy_resources(w, "allocated", &row->role->used);
     legacy_resources(w, "offered", &row->offered);
-    legacy_empty_object(w, "reserved");
+    legacy_resources(w, "reserved", &row->role->reserved);
     member_array(w, "frameworks");
     for (size_t i = 0; i < row->count; i++)
         json_string(w, row->subscriptions[i].framework->id);

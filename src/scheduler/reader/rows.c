@@ -15,6 +15,7 @@
 #include "scheduler/state/maintenance.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
+#include "wire/resources_reserved.h"
 
 #define ROW_ARENA_MAX (4u << 20)
 #define WAITS_MAX     20
@@ -43,9 +44,14 @@ static void rows_end(struct rows *rows) {
 }
 
 static char *resources_text(const struct resources *r, struct arena *arena) {
+    struct resources plain = {0};
     struct buf text;
     buf_init(&text, 64u << 10);
-    char *out = resources_print_text(r, &text) == 0 ? arena_strndup(arena, (const char *)text.data, text.len) : NULL;
+    bool reserved = resources_have_reserved(r);
+    if (reserved) resources_map(r, RESOURCES_PLAIN, &plain);
+    int rc = resources_print_text(reserved ? &plain : r, &text);
+    char *out = rc == 0 ? arena_strndup(arena, (const char *)text.data, text.len) : NULL;
+    resources_done(&plain);
     buf_done(&text);
     return out;
 }

@@ -21,15 +21,29 @@ static const char *target_of(const struct state *state, const struct volume *vol
 /* ---- a volume ---- */
 
 const struct volume *volume_split_from(const struct volume *volume) {
-    if (volume->phase != VOLUME_KEPT || volume->claim_count) return NULL;
+    if (volume->phase != VOLUME_KEPT || volume_relied_on(volume)) return NULL;
     for (const struct volume *other = NULL; (other = family_after(volume->family, other));)
         if (other != volume && volume_current(other)) return other;
     return NULL;
 }
 
+static bool persistent_say(const struct agent *agent, const struct volume *v, struct buf *ret) {
+    if (!agent || agent->status != AGENT_ACTIVE)
+        SAY("Its machine %s. Its framework is offered it again when that returns.",
+            agent && !agent_given_up(agent) ? "is unreachable" : "was given up");
+    else if (volume_broken(v))
+        SAY("%s, so tasks that take it fail. Put the directory back, or load a backup with conclave volume load and "
+            "accept that with conclave volume choose; conclave volume rm destroys the volume.",
+            v->found == FOUND(MISSING) ? "Its directory is missing" : "Another directory lies in its place");
+    else
+        return false;
+    return true;
+}
+
 static bool kept_say(const struct state *state, const struct volume *v, struct buf *ret) {
     const struct agent *agent = volume_agent(state, v);
     const struct volume *other;
+    if (volume_persistent(v)) return persistent_say(agent, v, ret);
     if (!agent || agent->status != AGENT_ACTIVE) {
         SAY("Its machine %s. Its copies wait for it, unless conclave volume abandon lets them start empty.",
             agent && !agent_given_up(agent) ? "is unreachable" : "was given up");
@@ -96,6 +110,8 @@ static enum home_wait obstacle_say(const struct state *state, struct obstacle ob
         SAY("there is no room for another volume; conclave volume rm deletes one");
     } else if (obstacle.kind == OBSTACLE_QUOTA) {
         SAY("its role may have no more volumes; conclave volume rm deletes one");
+    } else if (obstacle.kind == OBSTACLE_PERSISTENT) {
+        SAY("%s is a framework's persistent volume; give the service's volume another name", v->name);
     } else if (obstacle.kind == OBSTACLE_UNSEALED) {
         SAY("%.64s has still to mark its old directory as moved; conclave agent gone gives that machine up",
             volume_machine(state, v));

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "scheduler/reader/reservation_rows.h"
 #include "scheduler/reader/volume_reasons.h"
 #include "wire/prometheus.h"
 
@@ -38,7 +39,8 @@ static size_t users_find(const struct state *state, const struct volume *volume,
     for (const struct claim *claim = NULL; count < USERS_MAX && (claim = volume_claim_after(volume, claim));)
         ret[count++] = (struct user){claim->service, claim->index, .writes = true, .exists = is_mounted(state, claim),
                                      .source = claim->source};
-    for (const struct task *task = NULL; (task = volume_task_after(state, volume, task));) {
+    for (const struct task *task = NULL;
+         !volume_persistent(volume) && (task = volume_task_after(state, volume, task));) {
         const struct slot *slot = state_slot_of_task(state, task->number);
         const struct service *service = state_service(state, slot->service);
         const struct user user = {service->name, claim_index(service, slot), .exists = true, .task = task,
@@ -94,6 +96,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     member_u64(w, "generation", v->generation);
     member_u64(w, "created_wall_ms", v->created_wall_ms);
     users_write(w, state, v);
+    persistent_write(w, state, v);
     if (v->move) member_u64(w, "move", v->move);
     if (target) member_string(w, "moving_to", target->hostname);
     if (target) member_u64(w, "copied_bytes", v->copied);

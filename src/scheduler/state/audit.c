@@ -28,7 +28,8 @@ void audits_done(struct state *state) {
 }
 
 static bool is_call_of_framework(const struct state *state, const Conclave__Log__Command *c) {
-    if (c->task_acknowledge || c->accept || c->framework_subscribe || c->framework_suppress) return true;
+    if (c->task_acknowledge || c->operation_acknowledge || c->accept || c->framework_subscribe || c->framework_suppress)
+        return true;
     const char *id = c->task_kill            ? c->task_kill->framework_id
                      : c->framework_teardown ? c->framework_teardown->framework_id
                                              : NULL;

@@ -58,6 +58,7 @@ static struct record_tally *tally_of(enum record_kind kind, void *record) {
     if (kind == RECORD_MAINTENANCE) return &((struct maintenance *)record)->tally;
     if (kind == RECORD_BLOCK) return &((struct address_block *)record)->tally;
     if (kind == RECORD_LEASE) return &((struct lease *)record)->tally;
+    if (kind == RECORD_OPERATION) return &((struct operation_record *)record)->tally;
     if (kind == RECORD_AUDIT) return &((struct audit *)record)->tally;
     if (kind == RECORD_SERVICE) return &((struct service *)record)->tally;
     return kind == RECORD_VERSION ? &((struct version *)record)->tally : &((struct slot *)record)->tally;
@@ -146,6 +147,9 @@ void state_settle(struct state *state) {
     }
     state->settled_count = state->touched_count;
     state->touched_count = 0;
+    bits_clear(&state->restocked);
+    state->restocked = state->restocking;
+    state->restocking = (struct bits){0};
     state->told.task = NULL;
 }
 
@@ -178,6 +182,7 @@ struct framework *framework_put(struct state *state, uint32_t number) {
     framework->number = number;
     queue_init(&framework->tasks);
     queue_init(&framework->completed);
+    queue_init(&framework->operations);
     queue_init(&framework->in_removed);
     return framework;
 }
@@ -200,12 +205,6 @@ struct task *task_put(struct state *state, uint64_t number) {
 
 /* ---- sums ---- */
 
-bool agent_fits(const struct agent *agent, const struct resources *wanted) {
-    uint32_t ranges = resources_range_count(wanted);
-    return resources_fit(&agent->total, &agent->used, wanted) &&
-           (ranges == 0 || agent->port_ranges + resources_range_count(&agent->total) + ranges <= RESOURCES_RANGES_MAX);
-}
-
 bool agent_counts(const struct agent *agent, const struct resources *taken) {
     return agent->port_ranges + resources_range_count(taken) <= RESOURCES_RANGES_MAX &&
            resources_can_add(&agent->used, taken);
@@ -221,6 +220,7 @@ static void task_hold(struct state *state, struct task *task, uint32_t role, con
     resources_sum_add(&framework_get(state, task->framework)->used, taken);
     role_hold(state, role, taken);
     if (agent->status != AGENT_ACTIVE) role_away(state, role, taken, true);
+    role_hold_reserved(state, role, taken, true);
     holdings_add(state, task->framework, role, taken);
     agent->port_ranges += resources_range_count(taken);
 }
@@ -234,6 +234,7 @@ bool task_release(struct state *state, struct task *task) {
     resources_sum_sub(&framework_get(state, task->framework)->used, &taken);
     role_release(state, task_role(task), &taken);
     if (agent->status != AGENT_ACTIVE) role_away(state, task_role(task), &taken, false);
+    role_hold_reserved(state, task_role(task), &taken, false);
     holdings_sub(state, task->framework, task_role(task), &taken);
     agent->port_ranges -= resources_range_count(&taken);
     resources_done(&taken);
@@ -420,6 +421,7 @@ void agent_forget(struct state *state, struct agent *agent) {
     CHECK(map_drop(&state->agent_uuids, hash64_of(agent->uuid, sizeof agent->uuid), agent->number));
     if (agent->revoked) revoked_unindex(state, agent);
     uint32_t number = agent->number;
+    agent_unstock(state, agent);
     agent_done(agent);
     slab_drop(&state->agents, number);
 }
@@ -434,6 +436,8 @@ void framework_set_status(struct state *state, struct framework *framework, enum
 void framework_remove(struct state *state, struct framework *framework) {
     CHECK(framework->status != FRAMEWORK_REMOVED);
     framework_set_status(state, framework, FRAMEWORK_REMOVED);
+    while (framework->operation_count > 0)
+        operation_drop(state, framework_operation_after(framework, NULL));
     for (uint32_t i = 0; i < framework->role_count; i++)
         role_leave(state, role_find(state, framework->roles[i])->number);
     framework->removed_seq = state->sequence_next++;

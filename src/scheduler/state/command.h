@@ -88,6 +88,8 @@
     X(volume_stay, VolumeStay, 2)                                                                                      \
     X(volume_choose, VolumeChoose, 2)                                                                                  \
     X(volume_abandon, VolumeAbandon, 2)                                                                                \
+    X(agent_operate, AgentOperate, 2)                                                                                  \
+    X(operation_acknowledge, OperationAcknowledge, 2)                                                                  \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
@@ -129,6 +131,9 @@
     X(services, spec, 306, 2)                                                                                          \
     X(log, agent_drain, 6, 2)                                                                                          \
     X(log, agent_register, 30, 2)                                                                                      \
+    X(log, resource, 210, 2)                                                                                           \
+    X(log, reservation, 210, 2)                                                                                        \
+    X(log, operation, 210, 2)                                                                                          \
     X(log, agent_register, 230, 2)                                                                                     \
     X(log, agent_register, 231, 2)                                                                                     \
     X(log, config, 230, 2)                                                                                             \

@@ -7,7 +7,7 @@ bool agent_may_leave(const struct state *state, const struct agent *agent) {
     if (!agent->ephemeral || agent_given_up(agent)) return false;
     const struct volume_list *volumes = state_volumes_of(state, agent);
     for (const struct volume *v = NULL; (v = neighbour_after(volumes, v));)
-        if (v->claim_count) return false;
+        if (volume_relied_on(v)) return false;
     return true;
 }
 

@@ -158,6 +158,7 @@ struct obstacle volumes_obstacle(const struct state *state, const struct version
             return (struct obstacle){OBSTACLE_UNREPORTED, volume};
         if (agent->ephemeral && (volume ? !volume->claim_count : mount->writes))
             return (struct obstacle){OBSTACLE_EPHEMERAL, volume};
+        if (volume && volume_persistent(volume)) return (struct obstacle){OBSTACLE_PERSISTENT, volume};
         if (volume && volume->phase != VOLUME_KEPT) return (struct obstacle){OBSTACLE_PHASE, volume};
         if (volume && (other = volume_awaits_seal(state, volume))) return (struct obstacle){OBSTACLE_UNSEALED, other};
         if ((other = volume_arriving_at(state, role, mount->name, agent)))

@@ -45,6 +45,7 @@ enum obstacle_kind {
     OBSTACLE_UNREPORTED, /* the agent has not reported its volumes, or its program cannot */
     OBSTACLE_EPHEMERAL,  /* the agent is, and would become a home */
     OBSTACLE_PHASE,      /* its `volume` is not KEPT */
+    OBSTACLE_PERSISTENT, /* its `volume` is a framework's */
     OBSTACLE_ARRIVING,   /* `volume` is being moved to it */
     OBSTACLE_UNSEALED,   /* `volume` is the old directory of a move, and could still launch */
     OBSTACLE_QUOTA,      /* the role has as many volumes as it may */

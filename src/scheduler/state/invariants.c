@@ -69,7 +69,7 @@ const char *agent_use_fault(const struct agent *agent) {
             return "a task was launched on an agent that is drained"; /* invariant drained_gets_nothing */
         if (!overcommitted || !task->holds || task->launch.index <= agent->registered) continue;
         struct resources taken = task_resources(task);
-        bool exceeds = resources_exceed(&agent->total, &agent->used, &taken);
+        bool exceeds = resources_exceed(agent_stock(agent), &agent->used, &taken);
         resources_done(&taken);
         if (exceeds) return "a task was launched on what its agent did not have"; /* invariant no_overcommit */
     }
@@ -235,7 +235,8 @@ static int agent_check(const struct state *state, const struct agent *agent, str
     resources_done(&used);
     if (fault) return broken(err, "agent", agent->number, fault);
     if (!summed) return broken(err, "agent", agent->number, "the sum or list of its tasks is wrong");
-    fault = agent_use_fault(agent);
+    fault = stock_fault(state, agent);
+    if (!fault) fault = agent_use_fault(agent);
     if (fault) return broken(err, "agent", agent->number, fault);
     if (state_agent_by_id(state, agent->id) != agent || state_agent_by_uuid(state, agent->uuid) != agent)
         return broken(err, "agent", agent->number, "not found under its id or uuid");
@@ -305,7 +306,7 @@ static int task_check(const struct state *state, const struct task *task, struct
 static int role_check(const struct state *state, const struct role *role, struct totals *totals, struct err *err) {
     const char *fault = role_fault(state, role);
     size_t len = strlen(role->name);
-    uint64_t uses = role_is_set(role);
+    uint64_t uses = (uint64_t)role_is_set(role) + !resources_empty(&role->reserved);
     struct resources used = {0}, away = {0};
     for (const struct role *r = state_role_next(state, 0); r; r = state_role_next(state, r->number))
         uses +=
@@ -319,8 +320,11 @@ static int role_check(const struct state *state, const struct role *role, struct
             of = role_get(state, of->above);
         if (!of || !t->holds) continue;
         struct resources taken = task_resources(t);
-        if (agent_get(state, t->agent)->status != AGENT_ACTIVE) resources_sum_add(&away, &taken);
+        struct resources reserved = {0};
         resources_sum_add(&used, &taken);
+        resources_split(&taken, &reserved);
+        if (agent_get(state, t->agent)->status != AGENT_ACTIVE) resources_sum_add(&away, &taken);
+        resources_done(&reserved);
         resources_done(&taken);
     }
     bool summed =
@@ -328,6 +332,7 @@ static int role_check(const struct state *state, const struct role *role, struct
     resources_done(&used);
     resources_done(&away);
     if (!fault) fault = quota_sums_fault(state, role);
+    if (!fault) fault = role_reserved_fault(state, role);
     if (fault) return broken(err, "role", role->number, fault);
     if (!summed) return broken(err, "role", role->number, "its uses, or the sum of its tasks, are wrong");
     if (role_find(state, role->name) != role) return broken(err, "role", role->number, "not found under its name");
@@ -349,6 +354,8 @@ static int services_check(const struct state *state, struct totals *totals, stru
     if (fault) return broken(err, "networks", 0, fault);
     fault = secrets_fault(state);
     if (fault) return broken(err, "secrets", 0, fault);
+    fault = operations_fault(state);
+    if (fault) return broken(err, "operations", 0, fault);
     fault = volumes_fault(state);
     return fault ? broken(err, "volumes", 0, fault) : 0;
 }

@@ -41,7 +41,7 @@ struct slab_table *table_of(const struct state *state, enum record_kind kind) {
         &state->services, &state->versions,     &state->slots,  &state->principals,
         &state->audits,   &state->join_tokens,  NULL,           &state->volumes,
         &state->claims,   &state->maintenances, &state->blocks, &state->leases,
-        &state->secrets};
+        &state->secrets,  &state->operations};
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return (struct slab_table *)(uintptr_t)tables[kind - RECORD_AGENT];
 }
@@ -63,7 +63,8 @@ uint64_t table_end(const struct state *state, enum record_kind kind) {
                              state->maintenance_last + 1,
                              state->block_last + 1,
                              state->lease_last + 1,
-                             state->secret_last + 1};
+                             state->secret_last + 1,
+                             state->operation_last + 1};
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return ends[kind - RECORD_AGENT];
 }
@@ -245,13 +246,4 @@ int framework_role(const struct framework *framework, const char *role) {
 
 bool agent_given_up(const struct agent *agent) {
     return agent->status == AGENT_GONE_STATUS || agent->status == AGENT_FORGOTTEN_STATUS;
-}
-
-bool agent_overcommitted(const struct agent *agent) {
-    return !resources_contains(&agent->total, &agent->used);
-}
-
-void agent_free_resources(const struct agent *agent, struct resources *ret) {
-    resources_copy(ret, &agent->total);
-    resources_remain(ret, &agent->used);
 }

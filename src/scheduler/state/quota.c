@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "scheduler/state/state_private.h"
 #include "wire/resources_compose.h"
+#include "wire/resources_reserved.h"
 
 #define COUNT_PART 10 /* of a bound of the cluster, for a role with a limit */
 
@@ -44,6 +45,8 @@ const struct role *role_nearest(const struct state *state, const char *name) {
 void role_consumed(const struct role *role, struct resources *ret) {
     resources_copy(ret, &role->used);
     resources_sum_sub(ret, &role->away);
+    resources_sum_sub(ret, &role->used_reserved);
+    if (resources_sum_fits(ret, &role->reserved)) resources_sum_add(ret, &role->reserved);
 }
 
 static struct quota_breach own_breach(const struct role *role, const struct resources *more,
@@ -73,6 +76,36 @@ struct quota_breach quota_breach(const struct state *state, uint32_t role, const
 const char *quota_refusal(const struct state *state, uint32_t role, const struct resources *more) {
     if (!quota_breach(state, role, more, NULL).role) return NULL;
     return "The role would pass its limit: end some of its tasks, or raise the limit (conclave role set)";
+}
+
+/* Sums up what is reserved for the role, or for one below it. */
+static void within_sum(const struct resources *r, const struct role *role, struct resources *ret) {
+    for (uint32_t i = 0; i < resources_count(r); i++) {
+        const struct resources_part part = resources_part(r, i);
+        if (part.role && role_is_within(part.role, role->name)) resources_sum_add(ret, &part.alone);
+    }
+}
+
+static bool reservation_breaches(const struct role *role, const struct resources *from, const struct resources *to) {
+    struct resources more = {0}, less = {0};
+    within_sum(to, role, &more);
+    within_sum(from, role, &less);
+    resources_remain(&more, &less);
+    bool breaches = own_breach(role, &more, NULL).role != NULL;
+    resources_done(&more);
+    resources_done(&less);
+    return breaches;
+}
+
+const char *quota_reservation_refusal(const struct state *state, const struct resources *from,
+                                      const struct resources *to) {
+    for (uint32_t i = 0; i < resources_count(to); i++) {
+        const char *name = resources_part(to, i).role;
+        for (const struct role *r = name ? role_nearest(state, name) : NULL; r; r = role_get(state, r->above))
+            if (*r->limit && reservation_breaches(r, from, to))
+                return "The role would pass its limit: reserve less, or raise the limit (conclave role set)";
+    }
+    return NULL;
 }
 
 bool quota_limits_memory(const struct state *state, const struct role *role) {
@@ -181,4 +214,8 @@ const char *quota_sums_fault(const struct state *state, const struct role *role)
     for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));)
         volumes += role_within(v->role, role->name);
     return volumes == role->quota->volumes ? NULL : "its number of volumes";
+}
+
+uint32_t state_restocked_next(const struct state *state, uint32_t after) {
+    return (uint32_t)bits_next(&state->restocked, after);
 }

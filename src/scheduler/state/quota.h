@@ -42,8 +42,8 @@ int role_name_order(const char *a, const char *b);
 /* Returns the role of that name, or else the nearest one above it that has a record. NULL: there is none. */
 const struct role *role_nearest(const struct state *state, const char *name);
 
-/* Computes the scalars that count against the role's limit and for its guarantee. As in Mesos, tasks on an unreachable
- * agent do not count, or a role at its limit could not replace them. `ret` is initialised. */
+/* Computes the scalars that count against the role's limit and for its guarantee: its reservations, and what
+ * its tasks take beside reservations. As in Mesos, tasks on an unreachable agent do not count, or a role at its limit could not replace them. `ret` is initialised. */
 void role_consumed(const struct role *role, struct resources *ret);
 
 struct quota_breach {
@@ -57,6 +57,9 @@ struct quota_breach quota_breach(const struct state *state, uint32_t role, const
                                  const struct resources *less);
 /* The same as a static text, or NULL. */
 const char *quota_refusal(const struct state *state, uint32_t role, const struct resources *more);
+/* The same for making the reservations `to` out of `from`. */
+const char *quota_reservation_refusal(const struct state *state, const struct resources *from,
+                                      const struct resources *to);
 /* Whether the role, or one above it, has a limit of memory. Its tasks must then say how much they take. */
 bool quota_limits_memory(const struct state *state, const struct role *role);
 bool spec_states_memory(const Conclave__Services__Spec *spec, const struct policy *policy);
@@ -69,6 +72,8 @@ uint32_t quota_copies_of(const struct state *state, const struct service *servic
 /* Returns the role of that name, or one above it, that has no room for so many more volumes; or NULL. */
 const struct role *quota_volumes_full(const struct state *state, const char *role, uint32_t more);
 
+/* Returns the next role with a quota whose reservations the last command has changed. 0 begins and ends. */
+uint32_t state_restocked_next(const struct state *state, uint32_t after);
 /* Changes whenever something is set for a role. It is in no record, and starts anew with a snapshot. */
 uint64_t state_quota_changes(const struct state *state);
 uint32_t state_quota_roles(const struct state *state); /* for which anything is set */

@@ -514,6 +514,8 @@ void member_record_done(struct member_record *r) {
 
 void agent_done(struct agent *r) {
     AGENT_RECORD(DONE)
+    resources_done(&r->stock);
+    resources_done(&r->wiping);
     resources_done(&r->used);
     free(r->ended);
 }
@@ -522,6 +524,8 @@ void role_done(struct role *r) {
     ROLE_RECORD(DONE)
     free(r->quota);
     resources_done(&r->away);
+    resources_done(&r->used_reserved);
+    resources_done(&r->reserved);
     resources_done(&r->used);
 }
 
@@ -571,6 +575,10 @@ void claim_done(struct claim *r) {
 
 void maintenance_done(struct maintenance *r) {
     MAINTENANCE_RECORD(DONE)
+}
+
+void operation_record_done(struct operation_record *r) {
+    OPERATION_RECORD(DONE)
 }
 
 /* ---- the records that are few and always there: globals, leader, config, masters ---- */

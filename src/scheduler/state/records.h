@@ -37,7 +37,8 @@
     X(18, maintenance, MAINTENANCE, struct maintenance)                                                                \
     X(19, block, BLOCK, struct address_block)                                                                          \
     X(20, lease, LEASE, struct lease)                                                                                  \
-    X(21, secret, SECRET, struct secret)
+    X(21, secret, SECRET, struct secret)                                                                               \
+    X(22, operation, OPERATION, struct operation_record)
 
 #define GLOBALS_RECORD(X)                                                                                              \
     X(1, applied_index, U64) /* position of the last command */                                                        \
@@ -66,6 +67,7 @@
     X(41, volume_last, U64)                                                                                            \
     X(42, claim_last, U64)                                                                                             \
     X(43, volumes_since, U64) /* index of the entry that raised the level to 2; 0 if the cluster began there */        \
+    X(210, operation_last, U64)                                                                                        \
     X(230, maintenance_last, U64)                                                                                      \
     X(280, secret_last, U64)                                                                                           \
     X(300, block_last, U64)                                                                                            \
@@ -191,6 +193,7 @@
     X(45, shutdown_wall_ms, U64) /* since when its host shuts down, or is off (shutdown.h); 0: it is not known to */   \
     X(46, reboots, FLAG)         /* that shutdown is the first half of a reboot */                                     \
     X(50, ephemeral, FLAG)       /* ephemeral.h */                                                                     \
+    X(210, reserved, RESOURCES)  /* its dynamic reservations, with the disk of its volumes (stock.h) */                \
     X(230, region, TEXT)         /* domains.h explains these two */                                                    \
     X(231, zone, TEXT)                                                                                                 \
     X(232, scheduled, FLAG) /* maintenance.h explains the rest. All but the last are copies from the schedule */       \
@@ -364,12 +367,14 @@
     X(10, found, U32)     /* VolumeFound.Condition, as its agent last reported; 0: it has not */                       \
     X(11, bytes, U64)     /* on the disk, likewise */                                                                  \
     X(12, created_wall_ms, U64)                                                                                        \
-    X(13, move, U64)        /* index of its last VolumeMove; 0: none since the last restore */                         \
-    X(14, target, BYTES16)  /* while it is moving: uuid of its next home */                                            \
-    X(15, copied, U64)      /* likewise: bytes that are there */                                                       \
-    X(16, arrived, FLAG)    /* likewise: all are */                                                                    \
-    X(17, failure, TEXT)    /* why its last move ended early; "": it did not */                                        \
-    X(18, predecessor, U64) /* the volume that it is a copy of; that record may be gone */
+    X(13, move, U64)              /* index of its last VolumeMove; 0: none since the last restore */                   \
+    X(14, target, BYTES16)        /* while it is moving: uuid of its next home */                                      \
+    X(15, copied, U64)            /* likewise: bytes that are there */                                                 \
+    X(16, arrived, FLAG)          /* likewise: all are */                                                              \
+    X(17, failure, TEXT)          /* why its last move ended early; "": it did not */                                  \
+    X(18, predecessor, U64)       /* the volume that it is a copy of; that record may be gone */                       \
+    X(210, persistent, RESOURCES) /* the one part that a framework's volume is, until it is destroyed (stock.h) */     \
+    X(211, wiped, RESOURCES)      /* the disk that such a volume had; it is not offered until the record goes */
 
 #define CLAIM_RECORD(X)                                                                                                \
     X(1, number, U64)                                                                                                  \
@@ -418,6 +423,18 @@
     X(7, sealed, SEALED)                                                                                               \
     X(8, of_file, FLAG) /* it goes with the last version of a service that mounts it */                                \
     X(9, created_wall_ms, U64)
+
+/* An operation with an id that is done, until its framework has acknowledged that (stock.h). */
+#define OPERATION_RECORD(X)                                                                                            \
+    X(1, number, U64)                                                                                                  \
+    X(2, framework, U32)                                                                                               \
+    X(3, id, TEXT)                                                                                                     \
+    X(4, agent_id, TEXT) /* the agent's record may be gone */                                                          \
+    X(5, role, TEXT)                                                                                                   \
+    X(6, type, U32) /* enum conversion */                                                                              \
+    X(7, uuid, BYTES16)                                                                                                \
+    X(8, from, RESOURCES)                                                                                              \
+    X(9, to, RESOURCES)
 
 /* principals.h explains these two. */
 #define PRINCIPAL_RECORD(X)                                                                                            \
@@ -489,7 +506,7 @@ enum record_kind {
     RECORDS(RECORD_ENUM)
 #undef RECORD_ENUM
 };
-#define RECORD_LAST RECORD_SECRET
+#define RECORD_LAST RECORD_OPERATION
 
 /* From RECORD_AGENT to RECORD_LAST, each kind but RECORD_END has a table by number. This returns the next such kind. */
 static inline enum record_kind record_table_after(enum record_kind kind) {

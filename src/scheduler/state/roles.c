@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "scheduler/state/state_private.h"
+#include "wire/resources_reserved.h"
 
 struct role *role_get(const struct state *state, uint32_t number) {
     return slab_get(&state->roles, number);
@@ -111,8 +112,13 @@ void role_release(struct state *state, uint32_t number, const struct resources *
 }
 
 void role_away(struct state *state, uint32_t number, const struct resources *taken, bool away) {
+    struct resources plain = {0}, reserved = {0};
+    resources_copy(&plain, taken);
+    resources_split(&plain, &reserved);
     for (struct role *role = role_get(state, number); role; role = role_get(state, role->above))
-        (away ? resources_sum_add : resources_sum_sub)(&role->away, taken);
+        (away ? resources_sum_add : resources_sum_sub)(&role->away, &plain);
+    resources_done(&plain);
+    resources_done(&reserved);
 }
 
 const char *roles_link(struct state *state) {

@@ -137,6 +137,7 @@ static int service_part_take(struct state_loader *r, enum record_kind kind, cons
     if (kind == RECORD_VERSION) return read_into(r, kind, version_put(r->state, number), data, len);
     if (kind == RECORD_SECRET) return read_into(r, kind, secret_put(r->state, number), data, len);
     if (kind == RECORD_VOLUME) return read_into(r, kind, volume_put(r->state, number), data, len);
+    if (kind == RECORD_OPERATION) return read_into(r, kind, operation_put(r->state, number), data, len);
     if (kind == RECORD_CLAIM) return read_into(r, kind, claim_put(r->state, number), data, len);
     if (kind == RECORD_BLOCK) return read_into(r, kind, block_put(r->state, number), data, len);
     if (kind == RECORD_LEASE) return read_into(r, kind, lease_put(r->state, number), data, len);
@@ -293,6 +294,8 @@ static int end_take(struct state_loader *r, const uint8_t *data, size_t len) {
     if (!fault) fault = services_link(r->state);
     if (!fault) fault = volumes_link(r->state);
     if (!fault) fault = networks_link(r->state);
+    if (!fault) fault = stocks_link(r->state);
+    if (!fault) fault = operations_link(r->state);
     rc = fault ? corrupt(r, fault) : tasks_name(r);
     if (rc == 0) rc = tasks_enter(r);
     if (rc) return rc;
@@ -353,6 +356,7 @@ static int record_take(struct state_loader *r, enum record_kind kind, const uint
     case RECORD_CLAIM:
     case RECORD_BLOCK:
     case RECORD_LEASE:
+    case RECORD_OPERATION:
         rc = service_part_take(r, kind, data, len);
         break;
     case RECORD_PRINCIPAL:

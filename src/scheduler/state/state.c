@@ -32,6 +32,7 @@ static void state_init(struct state *state) {
     slab_init(&state->maintenances, sizeof(struct maintenance));
     slab_init(&state->blocks, sizeof(struct address_block));
     slab_init(&state->leases, sizeof(struct lease));
+    slab_init(&state->operations, sizeof(struct operation_record));
     slab_init(&state->volumes_moving, sizeof(uint64_t));
     queue_init(&state->history);
     queue_init(&state->removed);
@@ -54,6 +55,7 @@ static void state_done(struct state *state) {
     for (struct role *r = slab_next(&state->roles, 0, &number); r; r = slab_next(&state->roles, number + 1, &number))
         role_done(r);
     holdings_done(state);
+    operations_done(state);
     volumes_done(state);
     networks_done(state);
     services_done(state);
@@ -83,6 +85,8 @@ static void state_done(struct state *state) {
     free(state->packing->data);
     free(state->packing);
     free(state->touched);
+    bits_clear(&state->restocking);
+    bits_clear(&state->restocked);
 }
 
 /* A queue head is pointed at by its first and last link, so it cannot simply be copied. */

@@ -37,6 +37,7 @@
 enum {
     CAP_TASK_KILLING_STATE = 1 << 2,
     CAP_GPU_RESOURCES = 1 << 3,
+    CAP_SHARED_RESOURCES = 1 << 4,
     CAP_PARTITION_AWARE = 1 << 5,
     CAP_MULTI_ROLE = 1 << 6,
     CAP_RESERVATION_REFINEMENT = 1 << 7,
@@ -97,9 +98,11 @@ struct role {
     uint32_t above;        /* number of the role above it; 0: none */
     uint64_t uses;         /* frameworks that subscribe to it, tasks under it, roles right below it, its quota */
     struct resources used; /* sum over the tasks under it, or under a role below it, that hold resources */
-    struct resources away; /* the part of `used` whose agents are not active */
-    struct quota *quota;   /* quota.h; NULL: nothing is set for it */
-    uint32_t record_bytes; /* that its record counts for (bounds.h) */
+    struct resources away; /* the unreserved part of `used` whose agents are not active */
+    struct resources used_reserved; /* the part of `used` that is reserved, for whatever role */
+    struct resources reserved; /* sum of what is reserved for it or a role below it; if there is any, it is a use */
+    struct quota *quota;       /* quota.h; NULL: nothing is set for it */
+    uint32_t record_bytes;     /* that its record counts for (bounds.h) */
     /* private */
     struct hash128 hash;
     bool touched;
@@ -115,6 +118,10 @@ enum agent_status {
 
 struct agent {
     AGENT_RECORD(RECORD_FIELD_MEMBER)
+    /* derived from its total, its reservations and its volumes: stock.h */
+    struct resources stock, wiping;
+    bool uncovered, stock_counted;
+
     /* derived from its tasks */
     struct resources used; /* sum over those that hold resources; see agent_overcommitted */
     struct queue tasks;    /* struct task.on_agent: not completed, by number */
@@ -142,12 +149,14 @@ struct framework {
     FRAMEWORK_RECORD(RECORD_FIELD_MEMBER)
     /* derived from its tasks. The removal implies the kill of the tasks from sweep_next to sweep_last, although their
      * records do not say so yet. task_kill_wanted knows that. */
-    struct resources used;  /* sum over those that hold resources; no ports: they are an agent's own */
-    struct queue tasks;     /* struct task.in_framework: not completed, by number */
-    uint32_t task_count;    /* of `tasks` */
-    uint32_t record_bytes;  /* that its record counts for (bounds.h) */
-    uint64_t bytes;         /* record_bytes plus the counted bytes of `tasks` */
-    struct queue completed; /* struct task.in_framework: in the history, oldest first */
+    struct resources used;   /* sum over those that hold resources; no ports: they are an agent's own */
+    struct queue tasks;      /* struct task.in_framework: not completed, by number */
+    uint32_t task_count;     /* of `tasks` */
+    uint32_t record_bytes;   /* that its record counts for (bounds.h) */
+    uint64_t bytes;          /* record_bytes plus the counted bytes of `tasks` */
+    struct queue completed;  /* struct task.in_framework: in the history, oldest first */
+    struct queue operations; /* struct operation_record.in_framework, by number */
+    uint32_t operation_count;
     /* private */
     struct queue in_removed;
     struct hash128 hash;
@@ -240,7 +249,7 @@ struct outcome {
     uint32_t task_count;       /* of an Accept, in its order */
     struct task_outcome tasks[OUTCOME_TASKS_MAX];
     uint32_t operation_count; /* of an Accept, in its order */
-    /* Why the operation was refused as a whole (static text); NULL: done, or its tasks say. */
+    /* Why the operation was refused as a whole (as task_outcome.reason); NULL: done, or its tasks say. */
     const char *operations[OUTCOME_OPERATIONS_MAX];
 };
 struct effects { /* cleared by state_apply, owned by the caller; bounded by what one command can touch */
@@ -445,9 +454,10 @@ int framework_role(const struct framework *framework, const char *role);
 bool agent_given_up(const struct agent *agent);
 /* Would the agent's free resources, and its room for port ranges, take this? */
 bool agent_fits(const struct agent *agent, const struct resources *wanted);
-/* Whether its tasks hold more of a resource than it has, because it registered again with less. */
+/* Whether its tasks or its reservations hold more of a resource than it has, because it registered again with less. */
 bool agent_overcommitted(const struct agent *agent);
-/* What remains of total when used is taken out, into `ret` (initialised; its old content is freed). */
+/* What remains of its stock when used is taken out, into `ret` (initialised; its old content is freed). That includes
+ * what is reserved, for whatever role. */
 void agent_free_resources(const struct agent *agent, struct resources *ret);
 
 #endif

@@ -8,6 +8,7 @@
 #ifndef CONCLAVE_SCHEDULER_STATE_PRIVATE_H
 #define CONCLAVE_SCHEDULER_STATE_PRIVATE_H
 
+#include "base/bits.h"
 #include "base/blobs.h"
 #include "base/buf.h"
 #include "base/map.h"
@@ -21,6 +22,7 @@
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/services.h"
 #include "scheduler/state/state.h"
+#include "scheduler/state/stock.h"
 #include "scheduler/state/volumes.h"
 
 struct end_record { /* the last of a snapshot */
@@ -70,7 +72,7 @@ struct state {
     struct slab_table agents, frameworks, roles, tasks, services, versions, slots, principals, audits, join_tokens;
     struct slab_table secrets;
     struct slab_table volumes, claims;
-    struct slab_table maintenances;
+    struct slab_table maintenances, operations;
     struct slab_table blocks, leases;
     struct queue history; /* struct task.in_history, oldest first */
     struct queue removed; /* struct framework.in_removed, oldest first */
@@ -82,6 +84,7 @@ struct state {
     struct map block_bases, lease_addresses, lease_tasks, lease_services; /* networks.c */
     struct map secret_names;                                              /* of the newest versions */
     bool secrets_left;                                                    /* some secret has `left` set */
+    struct map operation_ids;                                             /* operations.c */
     struct holdings holdings;
     struct map maintenance_names;
     uint32_t quota_roles; /* quota.h */
@@ -104,7 +107,8 @@ struct state {
     struct scratch *packing; /* likewise, for statuses */
     struct touched_record *touched;
     size_t touched_count, touched_cap;
-    size_t settled_count; /* records in `touched` that the last command changed */
+    struct bits restocking, restocked; /* roles with a quota whose reservations this command, and the last, changed */
+    size_t settled_count;              /* records in `touched` that the last command changed */
     struct told_status told;
 };
 
@@ -243,6 +247,33 @@ struct role *role_put(struct state *state, uint32_t number);
 void role_index(struct state *state, struct role *role);
 const char *roles_link(struct state *state);
 
+/* ---- stock.c ---- */
+
+/* Derives the agent's stock anew. Call it after a change of its total, status, reservations or volumes. */
+void agent_restock(struct state *state, struct agent *agent);
+/* The same in less time, after a conversion whose `from` was free has changed the records. */
+void agent_convert(struct state *state, struct agent *agent, const struct resources *from, const struct resources *to);
+/* The agent's record ends. */
+void agent_unstock(struct state *state, struct agent *agent);
+/* Returns NULL, or why an agent cannot have this stock. Its roles count as new. */
+const char *stock_refusal(const struct state *state, const struct resources *stock);
+/* Counts in or out what a task of the role holds of reservations. */
+void role_hold_reserved(struct state *state, uint32_t number, const struct resources *taken, bool holds);
+/* For a state that is loaded, after its volumes and before its tasks. NULL, or what is wrong. */
+const char *stocks_link(struct state *state);
+/* These derive all of it anew. NULL, or what is wrong. */
+const char *stock_fault(const struct state *state, const struct agent *agent);
+const char *role_reserved_fault(const struct state *state, const struct role *role);
+
+/* ---- operations.c ---- */
+
+struct operation_record *operation_put(struct state *state, uint64_t number); /* empty and touched */
+void operation_join(struct state *state, struct operation_record *operation);
+void operation_drop(struct state *state, const struct operation_record *operation); /* this command has not made it */
+const char *operations_link(struct state *state);
+const char *operations_fault(const struct state *state);
+void operations_done(struct state *state);
+
 /* ---- principals.c, audit.c ---- */
 struct principal *principal_put(struct state *state, uint64_t number); /* empty and touched */
 void principal_index(struct state *state, const struct principal *principal);
@@ -365,6 +396,7 @@ void volume_done(struct volume *volume);
 void claim_done(struct claim *claim);
 void maintenance_done(struct maintenance *machine);
 void lease_done(struct lease *lease);
+void operation_record_done(struct operation_record *operation);
 /* The globals, the leader, the configuration and the masters, by their place from 0; false: there are no more. */
 bool head_record(const struct state *state, uint32_t i, enum record_kind *ret_kind, const void **ret);
 

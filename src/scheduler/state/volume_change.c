@@ -103,6 +103,11 @@ void volume_phase_set(struct state *state, const struct volume *found, enum volu
     volume->phase = phase;
     volume_count(state, volume, 1);
     CHECK(volume_current(volume) || volume->claim_count == 0);
+    if (phase != VOLUME_REMOVING && !resources_empty(&volume->wiped)) { /* nobody wipes it any more */
+        const struct agent *home = volume_agent(state, volume);
+        resources_done(&volume->wiped);
+        if (home) agent_restock(state, agent_get(state, home->number));
+    }
     if (phase == VOLUME_MOVING) return;
     memset(volume->target, 0, sizeof volume->target);
     volume->copied = 0;
@@ -113,9 +118,12 @@ void volume_drop(struct state *state, const struct volume *found) {
     uint64_t number = found->number;
     struct volume *volume = tally_forget(state, RECORD_VOLUME, number);
     CHECK(volume->claim_count == 0);
+    const struct agent *home = volume_agent(state, volume);
+    bool in_stock = home && (volume_persistent(volume) || !resources_empty(&volume->wiped));
     volume_leave(state, volume);
     volume_done(volume);
     slab_drop(&state->volumes, number);
+    if (in_stock) agent_restock(state, agent_get(state, home->number));
 }
 
 /* ---- claims ---- */

@@ -4,6 +4,16 @@
 
 #include "scheduler/state/volume_change.h"
 
+static bool persistent_sound(const struct volume *v) {
+    char name[PERSISTENT_NAME_MAX + 1];
+    if (!volume_persistent(v)) return !resources_have_volumes(&v->wiped);
+    const struct resources_part part = resources_part(&v->persistent, 0);
+    if (resources_count(&v->persistent) != 1 || !part.volume || !resources_empty(&v->wiped)) return false;
+    persistent_volume_name(part.volume, name);
+    return !strcmp(name, v->name) && !strcmp(part.role, v->role) && v->phase != VOLUME_MOVING &&
+           v->phase != VOLUME_REMOVING && resources_amount(&part.alone, part.name) <= RESERVED_MILLI_MAX;
+}
+
 static const char *volume_fault(const struct state *state, const struct volume *v) {
     static const uint8_t nowhere[16];
     bool travels = memcmp(v->target, nowhere, sizeof nowhere) != 0 || v->copied || v->arrived;
@@ -14,13 +24,14 @@ static const char *volume_fault(const struct state *state, const struct volume *
         return "the phase of a volume";
     if (v->phase == VOLUME_MOVING ? !v->move || memcmp(v->target, v->home, sizeof v->home) == 0 : travels)
         return "the move of a volume";
+    if (!persistent_sound(v)) return "the resources of a persistent volume";
     return v->predecessor == v->number ? "the predecessor of a volume" : NULL;
 }
 
 static const char *claim_fault(const struct state *state, const struct claim *claim) {
     const struct volume *volume = state_volume(state, claim->volume);
     const struct slot *slot = state_slot(state, claim->slot);
-    if (!volume || !volume_current(volume)) return "the volume of a claim";
+    if (!volume || !volume_current(volume) || volume_persistent(volume)) return "the volume of a claim";
     if (service_name_check(claim->service, NULL)) return "the service of a claim";
     if (!claim->slot) return NULL;
     const struct service *service = slot ? state_service(state, slot->service) : NULL;

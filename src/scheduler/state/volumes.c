@@ -141,7 +141,8 @@ bool volume_broken(const struct volume *volume) {
 }
 
 bool volume_movable(const struct volume *volume) {
-    return volume->phase == VOLUME_KEPT && volume->made != VOLUME_UNMADE && !volume_broken(volume);
+    return volume->phase == VOLUME_KEPT && volume->made != VOLUME_UNMADE && !volume_broken(volume) &&
+           !volume_persistent(volume);
 }
 
 const struct volume *volume_awaits_seal(const struct state *state, const struct volume *volume) {
@@ -153,7 +154,15 @@ const struct volume *volume_awaits_seal(const struct state *state, const struct 
     return agent && !agent_given_up(agent) ? old : NULL;
 }
 
+static bool task_holds_volume(const struct task *task, const struct volume *volume) {
+    struct resources taken = task->holds && !task->in_slot ? task_resources(task) : (struct resources){0};
+    bool holds = resources_contains(&taken, &volume->persistent);
+    resources_done(&taken);
+    return holds;
+}
+
 static bool task_mounts(const struct state *state, const struct task *task, const struct volume *volume) {
+    if (volume_persistent(volume)) return task_holds_volume(task, volume);
     const struct slot *slot = task->in_slot ? state_slot_of_task(state, task->number) : NULL;
     if (!slot || (task->number != slot->task && task->number != slot->old_task)) return false;
     const struct version *version =
@@ -168,7 +177,7 @@ const struct task *volume_task_after(const struct state *state, const struct vol
 
 const struct task *volume_task_on(const struct state *state, const struct volume *volume, const struct agent *agent,
                                   const struct task *task) {
-    if (!agent) return NULL;
+    if (!agent || (volume_persistent(volume) && !resources_contains(&agent->used, &volume->persistent))) return NULL;
     task = task ? agent_task_after(agent, task) : agent_task_first(agent);
     while (task && !task_mounts(state, task, volume))
         task = agent_task_after(agent, task);

@@ -6,6 +6,8 @@
  *   claim    ties a slot to the volume that it writes. It names the slot by its service's name and its index, so it
  *            outlives both. A slot that comes back finds its data again.
  *
+ * A framework's persistent volume is such a record too. It has no claims, and is never moved (stock.h).
+ *
  * homes.h says where a slot may run. The agent keeps the mark beside the directory, and reports what it finds.
  *
  *   KEPT -> MOVING -> MOVED       volume_move; the copy has arrived, and is a KEPT volume of its own
@@ -97,6 +99,15 @@ const struct claim *volume_claim_after(const struct volume *volume, const struct
 static inline bool volume_current(const struct volume *volume) {
     return volume->phase <= VOLUME_LEFT;
 }
+static inline bool volume_persistent(const struct volume *volume) {
+    return !resources_empty(&volume->persistent);
+}
+
+/* Whether a slot or a framework counts on this very directory. */
+static inline bool volume_relied_on(const struct volume *volume) {
+    return volume->claim_count > 0 || volume_persistent(volume);
+}
+
 /* Whether the agent has reported its volumes since it registered, and since the last restore. */
 static inline bool agent_keeps_volumes(const struct agent *agent) {
     return (agent->capabilities & CAPABILITY_KEEPS_VOLUMES) != 0;
@@ -107,7 +118,8 @@ bool volume_broken(const struct volume *volume);
 bool volume_movable(const struct volume *volume);
 /* Returns the directory that the volume was copied from, while that could still launch after a restore; else NULL. */
 const struct volume *volume_awaits_seal(const struct state *state, const struct volume *volume);
-/* Returns the next copy or run on the volume's agent that mounts it and has not ended. NULL begins, and is the end. */
+/* Returns the next copy or run on the volume's agent that mounts it and has not ended; of a persistent volume, the next
+ * task that holds it. NULL begins, and is the end. */
 const struct task *volume_task_after(const struct state *state, const struct volume *volume, const struct task *task);
 /* The same for what mounts the volume's name on any agent. Where that has no such volume, these are readers. */
 const struct task *volume_task_on(const struct state *state, const struct volume *volume, const struct agent *agent,

@@ -5,6 +5,7 @@ add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange
   kept_agent.c kept_judge.c kept_owner.c restore.c mutants_volumes.c judge_pool.c mutants_pool.c ../../lib/pool_oracle.c ../../lib/pool_judged.c
   maintenance.c mutants_maintenance.c networks.c
   quotas.c ../../lib/quota_model.c
+  stock.c stock_judge.c mutants_stock.c ../../lib/stock_draw.c
   master.c medium.c members.c modes.c mutants.c mutants_services.c nemesis.c owner.c pipe.c shim.c shrink.c tasks.c wire.c wire_file.c wire_link.c work.c world.c
   ../../lib/child_run.c ../../lib/event_queue.c ../../lib/sim_disk.c ../../lib/command_make.c ../../lib/command_random.c)
 target_include_directories(conclave_cluster PUBLIC ../../lib)
@@ -16,6 +17,7 @@ foreach(symbol store_append store_truncate store_set_term store_set_vote store_b
                apply_maintenance_follow task_set_generated placement_shelters agent_vacate_due # mutants_maintenance.c
                copy_address_next atlas_follow # networks.c
                order_wait # mutants_order.c
+               leaf_view conversion_decide agent_fits sessions_operations_redeliver # mutants_stock.c
                planner_new book_lend # judge_pool.c, pool_judged.c
                pool_follow tree_touch tree_next bidder_wake book_rescind_machine slot_next_ms slot_awaits_turn # mutants_pool.c
                quota_refusal allowance_cap ledger_allowance accounts_follow # likewise

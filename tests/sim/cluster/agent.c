@@ -277,7 +277,7 @@ static int parts_open(struct sim_agent *a, struct machine *m, struct err *err) {
     CHECK(a->uplink != NULL);
     const struct volumes_options volumes = {
         .hostname = a->config.hostname, .send = volumes_send, .obeys = volumes_obey, .ctx = a};
-    if (m->h->c->world->kept != NULL) a->volumes = volumes_open(&volumes);
+    if (m->h->c->world->kept != NULL || m->h->c->world->stock != NULL) a->volumes = volumes_open(&volumes);
     const struct engine_options engine = {.loop = loop,
                                           .net = net,
                                           .store = &a->store,

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "exchange.h"
 #include "mesos/v1/scheduler.pb-c.h"
+#include "stock.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
 #include "wire/recordio.h"
@@ -63,6 +64,7 @@ struct call { /* under way */
     unsigned fate_count;
     struct held offer; /* ACCEPT */
     struct owed ack;   /* ACKNOWLEDGE */
+    struct deed *deed; /* ACKNOWLEDGE_OPERATION_STATUS */
 };
 
 static uint64_t now_us(const struct client *f) {
@@ -95,6 +97,7 @@ static void call_answered(void *ctx, uint16_t type, const uint8_t *data, size_t 
                 (int)(len - sizeof *head), (const char *)(head + 1));
     if (head->status == 503) call_refused(call);
     if (head->status != 202) return;
+    if (call->deed != NULL && call->deed->answered_us == 0) call->deed->answered_us = head->sent_us;
     for (unsigned i = 0; i < call->fate_count; i++) {
         call->fates[i]->answered = true;
         if (call->type == CALL(ACKNOWLEDGE)) fate_acknowledged(call->fates[i], call->ack.uuid, head->sent_us);
@@ -197,6 +200,22 @@ static void acknowledge(struct client *f, const struct owed *ack) {
     call_send(f, &message, &call);
 }
 
+static void acknowledge_deed(struct client *f, struct deed *deed) {
+    Mesos__V1__Scheduler__Call message = MESOS__V1__SCHEDULER__CALL__INIT;
+    Mesos__V1__Scheduler__Call__AcknowledgeOperationStatus body =
+        MESOS__V1__SCHEDULER__CALL__ACKNOWLEDGE_OPERATION_STATUS__INIT;
+    Mesos__V1__OperationID id = MESOS__V1__OPERATION_ID__INIT;
+    Mesos__V1__AgentID agent_id = MESOS__V1__AGENT_ID__INIT;
+    id.value = deed->id;
+    agent_id.value = deed->agent_id;
+    body.operation_id = &id;
+    body.agent_id = &agent_id;
+    body.uuid = (ProtobufCBinaryData){.data = deed->uuid, .len = 16};
+    message.type = CALL(ACKNOWLEDGE_OPERATION_STATUS);
+    message.acknowledge_operation_status = &body;
+    call_send(f, &message, &(struct call){.deed = deed});
+}
+
 /* ---- offers ---- */
 
 static void offer_decline(struct client *f, const struct held *offer) {
@@ -223,8 +242,31 @@ static unsigned alive(const struct client *f) {
     return n;
 }
 
+/* Returns false if no operation on reservations or volumes came up. */
+static bool offer_convert(struct client *f, const struct held *offer) {
+    Mesos__V1__Scheduler__Call message = MESOS__V1__SCHEDULER__CALL__INIT;
+    Mesos__V1__Scheduler__Call__Accept body = MESOS__V1__SCHEDULER__CALL__ACCEPT__INIT;
+    Mesos__V1__OfferID id = MESOS__V1__OFFER_ID__INIT, *ids[] = {&id};
+    Mesos__V1__Offer__Operation *operations[DEEDS_A_CALL];
+    struct deed like = {.framework = f->n, .generation = f->generation};
+    struct arena arena;
+    arena_init(&arena, ARENA_BYTES);
+    snprintf(like.agent_id, sizeof like.agent_id, "%s", offer->agent_id);
+    id.value = (char *)offer->id;
+    body.offer_ids = ids;
+    body.n_offer_ids = 1;
+    body.operations = operations;
+    body.n_operations = stock_operations(f->w, &like, &offer->all, &arena, operations);
+    message.type = CALL(ACCEPT);
+    message.accept = &body;
+    if (body.n_operations > 0) call_send(f, &message, &(struct call){.offer = *offer});
+    arena_done(&arena);
+    return body.n_operations > 0;
+}
+
 /* One to three tasks; now and then more than the offer has. */
 static void offer_accept(struct client *f, const struct held *offer) {
+    if (offer_convert(f, offer)) return;
     static const char *const sizes[] = {"cpus:0.5;mem:100", "cpus:1;mem:200", "cpus:0.3;mem:50", "cpus:2;mem:800"};
     struct call call = {.fate_count = (unsigned)below(f, 3) + 1, .offer = *offer};
     Mesos__V1__Scheduler__Call message = MESOS__V1__SCHEDULER__CALL__INIT;
@@ -252,8 +294,9 @@ static void offer_accept(struct client *f, const struct held *offer) {
         tasks[i].task_id = &task_ids[i];
         tasks[i].agent_id = &agent_id;
         tasks[i].command = &command;
-        CHECK(resources_parse_text(sizes[below(f, 4)], &taken, &err) == 0 &&
-              resources_to_mesos(&taken, NULL, &arena, &tasks[i].n_resources, &tasks[i].resources) == 0);
+        CHECK(resources_parse_text(sizes[below(f, 4)], &taken, &err) == 0);
+        stock_task(f->w, f->n, &offer->all, &taken);
+        CHECK(resources_to_mesos(&taken, NULL, &arena, &tasks[i].n_resources, &tasks[i].resources) == 0);
         pointers[i] = &tasks[i];
     }
     launch.n_task_infos = call.fate_count;
@@ -294,12 +337,16 @@ static void offer_take(struct client *f, const Mesos__V1__Offer *offer) {
     struct held *held = &f->offers[f->offer_count];
     struct err err;
     uint64_t kind = below(f, 20);
-    CHECK(resources_from_mesos(offer->n_resources, offer->resources, &held->all, &err) == 0);
+    CHECK(resources_from_mesos_reserved(offer->n_resources, offer->resources, &held->all, &err) == 0);
     snprintf(held->id, sizeof held->id, "%s", offer->id->value);
     snprintf(held->agent_id, sizeof held->agent_id, "%s", offer->agent_id->value);
     held->due_us = kind == 0 ? UINT64_MAX : now_us(f) + below(f, kind < 14 ? 40 : 3000) * MS;
     f->offer_count++;
-    world_offered(f->w, held->agent_id, &held->all);
+    struct resources plain = {0};
+    resources_map(&held->all, RESOURCES_PLAIN, &plain);
+    stock_judge_offer(f->w, f->n, &held->all);
+    world_offered(f->w, held->agent_id, &plain);
+    resources_done(&plain);
 }
 
 /* ---- the stream ---- */
@@ -343,6 +390,7 @@ static void rescinded(struct client *f, const char *id) {
 static void removed(struct client *f) {
     for (size_t i = 0; i < f->w->fate_count; i++)
         if (f->w->fates[i]->framework == f->n) f->w->fates[i]->excused = true;
+    stock_excuse(f->w, f->n);
     f->generation++;
     f->id[0] = '\0';
 }
@@ -363,6 +411,9 @@ static void event_take(struct client *f, const Mesos__V1__Scheduler__Event *even
         break;
     case EVENT(UPDATE):
         update_take(f, event->update->status);
+        break;
+    case EVENT(UPDATE_OPERATION_STATUS):
+        stock_judge_status(f->w, event->update_operation_status->status, f->heard_us);
         break;
     case EVENT(ERROR):
         cluster_say(f->w->c, f->h, "error: %s", event->error->message);
@@ -423,20 +474,25 @@ static void subscribe(struct client *f) {
     Mesos__V1__Scheduler__Call message = MESOS__V1__SCHEDULER__CALL__INIT;
     Mesos__V1__Scheduler__Call__Subscribe body = MESOS__V1__SCHEDULER__CALL__SUBSCRIBE__INIT;
     Mesos__V1__FrameworkInfo info = MESOS__V1__FRAMEWORK_INFO__INIT;
-    Mesos__V1__FrameworkInfo__Capability aware = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__INIT,
-                                         *capabilities[] = {&aware};
+    Mesos__V1__FrameworkInfo__Capability aware = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__INIT, refines, shares,
+                                         *capabilities[] = {&refines, &shares, &aware};
+    size_t skipped = f->w->stock == NULL ? 2 : 0;
     Mesos__V1__FrameworkID id = id_of(f);
     struct host *to = &c->hosts[f->master % c->host_count];
     f->master = (unsigned)below(f, c->host_count);
     aware.has_type = 1;
     aware.type = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__TYPE__PARTITION_AWARE;
+    refines = shares = aware;
+    refines.type = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__TYPE__RESERVATION_REFINEMENT;
+    shares.type = MESOS__V1__FRAMEWORK_INFO__CAPABILITY__TYPE__SHARED_RESOURCES;
+    if (f->w->stock != NULL) info.role = stock_role(f->w, f->n);
     info.user = (char *)"root";
     info.name = f->h->name;
     if (quotas_role(c, f->n)) info.role = quotas_role(c, f->n);
     info.has_failover_timeout = 1;
     info.failover_timeout = f->failover_s;
-    info.capabilities = capabilities;
-    info.n_capabilities = f->aware;
+    info.capabilities = capabilities + skipped;
+    info.n_capabilities = 2 + f->aware - skipped;
     if (f->id[0] != '\0') info.id = message.framework_id = &id;
     body.framework_info = &info;
     message.has_type = 1;
@@ -469,6 +525,8 @@ static void kill_some(struct client *f) {
 
 static void subscribed_step(struct client *f) {
     acks_answer(f);
+    for (struct deed *deed; (deed = stock_owed(f->w, f->n)) != NULL;)
+        acknowledge_deed(f, deed);
     offers_answer(f);
     kill_some(f);
     if (now_us(f) < f->reconcile_us) return;

@@ -142,11 +142,11 @@ struct cluster_config {
     uint64_t seed;
     unsigned voters;
     enum mode mode;
-    unsigned off;     /* enum correction bits */
-    uint64_t mutants; /* mutant.h */
-    FILE *trace;      /* one line an event, or NULL */
-    FILE *schedule;   /* one line a fault, or NULL */
-    bool keep_some;   /* only the faults in `keep` happen */
+    unsigned off;    /* enum correction bits */
+    unsigned mutant; /* enum mutant */
+    FILE *trace;     /* one line an event, or NULL */
+    FILE *schedule;  /* one line a fault, or NULL */
+    bool keep_some;  /* only the faults in `keep` happen */
     const uint32_t *keep;
     unsigned keep_count;
 };

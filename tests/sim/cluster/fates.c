@@ -102,7 +102,7 @@ void fate_told(struct world *w, struct fate *f, uint32_t state, bool by_master, 
     cluster_note(c, 'U', hash64_of(f->id, strlen(f->id)), state, uuid != NULL);
     cluster_say(c, NULL, "task %s is told %s%s%s: %s", f->id, name, by_master ? " by the master" : "",
                 uuid != NULL ? ", to be acknowledged" : "", text);
-    if (strstr(text, "not free on the agent") != NULL && !w->strays)
+    if (strstr(text, "not free on the agent") != NULL && !w->strays && w->stock == NULL)
         cluster_red(c, "lent-twice", "task %s takes what it was offered, and is told: %s", f->id, text);
     if (strstr(text, "unknown to the agent") != NULL && !f->doubtful && !fate_excused(w, f))
         cluster_red(c, "vanished", "task %s is told %s, and its agent has lost nothing", f->id, name);

@@ -7,6 +7,7 @@
 #include "scheduler/state/drain.h"
 #include "copies.h"
 #include "kept.h"
+#include "stock.h"
 
 #define REST_MS       150000u
 #define OPENING_MS    10500u
@@ -256,6 +257,7 @@ void world_harm(struct cluster *c) {
     quotas_round(c);
     if (c->world->copies != NULL) owner_round(c);
     if (c->world->kept != NULL) kept_round(c);
+    stock_round(c);
 }
 
 /* ---- rest ---- */
@@ -317,9 +319,11 @@ void world_heal(struct cluster *c) {
     if (w->copies != NULL) owner_end(c);
     if (w->kept != NULL) kept_end(c);
     if (!cluster_until(c, at_rest, REST_MS) && !c->red) not_at_rest(c);
+    stock_end(c);
     w->rest_us = c->now_us;
     if (!c->red && !cluster_until(c, all_free, REST_MS) && !c->red)
         cluster_red(c, "lent", "not all that the agents have is offered %u s after the last task ended",
                     REST_MS / 1000);
     fates_end(w);
+    stock_judge_end(c);
 }

@@ -13,6 +13,7 @@
 #include "scheduler/state/command.h"
 #include "copies.h"
 #include "kept.h"
+#include "stock.h"
 
 #define TICKETS_MAX 48u /* commands that a host has out, unless bursts are longer */
 
@@ -183,6 +184,7 @@ static void judged_apply(void *ctx, uint64_t term, struct position at, const uin
     copies_judge(h, at, command, len);
     maintenance_judge(h);
     kept_judge(h, at, command, len);
+    stock_judge(h, at, command, len);
 }
 
 static void judged_entry_applied(void *ctx, uint64_t index) {

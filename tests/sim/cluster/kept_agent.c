@@ -274,6 +274,7 @@ int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, s
     CHECK(rc == 0);
     const Conclave__Link__VolumeOrders *orders = (const Conclave__Link__VolumeOrders *)message;
     if (!v->options.obeys(v->options.ctx, orders->fence) || !v->reporting) return 0;
+    if (cluster_of(v)->world->kept == NULL) return 0;
     orders_set(v, orders);
     orders_run(v);
     return 0;
@@ -288,11 +289,12 @@ static void tick(void *ctx) {
 }
 
 struct volumes *volumes_open(const struct volumes_options *options) {
+    static struct shelf bare;                 /* stock.h */
     struct volumes *v = calloc(1, sizeof *v); /* left to the end of the run, with all orders that it got */
     CHECK(v != NULL);
     v->options = *options;
     v->machine = world_machine(shim_host);
-    v->shelf = shelf_of(v->machine);
+    v->shelf = cluster_of(v)->world->kept != NULL ? shelf_of(v->machine) : &bare;
     arena_init(&v->arena, ARENA_BYTES);
     world_soon(shim_host, TICK_US, tick, v);
     return v;
@@ -314,7 +316,7 @@ void volumes_leader_lost(struct volumes *v) {
 static struct tenant tenant_read(const struct launch_task *launched) {
     struct container_request request;
     struct tenant t = {.launch = launched->key.launch.index};
-    if (launched->info == NULL || launched->info->container == NULL) return t;
+    if (shim_host->c->world->kept == NULL || launched->info == NULL || launched->info->container == NULL) return t;
     CHECK(container_request_read(launched->info->container, &request, NULL) == 0);
     for (size_t i = 0; i < request.volume_n; i++) {
         t.mounts |= 1u << kept_name(request.volumes[i].source);
@@ -339,6 +341,7 @@ static struct volume_wish wish_of_launch(const struct launch_task *launched, enu
 
 int volumes_admit(struct volumes *v, const struct launch_task *launched, char ret_why[WORKLOAD_TEXT_MAX]) {
     const struct tenant t = tenant_read(launched);
+    if (t.mounts == 0) return 0;
     for (enum name name = 0; name < NAME_COUNT; name++) {
         const struct volume_state s = look(v, name);
         const struct volume_wish wish = wish_of_launch(launched, name);

@@ -13,12 +13,12 @@
 #include "cluster.h"
 
 static const char *const mutant_names[] = {
-#define MUTANT_NAME(name, text, bug) text,
+#define MUTANT_NAME(name, text, bug) [MUTANT_##name] = text,
     MUTANTS(MUTANT_NAME)
 #undef MUTANT_NAME
 };
 static const char *const mutant_bugs[] = {
-#define MUTANT_BUG(name, text, bug) bug,
+#define MUTANT_BUG(name, text, bug) [MUTANT_##name] = bug,
     MUTANTS(MUTANT_BUG)
 #undef MUTANT_BUG
 };
@@ -59,9 +59,9 @@ static bool parse_range(const char *text, struct options *o) {
 
 static bool parse_mutant(const char *text, struct options *o) {
     o->mutant = text;
-    for (size_t i = 0; i < MUTANT_COUNT; i++)
+    for (unsigned i = MUTANT_NONE + 1; i < MUTANT_COUNT; i++)
         if (strcmp(text, mutant_names[i]) == 0) {
-            o->cfg.mutants = UINT64_C(1) << i;
+            o->cfg.mutant = i;
             return true;
         }
     if (strncmp(text, "guard-", 6) != 0) return false;
@@ -266,7 +266,7 @@ static double seconds_now(void) {
 }
 
 static int list_mutants(void) {
-    for (size_t i = 0; i < MUTANT_COUNT; i++)
+    for (unsigned i = MUTANT_NONE + 1; i < MUTANT_COUNT; i++)
         printf("{\"mutant\": \"%s\", \"bug\": \"%s\"}\n", mutant_names[i], mutant_bugs[i]);
     return 0;
 }

@@ -179,7 +179,7 @@ static bool enough(const struct cluster *c) {
 
 static void seed_here(const struct cluster_config *cfg, struct verdict *ret) {
     static struct cluster c; /* too large for a stack; one run at a time */
-    mutant_bits = cfg->mutants;
+    mutant_planted = (enum mutant)cfg->mutant;
     guard_test_off = cfg->off;
     cluster_init(&c, cfg);
     c.inside = true;

@@ -9,8 +9,8 @@
 #include "base/check.h"
 #include "cluster.h"
 
-static struct verdict seed(uint64_t number, unsigned voters, enum mode mode, unsigned off, uint64_t mutants) {
-    struct cluster_config cfg = {.seed = number, .voters = voters, .mode = mode, .off = off, .mutants = mutants};
+static struct verdict seed(uint64_t number, unsigned voters, enum mode mode, unsigned off, enum mutant mutant) {
+    struct cluster_config cfg = {.seed = number, .voters = voters, .mode = mode, .off = off, .mutant = mutant};
     struct verdict v;
     seed_run(&cfg, &v);
     return v;
@@ -169,10 +169,10 @@ static void the_next_leader_finishes_adding_a_member(void **state) {
 }
 
 /* The first red seed of a planted bug must be found, whatever the sequence of random numbers has become. */
-static struct verdict first_red(enum mode mode, unsigned voters, unsigned off, uint64_t mutants) {
+static struct verdict first_red(enum mode mode, unsigned voters, unsigned off, enum mutant mutant) {
     struct verdict v = {0};
     for (uint64_t number = 1; number <= 60 && !v.red; number++)
-        v = seed(number, voters, mode, off, mutants);
+        v = seed(number, voters, mode, off, mutant);
     return v;
 }
 
@@ -213,7 +213,7 @@ static void planted_bugs_are_found_by_the_invariant_that_is_meant_for_them(void 
     for (size_t i = 0; i < sizeof bugs / sizeof bugs[0]; i++) {
         bool found = false; /* In some seeds another invariant sees the damage first. */
         for (uint64_t number = 1; number <= 60 && !found; number++) {
-            struct verdict v = seed(number, 3, bugs[i].mode, 0, UINT64_C(1) << bugs[i].mutant);
+            struct verdict v = seed(number, 3, bugs[i].mode, 0, bugs[i].mutant);
             found = v.red && strstr(bugs[i].invariants, v.invariant);
         }
         if (!found) fail_msg("bug %zu: no seed breaks %s", i, bugs[i].invariants);

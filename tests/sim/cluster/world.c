@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "kept.h"
+#include "stock.h"
 
 struct host *world_host(struct cluster *c, const char *address) {
     size_t len = strcspn(address, ":");
@@ -87,6 +88,12 @@ static struct host *machine_new(struct cluster *c, unsigned place, enum runs run
     return h;
 }
 
+static void disk_add(struct resources *total) {
+    struct resources disk;
+    CHECK(resources_parse_text("disk:1000", &disk, NULL) == 0 && resources_add(total, &disk) == 0);
+    resources_done(&disk);
+}
+
 void world_new(struct cluster *c) {
     static const char *const sizes[] = {"cpus:2;mem:1000;ports:[31000-31009]", "cpus:4;mem:4000;ports:[31000-31003]",
                                         "cpus:1;mem:500"};
@@ -100,6 +107,7 @@ void world_new(struct cluster *c) {
     if (rng_below(&c->rng, 4) == 0) w->link_bytes = 600;
     if (rng_below(&c->rng, 4) == 0) w->stream_bytes = 1500;
     if (c->cfg.mode == MODE_VOLUMES) kept_new(c);
+    stock_new(c);
     for (unsigned i = 0; i < w->machine_count; i++) {
         struct machine *m = &w->machines[i];
         m->h = machine_new(c, HOSTS_MAX + i, RUNS_AGENT, "a", i);
@@ -107,6 +115,7 @@ void world_new(struct cluster *c) {
         m->work = work_new(c);
         CHECK(resources_parse_text(sizes[rng_below(&c->rng, c->cfg.mode >= MODE_SERVICES ? 2 : 3)], &m->total, &err) ==
               0);
+        if (w->stock != NULL) disk_add(&m->total);
         agent_start(m);
     }
     for (unsigned i = 0; i < w->framework_count; i++) {

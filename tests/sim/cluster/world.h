@@ -35,7 +35,7 @@ struct sim_agent { /* an agent's process: the shipped parts, without HTTP, DNS a
     struct resources offered;
     uv_timer_t strays_timer;
     struct uplink *uplink;
-    struct volumes *volumes; /* NULL but in mode f */
+    struct volumes *volumes; /* NULL but in mode f, and with reservations */
     struct fabric *fabric;   /* NULL but in some seeds of mode e */
     struct engine *engine;
     bool stopping;
@@ -64,6 +64,7 @@ struct world {
     unsigned framework_count;
     struct copies *copies; /* copies.h; NULL in mode d */
     struct keeping *kept;  /* kept.h; NULL but in mode f */
+    struct stock *stock;   /* stock.h; NULL: this seed has no reservations */
     struct fate **fates;
     size_t fate_count, fate_cap;
     bool strays;                       /* a work directory was lost: an agent may offer less than before */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "wire/resources_private.h"
+#include "wire/resources/private.h"
 
 /* ---- ranges ---- */
 

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "wire/canonical.h"
-#include "wire/resources_private.h"
+#include "wire/resources/private.h"
 
 /* Keys of conclave.log: Resources, Resource, Range. */
 enum {
@@ -13,6 +13,7 @@ enum {
     KEY_AMOUNT = 2 << 3,
     KEY_RANGE = 3 << 3 | 2,
     KEY_ITEM = 4 << 3 | 2,
+    KEY_TERMS = 5 << 3 | 2, /* they begin with a reservation */
     KEY_BEGIN = 1 << 3,
     KEY_END = 2 << 3
 };
@@ -29,7 +30,7 @@ static size_t range_size(const struct range *r) {
 }
 
 static size_t part_size(const struct resource *part) {
-    size_t size = field_size(part->name_len);
+    size_t size = field_size(part->name_len) + (part->terms ? part->terms->len : 0);
     if (part->kind == RESOURCE_SCALAR) return size + 1 + canonical_varint_size((uint64_t)part->amount.milli);
     for (uint32_t i = 0; i < part->amount.count; i++)
         size += field_size(part->kind == RESOURCE_RANGES ? range_size(&part->amount.ranges[i])
@@ -74,6 +75,7 @@ uint8_t *resources_bytes_put(uint8_t *p, const struct resources *r) {
             p = range_put(p, &part->amount.ranges[k]);
         for (uint32_t k = 0; part->kind == RESOURCE_ITEMS && k < part->amount.count; k++)
             p = canonical_put_bytes(p, KEY_ITEM, part->amount.items[k].text, strlen(part->amount.items[k].text));
+        if (part->terms) p = (uint8_t *)memcpy(p, part->terms->bytes, part->terms->len) + part->terms->len;
     }
     return p;
 }
@@ -112,11 +114,28 @@ static int items_take(struct canonical *c, const char *name, size_t len, struct 
     return rc;
 }
 
+/* Ends the part's bytes before its terms, and returns the length of those. */
+static size_t terms_cut(struct canonical *part) {
+    struct canonical c = *part;
+    size_t len;
+    (void)canonical_bytes(&c, KEY_NAME, &len);
+    if (canonical_has(&c, KEY_AMOUNT)) (void)canonical_varint(&c);
+    while (canonical_next(&c, KEY_RANGE) || canonical_next(&c, KEY_ITEM))
+        (void)canonical_bytes(&c, *c.p, &len);
+    if (!canonical_next(&c, KEY_TERMS)) return 0;
+    part->end = c.p;
+    return (size_t)(c.end - c.p);
+}
+
 /* The part whose bytes begin at `name` is in the set, and behind all others. */
-static bool is_last(const struct resources *r, uint32_t i, const uint8_t *name) {
+static bool is_last(const struct resources *r, uint32_t i, const uint8_t *name, const uint8_t *terms,
+                    size_t terms_len) {
     size_t len = name[1]; /* below 128, as names are */
+    if (r->count != i + 1) return false;
     const struct resource *last = &r->parts[i];
-    return r->count == i + 1 && last->name_len == len && memcmp(last->name, name + 2, len) == 0;
+    if (last->terms ? last->terms->len != terms_len || memcmp(last->terms->bytes, terms, terms_len) != 0 : terms_len)
+        return false;
+    return last->name_len == len && memcmp(last->name, name + 2, len) == 0;
 }
 
 static int part_take(struct canonical *c, struct resources *r, struct err *err) {
@@ -129,6 +148,21 @@ static int part_take(struct canonical *c, struct resources *r, struct err *err) 
     return canonical_done(c) ? resources_put_scalar(r, name, len, milli, err) : ERR_PARSE;
 }
 
+static int64_t scalar_of(const struct resources *one) {
+    return one->count && one->parts[0].kind == RESOURCE_SCALAR ? one->parts[0].amount.milli : 0;
+}
+
+/* The terms follow at the end of `c`. */
+static int reserved_take(struct canonical *c, size_t terms_len, struct resources *r, struct err *err) {
+    struct resources one = {0};
+    struct terms *terms = NULL;
+    int rc = part_take(c, &one, err);
+    if (rc == 0 && terms_take(c->end, terms_len, scalar_of(&one), &terms)) rc = ERR_PARSE;
+    if (rc == 0) return resources_put_on_terms(r, &one, terms, err);
+    resources_done(&one);
+    return rc;
+}
+
 int resources_bytes_take(const uint8_t *data, size_t len, struct resources *ret, struct err *err) {
     struct resources made = {0};
     struct canonical c = {.p = data, .end = data ? data + len : NULL};
@@ -136,8 +170,11 @@ int resources_bytes_take(const uint8_t *data, size_t len, struct resources *ret,
     for (uint32_t i = 0; rc == 0 && c.p < c.end; i++) {
         struct canonical part = canonical_inside(&c, KEY_PART);
         const uint8_t *begin = part.p;
-        rc = part.bad ? ERR_PARSE : part_take(&part, &made, err);
-        if (rc == 0 && !is_last(&made, i, begin)) rc = ERR_PARSE;
+        size_t terms_len = terms_cut(&part);
+        rc = part.bad    ? ERR_PARSE
+             : terms_len ? reserved_take(&part, terms_len, &made, err)
+                         : part_take(&part, &made, err);
+        if (rc == 0 && !is_last(&made, i, begin, part.end, terms_len)) rc = ERR_PARSE;
     }
     if (rc == ERR_PARSE) (void)err_set(err, rc, "resources are not in their canonical form");
     if (rc)
@@ -152,7 +189,7 @@ int resources_bytes_take(const uint8_t *data, size_t len, struct resources *ret,
 static struct amount ranges_load(struct canonical *c) {
     uint32_t count = 0;
     struct canonical ahead = *c;
-    for (size_t len; ahead.p < ahead.end; count++)
+    for (size_t len; canonical_next(&ahead, KEY_RANGE); count++)
         (void)canonical_bytes(&ahead, KEY_RANGE, &len);
     struct range *ranges = malloc(count * sizeof *ranges);
     CHECK(ranges);
@@ -168,7 +205,7 @@ static struct amount items_load(struct canonical *c) {
     uint32_t count = 0;
     struct canonical ahead = *c;
     size_t len;
-    for (; ahead.p < ahead.end; count++)
+    for (; canonical_next(&ahead, KEY_ITEM); count++)
         (void)canonical_bytes(&ahead, KEY_ITEM, &len);
     struct item *items = calloc(count, sizeof *items);
     CHECK(items);
@@ -197,7 +234,11 @@ void resources_bytes_load(const uint8_t *data, size_t len, struct resources *ret
             made->kind = *part.p == KEY_RANGE ? RESOURCE_RANGES : RESOURCE_ITEMS;
             made->amount = made->kind == RESOURCE_RANGES ? ranges_load(&part) : items_load(&part);
         }
-        CHECK(canonical_done(&part) && (ret->count == 1 || resource_compare(made - 1, made) < 0));
+        if (part.p < part.end) {
+            int64_t size = made->kind == RESOURCE_SCALAR ? made->amount.milli : 0;
+            CHECK(!terms_take(part.p, (size_t)(part.end - part.p), size, &made->terms));
+        }
+        CHECK(!part.bad && (ret->count == 1 || resource_compare(made - 1, made) < 0));
     }
     CHECK(canonical_done(&c));
 }
@@ -236,16 +277,42 @@ static int part_from_log(const Conclave__Log__Resource *m, struct resources *r, 
     return resources_put_scalar(r, m->name, len, (uint64_t)m->amount, err); /* a negative one is above the largest */
 }
 
-int resources_from_log(const Conclave__Log__Resources *from, struct resources *ret, struct err *err) {
+static int reserved_from_log(const Conclave__Log__Resource *m, struct resources *r, struct err *err) {
+    Conclave__Log__Resource plain = *m;
+    struct resources one = {0};
+    struct terms *terms = NULL;
+    plain.n_reservations = 0;
+    plain.disk = NULL;
+    plain.has_shared = false;
+    int rc = part_from_log(&plain, &one, err);
+    const char *wrong = rc ? NULL : terms_make(m, scalar_of(&one), &terms);
+    if (wrong) rc = err_set(err, ERR_INVALID, "resource %s: %s", m->name, wrong);
+    if (rc == 0) return resources_put_on_terms(r, &one, terms, err);
+    resources_done(&one);
+    return rc;
+}
+
+static int set_from_log(const Conclave__Log__Resources *from, bool reserved, struct resources *ret, struct err *err) {
     struct resources made = {0};
     int rc = 0;
-    for (size_t i = 0; from && i < from->n_parts && rc == 0; i++)
-        rc = part_from_log(from->parts[i], &made, err);
+    for (size_t i = 0; from && i < from->n_parts && rc == 0; i++) {
+        const Conclave__Log__Resource *m = from->parts[i];
+        rc = reserved && m->n_reservations ? reserved_from_log(m, &made, err) : part_from_log(m, &made, err);
+    }
+    if (rc == 0 && reserved) rc = resources_whole_check(&made, err);
     if (rc)
         resources_done(&made);
     else
         *ret = made;
     return rc;
+}
+
+int resources_from_log(const Conclave__Log__Resources *from, struct resources *ret, struct err *err) {
+    return set_from_log(from, false, ret, err);
+}
+
+int resources_from_log_reserved(const Conclave__Log__Resources *from, struct resources *ret, struct err *err) {
+    return set_from_log(from, true, ret, err);
 }
 
 Conclave__Log__Resources *resources_to_log(const struct resources *r, ProtobufCAllocator *allocator) {

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "wire/resources_private.h"
+#include "wire/resources/private.h"
 
 #define CPUS_LEAST 10    /* 0.01 cpus */
 #define MEM_LEAST  32000 /* 32 MB */
@@ -21,7 +21,8 @@ struct resources_limits resources_limits(const struct resources *r) {
 }
 
 bool resources_worth_offering(const struct resources *free_now) {
-    return resources_amount(free_now, "cpus") >= CPUS_LEAST && resources_amount(free_now, "mem") >= MEM_LEAST;
+    return (resources_amount(free_now, "cpus") >= CPUS_LEAST && resources_amount(free_now, "mem") >= MEM_LEAST) ||
+           resources_have_reserved(free_now);
 }
 
 bool resources_need_gpu_framework(const struct resources *free_now) {
@@ -36,9 +37,12 @@ struct resources_size resources_size(const struct resources *r) {
     struct resources_size size = {{0}};
     for (uint32_t i = 0; i < r->count && r->parts[i].kind == RESOURCE_SCALAR; i++) {
         const struct resource *part = &r->parts[i];
-        if (!memcmp(part->name, "cpus", sizeof "cpus")) size.milli[AXIS_PROCESSORS] = part->amount.milli;
-        if (!memcmp(part->name, "mem", sizeof "mem")) size.milli[AXIS_MEMORY] = part->amount.milli;
-        if (!memcmp(part->name, "gpus", sizeof "gpus")) size.milli[AXIS_DEVICES] = part->amount.milli;
+        int64_t *axis = !memcmp(part->name, "cpus", sizeof "cpus")   ? &size.milli[AXIS_PROCESSORS]
+                        : !memcmp(part->name, "mem", sizeof "mem")   ? &size.milli[AXIS_MEMORY]
+                        : !memcmp(part->name, "gpus", sizeof "gpus") ? &size.milli[AXIS_DEVICES]
+                                                                     : NULL;
+        if (axis)
+            *axis = *axis < RESOURCES_MILLI_MAX - part->amount.milli ? *axis + part->amount.milli : RESOURCES_MILLI_MAX;
     }
     return size;
 }
@@ -46,6 +50,8 @@ struct resources_size resources_size(const struct resources *r) {
 void resources_raise(struct resources *most, const struct resources *r) {
     for (uint32_t i = 0; i < r->count && r->parts[i].kind == RESOURCE_SCALAR; i++) {
         struct resource more = r->parts[i];
+        if (more.terms) more.amount.milli = resources_amount(r, more.name);
+        more.terms = NULL;
         more.amount.milli -= resources_amount(most, more.name);
         if (more.amount.milli > 0 && (most->count < RESOURCES_PARTS_MAX || resources_amount(most, more.name)))
             resources_sum_add(most, &(struct resources){&more, 1});
@@ -132,7 +138,9 @@ int64_t resources_amounts_get(const struct resources_amounts *amounts, const cha
 }
 
 int64_t resources_unreserved(const struct resources *r, const char *name) {
-    return resources_amount(r, name);
+    for (uint32_t i = 0; i < r->count && r->parts[i].kind == RESOURCE_SCALAR; i++)
+        if (!r->parts[i].terms && !strcmp(r->parts[i].name, name)) return resource_milli(&r->parts[i]);
+    return 0;
 }
 
 void resources_cap(struct resources *r, const char *name, int64_t milli) {
@@ -186,8 +194,8 @@ const char *resources_figure(const struct resources *r, uint32_t i, int64_t *ret
         bool is_usual = false;
         for (uint32_t u = 0; u < count; u++)
             is_usual |= strcmp(r->parts[k].name, usual[u]) == 0;
-        if (is_usual || others++ < i) continue;
-        *ret_milli = r->parts[k].amount.milli;
+        if (is_usual || (k > 0 && !strcmp(r->parts[k - 1].name, r->parts[k].name)) || others++ < i) continue;
+        *ret_milli = resources_amount(r, r->parts[k].name);
         return r->parts[k].name;
     }
     return NULL;

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "wire/resources_private.h"
+#include "wire/resources/private.h"
 
 #define SUM_PARTS_MAX 1024 /* of a set that others are added to */
 #define PARTS_STEP    4    /* a set has room for a multiple of so many parts */
@@ -51,6 +51,11 @@ static bool amount_overlaps(enum resource_kind kind, const struct amount *a, con
     return kind == RESOURCE_RANGES ? ranges_overlap(a, b) : items_overlap(a, b);
 }
 
+/* A shared volume is there for any number of takers. */
+static bool part_contains(const struct resource *whole, const struct resource *part) {
+    return resource_is_shared(part) || amount_contains(part->kind, &whole->amount, &part->amount);
+}
+
 /* ---- places ---- */
 
 static uint32_t place_search(const struct resources *r, uint32_t from, const struct resource *part, bool *ret_found) {
@@ -94,11 +99,13 @@ static void part_insert(struct resources *r, uint32_t at, const struct resource 
     if (behind > 0) memmove(&r->parts[at + 1], &r->parts[at], behind * sizeof *r->parts);
     r->parts[at] = *key;
     r->parts[at].amount = amount;
+    if (key->terms) (void)terms_keep(key->terms);
 }
 
 static void part_drop(struct resources *r, uint32_t at) {
     CHECK(r->parts && at < r->count);
     amount_done(r->parts[at].kind, &r->parts[at].amount);
+    terms_drop(r->parts[at].terms);
     r->count--;
     memmove(&r->parts[at], &r->parts[at + 1], (r->count - at) * sizeof *r->parts);
     if (r->count > 0) return;
@@ -118,8 +125,10 @@ void resources_insert(struct resources *r, const struct resource *part) {
 /* ---- whole sets ---- */
 
 void resources_done(struct resources *r) {
-    for (uint32_t i = 0; i < r->count; i++)
+    for (uint32_t i = 0; i < r->count; i++) {
         amount_done(r->parts[i].kind, &r->parts[i].amount);
+        if (r->parts[i].terms) terms_drop(r->parts[i].terms);
+    }
     free(r->parts);
     *r = (struct resources){0};
 }
@@ -134,6 +143,7 @@ void resources_copy(struct resources *ret, const struct resources *r) {
     for (uint32_t i = 0; i < r->count; i++) {
         made.parts[i] = r->parts[i];
         made.parts[i].amount = amount_copy(r->parts[i].kind, &r->parts[i].amount);
+        if (made.parts[i].terms) (void)terms_keep(made.parts[i].terms);
     }
     resources_done(ret);
     *ret = made;
@@ -155,7 +165,7 @@ bool resources_equal(const struct resources *a, const struct resources *b) {
 const char *resources_short(const struct resources *whole, const struct resources *part) {
     for (uint32_t i = 0, at = 0; i < part->count; i++) {
         const struct resource *p = &part->parts[i], *w = same_key(whole, &at, p);
-        if (!w || !amount_contains(p->kind, &w->amount, &p->amount)) return p->name;
+        if (!w || !part_contains(w, p)) return p->name;
     }
     return NULL;
 }
@@ -169,7 +179,7 @@ bool resources_fit(const struct resources *total, const struct resources *used, 
         const struct resource *part = &wanted->parts[i], *has = same_key(total, &t, part);
         const struct resource *taken = same_key(used, &u, part);
         if (!has || !amount_contains(part->kind, &has->amount, &part->amount)) return false;
-        if (!taken) continue;
+        if (!taken || resource_is_shared(part)) continue;
         if (part->kind == RESOURCE_SCALAR ? part->amount.milli > has->amount.milli - taken->amount.milli
                                           : amount_overlaps(part->kind, &taken->amount, &part->amount))
             return false;
@@ -180,7 +190,7 @@ bool resources_fit(const struct resources *total, const struct resources *used, 
 bool resources_exceed(const struct resources *total, const struct resources *used, const struct resources *part) {
     for (uint32_t i = 0, t = 0, u = 0; i < part->count; i++) {
         const struct resource *p = &part->parts[i], *has = same_key(total, &t, p), *taken = same_key(used, &u, p);
-        bool scalar = p->kind == RESOURCE_SCALAR;
+        bool scalar = p->kind == RESOURCE_SCALAR && !resource_is_shared(p);
         if (scalar ? taken && taken->amount.milli > (has ? has->amount.milli : 0)
                    : !has || !amount_contains(p->kind, &has->amount, &p->amount))
             return true;
@@ -299,16 +309,32 @@ uint32_t resources_range_count(const struct resources *r) {
 }
 
 int64_t resources_amount(const struct resources *r, const char *name) {
-    for (uint32_t i = 0; i < r->count && r->parts[i].kind == RESOURCE_SCALAR; i++)
-        if (strcmp(r->parts[i].name, name) == 0) return r->parts[i].amount.milli;
-    return 0;
+    int64_t sum = 0;
+    for (uint32_t i = 0; i < r->count && r->parts[i].kind == RESOURCE_SCALAR && sum < RESOURCES_MILLI_MAX; i++) {
+        if (strcmp(r->parts[i].name, name) == 0)
+            sum += resource_milli(&r->parts[i]);
+        else if (sum > 0)
+            break;
+    }
+    return sum < RESOURCES_MILLI_MAX ? sum : RESOURCES_MILLI_MAX;
 }
 
 /* ---- sums over agents ---- */
 
+/* Returns the part as a sum has it. One with terms may have the name of the part before, whose place is *at - 1. */
+static inline const struct resource *summand(const struct resource *part, struct resource *room, uint32_t *at) {
+    if (!part->terms) return part;
+    *room = *part;
+    room->terms = NULL;
+    room->amount.milli = resource_milli(part);
+    if (*at > 0) --*at;
+    return room;
+}
+
 void resources_sum_add(struct resources *sum, const struct resources *r) {
     for (uint32_t i = 0, at = 0; i < r->count && r->parts[i].kind == RESOURCE_SCALAR; i++, at++) {
-        const struct resource *part = &r->parts[i];
+        struct resource room;
+        const struct resource *part = summand(&r->parts[i], &room, &at);
         bool found;
         at = place_of(sum, at, part, &found);
         int64_t has = found ? sum->parts[at].amount.milli : 0, more = part->amount.milli;
@@ -321,18 +347,22 @@ void resources_sum_add(struct resources *sum, const struct resources *r) {
 
 bool resources_sum_fits(const struct resources *sum, const struct resources *r) {
     for (uint32_t i = 0, at = 0; i < r->count && r->parts[i].kind == RESOURCE_SCALAR; i++) {
-        const struct resource *has = same_key(sum, &at, &r->parts[i]);
-        if (has && has->amount.milli > RESOURCES_MILLI_MAX - r->parts[i].amount.milli) return false;
+        struct resource room;
+        const struct resource *part = summand(&r->parts[i], &room, &at), *has = same_key(sum, &at, part);
+        int64_t more = part == &room ? resources_amount(r, part->name) : part->amount.milli;
+        if (has && has->amount.milli > RESOURCES_MILLI_MAX - more) return false;
     }
     return true;
 }
 
 void resources_sum_sub(struct resources *sum, const struct resources *r) {
     for (uint32_t i = 0, at = 0; i < r->count && r->parts[i].kind == RESOURCE_SCALAR; i++) {
+        struct resource room;
+        const struct resource *part = summand(&r->parts[i], &room, &at);
         bool found;
-        at = place_of(sum, at, &r->parts[i], &found);
-        CHECK(found && sum->parts && sum->parts[at].amount.milli >= r->parts[i].amount.milli);
-        sum->parts[at].amount.milli -= r->parts[i].amount.milli;
+        at = place_of(sum, at, part, &found);
+        CHECK(found && sum->parts && sum->parts[at].amount.milli >= part->amount.milli);
+        sum->parts[at].amount.milli -= part->amount.milli;
         if (sum->parts[at].amount.milli > 0)
             at++;
         else

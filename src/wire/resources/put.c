@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * One part into a set that is being read: every form (text, bytes, messages) passes the same rules here. */
-#include "wire/resources_private.h"
+#include "wire/resources/private.h"
 
 /* What is expected of names that have a meaning. Any other name is taken as it comes. */
 static const struct rule {
@@ -93,10 +93,11 @@ static int key_make(const struct resources *r, const char *name, size_t len, enu
     *ret_rule = rule_of(ret->name);
     if (*ret_rule && (*ret_rule)->kind != kind)
         return err_set(err, ERR_INVALID, "resource %s: wants %s", ret->name, wants[(*ret_rule)->kind]);
-    for (uint32_t i = 0; i < r->count; i++)
-        if (same_name(r->parts[i].name, ret->name))
+    uint32_t plain = 0;
+    for (uint32_t i = 0; i < r->count; plain += !r->parts[i].terms, i++)
+        if (same_name(r->parts[i].name, ret->name) && (!r->parts[i].terms || r->parts[i].kind != kind))
             return err_set(err, ERR_INVALID, "resource %s: is given twice", ret->name);
-    if (r->count >= RESOURCES_PARTS_MAX)
+    if (plain >= RESOURCES_PARTS_MAX)
         return err_set(err, ERR_LIMIT, "resource %s: is one more than %d", ret->name, RESOURCES_PARTS_MAX);
     return 0;
 }
@@ -166,4 +167,29 @@ int resources_put_items(struct resources *r, const char *name, size_t len, const
         return err_set(err, ERR_INVALID, "resource %s: an item is there twice", part.name);
     if (part.amount.count > 0) resources_insert(r, &part);
     return 0;
+}
+
+static int terms_check(const struct resources *r, const struct resource *part, struct err *err) {
+    if (resource_is_volume(part) && strcmp(part->name, "disk") != 0)
+        return err_set(err, ERR_INVALID, "resource %s: only disk can be a persistent volume", part->name);
+    for (uint32_t i = 0; i < r->count; i++)
+        if (same_name(r->parts[i].name, part->name) &&
+            (r->parts[i].kind != part->kind || terms_compare(r->parts[i].terms, part->terms) == 0))
+            return err_set(err, ERR_INVALID, "resource %s: is given twice", part->name);
+    if (r->count < RESOURCES_RESERVED_PARTS_MAX) return 0;
+    return err_set(err, ERR_LIMIT, "resource %s: is one more than %d", part->name, RESOURCES_RESERVED_PARTS_MAX);
+}
+
+int resources_put_on_terms(struct resources *r, struct resources *one, struct terms *terms, struct err *err) {
+    int rc = 0;
+    if (one->count > 0) {
+        struct resource part = one->parts[0];
+        part.terms = terms;
+        rc = terms_check(r, &part, err);
+        if (rc == 0) resources_insert(r, &part);
+        if (rc == 0) one->parts[0].amount = (struct amount){.ranges = NULL}; /* `r` owns it now */
+    }
+    resources_done(one);
+    terms_drop(terms);
+    return rc;
 }

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "wire/json.h"
-#include "wire/resources_private.h"
+#include "wire/resources/mesos_terms.h"
 #include "wire/resources_use.h"
 
 #define SCALAR_MAX     1e15
@@ -66,20 +66,45 @@ static int part_from_mesos(const Mesos__V1__Resource *m, struct resources *ret, 
     return resources_put_scalar(ret, m->name, len, (uint64_t)milli, err);
 }
 
-int resources_from_mesos(size_t n, Mesos__V1__Resource *const *messages, struct resources *ret, struct err *err) {
+static int reserved_from_mesos(const Mesos__V1__Resource *m, struct resources *ret, struct err *err) {
+    Mesos__V1__Resource plain = *m;
+    struct resources one = {0};
+    struct terms *terms = NULL;
+    plain.role = NULL;
+    plain.reservation = NULL;
+    plain.n_reservations = 0;
+    plain.disk = NULL;
+    plain.shared = NULL;
+    int rc = part_from_mesos(&plain, &one, err);
+    if (rc || (one.count == 0 && !m->disk)) return rc;
+    const char *wrong = terms_from_mesos(m, resources_amount(&one, m->name), &terms);
+    if (!wrong) return resources_put_on_terms(ret, &one, terms, err);
+    char shown[65];
+    resources_name_shown(m->name, strlen(m->name), shown);
+    resources_done(&one);
+    return err_set(err, ERR_INVALID, "resource %s: %s", shown, wrong);
+}
+
+static int set_from_mesos(size_t n, Mesos__V1__Resource *const *messages, bool reserved, struct resources *ret,
+                          struct err *err) {
     struct resources sum = {0};
     int rc = 0;
     for (size_t i = 0; i < n && rc == 0; i++) {
         struct resources part = {0};
-        rc = part_from_mesos(messages[i], &part, err);
+        rc = reserved && unsupported(messages[i]) ? reserved_from_mesos(messages[i], &part, err)
+                                                  : part_from_mesos(messages[i], &part, err);
         if (rc) break;
-        rc = resources_add(&sum, &part);
+        rc =
+            resources_have_volumes(&part) && resources_contains(&sum, &part) ? ERR_INVALID : resources_add(&sum, &part);
         if (rc == ERR_INVALID)
-            (void)err_set(err, rc, "resource %s: the same item or number is listed twice", part.parts->name);
+            (void)err_set(err, rc, "resource %s: the same %s is listed twice", part.parts->name,
+                          resources_have_volumes(&part) ? "volume" : "item or number");
         if (rc == ERR_LIMIT) (void)err_set(err, rc, "resources: the sum is over a limit");
         resources_done(&part);
     }
-    if (rc == 0 && sum.count > RESOURCES_PARTS_MAX)
+    if (rc == 0 && resources_have_reserved(&sum))
+        rc = resources_whole_check(&sum, err);
+    else if (rc == 0 && sum.count > RESOURCES_PARTS_MAX)
         rc = err_set(err, ERR_LIMIT, "resources: %u kinds, at most %d are allowed", sum.count, RESOURCES_PARTS_MAX);
     if (rc) {
         resources_done(&sum);
@@ -87,6 +112,15 @@ int resources_from_mesos(size_t n, Mesos__V1__Resource *const *messages, struct 
     }
     *ret = sum;
     return 0;
+}
+
+int resources_from_mesos(size_t n, Mesos__V1__Resource *const *messages, struct resources *ret, struct err *err) {
+    return set_from_mesos(n, messages, false, ret, err);
+}
+
+int resources_from_mesos_reserved(size_t n, Mesos__V1__Resource *const *messages, struct resources *ret,
+                                  struct err *err) {
+    return set_from_mesos(n, messages, true, ret, err);
 }
 
 size_t resources_mesos_ports(size_t n, Mesos__V1__Resource *const *messages, uint16_t *ret, size_t max) {
@@ -147,7 +181,7 @@ static Mesos__V1__Resource *part_to_mesos(const struct resource *part, const cha
     if (!m) return NULL;
     m->name = text_new(arena, part->name);
     m->role = text_new(arena, "*");
-    if (!m->name || !m->role) return NULL;
+    if (!m->name || !m->role || (part->terms && !terms_to_mesos(part->terms, arena, m))) return NULL;
     if (role) {
         m->allocation_info = message_new(arena, &mesos__v1__resource__allocation_info__descriptor);
         if (!m->allocation_info) return NULL;
@@ -159,7 +193,7 @@ static Mesos__V1__Resource *part_to_mesos(const struct resource *part, const cha
     m->type = MESOS__V1__VALUE__TYPE__SCALAR;
     m->scalar = message_new(arena, &mesos__v1__value__scalar__descriptor);
     if (!m->scalar) return NULL;
-    m->scalar->value = scalar_from_milli(part->amount.milli);
+    m->scalar->value = scalar_from_milli(resource_milli(part));
     return m;
 }
 
@@ -176,9 +210,20 @@ int resources_to_mesos(const struct resources *r, const char *allocation_role, s
     return 0;
 }
 
+void resources_mesos_format(size_t n, Mesos__V1__Resource *const *messages, bool refinement) {
+    for (size_t i = 0; i < n; i++) {
+        if (refinement) {
+            messages[i]->role = NULL;
+            messages[i]->reservation = NULL;
+        } else {
+            messages[i]->n_reservations = 0;
+        }
+    }
+}
+
 /* ---- JSON ---- */
 
-void resources_json_summary(struct json_writer *w, const struct resources *r) {
+static void plain_summary(struct json_writer *w, const struct resources *r) {
     int64_t milli;
     const char *name;
     json_begin_object(w);
@@ -196,6 +241,34 @@ void resources_json_summary(struct json_writer *w, const struct resources *r) {
         buf_done(&text);
     }
     json_end_object(w);
+}
+
+void resources_json_summary(struct json_writer *w, const struct resources *r) {
+    struct resources plain = {0};
+    bool reserved = resources_have_reserved(r);
+    if (reserved) resources_map(r, RESOURCES_PLAIN, &plain);
+    plain_summary(w, reserved ? &plain : r);
+    resources_done(&plain);
+}
+
+void resources_json_by_role(struct json_writer *w, const struct resources *r, bool messages) {
+    struct resources rest = {0}, own = {0};
+    resources_copy(&own, r);
+    resources_split(&own, &rest);
+    json_begin_object(w);
+    while (rest.count > 0) {
+        const char *role = resources_part(&rest, 0).role;
+        resources_done(&own);
+        for (uint32_t i = 0; i < rest.count; i++) {
+            const struct resources_part part = resources_part(&rest, i);
+            if (!strcmp(part.role, role)) (void)resources_add(&own, &part.alone);
+        }
+        json_key(w, role);
+        (messages ? resources_json_messages : resources_json_summary)(w, &own);
+        resources_remain(&rest, &own);
+    }
+    json_end_object(w);
+    resources_done(&own);
 }
 
 void resources_json_messages(struct json_writer *w, const struct resources *r) {

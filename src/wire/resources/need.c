@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-#include "wire/resources_private.h"
+#include "wire/resources/private.h"
 #include "wire/resources_use.h"
 
 #define TEXT_MAX 16384
@@ -103,20 +103,52 @@ static bool ports_take(const struct resources *offer, uint64_t skip, uint64_t n,
     return n == 0 && resources_put_ranges(ret, "ports", strlen("ports"), taken, count, NULL) == 0;
 }
 
-const char *resources_need_short(const struct resources_need *need, const struct resources *offer) {
+static const char *plain_short(const struct resources_need *need, const struct resources *offer) {
     const char *missing = resources_short(offer, &need->amounts);
     return missing || need->ports == 0 || ports_count(offer) >= need->ports ? missing : "ports";
 }
 
-bool resources_need_take_from(const struct resources_need *need, const struct resources *offer, uint64_t seed,
-                              struct resources *ret) {
+/* Volumes and reservations with labels have a purpose that a need cannot name. */
+static void general_of(const struct resources *offer, struct resources *ret, struct resources *ret_plain) {
+    for (uint32_t i = 0; i < offer->count; i++) {
+        struct resources_part part = resources_part(offer, i);
+        if (!part.volume && !part.labelled) (void)resources_add(ret, &part.alone);
+    }
+    resources_map(ret, RESOURCES_PLAIN, ret_plain);
+}
+
+const char *resources_need_short(const struct resources_need *need, const struct resources *offer) {
+    struct resources general = {0}, plain = {0};
+    if (!resources_have_reserved(offer)) return plain_short(need, offer);
+    general_of(offer, &general, &plain);
+    const char *missing = plain_short(need, &plain);
+    resources_done(&general);
+    resources_done(&plain);
+    return missing;
+}
+
+static bool plain_take(const struct resources_need *need, const struct resources *offer, uint64_t seed,
+                       struct resources *ret) {
     *ret = (struct resources){0};
-    if (resources_need_short(need, offer)) return false;
+    if (plain_short(need, offer)) return false;
     resources_copy(ret, &need->amounts);
     if (need->ports == 0 || ports_take(offer, seed % (ports_count(offer) - need->ports + 1), need->ports, ret))
         return true;
     resources_done(ret);
     return false;
+}
+
+bool resources_need_take_from(const struct resources_need *need, const struct resources *offer, uint64_t seed,
+                              struct resources *ret) {
+    struct resources general = {0}, plain = {0}, amounts;
+    if (!resources_have_reserved(offer)) return plain_take(need, offer, seed, ret);
+    general_of(offer, &general, &plain);
+    *ret = (struct resources){0};
+    bool taken = plain_take(need, &plain, seed, &amounts) && resources_draw(&general, &amounts, ret);
+    resources_done(&general);
+    resources_done(&plain);
+    resources_done(&amounts);
+    return taken;
 }
 
 bool resources_need_take(const struct resources_need *need, const struct resources *offer, struct resources *ret) {
@@ -137,8 +169,7 @@ static bool has_fixed_ports(const struct resources *machine, const struct resour
     return true;
 }
 
-void resources_most_see(const struct resources_need *need, const struct resources *machine,
-                        struct resources_most *most) {
+static void plain_see(const struct resources_need *need, const struct resources *machine, struct resources_most *most) {
     uint64_t n = ports_count(machine);
     int64_t wanted;
     const char *name;
@@ -150,6 +181,15 @@ void resources_most_see(const struct resources_need *need, const struct resource
     }
     if (n > most->ports) most->ports = n;
     most->fixed_ports |= has_fixed_ports(machine, ports_of(&need->amounts));
+}
+
+void resources_most_see(const struct resources_need *need, const struct resources *machine,
+                        struct resources_most *most) {
+    struct resources plain = {0};
+    bool reserved = resources_have_reserved(machine);
+    if (reserved) resources_map(machine, RESOURCES_PLAIN, &plain);
+    plain_see(need, reserved ? &plain : machine, most);
+    resources_done(&plain);
 }
 
 /* Appends "1.5 CPUs", "64 MB of memory" or "3 of licences". */

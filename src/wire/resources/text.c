@@ -3,12 +3,14 @@
 #include <inttypes.h>
 
 #include "base/check.h"
-#include "wire/resources_private.h"
+#include "wire/names.h"
+#include "wire/resources/private.h"
 
 #define DECIMALS_MAX 32
 
 struct cursor {
     const char *p, *end;
+    bool roles; /* a name may have one */
 };
 
 static void skip_spaces(struct cursor *c) {
@@ -115,24 +117,23 @@ static int items_parse(struct cursor *c, struct resources_text name, struct reso
     return resources_put_items(r, name.text, name.len, items, n, err);
 }
 
-static int name_note(struct resources_named *named, struct resources_text name, struct err *err) {
+static bool text_equal(struct resources_text a, struct resources_text b) {
+    return a.len == b.len && memcmp(a.text, b.text, a.len) == 0;
+}
+
+static int name_note(struct resources_named *named, struct resources_text name, struct resources_text role,
+                     struct err *err) {
     for (size_t i = 0; i < named->count; i++)
-        if (named->names[i].len == name.len && memcmp(named->names[i].text, name.text, name.len) == 0)
+        if (text_equal(named->names[i], name) && text_equal(named->roles[i], role))
             return refuse(err, ERR_INVALID, name, "is given twice");
     if (named->count == RESOURCES_PARTS_MAX) return refuse(err, ERR_LIMIT, name, "is one more than 64");
+    named->roles[named->count] = role;
     named->names[named->count++] = name;
     return 0;
 }
 
-/* One "name:value" up to but not including the next ';'. */
-static int part_parse(struct cursor *c, struct resources *r, struct resources_named *named, struct err *err) {
-    struct resources_text name = take_word(c, ":;()[]{},");
+static int value_parse(struct cursor *c, struct resources_text name, struct resources *r, struct err *err) {
     uint64_t milli;
-    if (take(c, '(') && (!take(c, '*') || !take(c, ')')))
-        return refuse(err, ERR_INVALID, name, "only the role * is supported");
-    if (name.len == 0 || !take(c, ':')) return err_set(err, ERR_INVALID, "resources: wants name:value;name:value");
-    int rc = name_note(named, name, err);
-    if (rc) return rc;
     if (take(c, '[')) return ranges_parse(c, name, r, err);
     if (take(c, '{')) return items_parse(c, name, r, err);
     bool megabytes = resources_in_megabytes(name.text, name.len);
@@ -142,8 +143,43 @@ static int part_parse(struct cursor *c, struct resources *r, struct resources_na
     return resources_put_scalar(r, name.text, name.len, milli, err);
 }
 
-int resources_parse_named(const char *text, struct resources *ret, struct resources_named *ret_named, struct err *err) {
-    struct cursor c = {text, text + strlen(text)};
+static int reserved_parse(struct cursor *c, struct resources_text name, struct resources_text role, struct resources *r,
+                          struct err *err) {
+    char text[ID_BYTES_MAX + 1] = "";
+    Conclave__Log__Reservation reservation = CONCLAVE__LOG__RESERVATION__INIT, *stack[] = {&reservation};
+    Conclave__Log__Resource m = CONCLAVE__LOG__RESOURCE__INIT;
+    struct resources one = {0};
+    struct terms *terms = NULL;
+    if (role.len <= ID_BYTES_MAX) memcpy(text, role.text, role.len);
+    reservation.role = text;
+    reservation.has_from_agent = reservation.from_agent = true;
+    m.reservations = stack;
+    m.n_reservations = 1;
+    const char *wrong = terms_make(&m, 0, &terms);
+    int rc = wrong ? refuse(err, ERR_INVALID, name, wrong) : value_parse(c, name, &one, err);
+    if (rc == 0) return resources_put_on_terms(r, &one, terms, err);
+    terms_drop(terms);
+    return rc;
+}
+
+/* One "name:value" or "name(role):value" up to but not including the next ';'. */
+static int part_parse(struct cursor *c, struct resources *r, struct resources_named *named, struct err *err) {
+    const struct resources_text anybody = {"*", 1};
+    struct resources_text name = take_word(c, ":;()[]{},"), role = anybody;
+    if (take(c, '(')) {
+        role = take_word(c, ");");
+        if (!take(c, ')') || (!c->roles && !text_equal(role, anybody)))
+            return refuse(err, ERR_INVALID, name, c->roles ? "wants name(role):value" : "only the role * is supported");
+    }
+    if (name.len == 0 || !take(c, ':')) return err_set(err, ERR_INVALID, "resources: wants name:value;name:value");
+    int rc = name_note(named, name, role, err);
+    if (rc) return rc;
+    return text_equal(role, anybody) ? value_parse(c, name, r, err) : reserved_parse(c, name, role, r, err);
+}
+
+static int set_parse(const char *text, bool roles, struct resources *ret, struct resources_named *ret_named,
+                     struct err *err) {
+    struct cursor c = {text, text + strlen(text), roles};
     struct resources made = {0};
     int rc = 0;
     ret_named->count = 0;
@@ -156,6 +192,7 @@ int resources_parse_named(const char *text, struct resources *ret, struct resour
             rc = err_set(err, ERR_INVALID, "resources: unexpected text '%s'", shown);
         }
     }
+    if (rc == 0) rc = resources_whole_check(&made, err);
     if (rc)
         resources_done(&made);
     else
@@ -163,9 +200,18 @@ int resources_parse_named(const char *text, struct resources *ret, struct resour
     return rc;
 }
 
+int resources_parse_named(const char *text, struct resources *ret, struct resources_named *ret_named, struct err *err) {
+    return set_parse(text, true, ret, ret_named, err);
+}
+
 int resources_parse_text(const char *text, struct resources *ret, struct err *err) {
     struct resources_named named;
-    return resources_parse_named(text, ret, &named, err);
+    return set_parse(text, false, ret, &named, err);
+}
+
+int resources_parse_reserved(const char *text, struct resources *ret, struct err *err) {
+    struct resources_named named;
+    return set_parse(text, true, ret, &named, err);
 }
 
 void resources_print_milli(struct buf *out, int64_t milli) {
@@ -193,9 +239,12 @@ void resources_print_list(const struct resource *part, const char *separator, st
 int resources_print_text(const struct resources *r, struct buf *ret) {
     for (uint32_t i = 0; i < r->count; i++) {
         const struct resource *part = &r->parts[i];
-        (void)buf_printf(ret, "%s%s:", i ? ";" : "", part->name);
+        (void)buf_printf(ret, "%s%s", i ? ";" : "", part->name);
+        if (part->terms) (void)buf_printf(ret, "(%s)", terms_last(part->terms)->role);
+        if (resource_is_volume(part)) (void)buf_printf(ret, "[%s]", part->terms->is->disk->volume);
+        (void)buf_append_byte(ret, ':');
         if (part->kind == RESOURCE_SCALAR)
-            resources_print_milli(ret, part->amount.milli);
+            resources_print_milli(ret, resource_milli(part));
         else
             resources_print_list(part, ",", ret);
     }

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave reservation ls, add and release. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cli/client/client.h"
+#include "cli/cluster/commands.h"
+#include "cli/term/list.h"
+#include "cli/term/print.h"
+#include "conclave/catalog.pb-c.h"
+#include "wire/json.h"
+#include "wire/names.h"
+
+#define ROUTE      "/conclave/v1/reservations"
+#define BODY_BYTES (64u << 10)
+
+static const struct column columns[] = {
+    {"MACHINE", .field = "machine"},   {"ROLE", .field = "role"},
+    {"TYPE", .field = "type"},         {"RESOURCES", .field = "resources"},
+    {"USED", .field = "used"},         {"VOLUMES", .field = "volumes"},
+    {"FROM", .field = "refined_from"}, {"PRINCIPAL", .field = "principal"},
+    {"LABELS", .field = "labels"},     {0},
+};
+
+static void query_add(struct buf *path, const char *name, const char *value) {
+    if (!value) return;
+    (void)buf_printf(path, "&%s=", name);
+    url_component(value, path);
+}
+
+int reservation_ls_main(int argc, char **argv) {
+    struct options o = {0};
+    const char *role = NULL, *machine = NULL;
+    const struct flag table[] = {
+        OPTION_FLAGS(o),
+        {"role", FLAG_STRING, &role, 1, ID_BYTES_MAX, false, "ROLE", "only those of this role and the roles below it"},
+        {"machine", FLAG_STRING, &machine, 1, ID_BYTES_MAX, false, "AGENT", "only those of this machine"},
+        {0}};
+    struct err err = {0};
+    struct arena arena;
+    struct buf path;
+    ProtobufCMessage *message = NULL;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    buf_init(&path, 4096);
+    (void)buf_append_str(&path, ROUTE "?limit=100000");
+    query_add(&path, "role", role);
+    query_add(&path, "machine", machine);
+    (void)buf_append_byte(&path, '\0');
+    int rc = client_ask_leader(&o, (const char *)path.data, &conclave__catalog__reservations__descriptor, &arena,
+                               &message, &err);
+    const Conclave__Catalog__Reservations *list = (const Conclave__Catalog__Reservations *)message;
+    if (rc == 0) list_print(o.output, columns, list->reservations, list->n_reservations, &list->base);
+    if (rc == 0 && list->left_out)
+        (void)fprintf(stderr, "%" PRIu64 " more are left out: choose with --role or --machine\n", list->left_out);
+    buf_done(&path);
+    arena_done(&arena);
+    return rc ? fail(&err) : 0;
+}
+
+static int change_send(const struct options *o, bool adds, const Conclave__Catalog__ReservationChange *change,
+                       struct err *err) {
+    struct arena arena;
+    struct buf body;
+    ProtobufCMessage *message = NULL;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    buf_init(&body, BODY_BYTES);
+    int rc = json_print(&change->base, JSON_ONLY_SET, &body) || buf_append_byte(&body, '\0')
+                 ? err_set(err, ERR_INVALID, "the resources and labels are too long")
+                 : 0;
+    const struct request request = {.method = "POST",
+                                    .path = adds ? ROUTE "/add" : ROUTE "/release",
+                                    .body = (const char *)body.data,
+                                    .timeout_ms = 10000,
+                                    .follow = true};
+    if (rc == 0)
+        rc =
+            client_ask_message(o, &request, &conclave__catalog__reservation_changed__descriptor, &arena, &message, err);
+    if (rc == 0 && o->output != OUTPUT_TABLE) print_row(message);
+    if (rc == 0 && o->output == OUTPUT_TABLE)
+        (void)printf("%s: %s %s\n", change->machine, adds ? "reserved" : "released",
+                     ((const Conclave__Catalog__ReservationChanged *)message)->resources);
+    buf_done(&body);
+    arena_done(&arena);
+    return rc;
+}
+
+static int change_main(bool adds, int argc, char **argv) {
+    static struct flag_list labels;
+    struct options o = {0};
+    Conclave__Catalog__ReservationChange change = CONCLAVE__CATALOG__RESERVATION_CHANGE__INIT;
+    const char *from = NULL;
+    struct flag table[] = {OPTION_FLAGS(o),
+                           {"label,l", FLAG_LIST, &labels, 1, 1024, false, "KEY=VALUE",
+                            adds ? "mark the reservation; services then leave it alone" : "only what has this label"},
+                           {adds ? "from" : NULL, FLAG_STRING, &from, 1, ID_BYTES_MAX, false, "ROLE",
+                            "take it from the reservation of this role, which is above ROLE"},
+                           {0}};
+    struct err err = {0};
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    change.machine = argv[rest];
+    change.role = argv[rest + 1];
+    change.resources = rest + 2 < argc ? argv[rest + 2] : NULL;
+    change.from = (char *)(uintptr_t)from;
+    change.labels = (char **)(uintptr_t)labels.items;
+    change.n_labels = labels.count;
+    return change_send(&o, adds, &change, &err) ? fail(&err) : 0;
+}
+
+int reservation_add_main(int argc, char **argv) {
+    return change_main(true, argc, argv);
+}
+
+int reservation_release_main(int argc, char **argv) {
+    return change_main(false, argc, argv);
+}

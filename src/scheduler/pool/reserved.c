@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What is reserved on a machine lies beside what is free for all. A leaf sees its own part of it together with the rest,
+ * so an offer has all that its role may take. Nobody else is served any differently, and pays one test of two masks.
+ *
+ * A shared volume is in every offer of its role. By itself it is worth one only while no task and no offer has it. */
+#include "scheduler/pool/private.h"
+#include "scheduler/state/stock.h"
+
+struct taker {
+    const char *role;
+    bool refined, shared;
+};
+
+static bool may_have(const struct taker *taker, const struct resources_part *part) {
+    return resources_part_serves(part, taker->role) && (taker->refined || !part->refined_from) &&
+           (taker->shared || !part->shared);
+}
+
+static void parts_add(const struct taker *taker, const struct resources *from, bool plain, struct resources *ret) {
+    for (uint32_t i = 0; i < resources_count(from); i++) {
+        const struct resources_part part = resources_part(from, i);
+        if ((plain || part.role) && may_have(taker, &part)) (void)resources_add(ret, &part.alone);
+    }
+}
+
+static void shared_add(const struct taker *taker, const struct agent *agent, struct resources *ret) {
+    for (uint32_t i = 0; i < resources_count(&agent->stock); i++) {
+        const struct resources_part part = resources_part(&agent->stock, i);
+        if (part.shared && may_have(taker, &part) && !resources_contains(ret, &part.alone))
+            (void)resources_add(ret, &part.alone);
+    }
+}
+
+const struct resources *leaf_view(const struct pool *pool, const struct node *leaf, const struct machine *m,
+                                  const struct resources *free_now, struct resources *room) {
+    bool as_it_is = !m->reserved_only && (free_now == &m->free || !resources_have_reserved(free_now));
+    if (as_it_is && !(m->reserved_for & leaf->lineage)) return free_now;
+    const struct role *role = state_role(pool->view.state, leaf->role);
+    const struct framework *f = leaf->kind == NODE_BIDDER ? state_framework(pool->view.state, leaf->framework) : NULL;
+    const struct taker taker = {role ? role->name : "*", !f || framework_can(f, CAP_RESERVATION_REFINEMENT),
+                                f && framework_can(f, CAP_SHARED_RESOURCES)};
+    parts_add(&taker, &m->reserved, false, room);
+    if (as_it_is && resources_empty(room) && !taker.shared) return free_now;
+    parts_add(&taker, free_now, !m->reserved_only, room);
+    if (taker.shared && resources_worth_offering(room)) shared_add(&taker, machine_agent(pool, m), room);
+    return room;
+}
+
+bool shape_fits(const struct pool *pool, const struct shape *shape, const struct machine *m,
+                const struct resources *free_now, const struct resources_size *size) {
+    if (!m->reserved_for)
+        return resources_size_within(&shape->size, size) && !resources_need_short(&shape->need, free_now);
+    struct resources room = {0};
+    const struct resources *view = leaf_view(pool, &shape->leaf->node, m, free_now, &room);
+    bool fits =
+        (view != free_now || resources_size_within(&shape->size, size)) && !resources_need_short(&shape->need, view);
+    resources_done(&room);
+    return fits;
+}
+
+/* ---- with quotas: a reservation is counted when it is made, so to use it takes nothing more ---- */
+
+bool leaf_has_reservations(const struct pool *pool, const struct node *leaf) {
+    const struct role *role = state_role(pool->view.state, leaf->role);
+    while (role && resources_empty(&role->reserved))
+        role = state_role(pool->view.state, role->above);
+    return role != NULL;
+}
+
+bool demand_lives_on_reserved(struct pool *pool, const struct demand *demand, const struct machine *m,
+                              bool with_offers) {
+    struct resources available = {0}, taken = {0};
+    struct allowance allowance;
+    if (!(m->reserved_for & demand->wish.leaf->lineage)) return false;
+    pool->work -= WORK_REFRESH;
+    machine_available(pool, m, demand, with_offers, &available);
+    ledger_allowance(&pool->ledger, demand->wish.leaf->account, demand->asking, &allowance);
+    bool lives = resources_need_take(&demand->shape->need, &available, &taken) &&
+                 allowance_passed(&pool->ledger, &allowance, &taken) == 0;
+    resources_done(&available);
+    resources_done(&taken);
+    return lives;
+}
+
+void reserved_replace(struct resources *r, const struct resources *like) {
+    struct resources reserved = {0}, plain = {0};
+    resources_split(r, &reserved);
+    resources_copy(&plain, like);
+    resources_split(&plain, &reserved);
+    (void)resources_add(r, &reserved);
+    resources_done(&reserved);
+    resources_done(&plain);
+}
