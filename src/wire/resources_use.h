@@ -19,8 +19,11 @@ struct resources_limits {
 };
 struct resources_limits resources_limits(const struct resources *r);
 
-/* Whether an offer of it is of use: it has at least 0.01 cpus and 32 MB, or something reserved, which may be given back. */
+/* Whether an offer of it is of use: it has at least 0.01 cpus and 32 MB, or what is reserved of it is worth one. */
 bool resources_worth_offering(const struct resources *free_now);
+/* Reserved processors, memory and volumes are, so that they can be given back. Bare disk and ports are not, as in
+ * Mesos: every full machine has some left, and would be offered for ever. */
+bool resources_reserved_worth_offering(const struct resources *free_now);
 /* Whether it is offered only to frameworks with the capability GPU_RESOURCES. */
 bool resources_need_gpu_framework(const struct resources *free_now);
 

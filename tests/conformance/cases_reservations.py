@@ -90,6 +90,11 @@ class Team:
         self.wait(f"an offer of {wanted}", lambda: amounts(self.resources()) == wanted)
         return self.resources()
 
+    def declines_until(self, wanted: dict) -> None:
+        """Disk that has been wiped is no offer by itself, but it ends the filter of the rest."""
+        while self.wait("an offer", self.offers) and amounts(self.resources()) != wanted:
+            self.accept(refuse=3600)
+
     def accept(self, *operations: dict, refuse: float = 0) -> None:
         offers = self.offers()
         self.answered |= {one["id"]["value"] for one in offers}
@@ -223,6 +228,20 @@ def equal_reservations_merge_and_labels_keep_them_apart(w):
     team.fails("these very reservations", operation("UNRESERVE", resources=[newer("cpus", 1, dynamic(ROLE))]))
 
 
+@case("V.refine")
+def a_refinement_may_skip_a_level(w):
+    node, above, deep = machine(w), dynamic(ROLE, "operator"), f"{BELOW}/db"
+    w.operator("RESERVE_RESOURCES", {"agent_id": value(node.id), "resources": [newer("cpus", 12, above)]}, 202)
+    team, rest = Team(w, node, deep, "RESERVATION_REFINEMENT"), {"mem": 6144, "disk": 4096}
+    refined = [newer("cpus", 12, above, dynamic(deep))]
+    team.is_offered(rest | {f"cpus({ROLE})": 12})
+    team.accept(operation("RESERVE", resources=refined))
+    offered = team.is_offered(rest | {f"cpus({ROLE},{deep})": 12})
+    expect([one for one in offered if one["name"] == "cpus"], [{"reservations": [above, dynamic(deep)]}])
+    team.accept(operation("UNRESERVE", resources=refined))
+    team.is_offered(rest | {f"cpus({ROLE})": 12})
+
+
 @case("F1.reserve", only=JSON)
 def operators_use_the_older_addresses(w):
     node = machine(w)
@@ -262,7 +281,7 @@ def operators_use_the_calls_and_offers_are_rescinded(w):
     w.operator("SHRINK_VOLUME", agent | {"volume": volume(older("disk", 4096)), "subtract": value(2048)}, 202)
     w.operator("DESTROY_VOLUMES", agent | {"volumes": [DB]}, 202)
     w.operator("UNRESERVE_RESOURCES", agent | {"resources": [older("disk", 4096)]}, 202)
-    team.is_offered(MACHINE)
+    team.declines_until(MACHINE)
     expect(w.operator("RESERVE_RESOURCES", {"agent_id": value("nobody"), "resources": [disk]}, 400), says("No agent"))
     expect(w.operator("GROW_VOLUME", {"volume": DB, "addition": disk}, 400), says("agent_id"))
 
@@ -286,7 +305,7 @@ def a_volume_outlives_its_tasks_until_it_is_destroyed(w):
     team.update("reader", "TASK_FINISHED")
     team.is_offered(WITH_VOLUME)
     team.accept(operation("DESTROY", volumes=[DB]))
-    team.is_offered(MACHINE | {"disk": 2048, f"disk({ROLE})": 2048})
+    team.declines_until(MACHINE | {"disk": 2048, f"disk({ROLE})": 2048})
     expect(directory(team.node).exists(), False, "its disk is offered only when it is wiped")
 
 

@@ -162,7 +162,7 @@ static enum answer view_judge(struct pool *pool, struct bidder *bidder, struct m
     if (!bidder->subscriber->devices && (as_it_is ? m->devices : resources_need_gpu_framework(free_now)))
         return ANSWER_NO;
     if (filter_holds(pool, bidder, m, free_now)) return ANSWER_NO;
-    if (bound && runs_dry(pool, bidder, &allowance) && (as_it_is || !resources_have_reserved(free_now)))
+    if (bound && runs_dry(pool, bidder, &allowance) && (as_it_is || !resources_reserved_worth_offering(free_now)))
         return ANSWER_NO;
     const struct agent *agent = machine_agent(pool, m);
     if (!bidder->subscriber->regions && agent_is_remote(pool->view.state, agent)) return ANSWER_NO;

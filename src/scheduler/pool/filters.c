@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "scheduler/pool/private.h"
+#include "wire/resources_reserved.h"
 
 #define BATCHES_MAX    16
 #define BATCH_SLACK    8     /* a refusal may last longer by one part in so many, to share a batch with later ones */
@@ -106,8 +107,9 @@ static struct refusal_row *row_with(const struct machine *m, const struct bidder
     return NULL;
 }
 
-/* If all rows are taken, the one with the fewest bidders goes, and of those the one that ends first. */
-static struct refusal_row *row_for(struct machine *m, const struct resources *amount) {
+/* If all rows are taken, the one with the fewest bidders goes, and of those the one that ends first. Each role with a
+ * reservation refuses another amount. Without a row for each, they would push each other out and be asked for ever. */
+static struct refusal_row *row_for(const struct pool *pool, struct machine *m, const struct resources *amount) {
     struct refusal_row *least = NULL;
     for (uint32_t i = 0; i < m->row_count; i++) {
         struct refusal_row *row = &m->rows[i];
@@ -116,8 +118,10 @@ static struct refusal_row *row_for(struct machine *m, const struct resources *am
             (row->bidders.count == least->bidders.count && row->until_ms < least->until_ms))
             least = row;
     }
-    if (m->row_count == REFUSAL_ROWS) row_drop(m, least);
-    if (!m->rows) m->rows = pool_alloc(REFUSAL_ROWS * sizeof *m->rows);
+    const struct agent *agent = machine_agent(pool, m);
+    if (least && m->row_count >= REFUSAL_ROWS + (agent ? resources_count(&agent->stock) : 0)) row_drop(m, least);
+    if (m->row_count % REFUSAL_ROWS == 0) m->rows = realloc(m->rows, (m->row_count + REFUSAL_ROWS) * sizeof *m->rows);
+    CHECK(m->rows);
     struct refusal_row *made = &m->rows[m->row_count++];
     *made = (struct refusal_row){0};
     resources_copy(&made->amount, amount);
@@ -136,7 +140,7 @@ void filter_refuse(struct pool *pool, struct bidder *bidder, struct machine *m, 
     if (batch) (void)bits_drop(&batch->agents, m->number);
     if (row) (void)bits_drop(&row->bidders, bidder->id);
     batch = batch_for(pool, bidder, refuse_ms);
-    row = row_for(m, refused);
+    row = row_for(pool, m, refused);
     (void)bits_add(&batch->agents, m->number);
     (void)bits_add(&row->bidders, bidder->id);
     if (row->until_ms < batch->latest_ms) row->until_ms = batch->latest_ms;

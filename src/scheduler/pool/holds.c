@@ -35,6 +35,7 @@ void hold_release(struct pool *pool, struct machine *m) {
 
 void wish_count(struct pool *pool, struct wish *wish, uint32_t count) {
     if (wish->count == 0) wish->since_ms = pool->now_ms;
+    pool->wishes += (uint64_t)(count > 0) - (wish->count > 0);
     wish->count = count;
     while (wish->held > count)
         hold_release(pool, QUEUE_ENTRY(wish->holds.next, struct machine, in_holds));

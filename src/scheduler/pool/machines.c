@@ -150,7 +150,7 @@ void machine_refresh(struct pool *pool, struct machine *m) {
     anything |= !resources_empty(&m->free);
     reserved_set_aside(m, agent);
     m->open_to_all = resources_worth_offering(&m->free);
-    bool open = m->open_to_all || !resources_empty(&m->reserved);
+    bool open = m->open_to_all || resources_reserved_worth_offering(&m->reserved);
     member_set(&pool->open, m->number, m->open, open);
     m->open = open;
     if (open) ledger_free(&pool->ledger, &m->free, 1);

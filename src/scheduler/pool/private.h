@@ -75,7 +75,7 @@ struct wish {
 
 /* ---- agents ---- */
 
-#define REFUSAL_ROWS 4
+#define REFUSAL_ROWS 4 /* of a machine, and as many more as its agent's stock has parts */
 
 struct refusal_row { /* the bidders that have refused one amount of a machine */
     struct resources amount;
@@ -290,6 +290,7 @@ struct pool {
     struct queue seeking;      /* struct services_leaf.in_seeking */
     struct machine *last_held; /* of the youngest hold; NULL: that has ended */
     uint64_t last_held_ms;
+    uint64_t wishes; /* whose count is not 0 */
     uint64_t waiting, held, repairs;
     bool auditing;
 };
@@ -336,6 +337,8 @@ uint64_t node_share(const struct pool *pool, const struct node *node);
 uint32_t node_weight(const struct pool *pool, const struct node *node);
 /* Walks the leaves that want something, in the fair order. NULL begins, and NULL is the end. */
 struct node *tree_next(const struct pool *pool, const struct node *leaf);
+/* The same, but only the leaves that something of `reserved` may serve. It enters no other branch of the tree. */
+struct node *tree_next_served(const struct pool *pool, const struct node *leaf, const struct resources *reserved);
 /* Whether a has the smaller share where the ways to the two part. */
 bool leaf_poorer(const struct node *a, const struct node *b);
 /* The share that the leaf would have if all that want something had parts by their weights at each level. */

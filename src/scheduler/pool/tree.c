@@ -190,13 +190,42 @@ void tree_follow_total(struct pool *pool) {
 
 /* ---- the order ---- */
 
+/* A reservation serves the roles below its own, and the way to it leads through those above. */
+static bool node_is_served(const struct pool *pool, const struct node *node, const struct resources *reserved) {
+    const struct role *role = state_role(pool->view.state, node->role);
+    for (uint32_t i = 0; role && i < resources_count(reserved); i++) {
+        const char *owner = resources_part(reserved, i).role;
+        if (role_is_within(role->name, owner) || (node->kind == NODE_ROLE && role_is_within(owner, role->name)))
+            return true;
+    }
+    return false;
+}
+
+static struct node *node_after(const struct node *node) {
+    struct ranked *at = NULL;
+    for (; node->parent && !at; node = node->parent)
+        at = ranked_next(&node->in_parent);
+    return at ? RANKED_ENTRY(at, struct node, in_parent) : NULL;
+}
+
+static struct node *child_first(const struct node *node) {
+    return node->wanting.count > 0 ? RANKED_ENTRY(ranking_from(&node->wanting, 0), struct node, in_parent) : NULL;
+}
+
 struct node *tree_next(const struct pool *pool, const struct node *leaf) {
-    struct ranked *at = leaf ? NULL : ranking_from(&pool->root.wanting, 0);
-    for (; leaf && leaf->parent && !at; leaf = leaf->parent)
-        at = ranked_next(&leaf->in_parent);
-    struct node *node = at ? RANKED_ENTRY(at, struct node, in_parent) : NULL;
+    struct node *node = leaf ? node_after(leaf) : child_first(&pool->root);
     while (node && node->wanting.count > 0)
-        node = RANKED_ENTRY(ranking_from(&node->wanting, 0), struct node, in_parent);
+        node = child_first(node);
+    return node;
+}
+
+struct node *tree_next_served(const struct pool *pool, const struct node *leaf, const struct resources *reserved) {
+    struct node *node = leaf ? node_after(leaf) : child_first(&pool->root);
+    while (node) {
+        bool served = node_is_served(pool, node, reserved);
+        if (served && node->wanting.count == 0) break;
+        node = served ? child_first(node) : node_after(node);
+    }
     return node;
 }
 

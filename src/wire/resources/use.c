@@ -20,9 +20,17 @@ struct resources_limits resources_limits(const struct resources *r) {
                                      .disk_bytes = mb_bytes((uint64_t)resources_amount(r, "disk"))};
 }
 
+bool resources_reserved_worth_offering(const struct resources *free_now) {
+    for (uint32_t i = 0; i < free_now->count; i++) {
+        const struct resource *part = &free_now->parts[i];
+        if (part->terms && (resource_is_volume(part) || resources_least_offered(part->name) > 0)) return true;
+    }
+    return false;
+}
+
 bool resources_worth_offering(const struct resources *free_now) {
     return (resources_amount(free_now, "cpus") >= CPUS_LEAST && resources_amount(free_now, "mem") >= MEM_LEAST) ||
-           resources_have_reserved(free_now);
+           resources_reserved_worth_offering(free_now);
 }
 
 bool resources_need_gpu_framework(const struct resources *free_now) {
