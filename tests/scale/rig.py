@@ -224,13 +224,16 @@ class Rig:
             if status != 200:
                 raise Failed(f"POST roles: {status} {text.decode()}")
 
-    def reserve(self, roles: list, each: int) -> None:
-        """Every agent keeps 1 GB of disk for `each` of the roles, which take turns."""
-        host, disk = self.leader().host, {"name": "disk", "type": "SCALAR", "scalar": {"value": 1024}}
+    def reserve(self, roles: list, each: list) -> None:
+        """Every agent keeps `each` of these amounts, such as {"disk": 1024}, for another role. The roles take turns."""
+        host = self.leader().host
 
         def on_agent(number: int, agent: dict) -> None:
-            chosen = (roles[(number * each + n) % len(roles)] for n in range(each))
-            resources = [disk | {"reservations": [{"type": "DYNAMIC", "role": role}]} for role in chosen]
+            resources = []
+            for n, amounts in enumerate(each):
+                role = roles[(number + n * len(roles) // len(each)) % len(roles)]
+                terms = {"type": "SCALAR", "reservations": [{"type": "DYNAMIC", "role": role}]}
+                resources += [{"name": name, "scalar": {"value": size}, **terms} for name, size in amounts.items()]
             body = {"agent_id": {"value": agent["id"]}, "resources": resources}
             call = json.dumps({"type": "RESERVE_RESOURCES", "reserve_resources": body})
             status, _, text = request(host, "POST", "/api/v1", call, {"Content-Type": "application/json"}, timeout=60)

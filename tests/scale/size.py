@@ -261,15 +261,16 @@ def _team_terms(size: Size, kept_agents: int) -> list:
     return [*terms, {"role": "absent", "guarantee": tasks(kept_agents * each)}]
 
 
-def _teams_turn(setup: Setup, size: Size, with_roles: bool, reservations: int) -> dict:
+def _teams_turn(setup: Setup, size: Size, with_roles: bool, reserves: bool) -> dict:
     each, kept_agents = size.tasks // size.agents, max(size.agents // 100, 1) * with_roles
     running = dataclasses.replace(size, tasks=size.tasks - kept_agents * each)
     with Rig(setup) as rig:
         rig.add_agents(size.agents)
         if with_roles:
             rig.set_roles(_team_terms(size, kept_agents))
-        if with_roles and reservations:
-            rig.reserve(team_roles(size), reservations)
+        if with_roles and reserves:
+            task, disk = {"cpus": CPUS * 1000 // each / 1000, "mem": MEMORY_MB // each}, {"disk": 1024}
+            rig.reserve(team_roles(size), [task | disk] + [disk] * 4)
         filling = Span(rig)
         roles = team_roles(size) if with_roles else ["*"] * size.frameworks
         rig.add_frameworks_in(roles, size=f"cpus:{CPUS * 1000 // each / 1000};mem:{MEMORY_MB // each}")
@@ -281,16 +282,17 @@ def _teams_turn(setup: Setup, size: Size, with_roles: bool, reservations: int) -
         return costs | {"a replaced task": _replace(rig, running, size.seconds, resting.cpu_us() / resting.seconds())}
 
 
-def teams(setup: Setup, size: Size, turns: int, reservations: int = 0):
+def teams(setup: Setup, size: Size, turns: int, reserves: bool = False):
     """10,000 agents and 1,000 frameworks: in one role, and in 1,000 roles with weights, guarantees and limits."""
-    pairs = [[_teams_turn(setup, size, roles, reservations) for roles in (False, True)] for _ in range(turns)]
+    pairs = [[_teams_turn(setup, size, roles, reserves) for roles in (False, True)] for _ in range(turns)]
     for what in pairs[0][0]:
         plain, bound = (statistics.median(pair[side][what] for pair in pairs) for side in (0, 1))
         yield Figure(f"CPU for {what}, in one role", plain, "us")
-        yield Figure(f"CPU for {what}, in {size.frameworks:,} roles", bound, "us")
+        more = f" with {5 * size.agents:,} reservations" if reserves else ""
+        yield Figure(f"CPU for {what}, in {size.frameworks:,} roles{more}", bound, "us")
         yield Figure(f"CPU for {what}, with roles over without", bound / plain if plain > 0 else math.inf, most=1.5)
 
 
 def reserved(setup: Setup, size: Size, turns: int):
-    """The same, and the roles have 50,000 reservations, which are offered to them and declined."""
-    yield from teams(setup, size, turns, reservations=5)
+    """The same, and the roles have 50,000 reservations, 5 on each agent. On one of the 5 a task runs."""
+    yield from teams(setup, size, turns, reserves=True)

@@ -118,7 +118,29 @@ static Mesos__V1__TaskInfo *task_make(struct framework *f, const Mesos__V1__Offe
     return &t->info;
 }
 
-static void launch(struct framework *f, Mesos__V1__Offer *offer, uint64_t count, struct arena *arena) {
+/* Returns the offer's scalar of that name which is dynamically reserved, or the one which is not; or NULL. */
+static const Mesos__V1__Resource *offered(const Mesos__V1__Offer *offer, const char *name, bool reserved) {
+    for (size_t i = 0; i < offer->n_resources; i++) {
+        const Mesos__V1__Resource *r = offer->resources[i];
+        if (r->scalar && (r->reservation != NULL) == reserved && strcmp(r->name, name) == 0) return r;
+    }
+    return NULL;
+}
+
+static void task_take_reserved(Mesos__V1__TaskInfo *task, const Mesos__V1__Offer *offer, struct arena *arena) {
+    Mesos__V1__Resource **all = arena_alloc(arena, task->n_resources * sizeof(Mesos__V1__Resource *));
+    CHECK(all);
+    for (size_t i = 0; i < task->n_resources; i++) {
+        const Mesos__V1__Resource *like = offered(offer, task->resources[i]->name, true);
+        all[i] = arena_message(arena, sizeof *like, like ? like : task->resources[i]);
+        all[i]->scalar = task->resources[i]->scalar;
+    }
+    task->resources = all;
+}
+
+/* The first `reserved` tasks take the role's reservation. */
+static void launch(struct framework *f, Mesos__V1__Offer *offer, uint64_t count, uint64_t reserved,
+                   struct arena *arena) {
     Mesos__V1__Scheduler__Call call = MESOS__V1__SCHEDULER__CALL__INIT;
     Mesos__V1__Scheduler__Call__Accept body = MESOS__V1__SCHEDULER__CALL__ACCEPT__INIT;
     Mesos__V1__Offer__Operation operation = MESOS__V1__OFFER__OPERATION__INIT, *operations[] = {&operation};
@@ -127,6 +149,8 @@ static void launch(struct framework *f, Mesos__V1__Offer *offer, uint64_t count,
     Mesos__V1__TaskInfo *tasks[ACCEPT_MAX];
     while (list.n_task_infos < count)
         tasks[list.n_task_infos++] = task_make(f, offer, arena);
+    for (uint64_t i = 0; i < count && i < reserved; i++)
+        task_take_reserved(tasks[i], offer, arena);
     list.task_infos = tasks;
     operation.has_type = 1;
     operation.type = MESOS__V1__OFFER__OPERATION__TYPE__LAUNCH;
@@ -144,22 +168,23 @@ static uint64_t least(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 
-/* Returns how often an amount fits into the offer. */
-static uint64_t room_for(const Mesos__V1__Offer *offer, const char *name, int64_t milli) {
-    for (size_t i = 0; i < offer->n_resources; i++)
-        if (offer->resources[i]->scalar && strcmp(offer->resources[i]->name, name) == 0)
-            return (uint64_t)(offer->resources[i]->scalar->value * 1000 + 0.5) / (uint64_t)milli;
-    return 0;
+static uint64_t room_for(const Mesos__V1__Resource *r, int64_t milli) {
+    return r ? (uint64_t)(r->scalar->value * 1000 + 0.5) / (uint64_t)milli : 0;
+}
+
+static uint64_t tasks_that_fit(const struct manner *m, const Mesos__V1__Offer *offer, bool reserved) {
+    return least(room_for(offered(offer, "cpus", reserved), m->cpu_milli),
+                 room_for(offered(offer, "mem", reserved), m->mem_milli));
 }
 
 static void offer_take(struct framework *f, Mesos__V1__Offer *offer, struct arena *arena) {
     const struct manner *m = f->manner;
     uint64_t wanted = least(m->want - (f->launched - f->ended), m->total - f->launched);
-    uint64_t fit = least(room_for(offer, "cpus", m->cpu_milli), room_for(offer, "mem", m->mem_milli));
+    uint64_t reserved = tasks_that_fit(m, offer, true), fit = reserved + tasks_that_fit(m, offer, false);
     offer_count++;
     f->offered_ms = now_ms();
     if (wanted && fit)
-        launch(f, offer, least(least(wanted, fit), ACCEPT_MAX), arena);
+        launch(f, offer, least(least(wanted, fit), ACCEPT_MAX), reserved, arena);
     else if (m->think_ms)
         decline_later(f, offer->id->value);
     else
