@@ -67,12 +67,16 @@ def _ci_types(command: str) -> bool:
 
 
 class Readme:
-    """Its commands. service_journey.py types `session`, setting_up.py types `on_hosts`, and nobody types `others`."""
+    """Its commands. service_journey.py types `session`, setting_up.py types `on_hosts`, shop.py types `shop`, and nobody
+    types `others`."""
 
     def __init__(self):
         text = _read("README.md")
         self.session, self.on_hosts, others = [], [], sorted(_in_sentences(text))
         for _, block in FENCE.findall(text):
+            if "examples/shop" in block:
+                self.shop = [re.sub(r" +# .*", "", line.removeprefix("$ ")) for line in block.splitlines()]
+                continue
             printed = others        # the lines below a command of the session are what it prints
             for line in (re.sub(r" +# .*", "", line) for line in block.splitlines()):
                 if at := re.fullmatch(r"host(\d)# (.*)", line):

@@ -32,7 +32,9 @@ packages_of() {
     sanitizers) echo clang lld libclang-rt-14-dev binutils python3-pytest util-linux mount iproute2 ca-certificates ;;
     clients) echo ca-certificates curl procps ;;
     containers) echo crun runc skopeo umoci containernetworking-plugins iptables nftables iproute2 docker-registry busybox-static zstd ;;
+    stacks) echo crun skopeo umoci nftables iproute2 ;;
     applications) echo python3-pytest ca-certificates ;;
+    shop) echo python3-pytest curl ;;
     tunnel) echo python3-pytest iperf3 ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
     bench) echo chromium etcd-server nghttp2-client curl util-linux procps git ;;

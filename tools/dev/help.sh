@@ -4,6 +4,7 @@ cat <<'TEXT'
 ./dev: the one entrance for developers
 
   ./dev up                    install what is needed, build, start 3 masters and 3 agents here, run a first task
+  ./dev shop                  install what stacks need, and make the images and secrets of examples/shop
   ./dev test [AREA...]        install what is needed, build, run the tests; areas:
                               lint unit asan fuzz tsan sim integration clients jepsen asan-clusters secrets (all by default)
   ./dev test quick            the inner loop: build, lint the changed files, run the unit tests and a short simulation
@@ -32,6 +33,7 @@ cat <<'TEXT'
                               pool: Spark, Hadoop, Cassandra and a web service at once, in three roles
   ./dev containers NAME       crash_matrix (resumable); figures: the start of images and the cost of hostile tasks;
                               applications: nginx, PostgreSQL, Redis and Celery are updated and stopped under load;
+                              shop [PART...]: examples/shop takes orders on three hosts under faults (--help);
                               tenant_nginx: a user who may only run images runs nginx;
                               tunnel: the throughput of a virtual address beside plain VXLAN
   ./dev compose WHAT          files DIRECTORY, or variables [CASES]: the plans of stacks beside what Docker Compose reads
