@@ -16,6 +16,7 @@
 
 struct node {
     uint32_t used; /* children that are not NULL */
+    uint32_t end;  /* none from here on ever was, so a walk over a small table ends early */
     void *child[NODE_FANOUT];
 };
 
@@ -24,6 +25,7 @@ struct node {
 
 struct slab {
     uint32_t used;
+    uint32_t end;                         /* no slot from here on was ever used */
     uint64_t round;                       /* the last in which a record was marked */
     alignas(max_align_t) uint8_t bytes[]; /* per_slab flags (one byte each), padding, then the records */
 };
@@ -114,7 +116,7 @@ static void grow(struct slab_table *table, uint64_t index) {
         if (table->root) {
             struct node *node = allocate(table, sizeof *node);
             node->child[0] = table->root;
-            node->used = 1;
+            node->used = node->end = 1;
             table->root = node;
         }
         table->reach = reach_of(++table->height);
@@ -133,7 +135,9 @@ void *slab_put(struct slab_table *table, uint64_t number) {
             if (parent) parent->used++;
         }
         parent = *at;
-        at = &parent->child[child_of(index, level)];
+        uint32_t child = child_of(index, level);
+        if (parent->end <= child) parent->end = child + 1;
+        at = &parent->child[child];
     }
     if (!*at) {
         *at = allocate(table, slab_size(table));
@@ -143,6 +147,7 @@ void *slab_put(struct slab_table *table, uint64_t number) {
     CHECK(!slab->bytes[slot]);
     slab->bytes[slot] = SLOT_USED;
     slab->used++;
+    if (slab->end <= slot) slab->end = slot + 1;
     table->count++;
     return memset(slab_item(table, slab, slot), 0, table->item_size);
 }
@@ -180,7 +185,7 @@ static struct slab *slab_from(void *tree, unsigned level, uint64_t base, uint64_
     struct node *node = tree;
     uint64_t span = child_span(level);
     uint32_t first = *index > base ? (uint32_t)((*index - base) / span) : 0;
-    for (uint32_t i = first; i < NODE_FANOUT; i++) {
+    for (uint32_t i = first; i < node->end; i++) {
         if (!node->child[i]) continue;
         uint64_t start = base + i * span;
         if (*index < start) *index = start;
@@ -193,9 +198,9 @@ static struct slab *slab_from(void *tree, unsigned level, uint64_t base, uint64_
 
 /* The first used slot from `slot` on, or per_slab. The flags are padded, so eight can be read at a time. */
 static uint32_t slot_from(const struct slab_table *table, const struct slab *slab, uint32_t slot) {
-    while (slot < table->per_slab && !slab->bytes[slot])
+    while (slot < slab->end && !slab->bytes[slot])
         slot += slot % 8 == 0 && load_u64(slab->bytes + slot) == 0 ? 8 : 1;
-    return slot < table->per_slab ? slot : table->per_slab;
+    return slot < slab->end ? slot : table->per_slab;
 }
 
 void *slab_next(const struct slab_table *table, uint64_t from, uint64_t *ret_number) {

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <getopt.h>
 #include <inttypes.h>
+#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -277,6 +278,9 @@ int main(int argc, char **argv) {
     if (!parse(argc, argv, &o)) return usage();
     if (o.list) return list_mutants();
     if (o.trace) o.cfg.trace = stderr;
+    /* Each seed and each restart needs the memory of the last one again. From the kernel it costs a tenth of the time. */
+    (void)mallopt(M_TRIM_THRESHOLD, 1 << 30);
+    (void)mallopt(M_MMAP_THRESHOLD, 32 << 20);
     double begin = seconds_now();
     for (uint64_t seed = o.first; seed <= o.last && !(o.stop && sum.red > 0); seed++) {
         struct verdict v;
