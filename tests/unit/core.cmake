@@ -35,4 +35,5 @@ conclave_test(test_secrets SOURCES test_secrets.c LIBS conclave_state_world conc
 conclave_test(test_homes SOURCES test_homes.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_addresses SOURCES test_addresses.c LIBS conclave_state_world)
 conclave_test(test_network_views SOURCES test_network_views.c LIBS conclave_state_world conclave_agent_network)
+conclave_test(test_gateways SOURCES test_gateways.c LIBS conclave_agent_network)
 conclave_test(test_canonical SOURCES test_canonical.c LIBS conclave_core conclave_wire)

@@ -21,6 +21,8 @@ struct gateway {
     bool listens;
     struct dns_listener listener;
     struct dns_forwarder forwarder;
+    uv_timer_t witness; /* is closed with the other handles, to learn when the loop is done with them */
+    bool released;
 };
 
 static const struct local_copy *asker_of(const struct picture *p, const struct dns_request *request) {
@@ -79,17 +81,27 @@ static bool is_open(const struct gateways *g, uint32_t address) {
     return false;
 }
 
+static void on_released(uv_handle_t *witness) {
+    ((struct gateway *)witness->data)->released = true;
+}
+
+static void gateway_close(struct gateways *g, struct gateway *gateway) {
+    if (gateway->listens) dns_forwarder_close(&gateway->forwarder);
+    if (gateway->listens) dns_listener_close(&gateway->listener);
+    (void)uv_timer_init(g->loop, &gateway->witness);
+    gateway->witness.data = gateway;
+    uv_close((uv_handle_t *)&gateway->witness, on_released);
+    queue_remove(&gateway->on_list);
+    queue_push(&g->closed, &gateway->on_list);
+}
+
 void gateways_follow(struct gateways *g, bool wanted) {
     const struct picture *p = g->picture;
     for (struct queue *q = g->open.next, *next; q != &g->open; q = next) {
         struct gateway *gateway = QUEUE_ENTRY(q, struct gateway, on_list);
         const struct peer_block *block = wanted ? picture_peer(p, gateway->address) : NULL;
         next = q->next;
-        if (block && block->host == p->host) continue;
-        if (gateway->listens) dns_forwarder_close(&gateway->forwarder);
-        if (gateway->listens) dns_listener_close(&gateway->listener);
-        queue_remove(q);
-        queue_push(&g->closed, q);
+        if (!block || block->host != p->host) gateway_close(g, gateway);
     }
     for (size_t i = 0; wanted && i < p->peer_count; i++)
         if (p->peers[i].host == p->host && !is_open(g, gateway_of(p->peers[i].block)))
@@ -98,10 +110,12 @@ void gateways_follow(struct gateways *g, bool wanted) {
 
 void gateways_reap(struct gateways *g) {
     for (struct queue *q = g->closed.next, *next; q != &g->closed; q = next) {
+        struct gateway *gateway = QUEUE_ENTRY(q, struct gateway, on_list);
         next = q->next;
-        free(QUEUE_ENTRY(q, struct gateway, on_list));
+        if (!gateway->released) continue;
+        queue_remove(q);
+        free(gateway);
     }
-    queue_init(&g->closed);
 }
 
 void gateways_init(struct gateways *g, uv_loop_t *loop, const struct picture *picture, const char *upstream) {

@@ -18,7 +18,7 @@ struct gateways {
 void gateways_init(struct gateways *g, uv_loop_t *loop, const struct picture *picture, const char *upstream);
 /* Opens and closes servers as the picture has it. Without `wanted` it closes all. */
 void gateways_follow(struct gateways *g, bool wanted);
-/* Frees the servers that were closed. The loop must have turned since then. */
+/* Frees the closed servers with which the loop is done. Those of this turn stay until a later call. */
 void gateways_reap(struct gateways *g);
 
 #endif
