@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/saved_text.h"
 #include "net/tls_private.h"
 
 /* The fastest that is strong first: links carry gigabytes when a master catches up. */
@@ -38,6 +39,19 @@ struct content {
     int len;
 };
 
+/* OpenSSL reads no UTF-16. What is no text at all stays as it is, and OpenSSL refuses it. */
+static void content_clean(struct content *content) {
+    struct buf text;
+    buf_init(&text, sizeof content->bytes);
+    if (content->len && buf_append(&text, content->bytes, (size_t)content->len) == 0 &&
+        saved_text_clean(&text, NULL) == 0) {
+        memcpy(content->bytes, text.data, text.len);
+        content->len = (int)text.len;
+    }
+    if (text.data) explicit_bzero(text.data, text.cap);
+    buf_done(&text);
+}
+
 /* A key that other users may read is a mistake, which is refused at the start. */
 static int file_read(struct tls_file *file, bool secret, struct content *ret, struct err *err) {
     struct stat st;
@@ -59,6 +73,7 @@ static int file_read(struct tls_file *file, bool secret, struct content *ret, st
     (void)close(fd);
     if (rc) return rc;
     ret->len = (int)n;
+    content_clean(ret);
     file->device = st.st_dev;
     file->inode = st.st_ino;
     file->size = st.st_size;

@@ -8,6 +8,10 @@
 #include "agent/prepare/image_pull.h"
 #include "agent/prepare/secret_files.h"
 #include "agent/prepare/tool.h"
+#include "base/saved_text.h"
+#include "base/whole_file.h"
+
+#define CREDENTIALS_BYTES (512u << 10)
 
 #ifdef __aarch64__
 #define ARCHITECTURE "arm64"
@@ -59,12 +63,26 @@ static int tag_look_up(struct pull *p, struct err *err) {
     return image_copy(p, text_of("%s@%s", p->repository, own ? own : p->digest), err);
 }
 
+/* skopeo takes no byte order mark and no UTF-16, so it gets a clean copy. It judges a file that cannot be read. */
+static int credentials_offer(const struct job *job, struct err *err) {
+    static char file[CREDENTIALS_BYTES];
+    const Conclave__Secrets__Item *own = secret_find(job, ITEM_USE(PULL), "");
+    const char *path = job->order->registry_auth;
+    struct buf text;
+    buf_init(&text, 2 * sizeof file);
+    if (own && own->value.len) (void)buf_append(&text, own->value.data, own->value.len);
+    if (!own && *path && whole_file_read(path, file, sizeof file, NULL) == 0) (void)buf_append_str(&text, file);
+    int rc = saved_text_clean(&text, err) ? err_wrap(err, "the registry's credentials") : 0;
+    if (rc == 0 && (own || text.len)) path = secret_path_make(&(ProtobufCBinaryData){text.len, text.data});
+    if (!path) rc = err_sys(err, errno, "passing on the registry's credentials");
+    if (rc == 0 && path && *path) (void)setenv("REGISTRY_AUTH_FILE", path, 1);
+    buf_done(&text);
+    return rc;
+}
+
 int registry_pull(struct pull *p, struct err *err) {
-    const Conclave__Secrets__Item *own = secret_find(p->job, ITEM_USE(PULL), "");
-    const char *credentials = own ? secret_path_make(own) : p->job->order->registry_auth;
-    if (!credentials) return err_sys(err, errno, "passing on the registry's credentials");
-    if (*credentials) (void)setenv("REGISTRY_AUTH_FILE", credentials, 1);
-    int rc = layers_offer(p, err);
+    int rc = credentials_offer(p->job, err);
+    if (rc == 0) rc = layers_offer(p, err);
     if (rc) return rc;
     rc = p->job->request.force_pull && !p->pin ? tag_look_up(p, err) : image_copy(p, p->source, err);
     return rc ? rc : pull_original_get(p, *p->digest ? text_of("%s@%s", p->repository, p->digest) : p->source, err);

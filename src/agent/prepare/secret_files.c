@@ -101,7 +101,7 @@ int secret_mount_make(const struct job *job, const Conclave__Secrets__Item *item
     return fd;
 }
 
-const char *secret_path_make(const Conclave__Secrets__Item *item) {
+const char *secret_path_make(const ProtobufCBinaryData *value) {
     int fd = memfd_create("secret", MFD_CLOEXEC);
-    return fd < 0 || content_write(fd, &item->value) != 0 ? NULL : text_of("/proc/%d/fd/%d", (int)getpid(), fd);
+    return fd < 0 || content_write(fd, value) != 0 ? NULL : text_of("/proc/%d/fd/%d", (int)getpid(), fd);
 }

@@ -13,6 +13,6 @@ const Conclave__Secrets__Item *secret_find(const struct job *job, Conclave__Secr
 /* Puts the value into a tmpfs of its own, as a file or a directory. Returns a detached mount of that, or an error. */
 int secret_mount_make(const struct job *job, const Conclave__Secrets__Item *item, struct err *err);
 /* Returns a path under which this process's tools can read the value, or NULL with errno. */
-const char *secret_path_make(const Conclave__Secrets__Item *item);
+const char *secret_path_make(const ProtobufCBinaryData *value);
 
 #endif
