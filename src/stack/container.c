@@ -40,14 +40,11 @@ static const char *text_at(struct stack_reader *r, const struct tree_item *map, 
 }
 
 void stack_devices_read(struct stack_reader *r, const struct tree_item *item) {
-    static const struct stack_key keys[] = {{.name = "source"}, {.name = "target"}, {.name = "permissions"}, {0}};
     for (const struct tree_item *entry = stack_list(r, item); entry; entry = entry->next) {
         if (entry->value->kind == TREE_TEXT) stack_option(r, entry, "device", entry->value->text);
-        if (entry->value->kind == TREE_TEXT || !stack_keys_read(r, keys, entry)) continue;
+        if (entry->value->kind == TREE_TEXT || !stack_keys_read(r, stack_device_keys, entry)) continue;
         const char *source = text_at(r, entry, "source", ""), *target = text_at(r, entry, "target", source);
-        const char *access = text_at(r, entry, "permissions", "rwm");
-        if (source && target && access)
-            stack_option(r, entry, "device", stack_format(r, "%s:%s:%s", source, target, access));
+        if (source && target) stack_option(r, entry, "device", stack_format(r, "%s:%s:rwm", source, target));
     }
 }
 
@@ -69,14 +66,13 @@ void stack_sysctls_read(struct stack_reader *r, const struct tree_item *item) {
 }
 
 void stack_ulimits_read(struct stack_reader *r, const struct tree_item *item) {
-    static const struct stack_key keys[] = {{.name = "soft"}, {.name = "hard"}, {0}};
     if (item->value->kind != TREE_MAP) {
         stack_mistake(r, item, "a mapping is expected here, as in {nofile: 1024}");
         return;
     }
     for (const struct tree_item *limit = item->value->first; limit; limit = limit->next) {
         const char *both = limit->value->kind == TREE_TEXT ? limit->value->text : "";
-        if (limit->value->kind == TREE_NULL || (!*both && !stack_keys_read(r, keys, limit))) continue;
+        if (limit->value->kind == TREE_NULL || (!*both && !stack_keys_read(r, stack_ulimit_keys, limit))) continue;
         const char *soft = text_at(r, limit, "soft", both), *hard = text_at(r, limit, "hard", both);
         if (soft && hard) stack_option(r, limit, "ulimit", stack_format(r, "%s=%s:%s", limit->key, soft, hard));
     }

@@ -12,6 +12,8 @@
     { key, .rule = STACK_HONOURED } /* by the reader of another key, a step, or the loader */
 #define NOTED(key, passes, because)                                                                                    \
     { key, STACK_NOTED, .text = (because), .harmless = (passes) }
+#define NOTED_BY(key, reader)                                                                                          \
+    { key, STACK_NOTED, .read = (reader) } /* which refuses some values */
 #define REFUSED(key, passes, advice)                                                                                   \
     { key, STACK_REFUSED, .text = (advice), .harmless = (passes) }
 
@@ -21,7 +23,6 @@
 #define NO_GPUS   "no driver is put into containers, so mount the card with devices and its libraries with volumes"
 #define NO_HOOKS  "put the command into the entrypoint, or into a service that others await with depends_on"
 #define NO_MODELS "run the model's server as a service"
-#define NOT_YET   "this version cannot do that yet"
 
 static const struct stack_key health[] = {
     READ("test", stack_test_read),
@@ -96,7 +97,7 @@ static const struct stack_key schedule[] = {SAME("cron"), SAME("zone"),    SAME(
 /* The keys are read in this order, whatever their order in the file is. */
 const struct stack_key stack_service_keys[] = {
     SAME("image"),
-    READ("build", stack_build_read),
+    NOTED_BY("build", stack_build_read),
     LOOKED_UP("extends"),
     LOOKED_UP("profiles"),
     READ("entrypoint", stack_entrypoint_read),
@@ -147,6 +148,7 @@ const struct stack_key stack_service_keys[] = {
     READ("secrets", stack_values_read),
     READ("x-pull-secret", stack_pull_secret_read),
 
+    READ("container_name", stack_container_name_read),
     READ("dns", stack_options_read),
     READ("dns_opt", stack_options_read),
     READ("dns_search", stack_options_read),
@@ -161,7 +163,6 @@ const struct stack_key stack_service_keys[] = {
 
     NOTED("annotations", NULL, "nothing here reads them; labels are shown"),
     NOTED("attach", NULL, "up follows no output; conclave logs does"),
-    NOTED("container_name", NULL, "copies are named after their service; it is only a further name on the networks"),
     NOTED("cpu_shares", "|0|", "a copy's share follows from the cpus that it reserves"),
     NOTED("develop", NULL, "no file is watched"),
     NOTED("device_cgroup_rules", NULL, "no control group restricts devices"),
@@ -252,7 +253,7 @@ const struct stack_key stack_network_keys[] = {
     LOOKED_UP("name"),
     LOOKED_UP("external"),
     LOOKED_UP("internal"),
-    READ("driver_opts", stack_network_options_read),
+    NOTED_BY("driver_opts", stack_network_options_read),
     NOTED("attachable", "|true|yes|y|on|", "every stack of the role may join a network by its name"),
     NOTED("enable_ipv6", NO, "copies have only IPv4 addresses"),
     NOTED("ipam", NULL, "the addresses come from the cluster's network_pool"),
@@ -285,6 +286,55 @@ const struct stack_key stack_port_keys[] = {
     NOTED("name", NULL, "a port is known by its number"),
     {0},
 };
+
+const struct stack_key stack_need_keys[] = {
+    LOOKED_UP("condition"),
+    LOOKED_UP("required"),
+    NOTED("restart", NO, "the other service keeps its address when it is updated"),
+    {0},
+};
+
+#define NO_DRIVERS   "only the masters keep secrets, so use file, environment or external"
+#define NO_LABELS    "nothing is selected by them"
+#define NO_TEMPLATES "templates are not filled in, so write the values out"
+
+const struct stack_key stack_secret_keys[] = {
+    LOOKED_UP("file"),
+    LOOKED_UP("environment"),
+    LOOKED_UP("external"),
+    LOOKED_UP("name"),
+    NOTED("labels", NULL, NO_LABELS),
+    REFUSED("driver", NULL, NO_DRIVERS),
+    REFUSED("driver_opts", NULL, NO_DRIVERS),
+    REFUSED("template_driver", NULL, NO_TEMPLATES),
+    {0},
+};
+
+const struct stack_key stack_config_keys[] = {
+    LOOKED_UP("file"),
+    LOOKED_UP("environment"),
+    LOOKED_UP("content"),
+    LOOKED_UP("external"),
+    LOOKED_UP("name"),
+    NOTED("labels", NULL, NO_LABELS),
+    REFUSED("template_driver", NULL, NO_TEMPLATES),
+    {0},
+};
+
+const struct stack_key stack_use_keys[] = {
+    LOOKED_UP("source"), LOOKED_UP("target"), LOOKED_UP("uid"), LOOKED_UP("gid"), LOOKED_UP("mode"), {0},
+};
+
+const struct stack_key stack_device_keys[] = {
+    LOOKED_UP("source"),
+    LOOKED_UP("target"),
+    REFUSED("permissions", "|rw|rwm|mrw|", "no control group restricts devices, so remove it"),
+    {0}};
+const struct stack_key stack_ulimit_keys[] = {LOOKED_UP("soft"), LOOKED_UP("hard"), {0}};
+const struct stack_key stack_env_file_keys[] = {LOOKED_UP("path"), LOOKED_UP("required"), LOOKED_UP("format"), {0}};
+const struct stack_key stack_extends_keys[] = {LOOKED_UP("service"), LOOKED_UP("file"), {0}};
+const struct stack_key stack_include_keys[] = {
+    LOOKED_UP("path"), LOOKED_UP("project_directory"), LOOKED_UP("env_file"), {0}};
 
 const struct stack_key stack_top_keys[] = {
     LOOKED_UP("services"),

@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "base/saved_text.h"
+#include "stack/keys.h"
 #include "stack/load.h"
 #include "wire/utf8.h"
 
@@ -139,13 +140,12 @@ static const struct tree_item *file_copy(struct stack_reader *r, const struct tr
 
 static const struct tree_item *service_extend(struct stack_reader *r, const struct tree_item *top,
                                               const struct tree_item *service, unsigned depth) {
-    static const struct stack_key keys[] = {{.name = "service"}, {.name = "file"}, {0}};
     const struct tree_item *extends = stack_find(service, "extends"), *file = stack_find(extends, "file"), *base = NULL;
     if (!extends) return service;
     const struct tree_item *name = extends->value->kind == TREE_TEXT ? extends : stack_find(extends, "service");
     service = map_changed(r, service, "extends", NULL);
     size_t entered = stack_enter(r, "extends");
-    bool valid = name == extends || stack_keys_read(r, keys, extends);
+    bool valid = name == extends || stack_keys_read(r, stack_extends_keys, extends);
     if (valid && !name) stack_mistake(r, extends, "it needs the key service");
     if (depth == CHAIN_MAX) stack_mistake(r, extends, "the services extend each other in a circle");
     valid = valid && name && depth < CHAIN_MAX && stack_text(r, name) && (!file || stack_text(r, file));
@@ -188,11 +188,11 @@ static struct scope *variables_load(struct stack_reader *r, const struct tree_it
 }
 
 static const struct tree_item *include_load(struct stack_reader *r, const struct tree_item *entry, unsigned depth) {
-    static const struct stack_key keys[] = {{.name = "path"}, {.name = "project_directory"}, {.name = "env_file"}, {0}};
     const struct tree_item *path = entry->value->kind == TREE_TEXT ? entry : stack_find(entry, "path");
     const struct tree_item *directory = stack_find(entry, "project_directory"), *env = stack_find(entry, "env_file");
     size_t entered = stack_enter(r, "include");
-    bool valid = (path == entry || stack_keys_read(r, keys, entry)) && (!directory || stack_text(r, directory));
+    bool valid =
+        (path == entry || stack_keys_read(r, stack_include_keys, entry)) && (!directory || stack_text(r, directory));
     const struct tree_item *paths = valid && path ? stack_list(r, path) : NULL;
     if (valid && !paths) stack_mistake(r, entry, "it needs the key path");
     if (depth == CHAIN_MAX) stack_mistake(r, entry, "the files include each other in a circle");

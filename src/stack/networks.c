@@ -7,6 +7,7 @@
 #include "stack/keys.h"
 
 #define SHARES        "service:"
+#define CONTAINER     "container:"
 #define SHARED_BRIDGE "bridge"             /* the network of all stacks that ask for Docker's default one */
 #define HOME_PATH     "/run/conclave-home" /* of the volume that keeps two services on one machine */
 
@@ -106,9 +107,24 @@ static void networks_join(struct stack_reader *r, const struct tree_item *item) 
 
 /* ---- network_mode ---- */
 
-static const char *mode_of(const struct tree_item *definition) {
-    const struct tree_item *item = stack_find(definition, "network_mode");
+static const char *text_of(const struct tree_item *definition, const char *key) {
+    const struct tree_item *item = stack_find(definition, key);
     return item && item->value->kind == TREE_TEXT ? item->value->text : "";
+}
+
+/* A container that one of the services names as its own stands for that service. */
+static const char *mode_of(struct stack_reader *r, const struct tree_item *definition) {
+    const char *mode = text_of(definition, "network_mode");
+    if (strncmp(mode, CONTAINER, strlen(CONTAINER)) != 0 || !mode[strlen(CONTAINER)]) return mode;
+    for (const struct tree_item *other = r->stack->defined->first; other; other = other->next)
+        if (!strcmp(text_of(other, "container_name"), mode + strlen(CONTAINER)))
+            return stack_format(r, SHARES "%s", other->key);
+    return mode;
+}
+
+const char *stack_network_owner(struct stack_reader *r, const struct tree_item *definition) {
+    const char *mode = mode_of(r, definition);
+    return strncmp(mode, SHARES, strlen(SHARES)) ? NULL : mode + strlen(SHARES);
 }
 
 static bool has_kept_volume(const Conclave__Services__Spec *spec) {
@@ -141,7 +157,7 @@ static const char *network_share(struct stack_reader *r, const struct tree_item 
                 other ? "'%.60s' leads into a circle" : "there is no service '%.60s', or no profile enables it", key);
             return "none";
         }
-        mode = mode_of(stack_declared(r, "services", key));
+        mode = mode_of(r, stack_declared(r, "services", key));
     }
     if (!other || stack_is_among(mode, "|host|none|")) return mode;
     if (!other->spec->image || !stack_is_among(mode, "||bridge|default|") || other->spec->schedule) {
@@ -156,11 +172,11 @@ static const char *network_share(struct stack_reader *r, const struct tree_item 
 static void mode_take(struct stack_reader *r, const struct tree_item *item) {
     size_t entered = stack_enter(r, "network_mode");
     const struct tree_item *networks = stack_find(r->definition, "networks");
-    const char *mode = stack_text(r, item) ? network_share(r, item, item->value->text) : "none";
+    const char *mode = stack_text(r, item) ? network_share(r, item, mode_of(r, r->definition)) : "none";
     if (networks && networks->value->first)
         stack_mistake(r, item, "this cannot stand beside networks; remove one of the two");
-    else if (!strncmp(mode, "container:", strlen("container:")))
-        stack_mistake(r, item, "a container of another file cannot be named; write service:NAME for one of this file");
+    else if (!strncmp(mode, CONTAINER, strlen(CONTAINER)))
+        stack_mistake(r, item, "no service has that container_name; write service:NAME for one of this file");
     else if (stack_is_among(mode, "|bridge|default|"))
         network_add(r, SHARED_BRIDGE);
     else if (!r->spec->network_of)
@@ -169,6 +185,11 @@ static void mode_take(struct stack_reader *r, const struct tree_item *item) {
 }
 
 /* ---- further names ---- */
+
+void stack_container_name_read(struct stack_reader *r, const struct tree_item *item) {
+    if (stack_text(r, item))
+        stack_note(r, item, "copies are named after their service, so this is only a further name on the networks");
+}
 
 static void link_add(struct stack_reader *r, const struct tree_item *item, const char *text, bool of_stack) {
     const char *colon = strchr(text, ':'), *target = stack_format(r, "%.*s", (int)strcspn(text, ":"), text);

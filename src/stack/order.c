@@ -5,19 +5,7 @@
 
 #include "services/spec_order.h"
 #include "stack/keys.h"
-
-static void restart_note(struct stack_reader *r, const struct tree_item *item) {
-    bool on;
-    if (stack_switch(r, item, &on) && on)
-        stack_note(r, item, "it has no effect: the other service keeps its address when it is updated");
-}
-
-static const struct stack_key need_keys[] = {
-    {"condition", STACK_HONOURED, .read = NULL},
-    {"required", STACK_HONOURED, .read = NULL},
-    {"restart", STACK_HONOURED, .read = restart_note},
-    {0},
-};
+#include "stack/load.h"
 
 static bool is_needed(const Conclave__Services__Spec *spec, const char *name) {
     for (size_t i = 0; i < spec->n_depends_on; i++)
@@ -33,7 +21,7 @@ static void need_add(struct stack_reader *r, const struct tree_item *item, const
     Conclave__Services__Dependency *need = stack_alloc(r, sizeof *need);
     bool required = true;
     conclave__services__dependency__init(need);
-    if (details && !stack_keys_read(r, need_keys, details)) return;
+    if (details && !stack_keys_read(r, stack_need_keys, details)) return;
     if ((flag && !stack_switch(r, flag, &required)) || (condition && !stack_text(r, condition))) return;
     need->condition = condition ? (char *)condition->value->text : NULL;
     need->has_required = !required;
@@ -64,11 +52,33 @@ void stack_depends_on_read(struct stack_reader *r, const struct tree_item *item)
         const char *key = is_long ? need->key : stack_text(r, need);
         if (key) need_add(r, need, key, is_long ? need : NULL);
     }
-    if (r->spec->n_depends_on)
-        qsort(r->spec->depends_on, r->spec->n_depends_on, sizeof *r->spec->depends_on, need_compare);
+}
+
+const struct tree *stack_implied_needs(struct stack_reader *r, const struct tree_item *definition) {
+    static const char *const lists[] = {"links", "volumes_from"};
+    struct tree *needs = stack_tree_new(r, TREE_MAP, NULL);
+    const char *owner = stack_network_owner(r, definition);
+    if (owner) stack_tree_put(r, needs, owner, definition, needs);
+    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
+        const struct tree_item *list = stack_find(definition, lists[i]);
+        for (const struct tree_item *one = list ? list->value->first : NULL; one; one = one->next) {
+            const char *text = one->value->kind == TREE_TEXT ? one->value->text : "";
+            stack_tree_put(r, needs, stack_format(r, "%.*s", (int)strcspn(text, ":"), text), one, one->value);
+        }
+    }
+    return needs;
 }
 
 /* ---- when all services are read ---- */
+
+static void needs_complete(struct stack_reader *r) {
+    for (const struct tree_item *need = stack_implied_needs(r, r->definition)->first; need; need = need->next) {
+        const struct compose_service *other = stack_service(r, need->key);
+        if (other && other != r->service) need_add(r, need, need->key, NULL);
+    }
+    if (r->spec->n_depends_on)
+        qsort(r->spec->depends_on, r->spec->n_depends_on, sizeof *r->spec->depends_on, need_compare);
+}
 
 static void job_make(struct stack_reader *r, struct compose_service *service) {
     Conclave__Services__Spec *spec = service->spec;
@@ -94,6 +104,8 @@ void stack_order_step(struct stack_reader *r) {
     struct order_node *nodes = stack_alloc(r, (file->count + 1) * sizeof *nodes);
     for (size_t i = 0; i < file->count; i++) {
         const Conclave__Services__Spec *spec = file->services[i].spec;
+        stack_service_enter(r, &file->services[i]);
+        needs_complete(r);
         nodes[i] = (struct order_node){.name = file->services[i].name, .spec = spec};
         for (size_t k = 0; k < spec->n_depends_on; k++)
             if (dependency_condition(spec->depends_on[k]) == CONDITION_COMPLETED)
@@ -104,7 +116,8 @@ void stack_order_step(struct stack_reader *r) {
     stack_service_enter(r, service_named(file, cycle));
     const struct tree_item *item = stack_find(r->definition, "depends_on");
     (void)stack_enter(r, "depends_on");
-    stack_mistake(r, item ? item : r->definition,
-                  "%.60s would wait for itself, if only through others; take one service out of the circle",
-                  r->definition->key);
+    stack_mistake(
+        r, item ? item : r->definition,
+        "%.60s would wait for itself, if only through others or their links; take one service out of the circle",
+        r->definition->key);
 }

@@ -142,11 +142,11 @@ void stack_environment_read(struct stack_reader *r, const struct tree_item *item
 }
 
 static void variables_file_read(struct stack_reader *r, const struct tree_item *entry, struct scope *to) {
-    static const struct stack_key keys[] = {{.name = "path"}, {.name = "required"}, {.name = "format"}, {0}};
     const struct tree_item *path = entry->value->kind == TREE_TEXT ? entry : stack_find(entry, "path");
     const struct tree_item *required = stack_find(entry, "required"), *format = stack_find(entry, "format");
     bool needed = true;
-    if ((path != entry && !stack_keys_read(r, keys, entry)) || (required && !stack_switch(r, required, &needed)))
+    if ((path != entry && !stack_keys_read(r, stack_env_file_keys, entry)) ||
+        (required && !stack_switch(r, required, &needed)))
         return;
     if (!path) stack_mistake(r, entry, "it needs the key path");
     if (!path || !stack_text(r, path) || (format && !stack_text(r, format))) return;

@@ -191,7 +191,7 @@ static bool is_harmless(const struct stack_key *key, const struct tree *value) {
 }
 
 static void key_read(struct stack_reader *r, const struct stack_key *key, const struct tree_item *item) {
-    if (key->rule == STACK_HONOURED) {
+    if (key->rule == STACK_HONOURED || key->read) {
         if (key->keys && !stack_keys_read(r, key->keys, item) && item->value->kind != TREE_MAP) return;
         if (key->read) key->read(r, item);
     } else if (is_harmless(key, item->value)) {

@@ -6,24 +6,6 @@
 #include "stack/keys.h"
 #include "stack/values.h"
 
-#define NO_DRIVERS "only the masters keep them; use file, environment or external"
-#define COMMON_KEYS                                                                                                    \
-    {"file", STACK_HONOURED, .read = NULL}, {"environment", STACK_HONOURED, .read = NULL},                             \
-        {"external", STACK_HONOURED, .read = NULL}, {"name", STACK_HONOURED, .read = NULL},                            \
-        {"labels", STACK_NOTED, .text = "they have no effect, because nothing is selected by them"}, {                 \
-        "template_driver", STACK_REFUSED, .text = "templates are not filled in; write the values out"                  \
-    }
-
-static const struct stack_key secret_keys[] = {COMMON_KEYS,
-                                               {"driver", STACK_REFUSED, .text = NO_DRIVERS},
-                                               {"driver_opts", STACK_REFUSED, .text = NO_DRIVERS},
-                                               {0}};
-static const struct stack_key config_keys[] = {COMMON_KEYS, {"content", STACK_HONOURED, .read = NULL}, {0}};
-static const struct stack_key use_keys[] = {
-    {"source", STACK_HONOURED, .read = NULL}, {"target", STACK_HONOURED, .read = NULL},
-    {"uid", STACK_HONOURED, .read = NULL},    {"gid", STACK_HONOURED, .read = NULL},
-    {"mode", STACK_HONOURED, .read = NULL},   {0}};
-
 static bool is_secrets(const char *section) {
     return !strcmp(section, "secrets");
 }
@@ -36,7 +18,7 @@ void stack_values_declare(struct stack_reader *r, const struct tree_item *sectio
         stack_mistake(r, section, "a mapping is expected here, with the name of each");
     for (const struct tree_item *item = section->value->first; item && item->key; item = item->next) {
         size_t entered = stack_enter(r, item->key);
-        const char *name = stack_keys_read(r, secrets ? secret_keys : config_keys, item)
+        const char *name = stack_keys_read(r, secrets ? stack_secret_keys : stack_config_keys, item)
                                ? stack_object_name(r, item, &external)
                                : NULL;
         int sources = !!stack_find(item, "file") + !!stack_find(item, "environment") + !!stack_find(item, "content");
@@ -105,7 +87,7 @@ static char *mode_read(struct stack_reader *r, const struct tree_item *item) {
 static Conclave__Services__SecretUse *use_read(struct stack_reader *r, const char *section,
                                                const struct tree_item *item) {
     bool is_long = item->value->kind == TREE_MAP;
-    if (is_long && !stack_keys_read(r, use_keys, item)) return NULL;
+    if (is_long && !stack_keys_read(r, stack_use_keys, item)) return NULL;
     const struct tree_item *source = is_long ? stack_find(item, "source") : item, *target = stack_find(item, "target");
     const struct tree_item *uid = stack_find(item, "uid"), *gid = stack_find(item, "gid"),
                            *mode = stack_find(item, "mode");

@@ -72,9 +72,12 @@ static void service_choose(struct stack_reader *r, const char *key) {
     const struct compose_service *service = key ? stack_service(r, key) : NULL;
     if (!service || r->stack->chosen[service - r->stack->file.services]) return;
     r->stack->chosen[service - r->stack->file.services] = true;
-    const struct tree_item *needs = stack_find(stack_declared(r, "services", key), "depends_on");
+    const struct tree_item *definition = stack_declared(r, "services", key),
+                           *needs = stack_find(definition, "depends_on");
     for (const struct tree_item *need = needs ? needs->value->first : NULL; need; need = need->next)
         service_choose(r, need->key ? need->key : need->value->text);
+    for (const struct tree_item *need = stack_implied_needs(r, definition)->first; need; need = need->next)
+        service_choose(r, need->key);
 }
 
 static void service_add(struct stack_reader *r, const struct tree_item *item) {

@@ -8,6 +8,7 @@ agree.py variables [CASES]   generated .env files, env_files, interpolations and
 
 import argparse
 import collections
+import itertools
 import json
 import os
 import pathlib
@@ -19,8 +20,8 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-from cluster import Cluster  # noqa: E402
-from run_cli import BINARY  # noqa: E402
+from cluster import Cluster
+from run_cli import BINARY
 
 VERSION = "5.5.1"
 LEAST_SHARE = 0.9
@@ -169,21 +170,98 @@ def mounts_differ(got: dict, want: dict, whole: dict, root: pathlib.Path):
             yield "volumes", mounts.get(target), one
 
 
-def names_differ(got: dict, want: dict):
-    """Each port, network, dependency, secret and config must occur in the plan."""
-    text = " ".join(f"{key} {value}" for key, value in got.items() if not key.startswith(("environment", "labels")))
-    for port in want.get("ports", []):
-        if not all(
-            re.search(rf"\b{number}\b", text) for number in (port["target"], *port.get("published", "").split("-")[:1])
-        ):
-            yield "ports", None, port
-    names = [
-        *want.get("depends_on", {}),
-        *(one.get("target", one["source"]) for key in ("secrets", "configs") for one in want.get(key, [])),
+def listed(got: dict, key: str) -> list:
+    return json.loads(got.get(key, "[]"))
+
+
+def ports_differ(got: dict, want: dict):
+    """Of a range that leads to one port only the first is published, and nothing is at an IPv6 address."""
+    public, own = set(), set()
+    for port in [] if got.get("network_mode") in ("host", "none") else want.get("ports", []):
+        address, first = port.get("host_ip", ""), port.get("published", "").split("-")[0].lstrip("0")
+        address = "" if address in ("0.0.0.0", "::") else address
+        inside = f"{port['target']}/{port.get('protocol', 'tcp').lower()}".removesuffix("/tcp")
+        if ":" not in address:
+            is_public = first and port.get("mode") != "host" and "networks" in got
+            (public if is_public else own).add(":".join(filter(None, (address, first, inside))))
+    for key, theirs in ("x-public-ports", public), ("ports", own):
+        if set(listed(got, key)) != theirs:
+            yield key, got.get(key), sorted(theirs)
+
+
+def cluster_name(service: str) -> str:
+    return f"{NAME}-{re.sub('[_.]', '-', service.lower())}"
+
+
+def mode_of(want: dict, whole: dict) -> str:
+    """A container of the same file stands for its service."""
+    mode = want.get("network_mode", "")
+    owners = {f"container:{one.get('container_name')}": f"service:{key}" for key, one in whole["services"].items()}
+    return owners.get(mode, mode)
+
+
+def networks_differ(name: str, got: dict, want: dict, whole: dict):
+    mode = mode_of(want, whole)
+    joined = {whole["networks"][key]["name"]: own or {} for key, own in want.get("networks", {}).items()}
+    if mode in ("bridge", "default"):
+        joined, mode = {"bridge": {}}, ""
+    while mode.startswith("service:") and (further := mode_of(whole["services"][mode[8:]], whole)):
+        if further in ("bridge", "default"):
+            break
+        mode = further
+    theirs = cluster_name(mode[8:]) if mode.startswith("service:") else mode
+    if got.get("x-network-of", got.get("network_mode", "")) != theirs:
+        yield "network_mode", got.get("x-network-of", got.get("network_mode")), theirs
+    if set(listed(got, "networks")) != set(joined):
+        yield "networks", got.get("networks"), sorted(joined)
+    further = [want[key] for key in ("container_name", "hostname") if re.fullmatch(r"[\w.-]+", want.get(key, ""))]
+    aliases = {f"{net}:{one}" for net, own in joined.items() for one in own.get("aliases", []) + further if one != name}
+    if set(listed(got, "x-aliases")) != aliases:
+        yield "aliases", got.get("x-aliases"), sorted(aliases)
+
+
+def order_differs(got: dict, want: dict, whole: dict):
+    ours = {one["service"]: one.get("condition", "service_started") for one in listed(got, "depends_on")}
+    theirs = {
+        cluster_name(key): one["condition"]
+        for key, one in want.get("depends_on", {}).items()
+        if key in whole["services"]
+    }
+    if mode_of(want, whole).startswith("service:"):
+        theirs.setdefault(cluster_name(mode_of(want, whole)[8:]), "service_started")
+    if ours != theirs:
+        yield "depends_on", ours, theirs
+
+
+def values_differ(got: dict, want: dict, whole: dict):
+    """The plan has further configs for what lies beside the file."""
+    for key, directory in ("secrets", "/run/secrets"), ("configs", "/"):
+        ours = {os.path.join(directory, one["target"]): one["source"] for one in listed(got, key)}
+        for one in want.get(key, []):
+            target = os.path.join(directory, one.get("target", one["source"]))
+            if ours.get(target, "").removesuffix(".config") != whole[key][one["source"]]["name"].removesuffix(
+                ".config"
+            ):
+                yield key, ours.get(target), one
+
+
+def options_differ(got: dict, want: dict):
+    theirs = {key: list(map(str, want.get(key, []))) for key in ("dns", "dns_opt", "dns_search", "group_add")}
+    theirs["sysctls"] = [f"{key}={value}" for key, value in want.get("sysctls", {}).items()]
+    theirs["security_opt"] = [one for one in want.get("security_opt", []) if not one.startswith("label")]
+    theirs["ulimits"] = [
+        f"{key}={one.get('soft', 0)}:{one.get('hard', 0)}" if isinstance(one, dict) else f"{key}={one}:{one}"
+        for key, one in want.get("ulimits", {}).items()
     ]
-    for name in names:
-        if re.sub(r"[_.]", "-", os.path.basename(name).lower()) not in re.sub(r"[_.]", "-", text.lower()):
-            yield "depends_on, secrets or configs", None, name
+    for key, values in theirs.items():
+        if set(listed(got, key)) != set(values):
+            yield key, got.get(key), values
+    if {one.split(":")[0] for one in listed(got, "devices")} != {one["source"] for one in want.get("devices", [])}:
+        yield "devices", got.get("devices"), want.get("devices")
+    hosts = {one.split(":")[0] for one in listed(got, "extra_hosts")}
+    hosts |= {one.split(":")[1] for one in listed(got, "links") if one.startswith("host-gateway:")}
+    if hosts != {one.split("=")[0] for one in want.get("extra_hosts", [])}:
+        yield "extra_hosts", sorted(hosts), want.get("extra_hosts")
 
 
 def differences(plan: dict, whole: dict, root: pathlib.Path) -> list[str]:
@@ -192,8 +270,12 @@ def differences(plan: dict, whole: dict, root: pathlib.Path) -> list[str]:
     found = []
     for name, got in plan.items():
         want = whole["services"][name]
-        parts = *pairs_differ(got, want), *process_differs(got, want), *numbers_differ(got, want)
-        for key, ours, theirs in (*parts, *mounts_differ(got, want, whole, root), *names_differ(got, want)):
+        parts = [
+            one(got, want) for one in (pairs_differ, process_differs, numbers_differ, ports_differ, options_differ)
+        ]
+        parts += [order_differs(got, want, whole), values_differ(got, want, whole)]
+        parts += [mounts_differ(got, want, whole, root), networks_differ(name, got, want, whole)]
+        for key, ours, theirs in itertools.chain(*parts):
             found.append(f"{name}: {key}: {ours!r:.150} here, and {theirs!r:.150} in Compose")
     return found
 
@@ -230,6 +312,7 @@ def files_compare(readers: Readers, cluster: Cluster, source: pathlib.Path, root
     for path in sorted(p for p in (root / "files").rglob("*") if p.suffix in (".yml", ".yaml")):
         whole, name = readers.theirs(path), path.relative_to(root / "files")
         if not whole or not whole.get("services"):
+            tally["other"] += 1
             continue
         stand_ins_make(whole, root, cluster)
         plan, mistakes = readers.ours(path)
@@ -243,6 +326,7 @@ def files_compare(readers: Readers, cluster: Cluster, source: pathlib.Path, root
             print(*(f"refused {name}: {line.removeprefix('conclave: ')}\n" for line in mistakes), sep="", end="")
         tally["differ"] += bool(found)
         print(*(f"DIFFERS {name}: {line}\n" for line in found), sep="", end="", flush=True)
+    print(f"Compose itself takes no services from {tally['other']} of the YAML files.")
     fair = tally["taken"] + tally["refused"]
     print(
         f"{tally['beyond']} files need a build or docker.sock. Of the other {fair}, {tally['taken']} are taken", end=""

@@ -297,7 +297,7 @@ static void files_may_be_saved_in_other_ways(void **state) {
 
 static char manual[20000];
 
-/* Returns the rule of the section whose table has the key in its first column. -1: none has; -2: another page tells. */
+/* Returns the rule of the section whose table has the key in its first column. -1: none has. */
 static int manual_rule(const char *path) {
     static const char *const titles[] = {
         [STACK_HONOURED] = "Honoured", [STACK_NOTED] = "Accepted", [STACK_REFUSED] = "Refused"};
@@ -305,7 +305,6 @@ static int manual_rule(const char *path) {
     int rule = -1;
     (void)snprintf(word, sizeof word, "`%s`", path);
     for (const char *line = manual; (line = strchr(line, '\n')) && *++line;) {
-        if (!strncmp(line, "## ", 3)) rule = -2;
         for (int i = 0; i < 3 && !strncmp(line, "## ", 3); i++)
             if (!strncmp(line + 3, titles[i], strlen(titles[i]))) rule = i;
         if (*line == '|' && memmem(line + 1, strcspn(line + 1, "|"), word, strlen(word))) return rule;
@@ -317,7 +316,7 @@ static void keys_compare(const char *outer, const struct stack_key *key) {
     for (char path[160]; key->name; key++) {
         (void)snprintf(path, sizeof path, "%.100s%.40s", outer, key->name);
         int rule = manual_rule(path);
-        if (rule == -2 || !strncmp(key->name, "x-", 2)) continue;
+        if (!strncmp(key->name, "x-", 2)) continue;
         if (rule != (int)key->rule) fail_msg("%s has the rule %d, but %d in the manual", path, key->rule, rule);
         (void)snprintf(path, sizeof path, "%.100s%.40s.", outer, key->name);
         if (key->keys && strcmp(key->name, "rollback_config") != 0) keys_compare(path, key->keys);
@@ -334,6 +333,19 @@ static void the_manual_has_each_key_under_its_rule(void **state) {
     keys_compare("", stack_service_keys);
     keys_compare("/volumes.", stack_volume_keys);
     keys_compare("volumes[].", stack_mount_keys);
+    keys_compare("/networks.", stack_network_keys);
+    keys_compare("networks.", stack_attachment_keys);
+    keys_compare("ports[].", stack_port_keys);
+    keys_compare("/secrets.", stack_secret_keys);
+    keys_compare("/configs.", stack_config_keys);
+    keys_compare("secrets[].", stack_use_keys);
+    keys_compare("configs[].", stack_use_keys);
+    keys_compare("depends_on.", stack_need_keys);
+    keys_compare("devices[].", stack_device_keys);
+    keys_compare("ulimits.", stack_ulimit_keys);
+    keys_compare("env_file[].", stack_env_file_keys);
+    keys_compare("extends.", stack_extends_keys);
+    keys_compare("/include[].", stack_include_keys);
 }
 
 static void a_service_joins_its_networks(void **state) {
@@ -355,6 +367,22 @@ static void a_service_joins_its_networks(void **state) {
                    "not encrypted\nnetworks.b.driver");
 }
 
+static void a_service_depends_on_those_whose_names_volumes_or_network_it_takes(void **state) {
+    (void)state;
+    static const char *const web[] = {"web"};
+    request.services = (struct stack_texts){web, 1};
+    assert_means(WEB "  links: ['b:sql']\n  volumes_from: ['a:ro']\n a: {image: i}\n b: {image: i}\n c: {image: i}",
+                 "depends_on: [{\"service\": \"shop-a\"}, {\"service\": \"shop-b\"}]");
+    assert_true(stack.chosen[1] && stack.chosen[2] && !stack.chosen[3]);
+    request.services.count = 0;
+    assert_means(WEB "  network_mode: container:tunnel\n vpn: {image: i, container_name: tunnel}",
+                 "x-network-of: shop-vpn\ndepends_on: [{\"service\": \"shop-vpn\"}]");
+    assert_means(WEB "  links: [a]\n  depends_on: {a: {condition: service_healthy}}\n a: {image: i}",
+                 "depends_on: [{\"service\": \"shop-a\", \"condition\": \"service_healthy\"}]");
+    assert_refused(FILES(WEB "  network_mode: container:other"), "no service has that container_name");
+    assert_refused(FILES(WEB "  links: [a]\n a: {image: i, links: [web]}"), "would wait for itself");
+}
+
 static void a_port_with_a_public_side_is_published(void **state) {
     (void)state;
     assert_means(WEB "  ports: ['80:8080', '127.0.0.1:53:53/udp', '9000-9001:90-91', {target: 1, published: '2000'}]",
@@ -371,6 +399,7 @@ int main(void) {
         cmocka_unit_test(names_begin_with_the_stacks),
         cmocka_unit_test(a_command_becomes_words_for_the_entrypoint),
         cmocka_unit_test(a_service_joins_its_networks),
+        cmocka_unit_test(a_service_depends_on_those_whose_names_volumes_or_network_it_takes),
         cmocka_unit_test(a_port_with_a_public_side_is_published),
         cmocka_unit_test(variables_are_read_as_compose_reads_them),
         cmocka_unit_test(later_files_are_merged_onto_earlier_ones),
