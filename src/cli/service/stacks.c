@@ -81,15 +81,33 @@ static const char *ports_cell(const void *row, char ret[CELL_BYTES]) {
     return texts_cell(s->public_ports, s->n_public_ports, ret);
 }
 
+static const char *order_cell(const void *row, char ret[CELL_BYTES]) {
+    const ServiceRow *s = row;
+    size_t len = 0;
+    for (size_t i = 0; i < s->n_depends_on && len < CELL_BYTES; i++) {
+        const Conclave__Catalog__Awaited *other = s->depends_on[i];
+        const char *when = !strcmp(other->condition, "service_started")   ? "started"
+                           : !strcmp(other->condition, "service_healthy") ? "healthy"
+                                                                          : "done";
+        len += (size_t)snprintf(ret + len, CELL_BYTES - len, "%s%s:%s", i ? "," : "", other->service, when);
+    }
+    return len ? ret : NULL;
+}
+
+/* Gives the services that one awaits the names that they have in the file. */
+static void awaited_rename(const ServiceView *view, const ServiceRow *s) {
+    for (size_t i = 0; i < s->n_depends_on; i++) {
+        size_t k = 0;
+        while (k < view->n_services && strcmp(view->services[k]->name, s->depends_on[i]->service) != 0)
+            k++;
+        if (k < view->n_services) s->depends_on[i]->service = view->services[k]->stack_service;
+    }
+}
+
 static const struct column service_columns[] = {
-    {"SERVICE", .field = "stack_service"},
-    {"UP", .cell = up_cell},
-    {"STATUS", .field = "status"},
-    {"VERSION", .field = "version"},
-    {"PUBLIC", .cell = ports_cell},
-    {"VOLUMES", .cell = volumes_cell},
-    {"NAME", .field = "name"},
-    {0},
+    {"SERVICE", .field = "stack_service"}, {"UP", .cell = up_cell},        {"STATUS", .field = "status"},
+    {"VERSION", .field = "version"},       {"PUBLIC", .cell = ports_cell}, {"AFTER", .cell = order_cell},
+    {"VOLUMES", .cell = volumes_cell},     {"NAME", .field = "name"},      {0},
 };
 
 static const char *size_cell(const void *row, char ret[CELL_BYTES]) {
@@ -115,6 +133,8 @@ int stack_print(struct service_client *c, const char *name) {
     if (kept == 0)
         return err_set(&c->err, ERR_NOT_FOUND, "there is no stack %.63s; conclave stack ls lists them", name);
     view->n_services = kept;
+    for (size_t i = 0; i < kept && c->o.output == OUTPUT_TABLE; i++)
+        awaited_rename(view, view->services[i]);
     list_print(c->o.output, service_columns, view->services, kept, &view->base);
     if (c->o.output != OUTPUT_TABLE) return 0;
     if (volumes_get(c, &(struct volume_query){.source = name}, &c->arena, &list) == 0 && list->n_volumes) {

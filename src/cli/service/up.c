@@ -12,6 +12,7 @@
 #include "cli/service/take_over.h"
 #include "cli/service/volume_find.h"
 #include "cli/service/volume_notes.h"
+#include "cli/term/plain.h"
 #include "services/spec_order.h"
 #include "wire/names.h"
 
@@ -160,13 +161,28 @@ static int externals_check(struct up *u) {
     return 0;
 }
 
+/* The masters are asked about all services of a stack, so that one run names each refusal. The last is returned. */
+static int services_plan(struct up *u) {
+    struct err refusal = {0};
+    for (size_t i = 0; i < u->count; i++) {
+        if (service_plan(u, i) == 0) continue;
+        if (refusal.code) {
+            text_plain(refusal.text);
+            fprintf(stderr, "conclave: %s\n", refusal.text);
+        }
+        refusal = u->client.err;
+        bool of_file = refusal.code == ERR_PARSE || refusal.code == ERR_EXISTS || refusal.code == ERR_NOT_FOUND;
+        if (!u->project.is_stack || !of_file) break;
+    }
+    if (refusal.code) u->client.err = refusal;
+    return refusal.code;
+}
+
 /* The services may be too many together, although each has passed. */
 static int plan_make(struct up *u, bool *ret_together) {
     for (size_t i = 0; i < u->plain.count; i++)
         service_say(&u->client, "%s: remove, because the stack takes its place", u->plain.services[i]);
-    for (size_t i = 0; i < u->count; i++)
-        if (service_plan(u, i)) return u->client.err.code;
-    if (u->project.is_stack && externals_check(u)) return u->client.err.code;
+    if (services_plan(u) || (u->project.is_stack && externals_check(u))) return u->client.err.code;
     if (u->count < 2 || (u->plan_only && !u->differs)) return 0;
     return service_send_all(&u->client, u->changes, u->count, u->versions, ret_together);
 }

@@ -101,7 +101,9 @@ static const char *step_text(const ServiceView *view) {
         if (copy->old || copy->version != s->version) continue;
         if (copy->progress) return copy->progress;
         if (!strcmp(copy->status, "unhealthy")) return "a new copy fails its health check";
-        if (!strcmp(copy->status, "starting") && service_wanted(view).spec->health)
+        const Conclave__Services__Health *health = service_wanted(view).spec->health;
+        bool runs = copy->state && !strcmp(copy->state, "TASK_RUNNING");
+        if (!strcmp(copy->status, "starting") && health && (runs || !health->of_image))
             return "a new copy has not passed its health check yet";
     }
     return strcmp(s->phase, "updating") ? "watching that a copy stays up" : "watching a new copy";
@@ -209,11 +211,22 @@ static enum outcome start_give_up(const struct watch *w, const ServiceView *view
                    s->name);
 }
 
+/* Tells whether each copy that is not up runs, and may yet pass a check before its retries are used up. */
+static bool awaits_only_checks(const ServiceView *view) {
+    uint32_t unhealthy = 0, others = 0;
+    for (size_t i = 0; i < view->n_copies; i++) {
+        unhealthy += !strcmp(view->copies[i]->status, "unhealthy");
+        others += view->copies[i]->ready || !strcmp(view->copies[i]->status, "starting");
+    }
+    return unhealthy && unhealthy + others >= view->services[0]->count;
+}
+
 /* The copies of a stack get as long for their pulls and their health checks as they would in an update. */
 static bool starts_slowly(const struct watch *w, const ServiceView *view) {
     const Conclave__Services__Spec *spec = service_wanted(view).spec;
     struct policy policy;
-    if (!spec->stack || view->services[0]->trouble || spec_read(spec, &policy, NULL)) return false;
+    bool troubled = view->services[0]->trouble && !awaits_only_checks(view);
+    if (!spec->stack || troubled || spec_read(spec, &policy, NULL)) return false;
     uint64_t deadline_ms = policy.update.deadline_ms;
     policy_done(&policy);
     return clock_mono_ms() - w->begun_ms < deadline_ms;
@@ -239,7 +252,7 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     w->steady_ms = all ? now : 0;
     w->checksum = t.checksum;
     if (!t.gave_up && (may_settle || !time_over(w, 0))) {
-        bool progresses = service_wanted(view).spec->image && !s->trouble;
+        bool progresses = service_wanted(view).spec->image && (!s->trouble || awaits_only_checks(view));
         if (!all && *s->reason && (!*w->said || progresses) && now - w->begun_ms >= EXPLAIN_MS)
             progress_say(w, s->reason);
         return GOES_ON;
@@ -263,6 +276,13 @@ static enum outcome held_judge(struct watch *w, const ServiceRow *s) {
     return GOES_ON;
 }
 
+/* Returns what the agent does before the run can begin, such as a pull, or NULL. */
+static const char *run_preparation(const ServiceView *view) {
+    for (size_t i = 0; i < view->n_copies; i++)
+        if (view->copies[i]->progress) return view->copies[i]->progress;
+    return NULL;
+}
+
 /* Others wait for this job, so its run is followed to its end. */
 static enum outcome run_judge(struct watch *w, const ServiceView *view) {
     const ServiceRow *job = view->services[0];
@@ -279,7 +299,8 @@ static enum outcome run_judge(struct watch *w, const ServiceView *view) {
     bool stuck = job->trouble && strcmp(job->status, "running") != 0;
     if (!stuck && !w->how->ms) w->since_ms = clock_mono_ms();
     if (!time_over(w, 0)) {
-        progress_say(w, stuck ? job->reason : "waiting for the end of its run");
+        const char *before = run_preparation(view);
+        progress_say(w, stuck ? job->reason : before ? before : "waiting for the end of its run");
         return GOES_ON;
     }
     (void)give_up(w, "its run has not ended%s%s", *job->reason ? ": " : "", job->reason);
