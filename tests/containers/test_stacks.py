@@ -1,10 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Stacks on two agents: what each key does in a running container, and how the commands treat a stack.
-tests/unit/test_stack.c has the reading of files. Networks, secrets and order have tests of their own."""
+tests/unit/test_stack.c has the reading of files. Networks, secrets and order have further tests of their own.
+test_stack_keys.py says which test sees which key."""
 
 import json
 import os
 import pathlib
+import re
+import socket
+import subprocess
+import threading
+import time
 
 import pytest
 from apart import enter, needs_root
@@ -12,13 +18,16 @@ from cluster import Cluster, request, wait_until
 from fake_registry import FakeRegistry
 from images import entry, link
 from rig import PATIENCE, WHERE
+from run_cli import BINARY
+from stack_hosts import fetch
 
 pytestmark = needs_root
 
-APPLETS = "echo", "hostname", "ls", "stat", "test", "touch", "tr", "df", "head", "yes", "rm"
+APPLETS = "echo", "hostname", "ls", "stat", "test", "touch", "tr", "df", "head", "yes", "rm", "httpd", "wget", "date"
 ENTRYPOINT = b'#!/bin/sh\nprintf "<%s>" "$@"; echo; case $1 in -*) exec sleep 600;; esac; exec "$@"\n'
 QUICK = {"update_config": {"monitor": "0s"}, "rollback_config": {"monitor": "0s"}}
 SECOND = 10**9
+ALONE = {"network_mode": "none"}  # Such a copy is cheap to start, and has no drain.
 
 
 class Site:
@@ -32,7 +41,7 @@ class Site:
         self.registry.push(name, name, *files, entry("entry", ENTRYPOINT, mode=0o755), **config)
         return f"{self.registry.address}/{name}"
 
-    def typed(self, *words, status: int = 0) -> str:
+    def typed(self, *words, status: int | None = 0) -> str:
         done = self.cluster.conclave(*words, timeout=3 * PATIENCE, status=status)
         return done.stdout + done.stderr
 
@@ -64,6 +73,10 @@ class Site:
         wait_until(f"the output of {task}", PATIENCE, lambda: self.output(task).endswith(ending), 0.1)
         return self.output(task).removesuffix("end").strip()
 
+    def inside(self, name: str, line: str) -> list:
+        task = self.until(name, lambda view: view["services"][0]["running"])["copies"][0]["task"]
+        return self.typed("task", "exec", task, "--", "sh", "-c", line).split()
+
     def until(self, name: str, holds) -> dict:
         return wait_until(f"a change of {name}", PATIENCE, lambda: holds(view := self.view(name)) and view, 0.2)
 
@@ -92,6 +105,7 @@ def site(running, request, monkeypatch):
     running.name = name
     yield running
     running.typed("down", "-d", "-p", name)
+    assert all(agent.alive() for agent in running.cluster.agents)
 
 
 def test_the_keys_of_the_process(site):
@@ -127,6 +141,23 @@ def test_the_keys_of_the_process(site):
     assert f"{site.name}-own: unchanged" in site.typed("up", "inspected.yaml", "--plan")
 
 
+def test_the_keys_that_name_other_files(site):
+    for name in "parts", "home":
+        pathlib.Path(name).mkdir()
+    files = ["near.env", {"path": "raw.env", "format": "raw"}, {"path": "missing.env", "required": False}]
+    site.write({"part": {**ALONE, "env_file": files, "environment": ["V=$V"], "sh": "echo $V $NEAR $RAW"}})
+    pathlib.Path("compose.yaml").rename("parts/part.yaml")
+    pathlib.Path("parts/own.env").write_text("V=included\n")
+    pathlib.Path("home/near.env").write_text("NEAR=home\n")
+    pathlib.Path("home/raw.env").write_text('RAW="$V"\n')
+    include = [{"path": "../parts/part.yaml", "project_directory": "../home", "env_file": "../parts/own.env"}]
+    site.write({}, name=site.name, include=include)
+    pathlib.Path("top").mkdir()
+    pathlib.Path("compose.yaml").rename("top/compose.yaml")
+    site.up("top/compose.yaml")
+    assert site.said(f"{site.name}-part") == 'included home "$V"'
+
+
 def test_the_keys_of_the_container(site):
     """A container's init does not count against its limit of processes."""
     groups = (
@@ -134,6 +165,7 @@ def test_the_keys_of_the_container(site):
     )
     status = "grep -E 'CapBnd|NoNewPrivs' /proc/self/status"
     limits = {"resources": {"limits": {"memory": "128m", "cpus": "0.25", "pids": 50}}}
+    devices = ["/dev/zero:/dev/own", {"source": "/dev/full", "target": "/dev/long"}]
     cases = {
         "names": ({"hostname": "h", "domainname": "d.example"}, "hostname -f", "h.d.example"),
         "rights": (
@@ -148,9 +180,9 @@ def test_the_keys_of_the_container(site):
             "100 200 4000 2048",
         ),
         "files": (
-            {"read_only": True, "tmpfs": "/t:mode=1770", "devices": ["/dev/zero:/dev/own"]},
-            "touch /x || stat -c %a /t; stat -c %t:%T /dev/own",
-            "1770 1:5",
+            {"read_only": True, "tmpfs": "/t:mode=1770", "devices": devices},
+            "touch /x || stat -c %a /t; stat -c %t:%T /dev/own /dev/long",
+            "1770 1:5 1:7",
         ),
         "long": ({"deploy": limits}, groups, f"{128 << 20} 25000 51"),
         "short": ({"mem_limit": "64m", "cpus": 0.5, "pids_limit": 40}, groups, f"{64 << 20} 50000 41"),
@@ -159,11 +191,33 @@ def test_the_keys_of_the_container(site):
             groups,
             f"{48 << 20} 20000 31",
         ),
+        "none": ({"network_mode": "none"}, "ls /sys/class/net", "lo"),
+        "host": ({"network_mode": "host"}, "stat -Lc %i /proc/self/ns/net", str(os.stat("/proc/self/ns/net").st_ino)),
         "hungry": ({"mem_reservation": "16m"}, "x=$(yes | head -c 20000000); echo survived", "survived"),
     }
     site.write({name: {**keys, "sh": script} for name, (keys, script, _) in cases.items()})
     site.up("-p", site.name)
     assert {name: site.said(name).replace(" 100000 ", " ") for name in cases} == {n: c[2] for n, c in cases.items()}
+
+
+def test_a_copy_holds_what_it_reserves(site):
+    """Each takes more than half of a machine."""
+
+    def on(host: str, **deploy) -> dict:
+        return {**ALONE, "sh": "", "deploy": {"placement": {"constraints": [f"node.hostname == {host}"]}, **deploy}}
+
+    site.write(
+        {
+            "cpus": on("a1", resources={"reservations": {"cpus": "5"}}),
+            "long": on("a1", resources={"reservations": {"memory": "5g"}}),
+            "short": {**on("a2"), "mem_reservation": "5g"},
+        }
+    )
+    site.up()
+    for name, lacking in ("cpus", "cpu"), ("long", "mem"), ("short", "mem"):
+        site.typed("scale", "-d", name, "2")
+        row = site.until(name, lambda view: view["services"][0]["trouble"])["services"][0]
+        assert row["running"] == 1 and lacking in row["reason"].lower(), row
 
 
 def test_the_keys_of_starting_and_ending(site):
@@ -198,6 +252,111 @@ def test_the_keys_of_starting_and_ending(site):
     site.said("signal", "ready")
     site.typed("stop", "signal")
     assert site.said("signal") == "ready got"
+
+
+def test_a_restart_has_its_delay_and_failures_are_forgotten_after_the_window(site):
+    forgiving = {"restart_policy": {"max_attempts": 1, "window": "1s", "delay": "100ms"}}
+    site.write(
+        {
+            "late": {**ALONE, "sh": "exit 1", "deploy": {"restart_policy": {"delay": "30m"}}},
+            "again": {**ALONE, "sh": "until test -e /die; do sleep 0.1; done; exit 1", "deploy": forgiving},
+        }
+    )
+    site.typed("up", "-d")
+    for ends in range(3):
+        copy = site.until(
+            "again", lambda view, n=ends: view["services"][0]["ready"] and len(view["copies"][0]["ends"]) == n
+        )["copies"][0]
+        if ends < 2:
+            time.sleep(1.5)
+            site.typed("task", "exec", copy["task"], "touch", "/die", status=None)
+    assert site.until("late", lambda view: view["copies"][0]["ends"])["copies"][0]["next_try_ms"] > 600_000
+
+
+def test_the_keys_of_an_update(site):
+    """Each copy notes its start and its end in the machine's file of its service."""
+    notes = pathlib.Path.cwd()
+
+    def noted(name: str, lines: int) -> list:
+        wait_until(f"{lines} notes of {name}", PATIENCE, lambda: (notes / name).read_text().count("\n") >= lines, 0.1)
+        return [line.split() for line in (notes / name).read_text().splitlines()]
+
+    def apply(version: int) -> None:
+        def service(name: str, update: dict, then: str = "", **deploy) -> dict:
+            script = f"note() {{ echo $1{version} $(date +%s) >>/notes/{name}; }}; trap 'note stop; exit' TERM"
+            return {
+                **ALONE,
+                "volumes": [f"{notes}:/notes"],
+                "stop_grace_period": "60s",
+                "sh": f"{script}; note start; {then}sleep 600 & wait",
+                "deploy": {"update_config": {"monitor": "0s", **update}, **deploy},
+            }
+
+        # A new copy is healthy only once both have started.
+        both = {
+            "test": f"test $$(grep -c start{version} /notes/both) = 2",
+            "start_interval": "200ms",
+            "start_period": "10m",
+        }
+        back = {"order": "stop-first", "monitor": "0s"}
+        site.write(
+            {
+                "slow": service("slow", {"order": "stop-first", "delay": "3s"}, replicas=2),
+                "both": {**service("both", {"parallelism": 2}, replicas=2), "healthcheck": both},
+                "back": service("back", {}, rollback_config=back),
+                "dies": service(
+                    "dies", {"monitor": "10m", "failure_action": "pause"}, "sleep 7; exit 1; " * (version - 1)
+                ),
+            }
+        )
+        site.typed("up", "-d")
+
+    apply(1)
+    for name, count in ("slow", 2), ("both", 2), ("back", 1), ("dies", 1):
+        noted(name, count)
+        site.until(name, lambda view, count=count: view["services"][0]["ready"] == count)
+    apply(2)
+    slow = noted("slow", 5)
+    assert [what for what, _ in slow[:3]] == ["start1", "start1", "stop1"]
+    first, second = (int(when) for what, when in noted("slow", 6) if what == "stop1")
+    assert second - first >= 3
+    assert [what for what, _ in noted("both", 6)[2:]] == ["start2", "start2", "stop1", "stop1"]
+    noted("back", 3)
+    site.until("back", lambda view: view["services"][0]["phase"] == "steady")
+    site.typed("rollback", "-d", "back")
+    assert [what for what, _ in noted("back", 5)[3:]] == ["stop2", "start1"]
+    assert site.until("dies", lambda view: view["services"][0]["phase"] == "paused")["services"][0]["version"] == 2
+
+
+def test_the_timings_of_a_health_check(site):
+    """With the default timings, the first two would take longer than the test waits, and the last would pass."""
+    count = "echo >>/n; test $$(grep -c '' /n)"
+    site.write(
+        {
+            "starts": {
+                **ALONE,
+                "sh": "",
+                "healthcheck": {"test": f"{count} -gt 26", "start_interval": "100ms", "start_period": "10m"},
+            },
+            "ends": {
+                **ALONE,
+                "sh": "",
+                "restart": "no",
+                "healthcheck": {"test": f"{count} -lt 3", "interval": "100ms", "retries": 8},
+            },
+            "hangs": {
+                **ALONE,
+                "sh": "",
+                "restart": "no",
+                "healthcheck": {"test": "sleep 20", "interval": "100ms", "timeout": "100ms"},
+            },
+        }
+    )
+    site.typed("up", "-d")
+    site.until("starts", lambda view: view["services"][0]["ready"])
+    for name, failures in ("ends", 8), ("hangs", 3):
+        copy = site.until(name, lambda view: view["copies"][0]["status"] == "failed")["copies"][0]
+        assert int(re.search(r"(\d+) health checks in a row failed", copy["ends"][0]["message"])[1]) >= failures
 
 
 @pytest.mark.parametrize("docker", [False, True])
@@ -262,6 +421,86 @@ def test_mounts_and_who_shares_them(site):
     assert (row["services"], row["ready"], row["count"], row["status"]) == (5, 7, 7, "running")
 
 
+def test_the_long_forms_of_mounts_and_configs_and_the_options_of_volumes(site):
+    host = pathlib.Path.cwd()
+    (host / "file").write_text("host\n")
+    pathlib.Path(".env").write_text('TEXT="variable\\n"')
+    volumes = {
+        "old": {"external": True, "name": "from-before"},
+        "path": {"driver_opts": {"type": "none", "o": "bind", "device": str(host)}},
+        "memory": {"driver_opts": {"type": "tmpfs", "device": "tmpfs", "o": "size=2m,uid=7"}},
+    }
+    mounts = [
+        {
+            "type": "bind",
+            "source": str(host),
+            "target": "/bound",
+            "read_only": True,
+            "bind": {"propagation": "rprivate"},
+        },
+        {"type": "tmpfs", "target": "/long", "tmpfs": {"size": "1m", "mode": 0o1750}},
+        *(f"{name}:/{name}" for name in volumes),
+    ]
+    configs = {"own": {"environment": "TEXT"}, "outer": {"external": True, "name": "set-before"}}
+    uses = ["outer", {"source": "own", "target": "/etc/own", "uid": "7", "gid": "8", "mode": 0o440}]
+    looks = {
+        "touch /bound/x || cat /bound/file": "host",
+        "stat -fc '%T %b' /long; stat -c %a /long": "tmpfs 256 1750",
+        "cat /old/row /path/file": "row host",
+        "stat -fc '%T %b' /memory; stat -c %u /memory": "tmpfs 512 7",
+        "cat /outer /etc/own; stat -c %u:%g:%a /etc/own": "host variable 7:8:440",
+    }
+    site.typed("secret", "set", "--config", "set-before", "file")
+    reader = {**ALONE, "volumes": mounts, "configs": uses, "sh": "\n".join(looks)}
+    site.write({"reader": reader}, volumes=volumes, configs=configs)
+    assert "the external volume from-before does not exist" in site.up(status=1)
+    site.typed("run", "--image", site.box, "-v", "from-before:/v", "echo row >/v/row")
+    site.up()
+    assert site.said("reader") == " ".join(looks.values())
+
+
+def test_the_long_form_of_ports_and_a_dependency_that_is_not_required(site):
+    first, second = (agent.host for agent in site.cluster.agents)
+    ports = [
+        {"target": 8000, "published": "8090", "host_ip": second},
+        {"target": 53, "published": "5353", "protocol": "udp"},
+        {"target": 8000, "published": "31090", "mode": "host"},
+    ]
+    needs = {
+        "failing": {"condition": "service_completed_successfully", "required": False},
+        "other": {"condition": "service_started"},
+    }
+    placed = {"placement": {"constraints": ["node.hostname == a1"]}}
+    web = {"ports": ports, "depends_on": needs, "deploy": placed, "x-drain": "0s", "sh": "httpd -p 8000 -h /data"}
+    site.write({"web": web, "failing": {**ALONE, "sh": "exit 1"}, "other": {**ALONE, "sh": ""}})
+    site.typed("up", "-d")
+    site.until("web", lambda view: view["services"][0]["ready"])
+    for host, port in (second, 8090), (first, 31090):
+        assert wait_until(f"port {port}", PATIENCE, lambda at=(host, port): fetch(*at, "/seed"), 0.2) == b"seed\n"
+    for host, port in (first, 8090), (first, 5353):
+        with pytest.raises(ConnectionRefusedError):
+            fetch(host, port)
+    assert [row["public_ports"] for row in site.view("web")["services"]] == [[f"{second}:8090:8000", "5353:53/udp"]]
+    with socket.socket(type=socket.SOCK_DGRAM) as sock:
+
+        def arrives() -> bool:
+            """Nothing listens at that port of the copy, so its kernel counts the datagram under NoPorts."""
+            sock.sendto(b"x", (first, 5353))
+            return site.inside("web", "grep '^Udp: [0-9]' /proc/net/snmp")[2] != "0"
+
+        wait_until("a datagram", PATIENCE, arrives, 0.2)
+    assert "failing:done,other:started" in site.typed("stack", "show")
+
+
+def test_one_run_names_each_service_that_the_masters_refuse(site):
+    site.write(
+        {"low": {"ports": ["22:22"]}, "fine": {}, "lacking": {"secrets": ["s"]}}, secrets={"s": {"external": True}}
+    )
+    said = site.up(status=1)
+    assert "The port 22 is not among" in said and "has no secret or config s" in said and "nothing was changed" in said
+    site.typed("ps", "fine", status=1)
+
+
 def test_a_plain_file_becomes_a_stack_only_when_it_is_taken_over_and_keeps_its_volume(site):
     database = {"volumes": ["taken:/data"], "sh": "echo row >>/data/seed; cat /data/seed"}
     site.write({"store": database}, volumes={"taken": None})
@@ -304,11 +543,53 @@ def test_two_stacks_of_one_file_have_their_own_services_and_volumes(site):
     assert site.view("db")["services"][0]["stack"] == both[0]
 
 
-def test_pull_policy_always_takes_a_new_build_and_up_tells_the_progress(site):
+def test_pull_policy_always_takes_a_new_build(site):
     site.write({"moving": {"image": site.image("moving", Env=["B=1"]), "pull_policy": "always", "sh": "echo $B"}})
     site.up()
     site.image("moving", Env=["B=2"])
     site.up()
     assert site.said("moving") == "2"
-    site.write({"late": {"sh": "sleep 3; touch /ok", "healthcheck": {"test": "test -e /ok", "start_interval": "1s"}}})
-    assert "has not passed its health check yet" in site.typed("up")
+
+
+def test_credentials_that_were_saved_as_utf_16_open_a_registry(site):
+    private = FakeRegistry("ada:secret")
+    private.push("closed", "closed")
+    login = {"auths": {private.address: {"auth": private.authorization}}}
+    pathlib.Path("login.json").write_text(json.dumps(login), encoding="utf-16")
+    app = {**ALONE, "image": f"{private.address}/closed", "x-pull-secret": "login", "sh": "cat /build"}
+    site.write({"app": app}, secrets={"login": {"file": "login.json"}})
+    site.up()
+    private.close()
+    assert site.said("app") == "closed"
+
+
+def test_up_waits_for_a_copy_that_fails_its_first_checks(site):
+    """For any other trouble it waits only 10 s."""
+    check = {"test": "test -e /ok", "interval": "3s", "retries": 100}
+    site.write({"late": {**ALONE, "sh": "sleep 16; touch /ok", "healthcheck": check}})
+    assert "1 of 1 copies are up" in site.typed("up", "-p", site.name)
+
+
+def test_up_tells_of_each_pull_while_it_goes_on(site):
+    """The registry holds each image back until `up` has spoken of it."""
+    told = {"job": threading.Event(), "server": threading.Event()}
+
+    def hold(path: str) -> None:
+        if "/blobs/" in path:
+            told[path.split("/")[2]].wait(PATIENCE)
+
+    after = {"first": {"condition": "service_completed_successfully"}}
+    first = {**ALONE, "image": site.image("job"), "sh": "exit 0"}
+    site.write({"first": first, "second": {**ALONE, "image": site.image("server"), "sh": "", "depends_on": after}})
+    site.registry.before = hold
+    said = []
+    variables = {**os.environ, "CONCLAVE_MASTERS": site.cluster.http}
+    with subprocess.Popen([BINARY, "up"], env=variables, stdout=subprocess.PIPE, text=True) as up:
+        for line in up.stdout:
+            said.append(line)
+            for name, event in told.items():
+                if f"Pulling the image {site.registry.address}/{name}" in line:
+                    event.set()
+    site.registry.before = lambda path: None
+    assert up.returncode == 0 and all(event.is_set() for event in told.values()), said
+    assert any(f"waits for {site.name}-first to finish" in line for line in said), said
