@@ -93,6 +93,7 @@ func rowsAreKept(r *Run, at *report) {
 	if k.last == nil {
 		return
 	}
+	kept := 0
 	for _, agent := range k.last.Texts("agents") {
 		written, looked := false, false
 		for id := range k.finished {
@@ -103,5 +104,11 @@ func rowsAreKept(r *Run, at *report) {
 		if written && !looked {
 			at.op(k.last, "no task has read the volume of agent %s since healing", agent)
 		}
+		if written {
+			kept++
+		}
+	}
+	if kept == 0 {
+		r.undecided = "the stateful framework has written no row on an agent that is still active"
 	}
 }

@@ -50,6 +50,7 @@ type (
 		Reservations []struct {
 			Labels struct{ Labels []struct{ Value string } }
 		} `json:"reservations,omitempty"`
+		Disk *struct{} `json:"disk,omitempty"` // it is a volume
 	}
 	Scalar struct {
 		Value float64 `json:"value"`

@@ -19,7 +19,7 @@ import (
 const (
 	keeperRole   = "keeper"
 	keeperDisk   = 64.0
-	keeperPause  = 100 * time.Millisecond // before it answers an offer
+	markPause    = 100 * time.Millisecond // between two operations on marks
 	keeperSettle = 3 * time.Second        // on one stream without a call, before the last reading
 	markMem      = 8.0
 	marksMax     = 24 // of one agent; with three agents that is more than the limit allows
@@ -47,6 +47,7 @@ type Keeper struct {
 	limited bool
 	rows    map[string]map[string]bool // tasks that have finished, by agent
 	read    time.Time
+	marked  time.Time
 }
 
 // Run returns when ctx ends, or after the last reading.
@@ -143,7 +144,7 @@ func (k *Keeper) operation(agent, kind, mark string, body object) object {
 func (k *Keeper) write(agent string) object {
 	k.count++
 	id := fmt.Sprintf("keeper-%d", k.count)
-	command := fmt.Sprintf(`[ "$(cat data/rows 2>/dev/null | wc -l)" -ge %d ] || exit %d; echo %s >>data/rows && sync data/rows data`,
+	command := fmt.Sprintf(`[ "$(cat data/rows 2>/dev/null | wc -l)" -ge %d ] || exit %d; echo %s >>data/rows && sync data/rows data && sleep 0.5`,
 		len(k.rows[agent]), DataLost, id)
 	k.Recorder.Event("keeper", "write", edn.Map{"id": id, "agent": agent})
 	task := object{"name": id, "task_id": value(id), "agent_id": value(agent), "command": object{"value": command},
@@ -160,7 +161,7 @@ func (k *Keeper) plan(offer *mesos.Offer) []object {
 		case mark == "":
 			free[r.Name] += r.Scalar.Value
 		case mark == "home":
-			home[r.Name] = true
+			home[r.Name] = home[r.Name] || r.Name != "disk" || r.Disk != nil
 		default:
 			marks = append(marks, mark)
 		}
@@ -173,6 +174,10 @@ func (k *Keeper) plan(offer *mesos.Offer) []object {
 		return []object{k.operation(agent, "RESERVE", "home", object{"resources": room}),
 			k.operation(agent, "CREATE", "home", object{"volumes": []object{keeperVolume()}})}
 	}
+	if time.Since(k.marked) < markPause {
+		return out
+	}
+	k.marked = time.Now()
 	if len(marks) > 0 && k.rng.Intn(3) == 0 {
 		mark := marks[k.rng.Intn(len(marks))]
 		out = append(out, k.operation(agent, "UNRESERVE", mark, object{"resources": []object{reserved("mem", markMem, mark)}}))
@@ -185,7 +190,6 @@ func (k *Keeper) plan(offer *mesos.Offer) []object {
 
 func (k *Keeper) answer(ctx context.Context, offer *mesos.Offer) {
 	body := object{"offer_ids": []object{value(offer.ID.Value)}, "filters": object{"refuse_seconds": 0.2}}
-	pause(ctx, keeperPause)
 	var operations []object
 	if !k.Closing.Load() && k.limit(ctx) {
 		operations = k.plan(offer)

@@ -74,6 +74,30 @@ var campaigns = []campaign{
 		p.Length = p.Delay + delay(rng, time.Second)
 		return p
 	}},
+	{statefulCampaign, "F-26", 100, 100, 1, statefulPlan},
+}
+
+// statefulCampaign has W-10 outlive all its rounds in one life, so that the last reading is about all of them.
+const statefulCampaign = "stateful"
+
+// statefulPlan strikes agents, masters and the masters' disks in turn. No agent loses its directory, for the volumes lie there.
+func statefulPlan(rng *rand.Rand, round int, _ *campaignOptions) nemesis.Period {
+	pick := func(kinds ...string) string { return kinds[round/4%len(kinds)] }
+	p := nemesis.Period{Delay: delay(rng, time.Second)}
+	p.Length = p.Delay + delay(rng, time.Second)
+	switch round % 4 {
+	case 0:
+		p.Family, p.Kind = "F-01", pick("leader", "majority", "all")
+	case 2:
+		p.Family, p.Kind = "F-13", pick("leader", "all", "majority", "one")
+		if round%20 == 10 {
+			p.Family, p.Length = "F-14", 3*time.Second
+		}
+	default:
+		p.Family, p.With = "F-26", nemesis.MasterFaults[rng.Intn(len(nemesis.MasterFaults))]
+		p.Kind = []string{"kill", "full", "cut", "shim-kill", "pause", "shim-stop"}[round/2%6]
+	}
+	return p
 }
 
 // delay is 0 in a third of the cases, else up to max.
@@ -143,6 +167,10 @@ func campaignCommand(args []string) int {
 	if o.hosts {
 		o.workloads = []string{"W-03"}
 	}
+	agents, disks := 2, nemesis.NeedsDisks(c.family)
+	if c.name == statefulCampaign {
+		agents, disks = 3, true // with three, W-10 wants more than its limit
+	}
 	flags := flag.NewFlagSet("campaign "+c.name, flag.ContinueOnError)
 	flags.IntVar(&o.count, "count", c.count, "rounds in all")
 	flags.IntVar(&o.life, "life", c.life, "rounds in one life of a cluster")
@@ -154,9 +182,9 @@ func campaignCommand(args []string) int {
 	flags.StringVar(&o.dir, "dir", "build/jepsen", "where runs and NAME.jsonl are kept")
 	flags.StringVar(&o.rev, "rev", os.Getenv("JEPSEN_REV"), "what the binary was built from (JEPSEN_REV)")
 	flags.IntVar(&o.masters, "masters", 3, "3 or 5")
-	flags.IntVar(&o.agents, "agents", 2, "1 to 9")
+	flags.IntVar(&o.agents, "agents", agents, "1 to 9")
 	flags.StringVar(&o.disks, "disks", "", "file systems of the masters, in turn; default ext4 and xfs where the fault needs them")
-	stateful := flags.Bool("stateful", false, "add W-10, a framework with reservations and persistent volumes")
+	stateful := flags.Bool("stateful", c.name == statefulCampaign, "add W-10, a framework with reservations and persistent volumes")
 	if err := flags.Parse(args[1:]); err != nil {
 		return exitUsage
 	}
@@ -171,7 +199,7 @@ func campaignCommand(args []string) int {
 	if *stateful {
 		o.workloads = append(o.workloads, "W-10")
 	}
-	if o.disks == "" && nemesis.NeedsDisks(c.family) {
+	if o.disks == "" && disks {
 		o.disks = diskKinds
 	}
 	return c.run(&o)
@@ -333,7 +361,7 @@ func (c *campaign) live(ctx context.Context, o *campaignOptions, rounds []int, s
 	for _, round := range rounds {
 		rng := rand.New(rand.NewSource(int64(round)))
 		p := c.plan(rng, round, o)
-		p.Family, p.Gap = c.family, time.Duration(200+rng.Intn(800))*time.Millisecond
+		p.Family, p.Gap = or(p.Family, c.family), time.Duration(200+rng.Intn(800))*time.Millisecond
 		t.plan = append(t.plan, p)
 	}
 	if err := t.prepare(); err != nil {
@@ -376,8 +404,8 @@ func (c *campaign) lines(o *campaignOptions, t *test, r *check.Run, rounds []int
 	begun := make([]int64, len(rounds))
 	over := make([]bool, len(rounds))
 	for i, round := range rounds {
-		all[i] = roundLine{Campaign: c.name, Rev: o.rev, Round: round, Fault: c.family, Kind: t.plan[i].Kind, With: t.plan[i].With, RecoverMs: -1,
-			Verdict: "pass", Run: filepath.Base(t.path)}
+		all[i] = roundLine{Campaign: c.name, Rev: o.rev, Round: round, Fault: or(t.plan[i].Family, c.family), Kind: t.plan[i].Kind,
+			With: t.plan[i].With, RecoverMs: -1, Verdict: "pass", Run: filepath.Base(t.path)}
 	}
 	for _, op := range r.Ops {
 		i := int(op.Number("period")) - 1

@@ -39,7 +39,7 @@ func TestWhatIsMissingIsAnExcuseOnlyWhereItIsNeededAndNamed(t *testing.T) {
 }
 
 func TestCampaignsStrikeWhatTheySay(t *testing.T) {
-	seen, pairs := map[int]bool{}, map[string]int{}
+	seen, pairs, families := map[int]bool{}, map[string]int{}, map[string]int{}
 	for _, c := range campaigns {
 		for round := 1; round <= c.count; round++ {
 			p := c.plan(rand.New(rand.NewSource(int64(round))), round, &campaignOptions{pauseMax: 30 * time.Second})
@@ -48,6 +48,11 @@ func TestCampaignsStrikeWhatTheySay(t *testing.T) {
 				seen[p.At] = true
 			case c.name == "agents":
 				pairs[p.Kind+" "+p.With]++
+			case c.name == statefulCampaign:
+				families[p.Family]++
+				if !nemesis.Known(p.Family+"/"+p.Kind) || p.Kind == "lost-directory" {
+					t.Errorf("round %d is %s %s", round, p.Family, p.Kind)
+				}
 			case c.name == "pause" && (p.Length < 500*time.Millisecond || p.Length > 30*time.Second):
 				t.Errorf("pause of %v", p.Length)
 			}
@@ -55,6 +60,9 @@ func TestCampaignsStrikeWhatTheySay(t *testing.T) {
 	}
 	if len(pairs) != len(nemesis.HostFaults)*5 {
 		t.Errorf("of the faults of hosts and masters %d pairs are struck: %v", len(pairs), pairs)
+	}
+	if families["F-01"] != 25 || families["F-13"] != 20 || families["F-14"] != 5 || families["F-26"] != 50 {
+		t.Errorf("the stateful framework suffers %v", families)
 	}
 	for at := 10; at <= 300; at += 10 {
 		if !seen[at] {

@@ -13,7 +13,7 @@ import (
 
 // matrixCommand is one run a family, one after the other; the last line says what each was worth.
 func matrixCommand(args []string) int {
-	o := options{workloads: []string{"W-01", "W-02", "W-08"}}
+	o := options{workloads: []string{"W-01", "W-02", "W-08", "W-10"}}
 	flags := flag.NewFlagSet("matrix", flag.ContinueOnError)
 	faults := flags.String("faults", nemesis.Families(), "families, by comma")
 	seconds := flags.Int("seconds", 60, "warm-up and faults of each run")
@@ -46,7 +46,8 @@ func matrixCommand(args []string) int {
 			one.disks = diskKinds
 		}
 		if one.hosts = nemesis.NeedsHosts(f); one.hosts {
-			one.workloads = []string{"W-03"} // the others' tasks outlive no strike on their host
+			// The others' tasks outlive no strike on their host, and the volumes of W-10 no lost directory.
+			one.workloads = []string{"W-03"}
 		}
 		code := run(one)
 		words = append(words, fmt.Sprintf("%s %s", f, map[int]string{exitPass: "pass", exitFail: "FAIL", exitInvalid: "invalid"}[code]))
