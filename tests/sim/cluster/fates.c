@@ -106,7 +106,8 @@ void fate_told(struct world *w, struct fate *f, uint32_t state, bool by_master, 
         cluster_red(c, "lent-twice", "task %s takes what it was offered, and is told: %s", f->id, text);
     if (strstr(text, "unknown to the agent") != NULL && !f->doubtful && !fate_excused(w, f))
         cluster_red(c, "vanished", "task %s is told %s, and its agent has lost nothing", f->id, name);
-    if (by_master && (state == TASK_LOST || strstr(text, "unreachable") != NULL)) f->doubtful = true;
+    bool agent_given_up = strstr(text, "unreachable") != NULL || strstr(text, "taken down") != NULL;
+    if (by_master && (state == TASK_LOST || agent_given_up)) f->doubtful = true;
     w->told++;
     struct fate_update *u = uuid == NULL ? NULL : update_of(f, uuid);
     if (u != NULL && u->answered_us > 0 && sent_us > u->answered_us)
