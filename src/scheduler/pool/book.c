@@ -63,12 +63,16 @@ void book_lend(struct pool *pool, struct bidder *bidder, struct machine *m, cons
     struct allowance allowance;
     uint32_t capped = 0;
     resources = leaf_view(pool, &bidder->node, m, resources, &room);
-    if (leaf_is_bound(pool, &bidder->node)) {
-        ledger_allowance(&pool->ledger, bidder->node.account, ASKING_NEW, &allowance);
+    bool bound = leaf_is_bound(pool, &bidder->node), reserved = m->reserved_for & bidder->node.lineage;
+    if (bound || reserved) {
         resources_copy(&part, resources);
-        capped = allowance_cap(pool, &allowance, &part);
         resources = &part;
     }
+    if (bound) {
+        ledger_allowance(&pool->ledger, bidder->node.account, ASKING_NEW, &allowance);
+        capped = allowance_cap(pool, &allowance, &part);
+    }
+    if (reserved) shared_volumes_add(pool, &bidder->node, m, &part);
     struct loan *loan = loan_new(pool, &bidder->node, m, resources, offer_weight(pool, resources));
     resources_done(&part);
     loan->capped = capped;

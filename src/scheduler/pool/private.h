@@ -364,6 +364,9 @@ bool bucket_reaches(uint32_t bucket, uint32_t least);
  * itself where no reservation has a part in it. Else it is `room`, which is initialised, and which the caller frees. */
 const struct resources *leaf_view(const struct pool *pool, const struct node *leaf, const struct machine *m,
                                   const struct resources *free_now, struct resources *room);
+/* Adds the leaf's shared volumes that tasks or other offers have. They go with an offer, but are no reason for one. */
+void shared_volumes_add(const struct pool *pool, const struct node *leaf, const struct machine *m,
+                        struct resources *offer);
 /* Whether anything is reserved for its role, or for one above or beside it. */
 bool leaf_has_reservations(const struct pool *pool, const struct node *leaf);
 /* Whether a copy that its quota has no room for finds so much reserved on the machine that the rest is allowed. */

@@ -23,11 +23,21 @@ static void parts_add(const struct taker *taker, const struct resources *from, b
     }
 }
 
-static void shared_add(const struct taker *taker, const struct agent *agent, struct resources *ret) {
-    for (uint32_t i = 0; i < resources_count(&agent->stock); i++) {
-        const struct resources_part part = resources_part(&agent->stock, i);
-        if (part.shared && may_have(taker, &part) && !resources_contains(ret, &part.alone))
-            (void)resources_add(ret, &part.alone);
+static struct taker taker_of(const struct pool *pool, const struct node *leaf) {
+    const struct role *role = state_role(pool->view.state, leaf->role);
+    const struct framework *f = leaf->kind == NODE_BIDDER ? state_framework(pool->view.state, leaf->framework) : NULL;
+    return (struct taker){role ? role->name : "*", !f || framework_can(f, CAP_RESERVATION_REFINEMENT),
+                          f && framework_can(f, CAP_SHARED_RESOURCES)};
+}
+
+void shared_volumes_add(const struct pool *pool, const struct node *leaf, const struct machine *m,
+                        struct resources *offer) {
+    const struct taker taker = taker_of(pool, leaf);
+    const struct resources *stock = &machine_agent(pool, m)->stock;
+    for (uint32_t i = 0; taker.shared && i < resources_count(stock); i++) {
+        const struct resources_part part = resources_part(stock, i);
+        if (part.shared && may_have(&taker, &part) && !resources_contains(offer, &part.alone))
+            (void)resources_add(offer, &part.alone);
     }
 }
 
@@ -35,14 +45,10 @@ const struct resources *leaf_view(const struct pool *pool, const struct node *le
                                   const struct resources *free_now, struct resources *room) {
     bool as_it_is = !m->reserved_only && (free_now == &m->free || !resources_have_reserved(free_now));
     if (as_it_is && !(m->reserved_for & leaf->lineage)) return free_now;
-    const struct role *role = state_role(pool->view.state, leaf->role);
-    const struct framework *f = leaf->kind == NODE_BIDDER ? state_framework(pool->view.state, leaf->framework) : NULL;
-    const struct taker taker = {role ? role->name : "*", !f || framework_can(f, CAP_RESERVATION_REFINEMENT),
-                                f && framework_can(f, CAP_SHARED_RESOURCES)};
+    const struct taker taker = taker_of(pool, leaf);
     parts_add(&taker, &m->reserved, false, room);
-    if (as_it_is && resources_empty(room) && !taker.shared) return free_now;
+    if (as_it_is && resources_empty(room)) return free_now;
     parts_add(&taker, free_now, !m->reserved_only, room);
-    if (taker.shared && resources_worth_offering(room)) shared_add(&taker, machine_agent(pool, m), room);
     return room;
 }
 
