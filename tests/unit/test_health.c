@@ -135,6 +135,24 @@ static void long_reasons_are_cut(void **state) {
     assert_int_equal(strlen(health->why), sizeof health->why - 1);
 }
 
+static void the_copy_of_a_stack_stays_healthy_until_its_retries_are_used_up(void **state) {
+    (void)state;
+    health->start_interval_ms = 1000;
+    health->spared = true;
+    (void)at(1, NULL);
+    assert_int_equal(at(20, "a"), HEALTH_NO_NEWS);
+    assert_int_equal(at(22, "b"), HEALTH_NO_NEWS);
+    assert_int_equal(at(24, NULL), HEALTH_NO_NEWS);
+    assert_int_equal(at(26, "c"), HEALTH_NO_NEWS);
+    assert_int_equal(at(28, "d"), HEALTH_NO_NEWS);
+    assert_int_equal(health->now, HEALTH_GOOD);
+    assert_int_equal(at(30, "e"), HEALTH_CHANGED);
+    assert_int_equal(health->now, HEALTH_BAD);
+    assert_true(health_spent(health));
+    assert_string_equal(health->why, "3 health checks in a row failed: e");
+    assert_int_equal(at(31, NULL), HEALTH_CHANGED);
+}
+
 static void a_task_without_a_check_has_no_health(void **state) {
     (void)state;
     Mesos__V1__TaskInfo task = MESOS__V1__TASK_INFO__INIT;
@@ -155,6 +173,7 @@ int main(void) {
         T(an_agent_that_comes_later_counts_anew_and_knows_what_was_told),
         T(the_first_check_waits_for_its_delay_and_a_late_one_is_spread),
         T(long_reasons_are_cut),
+        T(the_copy_of_a_stack_stays_healthy_until_its_retries_are_used_up),
         T(a_task_without_a_check_has_no_health),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

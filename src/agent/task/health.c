@@ -81,8 +81,9 @@ enum health_news health_take(struct health *h, uint64_t up_ms, uint64_t now_ms, 
         return before == HEALTH_GOOD ? HEALTH_NO_NEWS : HEALTH_CHANGED;
     }
     if (in_grace(h, up_ms, now_ms)) return HEALTH_NO_NEWS;
-    h->now = HEALTH_BAD;
     h->failed++;
+    if (h->start_interval_ms && before == HEALTH_GOOD && h->failed < h->check.failures_max) return HEALTH_NO_NEWS;
+    h->now = HEALTH_BAD;
     (void)snprintf(h->why, sizeof h->why, "%u health check%s failed: %s", h->failed, h->failed == 1 ? "" : "s in a row",
                    why);
     if (h->failed >= h->check.failures_max && !h->spared) return HEALTH_OVER;

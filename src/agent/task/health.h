@@ -6,7 +6,9 @@
  *      |                                           ^
  *      +--- failed, behind the grace --------------+
  *
- * A task that is spared (LABEL_UNHEALTHY) stays BAD instead. It is spent then, and its scheduler decides. */
+ * A task that is spared (LABEL_UNHEALTHY) stays BAD instead. It is spent then, and its scheduler decides.
+ * The copy of a stack (LABEL_START_INTERVAL) stays GOOD until too many have failed, as in Docker. Otherwise one slow
+ * check would close a database's only address for a whole interval. */
 #ifndef CONCLAVE_AGENT_TASK_HEALTH_H
 #define CONCLAVE_AGENT_TASK_HEALTH_H
 
