@@ -429,7 +429,9 @@ if __name__ == "__main__":
     PARTS = [name.removeprefix("test_") for name in list(globals()) if name.startswith("test_")]
     parser = argparse.ArgumentParser(prog="./dev containers shop", description=__doc__)
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"of {', '.join(PARTS)} (all)")
-    chosen = parser.parse_args().parts or PARTS
+    parser.add_argument("--rate", type=int, choices=range(1, 201), default=10, metavar="N", help="orders a second (10)")
+    options = parser.parse_args()
+    chosen, Customers.rate = options.parts or PARTS, options.rate
     for unknown in set(chosen) - set(PARTS):
         parser.error(f"there is no part '{unknown}', only {', '.join(PARTS)}")
     images()

@@ -40,7 +40,7 @@ def images() -> str:
 class PoweredHosts(Hosts):
     """Each host has a master beside its agent, and each of its boots has mounts and a boot id of its own.
 
-    Only the election timeout is not the default. `said` has all that commands have printed."""
+    The election timeout is long, for a crowded machine. `said` has all that commands have printed."""
 
     def __init__(self):
         super().__init__(masters=3)
@@ -48,7 +48,7 @@ class PoweredHosts(Hosts):
         for agent, master in zip(self.agents, self.cluster.masters, strict=True):
             tool("ip", "address", "delete", f"{master.host}/24", "dev", "hub")
             at = master.arguments.index("--agent-timeout-ms")
-            del master.arguments[at : at + 2]
+            master.arguments[at : at + 2] = "--election-ms", "10000"
             self._words[agent] = agent.arguments[2:]
             self._boot(agent)
             self.master_place(master, agent)
@@ -267,7 +267,7 @@ class Shop:
 class Customers(threading.Thread):
     """Place orders at these machines in turns, until the block ends. None waits for another's answer."""
 
-    PAUSE = 0.1
+    rate = 10  # orders a second
 
     def __init__(self, shop: Shop, agents: list):
         super().__init__(daemon=True)
@@ -276,7 +276,7 @@ class Customers(threading.Thread):
     def run(self) -> None:
         waiting = []
         for number, agent in enumerate(itertools.cycle(self._agents)):
-            if self._over.wait(self.PAUSE):
+            if self._over.wait(1 / self.rate):
                 break
             waiting = [thread for thread in waiting if thread.is_alive()]
             waiting.append(threading.Thread(target=self._order, args=(agent.host, number % 7 == 0), daemon=True))
