@@ -221,6 +221,13 @@ class Guest:
         self.put("conclave.deb", package)
         return self.run("apt-get install -y ./conclave.deb", timeout=600)
 
+    def program_replace(self, program: pathlib.Path) -> None:
+        """Restarts master and agent with this program in place of the package's."""
+        stripped = subprocess.run(["sh", "-c", 'f=$(mktemp); strip -o "$f" "$0" && cat "$f"; rm "$f"', program],
+                                  stdout=subprocess.PIPE, check=True).stdout
+        self.put("/usr/bin/conclave", stripped, 0o755)
+        self.run("systemctl restart conclave-master conclave-agent")
+
     def busybox_image(self) -> str:
         """The name of an image that has BusyBox. It lies in the guest, so a service needs the right to host paths."""
         self.run(BUSYBOX_IMAGE)

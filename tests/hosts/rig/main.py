@@ -14,7 +14,7 @@ from xml.etree import ElementTree
 from rig import saved
 from rig.cache import LOGS, TOP, forget_unused
 from rig.guest import Guest
-from rig.system import SUITES, System
+from rig.system import SUITES, System, shop_images
 
 HERE = TOP / "tests/hosts"
 SCENARIOS = sorted(file.stem for file in HERE.glob("*.py") if file.stem != "conftest")
@@ -112,6 +112,8 @@ def main() -> int:
     forget_unused("installed", 3600)
     forget_unused("booted", 7 * 86400)
     systems = [System(debian) for debian in options.versions]       # here, because the scenarios cannot reach a mirror
+    if "shop" in (options.scenarios or SCENARIOS) and not (options.short or options.shell):
+        shop_images()
     LOGS.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="conclave-hosts-") as name:
         work = pathlib.Path(name)

@@ -35,12 +35,6 @@ def installed(system: System, package: pathlib.Path, program: pathlib.Path | Non
         for line in first_lines:
             guest.run(line, timeout=600)
 
-    def swap(guest: Guest) -> None:
-        stripped = subprocess.run(["sh", "-c", 'f=$(mktemp); strip -o "$f" "$0" && cat "$f"; rm "$f"', program],
-                                  stdout=subprocess.PIPE, check=True).stdout
-        guest.put("/usr/bin/conclave", stripped, 0o755)
-        guest.run("systemctl restart conclave-master conclave-agent")
-
     def changed(below: pathlib.Path, file: pathlib.Path, change) -> pathlib.Path:
         def make(directory: pathlib.Path) -> None:
             guest = Guest(system, directory)
@@ -58,4 +52,4 @@ def installed(system: System, package: pathlib.Path, program: pathlib.Path | Non
         return kept("installed", [(below / "memory").stat().st_mtime_ns, first_lines, file.read_bytes()], make)
 
     begun = changed(booted(system), package, begin)
-    return changed(begun, program, swap) if program else begun
+    return changed(begun, program, lambda guest: guest.program_replace(program)) if program else begun

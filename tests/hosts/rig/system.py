@@ -18,7 +18,7 @@ NEIGHBOUR = "10.0.0.254"
 SUITES = {12: "bookworm", 13: "trixie"}
 PACKAGES = """linux-image-amd64 systemd systemd-sysv udev kmod dbus dbus-user-session libpam-systemd tzdata
     ca-certificates procps iproute2 curl python3 busybox-static crun runc skopeo umoci containernetworking-plugins
-    iptables libjansson4 default-jre-headless nodejs cloud-init""".split()
+    iptables nftables libjansson4 default-jre-headless nodejs cloud-init""".split()
 # A guest has no mirror, so it has every library beforehand. On Debian 12 those of the last release are among them.
 LIBRARIES = {
     12: "libarchive13 libuv1 libraft2 liblz4-1 libprotobuf-c1 libyaml-0-2 libtre5".split(),
@@ -46,6 +46,13 @@ def _unpacked_kernel(image: bytes) -> bytes:
     if packed.startswith(b"\xfd7zXZ"):
         return lzma.decompress(packed)
     return subprocess.run(["zstd", "-dc"], input=packed, stdout=subprocess.PIPE, check=True).stdout
+
+
+def shop_images() -> str:
+    """The directory of the images of examples/shop. Making them for the first time needs the mirror."""
+    made = subprocess.run(["bash", "tools/dev/shop.sh", "--images"], cwd=TOP, stdout=subprocess.PIPE, text=True,
+                          env={**os.environ, "CONCLAVE_TOP": str(TOP)}, check=True)
+    return made.stdout.strip()
 
 
 class System:
