@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What an agent reads of networks: frames of the leader, its own file, a copy's /etc/hosts and the kernel's answers.
- * And the texts of a cluster's configuration and of a service. */
+ * What an agent reads of networks: frames of the leader, its own file, and a copy's /etc/hosts. And the texts of a
+ * cluster's configuration and of a service. fuzz_kernel_answers.c has what the kernel says. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "agent/network/hosts_file.h"
-#include "agent/network/kernel/netlink.h"
 #include "agent/network/names.h"
 #include "agent/network/rules.h"
 #include "base/check.h"
@@ -94,25 +93,19 @@ static void as_texts(char *text) {
     CHECK(proxy_host_shared(&spec, &spec, &host) == 0 || spec_is_proxied(&spec));
 }
 
-static void as_hosts_and_netlink(const uint8_t *data, size_t len) {
+static void as_hosts(const uint8_t *data, size_t len) {
     const struct buf file = {.data = (uint8_t *)(uintptr_t)data, .len = len}, none = {0};
     struct buf spliced;
-    uint32_t fixed;
-    char name[8];
     buf_init(&spliced, HOSTS_BYTES_MAX);
     CHECK(!hosts_splice(&file, &none, &spliced) || spliced.len <= len);
     buf_done(&spliced);
-    const struct netlink_bytes attributes = netlink_split((struct netlink_bytes){data, len}, &fixed, sizeof fixed);
-    (void)netlink_u32(netlink_find(attributes, 1), 2), (void)netlink_big_endian(attributes, 2);
-    netlink_text(attributes, 3, name, sizeof name);
-    CHECK(strlen(name) < sizeof name);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     char *text = fuzz_text((const char *)data, len);
     as_views(data, len, text);
     as_texts(text);
-    as_hosts_and_netlink(data, len);
+    as_hosts(data, len);
     free(text);
     return 0;
 }

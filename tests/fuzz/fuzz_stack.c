@@ -25,6 +25,17 @@ static int file(void *arg, const char *path, struct buf *ret, struct err *err) {
     return part->len && buf_append(ret, part->data, part->len) ? err_set(err, ERR_LIMIT, "it is too large") : 0;
 }
 
+/* What ends in "dir" is a directory with a file and such a directory, which has only the file. */
+static int look(void *arg, const char *path, struct stack_entry *ret, struct buf *names, struct err *err) {
+    size_t len = strlen(path);
+    bool directory = len >= 3 && !strcmp(path + len - 3, "dir");
+    (void)arg;
+    if (strstr(path, "missing")) return err_set(err, ERR_NOT_FOUND, "%.100s is missing", path);
+    *ret = (struct stack_entry){directory ? STACK_DIRECTORY : STACK_FILE, 0644};
+    if (directory && names) (void)buf_append(names, "a\0dir", strstr(path, "dir/dir") ? 2 : 6);
+    return 0;
+}
+
 static void round_trip(const struct compose_service *service) {
     static uint8_t before[SPEC_PACKED_MAX], after[SPEC_PACKED_MAX];
     struct compose_service again;
@@ -53,7 +64,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         size -= parts[i].len + (mark != NULL);
         data += parts[i].len + (mark != NULL);
     }
-    const struct stack_host host = {.arg = parts, .variable = variable, .file = file};
+    const struct stack_host host = {.arg = parts, .variable = variable, .file = file, .look = look};
     int rc = stack_read(&(struct stack_request){.directory = "/s"}, &host, &stack);
     CHECK((rc == 0) == (stack.mistakes.count == 0));
     for (size_t i = 0; rc == 0 && i < stack.file.count; i++)

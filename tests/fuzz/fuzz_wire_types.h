@@ -3,6 +3,8 @@
 #ifndef CONCLAVE_TESTS_FUZZ_WIRE_TYPES_H
 #define CONCLAVE_TESTS_FUZZ_WIRE_TYPES_H
 
+#include "conclave/networks.pb-c.h"
+#include "conclave/secrets.pb-c.h"
 #include "mesos/v1/agent.pb-c.h"
 #include "mesos/v1/executor.pb-c.h"
 #include "mesos/v1/master.pb-c.h"
@@ -20,6 +22,14 @@ static inline const ProtobufCMessageDescriptor *fuzz_wire_type(uint8_t choice) {
         return &mesos__v1__agent__call__descriptor;
     case '5':
         return &mesos__v1__request__descriptor;
+    case '6':
+        return &conclave__networks__holdings__descriptor;
+    case '7':
+        return &conclave__networks__attachment__descriptor;
+    case '8':
+        return &conclave__secrets__key_note__descriptor;
+    case '9':
+        return &conclave__secrets__put__descriptor;
     default:
         return &mesos__v1__scheduler__call__descriptor;
     }

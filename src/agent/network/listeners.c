@@ -10,12 +10,6 @@
 #define TAKEN_MS    10000
 #define WORD_DIGITS 8
 
-struct listener {
-    uint32_t address; /* 0: all of IPv4 */
-    uint32_t port, state;
-    bool ipv4; /* It may get clients of IPv4. */
-};
-
 /* The kernel prints each four bytes of an address as one number of this processor. */
 static uint32_t word_read(const char *digits) {
     char word[WORD_DIGITS + 1] = "";
@@ -23,8 +17,7 @@ static uint32_t word_read(const char *digits) {
     return ntohl((uint32_t)strtoul(word, NULL, 16));
 }
 
-/* Reads "0: 0100007F:0050 00000000:0000 0A ...". The heading of the file is no such line. */
-static bool listener_read(const char *line, struct listener *ret) {
+bool listener_read(const char *line, struct listener *ret) {
     char local[33], port[5], state[3];
     if (sscanf(line, "%*[ 0-9]: %32[0-9A-F]:%4[0-9A-F] %*s %2[0-9A-F]", local, port, state) != 3) return false;
     size_t len = strlen(local);

@@ -18,7 +18,8 @@
 #include "wire/json.h"
 
 #define SETTLE_MS 400000u
-#define COMMON    "\"command\":\"%" PRIu64 "\",\"user\":\"root\",\"resources\":\"cpus:0.1;mem:32\",\"stop_grace_ms\":300,"
+#define SIZE      "\"resources\":\"cpus:0.1;mem:32\","
+#define COMMON    "\"command\":\"%" PRIu64 "\",\"user\":\"root\"," SIZE "\"stop_grace_ms\":300,"
 
 #define WISH(c, ...) host_command(nemesis_leader(c), COMMAND(__VA_ARGS__)->message)
 
