@@ -14,7 +14,11 @@ from rig import PATIENCE
 from stack_hosts import Stacks, fetch, kernel_inventory
 
 SCENARIOS = ("stack", "unstack")
-MARKS = {"stack": ("nft", "networks", "joined", "hosts", "address"), "unstack": ("nft", "networks")}
+MARKS = {
+    "stack": ("nft", "networks", "joined", "hosts", "address", "elements"),
+    "unstack": ("nft", "networks", "elements"),
+}
+TIMES = {"elements": 1}
 SERVICE = """
   {name}:
     command: echo $$MESOS_TASK_ID >>{ledger}/starts; exec {busybox} httpd -f -p 0.0.0.0:8000 -h /etc
@@ -27,7 +31,7 @@ SERVICE = """
 
 def stack_cases(scenario: str, seen: dict) -> list:
     """How often the rules change depends on timing, but they always do twice. So does the presence of a shim."""
-    points = [point for point in seen if point[1] in MARKS[scenario] and point[2] <= 2]
+    points = [point for point in seen if point[1] in MARKS[scenario] and point[2] <= TIMES.get(point[1], 2)]
     return [(point, victim) for point in points for victim in seen[point] if victim != "shim"]
 
 

@@ -2,21 +2,39 @@
 """What large networks of stacks cost the leader, and an agent."""
 
 import dataclasses
+import json
 import os
 import pathlib
 import time
 
-from rig import CPUS, Rig, Setup, process_cpu_us
+from cluster import request
+from rig import CPUS, Failed, Rig, Setup, process_cpu_us
 from size import Size, Span
 from verdicts import Figure
 
 ON_NETWORK = {"x-stack": "big", "networks": ["big_default"], "x-drain": "0s", "restart": "always"}
 CHANGES = 30
+TOGETHER = 500  # services in one request
 
 
 def _put(rig: Rig, name: str, copies: int, where: str, cpus: float = 0.1, **keys) -> None:
     deploy = {"placement": {"constraints": [f"node.hostname {where}"]}, "update_config": {"monitor": "0s"}}
     rig.put_service(name, copies=copies, cpus=cpus, deploy=deploy, **ON_NETWORK, **{"x-stack-service": name}, **keys)
+
+
+def _put_many(rig: Rig, names: list) -> None:
+    """Each has one copy on an emulated agent."""
+    deploy = {
+        "placement": {"constraints": ["node.hostname != a1"]},
+        "update_config": {"monitor": "0s"},
+        "resources": {"reservations": {"cpus": "0.1", "memory": "256M"}},
+        "replicas": 1,
+    }
+    bodies = {name: {"command": "serve", **ON_NETWORK, "x-stack-service": name, "deploy": deploy} for name in names}
+    body = json.dumps({"services": bodies})
+    status, _, text = request(rig.leader().host, "PUT", "/conclave/v1/services", body, timeout=60)
+    if status != 200:
+        raise Failed(f"PUT services: {status} {text.decode()}")
 
 
 def _sent(rig: Rig) -> float:
@@ -65,7 +83,7 @@ def _agent_cpu_ms(pid: int) -> float:
 
 def backends(setup: Setup, size: Size):
     """A real agent on a network of 10,000 services, one of which changes. It needs root."""
-    with Rig(dataclasses.replace(setup, real_agents=1)) as rig:
+    with Rig(dataclasses.replace(setup, masters=1, real_agents=1)) as rig:
         agent, others = rig.cluster.agents[0], size.tasks - 1
 
         def has(count: int) -> bool:
@@ -75,19 +93,23 @@ def backends(setup: Setup, size: Size):
             return rig.metrics(agent, 5051)["conclave_agent_network_transactions_total"]
 
         rig.add_agents(size.agents)
-        for number in range(others):
-            _put(rig, f"s{number}", 1, "!= a1")
+        for first in range(0, others, TOGETHER):
+            _put_many(rig, [f"s{number}" for number in range(first, min(first + TOGETHER, others))])
         _await_rest(rig, others)
         used = _agent_cpu_ms(agent.pid)
         _put(rig, "own", 1, "== a1", command="sleep 9999")
         rig.until("the agent has all backends", 300, lambda: has(size.tasks))
         yield Figure("CPU to join the network", _agent_cpu_ms(agent.pid) - used, "ms")
-        used, before, begun = _agent_cpu_ms(agent.pid), transactions(), time.monotonic()
+        costs, before = {"comes": 0.0, "goes": 0.0}, transactions()
         for change in range(CHANGES):
+            used = _agent_cpu_ms(agent.pid)
             _put(rig, "s0", 2 - change % 2, "!= a1")
+            time.sleep(1)  # The agent pays for each question too.
             rig.until("the agent has the change", 60, lambda change=change: has(size.tasks + 1 - change % 2))
-            time.sleep(0.5)
-        used, runs = _agent_cpu_ms(agent.pid) - used, transactions() - before
-        yield Figure("seconds that the changes took", time.monotonic() - begun)
-        yield Figure("transactions for a copy that comes or goes", runs / CHANGES)
-        yield Figure("all CPU of the agent and nft meanwhile, for one transaction", used / runs, "ms", most=20)
+            costs["goes" if change % 2 else "comes"] += _agent_cpu_ms(agent.pid) - used
+        yield Figure("transactions for a backend that comes or goes", (transactions() - before) / CHANGES)
+        yield Figure("repairs of the table", rig.metrics(agent, 5051)["conclave_agent_network_repairs_total"], most=0)
+        for what, used in costs.items():
+            yield Figure(
+                f"all CPU of the agent and nft, for a backend that {what}", used / (CHANGES / 2), "ms", most=20
+            )

@@ -8,6 +8,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "agent/common/crash_point.h"
 #include "agent/common/sealed.h"
 #include "agent/network/kernel/netlink.h"
 #include "agent/network/listeners.h"
@@ -140,6 +141,16 @@ static void on_applied(void *ctx, const struct err *failure) {
     if (!f->failure.code) follow_soon(f);
 }
 
+static void elements_change(struct fabric *f) {
+    char table[RULES_TABLE_BYTES];
+    struct err err = {0};
+    rules_table_name(f->picture.tag, table);
+    int sys =
+        CRASH_POINT("elements", firewall_sets_change(f->firewall_fd, table, f->change.direct, f->change.direct_count));
+    if (sys) (void)err_sys(&err, sys, "changing the backends of services");
+    on_applied(f, sys ? &err : NULL);
+}
+
 static void rules_follow(struct fabric *f) {
     rules_derive(&f->rules, &f->picture, &f->change);
     attachments_ruled(f);
@@ -149,7 +160,10 @@ static void rules_follow(struct fabric *f) {
     } else if (f->change.script.len) {
         f->transactions++;
         f->ticks_running = 0;
-        nft_start(&f->nft, f->options.loop, &f->change.script, f->lock_fd);
+        if (f->change.direct)
+            elements_change(f);
+        else
+            nft_start(&f->nft, f->options.loop, &f->change.script, f->lock_fd);
         return;
     } else {
         f->failure = (struct err){0};

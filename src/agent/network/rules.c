@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/network/rules.h"
 
+#include <netinet/in.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,6 +49,10 @@ static void element_add(struct elements *to, struct element element) {
     to->items[to->count++] = element;
 }
 #define ADD(to, name, ...) element_add((to), (struct element){.kind = ELEMENT_##name, __VA_ARGS__})
+
+static bool is_backend(const struct element *e) {
+    return e->kind == ELEMENT_BACKEND || e->kind == ELEMENT_PORT_BACKEND;
+}
 
 static int element_order(const void *a, const void *b) {
     const uint32_t *x = a, *y = b;
@@ -178,6 +184,29 @@ static void machine_derive(const struct picture *p, struct elements *ret) {
 
 /* ---- the script ---- */
 
+static const char *set_name(const struct element *e, char ret[SET_NAME_BYTES]) {
+    static const char *const sets[] = {[ELEMENT_COPY] = "copies",      [ELEMENT_SELF] = "selves",
+                                       [ELEMENT_HOST] = "hosts",       [ELEMENT_COPY_PORT] = "copy_ports",
+                                       [ELEMENT_MEMBER] = "network",   [ELEMENT_BACKEND] = "backends",
+                                       [ELEMENT_SERVICE] = "services", [ELEMENT_PORT_BACKEND] = "port_backends",
+                                       [ELEMENT_PORT] = "open_ports",  [ELEMENT_BOUND_PORT] = "bound_ports"};
+    if (e->kind == ELEMENT_MEMBER)
+        (void)snprintf(ret, SET_NAME_BYTES, "%s%u", sets[e->kind], (unsigned)e->a);
+    else
+        (void)snprintf(ret, SET_NAME_BYTES, "%s", sets[e->kind]);
+    return ret;
+}
+
+/* Writes the chain that chooses among the element's backends. Returns false if it is of another kind. */
+static bool chooser_name(const struct element *e, char ret[CHAIN_NAME_BYTES]) {
+    if (e->kind != ELEMENT_SERVICE && e->kind < ELEMENT_PORT) return false;
+    if (e->b)
+        (void)snprintf(ret, CHAIN_NAME_BYTES, "%s%u", e->kind == ELEMENT_SERVICE ? "pick" : "port", (unsigned)e->b);
+    else
+        (void)snprintf(ret, CHAIN_NAME_BYTES, "refuse");
+    return true;
+}
+
 static void address_print(const char *before, uint32_t address, struct buf *ret) {
     (void)buf_printf(ret, "%s" IPV4_FORMAT, before, IPV4_PARTS(address));
 }
@@ -203,15 +232,13 @@ static void key_print(const char *tag, const struct element *e, struct buf *ret)
 }
 
 static void value_print(const struct element *e, struct buf *ret) {
-    bool chooses = e->kind == ELEMENT_SERVICE || e->kind >= ELEMENT_PORT;
+    char chain[CHAIN_NAME_BYTES];
     if (e->kind == ELEMENT_COPY) (void)buf_printf(ret, " : goto copy_%08x", (unsigned)e->a);
     if (e->kind == ELEMENT_COPY_PORT)
         (void)buf_printf(ret, " : " IPV4_FORMAT " . %u", IPV4_PARTS(e->b), (unsigned)e->c);
     if (e->kind == ELEMENT_BACKEND || e->kind == ELEMENT_PORT_BACKEND) address_print(" : ", e->c, ret);
     if (e->kind == ELEMENT_PORT_BACKEND) (void)buf_printf(ret, " . %u", (unsigned)e->d);
-    if (chooses && e->b)
-        (void)buf_printf(ret, " : goto %s%u", e->kind == ELEMENT_SERVICE ? "pick" : "port", (unsigned)e->b);
-    if (chooses && !e->b) (void)buf_append_str(ret, " : goto refuse");
+    if (chooser_name(e, chain)) (void)buf_printf(ret, " : goto %s", chain);
 }
 
 /* Sets and chains. The rules of a chain go with it. */
@@ -235,12 +262,7 @@ static bool same_set(const struct element *x, const struct element *y) {
 }
 
 static void elements_print(const char *tag, bool adds, const struct elements *all, struct buf *ret) {
-    static const char *const sets[] = {[ELEMENT_COPY] = "copies",      [ELEMENT_SELF] = "selves",
-                                       [ELEMENT_HOST] = "hosts",       [ELEMENT_COPY_PORT] = "copy_ports",
-                                       [ELEMENT_MEMBER] = "network",   [ELEMENT_BACKEND] = "backends",
-                                       [ELEMENT_SERVICE] = "services", [ELEMENT_PORT_BACKEND] = "port_backends",
-                                       [ELEMENT_PORT] = "open_ports",  [ELEMENT_BOUND_PORT] = "bound_ports"};
-    char table[RULES_TABLE_BYTES];
+    char table[RULES_TABLE_BYTES], set[SET_NAME_BYTES];
     rules_table_name(tag, table);
     for (size_t i = 0, run = 0; i < all->count; i++) {
         const struct element *e = &all->items[adds ? i : all->count - 1 - i];
@@ -248,8 +270,7 @@ static void elements_print(const char *tag, bool adds, const struct elements *al
             object_print(table, adds, e, ret);
             continue;
         }
-        if (run == 0) (void)buf_printf(ret, "%s element ip %s %s", adds ? "add" : "delete", table, sets[e->kind]);
-        if (run == 0 && e->kind == ELEMENT_MEMBER) (void)buf_printf(ret, "%u", (unsigned)e->a);
+        if (run == 0) (void)buf_printf(ret, "%s element ip %s %s", adds ? "add" : "delete", table, set_name(e, set));
         (void)buf_append_str(ret, run++ ? ", " : " { ");
         key_print(tag, e, ret);
         if (adds) value_print(e, ret);
@@ -259,16 +280,55 @@ static void elements_print(const char *tag, bool adds, const struct elements *al
     }
 }
 
+/* ---- the same for the kernel itself. A start of nft costs more than the change of a few backends. ---- */
+
+/* Addresses, protocols and ports have their highest byte first. */
+static void part_add(struct set_field *to, uint32_t number, unsigned bytes) {
+    for (unsigned i = 0; i < bytes; i++)
+        to->bytes[to->len + i] = (uint8_t)(number >> 8 * (bytes - 1 - i));
+    to->len += sizeof number;
+}
+
+/* `ret` is all zeros. */
+static void change_encode(const struct element *e, bool adds, struct set_change *ret) {
+    ret->adds = adds;
+    (void)set_name(e, ret->set);
+    (void)chooser_name(e, ret->chain);
+    if (e->kind == ELEMENT_BOUND_PORT) part_add(&ret->key, e->c, 4);
+    if (e->kind >= ELEMENT_PORT_BACKEND) {
+        part_add(&ret->key, e->a & 1 ? IPPROTO_UDP : IPPROTO_TCP, 1);
+        part_add(&ret->key, e->a >> 1, 2);
+    } else {
+        part_add(&ret->key, e->kind == ELEMENT_MEMBER ? e->b : e->a, 4);
+    }
+    if (!is_backend(e)) return;
+    memcpy(ret->key.bytes + ret->key.len, &e->b, sizeof e->b); /* numgen gives a number of this processor. */
+    ret->key.len += sizeof e->b;
+    part_add(&ret->value, e->c, 4);
+    if (e->kind == ELEMENT_PORT_BACKEND) part_add(&ret->value, e->d, 2);
+}
+
+static bool is_of_services(const struct elements *sorted) {
+    return sorted->count == 0 || sorted->items[0].kind >= ELEMENT_MEMBER;
+}
+
+static void changes_encode(const struct elements *deletes, const struct elements *adds, struct rules_change *ret) {
+    size_t count = deletes->count + adds->count;
+    if (ret->whole || !count || count > SET_CHANGES_MAX || !is_of_services(deletes) || !is_of_services(adds)) return;
+    ret->direct = calloc(count, sizeof *ret->direct);
+    CHECK(ret->direct);
+    for (size_t i = deletes->count; i > 0; i--)
+        change_encode(&deletes->items[i - 1], false, &ret->direct[ret->direct_count++]);
+    for (size_t i = 0; i < adds->count; i++)
+        change_encode(&adds->items[i], true, &ret->direct[ret->direct_count++]);
+}
+
 /* ---- differences ---- */
 
 struct difference {
     struct elements deletes, adds;
     struct rules_change *change;
 };
-
-static bool is_backend(const struct element *e) {
-    return e->kind == ELEMENT_BACKEND || e->kind == ELEMENT_PORT_BACKEND;
-}
 
 static void left_note(const struct element *gone, const struct elements *now, struct rules_change *ret) {
     for (size_t i = 0; i < now->count; i++)
@@ -333,6 +393,7 @@ static void changes_print(struct rules *r, struct picture *p, struct rules_chang
     elements_sort(&d.adds);
     elements_print(p->tag, false, &d.deletes, &ret->script);
     elements_print(p->tag, true, &d.adds, &ret->script);
+    changes_encode(&d.deletes, &d.adds, ret);
     if (ret->left_count) qsort(ret->left, ret->left_count, sizeof *ret->left, ipv4_order);
     free(d.deletes.items);
     free(d.adds.items);
@@ -356,6 +417,7 @@ void rules_derive(struct rules *r, struct picture *p, struct rules_change *ret) 
 void rules_change_done(struct rules_change *change) {
     buf_done(&change->script);
     free(change->left);
+    free(change->direct);
     *change = (struct rules_change){0};
 }
 

@@ -6,6 +6,7 @@
 #ifndef CONCLAVE_AGENT_NETWORK_RULES_H
 #define CONCLAVE_AGENT_NETWORK_RULES_H
 
+#include "agent/network/kernel/netfilter.h"
 #include "agent/network/picture.h"
 
 #define RULES_TABLE_BYTES 16
@@ -29,6 +30,8 @@ struct rules_change {
     bool whole;        /* it replaces the table */
     uint32_t *left;    /* the copies that get no more clients from here; they ascend */
     size_t left_count;
+    struct set_change *direct; /* the same as the script, if that only changes a few elements of services; or NULL */
+    size_t direct_count;
 };
 
 void rules_init(struct rules *r);

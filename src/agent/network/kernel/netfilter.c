@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/network/kernel/netfilter.h"
 
+#include <errno.h>
 #include <netinet/in.h>
 
 #include <linux/netfilter.h>
@@ -109,6 +110,64 @@ bool firewall_drops_forwarded(int fd, char ret_table[FIREWALL_NAME_BYTES]) {
         return true;
     }
     return false;
+}
+
+/* ---- elements ---- */
+
+static void batch_add(struct buf *batch, struct netlink_request *r) {
+    r->head.nlmsg_flags &= (uint16_t)~NLM_F_ACK;
+    (void)buf_append(batch, r->bytes, r->head.nlmsg_len);
+}
+
+static void batch_mark(struct buf *batch, uint16_t type) {
+    struct netlink_request r;
+    netlink_begin(&r, type, 0, &(struct nfgenmsg){.res_id = htons(NFNL_SUBSYS_NFTABLES)}, sizeof(struct nfgenmsg));
+    batch_add(batch, &r);
+}
+
+static size_t nest(struct netlink_request *r, unsigned type) {
+    return netlink_nest(r, type | NLA_F_NESTED, NULL, 0);
+}
+
+static void field_put(struct netlink_request *r, unsigned type, const struct set_field *field) {
+    size_t data = nest(r, type);
+    netlink_put(r, NFTA_DATA_VALUE, field->bytes, field->len);
+    netlink_nest_end(r, data);
+}
+
+static void goto_put(struct netlink_request *r, const char *chain) {
+    size_t data = nest(r, NFTA_SET_ELEM_DATA), verdict = nest(r, NFTA_DATA_VERDICT);
+    netlink_put_u32(r, NFTA_VERDICT_CODE, htonl((uint32_t)NFT_GOTO));
+    netlink_put_text(r, NFTA_VERDICT_CHAIN, chain);
+    netlink_nest_end(r, verdict);
+    netlink_nest_end(r, data);
+}
+
+static void change_add(struct buf *batch, const char *table, const struct set_change *c) {
+    struct netlink_request r;
+    request_begin(&r, NFNL_SUBSYS_NFTABLES, c->adds ? NFT_MSG_NEWSETELEM : NFT_MSG_DELSETELEM,
+                  c->adds ? NLM_F_CREATE : 0, NFPROTO_IPV4);
+    netlink_put_text(&r, NFTA_SET_ELEM_LIST_TABLE, table);
+    netlink_put_text(&r, NFTA_SET_ELEM_LIST_SET, c->set);
+    size_t list = nest(&r, NFTA_SET_ELEM_LIST_ELEMENTS), element = nest(&r, NFTA_LIST_ELEM);
+    field_put(&r, NFTA_SET_ELEM_KEY, &c->key);
+    if (c->adds && c->value.len) field_put(&r, NFTA_SET_ELEM_DATA, &c->value);
+    if (c->adds && *c->chain) goto_put(&r, c->chain);
+    netlink_nest_end(&r, element);
+    netlink_nest_end(&r, list);
+    batch_add(batch, &r);
+}
+
+int firewall_sets_change(int fd, const char *table, const struct set_change *changes, size_t count) {
+    struct buf batch;
+    buf_init(&batch, (size_t)SET_CHANGES_MAX * NETLINK_REQUEST_BYTES);
+    batch_mark(&batch, NFNL_MSG_BATCH_BEGIN);
+    for (size_t i = 0; i < count; i++)
+        change_add(&batch, table, &changes[i]);
+    batch_mark(&batch, NFNL_MSG_BATCH_END);
+    int sys = batch.failed ? ENOMEM : netlink_batch(fd, batch.data, batch.len);
+    buf_done(&batch);
+    return sys;
 }
 
 /* ---- tracked connections ---- */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Looks at the host's firewall, and ends tracked connections. `fd` is a socket of NETLINK_NETFILTER. */
+ * Looks at the host's firewall, changes elements of its sets, and ends tracked connections. `fd` is a socket of
+ * NETLINK_NETFILTER. */
 #ifndef CONCLAVE_AGENT_NETWORK_KERNEL_NETFILTER_H
 #define CONCLAVE_AGENT_NETWORK_KERNEL_NETFILTER_H
 
@@ -16,6 +17,25 @@ uint32_t firewall_generation(int fd);
 uint64_t firewall_table(int fd, const char *table, const char *chain);
 /* Finds a table that drops forwarded packets by its policy, and has no rule that names our interfaces. */
 bool firewall_drops_forwarded(int fd, char ret_table[FIREWALL_NAME_BYTES]);
+
+#define SET_NAME_BYTES   24
+#define CHAIN_NAME_BYTES 16
+#define SET_CHANGES_MAX  400 /* in one transaction, which must fit a socket's buffer */
+
+struct set_field { /* as in the kernel's registers: each part fills four bytes */
+    uint8_t bytes[12];
+    uint8_t len;
+};
+
+struct set_change { /* of one element of a set or map */
+    bool adds;      /* false: it is deleted, and only its key counts */
+    char set[SET_NAME_BYTES];
+    struct set_field key, value;
+    char chain[CHAIN_NAME_BYTES]; /* The value is a goto to this chain; "": it is none. */
+};
+
+/* Makes all these changes in a table of the family ip, or none. Returns 0 or an errno. */
+int firewall_sets_change(int fd, const char *table, const struct set_change *changes, size_t count);
 
 /* Ends the UDP flows and the unanswered TCP connections that were translated to one of these addresses, which ascend.
  * Their next packet then chooses anew. Returns how many there were. */

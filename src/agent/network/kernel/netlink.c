@@ -98,6 +98,18 @@ int netlink_call(int fd, struct netlink_request *r, void (*each)(void *ctx, stru
     return code;
 }
 
+/* The kernel has done all when `send` returns. These requests have the sequence number 0, which no call has. */
+int netlink_batch(int fd, const uint8_t *requests, size_t len) {
+    uint8_t answer[ANSWER_BYTES];
+    int failed = send(fd, requests, len, 0) < 0 ? errno : 0;
+    for (;;) {
+        ssize_t got = recv(fd, answer, sizeof answer, MSG_DONTWAIT);
+        if (got < 0 && errno != ENOBUFS) return failed || errno == EAGAIN ? failed : errno;
+        int code = got < 0 ? ENOBUFS : answers_take((struct netlink_bytes){answer, (size_t)got}, 0, NULL, NULL);
+        if (!failed && code > 0) failed = code;
+    }
+}
+
 /* ---- answers ---- */
 
 struct netlink_bytes netlink_split(struct netlink_bytes payload, void *ret_fixed, size_t len) {

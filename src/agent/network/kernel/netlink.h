@@ -43,6 +43,10 @@ void netlink_nest_end(struct netlink_request *r, size_t nest);
  * Returns 0 or an errno. */
 int netlink_call(int fd, struct netlink_request *r, void (*each)(void *ctx, struct netlink_bytes payload), void *ctx);
 
+/* Sends requests that lie one behind the other, and that ask for no answer. Returns 0, or the errno of one that has
+ * failed. */
+int netlink_batch(int fd, const uint8_t *requests, size_t len);
+
 /* Copies the fixed part of a payload, and returns the attributes behind it. They are missing if it is too short. */
 struct netlink_bytes netlink_split(struct netlink_bytes payload, void *ret_fixed, size_t len);
 struct netlink_bytes netlink_find(struct netlink_bytes attributes, unsigned type);
