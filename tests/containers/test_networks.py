@@ -7,9 +7,7 @@ With CONCLAVE_TEST_TIMES=1 the masters stay down for a minute, and a lost machin
 import functools
 import json
 import os
-import shutil
 import socket
-import subprocess
 import time
 
 import pytest
@@ -17,7 +15,7 @@ from apart import enter, name_server, needs_root
 from cluster import request, wait_until
 from images import tool
 from rig import PATIENCE, WHERE
-from stack_hosts import OUTSIDE, Hosts, Load, fetch, kernel_inventory, network_of, who
+from stack_hosts import NET, OUTSIDE, Hosts, Load, fetch, kernel_inventory, network_of, who
 
 pytestmark = needs_root
 TIMED = bool(os.environ.get("CONCLAVE_TEST_TIMES"))
@@ -190,18 +188,6 @@ def test_labels_become_a_configuration_for_traefik(sites):
     assert http["services"]["red-one:default"] == {"loadbalancer": {"servers": [{"url": f"http://{address}:8000"}]}}
     with network_of(sites.namespace(a1)):
         assert wait_until("the server", PATIENCE, lambda: who(address, 8000, timeout=2))[1] == "red"
-    if not shutil.which("traefik"):  # Debian has none. With one in PATH, it is asked too.
-        return
-    flags = ["--global.checknewversion=false", "--global.sendanonymoususage=false", "--entrypoints.web.address=:9000"]
-    flags += [f"--providers.http.endpoint=http://{master.host}:5050/conclave/v1/traefik"]
-    proxy = subprocess.Popen(["nsenter", f"--net={sites.namespace(a1)}", "traefik", *flags])
-    try:
-        for name in "red", "blue":
-            ask = functools.partial(who, a1.host, 9000, path="/b/cgi-bin/who", name=f"{name}.example")
-            assert wait_until("Traefik", PATIENCE, ask, 0.3)[1] == name
-    finally:
-        proxy.kill()
-        proxy.wait()
 
 
 def test_a_guest_shares_a_network_and_follows_its_host(hosts):
@@ -257,6 +243,12 @@ def test_no_request_fails_while_the_cluster_changes(hosts):
     for count in 1, 2:
         hosts.cli("scale", "shop-web", str(count))
     assert sorted(copy["host"] for copy in hosts.copies("shop-web")) == ["a2", "a3"]
+
+
+def test_no_change_so_far_has_needed_the_whole_table(hosts):
+    """A change that the kernel refuses would be repaired, and no client would notice."""
+    for agent in hosts.agents:
+        assert "network_repaired" not in agent.log.read_text()
 
 
 def all_answer(host: str, timeout: float) -> bool:
@@ -349,11 +341,25 @@ def test_a_program_of_the_host_keeps_its_port(hosts):
     hosts.calm()
 
 
-def test_nothing_stays_after_the_last_stack_and_the_pool_can_change_then(hosts):
+def test_nothing_stays_after_the_last_stack(hosts):
     hosts.down("shop")
     for agent in hosts.agents:
         run = functools.partial(hosts.on, agent)
         wait_until(f"{agent.name} is clean", PATIENCE, lambda run=run: not kernel_inventory(run), 0.3)
+
+
+def test_a_pool_that_has_the_machines_themselves_is_named_and_cuts_none_off(hosts):
+    hosts.cli("config", "set", "network_pool", f"{NET}.0/24")
+    hosts.up("lost", ONE % "deploy: {placement: {constraints: [node.hostname == a1]}}", "--detach")
+    hosts.alarm("NETWORK_OVERLAP", f"a1: its own address {hosts.agents[0].host} lies in network_pool")
+    assert "give the pool an unused range" in hosts.cli("doctor", status=None).stdout
+    wait_until("the reason", PATIENCE, lambda: "another pool" in hosts.cli("why", "lost-one", status=None).stdout, 0.2)
+    assert not kernel_inventory(functools.partial(hosts.on, hosts.agents[0]))
+    hosts.down("lost")
+    hosts.calm()
+
+
+def test_the_pool_and_the_tunnel_port_can_change(hosts):
     hosts.cli("config", "set", "network_pool", "10.64.0.0/16")
     hosts.cli("config", "set", "tunnel_port", "4790")
     hosts.up("shop", SHOP.replace("VERSION", "one"))

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "scheduler/agents/agent_condition.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/networks/atlas.h"
 #include "wire/protobuf.h"
@@ -227,12 +228,31 @@ void agents_networks_restart(struct agents *a, bool current) {
         queue_remove(a->networks.reviews.next);
 }
 
+/* Such an agent refuses all copies, and so has networks, and an alarm of its own, only for moments. */
+static void overlap_alarm(const struct state *state, struct alarms *ret) {
+    const struct network_settings settings = network_settings_of(state_config(state));
+    for (const struct address_block *b = NULL; (b = state_block_next(state, b ? b->number : 0));) {
+        bool in_first = ipv4_range_has(settings.pool, b->host);
+        if (!in_first && !ipv4_range_has(settings.service_pool, b->host)) continue;
+        const struct agent *agent = state_agent(state, b->agent);
+        char host[64];
+        if (agent_given_up(agent)) continue;
+        printable_copy(host, sizeof host, agent->hostname);
+        alarms_add(ret, "NETWORK_OVERLAP", 0,
+                   "take the stacks down, give the pool an unused range with conclave config set, and bring them up",
+                   "%s: its own address " IPV4_FORMAT " lies in %s, so no copy of a stack starts there", host,
+                   IPV4_PARTS(b->host), in_first ? "network_pool" : "service_pool");
+        return;
+    }
+}
+
 void agents_networks_alarms(const struct agents *a, struct alarms *ret) {
     const char *oversized = a->networks.atlas ? atlas_oversized(a->networks.atlas) : NULL;
     if (oversized)
         alarms_add(ret, "NETWORK_TOO_LARGE", 0, "spread its services over several networks",
                    "the view of the network %.100s has more than 2 MB, so further machines cannot join it", oversized);
     if (!state_has_networks(a->lead->state)) return;
+    overlap_alarm(a->lead->state, ret);
     const struct network_counts counts = state_network_counts(a->lead->state);
     if (counts.blocks >= counts.blocks_max)
         alarms_add(ret, "NETWORK_POOL_FULL", 0,
