@@ -5,6 +5,7 @@
 #include "compose/variables.h"
 #include "compose/words.h"
 #include "services/spec_defaults.h"
+#include "services/spec_networks.h"
 #include "services/spec_options.h"
 
 #define SHELL_PLAIN "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-+=.,:/@%"
@@ -52,7 +53,8 @@ static int arguments_join(char **command, char *const *arguments, size_t *count,
 
 static int ports_add(Conclave__Services__Spec *spec, struct arena *arena, struct err *err) {
     const Conclave__Services__Health *health = spec->health;
-    size_t count = ports_used(spec->command, health ? ports_used(health->command, health->http || health->tcp) : 0);
+    bool asks = health && (health->http || health->tcp) && !spec_first_inside_port(spec);
+    size_t count = ports_used(spec->command, health ? ports_used(health->command, asks) : 0);
     if (count <= spec->n_port_names) return 0;
     if (count > SPEC_PORTS_MAX)
         return err_set(err, ERR_INVALID, "ports: $PORT%zu is used, but a copy has at most %d ports", count - 1,

@@ -385,6 +385,9 @@ static void a_service_depends_on_those_whose_names_volumes_or_network_it_takes(v
 
 static void a_port_with_a_public_side_is_published(void **state) {
     (void)state;
+    assert_read(FILES("name: s\nservices: {a: {command: c, networks: [default], ports: ['80:8000'],\n"
+                      "  healthcheck: {x-tcp: true}}}"));
+    assert_int_equal(stack.file.services[0].spec->n_port_names, 0); /* The check asks 8000, and no port of its own. */
     assert_means(WEB "  ports: ['80:8080', '127.0.0.1:53:53/udp', '9000-9001:90-91', {target: 1, published: '2000'}]",
                  "[\"80:8080\", \"127.0.0.1:53:53/udp\", \"9000:90\", \"9001:91\", \"2000:1\"]");
     assert_means(WEB "  ports: [3000]\n  expose: [5432]", "[\"3000\"]\nexpose: [\"5432\"]\n!x-public-ports");
