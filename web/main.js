@@ -19,6 +19,7 @@ import { Machines } from './screens/machines.js';
 import { Masters } from './screens/masters.js';
 import { Overview } from './screens/overview.js';
 import { Roles } from './screens/roles.js';
+import { Secrets } from './screens/secrets.js';
 import { Service } from './screens/service.js';
 import { Services } from './screens/services.js';
 import { Stack } from './screens/stack.js';
@@ -26,7 +27,7 @@ import { Task } from './screens/task.js';
 import { Tasks } from './screens/tasks.js';
 import { Volumes } from './screens/volumes.js';
 
-const MENU = { Overview, Services, Tasks, Volumes, Machines, Masters, Frameworks, Roles, History };
+const MENU = { Overview, Services, Tasks, Volumes, Secrets, Machines, Masters, Frameworks, Roles, History };
 const DETAILS = { Service, Stack, Task, Machine };
 const root = document.documentElement;
 

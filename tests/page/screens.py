@@ -339,6 +339,29 @@ class Screens:
         self.cluster.change("DELETE", "services/till-agent", {})
         self.tab.sees("This stack has no services")
 
+    def secrets_are_listed_and_a_stack_shows_its_own_and_its_addresses(self) -> None:
+        """The service has no copy, so that no agent makes interfaces."""
+        self.tab.go("secrets")
+        self.tab.sees("There is no secret yet")
+        for name, value in ("vault_key", "first-value"), ("vault_key", "second-value"), ("spare", "third-value"):
+            wait_until("the secret is set", 60, lambda name=name, value=value: ask(self.cluster.leading(), "PUT", f"secrets/{name}", {"text": value})[0] == 200)
+        self.cluster.put("vault-app", {"command": "sleep 1000", "x-stack": "vault", "x-stack-service": "app", "networks": ["vault_default"],
+                                       "secrets": [{"source": "vault_key"}], "deploy": {"replicas": 0}})
+        row = self.page.locator("tbody", has_text="vault_key")
+        expect(row.locator("[data-label=Version]")).to_have_text("2")
+        expect(row.locator("[data-label=Users]")).to_have_text("vault-app")
+        self._accessible()
+        check("-value" not in self.page.content(), "the page has a value")
+        self.tab.go("secrets?search=SPA")
+        expect(self.page.locator("tbody .name")).to_have_text(["spare"])
+        self.tab.go("stack?id=vault")
+        self.tab.sees(self.cluster.service("vault-app")["services"][0]["virtual_address"], "table")
+        self.tab.sees("vault_key", "table")
+        expect(self.page.locator("tbody", has_text="spare")).to_have_count(0)
+        self._accessible()
+        self.cluster.change("DELETE", "services/vault-app", {})
+        self.tab.sees("This stack has no services")
+
     def a_machine_is_drained_undrained_and_forgotten(self) -> None:
         self.tab.go("machines")
         self.tab.sees("% used", "table")

@@ -19,7 +19,7 @@ from framework import Framework  # noqa: E402
 from shop import Shop, shop_spec, spec  # noqa: E402
 
 OUT = TOP / "build" / "screenshots"
-LISTS = {name: name for name in ("overview", "services", "tasks", "volumes", "machines", "masters", "frameworks", "roles", "history")}
+LISTS = {name: name for name in ("overview", "services", "tasks", "volumes", "secrets", "machines", "masters", "frameworks", "roles", "history")}
 
 
 def stage_processors(node, percent: int) -> None:
@@ -80,7 +80,8 @@ def busy(cluster: Shop, tab) -> list:
         cluster.put("shop", shop_spec(4, 20))
         cluster.put("search", spec("sleep 3000", 6, 2, "1G"))
         cluster.put("orders", spec("date >/mnt/rows; sleep 3000", volumes=["orders:/mnt"]))
-        cluster.put("blog-db", {**spec("sleep 3000", volumes=["blog_rows:/mnt"]), "x-stack": "blog", "x-stack-service": "db"})
+        cluster.change("PUT", "secrets/blog_password", {"text": "made up"})
+        cluster.put("blog-db", {**spec("sleep 3000", volumes=["blog_rows:/mnt"], secrets=[{"source": "blog_password"}]), "x-stack": "blog", "x-stack-service": "db"})
         cluster.put("backup", {"command": "echo done", "x-schedule": {"cron": "0 3 * * *"}})
         cluster.service("shop", ready=4)
         before = cluster.status()["commit"]

@@ -93,6 +93,8 @@ function Summary(props) {
         Schedule: service.cron && `${service.cron} (${service.zone ?? 'UTC'})`,
         'Next run': service.next_due_wall_ms && moment(service.next_due_wall_ms),
         Stack: service.stack && html`<a href=${stackLink(service.stack)}>${service.stack}</a>`,
+        'Virtual address': service.virtual_address,
+        'Public ports': service.public_ports?.join(', '),
         Version: service.version,
         Digest: service.digest && html`<code title=${service.digest}>${shortDigest(service)}</code>`,
         'Each task gets': resources(versions.find((one) => one.wanted)?.stored.resources),

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// One stack: its services with their order and their public ports, and its volumes.
+// One stack: its services with their order, addresses and public ports, its volumes and its secrets.
 import { useRead } from '../lib/api.js';
 import { html } from '../lib/html.js';
 import { serviceLink } from '../lib/route.js';
 import { Badge, Card, Empty, Loaded, pageQuery, Pager, Table, Title } from '../parts/basics.js';
+import { SecretCard } from '../parts/secrets.js';
 import { listed } from '../parts/stacks.js';
 import { VolumeCard } from '../parts/volumes.js';
 import { Ready, Reason, troubleTone } from './services.js';
@@ -12,7 +13,8 @@ import { Ready, Reason, troubleTone } from './services.js';
  * A Service of catalog.proto, as far as this screen shows it.
  * @typedef {{service: string, condition: string, state: string}} Awaited
  * @typedef {{name: string, stack?: string, stack_service: string, status: string, trouble: boolean, reason: string,
- *   global?: boolean, volumes?: string[], public_ports?: string[], depends_on?: Awaited[]}} Member
+ *   global?: boolean, volumes?: string[], public_ports?: string[], depends_on?: Awaited[], virtual_address?: string,
+ *   networks?: string[]}} Member
  */
 
 /** @type {Record<string, string>} */
@@ -29,6 +31,8 @@ function columnsOf(members) {
     State: (one) => html`<${Badge} word=${one.status} tone=${one.trouble ? troubleTone(one) : undefined} />`,
     Ready: (one) => html`<${Ready} service=${one} />${one.global && html`<span class="dim"> global</span>`}`,
     'Starts when': (one) => listed(one.depends_on?.map(awaited)),
+    'Virtual address': (one) => one.virtual_address ?? '–',
+    Networks: (one) => listed(one.networks),
     'Public ports': (one) => listed(one.public_ports),
     Volumes: (one) => listed(one.volumes),
   };
@@ -46,10 +50,13 @@ function Members({ services, left_out: more }) {
     <${Pager} shown=${services.length} more=${more} />`;
 }
 
-/** @type {(props: {id: string}) => unknown} */
-export const Stack = ({ id }) => html`
-  <${Title} kind="Stack" text=${id} />
-  <${Card} title="Services">
-    <${Loaded} from=${useRead('services', { source: id, ...pageQuery() }, { every: 2000 })}>${Members}<//>
-  <//>
-  <${VolumeCard} query=${{ source: id }} />`;
+/** @param {{id: string}} props */
+export function Stack({ id }) {
+  /** @type {{data?: {services: Member[]}}} */
+  const answer = useRead('services', { source: id, ...pageQuery() }, { every: 2000 });
+  return html`
+    <${Title} kind="Stack" text=${id} />
+    <${Card} title="Services"><${Loaded} from=${answer}>${Members}<//><//>
+    <${VolumeCard} query=${{ source: id }} />
+    <${SecretCard} services=${answer.data?.services.map((one) => one.name) ?? []} />`;
+}
