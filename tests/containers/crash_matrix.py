@@ -49,6 +49,8 @@ LEDGER = WHERE / "ledger"
 SCRIPT = f"echo $MESOS_TASK_ID >>{LEDGER}/starts; until test -e {LEDGER}/gate; do sleep 0.05; done"
 # Every task passes these in the same way, so only the scenarios without a preparer crash there.
 COMMON = {"launch", "spec", "journal", "journal sync", "shim", "room for exit", "updates", "removal"}
+# At these a task's secrets are only in the agent's memory.
+BEFORE_SHIM = {"launch", "spec", "journal", "journal sync", "shim"}
 # The executor's own container starts as a plain task's does. These are the writes for the task that it gets.
 OF_EXECUTORS = {"launch", "journal", "journal sync", "token", "started", "updates"}
 # These give a container the two files beside its spec.
@@ -276,6 +278,8 @@ class Matrix:
             points = [("before", "command", 2), *(point for point in points if point[1] == "nested exit")]
         elif scenario == "executor":
             points = [point for point in points if point[1] in OF_EXECUTORS]
+        elif scenario == "secrets":
+            points = [point for point in points if point[1] not in COMMON - BEFORE_SHIM]
         elif scenario != "plain":
             points = [point for point in points if point[1] not in COMMON]
         return [(point, victim) for point in points for victim in seen[point] + ["exec"] * (("after", *point[1:]) not in seen)]

@@ -5,6 +5,7 @@ of its own (apart.enter)."""
 
 import contextlib
 import ctypes
+import functools
 import json
 import os
 import pathlib
@@ -18,6 +19,7 @@ from images import BUSYBOX, CLONE_NEWNET, entry, link, tar, tool
 from rig import PATIENCE, WHERE
 
 NET = "10.77.0"
+NO_LEADER = 3  # the exit status
 OUTSIDE = f"{NET}.1"
 # It answers with its task, its version, and the address from which the client came.
 WHO = b"""#!/bin/sh
@@ -101,7 +103,11 @@ class Stacks:
         self.cli, self.image = cli, image
 
     def ps(self, service: str) -> dict:
-        return json.loads(self.cli("ps", service, "-o", "json").stdout)
+        """A slow disk makes a leader hand over, and `ps` does not wait for the next one."""
+        ask = functools.partial(self.cli, "ps", service, "-o", "json", status=None)
+        done = wait_until("a leader", PATIENCE, lambda: (answer := ask()).returncode != NO_LEADER and answer, 0.2)
+        assert done.returncode == 0, done.stderr
+        return json.loads(done.stdout)
 
     def up(self, name: str, text: str, *flags: str, status: int = 0) -> subprocess.CompletedProcess:
         """In the text, IMAGE stands for the image, and SERVE for the command of its web server."""
@@ -131,8 +137,8 @@ class Stacks:
 class Hosts(Stacks):
     """The agents a1, a2 and so on, each in a namespace of that name."""
 
-    def __init__(self, masters: int = 1, agents: int = 3, flags: tuple = ()):
-        self.cluster = Cluster(WHERE / "c", masters, agents, net=NET, master_flags=("--agent-timeout-ms", "600000"))
+    def __init__(self, masters: int = 1, agents: int = 3, flags: tuple = (), kind: type = Cluster):
+        self.cluster = kind(WHERE / "c", masters, agents, net=NET, master_flags=("--agent-timeout-ms", "600000"))
         super().__init__(self.conclave, image_make())
         self.agents = self.cluster.agents
         tool("ip", "link", "add", "hub", "up", "type", "bridge")

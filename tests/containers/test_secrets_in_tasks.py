@@ -15,6 +15,8 @@ import pytest
 from rig import PATIENCE, WHERE, Tasks, docker, plain
 from apart import enter, needs_root
 from cluster import BINARY, Cluster, Node, paths_below, request, wait_until
+from executor_api import executor_info
+from executor_rig import Executors
 from fake_registry import FakeRegistry
 from run_cli import run_cli
 
@@ -46,7 +48,9 @@ class Site:
         return done.stdout + done.stderr
 
     def up(self, directory: pathlib.Path, *flags, **more) -> str:
-        return self.typed("up", "--wait", f"{PATIENCE}s", "-p", directory.name, *flags, "-f", directory / "compose.yaml", **more)
+        return self.typed(
+            "up", "--wait", f"{PATIENCE}s", "-p", directory.name, *flags, "-f", directory / "compose.yaml", **more
+        )
 
     def view(self, name: str) -> dict:
         return json.loads(self.typed("ps", name, "-o", "json"))
@@ -56,7 +60,9 @@ class Site:
 
     def inside(self, name: str, line: str) -> list:
         """The words that a command prints in the service's copy. They may be secret, so they are not remembered."""
-        return self.cluster.conclave("task", "exec", self.task(name), "sh", "-c", line, timeout=PATIENCE, status=0).stdout.split()
+        return self.cluster.conclave(
+            "task", "exec", self.task(name), "sh", "-c", line, timeout=PATIENCE, status=0
+        ).stdout.split()
 
     def expect_nowhere(self, *values: str) -> None:
         """Searches the files of masters and agents, a back-up, a bundle, and all output, in each usual encoding."""
@@ -67,7 +73,10 @@ class Site:
         self.typed("bundle", where / "bundle.tar.gz")
         for words in "secret ls -o json", "events --json", "log grep position -o jsonl", "state show secrets --json":
             self.typed(*words.split())
-        texts = {"the output": self.said.encode(), "/state": request(self.cluster.leading().host, "GET", "/state", timeout=PATIENCE)[2]}
+        texts = {
+            "the output": self.said.encode(),
+            "/state": request(self.cluster.leading().host, "GET", "/state", timeout=PATIENCE)[2],
+        }
         with tarfile.open(where / "bundle.tar.gz") as bundle:
             texts |= {member.name: bundle.extractfile(member).read() for member in bundle if member.isfile()}
         keys = [key for path in where.glob("*/secrets.key") for key in path.read_text().split("\n")[1:-1]]
@@ -116,7 +125,9 @@ def site(namespaces):
 
 
 def test_secrets_and_configs_are_files_in_memory_and_a_change_updates_only_who_mounts_it(site, image):
-    shop = project("shop", f"""
+    shop = project(
+        "shop",
+        f"""
         x-box: &box {{image: "{image}", command: sleep 600, {QUICK}}}
         services:
           web:
@@ -132,7 +143,10 @@ def test_secrets_and_configs_are_files_in_memory_and_a_change_updates_only_who_m
         configs:
           inline: {{content: "level=$${{LEVEL}}-${{LEVEL:-3}}"}}
           site: {{file: site.conf}}
-        """, password_txt=PASSWORD, site_conf="listen")
+        """,
+        password_txt=PASSWORD,
+        site_conf="listen",
+    )
     assert "conclave secret set made-before FILE" in site.up(shop, status=1, TOKEN=TOKEN)
     site.typed("secret", "set", "made-before", stdin="first")
     assert "secret shop_password: create" in site.up(shop, "--plan", TOKEN=TOKEN)
@@ -141,7 +155,10 @@ def test_secrets_and_configs_are_files_in_memory_and_a_change_updates_only_who_m
     read = "for f in /run/secrets/password /run/secrets/outer /inline /etc/site.conf; do cat $f; echo; done"
     assert site.inside("shop-web", read) == [PASSWORD, "first", "level=${LEVEL}-3", "listen"]
     assert site.inside("shop-web", "stat -c %u:%g:%a /run/secrets/password /etc/token") == ["1234:1235:444", "7:8:440"]
-    assert site.inside("shop-db", "stat -fc %T /run/secrets/token; echo x >/run/secrets/token || ls /run/secrets") == ["tmpfs", "token"]
+    assert site.inside("shop-db", "stat -fc %T /run/secrets/token; echo x >/run/secrets/token || ls /run/secrets") == [
+        "tmpfs",
+        "token",
+    ]
     db = site.task("shop-db")
     assert site.up(shop, TOKEN=TOKEN).count("unchanged") == 2
 
@@ -164,18 +181,40 @@ def test_secrets_and_configs_are_files_in_memory_and_a_change_updates_only_who_m
 
 
 def test_relative_mounts_are_shipped_or_become_volumes(site, image):
-    blog = project("blog", f"""
+    blog = project(
+        "blog",
+        f"""
         services:
           web:
             <<: {{image: "{image}", command: sleep 600, {QUICK}}}
             volumes: [./run.sh:/run.sh, "./html:/www:ro", ./data:/data, ./cache:/cache, ./state:/state]
-        """, run_sh="#!/bin/sh\necho ran", html__css__a_css="one", data__seed="seed", cache___gitkeep="")
+        """,
+        run_sh="#!/bin/sh\necho ran",
+        html__css__a_css="one",
+        data__seed="seed",
+        cache___gitkeep="",
+    )
     (blog / "run.sh").chmod(0o775)
     plan = site.up(blog)
-    for words in "./run.sh is shipped", "./html is shipped", "./data fills the volume", "./cache is empty", "./state is missing":
+    for words in (
+        "./run.sh is shipped",
+        "./html is shipped",
+        "./data fills the volume",
+        "./cache is empty",
+        "./state is missing",
+    ):
         assert words in plan
-    line = "/run.sh; cat /www/css/a.css; echo; cat /data/seed; echo; touch /www/x || echo read-only; ls -A /cache /state"
-    assert site.inside("blog-web", f"{line}; echo row >/state/rows") == ["ran", "one", "seed", "read-only", "/cache:", "/state:"]
+    line = (
+        "/run.sh; cat /www/css/a.css; echo; cat /data/seed; echo; touch /www/x || echo read-only; ls -A /cache /state"
+    )
+    assert site.inside("blog-web", f"{line}; echo row >/state/rows") == [
+        "ran",
+        "one",
+        "seed",
+        "read-only",
+        "/cache:",
+        "/state:",
+    ]
     (blog / "data/seed").write_text("other")
     said = site.up(blog)
     assert "./data has changed, but that does not reach blog-web" in said and "unchanged" in said
@@ -187,7 +226,9 @@ def test_relative_mounts_are_shipped_or_become_volumes(site, image):
 
 
 def test_the_masters_keep_the_order_and_a_failed_migration_leaves_the_old_copies(site, image):
-    app = project("app", f"""
+    app = project(
+        "app",
+        f"""
         x-box: &box {{image: "{image}", {QUICK}, volumes: ["ledger:/ledger"]}}
         services:
           web:
@@ -203,12 +244,20 @@ def test_the_masters_keep_the_order_and_a_failed_migration_leaves_the_old_copies
             command: sleep 600
             healthcheck: {{test: test -e /ledger/open, interval: 200ms, start_period: 10m}}
         volumes: {{ledger: }}
-        """)
+        """,
+    )
     site.up(app, "-d", V="1")
     wait_until("the database runs", PATIENCE, lambda: site.view("app-db")["services"][0]["running"])
     assert "waits for app-db to be healthy" in site.typed("why", "app-migrate", status=None)
     assert "waits for app-migrate to finish" in site.typed("ps", status=None)
-    site.typed("task", "exec", site.view("app-db")["copies"][0]["task"], "sh", "-c", "echo db >/ledger/order; touch /ledger/open")
+    site.typed(
+        "task",
+        "exec",
+        site.view("app-db")["copies"][0]["task"],
+        "sh",
+        "-c",
+        "echo db >/ledger/order; touch /ledger/open",
+    )
     wait_until("web", PATIENCE, lambda: site.view("app-web")["services"][0]["ready"])
     web = site.task("app-web")
     said = site.up(app, status=1, V="2")
@@ -217,7 +266,9 @@ def test_the_masters_keep_the_order_and_a_failed_migration_leaves_the_old_copies
     site.up(app, V="3")
     site.up(app, V="3")
     assert site.inside("app-db", "cat /ledger/order") == ["db", "migrate1", "web1", "migrate2", "migrate3", "web3"]
-    circle = project("circle", f"services: {{a: {{image: {image}, depends_on: [b]}}, b: {{image: {image}, depends_on: [a, c]}}}}")
+    circle = project(
+        "circle", f"services: {{a: {{image: {image}, depends_on: [b]}}, b: {{image: {image}, depends_on: [a, c]}}}}"
+    )
     said = site.up(circle, status=1)
     assert "would wait for itself" in said and "c is no service of this stack" in said
 
@@ -234,10 +285,30 @@ def test_a_private_registry_and_the_secret_fields_of_a_task_take_secrets_of_the_
     private = FakeRegistry("ada:secret")
     for name in "one", "two":
         private.push(name, name)
-    site.typed("secret", "set", "login", stdin=json.dumps({"auths": {private.address: {"auth": private.authorization}}}))
+    site.typed("secret", "set", "login", stdin=json.dumps({"auths": {private.address: {"auth": "YWRhOm9sZA=="}}}))
     site.typed("secret", "set", "key", stdin=TOKEN)
     site.typed("secret", "set", "--role", "other", "foreign", stdin="x")
-    site.up(project("closed", f"services: {{web: {{image: {private.address}/one, command: sleep 600, x-pull-secret: login}}}}"))
+    site.up(
+        project(
+            "closed", f"services: {{web: {{image: {private.address}/one, command: sleep 600, x-pull-secret: login}}}}"
+        ),
+        "-d",
+    )
+    wait_until(
+        "the old token is refused",
+        PATIENCE,
+        lambda: "authentication required" in site.typed("why", "closed-web", status=None),
+        0.2,
+    )
+    site.typed(
+        "secret", "set", "login", stdin=json.dumps({"auths": {private.address: {"auth": private.authorization}}})
+    )
+    assert (
+        wait_until("a copy", PATIENCE, lambda: (web := site.view("closed-web")["services"][0])["ready"] and web, 0.2)[
+            "version"
+        ]
+        == 1
+    )
     assert site.inside("closed-web", "cat /build") == ["one"]
     tasks = Tasks(site.cluster)
     volumes = [{"container_path": "key", "mode": "RO", "source": {"type": "SECRET", "secret": reference("key")}}]
@@ -246,13 +317,32 @@ def test_a_private_registry_and_the_secret_fields_of_a_task_take_secrets_of_the_
         for container in plain(volumes=volumes), docker(image, volumes=volumes):
             assert tasks.output(lengths, container) == f"{len(TOKEN)} {len(TOKEN)}"
         assert tasks.output(with_variable("echo ${#KEY}", reference("key"))) == str(len(TOKEN))
-        tasks.fails("authentication required", "true", docker(f"{private.address}/one"))  # the kept image is not for everybody
+        tasks.fails(
+            "authentication required", "true", docker(f"{private.address}/one")
+        )  # the kept image is not for everybody
         closed = {"type": "DOCKER", "docker": {"name": f"{private.address}/two", "config": reference("login")}}
         assert tasks.output("cat /build", plain(mesos={"image": closed})) == "two"
         tasks.fails("has no secret 'foreign'", with_variable("true", reference("foreign")), state="TASK_ERROR")
-        tasks.fails("conclave secret set", with_variable("true", {"type": "VALUE", "value": {"data": "eA=="}}), state="TASK_ERROR")
+        tasks.fails(
+            "conclave secret set",
+            with_variable("true", {"type": "VALUE", "value": {"data": "eA=="}}),
+            state="TASK_ERROR",
+        )
     private.close()
     site.expect_nowhere(TOKEN, private.authorization)
+
+
+def test_an_executor_and_the_tasks_of_a_group_get_their_secrets(site):
+    site.typed("secret", "set", "shared", stdin=NEXT)
+    command = with_variable("echo ${#KEY} >length; sleep 600", reference("shared"))
+    tasks = Executors(site.cluster)
+    with tasks.framework:
+        tasks.launch_all([tasks.task_of(executor_info("custom") | {"command": command})])
+        (member,) = tasks.launch_group(executor_info("pod", None), tasks.info(command))
+        for name in "executor%2F*%2Fcustom", member:
+            assert wait_until(name, PATIENCE, lambda name=name: tasks.file(name, "length")) == f"{len(NEXT)}\n"
+        site.expect_nowhere(NEXT)
+        tasks.framework.must("TEARDOWN")
 
 
 def master_replace(site: Site) -> None:
@@ -263,7 +353,9 @@ def master_replace(site: Site) -> None:
     number = json.loads(added.stdout)["id"]
     words = ["--join", "--node", str(number), "--cluster-id", cluster.cluster_id, "--peers", f"{number}={host}"]
     flags = old.arguments[old.arguments.index("--peers") + 2 :]
-    new = Node("fresh", host, cluster.where, [BINARY, "master", "--data-dir", str(cluster.where / "fresh"), *words, *flags])
+    new = Node(
+        "fresh", host, cluster.where, [BINARY, "master", "--data-dir", str(cluster.where / "fresh"), *words, *flags]
+    )
     cluster.masters.append(new)
     new.start()
     for change in ("promote", number), ("transfer", number), ("remove", 1):
@@ -281,7 +373,15 @@ def restore(site: Site, *flags) -> str:
     master.reap()
     shutil.rmtree(master.dir)
     peers = master.arguments[master.arguments.index("--peers") + 1]
-    said = site.typed("snapshot", "restore", site.cluster.where / "backup", "--peers", peers, *flags, f"{peers.split('=')[0]}={master.dir}")
+    said = site.typed(
+        "snapshot",
+        "restore",
+        site.cluster.where / "backup",
+        "--peers",
+        peers,
+        *flags,
+        f"{peers.split('=')[0]}={master.dir}",
+    )
     master.arguments = [word for word in master.arguments if word != "--join"]
     master.start()
     wait_until("a leader", PATIENCE, site.cluster.leader)
@@ -294,7 +394,8 @@ def test_secrets_survive_the_replacement_of_all_masters_and_a_restore(namespaces
         return site.inside("vault-app", "cat secrets/password")
 
     with Site("two") as site:
-        text = f"services: {{app: {{command: sleep 600, secrets: [password], {QUICK}}}}}\nsecrets: {{password: {{file: pw}}}}"
+        text = f"services: {{app: {{command: sleep 600, secrets: [password], {QUICK}}}}}\n"
+        text += "secrets: {password: {file: pw}}"
         site.up(project("vault", text, pw=PASSWORD))
         master_replace(site)
         assert restarted() == [PASSWORD]
@@ -320,9 +421,22 @@ def test_the_first_secret_is_on_a_majority_with_its_key_when_it_is_acknowledged(
         leader, value = cluster.leading(), os.urandom(512_000)
         follower = next(master for master in cluster.masters if master is not leader)
         path, body = "/conclave/v1/secrets/large", {"value": base64.b64encode(value).decode(), "kind": "config"}
-        wait_until("it is set", PATIENCE, lambda: request(follower.host, "PUT", path, json.dumps(body), timeout=PATIENCE)[0] == 200)
+        wait_until(
+            "it is set",
+            PATIENCE,
+            lambda: request(follower.host, "PUT", path, json.dumps(body), timeout=PATIENCE)[0] == 200,
+        )
         assert len(list(cluster.where.glob("m?/secrets.key"))) >= 2
         leader.kill()
-        shown = json.loads(wait_until("its value", PATIENCE, lambda: "value" in (said := site.typed("secret", "show", "large", "-o", "json", status=None)) and said[said.index("{") :]))
+        shown = json.loads(
+            wait_until(
+                "its value",
+                PATIENCE,
+                lambda: (
+                    "value" in (said := site.typed("secret", "show", "large", "-o", "json", status=None))
+                    and said[said.index("{") :]
+                ),
+            )
+        )
         assert base64.b64decode(shown["value"]) == value
         assert "more than 512000 bytes" in site.typed("secret", "set", "larger", stdin="x" * 512_001, status=1)

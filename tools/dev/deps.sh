@@ -35,6 +35,7 @@ packages_of() {
     stacks) echo crun skopeo umoci nftables iproute2 ;;
     applications) echo python3-pytest ca-certificates ;;
     shop) echo python3-pytest curl ;;
+    traefik) echo python3-pytest openssl ;;
     tunnel) echo python3-pytest iperf3 ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
     bench) echo chromium etcd-server nghttp2-client curl util-linux procps git ;;

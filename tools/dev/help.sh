@@ -35,6 +35,7 @@ cat <<'TEXT'
                               applications: nginx, PostgreSQL, Redis and Celery are updated and stopped under load;
                               shop [PART...]: examples/shop takes orders on three hosts under faults (--help);
                               tenant_nginx: a user who may only run images runs nginx;
+                              traefik: Traefik serves two stacks by their host names, over HTTPS;
                               tunnel: the throughput of a virtual address beside plain VXLAN
   ./dev compose WHAT          files DIRECTORY, or variables [CASES]: the plans of stacks beside what Docker Compose reads
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page, volume, logs; on this machine's disk
