@@ -61,6 +61,7 @@ static int version_ask(struct service_client *c, struct planned_value *p) {
                        "the cluster has no secret or config %.100s: conclave secret set%s%.40s %.60s FILE makes it",
                        p->name, strcmp(p->role, "*") ? " --role " : "", strcmp(p->role, "*") ? p->role : "", p->name);
     if (rc) return rc;
+    CHECK(changed || found);
     p->version = changed ? changed->version : found->secrets[0]->version;
     p->differs = changed && changed->changed;
     return 0;
