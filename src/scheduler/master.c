@@ -381,6 +381,7 @@ static void master_check_exposure(struct master *m) {
 
 void master_tick(struct master *m, uint64_t now_ms) {
     struct master_parts *p = &m->parts;
+    leader_tick(&m->lead, now_ms);
     lag_note(&p->applied.lag, state_applied_index(m->lead.state), now_ms);
     api_retry_held(m->api, now_ms);
     agents_tick(p->agents, now_ms);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What one turn of the loop does for agents when there are many. Links and log are this file's own: they take the place
- * of net/link.h and of the replica. Turns are counted, and not timed. */
+ * What one turn of the loop does for agents when there are many. Links, log and clocks are this file's own: they take the
+ * place of net/link.h, the replica and base/clock.h. Turns are counted, and not timed. */
 #include "../lib/cmocka_all.h"
 
 #include <stdlib.h>
@@ -20,7 +20,7 @@
 #define TURN_MAX     200 /* links that a turn serves: agents.c */
 #define PROPOSED_MAX 500 /* commands that a tick proposes: agents/absent.c */
 
-/* ---- links and log ---- */
+/* ---- links, log and clocks ---- */
 
 struct link {
     const struct link_callbacks *callbacks;
@@ -38,7 +38,24 @@ static struct {
     void *ctx;
     struct ticket *tickets[4 * AGENTS]; /* of proposals, in their order */
     size_t proposed;
+    uint64_t skipped_ms; /* by which the clock is ahead */
 } fake;
+
+uint64_t clock_mono_us(void) {
+    return uv_hrtime() / 1000 + 1000 * fake.skipped_ms;
+}
+
+uint64_t clock_mono_ms(void) {
+    return clock_mono_us() / 1000;
+}
+
+uint64_t clock_cpu_us(void) {
+    return clock_mono_us();
+}
+
+uint64_t clock_wall_ms(void) {
+    return clock_mono_ms();
+}
 
 void link_server_options_default(struct link_server_options *options) {
     *options = (struct link_server_options){0};
@@ -147,6 +164,10 @@ int replica_propose(struct replica *replica, const uint8_t *command, size_t len,
     assert_in_range(fake.proposed, 0, 4 * AGENTS - 1);
     fake.tickets[fake.proposed++] = ticket;
     return 0;
+}
+
+void replica_note(struct replica *replica, uint64_t id, const uint8_t *data, size_t len) {
+    (void)replica, (void)id, (void)data, (void)len;
 }
 
 void replica_status(struct replica *replica, struct replica_status *ret) {
@@ -480,6 +501,41 @@ static void a_leader_that_is_behind_takes_nobody_for_silent(void **state) {
     assert_true(unread->closed);
 }
 
+/* The master runs for so many seconds, and no agent answers. */
+static void awake_for(struct bed *b, unsigned seconds) {
+    for (unsigned ticks = 0; ticks < 10 * seconds; ticks++) {
+        fake.skipped_ms += 100;
+        leader_tick(&b->lead, clock_mono_ms());
+        agents_tick(b->agents, clock_mono_ms());
+        due_serve(b);
+    }
+}
+
+static void link_ends(struct link *link) {
+    link->callbacks->on_close(link->ctx, link, LINK_PEER, NULL);
+    link->callbacks = NULL;
+}
+
+static void a_leader_holds_its_own_pause_against_nobody(void **state) {
+    struct bed *b = *state;
+    const uint64_t timeout_ms = 600000, pause_ms = 10 * timeout_ms;
+    timeout_set(b, timeout_ms);
+    all_welcome(b);
+    link_ends(&b->links[3]);
+    awake_for(b, 1);
+    uint64_t cluster_ms = leader_cluster_ms(&b->lead);
+    fake.skipped_ms += pause_ms;
+    assert_in_range(leader_cluster_ms(&b->lead) - cluster_ms, 1, timeout_ms); /* what is read before the next tick */
+    awake_for(b, 2);
+    link_ends(&b->links[7]); /* it has given the silent leader up, and left a ping unanswered */
+    awake_for(b, 2);
+    assert_int_equal(fake.proposed, 0);
+    assert_in_range(leader_cluster_ms(&b->lead) - cluster_ms, 4000, timeout_ms);
+    timeout_set(b, 1000);
+    awake_for(b, 2);
+    assert_int_equal(fake.proposed, 2);
+}
+
 static void a_large_cluster_is_counted_by_the_ticks(void **state) {
     struct bed *b = *state;
     all_welcome(b);
@@ -505,6 +561,7 @@ int main(void) {
         TEST(a_silent_agent_loses_its_link_four_seconds_after_a_ping),
         TEST(a_launch_brings_the_next_ping_forward),
         TEST(a_leader_that_is_behind_takes_nobody_for_silent),
+        TEST(a_leader_holds_its_own_pause_against_nobody),
         TEST(a_large_cluster_is_counted_by_the_ticks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What time does to agents. The leader measures their silence, from the beginning of its term at the earliest, and
- * proposes what follows. apply checks it again:
+ * What time does to agents. The leader measures their silence, from the beginning of its term at the earliest and in
+ * its awake time (leader.h), and proposes what follows. apply checks it again:
  *
  *   active, and without a link for agent_timeout_ms    AgentUnreachable
  *   unreachable, though its link is open               AgentReturned: it came while the mark was on its way

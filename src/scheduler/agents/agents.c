@@ -397,7 +397,7 @@ void agents_current(struct agents *a) {
     memset(a->twins, 0, sizeof a->twins);
     a->volumes_known_to = 0;
     a->absent_next = 0;
-    a->soft_since_ms = clock_mono_ms();
+    a->soft_since_ms = leader_awake_ms(a->lead, clock_mono_ms());
     all_due(a, DUE_HELLO);
 }
 
@@ -405,7 +405,7 @@ void agents_tick(struct agents *a, uint64_t now_ms) {
     agents_census_tick(a, now_ms);
     if (!a->lead->current) return;
     agents_pings_tick(a, now_ms);
-    agents_absent_tick(a, now_ms);
+    agents_absent_tick(a, leader_awake_ms(a->lead, now_ms));
     agents_moves_watch(a, now_ms);
     agents_networks_tick(a, now_ms);
 }

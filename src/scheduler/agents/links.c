@@ -29,7 +29,7 @@ uint64_t agents_away_since(const struct agents *a, const struct agent_soft *soft
 
 /* While many agents come back late, the others may be waiting for this leader, which computes their handshakes. */
 static void return_note(struct agents *a, const struct agent_soft *soft) {
-    uint64_t now_ms = clock_mono_ms();
+    uint64_t now_ms = leader_awake_ms(a->lead, clock_mono_ms());
     if (now_ms < agents_away_since(a, soft) + state_config(a->lead->state)->agent_timeout_ms / 2) return;
     if (a->crowd_until_ms < now_ms) a->crowd_until_ms = now_ms;
     if (a->crowd_until_ms < now_ms + CROWD_MS_MAX) a->crowd_until_ms += CROWD_MS_EACH;
@@ -71,9 +71,12 @@ void agents_here_end(struct agents *a, struct agent_link *l) {
     struct agent_soft *soft = agents_soft(a, l->agent);
     agents_use_set(a, l, (struct host_use){0});
     soft->here = NULL;
-    /* Slow pings notice silence late, and that must not lengthen agent_timeout_ms. */
+    /* Slow pings notice silence late, and that must not lengthen agent_timeout_ms. But an agent that was not pinged,
+     * because this master stood still, was not silent. */
     uint64_t now_ms = clock_mono_ms(), silent_ms = l->pings.heard_ms + AGENTS_SILENT_PINGS * AGENTS_PING_MS;
-    soft->away_since_ms = l->pings.unanswered && silent_ms < now_ms ? silent_ms : now_ms;
+    if (silent_ms < leader_woke_ms(a->lead, now_ms)) silent_ms = leader_woke_ms(a->lead, now_ms);
+    uint64_t ago_ms = l->pings.unanswered && silent_ms < now_ms ? now_ms - silent_ms : 0;
+    soft->away_since_ms = leader_awake_ms(a->lead, now_ms) - ago_ms;
     soft->asked_ms = 0;
     a->here_count--;
 }

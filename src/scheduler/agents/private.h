@@ -139,7 +139,7 @@ struct agent_link {
 /* What the leader of this term knows of an agent besides the log. It is dropped with the agent's record. */
 struct agent_soft {
     struct agent_link *here; /* welcome in this term */
-    uint64_t away_since_ms;  /* monotonic: without a link since; 0 while here */
+    uint64_t away_since_ms;  /* awake time: without a link since; 0 while here */
     uint64_t asked_ms;       /* when the process here was pinged because another one wants its place; 0: none does */
     struct host_use use;     /* while it is here */
     bool proposing;          /* one of the commands of absent.c is in the log */

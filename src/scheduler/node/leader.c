@@ -25,6 +25,9 @@ struct ticket {
 struct leader_private {
     uint64_t elected_mono_ms;               /* when this term's leadership began */
     uint64_t cluster_base_ms, mono_base_ms; /* cluster time and monotonic time when this master became current */
+    uint64_t awake_base_ms;                 /* and its awake time */
+    uint64_t ticked_ms, woke_ms;            /* monotonic: the last tick, and the first one after the last pause */
+    uint64_t paused_ms;                     /* of all pauses before the last tick */
     uint64_t request_ids;
     uint64_t first_id;  /* request_id of the first command that was packed last: random, not 0 */
     struct buf scratch; /* packed commands */
@@ -208,6 +211,28 @@ bool leader_is_first_command(const struct leader *lead, const struct command *co
     return command->type == COMMAND_leader_started && command->message->request_id == lead->own->first_id;
 }
 
+/* ---- the time in which this process ran ---- */
+
+/* What is read from a socket after a pause may be handled before the next tick, so that pause counts already. */
+static uint64_t pause_before(const struct leader_private *own, uint64_t now_ms) {
+    return own->ticked_ms && now_ms > own->ticked_ms + LEADER_GAP_MS ? now_ms - own->ticked_ms - LEADER_GAP_MS : 0;
+}
+
+void leader_tick(struct leader *lead, uint64_t now_ms) {
+    uint64_t pause_ms = pause_before(lead->own, now_ms);
+    if (pause_ms) lead->own->woke_ms = now_ms;
+    lead->own->paused_ms += pause_ms;
+    lead->own->ticked_ms = now_ms;
+}
+
+uint64_t leader_awake_ms(const struct leader *lead, uint64_t now_ms) {
+    return now_ms - lead->own->paused_ms - pause_before(lead->own, now_ms);
+}
+
+uint64_t leader_woke_ms(const struct leader *lead, uint64_t now_ms) {
+    return pause_before(lead->own, now_ms) ? now_ms : lead->own->woke_ms;
+}
+
 /* ---- who leads, and since when ---- */
 
 bool leader_step_down(struct leader *lead) {
@@ -233,6 +258,7 @@ void leader_become_current(struct leader *lead) {
     lead->current = true;
     lead->own->cluster_base_ms = state_cluster_ms(lead->state);
     lead->own->mono_base_ms = clock_mono_ms();
+    lead->own->awake_base_ms = leader_awake_ms(lead, lead->own->mono_base_ms);
     lead->first_commit_ms = (int64_t)(lead->own->mono_base_ms - lead->own->elected_mono_ms);
 }
 
@@ -241,7 +267,8 @@ uint64_t leader_current_for_ms(const struct leader *lead) {
 }
 
 uint64_t leader_cluster_ms(const struct leader *lead) {
-    uint64_t now = lead->own->cluster_base_ms + leader_current_for_ms(lead), state = state_cluster_ms(lead->state);
+    uint64_t led_ms = leader_awake_ms(lead, clock_mono_ms()) - lead->own->awake_base_ms;
+    uint64_t now = lead->own->cluster_base_ms + led_ms, state = state_cluster_ms(lead->state);
     return now > state ? now : state;
 }
 

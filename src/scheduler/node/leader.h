@@ -23,6 +23,7 @@
 /* Of a FrameworkInfo or an AgentInfo. Every master keeps each of them in its memory, its log and its snapshots, and all
  * frameworks and agents are listed in one answer. */
 #define LEADER_INFO_BYTES_MAX 65536
+#define LEADER_GAP_MS         1000 /* between two ticks; beyond it the process counts as paused */
 
 struct keyring;
 struct ticket;
@@ -123,7 +124,14 @@ void leader_become_current(struct leader *lead);
 /* Returns how long this master has been current in this term. */
 uint64_t leader_current_for_ms(const struct leader *lead);
 
-/* Returns cluster time. Only a current leader may ask. */
+/* A master that is stopped or starved hears nobody, so it must not hold that time against agents, frameworks or copies.
+ * Its awake time is the monotonic time without those pauses, which leader_tick finds. `now_ms` is the monotonic time of
+ * now, and leader_woke_ms returns that at which the last pause ended, or 0. */
+void leader_tick(struct leader *lead, uint64_t now_ms);
+uint64_t leader_awake_ms(const struct leader *lead, uint64_t now_ms);
+uint64_t leader_woke_ms(const struct leader *lead, uint64_t now_ms);
+
+/* Returns cluster time, which runs with the leader's awake time. Only a current leader may ask. */
 uint64_t leader_cluster_ms(const struct leader *lead);
 
 /* Returns the leader's addresses (HOST:PORT). False: no leader is known whose first entry is applied here. */

@@ -36,7 +36,7 @@ struct offers {
 };
 
 struct pool *offers_pool(struct offers *o) {
-    pool_time(o->pool, clock_mono_ms());
+    pool_time(o->pool, leader_awake_ms(o->lead, clock_mono_ms()));
     return o->pool;
 }
 
@@ -154,7 +154,7 @@ static void audit(struct offers *o) {
 }
 
 void offers_tick(struct offers *o, uint64_t now_ms) {
-    pool_time(o->pool, now_ms);
+    pool_time(o->pool, leader_awake_ms(o->lead, now_ms));
     if (o->lead->current && now_ms >= o->audit_ms) {
         o->audit_ms = now_ms + AUDIT_MS;
         audit(o);
