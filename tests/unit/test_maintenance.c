@@ -199,6 +199,58 @@ static void the_copy_of_a_global_service_stays_until_its_machine_goes_down(void 
     assert_true(on(1) == 1 && serving() == AGENTS);
 }
 
+/* The first copy holds the turn of an update. The second has begun to leave its machine, and finds no other. */
+static void a_move_that_an_update_overtakes_takes_no_second_turn(void **unused) {
+    (void)unused;
+    put(2, SERVER(",'max_per_machine':1"));
+    const struct service *web = state_service_by_name(rig.w.state, WEB);
+    uint32_t second = state_task(rig.w.state, service_slot_last(web)->task)->agent;
+    put(2, SERVER(",'max_per_machine':1,'constraints':['node.hostname==none']"));
+    for (uint32_t number = 1; number <= AGENTS; number++)
+        (void)rig_apply(&rig, make_drain(number, -1));
+    rig_run(&rig, 1000);
+    assert_true(web->replacing == 2 && web->counts.moving == 1 && on(second) == 1);
+    put(2, SERVER(",'stop_grace_ms':5000"));
+    assert_true(web->replacing == 2 && web->counts.moving == 1);
+    for (uint32_t number = 1; number <= AGENTS; number++)
+        (void)rig_apply(&rig, make_undrain(number));
+    rig_run(&rig, 3 * MINUTE_MS);
+    assert_true(web->phase == SERVICE_STEADY && serving_least == 2);
+    assert_int_equal(state_version(rig.w.state, web->version)->slots, 2);
+}
+
+/* All copies have come to the first machine. The others return after `away_ms`, and at once a restart follows. */
+static void a_restart_spreads(uint32_t count, const char *json, uint64_t away_ms) {
+    for (uint32_t number = count + 1; number <= AGENTS; number++)
+        (void)rig_apply(&rig, make_drain(number, -1));
+    put(count, json);
+    for (uint32_t number = 2; number <= count; number++)
+        (void)rig_apply(&rig, make_drain(number, -1));
+    rig_run(&rig, away_ms);
+    for (uint32_t number = 2; number <= count; number++)
+        (void)rig_apply(&rig, make_undrain(number));
+    assert_int_equal(RIG_DO(&rig, service_restart, .name = WEB), OUTCOME_OK);
+    rig_run(&rig, 2 * MINUTE_MS);
+    for (uint32_t number = 1; number <= count; number++)
+        if (on(number) != 1)
+            fail_msg("%u of %u on m%u, after %u ms: %s", on(number), count, number, (unsigned)away_ms, json);
+}
+
+static void a_restart_after_a_drain_spreads_the_copies_again(void **unused) {
+    const char *specs[] = {SERVER(""), SERVER(",'update':{'order':'stop-first'}"),
+                           SERVER(",'resources':'cpus:1;mem:64'"),
+                           SERVER(",'resources':'cpus:1;mem:64','update':{'parallelism':3}")};
+    const uint64_t times_ms[] = {100, 8000, MINUTE_MS};
+    for (unsigned i = 0; i < 4 * 3 * 2 * 2; i++) {
+        uint32_t count = 2 + i / 12 % 2;
+        for (uint32_t number = 1; i / 24 && number <= count; number++)
+            agent_place(number, "default", number == 1 ? "a" : "b");
+        a_restart_spreads(count, specs[i % 4], times_ms[i / 4 % 3]);
+        (void)tear_down(unused);
+        (void)set_up(unused);
+    }
+}
+
 /* ---- fault domains ---- */
 
 /* Zone a has four machines. Zones b and c have one each. */
@@ -271,6 +323,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(copies_stay_until_the_lead_begins),
         TEST(copies_leave_one_at_a_time),
+        TEST(a_move_that_an_update_overtakes_takes_no_second_turn),
+        TEST(a_restart_after_a_drain_spreads_the_copies_again),
         TEST(as_many_copies_stop_first_as_in_an_update),
         TEST(copies_move_only_to_a_later_window),
         TEST(a_new_copy_takes_a_vacating_machine_last),

@@ -2,10 +2,11 @@
  * A want is a demand in the pool, with the slots that it stands for. Slots that may go anywhere share one with the
  * others of their version and kind. A slot that has a home or a room has one of its own.
  *
- * A copy stands best in the zone, and then on the machine, where its service has the fewest copies. A tie goes to a
- * machine where it did not last fail. Machines whose maintenance is near come behind all those.
- * From the second failure in a row on, the machines of the last failures come last. Behind them come only machines on
- * which the copy would write the volume of another file. The pool decides what that leaves open. */
+ * A copy stands best in the zone, and then on the machine, where its service has the fewest copies. Those that are
+ * being replaced do not count. A tie goes to a machine where it did not last fail. Machines whose maintenance is near
+ * come behind all those. From the second failure in a row on, the machines of the last failures come last. Behind them
+ * come only machines on which the copy would write the volume of another file. The pool decides what that leaves open.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -104,9 +105,10 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
     if (w->version->policy.mount_count &&
         (w->pinned ? home_refuses(state, slot, agent) : !slot_may_start_at(state, slot, agent)))
         return RANK_NEVER;
-    const struct task *unreachable = state_task(state, slot->task), *old = state_task(state, slot->old_task);
+    const struct task *unreachable = state_task(state, slot->task);
     if (unreachable && placement_awaits_return(state, unreachable, agent, p->now.cluster_ms)) return bar(w);
-    uint64_t staying = service_copies_on(service, agent->number) + promised - (old && old->agent == agent->number);
+    uint64_t staying =
+        service_copies_on(service, agent->number) - service_old_copies_on(service, agent->number) + promised;
     bool blind = version_lacks_digest(w->version) && !agent_pins_images(agent); /* it could not tell what it runs */
     uint64_t crowding = zone_crowding(p, w->note, slot->number, agent);
     return staying << 1 | crowding << RANK_ZONE_SHIFT | (agent->vacating ? RANK_VACATING : 0) |

@@ -545,6 +545,7 @@ void audit_done(struct audit *r) {
 void service_done(struct service *r) {
     SERVICE_RECORD(DONE)
     map_done(&r->machines);
+    map_done(&r->old_machines);
 }
 
 void version_done(struct version *r) {

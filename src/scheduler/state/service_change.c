@@ -9,16 +9,16 @@
 /* ---- counters ---- */
 
 /* An entry of the map has the agent in its high half, and the number of copies in its low half. */
-static void machine_count(const struct state *state, struct service *service, uint64_t task, int by) {
+static void machine_count(const struct state *state, struct map *machines, uint64_t task, int by) {
     if (!task) return;
-    uint32_t agent = state_task(state, task)->agent, before = service_copies_on(service, agent), now = before + by;
+    uint32_t agent = state_task(state, task)->agent, before = machine_copies(machines, agent), now = before + by;
     uint64_t hash = number_hash(agent), high = (uint64_t)agent << 32;
     if (before == 0)
-        map_put(&service->machines, hash, high | now);
+        map_put(machines, hash, high | now);
     else if (now == 0)
-        CHECK(map_drop(&service->machines, hash, high | before));
+        CHECK(map_drop(machines, hash, high | before));
     else
-        map_change(&service->machines, hash, high | before, high | now);
+        map_change(machines, hash, high | before, high | now);
 }
 
 void slot_counts_add(struct slot_counts *counts, const struct slot *slot, int by) {
@@ -40,8 +40,9 @@ static void slot_count(struct state *state, const struct slot *slot, int by) {
     if (slot->replace_ms) service->replacing += by;
     if (slot->result == SLOT_OPEN) service->open += by;
     slot_counts_add(&service->counts, slot, by);
-    machine_count(state, service, slot->task, by);
-    machine_count(state, service, slot->old_task, by);
+    machine_count(state, &service->machines, slot->task, by);
+    machine_count(state, &service->machines, slot->old_task, by);
+    machine_count(state, &service->old_machines, slot->old_task, by);
 }
 
 /* ---- the tasks of a slot ---- */

@@ -142,6 +142,13 @@ static enum step run_step(const struct look *l) {
     return STEP_launch;
 }
 
+static bool may_begin(const struct look *l) {
+    const struct rollout *rollout = service_rollout(l->state, l->service);
+    uint64_t last = l->service->progress_ms;
+    return service_turns_taken(l->service) < rollout->parallelism &&
+           (!last || l->now >= time_add(last, rollout->delay_ms));
+}
+
 /* Returns the step of a slot whose replacement was under way when the wanted version changed. */
 static enum step overtaken_step(const struct look *l) {
     const struct slot *slot = l->slot;
@@ -151,7 +158,8 @@ static enum step overtaken_step(const struct look *l) {
     if (old_is_wanted && !only_new_serves) return STEP_undo;
     switch (l->phase) {
     case SLOT_OLD_ALONE:
-    case SLOT_OLD_LEAVES:
+    case SLOT_OLD_LEAVES: /* A move has no turn, so it stays a move unless one is free. */
+        return slot->move_for && !may_begin(l) ? STEP_move : STEP_retarget;
     case SLOT_GAP:
         return STEP_retarget;
     case SLOT_NEW_STARTS:
@@ -227,13 +235,6 @@ static enum step old_ended_step(const struct look *l) {
                   copy_halts(l->state, slot_end(l->state, l->slot, 0));
     if (last || halted || new_copy_passed(l)) return STEP_finish;
     return new_copy_overdue(l) ? STEP_time_out : launch_step(l);
-}
-
-static bool may_begin(const struct look *l) {
-    const struct rollout *rollout = service_rollout(l->state, l->service);
-    uint64_t last = l->service->progress_ms;
-    return service_turns_taken(l->service) < rollout->parallelism &&
-           (!last || l->now >= time_add(last, rollout->delay_ms));
 }
 
 /* Whether a move gets no copy of its own version going, so that the wanted version is tried. */

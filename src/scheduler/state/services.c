@@ -58,8 +58,16 @@ static bool has_agent(const void *ctx, const void *key, uint64_t value) {
     return value >> 32 == *(const uint32_t *)key;
 }
 
+uint32_t machine_copies(const struct map *machines, uint32_t agent) {
+    return (uint32_t)map_get(machines, number_hash(agent), has_agent, NULL, &agent);
+}
+
 uint32_t service_copies_on(const struct service *service, uint32_t agent) {
-    return (uint32_t)map_get(&service->machines, number_hash(agent), has_agent, NULL, &agent);
+    return machine_copies(&service->machines, agent);
+}
+
+uint32_t service_old_copies_on(const struct service *service, uint32_t agent) {
+    return machine_copies(&service->old_machines, agent);
 }
 
 const struct slot *service_slot_after(const struct service *service, const struct slot *slot) {

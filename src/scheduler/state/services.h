@@ -68,7 +68,7 @@ struct service {
     } counts;
     struct service_before before;
     /* private */
-    struct map machines; /* service_copies_on */
+    struct map machines, old_machines; /* service_copies_on, service_old_copies_on */
     struct record_tally tally;
 };
 
@@ -112,6 +112,9 @@ const struct slot *service_slot_last(const struct service *service);
 
 /* Returns how many copies of the service are on the agent. Lost ones do not count. */
 uint32_t service_copies_on(const struct service *service, uint32_t agent);
+/* Returns how many of those are being replaced. */
+uint32_t service_old_copies_on(const struct service *service, uint32_t agent);
+uint32_t machine_copies(const struct map *machines, uint32_t agent); /* for the state's own files */
 const char *service_role(const struct state *state, const struct service *service);
 const char *service_phase_name(uint32_t phase); /* "steady", "updating", "rolling-back", "paused" */
 const char *slot_result_name(uint32_t result);  /* "open", "finished", "failed", "lost", "skipped", "cancelled" */
