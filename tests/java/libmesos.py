@@ -73,8 +73,8 @@ class Faults:
         self.listener.settimeout(60)
         return self.listener.getsockname()[1]
 
-    def receives_secret(self, issuer, names):
-        """Serves TLS with a certificate for these names that is signed by the cluster or by itself."""
+    def receives_secret(self, tries, issuer, names):
+        """Serves TLS to so many connections, with a certificate for these names that is signed by the cluster or by itself."""
         ca, pem = self.cluster.certificates.directory / "ca", self.cluster.where / "server"
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-noenc", "-subj", "/CN=server", "-keyout", f"{pem}.key",
                         "-out", pem, "-addext", f"subjectAltName={names}",
@@ -82,7 +82,7 @@ class Faults:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(pem, f"{pem}.key")
         with self.listener:
-            for _ in range(4):      # the client may have given up on the first ones
+            for _ in range(int(tries)):
                 with contextlib.suppress(ssl.SSLError, ConnectionError), \
                         context.wrap_socket(self.listener.accept()[0], server_side=True) as connection:
                     if b"Authorization" in connection.recv(4096):
