@@ -447,7 +447,8 @@ static int open_parts(struct master *m, struct err *err) {
                                       .started_wall_ms = p->started_wall_ms,
                                       .sessions = p->sessions,
                                       .agents = p->agents,
-                                      .offers = p->offers};
+                                      .offers = p->offers,
+                                      .planning = p->planning};
     m->reads = reader_limits_default;
     if (p->shares.memory / 4 < m->reads.answers_bytes) m->reads.answers_bytes = p->shares.memory / 4;
     if (p->shares.memory / 8 < m->reads.spare_bytes) m->reads.spare_bytes = p->shares.memory / 8;

@@ -185,7 +185,7 @@ class Homes:
         home = self._home("rows")
         self._says("stays with its volume", "agent", "drain", home, "--wait", status=1)
         equal(self._runs_on("shop-db"), home)
-        self._says("it is drained", "restart", "shop-db", status=1)
+        self._says("it is drain", "restart", "shop-db", status=1)
         self._says("it can be taken away", "agent", "drain", home, "--move-volumes", "--wait")
         self._prints("shop-db", "1 2 3 4 4")
         check(self._runs_on("shop-db") == self._home("rows") != home, "the copy is not with its volume")

@@ -88,7 +88,7 @@ class Page:
             equal((status, headers["Access-Control-Allow-Origin"]), (wanted, origin), text)
             status, headers, _ = ask(self.master, method, path, body, Origin=f"http://{self.other.host}:31000")
             equal((status, headers["Access-Control-Allow-Origin"]), (403, None))
-        get_when(self.master, "machines?agent=a2", lambda got: "drained" in got["machines"][0]["reason"])
+        get_when(self.master, "machines?agent=a2", lambda got: "It is drain" in got["machines"][0]["reason"])
 
     def measured_use_reaches_a_follower(self):
         got = get_when(self.master, "machines?order=name&limit=1", lambda got: "use" in got["machines"][0])

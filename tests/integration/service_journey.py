@@ -463,7 +463,7 @@ def a_run_that_a_drain_kills_says_so() -> None:
 
 def a_drained_or_silent_machine_is_shown() -> None:
     typed("conclave agent drain a1 && conclave status && conclave agent ls && conclave agent undrain a1",
-          "1 drained", "name:a1;rack:r1")
+          "2 active, 1 drain", "name:a1;rack:r1")
     typed("conclave config set agent_timeout_ms 600000")
     typed("conclave job run --name twice --restart on-failure --constraint node.attributes.name==a1 'sleep 600'")
     wait_until("the job runs", 60, lambda: ps("twice")["services"][0]["running"], 0.1)
@@ -505,7 +505,7 @@ def a_dev_cluster_that_is_down_is_named_at_once() -> None:
 def a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster() -> None:
     typed("conclave dev clean && conclave dev up && conclave run --host a2 echo there", "there")
     typed("conclave task history run-", "TASK_FINISHED")
-    typed("conclave agent drain a2 && conclave run -t 3 --host a2 true", "for a2: it is drained", status=124)
+    typed("conclave agent drain a2 && conclave run -t 3 --host a2 true", "for a2: it is drain", status=124)
     f = Framework(json.loads(typed("conclave status -o json"))["leader"]["http"].partition(":")[0], failover_timeout=600)
     for _ in range(2):      # Earlier runs of a task's id are not the fault's harm.
         f.run("again", "true")

@@ -33,9 +33,10 @@ def test_roles_show_their_shares_and_why_explains_a_framework(rig):
         ("shop/web", 0.25, 0, 1),
     ]
     assert "25.0%" in rig.cli("role", "ls").stdout
-    assert "sated" in rig.cli("role", "show", "idle").stdout
+    assert "declines offers" in rig.cli("role", "show", "idle").stdout
     assert "conclave role ls" in rig.cli("role", "show", "nobody", status=1).stderr
     leaf = rig.get("roles?role=idle")["roles"][0]["leaves"][0]
+    assert leaf["state"] == "sated"
     for text in leaf["framework"], leaf["name"]:
         said = " ".join(rig.cli("why", text).stdout.split())
         assert "has declined an offer" in said

@@ -46,7 +46,7 @@ static void each_reason_has_its_answer(void **state) {
     const struct machine lent[] = {{"cpus:4;mem:4096", "cpus:1", "cpus:3;mem:4096", UP}};
     const struct machine away[] = {{"cpus:100;mem:100000", "", "", AWAY}, {"cpus:1;mem:32", "", "", UP}};
     const struct machine drained[] = {{"cpus:4", "", "", DRAINED}, {"cpus:1", "", "", UP}};
-    assert_told(drained, 2, "cpus:2", 0, "every machine that is large enough is drained", false);
+    assert_told(drained, 2, "cpus:2", 0, "every machine that is large enough is drained or draining", false);
     assert_told(two, 2, "cpus:100;mem:32", 0, "no machine has 100 CPUs; the largest has 4", false);
     assert_told(two, 2, "cpus:1;mem:9000", 0, "no machine has 9000 MB of memory; the largest has 8192", false);
     assert_told(two, 2, "cpus:1;licences:2", 0, "no machine has 2 of licences; none has any", false);

@@ -118,7 +118,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&agent->machine_id, "machine");
     text_set(&framework->principal, "somebody");
     struct version *version = version_change(w.state, state_service_next(w.state, 0)->version);
-    version->pins = version->if_new = version->same_build = version->root_right = true;
+    version->pins = version->if_new = version->same_build = version->root_right = version->rebalance = true;
     version->scout = version->volumes_index = 1;
     version->keeps_image_volumes = true;
     text_set(&version->image_volumes, "/data");

@@ -11,7 +11,7 @@ const TONES = {
   good: ['running', 'active', 'connected', 'current'],
   busy: ['leader', 'starting', 'staging', 'updating', 'scheduled'],
   warn: ['waiting', 'paused', 'rolling-back', 'restarting', 'drained', 'disconnected', 'candidate', 'killing',
-    'shutting-down', 'shut-down', 'vacating', 'maintenance'],
+    'shutting-down', 'shut-down', 'vacating', 'maintenance', 'draining'],
   bad: ['failing', 'failed', 'error', 'lost', 'unhealthy', 'unreachable', 'gone', 'down', 'wiped', 'older-copy'],
 };
 export const toneOf = (word) => Object.keys(TONES).find((tone) => TONES[tone].includes(word)) ?? 'plain';

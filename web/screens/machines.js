@@ -10,11 +10,12 @@ import { Charts } from '../parts/charts.js';
 
 export const machineTone = (machine) => (machine.status !== 'active' ? 'bad' : machine.reason ? 'warn' : 'plain');
 
-export function machineState({ status: word, connected, drained, shutdown, maintenance }) {
+export function machineState({ status: word, connected, drained, draining, shutdown, maintenance }) {
   if (maintenance === 'down' && word !== 'gone') return 'maintenance';
   if (shutdown && word === 'active') return connected ? 'shutting-down' : 'shut-down';
   if (word !== 'active') return word;
   if (connected === false) return 'disconnected';
+  if (draining) return 'draining';
   return drained ? 'drained' : maintenance === 'vacating' ? maintenance : word;
 }
 

@@ -9,7 +9,8 @@ import { Badge, Card, Empty, Loaded, PAGE_ROWS, Pager, Search, Table, Title } fr
 
 /**
  * @typedef {{name: string, consumed: number, total: number, guarantee?: number, limit?: number}} Amount
- * @typedef {{name: string, weight: number, share: number, fair_share: number, amounts: Amount[]}} Role
+ * @typedef {{name: string, weight: number, share: number, fair_share: number, amounts: Amount[],
+ *   waiting?: number}} Role
  */
 
 /** @type {(amount: Amount, value: number) => string} */
@@ -45,6 +46,7 @@ function Name({ role }) {
   return html`
     <div class="row" style=${{ paddingLeft: `${16 * Math.min(6, role.name.split('/').length - 1)}px` }}>
       <span class="name">${role.name}</span>${word && html`<${Badge} word=${word} tone=${over ? 'bad' : 'warn'} />`}
+      ${Number(role.waiting) > 0 && html`<${Badge} word="${role.waiting} waiting" tone="warn" />`}
     </div>`;
 }
 
@@ -79,6 +81,6 @@ function Tree({ roles, search }) {
 /** @type {(props: {search?: string}) => unknown} */
 export const Roles = ({ search }) => html`
   <${Title} text="Roles"><${Search} label="Filter roles" /><//>
-  <${Loaded} from=${useRead('roles', {}, { every: 2000, live: false })}>
+  <${Loaded} from=${useRead('roles', { waiting: 1 }, { every: 2000, live: false })}>
     ${(/** @type {{roles?: Role[]}} */ { roles = [] }) => html`<${Tree} roles=${roles} search=${search} />`}
   <//>`;

@@ -78,7 +78,7 @@ function Version({ service, versions, version }) {
         </p>`}
       <${Difference} fields=${differences(older?.spec ?? {}, version.spec)}
         same=${version.same_build ? 'Its image had no new build, so no copy was replaced.'
-          : 'A restart: the definition is the same.'} />
+          : `A ${version.rebalance ? 'rebalance' : 'restart'}: the definition is the same.`} />
       ${version.digest && html`
         <p>Digest of its image: <code title=${version.digest}>${shortDigest(version)}</code></p>`}
     <//>`;

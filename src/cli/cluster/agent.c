@@ -14,6 +14,7 @@
 #include "cli/term/plain.h"
 #include "cli/term/print.h"
 #include "conclave/admin.pb-c.h"
+#include "conclave/catalog.pb-c.h"
 
 #define DRAIN_LOOK_MS 500   /* between two looks */
 #define MOVE_LOOKS    6     /* looks without a move, and two more for each volume, after which no machine takes them */
@@ -82,14 +83,30 @@ int agent_ls_main(int argc, char **argv) {
 
 /* ---- draining ---- */
 
+void last_agent_warn(const struct options *o, const char *way_back) {
+    ProtobufCMessage *message = NULL;
+    struct arena arena;
+    struct err err;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = client_ask_leader(o, "/conclave/v1/overview?limit=1", &conclave__catalog__overview__descriptor, &arena,
+                               &message, &err);
+    const Conclave__Catalog__Overview__Machines *m = rc ? NULL : ((Conclave__Catalog__Overview *)message)->machines;
+    if (m && m->has_active && m->active == m->drained)
+        fprintf(stderr,
+                "conclave: warning: no active machine is left, so nothing can start and no copy can move; add a "
+                "machine, or take one back with conclave %s\n",
+                way_back);
+    arena_done(&arena);
+}
+
 static void drain_tell(const Conclave__Admin__Agent *a, bool has_volumes) {
     char time[32];
     if (a->running == 0) {
-        printf("%s (%s): no task runs there; %s\n", a->id, a->hostname,
+        printf("%s (%s) is drained: no task runs there; %s\n", a->id, a->hostname,
                has_volumes ? "but it still has volumes" : "it can be taken away");
         return;
     }
-    printf("%s (%s): gets no new tasks; %u still run%s there", a->id, a->hostname, a->running,
+    printf("%s (%s) is draining: it gets no new tasks; %u still run%s there", a->id, a->hostname, a->running,
            a->running == 1 ? "s" : "");
     if (a->has_evict_in_ms) printf(", to be killed in %s", duration_text(a->evict_in_ms, time));
     if (strcmp(a->status, "active") != 0) printf("; it is %s, so that nobody can end them", a->status);
@@ -149,7 +166,7 @@ static int drain_look(void *ctx, struct err *err) {
     int rc = lookup(d->o, "agent", d->id, NULL, &arena, &row, err);
     const Conclave__Admin__Agent *a = (const Conclave__Admin__Agent *)row;
     if (rc == 0 && !a->drained)
-        rc = err_set(err, ERR_EXISTS, "%.60s is not drained any more: somebody else has ended that", d->id);
+        rc = err_set(err, ERR_EXISTS, "%.60s is active again: somebody else has ended the drain", d->id);
     if (rc == 0) d->code = drain_judge(d, a);
     arena_done(&arena);
     return rc;
@@ -159,6 +176,7 @@ int agent_drain_follow(const struct options *o, const char *id, bool wait) {
     struct drain d = {.o = o, .id = id, .code = -1, .wait = wait, .told = UINT32_MAX};
     struct leader_wait patience = {.limit_ms = LEADERLESS_MS, .pause_ms = DRAIN_LOOK_MS};
     struct err err = {0};
+    last_agent_warn(o, "agent undrain");
     while (leader_wait_run(&patience, drain_look, &d, &err) == 0) {
         if (d.code >= 0) return d.code;
         (void)usleep(DRAIN_LOOK_MS * 1000);

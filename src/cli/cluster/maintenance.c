@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "cli/client/client.h"
+#include "cli/cluster/agent_drain.h"
 #include "cli/cluster/commands.h"
 #include "cli/log/moment.h"
 #include "cli/term/list.h"
@@ -287,7 +288,9 @@ int maintenance_down_main(int argc, char **argv) {
     if (!job_begin(&j, table, argc, argv, &code)) return code;
     int rc = schedule_read(&j, &j.err);
     if (rc == 0) rc = idle_await(&j);
-    return job_end(&j, rc ? rc : machines_change(&j, "down", "is down, until conclave maintenance up"));
+    if (rc == 0) rc = machines_change(&j, "down", "is down, until conclave maintenance up");
+    if (rc == 0) last_agent_warn(&j.o, "maintenance up");
+    return job_end(&j, rc);
 }
 
 static int leave_main(const char *verb, const char *result, int argc, char **argv) {

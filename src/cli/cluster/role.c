@@ -7,7 +7,10 @@
 #include "base/check.h"
 #include "cli/client/client.h"
 #include "cli/cluster/commands.h"
+#include "cli/service/framework_why.h"
+#include "cli/service/role_hints.h"
 #include "cli/term/list.h"
+#include "cli/term/plain.h"
 #include "conclave/roles.pb-c.h"
 #include "scheduler/state/state.h"
 
@@ -17,6 +20,11 @@ static const char *role_share_cell(const void *row, char ret[CELL_BYTES]) {
 
 static const char *leaf_share_cell(const void *row, char ret[CELL_BYTES]) {
     return cell_printf(ret, "%.1f%%", ((const Conclave__Roles__Leaf *)row)->share * 100);
+}
+
+static const char *state_cell(const void *row, char ret[CELL_BYTES]) {
+    (void)ret;
+    return framework_state_words(((const Conclave__Roles__Leaf *)row)->state);
 }
 
 static const char *weight_cell(const void *row, char ret[CELL_BYTES]) {
@@ -29,6 +37,7 @@ static const struct column role_columns[] = {
     {"SHARE", .cell = role_share_cell},
     {"FRAMEWORKS", .field = "frameworks"},
     {"SERVICES", .field = "services"},
+    {"WAITING", .field = "waiting"},
     {"USED", .field = "used"},
     {"WEIGHT", .cell = weight_cell},
     {"GUARANTEE", .field = "guarantee"},
@@ -40,7 +49,7 @@ static const struct column role_columns[] = {
 static const struct column leaf_columns[] = {
     {"FRAMEWORK", .field = "framework"},
     {"NAME", .field = "name"},
-    {"STATE", .field = "state"},
+    {"STATE", .cell = state_cell},
     {"SHARE", .cell = leaf_share_cell},
     {"OFFERS", .field = "offers"},
     {"USED", .field = "used"},
@@ -59,6 +68,27 @@ static void counts_print(const Conclave__Roles__Role *role) {
     if (!first) (void)puts(".");
 }
 
+static void waiters_print(const Conclave__Roles__Roles *list) {
+    const char *gap = "\n";
+    for (size_t i = 0; i < list->n_roles; i++) {
+        const Conclave__Roles__Role *role = list->roles[i];
+        for (size_t k = 0; k < role->n_waiters; k++, gap = "") {
+            text_plain(role->waiters[k]->reason);
+            (void)printf("%s%s: %s\n", gap, role->waiters[k]->service, role->waiters[k]->reason);
+        }
+        if (role->waiting > role->n_waiters)
+            (void)printf("%zu more wait in %s; conclave ps lists them\n", role->waiting - role->n_waiters, role->name);
+    }
+}
+
+static int unused_tell(const struct options *o, const char *role, struct err *err) {
+    char near[ID_BYTES_MAX + 1];
+    if (!role_valid(role)) return err_set(err, ERR_NOT_FOUND, "'%.60s' is not the name of a role: " ROLE_RULE, role);
+    if (role_use_ask(o, role, near) == ROLE_NEW && *near)
+        return err_set(err, ERR_NOT_FOUND, "nobody uses the role '%.80s'; did you mean %.80s?", role, near);
+    return err_set(err, ERR_NOT_FOUND, "nobody uses the role '%.80s': conclave role ls lists those in use", role);
+}
+
 static void roles_print(const struct options *o, const Conclave__Roles__Roles *list, bool one) {
     if (one && o->output != OUTPUT_TABLE) {
         print_row(&list->base);
@@ -66,6 +96,7 @@ static void roles_print(const struct options *o, const Conclave__Roles__Roles *l
     }
     list_print(o->output, role_columns, list->roles, list->n_roles, NULL);
     if (one) counts_print(list->roles[0]);
+    if (one) waiters_print(list);
     if (!one || list->roles[0]->n_leaves == 0) return;
     (void)putchar('\n');
     list_print(OUTPUT_TABLE, leaf_columns, list->roles[0]->leaves, list->roles[0]->n_leaves, NULL);
@@ -86,15 +117,13 @@ static int roles_main(bool one, int argc, char **argv) {
     }
     arena_init(&arena, CLIENT_ANSWER_MAX);
     buf_init(&path, 4096);
-    (void)buf_append_str(&path, one ? "/conclave/v1/roles?role=" : "/conclave/v1/roles");
+    (void)buf_append_str(&path, one ? "/conclave/v1/roles?waiting=1&role=" : "/conclave/v1/roles?waiting=1");
     if (one) url_component(argv[rest], &path);
     CHECK(buf_append_byte(&path, '\0') == 0);
     int rc =
         client_ask_leader(&o, (const char *)path.data, &conclave__roles__roles__descriptor, &arena, &message, &err);
     const Conclave__Roles__Roles *list = (const Conclave__Roles__Roles *)message;
-    if (rc == 0 && one && list->n_roles == 0)
-        rc = err_set(&err, ERR_NOT_FOUND, "nobody uses the role '%.80s': conclave role ls lists those in use",
-                     argv[rest]);
+    if (rc == 0 && one && list->n_roles == 0) rc = unused_tell(&o, argv[rest], &err);
     if (rc == 0) roles_print(&o, list, one);
     buf_done(&path);
     arena_done(&arena);

@@ -6,6 +6,7 @@
 
 #include "cli/client/client.h"
 #include "cli/cluster/commands.h"
+#include "cli/service/role_hints.h"
 #include "cli/term/print.h"
 #include "conclave/roles.pb-c.h"
 #include "scheduler/state/quota.h"
@@ -49,9 +50,10 @@ static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bo
     struct err err = {0};
     struct buf body;
     if (!role_valid(terms->role)) {
-        (void)err_set(&err, ERR_INVALID, "'%.60s' is not the name of a role, such as eng/web", terms->role);
+        (void)err_set(&err, ERR_INVALID, "'%.60s' is not the name of a role: " ROLE_RULE, terms->role);
         return usage_error(&err);
     }
+    role_news_tell(o, terms->role, true);
     change.n_roles = 1;
     change.roles = &terms;
     change.has_force = change.force = force;

@@ -175,6 +175,16 @@ static bool leader_answered(const Conclave__Admin__Status *s) {
     return s->leader && s->leader->id == s->node;
 }
 
+/* Uses the words of agent ls, where only a machine that takes tasks is active. `m` may be NULL. */
+static void reachable_print(uint64_t reachable, const Conclave__Catalog__Overview__Machines *m) {
+    uint64_t out = m && m->drained <= reachable ? m->drained : 0;
+    printf("agents      %" PRIu64 " active", reachable - out);
+    if (!out) return;
+    if (m->draining) printf(", %" PRIu64 " draining", m->draining);
+    if (out > m->draining + m->down) printf(", %" PRIu64 " drained", out - m->draining - m->down);
+    if (m->down) printf(", %" PRIu64 " in maintenance", m->down);
+}
+
 /* Asks the leader what is drained or in trouble. Without an answer, only the counts are shown. */
 static void status_print_work(const Conclave__Admin__Status *s, struct arena *arena) {
     const struct request request = {.method = "GET", .path = "/conclave/v1/overview?limit=3", .timeout_ms = 1500};
@@ -188,9 +198,9 @@ static void status_print_work(const Conclave__Admin__Status *s, struct arena *ar
     }
     const Conclave__Catalog__Overview *all = (const Conclave__Catalog__Overview *)message;
     if (s->agents) {
-        printf("agents      %u active (%" PRIu64 " connected", s->agents->active, s->agents_back);
-        if (all && all->machines && all->machines->drained) printf(", %" PRIu64 " drained", all->machines->drained);
-        printf("), %u unreachable, %u gone", s->agents->unreachable, s->agents->gone);
+        reachable_print(s->agents->active, all ? all->machines : NULL);
+        printf(" (%" PRIu64 " connected), %u unreachable, %u gone", s->agents_back, s->agents->unreachable,
+               s->agents->gone);
         if (all && all->machines && all->machines->shut_down)
             printf("; %" PRIu64 " shut down or shutting down", all->machines->shut_down);
         printf("\n");

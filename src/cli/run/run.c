@@ -29,6 +29,7 @@
 #include "cli/client/lookup.h"
 #include "cli/run/run.h"
 #include "cli/service/put.h"
+#include "cli/service/role_hints.h"
 #include "cli/task/logs.h"
 #include "cli/service/volume_notes.h"
 #include "conclave/admin.pb-c.h"
@@ -90,9 +91,12 @@ static bool host_shortage(const struct run *r, const struct options *leader, str
     if (agent->connected && !agent->drained)
         return shortage_tell(&(Conclave__Admin__Agents){.n_agents = 1, .agents = &agent}, &r->need, ret);
     bool down = agent->maintenance && !strcmp(agent->maintenance, "down");
-    (void)buf_append_str(ret, down             ? "it is down for maintenance; conclave maintenance up ends that"
-                              : agent->drained ? "it is drained; conclave agent undrain gives it tasks again"
-                                               : "it is not connected; its log says why");
+    if (agent->drained && !down)
+        (void)buf_printf(ret, "it is %s; conclave agent undrain gives it tasks again",
+                         agent->running ? "draining" : "drained");
+    else
+        (void)buf_append_str(ret, down ? "it is down for maintenance; conclave maintenance up ends that"
+                                       : "it is not connected; its log says why");
     return false;
 }
 
@@ -112,6 +116,7 @@ static void shortage_ask(struct run *r) {
         room = host_shortage(r, &leader, &arena, &text);
     else if (client_ask_message(&leader, &request, &conclave__admin__agents__descriptor, &arena, &message, &err) == 0)
         room = shortage_tell((const Conclave__Admin__Agents *)message, &r->need, &text);
+    if (room) (void)buf_printf(&text, ", and conclave why %s tells if a limit or a guarantee does", r->task.name);
     if (room && !r->room_seen) /* an offer is on its way, so there is nothing to tell yet */
         r->why[0] = '\0';
     else if (text.len && !text.failed)
@@ -353,6 +358,7 @@ static bool run_prepare(struct run *r, struct service_put *p) {
     struct service_client *c = &p->client;
     struct flag_list volumes = {.count = 0};
     int rc = run_task_fill(&r->task, &p->flags, &c->arena, &c->err);
+    if (rc == 0) role_news_tell(&c->o, r->task.role, true);
     if (rc == 0) volumes = service_flags_take(&p->flags, "volume,v");
     if (rc == 0 && r->host)
         volumes_tell_elsewhere(c, r->task.role, volumes, r->host);

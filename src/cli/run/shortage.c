@@ -50,7 +50,8 @@ bool shortage_tell(const Conclave__Admin__Agents *agents, const struct resources
         (void)buf_append_str(ret, "no machine has all of that together; conclave agent ls shows what each has");
     else if (n.large > 0 && n.open == 0)
         (void)buf_append_str(
-            ret, "every machine that is large enough is drained; conclave agent undrain gives one tasks again");
+            ret,
+            "every machine that is large enough is drained or draining; conclave agent undrain gives one tasks again");
     else if (n.large > 0 && n.unused == 0)
         (void)buf_printf(ret,
                          "%" PRIu32 " of %" PRIu32 " machines are large enough, and tasks use them; conclave agent ls "

@@ -236,6 +236,8 @@ static int change_send(struct service_client *c, const struct service_change *ch
                      routes[change->kind][1], revision_of(change->before), change->dry_run ? "&dry_run=1" : "");
     if ((change->pull || change->keep_build) && change->before && change->before->pins_images)
         (void)buf_printf(&path, "&pull=%d", change->pull);
+    if (change->rebalance && change->before && change->before->pins_images) /* both came with feature level 2 */
+        (void)buf_append_str(&path, "&rebalance=1");
     if (change->source) {
         (void)buf_append_str(&path, "&source=");
         url_component(change->source, &path);

@@ -87,6 +87,7 @@ struct service_change {
     bool checked;                      /* they have, so their notes were printed */
     bool pull;                         /* CHANGE_PUT looks the image's tag up anew */
     bool keep_build;                   /* CHANGE_RESTART does not */
+    bool rebalance;                    /* the history is to call a CHANGE_RESTART so */
     uint64_t number;                   /* the count of CHANGE_SCALE; the version of CHANGE_ROLLBACK, or 0 */
 };
 /* Returns the version that is wanted after the change. ERR_EXISTS: it was refused, or somebody else came first. */

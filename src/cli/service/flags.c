@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "services/spec_defaults.h"
+#include "wire/resources_use.h"
 #include "wire/utf8.h"
 
 #define FOR_BOTH (FOR_SERVICE | FOR_JOB)
@@ -212,6 +213,17 @@ static void emptying_tell(const char *word) {
     }
 }
 
+/* An agent may declare any name, so this is no error. */
+static void slips_tell(const char *resources) {
+    static const char *const slips[][2] = {RESOURCES_SLIPS};
+    for (const char *at = resources; at && *at; at += strcspn(at, ";")) {
+        at += strspn(at, "; ");
+        for (size_t i = 0, len = strcspn(at, ":; "); i < sizeof slips / sizeof *slips; i++)
+            if (strlen(slips[i][0]) == len && memcmp(at, slips[i][0], len) == 0)
+                fprintf(stderr, "conclave: note: --resources: did you mean '%s' for '%s'?\n", slips[i][1], slips[i][0]);
+    }
+}
+
 int service_flags_check(const struct service_flags *flags, struct err *err) {
     if (!flags->word_count) return 0;
     const char *first = flags->words[0];
@@ -254,6 +266,7 @@ int service_flags_set(const struct service_flags *flags, struct compose_service 
     for (size_t i = 0; i < ROW_COUNT; i++)
         if (flags->values[i].count && rows[i].set(&s, rows[i].key, &flags->values[i]))
             return flag_blame(&rows[i], err->text, err);
+    slips_tell(flags->resources.all);
     for (size_t i = 0; !service->spec->image && i < flags->word_count; i++)
         emptying_tell(flags->words[i]);
     return 0;

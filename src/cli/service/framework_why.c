@@ -8,9 +8,44 @@
 #include "base/check.h"
 #include "conclave/roles.pb-c.h"
 
+#define RUN_PREFIX "run-"
+#define RUN_DIGITS 8
+
+const char *framework_state_words(const char *state) {
+    static const char *const words[][2] = {{"hungry", "wants offers"},      {"sated", "declines offers"},
+                                           {"silent", "answers no offers"}, {"suppressed", "wants no offers"},
+                                           {"behind", "reads no events"},   {"services", "runs the services"}};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (!strcmp(state, words[i][0])) return words[i][1];
+    return state;
+}
+
+/* Whether conclave run has chosen the name. Its user has written no framework, so calls of Mesos mean nothing to it. */
+static bool is_run(const Conclave__Roles__Leaf *leaf) {
+    if (strncmp(leaf->name, RUN_PREFIX, strlen(RUN_PREFIX)) != 0) return false;
+    const char *digits = leaf->name + strlen(RUN_PREFIX);
+    return strspn(digits, "0123456789abcdef") == RUN_DIGITS && !digits[RUN_DIGITS];
+}
+
+static void run_say(struct service_client *c, const Conclave__Roles__Leaf *leaf) {
+    bool gone = !strcmp(leaf->state, "disconnected"), launched = *leaf->used || !strcmp(leaf->state, "suppressed");
+    service_say(c, "%s is a conclave run in the role %s, and %s.", leaf->name, leaf->role,
+                gone       ? "has lost the leader"
+                : launched ? "has its machine"
+                           : "waits for a machine");
+    if (launched)
+        service_say(c, "conclave task logs %s shows its output.", leaf->name);
+    else if (leaf->least && leaf->reason)
+        service_say(c, "%s", leaf->reason);
+    else if (!gone)
+        service_say(c, "It wants one machine, for --host or for a volume. Its terminal names that machine, and says "
+                       "what is lacking there; conclave agent ls shows what each one has left.");
+    service_say(c, "Ctrl-C in its terminal ends it, and so does conclave framework teardown %s", leaf->framework);
+}
+
 static void leaf_say(struct service_client *c, const Conclave__Roles__Leaf *leaf) {
     service_say(c, "%s (%s) in role %s: %s, with a share of %.1f%%", leaf->name, leaf->framework, leaf->role,
-                leaf->state, leaf->share * 100);
+                framework_state_words(leaf->state), leaf->share * 100);
     if (leaf->reason) service_say(c, "%s", leaf->reason);
     if (leaf->has_offered_ago_ms)
         service_say(c, "Its last offer was made %" PRIu64 " s ago.", leaf->offered_ago_ms / 1000);
@@ -33,6 +68,10 @@ bool framework_why(struct service_client *c, const char *text) {
     if (rc || why->n_leaves == 0) return false;
     if (c->o.output != OUTPUT_TABLE) {
         print_row(message);
+        return true;
+    }
+    if (why->n_leaves == 1 && is_run(why->leaves[0])) {
+        run_say(c, why->leaves[0]);
         return true;
     }
     for (size_t i = 0; i < why->n_leaves; i++)

@@ -39,6 +39,7 @@ static void balanced_drop(const struct service_client *c, struct service_names *
     for (size_t i = 0; i < names->count; i++) {
         if (!views[i]->services[0]->unbalanced) {
             service_say(c, "%s: no copy would move to a better machine, so nothing is restarted", names->items[i]);
+            if (views[i]->services[0]->n_avoids) service_say(c, "  %s", views[i]->services[0]->reason);
             continue;
         }
         names->items[kept] = names->items[i];
@@ -49,7 +50,7 @@ static void balanced_drop(const struct service_client *c, struct service_names *
 
 static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **argv) {
     struct service_client c = {0};
-    struct service_change change = {.kind = kind, .keep_build = if_unbalanced};
+    struct service_change change = {.kind = kind, .keep_build = if_unbalanced, .rebalance = if_unbalanced};
     struct waiting waiting = {0};
     const struct flag to = {"to", FLAG_U64, &change.number, 1, 0, false, "VERSION", "as conclave history lists it"};
     const struct flag keep = {"no-pull",

@@ -3,6 +3,7 @@
 
 #include "base/rng.h"
 #include "cli/service/commands.h"
+#include "cli/service/role_hints.h"
 #include "cli/term/print.h"
 #include "services/spec_defaults.h"
 
@@ -21,11 +22,9 @@ bool service_compare(const struct service_client *c, struct compose_service *ser
     return compose_diff(&old, service, c->show_values, ret) > 0;
 }
 
-static int put_and_wait(struct service_put *p, const struct compose_service *service, const ServiceView *before,
-                        bool pull) {
+static int put_and_wait(struct service_put *p, const struct compose_service *service, const ServiceView *before) {
     struct awaited awaited = {.name = service->name};
-    int rc = service_send(&p->client, &(struct service_change){CHANGE_PUT, before, .put = service, .pull = pull},
-                          &awaited.version);
+    int rc = service_send(&p->client, &(struct service_change){CHANGE_PUT, before, .put = service}, &awaited.version);
     if (rc) return rc;
     if (p->name || p->client.o.output != OUTPUT_TABLE) return service_wait(&p->client, &p->waiting, &awaited, 1);
     printf("%s\n", service->name); /* alone on stdout, for scripts */
@@ -39,6 +38,9 @@ static int taken_check(struct service_client *c, struct compose_service *service
     struct buf changes;
     if (before && !strcmp(before->services[0]->status, "removing"))
         return err_set(&c->err, ERR_EXISTS, "%s is being removed; try again when its copies have ended", service->name);
+    if (before && service->role && strcmp(service->role, before->services[0]->role) != 0)
+        return err_set(&c->err, ERR_EXISTS, "%s exists already, in the role %.80s; conclave down removes it",
+                       service->name, before->services[0]->role);
     buf_init(&changes, COMPOSE_FILE_MAX);
     bool differs = service_compare(c, service, before, &changes) && before;
     if (differs) service_say(c, "%s would change:", service->name);
@@ -70,7 +72,8 @@ int service_make(struct service_put *p, bool job) {
     if (rc) return usage_error(&c->err);
     rc = service_look(c, service.name, &c->arena, &before);
     if (rc == 0) rc = taken_check(c, &service, before);
-    return rc ? rc : put_and_wait(p, &service, before, false);
+    if (rc == 0 && !before) role_news_tell(&c->o, service.role, false);
+    return rc ? rc : put_and_wait(p, &service, before);
 }
 
 /* ---- job run ---- */
@@ -103,6 +106,7 @@ int job_run_main(int argc, char **argv) {
     struct flag table[FLAGS_MAX] = {
         OPTION_FLAGS(p.client.o),
         {"name", FLAG_STRING, &p.name, 0, 0, false, "NAME", "of a new job"},
+        {"detach,d", FLAG_ABSENT, .help = "it is not needed, because job run does not wait for the run"},
     };
     int rest, code;
     service_flags_add(&p.flags, FOR_JOB, table);
@@ -145,10 +149,12 @@ static int update(struct service_put *p) {
     bool pull = service_flags_last(&p->flags, "image") && service_can_pull(before, service.spec->image);
     bool differs = service_compare(c, &service, before, &changes);
     if (pull) (void)buf_printf(&changes, PULL_LINE, service.spec->image);
-    service_say(c, "%s: %s", p->name, differs || pull ? "update" : "unchanged");
-    service_say_lines(c, &changes);
+    struct awaited awaited = {.name = p->name};
+    rc = service_send(c, &(struct service_change){CHANGE_PUT, before, .put = &service, .pull = pull}, &awaited.version);
+    if (rc == 0) service_say(c, "%s: %s", p->name, differs || pull ? "update" : "unchanged");
+    if (rc == 0) service_say_lines(c, &changes); /* what is refused is not shown as a change */
     buf_done(&changes);
-    return put_and_wait(p, &service, before, pull);
+    return rc ? rc : service_wait(c, &p->waiting, &awaited, 1);
 }
 
 int update_main(int argc, char **argv) {

@@ -10,6 +10,7 @@
 #include "cli/service/framework_why.h"
 #include "cli/service/logs.h"
 #include "cli/service/memory_use.h"
+#include "cli/service/role_hints.h"
 #include "cli/service/stacks.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
@@ -376,7 +377,9 @@ static void version_print(const struct service_client *c, const ServiceView *vie
     bool rebuilt = base && v->digest && (!base->digest || strcmp(base->digest, v->digest) != 0);
     if (!compose_diff(base ? &before : NULL, &after, c->show_values, &changes) && base && !rebuilt)
         service_say(c, "  the same as version %" PRIu64 "%s", base->version,
-                    v->same_build ? "; its image had no new build, so no copy was replaced" : "");
+                    v->same_build  ? "; its image had no new build, so no copy was replaced"
+                    : v->rebalance ? "; a rebalance"
+                                   : "");
     service_say_lines(c, &changes);
     if (v->digest) service_say(c, "  digest: %s", v->digest);
     buf_done(&changes);
@@ -456,7 +459,8 @@ int job_history_main(int argc, char **argv) {
 
 static const char *room_cell(const void *row, char ret[CELL_BYTES]) {
     const Conclave__Catalog__Machine *m = row;
-    return strcmp(m->kind, "fits") ? cell_printf(ret, "no: %s", m->text) : "yes";
+    if (strcmp(m->kind, "fits") != 0) return cell_printf(ret, "no: %s", m->text);
+    return m->avoided ? "yes, but it is avoided after failures there" : "yes";
 }
 
 static const struct column machine_columns[] = {
@@ -513,6 +517,15 @@ static const char *machine_named(struct service_client *c, const char *text) {
     return rc ? text : lookup_text(agent, "id");
 }
 
+/* Makes the error point to role show, if the name is that of a role. */
+static int role_point_to(struct service_client *c, const char *name, int rc) {
+    char near[ID_BYTES_MAX + 1];
+    if (role_use_ask(&c->o, name, near) != ROLE_IN_USE) return rc;
+    return err_set(&c->err, rc,
+                   "%.60s is a role, and no service or job; conclave role show '%.60s' tells who waits in it", name,
+                   name);
+}
+
 int why_main(int argc, char **argv) {
     struct service_client c = {.shows_only = true};
     const char *machine = NULL;
@@ -532,6 +545,7 @@ int why_main(int argc, char **argv) {
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     int rc = service_need_of(&c, argv[rest], &view);
     if ((rc == ERR_NOT_FOUND || rc == ERR_INVALID) && framework_why(&c, argv[rest])) return service_client_end(&c, 0);
+    if (rc == ERR_NOT_FOUND || rc == ERR_INVALID) rc = role_point_to(&c, argv[rest], rc);
     if (rc) return service_client_end(&c, rc);
     buf_init(&path, 4096);
     (void)buf_printf(&path, SERVICES_PATH "/%s/why?limit=%" PRIu64 "&offset=%" PRIu64 "%s", view->services[0]->name,

@@ -8,6 +8,7 @@
 #include "cli/service/down.h"
 #include "cli/service/names.h"
 #include "cli/service/put.h"
+#include "cli/service/role_hints.h"
 #include "cli/service/stack_values.h"
 #include "cli/service/take_over.h"
 #include "cli/service/volume_find.h"
@@ -59,7 +60,8 @@ static int service_check(struct up *u, const struct service_change *change, bool
         return err_set(&c->err, ERR_EXISTS, "its role is %s, and that cannot change; conclave down removes it",
                        old->role);
     if (service->role && !role_valid(service->role)) /* masters of 0.1.0 do not check it in a dry run */
-        return err_set(&c->err, ERR_EXISTS, "Role '%.100s' is not valid", service->role);
+        return err_set(&c->err, ERR_EXISTS, "Role '%.40s' is not valid: " ROLE_RULE, service->role);
+    if (!old) role_news_tell(&c->o, service->role, false);
     /* Who may only view can ask whether all is unchanged. */
     int rc = differs || !u->plan_only ? service_send(c, &trial, &version) : 0;
     if (rc || !differs || u->remove_orphans) return rc;

@@ -93,7 +93,7 @@ static enum outcome end_judge(struct watch *w, const ServiceView *view) {
 static const char *step_text(const ServiceView *view) {
     const ServiceRow *s = view->services[0];
     for (size_t i = 0; i < view->n_copies; i++)
-        if (view->copies[i]->old && !strcmp(view->copies[i]->status, "stopping")) return "draining an old copy";
+        if (view->copies[i]->old && !strcmp(view->copies[i]->status, "stopping")) return "stopping an old copy";
     if (s->n_misfits || (s->trouble && strstr(s->reason, " waits for "))) return s->reason;
     if (!s->deployment->replacing) return "";
     for (size_t i = 0; i < view->n_copies; i++) {

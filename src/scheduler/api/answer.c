@@ -37,7 +37,8 @@ static bool answer_now(const struct call *call, const struct question *q) {
                                          .started_wall_ms = call->parts->started_wall_ms,
                                          .sessions = call->parts->sessions,
                                          .agents = call->parts->agents,
-                                         .offers = call->parts->offers};
+                                         .offers = call->parts->offers,
+                                         .planning = call->parts->planning};
     struct soft soft;
     struct buf body;
     const struct view view = {.state = call->lead->state, .soft = &soft, .index = call->parts->applied.entry};

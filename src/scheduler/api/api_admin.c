@@ -356,7 +356,10 @@ void admin_demand(struct call *call) {
 static void roles_here(struct call *call) {
     struct question q = {.kind = QUESTION_ROLE_SHARES};
     bool given = false;
-    if (query_id(call, "role", q.role, &given)) call_answer(call, &q);
+    uint64_t waiting = 0;
+    if (!query_id(call, "role", q.role, &given) || !call_query_u64(call, "waiting", &waiting)) return;
+    q.copies = waiting != 0;
+    call_answer(call, &q);
 }
 
 void admin_roles(struct call *call) {

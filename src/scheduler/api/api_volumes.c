@@ -72,10 +72,10 @@ static void move_serve(const struct call *call, const struct volume *volume, con
         why = placement_of_volume(state, volume, target, ready, &service);
     if (service)
         call_reply_format(call, 409, "%s could not run on %.64s, which %s%.100s: choose another machine", service->name,
-                          target->hostname, misfit_words(why.misfit), why.what ? why.what : "");
+                          target->hostname, misfit_words(why.misfit, target), why.what ? why.what : "");
     else if (why.misfit == MISFIT_NOT_READY)
         call_reply_format(call, 409, "%.64s %s: see conclave status, or choose another machine", target->hostname,
-                          misfit_words(why.misfit));
+                          misfit_words(why.misfit, target));
     else
         propose(call, volume, COMMAND(volume_move, .volume = volume->number, .agent_id = target->id));
 }

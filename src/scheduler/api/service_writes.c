@@ -10,6 +10,7 @@
 #include "scheduler/api/confinement.h"
 #include "scheduler/api/put_links.h"
 #include "scheduler/api/volume_advice.h"
+#include "scheduler/planner/constraint_advice.h"
 #include "scheduler/planner/global.h"
 #include "scheduler/state/builds.h"
 #include "scheduler/state/services.h"
@@ -26,7 +27,7 @@ struct change {
     const struct leader *lead;
     struct http_exchange *x;
     char name[SERVICE_NAME_MAX + 1];
-    uint64_t if_revision, dry_run, pull;
+    uint64_t if_revision, dry_run, pull, rebalance;
     bool conditional; /* it has if_revision */
     bool runs;        /* it may start a run of a job */
     struct volume_notes notes;
@@ -139,6 +140,19 @@ static void fixed_port_note(const struct state *state, const Conclave__Services_
                    spec->stack ? "" : ", or publish it from a stack (-p NAME)");
 }
 
+static void constraints_note(const struct state *state, const Conclave__Services__Spec *spec,
+                             struct volume_notes *ret) {
+    int64_t budget = CONSTRAINT_ADVICE_AGENTS;
+    struct constraint_advice advice;
+    for (size_t i = 0; i < spec->n_constraints && ret->count < VOLUME_NOTES_MAX; i++)
+        if (constraint_advise(state, spec->constraints[i], &budget, &advice))
+            (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES,
+                           "no machine has %.100s, so '%.80s' %s; %s%.120s%s", advice.lacks, spec->constraints[i],
+                           advice.equal ? "allows none" : "rules none out",
+                           *advice.meant ? "did you mean " : "conclave agent ls -o wide shows what they have",
+                           advice.meant, *advice.meant ? "?" : "");
+}
+
 static void propose(const struct call *call, struct change *c, const struct command *command) {
     Conclave__Log__ServicePut *put = command->message->service_put;
     struct err err;
@@ -156,6 +170,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
     if (command->type == COMMAND_service_scale)
         volume_scale_notes(call->lead->state, command->message->service_scale, &c->notes);
     if (put) fixed_port_note(call->lead->state, put->spec, &c->notes);
+    if (put) constraints_note(call->lead->state, put->spec, &c->notes);
     if (c->dry_run) {
         if (!put || puts_would_pass(call, &put, 1)) changed_reply(c, false);
         return;
@@ -230,7 +245,9 @@ static void verb_serve(const struct call *call, struct change *c, const char *ve
     else if (!strcmp(verb, "scale"))
         propose(call, c, COMMAND(service_scale, OF(c), .count = body.count));
     else if (!strcmp(verb, "restart"))
-        propose(call, c, COMMAND(service_restart, OF(c), .has_keep_build = !c->pull, .keep_build = !c->pull));
+        propose(call, c,
+                COMMAND(service_restart, OF(c), .has_keep_build = !c->pull, .keep_build = !c->pull,
+                        .has_rebalance = c->rebalance != 0, .rebalance = c->rebalance != 0));
     else if (!strcmp(verb, "rollback"))
         propose(call, c, COMMAND(service_rollback, OF(c), .has_version = body.has_version, .version = body.version));
     else if (!strcmp(verb, "stop"))
@@ -253,18 +270,18 @@ static bool query_has_only(const char *at, const char *const *keys) {
 }
 
 void service_change_serve(struct call *call, const char *name, const char *verb) {
-    static const char *const keys[] = {"role=", "source=", "dry_run=", "if_revision=", "pull=", NULL};
+    static const char *const keys[] = {"role=", "source=", "dry_run=", "if_revision=", "pull=", "rebalance=", NULL};
     const char *method = call->request->method;
     struct change c = {.lead = call->lead, .x = call->x, .pull = !strcmp(verb, "restart")};
     (void)snprintf(c.name, sizeof c.name, "%s", name);
     c.conditional = http_query_get(call->request->query, "if_revision", (char[1]){0}, 1) != ERR_NOT_FOUND;
     if (!call_query_u64(call, "if_revision", &c.if_revision) || !call_query_u64(call, "dry_run", &c.dry_run) ||
-        !call_query_u64(call, "pull", &c.pull))
+        !call_query_u64(call, "pull", &c.pull) || !call_query_u64(call, "rebalance", &c.rebalance))
         return;
     if (!query_has_only(call->request->query, keys))
         call_reply_text(call, 400,
-                        "The query has an unknown key: a change takes role=ROLE, source=FILE, pull=0|1, dry_run=1 and "
-                        "if_revision=N");
+                        "The query has an unknown key: a change takes role=ROLE, source=FILE, pull=0|1, rebalance=1, "
+                        "dry_run=1 and if_revision=N");
     else if (!*verb && !strcmp(method, "PUT"))
         put(call, &c);
     else if (!strcmp(method, *verb ? "POST" : "DELETE"))

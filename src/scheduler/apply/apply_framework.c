@@ -45,7 +45,7 @@ static enum outcome_code roles_check(struct apply *a, const Conclave__Log__Frame
     if (c->n_roles == 0 || c->n_roles > STATE_ROLES_MAX)
         return apply_refuse(a, "A framework has 1 to %d roles", STATE_ROLES_MAX);
     for (size_t i = 0; i < c->n_roles; i++) {
-        if (!role_valid(c->roles[i])) return apply_refuse(a, "Role '%.100s' is not valid", c->roles[i]);
+        if (!role_valid(c->roles[i])) return apply_refuse(a, "Role '%.60s' is not valid: " ROLE_RULE, c->roles[i]);
         if (role_place(c, c->roles[i], i) >= 0) return apply_refuse(a, "Role '%.100s' is named twice", c->roles[i]);
     }
     if (slab_count(&a->state->roles) + roles_new(a->state, c) > STATE_ROLES_USED_MAX ||

@@ -55,7 +55,7 @@ static void zeros_drop(struct resources_amounts *amounts) {
 
 static enum outcome_code terms_read(struct plan *p, const Conclave__Log__RoleTerms *t, struct quota *own) {
     struct err err;
-    if (!role_valid(t->role)) return apply_refuse(p->a, "'%.60s' is not the name of a role, such as eng/web", t->role);
+    if (!role_valid(t->role)) return apply_refuse(p->a, "'%.60s' is not the name of a role: " ROLE_RULE, t->role);
     const struct role *role = role_find(p->a->state, t->role);
     struct draft *d = &p->drafts[p->count++];
     *d = role ? draft_of(role) : (struct draft){0};

@@ -330,6 +330,7 @@ enum outcome_code apply_service_restart(struct apply *a, const Conclave__Log__Se
     struct version *version = version_add(a, service, wanted->spec, !c->keep_build);
     version->root_right = root_right;
     version->cleared = cleared;
+    version->rebalance = c->rebalance;
     service->stopped = false;
     return OUTCOME_OK;
 }

@@ -70,7 +70,7 @@ enum outcome_code apply_volume_move(struct apply *a, const Conclave__Log__Volume
         return OUTCOME_NO_CHANGE;
     if (agent_check(a, home, volume->machine) || agent_check(a, target, target->hostname)) return OUTCOME_REFUSED;
     if (agent_drains(target))
-        return apply_refuse(a, "%.64s is drained: choose another machine, or undrain it", target->hostname);
+        return apply_refuse(a, "%.64s is drained or draining: choose another machine, or undrain it", target->hostname);
     if (target->ephemeral)
         return apply_refuse(a, "%.64s is ephemeral, and a volume would end with it: choose another machine",
                             target->hostname);

@@ -32,7 +32,7 @@
     X(agent_gone, true, "Agent $h was given up for good")                                                              \
     X(agent_forgotten, false, "Agent $h was forgotten$:")                                                              \
     X(agent_left, false, "Ephemeral agent $h has left the cluster$:")                                                  \
-    X(agent_draining, false, "Agent $h is being drained and gets no new tasks")                                        \
+    X(agent_draining, false, "Agent $h is draining, and gets no new tasks")                                            \
     X(agent_undrained, false, "Agent $h takes tasks again")                                                            \
     X(agent_evicted, false, "The time to drain agent $h is over, and its tasks are being killed")                      \
     X(agent_vacating, false, "The maintenance of $h is near, so the copies of services leave it")                      \

@@ -57,7 +57,7 @@ static const char *stop_reason(const struct state *state, const struct slot *slo
     if (task_volume_moves(state, task, slot->version)) return "its volume is being moved";
     if (state_agent(state, task->agent)->shutdown_wall_ms) return "its host shuts down";
     const struct agent *agent = state_agent(state, task->agent);
-    if (agent->drained) return "its machine is drained";
+    if (agent->drained) return "its machine is draining";
     return agent->vacating ? "the maintenance of its machine is near" : "another copy replaces it";
 }
 
@@ -172,6 +172,7 @@ static void version_events(struct event_watch *w, const struct state *state, con
     else if (moved)
         tell_service(w, s, EVENT_service_updated, "version %" PRIu64 "%s", wanted->ordinal,
                      !c->service_restart            ? ""
+                     : wanted->rebalance            ? ", which rebalances its copies"
                      : version_lacks_digest(wanted) ? ", which restarts its copies with the newest build of its image"
                                                     : ", which only restarts its copies");
     if (turned && s->phase == SERVICE_PAUSED) tell_service(w, s, EVENT_service_update_paused, "%s", wanted->failure);

@@ -26,6 +26,7 @@ enum misfit {
     MISFIT_SHUT_DOWN,   /* how readers explain MISFIT_UNREACHABLE and MISFIT_NOT_READY, if that is the cause */
     MISFIT_DOWN,        /* for maintenance */
     MISFIT_REMOTE,      /* it lies in another region than the masters, and the service asks for none */
+    MISFIT_DRAINING,    /* how readers call MISFIT_DRAINED while tasks still run there */
     MISFIT_KEPT,        /* what is free is the room of other slots. Only readers say this and the next */
     MISFIT_HELD,        /* for a large task of another leaf */
     MISFIT_ELSEWHERE    /* the slot's home is another machine; `what` is the volume. placement_judge never says it */

@@ -87,4 +87,11 @@ struct suspect { /* borrowed until the next command */
 /* Lists machines on which a service or job keeps failing at once, while it succeeds elsewhere. Returns how many. */
 size_t planner_suspects(const struct planner *planner, struct suspect *ret, size_t max);
 
+struct avoided {
+    uint64_t job;
+    uint32_t agent;
+};
+/* Lists, by the number of the job, the machines that its next run would keep away from. Returns how many. */
+size_t planner_avoided(const struct planner *planner, struct avoided *ret, size_t max);
+
 #endif

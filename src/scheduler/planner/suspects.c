@@ -74,14 +74,31 @@ void suspects_follow(struct planner *p, const struct touched_record *touched) {
         failure_note(p, slot, agent);
 }
 
+static bool keeps_away(const struct suspicion *s, uint64_t index) {
+    return index <= s->index + (1u << (s->failures < DOUBLINGS_MAX ? s->failures : DOUBLINGS_MAX));
+}
+
 bool suspects_avoid(const struct planner *p, const struct slot *run, uint32_t agent) {
     const struct suspicions *all = slab_get(&p->suspicions, run->service);
     for (unsigned i = 0; all && i < SUSPICIONS; i++) {
         const struct suspicion *s = &all->items[i];
-        if (s->agent == agent && is_current(p->view.state, s, run->version))
-            return run->index <= s->index + (1u << (s->failures < DOUBLINGS_MAX ? s->failures : DOUBLINGS_MAX));
+        if (s->agent == agent && is_current(p->view.state, s, run->version)) return keeps_away(s, run->index);
     }
     return false;
+}
+
+/* A job that fails everywhere avoids no machine in particular, so a run must have finished elsewhere. */
+size_t planner_avoided(const struct planner *p, struct avoided *ret, size_t max) {
+    const struct suspicions *all;
+    size_t count = 0;
+    for (uint64_t number = 0; count < max && (all = slab_next(&p->suspicions, number, &number)); number++) {
+        const struct service *job = state_service(p->view.state, number);
+        const struct slot *last = job && job->job ? service_slot_last(job) : NULL;
+        for (const struct suspicion *s = all->items; last && s < all->items + SUSPICIONS && count < max; s++)
+            if (s->elsewhere && is_current(p->view.state, s, job->version) && keeps_away(s, last->index + 1))
+                ret[count++] = (struct avoided){number, s->agent};
+    }
+    return count;
 }
 
 /* The very slot must run elsewhere, because its siblings may do other work. */

@@ -406,6 +406,10 @@ static const char *job_status(const struct exam *e) {
     return e->last_ended && e->last_ended->result == SLOT_CANCELLED ? "cancelled" : "finished";
 }
 
+static const char *zone_name(const struct agent *agent) {
+    return *agent->zone ? agent->zone : DOMAIN_UNNAMED;
+}
+
 static const char *service_status(const struct exam *e) {
     const struct service *s = e->service;
     bool complete = e->d->ready + e->finished >= e->d->count;
@@ -440,6 +444,11 @@ static const char *service_status(const struct exam *e) {
         say_who(e, e->d->count - e->d->ready - e->finished, "is starting", "are starting");
         if (e->preparing.example)
             say_witness(e, state_task(e->view->state, e->preparing.example->task), e->d->count > 1);
+    } else if (e->spread.zone_copies) {
+        SAY(e,
+            "%" PRIu32 " copies are in the zone %s, although %.64s in %s has room: conclave rebalance %s spreads them",
+            e->spread.zone_copies, zone_name(e->spread.crowded), e->spread.roomy->hostname, zone_name(e->spread.roomy),
+            s->name);
     } else if (e->spread.crowded) {
         SAY(e, "%" PRIu32 " copies are on %.64s, although %.64s has room: conclave rebalance %s spreads them",
             service_copies_on(s, e->spread.crowded->number), e->spread.crowded->hostname, e->spread.roomy->hostname,
@@ -467,6 +476,24 @@ static const char *status_of(const struct exam *e) {
     return e->service->job ? job_status(e) : service_status(e);
 }
 
+static void avoidance_say(const struct exam *e) {
+    const struct avoidance *avoidance = &e->d->avoidance;
+    const struct task *witness = e->d->witness;
+    SAY(e, "%s keeps away from", e->d->reason.len ? "; it" : "It");
+    for (unsigned i = 0; i < avoidance->count; i++)
+        SAY(e, "%s %.64s", i ? "," : "", avoidance->agents[i]->hostname);
+    SAY(e, ", because %s failed", e->service->job ? "a run has" : "a copy has");
+    if (avoidance->witness)
+        say_witness(e, avoidance->witness, false);
+    else
+        SAY(e, " there");
+    if (witness) e->d->witness = witness;
+    if (e->service->job)
+        SAY(e, "; a later run tries it there again, and so does the next one after an update");
+    else
+        SAY(e, "; when that is mended, conclave restart %s spreads the copies anew", e->service->name);
+}
+
 /* A failure is history after the next change of the service, unless the update is still paused. */
 static const struct version *failed_version(const struct service *service) {
     const struct version *newest = service_version_before(service, NULL);
@@ -488,6 +515,9 @@ void diagnose(const struct view *view, const struct service *service, int64_t *b
     ret->unbalanced = e.spread.crowded || (e.spread.misplaced && !e.wanted->policy.writes);
     ret->unhealthy = e.unhealthy.count;
     ret->status = status_of(&e);
+    ret->waits = !strcmp(ret->status, "waiting");
+    ret->avoidance = avoidance_of(view, service);
+    if (ret->avoidance.count) avoidance_say(&e);
     if (service->phase != SERVICE_STEADY) ret->status = service_phase_name(service->phase);
     if (e.surplus) {
         SAY(&e, "%s", ret->reason.len ? "; " : "");

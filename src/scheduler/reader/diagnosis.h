@@ -3,6 +3,7 @@
 #ifndef CONCLAVE_SCHEDULER_READER_DIAGNOSIS_H
 #define CONCLAVE_SCHEDULER_READER_DIAGNOSIS_H
 
+#include "scheduler/reader/avoidance.h"
 #include "scheduler/reader/misfits.h"
 
 /* Machines that one answer may judge. Beyond them a waiting service only points to `conclave why`. */
@@ -13,12 +14,14 @@ struct diagnosis { /* borrows from the view */
     const char *status; /* as Service in catalog.proto lists them */
     bool trouble;
     bool stuck;                   /* its update or rollback has no end in sight */
+    bool waits;                   /* a copy or run cannot start, whatever the status calls that */
     bool unbalanced;              /* conclave rebalance would move a copy */
     struct buf reason;            /* empty: there is nothing to say */
     const struct task *witness;   /* whose output explains the reason; NULL: none */
     const struct version *failed; /* of the last update; NULL: it has not failed */
     uint32_t count;               /* copies that are wanted: of a global service, one for each of its machines */
     uint32_t running, ready, unhealthy, updated;
+    struct avoidance avoidance;
     struct misfits *misfits; /* NULL unless a copy finds no machine */
 };
 

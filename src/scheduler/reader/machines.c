@@ -35,6 +35,10 @@ static uint64_t mem_permille(const struct host_use *use) {
     return use->mem_mb ? use->mem_used_mb * 1000 / use->mem_mb : 0;
 }
 
+static bool is_draining(const struct agent *a) {
+    return a->drained && !a->down && agent_running_tasks(a) > 0;
+}
+
 static const char *reason_of(const struct view *view, const struct agent *a) {
     const struct soft_agent *soft = soft_agent(view->soft, a->number);
     if (agent_given_up(a)) return "";
@@ -50,7 +54,9 @@ static const char *reason_of(const struct view *view, const struct agent *a) {
     if (a->uncovered) return "It has less than is reserved on it, and takes no tasks.";
     if (agent_overcommitted(a)) return "Its tasks were given more than it has now.";
     if (a->keep_copies) return "It is deactivated, and takes no new tasks.";
-    if (agent_drains(a)) return a->task_count ? "It is being drained." : "It is drained, and takes no tasks.";
+    if (agent_drains(a))
+        return agent_running_tasks(a) ? "It is draining, and takes no new tasks."
+                                      : "It is drained, and takes no tasks.";
     if (a->vacating) return "Its maintenance is near, so the copies of services leave it.";
     if (mem_permille(&soft->use) > BUSY_PERMILLE) return "More than 90 % of its memory is in use.";
     if (cpu_permille(&soft->use) > BUSY_PERMILLE) return "Its processors are more than 90 % busy.";
@@ -102,6 +108,7 @@ static void machine_write(struct json_writer *w, const struct view *view, const 
 #undef AGENT_MEMBER
     member_string(w, "status", agent_given_up(a) ? "gone" : a->status == AGENT_ACTIVE ? "active" : "unreachable");
     member_bool(w, "drained", agent_drains(a));
+    if (is_draining(a)) member_bool(w, "draining", true);
     if (a->shutdown_wall_ms) member_bool(w, "shutdown", true);
     member_bool(w, "ephemeral", a->ephemeral);
     if (a->scheduled) member_string(w, "maintenance", agent_maintenance_phase(a));
@@ -172,12 +179,14 @@ void machines_write(struct json_writer *w, const struct question *q, const struc
 void machines_sum_write(struct json_writer *w, const struct state *state) {
     struct resources total = {0}, allocated = {0};
     struct state_counts counts;
-    uint64_t drained = 0, shut_down = 0;
+    uint64_t drained = 0, draining = 0, down = 0, shut_down = 0;
     state_counts(state, &counts);
     for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
         shut_down += a->shutdown_wall_ms && !agent_given_up(a);
         if (a->status != AGENT_ACTIVE) continue;
         drained += agent_drains(a);
+        draining += is_draining(a);
+        down += a->down;
         resources_sum_add(&total, &a->total);
         resources_sum_add(&allocated, &a->used);
     }
@@ -185,6 +194,8 @@ void machines_sum_write(struct json_writer *w, const struct state *state) {
     member_u64(w, "active", counts.agents_active);
     member_u64(w, "unreachable", counts.agents_unreachable);
     member_u64(w, "drained", drained);
+    member_u64(w, "draining", draining);
+    member_u64(w, "down", down);
     member_u64(w, "shut_down", shut_down);
     member_u64(w, "gone", counts.agents_gone);
     amounts_write(w, &total, &allocated);

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/planner/constraint_advice.h"
+#include "scheduler/state/drain.h"
 #include "wire/resources_reserved.h"
 #include "wire/resources_use.h"
 
@@ -16,6 +18,7 @@ static const struct {
     [MISFIT_CONSTRAINT] = {"constraint", "does not meet ", "do not meet "},
     [MISFIT_TOO_SMALL] = {"too-small", "does not have enough ", "do not have enough "},
     [MISFIT_DRAINED] = {"drained", "is drained", "are drained"},
+    [MISFIT_DRAINING] = {"drained", "is draining", "are draining"},
     [MISFIT_PER_MACHINE] = {"per-machine", "has as many copies as one machine may have",
                             "have as many copies as one machine may have"},
     [MISFIT_FULL] = {"full", "does not have enough free ", "do not have enough free "},
@@ -41,8 +44,12 @@ static const struct {
     [MISFIT_ELSEWHERE] = {"elsewhere", "does not have the volume ", "do not have the volume "},
 };
 
-const char *misfit_words(enum misfit misfit) {
-    return words[misfit].one;
+static enum misfit drain_refine(enum misfit misfit, const struct agent *agent) {
+    return misfit == MISFIT_DRAINED && agent && agent_running_tasks(agent) ? MISFIT_DRAINING : misfit;
+}
+
+const char *misfit_words(enum misfit misfit, const struct agent *agent) {
+    return words[drain_refine(misfit, agent)].one;
 }
 
 /* Returns the home of a single copy or of a job's last run. Several copies may each have another one. */
@@ -79,7 +86,9 @@ struct placement misfit_of(const struct view *view, const struct version *versio
 static struct placement judge(const struct view *view, const struct misfits *m, const struct agent *agent) {
     if (m->home.kind == HOME_AT && m->home.agent != agent)
         return (struct placement){MISFIT_ELSEWHERE, m->home.volume->name};
-    return misfit_of(view, m->version, agent);
+    struct placement why = misfit_of(view, m->version, agent);
+    why.misfit = drain_refine(why.misfit, agent);
+    return why;
 }
 
 static void kind_count(struct misfits *m, struct placement why, const struct agent *agent) {
@@ -92,7 +101,7 @@ static void kind_count(struct misfits *m, struct placement why, const struct age
 }
 
 void misfits_count(const struct view *view, const struct version *version, bool until_fit, struct misfits *ret) {
-    *ret = (struct misfits){.version = version, .home = home_of(view->state, version)};
+    *ret = (struct misfits){.state = view->state, .version = version, .home = home_of(view->state, version)};
     for (const struct agent *a = NULL;
          !(until_fit && ret->fit) && (a = state_agent_next(view->state, a ? a->number : 0));) {
         if (agent_given_up(a)) continue;
@@ -104,6 +113,13 @@ void misfits_count(const struct view *view, const struct version *version, bool 
         else
             kind_count(ret, why, a);
     }
+}
+
+static void slip_say(const struct state *state, const char *constraint, struct buf *ret) {
+    struct constraint_advice advice;
+    int64_t budget = CONSTRAINT_ADVICE_AGENTS;
+    if (constraint_advise(state, constraint, &budget, &advice) && *advice.meant)
+        (void)buf_printf(ret, " (did you mean %s?)", advice.meant);
 }
 
 void misfits_say(const struct misfits *m, struct buf *ret) {
@@ -120,6 +136,7 @@ void misfits_say(const struct misfits *m, struct buf *ret) {
         else
             (void)buf_printf(ret, "%" PRIu32 " machines, such as %.64s, %s%.100s", k->machines, k->example->hostname,
                              words[k->why.misfit].many, k->why.what);
+        if (k->why.misfit == MISFIT_CONSTRAINT) slip_say(m->state, k->why.what, ret);
     }
 }
 
@@ -162,12 +179,13 @@ void misfits_write(struct json_writer *w, const struct misfits *m) {
 }
 
 void misfit_machine_write(struct json_writer *w, const struct view *view, const struct misfits *m,
-                          const struct agent *agent) {
+                          const struct agent *agent, bool avoided) {
     const struct version *version = m->version;
     json_begin_object(w);
     member_string(w, "agent", agent->id);
     member_string(w, "host", agent->hostname);
     verdict_write(w, version, agent, judge(view, m, agent), soft_agent(view->soft, agent->number)->held_for != 0);
+    if (avoided) member_bool(w, "avoided", true);
     member_u64(w, "copies", service_copies_on(state_service(view->state, version->service), agent->number));
     json_end_object(w);
 }

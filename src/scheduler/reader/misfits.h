@@ -10,6 +10,7 @@
 #define MISFIT_TEXT_BYTES 256
 
 struct misfits { /* borrows from the view */
+    const struct state *state;
     const struct version *version;
     struct home home;
     uint32_t machines, fit;
@@ -30,9 +31,9 @@ void misfits_say(const struct misfits *m, struct buf *ret);
 void misfits_write(struct json_writer *w, const struct misfits *m);
 /* Writes the verdict on one machine, as a Machine of catalog.proto. */
 void misfit_machine_write(struct json_writer *w, const struct view *view, const struct misfits *m,
-                          const struct agent *agent);
+                          const struct agent *agent, bool avoided);
 /* Returns what is said of one such machine: "is drained". The placement's `what` follows it. */
-const char *misfit_words(enum misfit misfit);
+const char *misfit_words(enum misfit misfit, const struct agent *agent);
 
 /* Judges one machine, with what only the leader knows. */
 struct placement misfit_of(const struct view *view, const struct version *version, const struct agent *agent);

@@ -65,7 +65,7 @@ struct question {
     char volume[VOLUME_NAME_MAX + 1], role[STATE_ID_MAX + 1]; /* likewise, of volumes */
     char source[SERVICE_SOURCE_MAX + 1]; /* only the services of this file or stack, and their volumes */
     unsigned sort;                       /* enum question_sort */
-    bool copies;                         /* a list of services has their copies too */
+    bool copies;                         /* a list of services has their copies too; one of roles, who waits */
     bool stale;                          /* the answer says that this master may have missed changes */
     uint64_t offset, limit;
     bool restricted; /* question_restrict */

@@ -101,6 +101,10 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     member_bool(w, "trouble", d->trouble);
     member_text(w, "reason", &d->reason);
     if (d->unbalanced) member_bool(w, "unbalanced", true);
+    member_array(w, "avoids");
+    for (unsigned i = 0; i < d->avoidance.count; i++)
+        json_string(w, d->avoidance.agents[i]->hostname);
+    json_end_array(w);
     if (d->witness) member_string(w, "reason_task", d->witness->id);
     member_u64(w, "revision", s->revision);
     member_u64(w, "version", wanted->ordinal);
@@ -195,6 +199,7 @@ static void version_write(struct json_writer *w, const struct view *view, const 
     if (*v->failure) member_string(w, "failure", v->failure);
     if (*v->digest) member_string(w, "digest", v->digest);
     if (v->same_build) member_bool(w, "same_build", true);
+    if (v->rebalance) member_bool(w, "rebalance", true);
     if (from) member_u64(w, "from", from->ordinal);
     if (failed) member_string(w, "failed_task", failed->id);
     if (spec.n_environment && !caller_owns_framework(view->caller, state_framework(state, s->framework))) {
@@ -227,7 +232,7 @@ static int hostname_order(const void *left, const void *right) {
 }
 
 static void verdicts_write(struct json_writer *w, const struct question *q, const struct view *view,
-                           const struct misfits *misfits, struct page *page) {
+                           const struct misfits *misfits, const struct avoidance *avoidance, struct page *page) {
     const struct agent **sorted = calloc((size_t)misfits->machines + 1, sizeof(const struct agent *));
     size_t count = 0;
     if (!sorted) {
@@ -238,7 +243,7 @@ static void verdicts_write(struct json_writer *w, const struct question *q, cons
         if (!agent_given_up(a) && (!q->by_agent || match_agent(a, q->agent) >= MATCH_HOST)) sorted[count++] = a;
     qsort(sorted, count, sizeof(const struct agent *), hostname_order);
     for (size_t i = 0; i < count; i++)
-        if (page_takes(page)) misfit_machine_write(w, view, misfits, sorted[i]);
+        if (page_takes(page)) misfit_machine_write(w, view, misfits, sorted[i], avoidance_has(avoidance, sorted[i]));
     free(sorted);
 }
 
@@ -256,7 +261,7 @@ void why_write(struct json_writer *w, const struct question *q, const struct vie
     member_u64(w, "fit", misfits.fit);
     misfits_write(w, &misfits);
     member_array(w, "machines");
-    if (l.count) verdicts_write(w, q, view, &misfits, &page);
+    if (l.count) verdicts_write(w, q, view, &misfits, &l.items->avoidance, &page);
     json_end_array(w);
     member_u64(w, "left_out", page.left_out);
     listing_done(&l);

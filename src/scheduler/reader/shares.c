@@ -7,7 +7,9 @@
 #include <string.h>
 
 #include "base/slab.h"
+#include "scheduler/reader/least_offer.h"
 #include "scheduler/reader/quota_reasons.h"
+#include "scheduler/reader/role_waits.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/holdings.h"
@@ -110,9 +112,9 @@ static const char *leaf_state(const struct view *view, const struct leaf *leaf) 
 static void mood_say(enum mood mood, struct buf *ret) {
     static const char *const texts[] = {
         [MOOD_HUNGRY] = "It is offered what is freed while its share is the smallest.",
-        [MOOD_SATED] = "It has declined an offer and launched nothing since, so it takes turns with other such "
-                       "frameworks, mostly for what nobody else wants. A launch or a REVIVE ends that; offer "
-                       "constraints spare it the agents that it would decline.",
+        [MOOD_SATED] = "It has declined an offer and launched nothing since, so frameworks that use their offers "
+                       "come first, and it is offered the rest in turns. Its own log should say why it declines. A "
+                       "launch or a REVIVE puts it first again.",
         [MOOD_SILENT] = "It has let an offer run out, so it gets only what nobody else can use, until it sends an "
                         "ACCEPT, DECLINE or REVIVE.",
         [MOOD_SUPPRESSED] = "It has suppressed this role, and gets no offers until it sends a REVIVE.",
@@ -150,20 +152,37 @@ static void quota_say(const struct view *view, const struct leaf *leaf, struct b
         ret->len = len;
 }
 
+/* Returns whether the offer that it waits for explains everything. */
+static bool least_write(struct json_writer *w, const struct view *view, const struct leaf *leaf, struct buf *reason) {
+    struct resources_need need;
+    if (!leaf->bidder || leaf->bidder->mood > MOOD_SATED || !least_offer_read(leaf->framework, leaf->role, &need))
+        return false;
+    resources_write(w, "least", &need.amounts);
+    bool explains = !leaf->offers && least_offer_say(view, leaf->role, &need, reason);
+    if (explains && leaf->bidder->held)
+        (void)buf_append_str(reason, " An agent is held for it, until enough tasks have ended there.");
+    resources_need_done(&need);
+    return explains;
+}
+
+static void offers_say(const struct view *view, const struct leaf *leaf, const struct cluster *c, struct buf *ret) {
+    if (leaf->framework->status == FRAMEWORK_INNER)
+        (void)buf_append_str(ret, "It holds the copies of services, and needs no offers: conclave ps lists them.");
+    else if (leaf->bidder)
+        mood_say(leaf->bidder->mood, ret);
+    else if (view->soft->current)
+        (void)buf_append_str(ret, "It has no stream to the leader, and gets no offers until it subscribes again.");
+    else
+        (void)buf_append_str(ret, "Only a leader knows about offers, and there is none.");
+    if (leaf->bidder && leaf->bidder->mood <= MOOD_SILENT) quota_say(view, leaf, ret);
+    if (leaf->bidder && leaf->bidder->mood <= MOOD_SILENT) agents_say(leaf, c, ret);
+}
+
 static void reason_write(struct json_writer *w, const struct view *view, const struct leaf *leaf,
                          const struct cluster *c) {
     struct buf text;
     buf_init(&text, TEXT_BYTES);
-    if (leaf->framework->status == FRAMEWORK_INNER)
-        (void)buf_append_str(&text, "It holds the copies of services, and needs no offers: conclave ps lists them.");
-    else if (leaf->bidder)
-        mood_say(leaf->bidder->mood, &text);
-    else if (view->soft->current)
-        (void)buf_append_str(&text, "It has no stream to the leader, and gets no offers until it subscribes again.");
-    else
-        (void)buf_append_str(&text, "Only a leader knows about offers, and there is none.");
-    if (leaf->bidder && leaf->bidder->mood <= MOOD_SILENT) quota_say(view, leaf, &text);
-    if (leaf->bidder && leaf->bidder->mood <= MOOD_SILENT) agents_say(leaf, c, &text);
+    if (!least_write(w, view, leaf, &text)) offers_say(view, leaf, c, &text);
     member_text(w, "reason", &text);
     buf_done(&text);
 }
@@ -345,7 +364,8 @@ static void terms_write(struct json_writer *w, const struct role *role, const st
 }
 
 static void role_write(struct json_writer *w, const struct question *q, const struct view *view,
-                       const struct role *role, struct slab_table *tallies, const struct cluster *c) {
+                       const struct role *role, struct slab_table *tallies, const struct cluster *c,
+                       const struct role_waits *waits) {
     const struct tally *tally = tally_of(tallies, role->number);
     struct page page = {.room = LEAVES_MAX};
     json_begin_object(w);
@@ -358,6 +378,7 @@ static void role_write(struct json_writer *w, const struct question *q, const st
     json_key(w, "fair_share");
     json_double(w, fair_share_of(view->state, tallies, role));
     terms_write(w, role, tally, &c->total);
+    role_waits_write(w, waits, role);
     member_array(w, "leaves");
     for (const struct framework *f = NULL; !strcmp(q->role, role->name) && (f = live_after(view->state, f));) {
         int index = framework_role(f, role->name);
@@ -370,9 +391,11 @@ static void role_write(struct json_writer *w, const struct question *q, const st
 void role_shares_write(struct json_writer *w, const struct question *q, const struct view *view) {
     struct cluster c = cluster_sum(view, false);
     struct slab_table tallies;
+    struct role_waits waits;
     struct buf list;
     buf_init(&list, STATE_ROLES_USED_MAX * sizeof(struct role *) * 2);
     tallies_make(view, &tallies);
+    role_waits_find(q, view, &waits);
     for (const struct role *r = NULL; (r = state_role_next(view->state, r ? r->number : 0));)
         if ((!*q->role || role_within(r->name, q->role)) && tally_of(&tallies, r->number)->listed)
             (void)buf_append(&list, &r, sizeof(struct role *));
@@ -382,10 +405,11 @@ void role_shares_write(struct json_writer *w, const struct question *q, const st
     if (count) qsort(roles, count, sizeof(struct role *), role_order);
     member_array(w, "roles");
     for (size_t i = 0; i < count && view_goes_on(view, w); i++)
-        role_write(w, q, view, roles[i], &tallies, &c);
+        role_write(w, q, view, roles[i], &tallies, &c, &waits);
     json_end_array(w);
     resources_write(w, "total", &c.total);
     buf_done(&list);
+    role_waits_done(&waits);
     tallies_done(&tallies);
     resources_done(&c.total);
 }

@@ -11,6 +11,7 @@
 #define AT_ONCE         32 /* records between two looks at the clock */
 #define INHERITED_LEAST 2000
 #define AGENTS_A_MS     50
+#define AVOIDED_COPIED  1024
 
 /* A follower's state has only the time of the last command. Its clock says how long the leader has led since. */
 static uint64_t cluster_ms_guess(const struct leader *lead, uint64_t wall_ms) {
@@ -38,6 +39,16 @@ static void master_copy(struct soft *s, const struct soft_sources *from) {
     s->domain = from->lead->config->domain;
 }
 
+static bool avoided_copy(struct soft *s, const struct planning *planning) {
+    struct avoided found[AVOIDED_COPIED];
+    size_t count = planning ? planner_avoided(planning_planner(planning), found, AVOIDED_COPIED) : 0;
+    if (count == 0) return true;
+    if (!(s->avoided = malloc(count * sizeof *found))) return false;
+    memcpy(s->avoided, found, count * sizeof *found);
+    s->avoided_count = count;
+    return true;
+}
+
 int soft_begin(struct soft *s, const struct soft_sources *from, unsigned parts) {
     struct state_counts counts;
     state_counts(from->lead->state, &counts);
@@ -54,7 +65,7 @@ int soft_begin(struct soft *s, const struct soft_sources *from, unsigned parts) 
     if (parts & SOFT_FRAMEWORKS) s->framework_room = counts.frameworks_connected;
     s->agents = calloc(s->agent_room + 1, sizeof *s->agents);
     s->frameworks = calloc(s->framework_room + 1, sizeof *s->frameworks);
-    if (s->agents && s->frameworks) return 0;
+    if (s->agents && s->frameworks && (!(parts & SOFT_AGENTS) || avoided_copy(s, from->planning))) return 0;
     soft_done(s);
     return ERR_NOMEM;
 }
@@ -76,6 +87,7 @@ void soft_done(struct soft *s) {
         framework_done(&s->frameworks[i]);
     free(s->agents);
     free(s->frameworks);
+    free(s->avoided);
     *s = (struct soft){0};
 }
 
@@ -210,4 +222,13 @@ const struct soft_framework *soft_framework(const struct soft *s, uint32_t numbe
     static const struct soft_framework away;
     const struct soft_framework *found = place_find(s->frameworks, s->framework_count, sizeof *s->frameworks, number);
     return found ? found : &away;
+}
+
+const struct avoided *soft_avoided(const struct soft *s, uint64_t job, size_t *ret_count) {
+    size_t first = 0;
+    while (first < s->avoided_count && s->avoided[first].job < job)
+        first++;
+    for (*ret_count = 0; first + *ret_count < s->avoided_count && s->avoided[first + *ret_count].job == job;)
+        ++*ret_count;
+    return *ret_count ? &s->avoided[first] : NULL;
 }

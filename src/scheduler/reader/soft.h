@@ -9,16 +9,18 @@
 #include "scheduler/node/leader.h"
 #include "scheduler/node/members.h"
 #include "scheduler/offers/offers.h"
+#include "scheduler/offers/planning.h"
 #include "scheduler/frameworks/sessions.h"
 
 #define SOFT_CONTAINMENTS 16 /* different ones that are remembered */
 
-struct soft_sources { /* borrowed; the last three may be NULL where nobody leads */
+struct soft_sources { /* borrowed; the last four may be NULL where nobody leads */
     const struct leader *lead;
     uint64_t started_wall_ms;
     struct sessions *sessions;
     struct agents *agents;
     struct offers *offers;
+    const struct planning *planning;
 };
 
 enum soft_parts { SOFT_AGENTS = 1, SOFT_FRAMEWORKS = 2, SOFT_MEMBERS = 8 };
@@ -58,6 +60,8 @@ struct soft {
     char containments[SOFT_CONTAINMENTS][48];
     struct soft_agent *agents; /* by number */
     struct soft_framework *frameworks;
+    struct avoided *avoided; /* with the agents; by job */
+    size_t avoided_count;
     uint32_t agent_count, agent_room, framework_count, framework_room;
     uint64_t agents_ms;   /* private: when the copying of `agents` ended */
     unsigned parts;       /* private: still to be copied */
@@ -77,5 +81,7 @@ void soft_inherit(struct soft *to, struct soft *from);
 /* Never NULL: whoever is not in the lists is not connected, and is offered nothing. */
 const struct soft_agent *soft_agent(const struct soft *s, uint32_t number);
 const struct soft_framework *soft_framework(const struct soft *s, uint32_t number);
+/* Returns the machines that the job keeps away from. */
+const struct avoided *soft_avoided(const struct soft *s, uint64_t job, size_t *ret_count);
 
 #endif

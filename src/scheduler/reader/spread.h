@@ -14,6 +14,7 @@ struct spread {         /* borrows from the view */
     uint32_t awaiting_window; /* copies on machines whose maintenance is near */
     const struct agent *vacating;
     const struct agent *crowded, *roomy; /* the first has at least two copies more; NULL: there is no such pair */
+    uint32_t zone_copies;                /* not 0: that holds of their zones, and the first of those has so many */
 };
 
 /* Takes the machines that it judges from *budget. */

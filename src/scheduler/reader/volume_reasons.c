@@ -168,7 +168,7 @@ static enum home_wait misfit_say(const struct state *state, const struct slot *s
     case MISFIT_VOLUME:
         return obstacle_say(state, volumes_obstacle(state, state_version(state, slot->version), home->agent), ret);
     default:
-        SAY("it %s%.100s", misfit_words(why.misfit), why.what ? why.what : "");
+        SAY("it %s%.100s", misfit_words(why.misfit, home->agent), why.what ? why.what : "");
         if (why.misfit == MISFIT_NOT_READY || why.misfit == MISFIT_SHUT_DOWN) return HOME_WAIT_PASSES;
         if (why.misfit == MISFIT_DRAINED) SAY("; conclave agent undrain lets it start there");
         if (name) SAY("; conclave volume move %s MACHINE takes it elsewhere", name);

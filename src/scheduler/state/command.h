@@ -162,6 +162,7 @@
     X(log, service_put, 131, 2)                                                                                        \
     X(log, service_restart, 130, 2)                                                                                    \
     X(log, service_restart, 131, 2)                                                                                    \
+    X(log, service_restart, 132, 2)                                                                                    \
     X(services, spec, 39, 2)
 
 enum command_type {

@@ -314,6 +314,7 @@
     X(133, if_new, FLAG)       /* it is wanted only if that build is a new one */                                      \
     X(134, same_build, FLAG)   /* it was not, so the service has stayed with the version before */                     \
     X(135, root_right, FLAG)   /* whoever made it may run as root */                                                   \
+    X(136, rebalance, FLAG)    /* it was made to spread the copies */                                                  \
     X(250, keeps_image_volumes, FLAG) /* the VOLUMEs of its image become named volumes: builds.h */                    \
     X(251, image_volumes, TEXT)       /* those that its copies have found, joined by ':' */                            \
     X(252, volumes_index, U64)        /* of the entry that last added to them */                                       \

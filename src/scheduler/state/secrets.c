@@ -53,7 +53,7 @@ uint64_t state_secret_count(const struct state *state) {
 }
 
 const char *secret_fields_fault(const char *role, const char *name, const char *kind, size_t sealed_len) {
-    if (strlen(role) > STATE_ID_MAX || !role_valid(role)) return "The role is not valid";
+    if (strlen(role) > STATE_ID_MAX || !role_valid(role)) return "The role is not valid: " ROLE_RULE;
     if (!secret_name_valid(name)) return "The name of a secret " SECRET_NAME_RULE;
     if (strcmp(kind, SECRET_KIND_SECRET) && strcmp(kind, SECRET_KIND_CONFIG) && strcmp(kind, SECRET_KIND_DIRECTORY))
         return "The kind must be secret, config or directory";

@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a careless user is told of roles, constraints, drains and machines that are avoided."""
+
+import json
+import re
+import subprocess
+
+import pytest
+from cluster import Cluster, wait_until
+from run_cli import BINARY
+
+PATIENCE = 120
+QUICK = ("--set", "x-drain=0s", "--set", "deploy.update_config.monitor=0s")
+FAILS_ON_A2 = "case $PWD in */a2/*) exit 7;; esac"
+
+
+class Site(Cluster):
+    def says(self, *words, status: int | None = 0) -> str:
+        done = self.conclave(*words, status=status, timeout=PATIENCE)
+        return " ".join((done.stdout + done.stderr).split())
+
+    def until_says(self, part: str, *words) -> str:
+        def said() -> str:
+            return text if part in (text := self.says(*words, status=None)) else ""
+
+        return wait_until(f"{words} says {part}", PATIENCE, said, 0.2)
+
+    def start_service(self, name: str, *words) -> str:
+        return self.says("run", "--name", name, "--wait", f"{PATIENCE}s", *QUICK, *words)
+
+    def put(self, name: str, *flags, status: int = 0) -> str:
+        return self.says("run", "--name", name, "-d", *flags, "sleep 600", status=status)
+
+    def row(self, name: str) -> dict:
+        return json.loads(self.conclave("ps", name, "-o", "json", status=0).stdout)["services"][0]
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    cluster = Site(tmp_path_factory.mktemp("hints") / "c", masters=1, agents=2)
+    for number, agent in enumerate(cluster.agents, 1):
+        agent.arguments += ["--attributes", f"name:node{number};rack:rack{number}", "--zone", f"z{number}"]
+    try:
+        cluster.start()
+        cluster.ready(PATIENCE)
+        yield cluster
+    finally:
+        print(cluster.tails())
+        cluster.stop()
+
+
+@pytest.mark.parametrize(
+    ("flags", "reason"),
+    [
+        (("--cpus", "100"), "but no machine has 100 CPUs; the largest has 8. Ask for less"),
+        (("--cpus", "2", "--role", "bound"), "its limit is cpus:1"),
+        (("--cpus", "100", "--host", "a1"), "It wants one machine"),
+    ],
+)
+def test_why_explains_a_command_that_waits(site, flags, reason):
+    site.says("role", "set", "bound", "--limit", "cpus:1")
+
+    def names() -> list:
+        rows = json.loads(site.conclave("framework", "ls", "-o", "json", status=0).stdout)
+        return [row["name"] for row in rows if row["status"] == "connected" and row["name"].startswith("run-")]
+
+    with subprocess.Popen([BINARY, "run", "--master", site.masters[0].host, *flags, "true"]) as command:
+        try:
+            said = site.until_says(reason, "why", wait_until("it has subscribed", PATIENCE, names)[0])
+        finally:
+            command.terminate()
+    assert "is a conclave run" in said
+    assert not re.search("sated|hungry|REVIVE", said)
+    wait_until("it is gone", PATIENCE, lambda: not names())
+
+
+def test_roles_are_named_when_they_are_new_and_show_who_waits(site):
+    assert "the role shop is new; conclave role ls" in site.put("big", "--role", "shop", "--cpus", "100")
+    assert "is new" not in site.put("second", "--role", "shop", "--count", "0")
+    assert "the role shpo is new; did you mean shop?" in site.says("run", "--role", "shpo", "true")
+    assert "did you mean shop?" in site.says("role", "show", "shopp", status=1)
+    assert "big: 1 copy cannot be placed: no machine has 100 CPUs" in site.until_says("big:", "role", "show", "shop")
+    assert re.search(r"WAITING .* shop \S+ 0 2 1 ", site.says("role", "ls"))
+    assert "conclave role show 'shop'" in site.says("why", "shop", status=1)
+    assert "the role sohp is new; did you mean shop?" in site.put("third", "--role", "sohp", "--count", "0")
+    site.says("down", "big", "third")
+
+
+def test_a_role_that_is_refused_comes_with_the_rule_and_without_a_change(site):
+    rule = "without spaces, backslashes or a leading '-'"
+    assert rule in site.put("bad", "--role", "my team", status=1)
+    assert rule in site.says("role", "set", "my team", "--weight", "2", status=64)
+    site.put("fixed", "--count", "0")
+    said = site.says("update", "fixed", "--role", "other", status=1)
+    assert "cannot change" in said
+    assert "x-role" not in said
+    assert "in the role *" in site.put("fixed", "--role", "other", status=1)
+
+
+@pytest.mark.parametrize(
+    ("constraint", "note"),
+    [
+        ("node.attributes.rakc != rack1", "the attribute rakc, so .* rules none out; .* node.attributes.rack != rack1"),
+        ("node.attributes.rack != rack11", "the attribute rack:rack11, .* node.attributes.rack != rack1"),
+        ("node.attributes.floor != 3", "the attribute floor, .* conclave agent ls"),
+        ("node.hostname == node1", "the host name node1, so .* allows none; .* node.attributes.name == node1"),
+        ("node.hostname == a11", "did you mean node.hostname == a1"),
+        ("node.attributes.rack != rack2", ""),
+    ],
+)
+def test_a_constraint_that_names_nothing_is_remarked(site, constraint, note):
+    said = site.put("placed", "--constraint", constraint)
+    assert re.search(note, said)
+    assert ("no machine has" in said) == bool(note)
+    if "==" in constraint:
+        site.until_says("(did you mean node.", "why", "placed")
+    site.says("down", "placed")
+
+
+def test_slips_of_flags_and_keys_get_a_hint(site, tmp_path):
+    assert "does not wait for the run" in site.says("job", "run", "-d", "tick", status=64)
+    assert "did you mean 'cpus' for 'cpu'?" in site.put("slip", "--count", "0", "--resources", "cpu:1;mem:32")
+    (tmp_path / "compose.yaml").write_text("services:\n  web:\n    command: 'true'\n    cpu: 1\n")
+    assert "deploy.resources.reservations.cpus" in site.says("up", "-f", tmp_path / "compose.yaml", status=1)
+
+
+def test_a_machine_that_is_avoided_is_named(site):
+    site.says("run", "--name", "picky", "-d", "--count", "2", f"{FAILS_ON_A2}; sleep 600")
+    site.until_says("keeps away from a2, because a copy has failed on a2 (Command exited with status 7)", "ps", "picky")
+    assert re.search("a2 0 yes, but it is avoided", site.says("why", "picky"))
+    assert "keeps away from a2" in site.says("rebalance", "picky")
+
+    def avoids_after_a_run() -> list:
+        row = wait_until("the run ends", PATIENCE, lambda: (now := site.row("tick"))["status"][0] == "f" and now, 0.1)
+        if not row["avoids"]:
+            site.says("job", "run", "tick")
+        return row["avoids"]
+
+    site.says("job", "run", "--name", "tick", FAILS_ON_A2)
+    assert wait_until("the job avoids a machine", PATIENCE, avoids_after_a_run) == ["a2"]
+    assert "keeps away from a2, because a run has failed on a2" in site.says("why", "tick")
+    site.says("down", "picky", "tick")
+
+
+def test_drains_have_one_set_of_words_and_a_rebalance_evens_out_the_zones(site):
+    site.start_service("web", "--count", "2", "sleep 600")
+    assert "warning" not in site.says("agent", "drain", "a2", "--wait")
+    said = site.says("agent", "drain", "a1")
+    assert "is draining" in said
+    assert "no active machine is left" in said
+    assert "0 active, 1 draining, 1 drained (2 connected)" in site.says("status", status=None)
+    assert re.search("a1 draining .* a2 drained |a2 drained .* a1 draining ", site.says("agent", "ls"))
+    assert re.search("a1 2 no: It is draining. a2 0 no: It is drained.", site.says("why", "web"))
+    site.says("agent", "undrain", "a1")
+    wait_until("the move is called off", PATIENCE, lambda: "waiting" not in site.says("ps", "web"))
+    site.says("agent", "undrain", "a2")
+    site.until_says("2 copies are in the zone z1, although a2 in z2 has room", "ps", "web")
+    site.says("rebalance", "web", "--wait", f"{PATIENCE}s")
+    assert re.search("a1 1 yes a2 1 yes", site.says("why", "web"))
+    assert "the same as version 1; a rebalance" in site.says("history", "web")
+    assert "rebalances its copies" in site.says("events", "web")
