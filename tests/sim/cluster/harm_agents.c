@@ -317,7 +317,11 @@ void world_heal(struct cluster *c) {
     operator_undrains(c);
     quotas_reset(c);
     if (w->copies != NULL) owner_end(c);
-    if (w->kept != NULL) kept_end(c);
+    if (w->kept != NULL) {
+        kept_end(c);
+        maintenance_clear(c); /* a restore may have brought windows and drains back */
+        operator_undrains(c);
+    }
     if (!cluster_until(c, at_rest, REST_MS) && !c->red) not_at_rest(c);
     stock_end(c);
     w->rest_us = c->now_us;

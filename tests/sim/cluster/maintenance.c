@@ -91,7 +91,11 @@ void maintenance_end(struct cluster *c) {
     if (c->cfg.seed % 2 == 0) all_get_one_window(c);
     if (!cluster_until(c, all_vacate, VACATE_MS) && !c->red)
         cluster_red(c, "vacates_in_time", "the window of an agent has begun, and its copies are not asked to leave");
-    for (unsigned tries = 0; !c->red; tries++) {
+    maintenance_clear(c);
+}
+
+void maintenance_clear(struct cluster *c) {
+    for (unsigned tries = 0; is_on(c) && !c->red; tries++) {
         cluster_run(c, 200);
         struct host *leader = nemesis_leader(c);
         const struct state *state = leader == NULL ? NULL : leader->state;

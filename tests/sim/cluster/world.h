@@ -195,8 +195,9 @@ void fates_end(struct world *w);
 /* ---- maintenance.c ---- */
 
 void maintenance_round(struct cluster *c);
-void maintenance_end(struct cluster *c); /* after healing: no machine stays in the schedule */
-void maintenance_judge(struct host *h);  /* the master has just applied a command */
+void maintenance_end(struct cluster *c);   /* after healing: no machine stays in the schedule */
+void maintenance_clear(struct cluster *c); /* ends all windows */
+void maintenance_judge(struct host *h);    /* the master has just applied a command */
 struct slot;
 void maintenance_judge_launch(struct cluster *c, const struct state *state, const struct slot *slot);
 
