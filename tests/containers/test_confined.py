@@ -12,13 +12,14 @@ import pytest
 from rig import PATIENCE, WHERE, docker, plain, volume
 
 from apart import name_server, needs_root
-from cluster import request
+from cluster import request, wait_until
 from images import entry, link, tar, tool
 from tenant import OPEN, SECRET, TEXT, tenant_of
 
 pytestmark = needs_root
 
 FAR, LINK_LOCAL, PORT = "10.77.0.1", "169.254.7.7", 8077
+OF_STACK = {"x-stack": "s", "x-stack-service": "no"}
 
 
 class Site(http.server.BaseHTTPRequestHandler):
@@ -81,6 +82,13 @@ def test_a_service_runs_as_any_user_of_its_image_and_is_reached_by_its_port(ada)
         ({"network_mode": "host"}, "host's network"),
         ({"network_mode": "office"}, "other than bridge"),
         ({"x-confined": False}, "as root"),
+        ({**OF_STACK, "volumes": [f"{OPEN}:/v:ro"]}, "path of the host"),
+        ({**OF_STACK, "network_mode": "host"}, "host's network"),
+        ({**OF_STACK, "devices": ["/dev/zero"]}, "a device"),
+        ({**OF_STACK, "privileged": True}, "privileged"),
+        ({**OF_STACK, "cap_add": ["DAC_READ_SEARCH"]}, "capability"),
+        ({**OF_STACK, "security_opt": ["seccomp=unconfined"]}, "seccomp"),
+        ({**OF_STACK, "x-network-of": "other"}, "another's network"),
     ],
 )
 def test_a_service_gets_nothing_of_the_host(ada, keys, why):
@@ -88,6 +96,59 @@ def test_a_service_gets_nothing_of_the_host(ada, keys, why):
     body = json.dumps({key: value for key, value in spec.items() if value is not None})
     status, _, text = request(ada.host, "PUT", "/conclave/v1/services/no", body)
     assert (status, why in text.decode()) == (403, True), text
+
+
+@pytest.mark.parametrize(
+    ("keys", "status"),
+    [
+        ({"env_file": [str(SECRET)]}, 400),
+        ({"extends": {"file": str(SECRET), "service": "a"}}, 400),
+        ({"volumes": [f"../../../../../../../..{OPEN}:/v"]}, 400),
+        ({"configs": [{"source": "c", "file": str(SECRET)}]}, 400),
+        ({"configs": [{"source": str(SECRET)}]}, 400),
+        ({"configs": [{"source": "c", "target": "/../../etc/c"}]}, 400),
+        ({"secrets": [{"source": "of-others"}]}, 409),
+        ({"networks": ["s_default"], "x-public-ports": ["22:22"]}, 409),
+        ({"networks": ["s_default"], "x-public-ports": ["5051:80"]}, 409),
+    ],
+)
+def test_the_masters_take_no_file_secret_or_port_of_others_for_a_stack(ada, keys, status):
+    """The command reads the files of a stack as its caller. A request that names them itself gets none."""
+    ada.cluster.must("secret", "set", "of-others", SECRET, "--role", "other")
+    body = json.dumps({"image": ada.image, "command": "true", "x-role": "shop", **OF_STACK, **keys})
+    got, _, text = request(ada.host, "PUT", "/conclave/v1/services/s-no", body)
+    assert (got, TEXT in text.decode()) == (status, False), text
+
+
+def test_a_stack_gets_its_own_files_and_its_network_and_no_more(ada, tmp_path):
+    """Where its files are to appear, its image has links to a path that both the image and the host have."""
+    links = [link("etc/motd", SECRET), link("run/secrets", OPEN), link("data/seed", SECRET), link("conf", OPEN)]
+    for name in "password", "motd", "conf/secret", "data/seed":
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text("own ")
+    (tmp_path / "vars").write_text("WORD=own\n")
+    web = {
+        "image": ada.push("stack", *links, entry("www/index.html", b"hello"), entry(str(SECRET)[1:], b"image")),
+        "command": ["httpd", "-f", "-h", "/www"],
+        "x-role": "shop",
+        "env_file": "vars",
+        "secrets": ["password"],
+        "configs": [{"source": "motd", "target": "/etc/motd"}],
+        "volumes": ["./conf:/conf/below:ro", "./data:/data"],
+        "ports": ["8088:80"],
+        "stop_grace_period": "0s",
+    }
+    top = {"secrets": {"password": {"file": "password"}}, "configs": {"motd": {"file": "motd"}}}
+    (tmp_path / "compose.yaml").write_text(json.dumps({"services": {"web": web}, **top}))
+    ada.cli("up", "-p", "own", "-f", tmp_path / "compose.yaml", "--wait", f"{PATIENCE}s")
+    assert "x-confined: true" in ada.cli("inspect", "own-web")
+    line = "cat /run/secrets/password /etc/motd /conf/below/secret /data/seed; echo $WORD"
+    line += f"; for host in {FAR} {LINK_LOCAL}; do wget -q -O - http://$host:{PORT}/ 2>&- || echo -n no; echo; done"
+    assert ada.cli("task", "exec", "own-web.1.1", "sh", "-c", line).split() == [*["own"] * 5, FAR, "no"]
+    public = f"{ada.cluster.agents[0].host}:8088"
+    assert wait_until("its public port answers", PATIENCE, lambda: request(public, "GET", "/")[2]) == b"hello"
+    assert (list(OPEN.iterdir()), SECRET.read_text()) == ([SECRET], TEXT)
+    ada.cli("down", "-p", "own")
 
 
 def test_a_task_gets_nothing_of_the_host(ada):
