@@ -13,7 +13,7 @@ public class AccessClaims extends Claims {
             equal(one.start().next("error").get(1), "Master refused authentication");
     }
 
-    /** On a crowded machine the driver gives up on many connections, so a server that it should trust gets many tries. */
+    /** On a crowded machine the driver gives up on connections, so a server that it should trust gets many. */
     private static boolean trusts(String host, String certificate) throws Exception {
         return receivesSecret(host, certificate, 100);
     }

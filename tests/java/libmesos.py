@@ -74,7 +74,7 @@ class Faults:
         return self.listener.getsockname()[1]
 
     def receives_secret(self, tries, issuer, names):
-        """Serves TLS to so many connections, with a certificate for these names that is signed by the cluster or by itself."""
+        """Serves TLS so often, with a certificate for these names that is signed by the cluster or by itself."""
         ca, pem = self.cluster.certificates.directory / "ca", self.cluster.where / "server"
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-noenc", "-subj", "/CN=server", "-keyout", f"{pem}.key",
                         "-out", pem, "-addext", f"subjectAltName={names}",

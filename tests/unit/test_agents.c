@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What one turn of the loop does for agents when there are many. Links, log and clocks are this file's own: they take the
- * place of net/link.h, the replica and base/clock.h. Turns are counted, and not timed. */
+ * What one turn of the loop does for agents when there are many. Links, log and clocks are this file's own: they take
+ * the place of net/link.h, the replica and base/clock.h. Turns are counted, and not timed. */
 #include "../lib/cmocka_all.h"
 
 #include <stdlib.h>
