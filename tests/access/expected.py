@@ -40,8 +40,10 @@ operate      404 POST   reservations/add,reservations/release {"machine": "none"
 own-list     200 GET    /state,/master/state.json,/state-summary,/frameworks,/tasks,/v2/apps,/metrics/services
 own-list     200 GET    /tasks?task_id=victim-task,/frameworks?framework_id=$framework
 own-list     200 GET    frameworks,frameworks?find=$framework,frameworks/why?framework=$framework,tasks,tasks?find=vic,services?copies=1,overview,http_sd,traefik,events?follow=0
+principal    200 GET    roles,roles?role=*
+own-list     200 GET    roles?role=shared
 own-by-name  200 GET    services/victim-web,services/victim-web/why,services/victim-web/endpoints,/v2/apps/victim-web
-view         200 GET    /metrics,/metrics/snapshot,/flags,/roles,roles,roles?role=*,demand,config,members,hash,read,snapshots
+view         200 GET    /metrics,/metrics/snapshot,/flags,/roles,demand,config,members,hash,read,snapshots
 view         200 GET    /weights,/quota
 view         405 GET    commands/agent_gone
 own-inside   409 POST   exec?task=victim-task,exec?task=victim-web.1.1 {"type": "ATTACH_CONTAINER_OUTPUT", "attach_container_output": {"container_id": {"value": ""}}}

@@ -6,7 +6,7 @@ import re
 import subprocess
 
 import pytest
-from cluster import Cluster, wait_until
+from cluster import Cluster, request, wait_until
 from run_cli import BINARY
 
 PATIENCE = 120
@@ -159,3 +159,37 @@ def test_drains_have_one_set_of_words_and_a_rebalance_evens_out_the_zones(site):
     assert re.search("a1 1 yes a2 1 yes", site.says("why", "web"))
     assert "the same as version 1; a rebalance" in site.says("history", "web")
     assert "rebalances its copies" in site.says("events", "web")
+
+
+def test_role_set_shows_what_it_replaces_and_what_binds_nothing(site):
+    assert "limit: none -> cpus:4;mem:2048" in site.says("role", "set", "lab", "--limit", "cpus:4", "--limit", "mem:2G")
+    said = site.says("role", "set", "lab", "--limit", "cores:1;mem:2")
+    assert "limit: cpus:4;mem:2048 -> cores:1;mem:2" in said
+    assert "no machine has a resource 'cores'" in said
+    assert "a number without a unit means MB" in said
+    assert "-> none" in site.says("role", "reset", "lab")
+    assert "nothing is set for it" in site.says("role", "reset", "lab")
+
+
+def test_a_reservation_shows_in_its_role_and_warns_of_a_guarantee(site):
+    site.says("role", "set", "ml", "--guarantee", "cpus:14")
+    assert "warning" not in site.says("reservation", "add", "a1", "db", "cpus:2")
+    assert "need cpus:17, and the cluster has 16" in site.says("reservation", "add", "a1", "db", "cpus:1")
+    assert re.search(r"RESERVED .* db .* cpus:3 ", site.says("role", "show", "db"))
+    site.says("reservation", "release", "a1", "db")
+    site.says("role", "reset", "ml")
+
+
+def test_slips_in_maintenance_change_nothing(site):
+    assert "lies in the past" in site.says("maintenance", "add", "a1", "--at", "2020-01-15T22:00", status=64)
+    assert "is not one machine" in site.says("maintenance", "add", "a1,a2", status=64)
+    site.says("maintenance", "add", "nowhere", "--in", "2h")
+    status, _, text = request(site.masters[0].host, "POST", "/maintenance/schedule", '{"window": []}')
+    assert (status, b"window" in text) == (400, True)
+    assert "no agent has the name nowhere" in site.says("maintenance", "down", "nowhere")
+    site.says("maintenance", "up", "nowhere")
+
+
+def test_a_role_at_the_top_of_a_file_is_remarked(site, tmp_path):
+    (tmp_path / "compose.yaml").write_text("name: top\nx-role: shop\nservices:\n  web:\n    command: sleep 600\n")
+    assert "write it in each service" in site.says("up", "-f", tmp_path / "compose.yaml", "--plan")

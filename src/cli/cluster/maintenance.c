@@ -21,8 +21,9 @@
 #define NS_PER_MS     UINT64_C(1000000)
 #define TIME_MS_MAX   (INT64_MAX / NS_PER_MS)
 #define NOT_GIVEN     UINT64_MAX
-#define LOOK_MS       500   /* between two looks of --wait */
-#define LEADERLESS_MS 60000 /* that a look may fail for want of a leader */
+#define PAST_MS       3600000 /* so long ago a window without a length may have begun */
+#define LOOK_MS       500     /* between two looks of --wait */
+#define LEADERLESS_MS 60000   /* that a look may fail for want of a leader */
 
 typedef Conclave__Maintenance__Machine Machine;
 typedef Conclave__Maintenance__Machines Machines;
@@ -55,6 +56,12 @@ static bool job_begin(struct job *j, const struct flag *table, int argc, char **
     if (options_parse(table, &j->o, argc, argv, &rest, ret_code)) return false;
     j->names = argv + rest;
     j->count = argc - rest;
+    for (int i = 0; i < j->count; i++) {
+        if (!strchr(j->names[i], ',')) continue;
+        (void)err_set(&j->err, ERR_INVALID, "'%.60s' is not one machine: put spaces between several", j->names[i]);
+        *ret_code = usage_error(&j->err);
+        return false;
+    }
     arena_init(&j->arena, CLIENT_ANSWER_MAX);
     buf_init(&j->body, BODY_MAX);
     json_writer_init(&j->w, &j->body);
@@ -176,6 +183,11 @@ static int change_post(struct job *j, const char *verb) {
 }
 
 static int machines_change(struct job *j, const char *verb, const char *result) {
+    for (int i = 0; i < j->count; i++)
+        if (!machine_find(j, j->names[i]))
+            return err_set(&j->err, ERR_INVALID,
+                           "The machine '%.100s' is not in the schedule: conclave maintenance ls shows which are",
+                           j->names[i]);
     json_begin_object(&j->w);
     machines_write(j, NULL);
     int rc = change_post(j, verb);
@@ -193,6 +205,12 @@ static int start_read(const char *at, uint64_t in_ms, uint64_t *ret_ms, struct e
                        "--at: write a time such as 2027-01-15T22:00, in UTC or with +01:00 behind it");
     *ret_ms = moment.wall_ms;
     return 0;
+}
+
+/* A window that has begun moves copies at once, so a wrong day or year must not pass. */
+static int past_check(uint64_t start_ms, uint64_t for_ms, struct err *err) {
+    if (start_ms + (for_ms == NOT_GIVEN ? PAST_MS : for_ms) >= clock_wall_ms()) return 0;
+    return err_set(err, ERR_INVALID, "--at: this window lies in the past; without --at it begins now");
 }
 
 static void added_tell(const struct job *j) {
@@ -225,7 +243,7 @@ int maintenance_add_main(int argc, char **argv) {
     ProtobufCMessage *agents = NULL;
     int code;
     if (!job_begin(&j, table, argc, argv, &code)) return code;
-    if (start_read(at, in_ms, &start_ms, &j.err)) {
+    if (start_read(at, in_ms, &start_ms, &j.err) || (at && past_check(start_ms, for_ms, &j.err))) {
         (void)job_end(&j, 0);
         return usage_error(&j.err);
     }
@@ -289,6 +307,14 @@ int maintenance_down_main(int argc, char **argv) {
     int rc = schedule_read(&j, &j.err);
     if (rc == 0) rc = idle_await(&j);
     if (rc == 0) rc = machines_change(&j, "down", "is down, until conclave maintenance up");
+    for (int i = 0; rc == 0 && i < j.count; i++) {
+        const Machine *m = machine_find(&j, j.names[i]);
+        if (m && m->n_agents == 0)
+            fprintf(stderr,
+                    "conclave: warning: no agent has the name %s, so none has left the cluster; conclave agent ls "
+                    "shows their names\n",
+                    j.names[i]);
+    }
     if (rc == 0) last_agent_warn(&j.o, "maintenance up");
     return job_end(&j, rc);
 }

@@ -5,6 +5,7 @@
 
 #include "cli/client/client.h"
 #include "cli/cluster/commands.h"
+#include "cli/cluster/role_notes.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "conclave/catalog.pb-c.h"
@@ -81,6 +82,7 @@ static int change_send(const struct options *o, bool adds, const Conclave__Catal
     if (rc == 0 && o->output == OUTPUT_TABLE)
         (void)printf("%s: %s %s\n", change->machine, adds ? "reserved" : "released",
                      ((const Conclave__Catalog__ReservationChanged *)message)->resources);
+    if (rc == 0 && adds) guarantees_note(o);
     buf_done(&body);
     arena_done(&arena);
     return rc;

@@ -33,17 +33,10 @@ static const char *weight_cell(const void *row, char ret[CELL_BYTES]) {
 }
 
 static const struct column role_columns[] = {
-    {"ROLE", .field = "name"},
-    {"SHARE", .cell = role_share_cell},
-    {"FRAMEWORKS", .field = "frameworks"},
-    {"SERVICES", .field = "services"},
-    {"WAITING", .field = "waiting"},
-    {"USED", .field = "used"},
-    {"WEIGHT", .cell = weight_cell},
-    {"GUARANTEE", .field = "guarantee"},
-    {"LIMIT", .field = "limit"},
-    {"OFFERED", .field = "offered"},
-    {0},
+    {"ROLE", .field = "name"},         {"SHARE", .cell = role_share_cell}, {"FRAMEWORKS", .field = "frameworks"},
+    {"SERVICES", .field = "services"}, {"WAITING", .field = "waiting"},    {"USED", .field = "used"},
+    {"RESERVED", .field = "reserved"}, {"WEIGHT", .cell = weight_cell},    {"GUARANTEE", .field = "guarantee"},
+    {"LIMIT", .field = "limit"},       {"OFFERED", .field = "offered"},    {0},
 };
 
 static const struct column leaf_columns[] = {

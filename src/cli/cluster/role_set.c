@@ -6,6 +6,7 @@
 
 #include "cli/client/client.h"
 #include "cli/cluster/commands.h"
+#include "cli/cluster/role_notes.h"
 #include "cli/service/role_hints.h"
 #include "cli/term/print.h"
 #include "conclave/roles.pb-c.h"
@@ -15,6 +16,7 @@
 
 #define NOT_GIVEN     UINT64_MAX
 #define LEADERLESS_MS 10000
+#define LIST_BYTES    4097
 #define BODY_BYTES    (32u << 10)
 
 static bool text_names(const char *text, const char *name) {
@@ -23,10 +25,17 @@ static bool text_names(const char *text, const char *name) {
     return false;
 }
 
-/* `text` may be NULL. A slip such as "memory" would make a limit that binds nothing. */
-static int amounts_check(const char *flag, const char **text, struct err *err) {
+/* Joins the values of a flag in `room`. *text is NULL without any. A slip such as "memory" would make a limit that binds
+ * nothing. */
+static int amounts_check(const char *flag, const struct flag_list *values, char room[LIST_BYTES], const char **text,
+                         struct err *err) {
     static const char *const slips[][2] = {RESOURCES_SLIPS};
     struct resources_amounts amounts;
+    for (size_t i = 0, len = 0; i < values->count; i++) {
+        len += (size_t)snprintf(room + len, LIST_BYTES - len, "%s%s", i ? ";" : "", values->items[i]);
+        if (len >= LIST_BYTES) return err_set(err, ERR_INVALID, "--%s: the list is too long", flag);
+    }
+    *text = values->count ? room : NULL;
     if (*text && !strcmp(*text, "none")) *text = "";
     if (!*text) return 0;
     for (size_t i = 0; i < sizeof slips / sizeof *slips; i++)
@@ -44,16 +53,39 @@ static int weight_check(const char *text, Conclave__Roles__Terms *ret, struct er
     return err_set(err, ERR_INVALID, "--weight: '%.40s' is not a number from 0.001 to 1000000", text);
 }
 
+static void list_change_print(const char *what, const char *before, const char *now) {
+    before = before ? before : "none";
+    now = now ? now : "none";
+    if (strcmp(before, now) != 0) (void)printf("  %s: %s -> %s\n", what, before, now);
+}
+
+/* A new list replaces the old one, so the reader is shown what has gone. */
+static void change_tell(const char *name, const Conclave__Roles__Roles *before, const Conclave__Roles__Roles *now) {
+    static const Conclave__Roles__Role unset = CONCLAVE__ROLES__ROLE__INIT;
+    const Conclave__Roles__Role *old = roles_find(before, name), *role = roles_find(now, name);
+    if (before && now && !old && !role) {
+        (void)printf("%s: nobody uses this role, and nothing is set for it\n", name);
+        return;
+    }
+    (void)printf("%s: done; conclave role show tells what it has\n", name);
+    if (!before || !now) return;
+    list_change_print("guarantee", (old ? old : &unset)->guarantee, (role ? role : &unset)->guarantee);
+    list_change_print("limit", (old ? old : &unset)->limit, (role ? role : &unset)->limit);
+}
+
 static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bool force) {
     Conclave__Roles__Change change = CONCLAVE__ROLES__CHANGE__INIT;
     struct answer answer;
     struct err err = {0};
+    struct arena arena;
     struct buf body;
     if (!role_valid(terms->role)) {
         (void)err_set(&err, ERR_INVALID, "'%.60s' is not the name of a role: " ROLE_RULE, terms->role);
         return usage_error(&err);
     }
     role_news_tell(o, terms->role, true);
+    arena_init(&arena, 2 * (size_t)CLIENT_ANSWER_MAX);
+    const Conclave__Roles__Roles *before = roles_ask(o, &arena);
     change.n_roles = 1;
     change.roles = &terms;
     change.has_force = change.force = force;
@@ -69,26 +101,32 @@ static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bo
                                     .wait = &wait};
     if (rc == 0) rc = client_ask(o, &request, &answer, &err);
     buf_done(&body);
-    if (rc) return fail(&err);
-    answer_done(&answer);
-    if (o->output == OUTPUT_TABLE)
-        (void)printf("%s: done; conclave role show tells what it has\n", terms->role);
-    else
-        print_row(&terms->base);
-    return 0;
+    if (rc == 0) {
+        const Conclave__Roles__Roles *now = roles_ask(o, &arena);
+        answer_done(&answer);
+        if (o->output == OUTPUT_TABLE)
+            change_tell(terms->role, before, now);
+        else
+            print_row(&terms->base);
+        if (terms->limit) role_amounts_note(now, terms->role);
+    }
+    arena_done(&arena);
+    return rc ? fail(&err) : 0;
 }
 
 int role_set_main(int argc, char **argv) {
     struct options o = {0};
+    static struct flag_list guarantees, limits;
+    static char guarantee_room[LIST_BYTES], limit_room[LIST_BYTES];
     const char *weight = NULL, *guarantee = NULL, *limit = NULL;
     uint64_t services = NOT_GIVEN, copies = NOT_GIVEN, volumes = NOT_GIVEN;
     bool force = false;
     const struct flag table[] = {
         OPTION_FLAGS(o),
         {"weight", FLAG_STRING, &weight, 1, 40, false, "N", "its share is in this proportion to its siblings' (1)"},
-        {"guarantee", FLAG_STRING, &guarantee, 0, 0, false, "LIST",
+        {"guarantee", FLAG_LIST, &guarantees, 0, 0, false, "LIST",
          "kept free for it: '" RESOURCES_AMOUNTS_USUAL "', or none"},
-        {"limit", FLAG_STRING, &limit, 0, 0, false, "LIST", "the most that it may have, in the same form"},
+        {"limit", FLAG_LIST, &limits, 0, 0, false, "LIST", "the most that it may have, in the same form"},
         {"max-services", FLAG_U64, &services, 0, STATE_SERVICES_MAX, false, "N", "services and jobs; 0: the default"},
         {"max-copies", FLAG_U64, &copies, 0, STATE_SLOTS_MAX, false, "N", "copies that they want; 0: the default"},
         {"max-volumes", FLAG_U64, &volumes, 0, STATE_VOLUMES_MAX, false, "N", "volumes; 0: the default"},
@@ -98,8 +136,9 @@ int role_set_main(int argc, char **argv) {
     struct err err = {0};
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
-    if (weight_check(weight, &terms, &err) || amounts_check("guarantee", &guarantee, &err) ||
-        amounts_check("limit", &limit, &err))
+    if (weight_check(weight, &terms, &err) ||
+        amounts_check("guarantee", &guarantees, guarantee_room, &guarantee, &err) ||
+        amounts_check("limit", &limits, limit_room, &limit, &err))
         return usage_error(&err);
     if (!weight && !guarantee && !limit && (services & copies & volumes) == NOT_GIVEN) {
         (void)err_set(&err, ERR_INVALID, "say what is to be set, such as --weight, --guarantee or --limit");

@@ -318,6 +318,10 @@ int project_read(struct project *p, struct stack_texts services) {
 }
 
 void project_tell(struct project *p, bool plan_only) {
+    const struct tree_item *role = p->top ? tree_find(p->top, "x-role") : NULL; /* it may only hold an anchor */
+    if (role)
+        remark_print("note: ", basename(p->path), role->line,
+                     "x-role has no effect at the top of a file; write it in each service");
     if (p->is_stack) {
         service_say(p->client, "%.200s is read as the stack %s", basename(p->path), p->stack.name);
         remarks_print("note: ", &p->stack.notes);

@@ -185,6 +185,17 @@ static const void *body_read(const struct call *call, const ProtobufCMessageDesc
     return err.code ? NULL : message;
 }
 
+/* Mesos passes over unknown keys. But a schedule without windows ends all maintenance, so it must be meant. */
+static bool is_mistyped(const struct call *call, const Mesos__V1__Maintenance__Schedule *schedule) {
+    ProtobufCMessage *message = NULL;
+    struct err err = {0};
+    if (schedule->n_windows > 0 || json_parse_exact(schedule->base.descriptor, call->request->body,
+                                                    call->request->body_len, call->arena, &message, &err) == 0)
+        return false;
+    call_reply_text(call, 400, err.text);
+    return true;
+}
+
 static void no_windows_write(struct json_writer *w) {
     legacy_empty_array(w, "windows");
 }
@@ -194,7 +205,7 @@ void api_maintenance_schedule(struct call *call) {
     const char *method = call->request->method;
     if (!strcmp(method, "POST")) {
         const Mesos__V1__Maintenance__Schedule *schedule = body_read(call, type, "", "");
-        if (schedule) schedule_propose(call, schedule);
+        if (schedule && !is_mistyped(call, schedule)) schedule_propose(call, schedule);
     } else if (strcmp(method, "GET") != 0) {
         operator_reply_method(call->request, "GET, POST");
     } else if (state_maintenance_after(call->lead->state, NULL)) {

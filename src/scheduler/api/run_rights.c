@@ -10,7 +10,8 @@
 static int run_check(const struct caller *caller, const char *role, const char *user, struct err *err) {
     if (caller_runs(caller, role, user)) return 0;
     return err_set(err, ERR_FORBIDDEN,
-                   "The principal '%s' needs the right 'run %.50s as %.32s'. Choose a role and a user (--role, --user) "
+                   "The principal '%s' needs the right 'run %.50s as %.32s'. Choose a role and a user (--role and "
+                   "--user, or a service's keys x-role and user) "
                    "from its rights: %s",
                    caller->name, role, user ? user : "USER", caller->rights);
 }

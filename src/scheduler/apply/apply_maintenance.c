@@ -115,7 +115,8 @@ static enum outcome_code machines_check(struct apply *a, MachineName *const *nam
     for (size_t i = 0; code == OUTCOME_OK && i < count; i++) {
         const struct maintenance *machine = machine_find(a, names[i]);
         if (!machine)
-            code = refuse_name(a, names[i], "is not in the schedule: conclave maintenance ls shows which are");
+            code = refuse_name(a, names[i],
+                               "is not in the schedule by just this hostname and ip: see GET /maintenance/schedule");
         else if (machine->down != down)
             code = refuse_name(a, names[i], otherwise);
     }

@@ -248,7 +248,8 @@ static void tallies_weigh(const struct state *state, struct slab_table *tallies)
         if (tally->frameworks || tally->services) tally->weights += WEIGHT_ONE;
         if (in_use) tally_of(tallies, r->above)->weights += role_weight(r);
         /* The state also keeps the roles of the tasks in its history. */
-        for (const struct role *up = in_use || r->quota ? r : NULL; up; up = state_role(state, up->above))
+        for (const struct role *up = in_use || r->quota || !resources_empty(&r->reserved) ? r : NULL; up;
+             up = state_role(state, up->above))
             tally_of(tallies, up->number)->listed = true;
     }
 }
@@ -348,6 +349,8 @@ static void terms_write(struct json_writer *w, const struct role *role, const st
         if (role->quota) milli_write(w, "guarantee", resources_amounts_get(&role->quota->guarantee, name));
         if (role->quota) milli_write(w, "limit", resources_amounts_get(&role->quota->limit, name));
         milli_write(w, "total", resources_amount(total, name));
+        if (resources_amount(&role->reserved, name))
+            milli_write(w, "reserved", resources_amount(&role->reserved, name));
         json_end_object(w);
     }
     json_end_array(w);
@@ -373,6 +376,7 @@ static void role_write(struct json_writer *w, const struct question *q, const st
     share_write(w, &role->used, &c->total);
     resources_write(w, "used", &role->used);
     resources_write(w, "offered", &tally->offered);
+    if (!resources_empty(&role->reserved)) resources_write(w, "reserved", &role->reserved);
     member_u64(w, "frameworks", tally->frameworks);
     member_u64(w, "services", tally->services);
     json_key(w, "fair_share");
@@ -382,7 +386,8 @@ static void role_write(struct json_writer *w, const struct question *q, const st
     member_array(w, "leaves");
     for (const struct framework *f = NULL; !strcmp(q->role, role->name) && (f = live_after(view->state, f));) {
         int index = framework_role(f, role->name);
-        if (index >= 0 && page_takes(&page)) leaf_write(w, view, f, (uint32_t)index, c, false);
+        if (index >= 0 && caller_sees_framework(view->caller, f) && page_takes(&page))
+            leaf_write(w, view, f, (uint32_t)index, c, false);
     }
     json_end_array(w);
     json_end_object(w);
@@ -397,7 +402,8 @@ void role_shares_write(struct json_writer *w, const struct question *q, const st
     tallies_make(view, &tallies);
     role_waits_find(q, view, &waits);
     for (const struct role *r = NULL; (r = state_role_next(view->state, r ? r->number : 0));)
-        if ((!*q->role || role_within(r->name, q->role)) && tally_of(&tallies, r->number)->listed)
+        if ((!*q->role || role_within(r->name, q->role)) && tally_of(&tallies, r->number)->listed &&
+            caller_sees_role(view->caller, r->name))
             (void)buf_append(&list, &r, sizeof(struct role *));
     const struct role **roles = (const struct role **)(void *)list.data;
     size_t count = list.len / sizeof(struct role *);
