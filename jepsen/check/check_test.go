@@ -54,6 +54,9 @@ func TestARunThatProvesNothingIsInvalid(t *testing.T) {
 	if why := run.Invalid(enough, true); why != "" {
 		t.Error(why)
 	}
+	if why := run.Invalid(Counts{CallsPerSecond: 50, Started: 100, Periods: 3, Intransitive: 3, Leaders: 1}, true); why != "" {
+		t.Error(why)
+	}
 	for _, change := range []func(c *Counts){
 		func(c *Counts) { c.CallsPerSecond = 49 }, func(c *Counts) { c.Started = 99 },
 		func(c *Counts) { c.ListCalls, c.ListRead = 30, 19 },

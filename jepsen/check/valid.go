@@ -22,6 +22,7 @@ type Counts struct {
 	Started             int // tasks with a start in a ledger
 	Leaders             int // terms that served somebody
 	Periods             int // of faults that ended
+	Intransitive        int // of those, the ones in which every master may go on seeing a majority
 	ListCalls, ListRead int // reads of lists, and how many were answered with something in them
 	CallsPerSecond      float64
 }
@@ -44,6 +45,9 @@ func (r *Run) Count() Counts {
 			}
 		case op.Actor == "nemesis" && op.F == "stop":
 			c.Periods++
+			if op.Text("family") == "F-05" {
+				c.Intransitive++
+			}
 		}
 		if op.F == "list-read" && op.Type == history.Invoke {
 			c.ListCalls++
@@ -97,7 +101,7 @@ func (r *Run) Invalid(c Counts, faults bool) string {
 		return fmt.Sprintf("%d lists read, fewer than %d", c.ListRead, listReadsMin)
 	case faults && c.Periods < periodsMin:
 		return fmt.Sprintf("%d periods of faults, fewer than %d", c.Periods, periodsMin)
-	case faults && c.Leaders < 2:
+	case faults && c.Leaders < 2 && c.Intransitive < c.Periods: // a leader that keeps its majority should stay
 		return "no change of leader"
 	}
 	return ""
