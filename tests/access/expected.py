@@ -39,7 +39,7 @@ principal    200 GET    reservations
 operate      404 POST   reservations/add,reservations/release {"machine": "none", "role": "r", "resources": "cpus:1"}
 own-list     200 GET    /state,/master/state.json,/state-summary,/frameworks,/tasks,/v2/apps,/metrics/services
 own-list     200 GET    /tasks?task_id=victim-task,/frameworks?framework_id=$framework
-own-list     200 GET    frameworks,frameworks?find=$framework,frameworks/why?framework=$framework,tasks,tasks?find=vic,services?copies=1,overview,http_sd,traefik,events?follow=0
+own-list     200 GET    frameworks,frameworks?find=$framework,frameworks/why?framework=$framework,tasks,tasks?find=vic,services?copies=1,overview,http_sd,events?follow=0
 principal    200 GET    roles,roles?role=*
 own-list     200 GET    roles?role=shared
 own-by-name  200 GET    services/victim-web,services/victim-web/why,services/victim-web/endpoints,/v2/apps/victim-web
@@ -60,7 +60,7 @@ own-list     200 GET    secrets
 own-by-name  200 GET    secrets/victim-config?role=private
 owner        200 PUT    secrets/victim-config?role=private&dry_run=1 {"text": "other"}
 inside       404 DELETE secrets/none?role=private
-principal    200 GET    volumes,stacks
+principal    200 GET    volumes,stacks,traefik
 inside       404 GET    volumes/archive?role=private&name=v&agent=none
 inside       404 POST   volumes/archive?role=private&name=v&agent=none&load=1
 principal    404 DELETE volumes/999

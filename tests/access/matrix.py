@@ -200,6 +200,16 @@ class Matrix:
                 self._cell("peer port", name, caller, Link(host, PEERS, context).send(number).answer(), expected.ON_PEER_PORT)
         equal(Link(host, PEERS, self.c.tls_context(self.leader.arguments)).send(1).answer(), "closed", "a master passes the handshake")
 
+    def traefik_is_told_only_what_its_user_may_view(self):
+        """The agents end first, because they would write firewall rules for a service with such labels."""
+        for agent in self.c.agents:
+            agent.kill()
+        site = {"command": "true", "user": ME, "x-role": "private", "x-stack": "victim", "x-stack-service": "site", "networks": ["victim_default"],
+                "labels": {"traefik.http.routers.site.rule": "Host(`victim.example`)"}, "deploy": {"replicas": 0}}
+        got, text = exchange(self.c.at(self.leader, *self.callers["admin"]), "PUT", "/conclave/v1/services/victim-site", json.dumps(site), {})
+        equal(got, 200, text)
+        self._row("leader", self.leader, "own-list", "200", "GET", "/conclave/v1/traefik", "")
+
     def all_cells_hold(self):
         print(*self.failures, *(f"{count:5} cells: {port}" for port, count in self.cells.items()), sep="\n")
         print(f"{sum(self.cells.values())} cells, {len(self.failures)} failures")

@@ -342,7 +342,6 @@ def test_an_executor_and_the_tasks_of_a_group_get_their_secrets(site):
         for name in "executor%2F*%2Fcustom", member:
             assert wait_until(name, PATIENCE, lambda name=name: tasks.file(name, "length")) == f"{len(NEXT)}\n"
         site.expect_nowhere(NEXT)
-        tasks.framework.must("TEARDOWN")
 
 
 def master_replace(site: Site) -> None:
