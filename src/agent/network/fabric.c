@@ -82,6 +82,7 @@ static void views_load(struct fabric *f) {
     struct buf file;
     struct err err = {0};
     buf_init(&file, KEPT_BYTES_MAX);
+    (void)unlinkat(f->options.store->meta_fd, KEPT_FILE ".tmp", 0); /* of a process that died while it saved */
     int rc = file_load(f->options.store->meta_fd, KEPT_FILE, &file, &err);
     f->present = rc != ERR_NOT_FOUND;
     if (rc == 0) rc = sealed_check(file.data, file.len, KEPT_MAGIC, &err);
