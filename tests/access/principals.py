@@ -63,7 +63,7 @@ class Principals:
     def a_refusal_says_what_is_missing(self):
         for words in "status", "ps", "task ls", "run true":
             self._refused("give --ca FILE", self.ada, *words.split(), CONCLAVE_CA="/dev/null")
-        self._refused(f"x-role and user) from its rights: run shop as {ME}", self.ada, "run", "true")
+        self._refused(f"(--role, --user; in a file x-role, user) from its rights: run shop as {ME}", self.ada, "run", "true")
         self._refused("needs the right 'view'", self.ada, "doctor")
         check("act as an administrator" in self.c.conclave("user", "add", "mighty", "run x as a,conclave").stderr, "the warning")
 

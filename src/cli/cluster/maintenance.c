@@ -185,7 +185,7 @@ static int change_post(struct job *j, const char *verb) {
 static int machines_change(struct job *j, const char *verb, const char *result) {
     for (int i = 0; i < j->count; i++)
         if (!machine_find(j, j->names[i]))
-            return err_set(&j->err, ERR_INVALID,
+            return err_set(&j->err, ERR_NOT_FOUND,
                            "The machine '%.100s' is not in the schedule: conclave maintenance ls shows which are",
                            j->names[i]);
     json_begin_object(&j->w);

@@ -10,9 +10,8 @@
 static int run_check(const struct caller *caller, const char *role, const char *user, struct err *err) {
     if (caller_runs(caller, role, user)) return 0;
     return err_set(err, ERR_FORBIDDEN,
-                   "The principal '%s' needs the right 'run %.50s as %.32s'. Choose a role and a user (--role and "
-                   "--user, or a service's keys x-role and user) "
-                   "from its rights: %s",
+                   "The principal '%s' needs the right 'run %.50s as %.32s'. Choose a role and a user (--role, --user; "
+                   "in a file x-role, user) from its rights: %s",
                    caller->name, role, user ? user : "USER", caller->rights);
 }
 
@@ -48,7 +47,7 @@ static int container_check(const struct caller *caller, const char *role, const 
     if (!container) return 0;
     if (container->linux_info && container->linux_info->share_pid_namespace &&
         host_check(caller, "container.linux_info.share_pid_namespace", err))
-        return err->code;
+        return ERR_FORBIDDEN;
     if (container_request_read(container, &request, NULL) != 0) return 0; /* Validation refuses it. */
     int rc = host_check(caller, container_needs_host(&request), err);
     if (rc || !container_counts_as_root(&request, command) || caller_runs(caller, role, "root")) return rc;
