@@ -4,6 +4,8 @@
 #include "base/check.h"
 #include "wire/resources_compose.h"
 
+#define MISPLACED(key, meant)                                                                                          \
+    { key, KEY_REFUSED, .field = "what a copy needs stands under deploy.resources.reservations." meant }
 #define AMOUNT(key, resource)                                                                                          \
     { key, KEY_AMOUNT, .field = resource }
 #define LIMIT(key, name)                                                                                               \
@@ -166,10 +168,7 @@ const struct compose_key compose_keys[] = {
     {"build", KEY_REFUSED, .field = "images are not built here; push one to a registry and name it under image"},
     {"container_name", KEY_REFUSED, .field = "copies are named after their service; a stack (-p NAME) takes this key"},
     {"replicas", KEY_REFUSED, .field = "this key belongs under deploy"},
-    {"cpu", KEY_REFUSED, .field = "what a copy needs stands under deploy.resources.reservations.cpus"},
-    {"cpus", KEY_REFUSED, .field = "what a copy needs stands under deploy.resources.reservations.cpus"},
-    {"mem", KEY_REFUSED, .field = "what a copy needs stands under deploy.resources.reservations.memory"},
-    {"memory", KEY_REFUSED, .field = "what a copy needs stands under deploy.resources.reservations.memory"},
+    RESOURCES_COMPOSE_MISPLACED(MISPLACED),
     {"depends_on", KEY_RECORDS, "depends_on", dependency, .of_stack = true},
     {"secrets", KEY_RECORDS, "secrets", secret_use, .of_stack = true},
     {"configs", KEY_RECORDS, "configs", secret_use, .of_stack = true},

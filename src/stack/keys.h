@@ -37,7 +37,7 @@ stack_key_reader stack_mode_read, stack_replicas_read, stack_restart_read, stack
 void stack_resources_step(struct stack_reader *r);
 
 /* networks.c, ports.c */
-stack_key_reader stack_networks_read, stack_network_options_read, stack_container_name_read, stack_endpoint_mode_read;
+stack_key_reader stack_networks_read, stack_container_name_read, stack_endpoint_mode_read;
 void stack_networks_step(struct stack_reader *r);
 /* Returns the key of the service whose network that one shares, or NULL. */
 const char *stack_network_owner(struct stack_reader *r, const struct tree_item *definition);

@@ -32,16 +32,6 @@ void stack_networks_read(struct stack_reader *r, const struct tree_item *item) {
     }
 }
 
-void stack_network_options_read(struct stack_reader *r, const struct tree_item *item) {
-    const struct tree_item *encrypted = tree_find(item->value, "encrypted");
-    const struct tree *value = encrypted ? encrypted->value : NULL;
-    if (value && !(value->kind == TREE_TEXT && stack_is_among(value->text, "|false|no|n|off|")))
-        stack_mistake(r, encrypted,
-                      "the tunnels are not encrypted; remove this, and let the agents advertise addresses of a VPN");
-    else
-        stack_note(r, item, "this has no effect, because all networks are built in the same way");
-}
-
 /* ---- joining ---- */
 
 static void alias_add(struct stack_reader *r, const char *network, const char *name) {

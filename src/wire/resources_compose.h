@@ -11,6 +11,8 @@
 
 /* X(key below deploy.resources.limits, field of the specification) */
 #define RESOURCES_COMPOSE_LIMITS(X) X("cpus", "cpu_limit"), X("memory", "memory_limit")
+/* Keys that people write right under a service, each with the key of the reservations that they mean. */
+#define RESOURCES_COMPOSE_MISPLACED(X) X("cpu", "cpus"), X("cpus", "cpus"), X("mem", "memory"), X("memory", "memory")
 
 struct resource_limit {
     const char *name; /* NULL: not set */

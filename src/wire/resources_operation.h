@@ -22,8 +22,9 @@ Mesos__V1__Offer__Operation *conversion_to_mesos(uint32_t type, const struct res
                                                  const struct resources *to, const char *role, struct arena *arena);
 
 /* An agent knows a persistent volume as a named volume of its role. This puts a new ContainerInfo into *container that
- * mounts those among the resources. For a task of a group, `parent` is its executor: a path of the parent's sandbox that
- * is one of its volumes becomes that volume. Where there is nothing to mount, *container stays. ERR_INVALID, ERR_LIMIT. */
+ * mounts those among the resources. For a task of a group, `parent` is its executor: a path of the parent's sandbox
+ * that is one of its volumes becomes that volume. Where there is nothing to mount, *container stays. ERR_INVALID,
+ * ERR_LIMIT. */
 int persistent_mounts_add(size_t n, Mesos__V1__Resource *const *resources, const Mesos__V1__ExecutorInfo *parent,
                           Mesos__V1__ContainerInfo **container, struct arena *arena, struct err *err);
 

@@ -12,7 +12,8 @@
 void load_hello(const uint8_t uuid[16], const char *host, struct buf *ret);
 /* Appends a TaskStatus of TASK_RUNNING for "t" with a message, `bytes` long or the longest below that. */
 void load_status(size_t bytes, struct buf *ret);
-/* Draws the last 96 bytes of its message anew. Real ones differ in ids and times, so they do not compress to nothing. */
+/* Draws the last 96 bytes of its message anew. Real ones differ in ids and times, so they do not compress to
+ * nothing. */
 void load_status_vary(struct buf *status, struct rng *rng);
 
 #endif

@@ -88,7 +88,8 @@ static void reserve_draw(struct draw *draw, const char *role, const struct resou
     if (resources_push_reservation(from, &reservation, ret, NULL)) resources_done(ret);
 }
 
-/* Turns `small`, a volume, into the two sides of a change of its size by a quarter. False: `pool` has no disk for it. */
+/* Turns `small`, a volume, into the two sides of a change of its size by a quarter. False: `pool` has no disk for
+ * it. */
 static uint32_t resize_draw(struct draw *draw, const struct resources *pool, struct resources *from,
                             struct resources *to) {
     struct resources disk = {0}, piece = {0}, amount;

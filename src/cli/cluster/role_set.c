@@ -25,8 +25,8 @@ static bool text_names(const char *text, const char *name) {
     return false;
 }
 
-/* Joins the values of a flag in `room`. *text is NULL without any. A slip such as "memory" would make a limit that binds
- * nothing. */
+/* Joins the values of a flag in `room`. *text is NULL without any. A slip such as "memory" would make a limit that
+ * binds nothing. */
 static int amounts_check(const char *flag, const struct flag_list *values, char room[LIST_BYTES], const char **text,
                          struct err *err) {
     static const char *const slips[][2] = {RESOURCES_SLIPS};

@@ -14,8 +14,8 @@
 #define WAL_NONE        UINT64_MAX
 
 /* Filling a new segment with zeros spares each later write an update of the file's metadata, but the disk gets every
- * byte twice. So while writes are large, a new segment is only allocated: it is bare. When they are small again, the log
- * leaves a bare segment early. */
+ * byte twice. So while writes are large, a new segment is only allocated: it is bare. When they are small again, the
+ * log leaves a bare segment early. */
 #define WAL_LARGE_WRITE (32u << 10)
 #define WAL_SMALL_WRITE (16u << 10)
 #define WAL_WRITES_MEAN 64u /* about so many writes make up the mean */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Operations that launch nothing: reserve, unreserve, and create, destroy, grow or shrink a persistent volume. Each takes
- * what is free on one agent, and puts the same amounts back under other terms. */
+ * Operations that launch nothing: reserve, unreserve, and create, destroy, grow or shrink a persistent volume. Each
+ * takes what is free on one agent, and puts the same amounts back under other terms. */
 #include "scheduler/apply/apply_conversion.h"
 
 #include <string.h>
@@ -151,7 +151,8 @@ static void volumes_destroy(struct apply *a, const struct change *c) {
     }
 }
 
-/* `offered`: it was taken from the offers of one framework, so no other offer has any of it, but for a shared volume. */
+/* `offered`: it was taken from the offers of one framework, so no other offer has any of it, but for a shared
+ * volume. */
 static void change_make(struct apply *a, const struct change *c, bool offered) {
     struct resources reserved = {0};
     agent_touch(a->state, c->agent);
@@ -256,15 +257,3 @@ enum outcome_code apply_operation_acknowledge(struct apply *a, const Conclave__L
 }
 
 /* ---- tasks ---- */
-
-void persistent_made(struct apply *a, const struct task *task) {
-    const struct agent *agent = agent_get(a->state, task->agent);
-    if (!resources_have_volumes(&agent->used)) return;
-    struct resources taken = task_resources(task);
-    for (uint32_t i = 0; i < resources_count(&taken); i++) {
-        const struct resources_part part = resources_part(&taken, i);
-        const struct volume *volume = part.volume ? agent_volume_of(a->state, agent, &part) : NULL;
-        if (volume && volume->made == VOLUME_UNMADE) volume_change(a->state, volume)->made = VOLUME_UNMARKED;
-    }
-    resources_done(&taken);
-}

@@ -11,7 +11,5 @@ const char *conversion_decide(struct apply *a, const Conclave__Log__Accept *acce
                               const Conclave__Log__Operation *operation);
 /* Destroys a persistent volume that no task holds, as an operator's DESTROY does. Its agent has a record. */
 void persistent_destroy(struct apply *a, const struct volume *volume);
-/* The task has run, so the directories of its persistent volumes exist. */
-void persistent_made(struct apply *a, const struct task *task);
 
 #endif

@@ -10,7 +10,8 @@
 
 #include "base/check.h"
 #include "scheduler/apply/apply.h"
-#include "scheduler/apply/apply_conversion.h"
+#include "scheduler/state/stock.h"
+#include "scheduler/state/volume_change.h"
 
 #define UPDATE_REPEAT_MS 10000 /* an unacknowledged update is not shown again earlier, as in Mesos */
 
@@ -70,6 +71,19 @@ static enum outcome_code report_stale(struct apply *a, const Conclave__Log__Task
     effect->launch = (struct launch_id){c->launch->index, c->launch->n, c->launch->k};
     memcpy(effect->uuid, c->uuid.data, sizeof effect->uuid);
     return OUTCOME_NO_CHANGE;
+}
+
+/* The task has run, so the directories of its persistent volumes exist. */
+static void persistent_made(struct apply *a, const struct task *task) {
+    const struct agent *agent = agent_get(a->state, task->agent);
+    if (!resources_have_volumes(&agent->used)) return;
+    struct resources taken = task_resources(task);
+    for (uint32_t i = 0; i < resources_count(&taken); i++) {
+        const struct resources_part part = resources_part(&taken, i);
+        const struct volume *volume = part.volume ? agent_volume_of(a->state, agent, &part) : NULL;
+        if (volume && volume->made == VOLUME_UNMADE) volume_change(a->state, volume)->made = VOLUME_UNMARKED;
+    }
+    resources_done(&taken);
 }
 
 bool apply_latest(struct apply *a, struct task *task, uint32_t latest) {

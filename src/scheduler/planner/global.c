@@ -110,21 +110,16 @@ static bool pass_go_on(struct planner *p, struct census_pass *pass, const struct
     return true;
 }
 
-uint64_t census_take(struct planner *p, struct service_note *note, const struct service *service) {
+uint64_t census_take(struct planner *p, struct service_note *note, const struct service *service, uint32_t *count) {
     struct census *census = &note->census;
     if (!service_is_global(p->view.state, service) || service->stopped) return UINT64_MAX;
     if (p->now.agents_return || note->commands) return p->now.mono_ms + POLL_MS;
     if (p->now.mono_ms < census->next_ms) return census->next_ms;
     for (unsigned n = 0; n < PASS_ITEMS; n++, p->work -= 2) {
         if (pass_go_on(p, &census->pass, service)) continue;
-        uint32_t count = pass_end(p, census, service);
+        *count = pass_end(p, census, service);
         bits_add_all(&note->changed, &census->allowed);
         if (note->changed.count) (void)bits_add(&p->due, note->number);
-        if (count != service->count)
-            (void)planner_propose(p, note,
-                                  COMMAND(service_scale, .name = service->name, .count = count, .has_if_revision = true,
-                                          .if_revision = service->revision),
-                                  (struct planner_ticket){0});
         return census->next_ms;
     }
     (void)bits_add(&p->due, note->number);

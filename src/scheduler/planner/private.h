@@ -177,8 +177,8 @@ uint64_t surplus_judge(struct planner *p, struct service_note *note, const struc
 bool surplus_holds(const struct state *state, const struct service_note *note, const struct slot *slot);
 
 /* global.c */
-/* Goes on counting, and scales the service. Returns when it has to be called again; UINT64_MAX: never. */
-uint64_t census_take(struct planner *p, struct service_note *note, const struct service *service);
+/* Goes on counting, and sets *count at the end. Returns when it has to be called again; UINT64_MAX: never. */
+uint64_t census_take(struct planner *p, struct service_note *note, const struct service *service, uint32_t *count);
 void census_clear(struct census *census);
 /* Returns what becomes of the step that is due, which changes only for a global service. */
 enum step global_step(const struct planner *p, const struct service_note *note, const struct slot *slot, enum step due);

@@ -342,6 +342,19 @@ static bool should_grow(const struct visit *v) {
            service_rolled_out(v->state, v->service);
 }
 
+/* Scales a global service to the machines that it may run on. */
+static uint64_t global_plan(const struct visit *v) {
+    const struct service *service = v->service;
+    uint32_t count = service->count;
+    uint64_t next_ms = census_take(v->planner, v->note, service, &count);
+    if (count != service->count)
+        (void)planner_propose(v->planner, v->note,
+                              COMMAND(service_scale, .name = service->name, .count = count, .has_if_revision = true,
+                                      .if_revision = service->revision),
+                              (struct planner_ticket){0});
+    return next_ms;
+}
+
 static void slots_visit(struct visit *v, bool grows) {
     struct planner *p = v->planner;
     struct service_note *note = v->note;
@@ -358,7 +371,7 @@ static void slots_visit(struct visit *v, bool grows) {
     if (grows && should_grow(v)) step_add(v, STEP_grow, NULL);
     steps_propose(v);
     uint64_t next_ms = sooner(surplus_ms, mono_of(p, service_next_ms(v->state, v->service, p->now.cluster_ms)));
-    next_ms = sooner(next_ms, census_take(p, note, v->service));
+    next_ms = sooner(next_ms, global_plan(v));
     if (v->service->job) next_ms = sooner(next_ms, job_plan(v));
     /* It waits for agents that return, or for room in the state. */
     bool lacks = !v->service->stopped && v->service->slot_count < v->service->count && (!grows || p->now.agents_return);

@@ -206,3 +206,18 @@ bool packing_choose(struct pool *pool, struct demand *demand, struct machine *se
     *ret = s.best;
     return s.best.machine || (over && !s.postponed);
 }
+
+bool demand_lives_on_reserved(struct pool *pool, const struct demand *demand, const struct machine *m,
+                              bool with_offers) {
+    struct resources available = {0}, taken = {0};
+    struct allowance allowance;
+    if (!(m->reserved_for & demand->wish.leaf->lineage)) return false;
+    pool->work -= WORK_REFRESH;
+    machine_available(pool, m, demand, with_offers, &available);
+    ledger_allowance(&pool->ledger, demand->wish.leaf->account, demand->asking, &allowance);
+    bool lives = resources_need_take(&demand->shape->need, &available, &taken) &&
+                 allowance_passed(&pool->ledger, &allowance, &taken) == 0;
+    resources_done(&available);
+    resources_done(&taken);
+    return lives;
+}

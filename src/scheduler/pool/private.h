@@ -369,9 +369,6 @@ void shared_volumes_add(const struct pool *pool, const struct node *leaf, const 
                         struct resources *offer);
 /* Whether anything is reserved for its role, or for one above or beside it. */
 bool leaf_has_reservations(const struct pool *pool, const struct node *leaf);
-/* Whether a copy that its quota has no room for finds so much reserved on the machine that the rest is allowed. */
-bool demand_lives_on_reserved(struct pool *pool, const struct demand *demand, const struct machine *m,
-                              bool with_offers);
 /* Gives `r` the reserved parts of `like` in the place of its own. */
 void reserved_replace(struct resources *r, const struct resources *like);
 /* Whether a copy fits into what leaf_view makes of `free_now`, whose size is `size`. */
@@ -484,6 +481,9 @@ struct choice {
 bool packing_choose(struct pool *pool, struct demand *demand, struct machine *seed, bool at_once, struct choice *ret);
 /* Whether a copy fits without an offer being rescinded. */
 bool demand_fits(const struct pool *pool, const struct demand *demand, const struct machine *m);
+/* Whether a copy that its quota has no room for finds so much reserved on the machine that the rest is allowed. */
+bool demand_lives_on_reserved(struct pool *pool, const struct demand *demand, const struct machine *m,
+                              bool with_offers);
 
 /* holds.c */
 void wish_init(struct wish *wish, struct node *leaf);

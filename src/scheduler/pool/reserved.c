@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What is reserved on a machine lies beside what is free for all. A leaf sees its own part of it together with the rest,
- * so an offer has all that its role may take. Nobody else is served any differently, and pays one test of two masks.
+ * What is reserved on a machine lies beside what is free for all. A leaf sees its own part of it together with the
+ * rest, so an offer has all that its role may take. Nobody else is served any differently, and pays one test of two
+ * masks.
  *
  * A shared volume is in every offer of its role. By itself it is worth one only while no task and no offer has it. */
 #include "scheduler/pool/private.h"
@@ -71,21 +72,6 @@ bool leaf_has_reservations(const struct pool *pool, const struct node *leaf) {
     while (role && resources_empty(&role->reserved))
         role = state_role(pool->view.state, role->above);
     return role != NULL;
-}
-
-bool demand_lives_on_reserved(struct pool *pool, const struct demand *demand, const struct machine *m,
-                              bool with_offers) {
-    struct resources available = {0}, taken = {0};
-    struct allowance allowance;
-    if (!(m->reserved_for & demand->wish.leaf->lineage)) return false;
-    pool->work -= WORK_REFRESH;
-    machine_available(pool, m, demand, with_offers, &available);
-    ledger_allowance(&pool->ledger, demand->wish.leaf->account, demand->asking, &allowance);
-    bool lives = resources_need_take(&demand->shape->need, &available, &taken) &&
-                 allowance_passed(&pool->ledger, &allowance, &taken) == 0;
-    resources_done(&available);
-    resources_done(&taken);
-    return lives;
 }
 
 void reserved_replace(struct resources *r, const struct resources *like) {

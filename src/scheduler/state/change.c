@@ -10,94 +10,6 @@
 
 /* ---- touched records ---- */
 
-static void touched_push(struct state *state, enum record_kind kind, void *record) {
-    if (state->touched_count == state->touched_cap) {
-        state->touched_cap = state->touched_cap ? state->touched_cap * 2 : 64;
-        state->touched = realloc(state->touched, state->touched_cap * sizeof *state->touched);
-        CHECK(state->touched);
-    }
-    state->touched[state->touched_count++] = (struct touched_record){.kind = kind, .record = record};
-}
-
-void agent_touch(struct state *state, struct agent *agent) {
-    if (agent->touched) return;
-    if (state->epoch.active) epoch_save(state, RECORD_AGENT, agent->number);
-    touched_push(state, RECORD_AGENT, agent);
-    agent->touched = true;
-}
-
-void framework_touch(struct state *state, struct framework *framework) {
-    if (framework->touched) return;
-    if (state->epoch.active) epoch_save(state, RECORD_FRAMEWORK, framework->number);
-    touched_push(state, RECORD_FRAMEWORK, framework);
-    framework->touched = true;
-}
-
-void role_touch(struct state *state, struct role *role) {
-    if (role->touched) return;
-    if (state->epoch.active) epoch_save(state, RECORD_ROLE, role->number);
-    touched_push(state, RECORD_ROLE, role);
-    role->touched = true;
-}
-
-void task_touch(struct state *state, struct task *task) {
-    if (task->touched) return;
-    if (state->epoch.active) epoch_save(state, RECORD_TASK, task->number);
-    touched_push(state, RECORD_TASK, task);
-    state->touched[state->touched_count - 1].before.task =
-        (struct task_before){task->state, task->has_healthy, task->healthy, task->kill_wanted};
-    task->touched = true;
-}
-
-static struct record_tally *tally_of(enum record_kind kind, void *record) {
-    if (kind == RECORD_PRINCIPAL) return &((struct principal *)record)->tally;
-    if (kind == RECORD_JOIN_TOKEN) return &((struct join_token *)record)->tally;
-    if (kind == RECORD_SECRET) return &((struct secret *)record)->tally;
-    if (kind == RECORD_VOLUME) return &((struct volume *)record)->tally;
-    if (kind == RECORD_CLAIM) return &((struct claim *)record)->tally;
-    if (kind == RECORD_MAINTENANCE) return &((struct maintenance *)record)->tally;
-    if (kind == RECORD_BLOCK) return &((struct address_block *)record)->tally;
-    if (kind == RECORD_LEASE) return &((struct lease *)record)->tally;
-    if (kind == RECORD_OPERATION) return &((struct operation_record *)record)->tally;
-    if (kind == RECORD_AUDIT) return &((struct audit *)record)->tally;
-    if (kind == RECORD_SERVICE) return &((struct service *)record)->tally;
-    return kind == RECORD_VERSION ? &((struct version *)record)->tally : &((struct slot *)record)->tally;
-}
-
-static void before_note(struct touched_record *touched) {
-    if (touched->kind == RECORD_SLOT) {
-        const struct slot *slot = touched->record;
-        touched->before.slot = (struct slot_before){slot->service != 0, (uint8_t)slot->result};
-    } else if (touched->kind == RECORD_SERVICE) {
-        struct service *s = touched->record;
-        s->before = (struct service_before){s->version, s->count, s->phase, s->stopped, s->removed};
-    } else if (touched->kind == RECORD_VOLUME) {
-        const struct volume *v = touched->record;
-        touched->before.volume = (struct volume_before){*v->name != '\0', (uint8_t)v->phase, (uint8_t)v->found};
-    }
-}
-
-void *tally_touch(struct state *state, enum record_kind kind, uint64_t number) {
-    void *record = slab_get(table_of(state, kind), number);
-    struct record_tally *tally = tally_of(kind, record);
-    if (tally->touched) return record;
-    if (state->epoch.active) epoch_save(state, kind, number);
-    touched_push(state, kind, record);
-    before_note(&state->touched[state->touched_count - 1]);
-    tally->touched = true;
-    return record;
-}
-
-void *tally_forget(struct state *state, enum record_kind kind, uint64_t number) {
-    void *record = slab_get(table_of(state, kind), number);
-    const struct record_tally *tally = tally_of(kind, record);
-    CHECK(!tally->touched);
-    if (state->epoch.active) epoch_save(state, kind, number);
-    state->hash = hash128_sub(state->hash, tally->hash);
-    state->bytes -= tally->bytes;
-    return record;
-}
-
 /* Hashes the record again, and updates the state's hash and size. Returns its counted size; `before` is the old one. */
 static uint32_t renew(struct state *state, struct hash128 *hash, enum record_kind kind, const void *record,
                       uint32_t before) {
@@ -140,7 +52,7 @@ void state_settle(struct state *state) {
         } else if (touched->kind == RECORD_TASK) {
             task_settle(state, touched->record);
         } else {
-            struct record_tally *tally = tally_of(touched->kind, touched->record);
+            struct record_tally *tally = record_tally_of(touched->kind, touched->record);
             tally->touched = false;
             tally->bytes = renew(state, &tally->hash, touched->kind, touched->record, tally->bytes);
         }

@@ -43,7 +43,8 @@ int role_name_order(const char *a, const char *b);
 const struct role *role_nearest(const struct state *state, const char *name);
 
 /* Computes the scalars that count against the role's limit and for its guarantee: its reservations, and what
- * its tasks take beside reservations. As in Mesos, tasks on an unreachable agent do not count, or a role at its limit could not replace them. `ret` is initialised. */
+ * its tasks take beside reservations. As in Mesos, tasks on an unreachable agent do not count, or a role at its limit
+ * could not replace them. `ret` is initialised. */
 void role_consumed(const struct role *role, struct resources *ret);
 
 struct quota_breach {

@@ -171,7 +171,7 @@ void task_status_set(struct state *state, struct task *task, const uint8_t *data
 /* Makes a confirmed task's status independent of its agent's record. Call it before the task is completed. */
 void task_status_complete(struct state *state, struct task *task);
 
-/* ---- change.c: changes ---- */
+/* ---- change.c, touch.c: changes ---- */
 /* Puts the zeroed record of `number` into its table with empty queues; the caller fills it and then calls *_index. */
 struct agent *agent_put(struct state *state, uint32_t number);
 void agent_index(struct state *state, struct agent *agent);
@@ -222,6 +222,7 @@ void role_touch(struct state *state, struct role *role);
 void task_touch(struct state *state, struct task *task);
 /* The same for a service, version or slot; and before one of those is dropped. Both return the record. */
 void *tally_touch(struct state *state, enum record_kind kind, uint64_t number);
+struct record_tally *record_tally_of(enum record_kind kind, void *record);
 void *tally_forget(struct state *state, enum record_kind kind, uint64_t number);
 void state_settle(struct state *state);
 /* Whether the agent's sum of used resources can hold these too. The sum may exceed what the agent has. */

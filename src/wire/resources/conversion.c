@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The rules of the operations that launch nothing. Each turns some resources into the same amounts under other terms. */
+ * The rules of the operations that launch nothing. Each turns some resources into the same amounts under other
+ * terms. */
 #include "wire/resources/private.h"
 
 const char *conversion_name(uint32_t type) {

@@ -120,7 +120,8 @@ void resources_common(const struct resources *a, const struct resources *b, stru
 
 /* ---- other terms ---- */
 
-/* Adds the part's amount under other terms. Numbers and items that are there already stay once, and it returns false. */
+/* Adds the part's amount under other terms. Numbers and items that are there already stay once, and it returns
+ * false. */
 static bool part_add_as(struct resources *to, const struct resource *part, struct terms *terms) {
     struct resource other = *part;
     const struct resources one = {&other, 1};

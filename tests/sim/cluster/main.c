@@ -278,7 +278,7 @@ int main(int argc, char **argv) {
     if (!parse(argc, argv, &o)) return usage();
     if (o.list) return list_mutants();
     if (o.trace) o.cfg.trace = stderr;
-    /* Each seed and each restart needs the memory of the last one again. From the kernel it costs a tenth of the time. */
+    /* A host that restarts needs its old memory again. Getting it from the kernel costs a tenth of the time. */
     (void)mallopt(M_TRIM_THRESHOLD, 1 << 30);
     (void)mallopt(M_MMAP_THRESHOLD, 32 << 20);
     double begin = seconds_now();

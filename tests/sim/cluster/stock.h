@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Five in twelve seeds of mode d, one of them with quotas: frameworks have roles, and they and an operator reserve, release and change persistent
- * volumes. stock.c has what they do, and stock_judge.c the invariants. The agents have no directories for these
- * volumes and admit every launch, so it is the masters that are judged. */
+ * Five in twelve seeds of mode d, one of them with quotas: frameworks have roles, and they and an operator reserve,
+ * release and change persistent volumes. stock.c has what they do, and stock_judge.c the invariants. The agents have no
+ * directories for these volumes and admit every launch, so it is the masters that are judged. */
 #ifndef CONCLAVE_TESTS_CLUSTER_STOCK_H
 #define CONCLAVE_TESTS_CLUSTER_STOCK_H
 

@@ -4,7 +4,8 @@
  *   stock_is_total       what is reserved on each agent is the sum of what was asked for and reported as done
  *   reserved_for_role    a framework is offered nothing that is reserved for a role that it is not in
  *   volume_taken_once    the volume of a task exists, and no other task has it unless it is shared
- *   operation_told_once  an operation is applied once. Its status is true, comes unasked, and ends when acknowledged. */
+ *   operation_told_once  an operation is applied once. Its status is true, comes unasked, and ends when
+ * acknowledged. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
