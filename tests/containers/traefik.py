@@ -19,6 +19,7 @@ from rig import PATIENCE, WHERE
 
 from apart import enter
 from cluster import wait_until
+from enclosed import enclose
 from images import tool
 from secured import SecuredCluster, basic
 from stack_hosts import Hosts
@@ -161,4 +162,6 @@ def test_an_update_arrives_and_a_removed_stack_loses_its_name(hosts):
 
 
 if __name__ == "__main__":
+    program()  # while there is a way out
+    enclose()
     sys.exit(pytest.main(["-v", "-p", "no:cacheprovider", __file__, *sys.argv[1:]]))
