@@ -133,6 +133,7 @@ static bool runs_dry(struct pool *pool, struct bidder *bidder, struct allowance 
     for (uint32_t i = 0; i < pool->ledger.count; i++)
         lines |= (uint32_t)(ret->milli[i] < pool->ledger.least[i]) << i;
     bidder_hindered(pool, bidder, ret, lines);
+    if (lines) leaf_dry(&bidder->node, true);
     return lines != 0;
 }
 

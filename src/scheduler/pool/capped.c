@@ -25,6 +25,7 @@ static void sweep_queue(struct pool *pool, struct bidder *b) {
 
 static void sweep_begin(struct pool *pool, struct bidder *b) {
     b->hindered.lines = 0;
+    leaf_dry(&b->node, false);
     b->sweep_last = b->swept;
     b->sweep_wrapped = false;
     sweep_queue(pool, b);

@@ -27,6 +27,7 @@
  *   ledger.c      how much a role may still take by limits and guarantees (ledger.h)
  *   accounts.c    keeps that in step, and notes who waits for it
  *   capped.c      tries those again
+ *   sieve.c       passes over the roles that can take nothing of a machine
  *   check.c       derives all tables anew */
 #ifndef CONCLAVE_SCHEDULER_POOL_POOL_H
 #define CONCLAVE_SCHEDULER_POOL_POOL_H

@@ -50,7 +50,9 @@ struct node {
     uint32_t role, framework; /* numbers; HOLDERS_ALL unless it is a leaf */
     struct node *parent;
     uint32_t children;
-    uint64_t lineage;           /* of a leaf: role_lineage_mask */
+    bool dry;         /* of a bidder: it was allowed less than any offer has, and sweeps when that changes (capped.c) */
+    uint32_t lively;  /* the leaves here and below that want something, and are not dry */
+    uint64_t lineage; /* of a leaf: role_lineage_mask */
     struct ranking wanting;     /* the children below which a leaf wants something, the poorest first */
     struct ranked in_parent;    /* its key is `weighted` */
     struct resources_size lent; /* what its offers and reservations count for */
@@ -337,8 +339,10 @@ uint64_t node_share(const struct pool *pool, const struct node *node);
 uint32_t node_weight(const struct pool *pool, const struct node *node);
 /* Walks the leaves that want something, in the fair order. NULL begins, and NULL is the end. */
 struct node *tree_next(const struct pool *pool, const struct node *leaf);
-/* The same, but only the leaves that something of `reserved` may serve. It enters no other branch of the tree. */
-struct node *tree_next_served(const struct pool *pool, const struct node *leaf, const struct resources *reserved);
+/* The same, but it enters only the branches that pass the sieve. */
+struct sieve;
+struct node *tree_next_sifted(const struct pool *pool, const struct node *leaf, const struct sieve *sieve);
+void leaf_dry(struct node *leaf, bool dry);
 /* Whether a has the smaller share where the ways to the two part. */
 bool leaf_poorer(const struct node *a, const struct node *b);
 /* The share that the leaf would have if all that want something had parts by their weights at each level. */
@@ -374,6 +378,18 @@ void reserved_replace(struct resources *r, const struct resources *like);
 /* Whether a copy fits into what leaf_view makes of `free_now`, whose size is `size`. */
 bool shape_fits(const struct pool *pool, const struct shape *shape, const struct machine *m,
                 const struct resources *free_now, const struct resources_size *size);
+
+/* sieve.c */
+#define SIEVE_OWNERS 8
+struct sieve { /* who need be asked about one machine, for as long as nothing is lent */
+    enum { SIEVE_ALL, SIEVE_OWNERS_AND_WET, SIEVE_OWNERS_ONLY } passes;
+    uint32_t line;                    /* of the ledger, in which nothing is spare */
+    const char *owners[SIEVE_OWNERS]; /* roles that have free reservations on it */
+    uint32_t owner_count;
+};
+struct sieve sieve_of(const struct pool *pool, const struct machine *m);
+/* False: no leaf at or below the node would take anything, and to ask them would change nothing. */
+bool sieve_passes(const struct pool *pool, const struct sieve *sieve, const struct node *node);
 
 /* serve.c */
 enum line { LINE_CHANGED, LINE_WOKEN, LINE_IDLE };

@@ -180,17 +180,13 @@ static enum turn services_turn(struct pool *pool, struct services_leaf *leaf, st
     return TURN_NOBODY;
 }
 
-/* Where only reservations are to be had, and nobody could hold the machine, other roles need not be asked. */
-static struct node *leaf_next(const struct pool *pool, const struct node *leaf, const struct machine *m) {
-    bool for_all = m->open_to_all || pool->waiting > 0 || (m->freed && pool->wishes > 0);
-    if (resources_empty(&m->reserved) || (for_all && !m->reserved_only)) return tree_next(pool, leaf);
-    return tree_next_served(pool, leaf, &m->reserved);
-}
-
 static enum turn tree_turn(struct pool *pool, struct machine *m, bool answering_only) {
     /* Most launches leave only disk and ports. No framework is offered those, or holds an agent where nothing ended. */
     if (!m->open && !m->freed && pool->waiting == 0) return TURN_NOBODY;
-    for (struct node *leaf = NULL; m->takes && (leaf = leaf_next(pool, leaf, m));) {
+    const struct sieve sieve = sieve_of(pool, m);
+    if (!m->takes || (sieve.passes == SIEVE_OWNERS_ONLY && sieve.owner_count == 0)) return TURN_NOBODY;
+    for (struct node *leaf = NULL;
+         (leaf = sieve.passes == SIEVE_ALL ? tree_next(pool, leaf) : tree_next_sifted(pool, leaf, &sieve));) {
         struct bidder *bidder = bidder_of(leaf);
         if (bidder && answering_only && !bidder->subscriber->answers) continue;
         enum turn turn = bidder ? bidder_turn(pool, bidder, m) : services_turn(pool, services_of(leaf), m);

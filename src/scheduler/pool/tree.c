@@ -100,6 +100,17 @@ void leaf_leave(struct pool *pool, struct node *leaf) {
     }
 }
 
+static void lively_follow(struct node *leaf) {
+    uint32_t more = (uint32_t)(ranked_is_in(&leaf->in_parent) && !leaf->dry) - leaf->lively;
+    for (struct node *node = leaf; more && node; node = node->parent)
+        node->lively += more;
+}
+
+void leaf_dry(struct node *leaf, bool dry) {
+    leaf->dry = dry;
+    lively_follow(leaf);
+}
+
 void leaf_want(struct node *leaf, bool wants) {
     for (struct node *node = leaf; node->parent && ranked_is_in(&node->in_parent) != wants; node = node->parent) {
         if (wants)
@@ -107,9 +118,10 @@ void leaf_want(struct node *leaf, bool wants) {
         else if (node->wanting.count == 0)
             ranking_remove(&node->parent->wanting, &node->in_parent);
         else
-            return;
+            break;
         node->parent->wanting_weight += wants ? node->weight : -(uint64_t)node->weight;
     }
+    lively_follow(leaf);
 }
 
 /* The sums wrap around, so that absurd amounts do no harm beyond a wrong share while they are lent. */
@@ -190,17 +202,6 @@ void tree_follow_total(struct pool *pool) {
 
 /* ---- the order ---- */
 
-/* A reservation serves the roles below its own, and the way to it leads through those above. */
-static bool node_is_served(const struct pool *pool, const struct node *node, const struct resources *reserved) {
-    const struct role *role = state_role(pool->view.state, node->role);
-    for (uint32_t i = 0; role && i < resources_count(reserved); i++) {
-        const char *owner = resources_part(reserved, i).role;
-        if (role_is_within(role->name, owner) || (node->kind == NODE_ROLE && role_is_within(owner, role->name)))
-            return true;
-    }
-    return false;
-}
-
 static struct node *node_after(const struct node *node) {
     struct ranked *at = NULL;
     for (; node->parent && !at; node = node->parent)
@@ -219,12 +220,12 @@ struct node *tree_next(const struct pool *pool, const struct node *leaf) {
     return node;
 }
 
-struct node *tree_next_served(const struct pool *pool, const struct node *leaf, const struct resources *reserved) {
+struct node *tree_next_sifted(const struct pool *pool, const struct node *leaf, const struct sieve *sieve) {
     struct node *node = leaf ? node_after(leaf) : child_first(&pool->root);
     while (node) {
-        bool served = node_is_served(pool, node, reserved);
-        if (served && node->wanting.count == 0) break;
-        node = served ? child_first(node) : node_after(node);
+        bool passes = sieve_passes(pool, sieve, node);
+        if (passes && node->wanting.count == 0) break;
+        node = passes ? child_first(node) : node_after(node);
     }
     return node;
 }
