@@ -108,7 +108,7 @@
     X(WINDOW_UNSEEN, "window-unseen", "the leader does not notice that a window is near")                              \
     X(RESERVED_TO_ALL, "reserved-to-all", "what is reserved is offered to every role")                                 \
     X(RESERVE_DOUBLED, "reserve-doubled", "a RESERVE is applied twice if there is room")                               \
-    X(VOLUME_UNCHECKED, "volume-unchecked", "apply believes the leader that a task's persistent volume is free")       \
+    X(VOLUME_UNCHECKED, "volume-unchecked", "a persistent volume that a task has still counts as free")                \
     X(STATUS_UNREPEATED, "status-unrepeated", "a new stream is not told the operations that are not acknowledged")     \
     X(ALL_AT_ONCE, "all-at-once", "an update replaces all copies at the same time")                                    \
     X(DRAIN_SKIPPED, "drain-skipped", "a copy is killed in the moment in which it leaves discovery")                   \

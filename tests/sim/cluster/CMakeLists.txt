@@ -17,7 +17,7 @@ foreach(symbol store_append store_truncate store_set_term store_set_vote store_b
                apply_maintenance_follow task_set_generated placement_shelters agent_vacate_due # mutants_maintenance.c
                copy_address_next atlas_follow # networks.c
                order_wait # mutants_order.c
-               leaf_view conversion_decide agent_fits sessions_operations_redeliver # mutants_stock.c
+               leaf_view conversion_decide agent_fits agent_free_resources sessions_operations_redeliver # mutants_stock.c
                planner_new book_lend # judge_pool.c, pool_judged.c
                pool_follow tree_touch tree_next bidder_wake book_rescind_machine slot_next_ms slot_awaits_turn # mutants_pool.c
                quota_refusal allowance_cap ledger_allowance accounts_follow # likewise

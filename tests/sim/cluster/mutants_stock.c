@@ -9,6 +9,7 @@
 __typeof__(leaf_view) __real_leaf_view, __wrap_leaf_view;
 __typeof__(conversion_decide) __real_conversion_decide, __wrap_conversion_decide;
 __typeof__(agent_fits) __real_agent_fits, __wrap_agent_fits;
+__typeof__(agent_free_resources) __real_agent_free_resources, __wrap_agent_free_resources;
 __typeof__(sessions_operations_redeliver) __real_sessions_operations_redeliver, __wrap_sessions_operations_redeliver;
 
 const struct resources *__wrap_leaf_view(const struct pool *pool, const struct node *leaf, const struct machine *m,
@@ -27,6 +28,14 @@ const char *__wrap_conversion_decide(struct apply *a, const Conclave__Log__Accep
     if (MUTANT(RESERVE_DOUBLED) && refusal == NULL && operation->type == CONVERSION_RESERVE)
         (void)__real_conversion_decide(a, accept, role, &again);
     return refusal;
+}
+
+void __wrap_agent_free_resources(const struct agent *agent, struct resources *ret) {
+    __real_agent_free_resources(agent, ret);
+    for (uint32_t i = 0; MUTANT(VOLUME_UNCHECKED) && i < resources_count(&agent->used); i++) {
+        const struct resources_part part = resources_part(&agent->used, i);
+        if (part.volume != NULL && !part.shared) (void)resources_add(ret, &part.alone);
+    }
 }
 
 bool __wrap_agent_fits(const struct agent *agent, const struct resources *wanted) {
