@@ -8,6 +8,7 @@ import (
 	"math/rand"
 	"sort"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -48,6 +49,26 @@ type Keeper struct {
 	rows    map[string]map[string]bool // tasks that have finished, by agent
 	read    time.Time
 	marked  time.Time
+	doomed  sync.Map // ids of tasks, until their KILL is taken
+}
+
+// Kill has it end those of the tasks that are its own. Any goroutine may call it.
+func (k *Keeper) Kill(tasks []string) {
+	for _, id := range tasks {
+		if strings.HasPrefix(id, "keeper-") {
+			k.doomed.Store(id, nil)
+		}
+	}
+}
+
+func (k *Keeper) killDoomed(ctx context.Context) {
+	k.doomed.Range(func(id, _ any) bool {
+		taken := k.send(ctx, "KILL", object{"task_id": value(id.(string))})
+		if taken {
+			k.doomed.Delete(id)
+		}
+		return taken
+	})
 }
 
 // Run returns when ctx ends, or after the last reading.
@@ -89,6 +110,7 @@ func (k *Keeper) follow(ctx context.Context) bool {
 		case event.Operation != nil:
 			k.operationTold(ctx, &event.Operation.Status)
 		}
+		k.killDoomed(ctx)
 		if closing.IsZero() && k.Closing.Load() {
 			closing = time.Now()
 		}
@@ -100,11 +122,13 @@ func (k *Keeper) follow(ctx context.Context) bool {
 }
 
 // send ends the stream unless the call is taken, so that what it was about comes again.
-func (k *Keeper) send(ctx context.Context, kind string, body object) {
+func (k *Keeper) send(ctx context.Context, kind string, body object) bool {
 	call := object{"type": kind, "framework_id": value(k.id), strings.ToLower(kind): body}
-	if k.Client.Call(ctx, k.stream.Addr, k.stream.ID, call).Kind != history.OK {
+	taken := k.Client.Call(ctx, k.stream.Addr, k.stream.ID, call).Kind == history.OK
+	if !taken {
 		k.stream.Close()
 	}
+	return taken
 }
 
 func (k *Keeper) limit(ctx context.Context) bool {

@@ -31,8 +31,9 @@ read -r agent </run/jepsen-host
 task=$1 launch=$2
 ledger=$base/ledger/$agent
 ended() { echo "end $task $launch $agent $$ $(date +%%s%%N) $1" >>"$ledger"; }
+begun=$(date +%%s%%N) || exit 143 # before the trap: a signal that ended only date would leave a line without a time
 trap 'ended TERM; kill "$sleeper"; exit 143' TERM
-echo "start $task $launch $agent $$ $(date +%%s%%N)" >>"$ledger"
+echo "start $task $launch $agent $$ $begun" >>"$ledger"
 exec 9>"$base/alive/$task"
 flock 9
 setsid sleep 86400 &

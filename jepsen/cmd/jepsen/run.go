@@ -66,8 +66,9 @@ agent=${agent%%%%/*}
 ledger=$base/ledger/$agent
 ended() { echo "end $task $launch $agent $$ $(date +%%s%%N) $1" >>"$ledger"; }
 task=$1 launch=$2
+begun=$(date +%%s%%N) || exit 143 # before the trap: a signal that ended only date would leave a line without a time
 trap 'ended TERM; kill "$sleeper"; exit 143' TERM
-echo "start $task $launch $agent $$ $(date +%%s%%N)" >>"$ledger"
+echo "start $task $launch $agent $$ $begun" >>"$ledger"
 sleep "$3" &
 sleeper=$!
 wait "$sleeper"
@@ -86,6 +87,7 @@ type test struct {
 	frameworks   []*workload.Framework
 	stopRegister func()
 	stopLists    func()
+	keeper       *workload.Keeper // nil without W-10
 	stopKeeper   func()
 	archive      *archive         // nil where the log stays whole
 	plan         []nemesis.Period // nil: drawn from the seed
@@ -328,6 +330,9 @@ func (t *test) endTasks(ctx context.Context, tasks []string) {
 	for _, f := range t.frameworks {
 		f.Kill(ctx, tasks)
 	}
+	if t.keeper != nil {
+		t.keeper.Kill(tasks)
+	}
 }
 
 func (t *test) makeFrameworks() {
@@ -450,6 +455,7 @@ func (t *test) startKeeper(ctx context.Context) {
 	ctx, end := context.WithCancel(ctx)
 	k := &workload.Keeper{Masters: t.cluster.served, Recorder: t.recorder, Seed: t.seed,
 		Client: mesos.NewClient(t.cluster.site.Dialer(clientHost, time.Second), 2*time.Second)}
+	t.keeper = k
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
