@@ -49,7 +49,7 @@ class Site:
         """Writes compose.yaml. A service's `sh` is a script, after which it sleeps."""
         whole = {}
         for name, service in services.items():
-            keys = {"image": self.box, "stop_grace_period": "0s", **service}
+            keys = {"image": self.box, "stop_grace_period": "0s", "x-drain": "0s", **service}
             keys["deploy"] = {**QUICK, **keys.get("deploy", {})}
             if "sh" in keys:
                 keys["command"] = ["sh", "-c", keys.pop("sh").replace("$", "$$") + "\necho end; exec sleep 600"]
@@ -471,7 +471,7 @@ def test_the_long_form_of_ports_and_a_dependency_that_is_not_required(site):
         "other": {"condition": "service_started"},
     }
     placed = {"placement": {"constraints": ["node.hostname == a1"]}}
-    web = {"ports": ports, "depends_on": needs, "deploy": placed, "x-drain": "0s", "sh": "httpd -p 8000 -h /data"}
+    web = {"ports": ports, "depends_on": needs, "deploy": placed, "sh": "httpd -p 8000 -h /data"}
     site.write({"web": web, "failing": {**ALONE, "sh": "exit 1"}, "other": {**ALONE, "sh": ""}})
     site.typed("up", "-d")
     site.until("web", lambda view: view["services"][0]["ready"])
