@@ -362,6 +362,17 @@ class Screens:
         self.cluster.change("DELETE", "services/vault-app", {})
         self.tab.sees("This stack has no services")
 
+    def a_machine_is_vacated_and_brought_up_after_its_maintenance(self) -> None:
+        machines = {"machines": [{"hostname": "a2"}]}
+        self.cluster.change("POST", "maintenance/schedule", {"windows": [{**machines, "start_ns": 1}]})
+        self.tab.go("machines")
+        self.tab.sees("vacating", "table")
+        self.cluster.change("POST", "maintenance/down", machines)
+        self.tab.sees("down for maintenance", "table")
+        self._accessible()
+        self._act("Bring up a2")
+        self._when("maintenance", lambda told: not told.get("machines"))
+
     def a_machine_is_drained_undrained_and_forgotten(self) -> None:
         self.tab.go("machines")
         self.tab.sees("% used", "table")

@@ -16,6 +16,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from chromium import LOOKS, open_tab  # noqa: E402
 from cluster import TOP  # noqa: E402
 from framework import Framework  # noqa: E402
+from own_api import get  # noqa: E402
 from shop import Shop, shop_spec, spec  # noqa: E402
 
 OUT = TOP / "build" / "screenshots"
@@ -109,11 +110,27 @@ def teams(cluster: Shop, tab) -> list:
     for name, (role, copies, cpus, memory) in work.items():
         cluster.put(name, spec("sleep 3000", copies, cpus, memory, **{"x-role": role}))
         cluster.service(name, ready=copies)
-    flaws = tour(tab, "teams", {"roles": "roles"})
     for_readme(tab, "roles", "roles", "light")
-    for name in work:
+    cluster.put("more", spec("sleep 3000", cpus=2, **{"x-role": "analytics"}))
+    flaws = tour(tab, "teams", {"roles": "roles"})
+    for name in [*work, "more"]:
         cluster.change("DELETE", f"services/{name}", {})
     cluster.change("POST", "roles", {"roles": [{"role": role, "weight": 0, "guarantee": "", "limit": ""} for role in terms]})
+    return flaws
+
+
+def maintenance(cluster: Shop, tab) -> list:
+    """One machine has a far window, one a near one, and one is down."""
+    far, near, down = ({"machines": [{"hostname": node.name}]} for node in cluster.agents[:3])
+    starts = ((far, 3000), (near, 30), (down, 0))
+    windows = [{**one, "start_ns": time.time_ns() + minutes * 60 * 10**9} for one, minutes in starts]
+    cluster.change("POST", "maintenance/schedule", {"windows": windows})
+    cluster.change("POST", "maintenance/down", down)
+    ids = {one["hostname"]: one["id"] for one in get(cluster.leading(), "machines")["machines"]}
+    screens = {f"machine-{node.name}": f"machine?id={ids[node.name]}" for node in cluster.agents[:3]}
+    flaws = tour(tab, "maintenance", {"overview": "overview", "machines": "machines", **screens})
+    cluster.change("POST", "maintenance/up", down)
+    cluster.change("POST", "maintenance/schedule", {"windows": [], "replace": True})
     return flaws
 
 
@@ -146,7 +163,8 @@ def main() -> int:
         cluster.start_masters()
         with open_tab() as tab:
             tab.load(cluster.masters[0].host)
-            flaws = tour(tab, "empty", LISTS) + busy(cluster, tab) + teams(cluster, tab) + trouble(cluster, tab) + tab.errors
+            flaws = tour(tab, "empty", LISTS) + busy(cluster, tab) + teams(cluster, tab) + maintenance(cluster, tab)
+            flaws += trouble(cluster, tab) + tab.errors
     finally:
         cluster.stop()
     shutil.rmtree(cluster.where)
