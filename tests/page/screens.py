@@ -367,6 +367,7 @@ class Screens:
         self.cluster.change("POST", "maintenance/schedule", {"windows": [{**machines, "start_ns": 1}]})
         self.tab.go("machines")
         self.tab.sees("vacating", "table")
+        self.tab.sees("Its window of maintenance begins", "table")
         self.cluster.change("POST", "maintenance/down", machines)
         self.tab.sees("down for maintenance", "table")
         self._accessible()

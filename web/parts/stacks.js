@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The table of stacks, for the screen of services. It shows nothing if there are none.
 import { useRead } from '../lib/api.js';
-import { number, sentence } from '../lib/format.js';
+import { glued, number } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { stackLink } from '../lib/route.js';
 import { Badge, Card, PAGE_ROWS, Table } from './basics.js';
@@ -26,7 +26,7 @@ const COLUMNS = {
 };
 
 /** @type {(stack: Stack) => unknown} */
-const note = (one) => one.trouble && html`<p class="reason warn">${sentence(one.reason)}</p>`;
+const note = (one) => one.trouble && html`<p class="reason warn">${glued(one.reason)}</p>`;
 
 /** @param {{search?: string}} props */
 export function StackCard({ search }) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // All machines: what is allocated to tasks, and what is really used.
 import { useRead } from '../lib/api.js';
-import { megabytes, number, percent, sentence } from '../lib/format.js';
+import { megabytes, moment, number, percent, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { machineLink } from '../lib/route.js';
 import { bringUp, drain, forget, undrain } from '../parts/actions.js';
@@ -56,7 +56,10 @@ const COLUMNS = {
   Actions: (one) => html`<${MachineButton} machine=${one} look="link" />`,
 };
 const ORDERS = { '': 'Trouble first', name: 'By name', cpus: 'By CPU', mem: 'By memory' };
-const note = (one) => one.reason && html`<p class="reason ${machineTone(one)}">${sentence(one.reason)}</p>`;
+const windowOf = (one) => (['scheduled', 'vacating'].includes(one.maintenance)
+  ? `Its window of maintenance begins at ${moment(one.maintenance_wall_ms)}.` : '');
+const note = (one) => (one.reason || windowOf(one)) && html`
+  <p class="reason ${machineTone(one)}">${[one.reason && sentence(one.reason), windowOf(one)].join(' ').trim()}</p>`;
 
 export const Machines = ({ search, order }) => html`
   <${Title} text="Machines">

@@ -27,7 +27,7 @@ function health({ status: cluster, hash }, overview, machines) {
   const down = cluster.members.filter(isDown).length, troubled = overview.services_troubled;
   const { unreachable, active } = overview.machines;
   const strained = machines
-    .filter((one) => one.status === 'active' && one.reason && !one.drained && !one.maintenance).length;
+    .filter((one) => one.status === 'active' && one.reason && !one.drained && one.maintenance !== 'vacating').length;
   const troubles = [
     troubled && `${count(troubled, 'service is', 'services are')} in trouble`,
     down && `${count(down, 'master is', 'masters are')} down`,

@@ -118,12 +118,16 @@ const AllLogs = ({ service: { framework }, copies, more }) => html`
     <${SlotPager} copies=${copies} more=${more} />
   <//>`;
 
+const isAvoided = (machine) => machine.kind === 'fits' && machine.avoided;
+
 function Placement({ service }) {
   const columns = {
     Machine: (one) => html`<a class="name" href=${machineLink(one.agent)}>${one.host}</a>`,
-    Verdict: (one) => html`<${Badge} word=${one.kind} tone=${one.kind === 'fits' ? 'good' : 'warn'} />`,
+    Verdict: (one) => html`
+      <${Badge} word=${isAvoided(one) ? 'avoided' : one.kind}
+        tone=${one.kind === 'fits' && !one.avoided ? 'good' : 'warn'} />`,
     Copies: (one) => one.copies,
-    Why: (one) => one.text,
+    Why: (one) => (isAvoided(one) ? 'It has room, but this has failed there.' : one.text),
   };
   return html`
     <${Loaded} from=${useRead(`${servicePath(service.name)}/why`, pageQuery())}>
