@@ -77,7 +77,7 @@ public class ClusterClaims extends Claims {
     private static List<Offer.Operation> keep(Offer offer, String command) {
         for (Resource offered : offer.getResourcesList()) {
             if (!offered.getDisk().hasPersistence()) continue;
-            TaskInfo.Builder task = Framework.task(UUID.randomUUID().toString(), offer.getSlaveId(), command).toBuilder();
+            TaskInfo.Builder task = Framework.task(java.util.UUID.randomUUID().toString(), offer.getSlaveId(), command).toBuilder();
             var launch = Offer.Operation.Launch.newBuilder().addTaskInfos(task.addResources(offered));
             return List.of(operation("LAUNCH").setLaunch(launch).build());
         }
