@@ -99,7 +99,7 @@ static const struct verb commands[] = {
     {"stack", "show", stack_show_main, "[STACK]", .help = "show the services of a stack, their order, and its volumes",
      .about =
          "Without STACK it is that of compose.yaml. conclave up makes a stack, and conclave down -p STACK removes it.",
-     .like = "stack-ps stack-services"},
+     .like = "stack-ps stack-services port"},
     {"job", "run", job_run_main, "[COMMAND|JOB [ARG...]]",
      .help = "make a job that runs by the clock, or run a job now",
      .about = "conclave job run --name nightly --cron '0 3 * * *' COMMAND makes a job; conclave job run nightly runs "

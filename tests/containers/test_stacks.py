@@ -506,13 +506,20 @@ def test_a_plain_file_becomes_a_stack_only_when_it_is_taken_over_and_keeps_its_v
     site.write({"store": database}, volumes={"taken": None})
     plan = site.typed("up", "--plan")
     assert plan.startswith("compose.yaml is read as a plain file") and "a volume's name is shared" in plan
-    site.up()
+    pathlib.Path("compose.override.yaml").write_text("services: {}\n")
+    said = site.up()
+    assert "it is read as a plain file" in said and "compose.override.yaml: it is passed over" in said
     assert site.said("store") == "seed row"
+    pathlib.Path("compose.override.yaml").unlink()
     site.write({"store": {**database, "hostname": "h"}}, volumes={"taken": None})
     assert "its service store exists" in site.up(status=1)
     assert "keeps its name" in site.up("--take-over")
     assert site.view("store")["services"][0]["name"] == f"{site.name}-store"
     assert site.said("store") == "seed row row"
+    assert site.typed("task", "exec", "store", "--", "cat", "/data/seed").split() == ["seed", "row", "row"]
+    pathlib.Path("value").write_text("v")
+    site.typed("secret", "set", f"{site.name}_pw", "value")
+    assert f"did you mean {site.name}_pw?" in site.typed("secret", "set", "pw", "value")
     site.typed("down")
     site.write({"store": database}, volumes={"taken": None})
     assert "read as the stack" in site.up()

@@ -92,6 +92,20 @@ static int updates_wait(struct setting *s, const Conclave__Secrets__Changed *cha
     return count ? service_wait(&s->client, &s->waiting, awaited, count) : 0;
 }
 
+/* A stack's secrets begin with its name, so the name that its file has makes another secret. */
+static void namesake_note(struct setting *s, const char *name) {
+    Conclave__Secrets__Secrets *all = NULL;
+    size_t len = strlen(name);
+    if (secrets_get(&s->client, s->role ? s->role : "*", NULL, &all)) return;
+    for (size_t i = 0; i < all->n_secrets; i++) {
+        const char *other = all->secrets[i]->name;
+        size_t at = strlen(other);
+        if (at <= len + 1 || other[at - len - 1] != '_' || strcmp(other + at - len, name) != 0) continue;
+        fprintf(stderr, "conclave: note: %s is new, and nothing uses it; did you mean %s?\n", name, other);
+        return;
+    }
+}
+
 static int set(struct setting *s, const char *name, const char *path) {
     struct service_client *c = &s->client;
     Conclave__Secrets__Put put = CONCLAVE__SECRETS__PUT__INIT;
@@ -112,6 +126,7 @@ static int set(struct setting *s, const char *name, const char *path) {
     if (rc) return rc;
     service_say(c, "%s: %s version %" PRIu64, name, changed->changed ? "set to" : "unchanged at", changed->version);
     if (c->o.output != OUTPUT_TABLE) print_row(&changed->base);
+    if (changed->changed && changed->version == 1 && changed->n_services == 0) namesake_note(s, name);
     return updates_wait(s, changed);
 }
 

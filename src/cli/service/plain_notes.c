@@ -121,9 +121,10 @@ static void note_print(const char *file, const struct tree_item *item, const cha
 }
 
 void plain_notes_print(const char *name, const struct tree *top, const struct compose_file *file,
-                       const struct compose_host *host, bool by_default) {
+                       const struct compose_host *host, bool by_default, bool brief) {
     const struct tree *services = tree_find(top, "services")->value;
     struct subject s = {.file = file, .host = host};
+    bool differs = false;
     for (size_t d = 0; d < sizeof differences / sizeof *differences; d++)
         for (size_t i = 0; i < file->count; i++) {
             const struct tree_item *item =
@@ -131,10 +132,16 @@ void plain_notes_print(const char *name, const struct tree *top, const struct co
             s.spec = file->services[i].spec;
             s.value = item ? item->value : NULL;
             if (!item || !s.spec->image || !differences[d].holds(&s)) continue;
-            note_print(name, item, differences[d].text);
+            if (!brief) note_print(name, item, differences[d].text);
+            differs = true;
             break;
         }
-    if (file_is_special(&s, ".env")) note_print(".env", NULL, AS_TYPED);
+    bool special = file_is_special(&s, ".env");
+    if (special && !brief) note_print(".env", NULL, AS_TYPED);
+    if (brief && (differs || special))
+        note_print(
+            name, NULL,
+            "it is read as a plain file; with -p NAME it means what Compose means, and --plan says where that differs");
     for (const char *const *other = stack_override_files; by_default && *other; other++)
         if (access(*other, F_OK) == 0)
             note_print(*other, NULL, "it is passed over; in a stack (-p NAME) it is merged in");

@@ -6,8 +6,9 @@
 #include "compose/compose.h"
 #include "compose/tree.h"
 
-/* Prints one note for each kind of difference. `by_default`: the command line has named no file. */
+/* Prints one note for each kind of difference, or with `brief` one for all. An override file that is passed over has
+ * its own. `by_default`: the command line has named no file. */
 void plain_notes_print(const char *name, const struct tree *top, const struct compose_file *file,
-                       const struct compose_host *host, bool by_default);
+                       const struct compose_host *host, bool by_default, bool brief);
 
 #endif

@@ -325,11 +325,12 @@ void project_tell(struct project *p, bool plan_only) {
     if (p->is_stack) {
         service_say(p->client, "%.200s is read as the stack %s", basename(p->path), p->stack.name);
         remarks_print("note: ", &p->stack.notes);
-    } else if (plan_only && has_images(p)) {
+    } else if (has_images(p)) {
         const struct compose_host host = {p, plain_variable, neighbour_append, NULL};
-        service_say(p->client, "%.200s is read as a plain file; with -p NAME it means what Compose means",
-                    basename(p->path));
-        plain_notes_print(basename(p->path), p->top, &p->file, &host, p->files.count == 0);
+        if (plan_only)
+            service_say(p->client, "%.200s is read as a plain file; with -p NAME it means what Compose means",
+                        basename(p->path));
+        plain_notes_print(basename(p->path), p->top, &p->file, &host, p->files.count == 0, !plan_only);
     }
 }
 

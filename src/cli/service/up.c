@@ -78,7 +78,10 @@ static int service_plan(struct up *u, size_t i) {
     int rc = service_look(c, service->name, &c->arena, &before);
     if (rc == 0 && !u->take_over)
         rc = service_source_check(c, before, p->source,
-                                  "names are shared by the whole cluster, so rename yours or give --take-over");
+                                  p->is_stack
+                                      ? "names are shared by the whole cluster, so rename yours or give --take-over"
+                                      : "plain files share their names, so rename yours, make a stack of it with -p "
+                                        "NAME, or give --take-over");
     if (rc == 0 && p->is_stack && values_plan(c, &u->values, &p->stack, service, before))
         rc = err_wrap(&c->err, "%s", service->name);
     if (rc) return rc;
@@ -270,6 +273,8 @@ int up_main(int argc, char **argv) {
         {"pull", FLAG_BOOL, &u.pull, 0, 0, false, "", "look the tags of the images up anew, and update to new builds"},
         {"plan", FLAG_BOOL, &u.plan_only, 0, 0, false, "", "only show what would change"},
         {"dry-run", FLAG_ABSENT, .help = "the flag is called --plan"},
+        {"force-recreate", FLAG_ABSENT, .help = "conclave restart replaces the copies without a change"},
+        {"scale", FLAG_ABSENT, .help = "write deploy.replicas in the file, or use conclave scale afterwards"},
         {"build", FLAG_ABSENT, .help = "images are not built here; push them to a registry, and give --pull"},
         {0}};
     int rest, code;

@@ -6,6 +6,7 @@
 #include "cli/task/commands.h"
 #include "cli/task/exec_session.h"
 #include "cli/client/lookup.h"
+#include "cli/service/names.h"
 
 #define LEADER_MS 3000
 
@@ -27,12 +28,26 @@ static int enter(const struct options *o, const Conclave__Admin__Task *task, str
     return rc;
 }
 
+/* Returns the cluster's name for what a stack's file calls `name`, or NULL. */
+static const char *stack_service_of(const struct options *o, const char *name, struct arena *arena) {
+    struct service_client c = {.o = *o};
+    ServiceView *view = NULL;
+    const char *found = NULL;
+    arena_init(&c.arena, CLIENT_ANSWER_MAX);
+    if (service_need(&c, name, &view) == 0 && view->services[0]->stack)
+        found = arena_strndup(arena, view->services[0]->name, strlen(view->services[0]->name));
+    arena_done(&c.arena);
+    return found;
+}
+
 static int find_and_enter(const struct options *o, const char *name, const char *framework, struct exec_wish wish) {
     struct err err = {0};
     struct arena arena;
     ProtobufCMessage *task = NULL;
     arena_init(&arena, CLIENT_ANSWER_MAX);
     int rc = lookup(o, "task", name, framework, &arena, &task, &err);
+    const char *service = rc == ERR_NOT_FOUND ? stack_service_of(o, name, &arena) : NULL;
+    if (service) rc = lookup(o, "task", service, framework, &arena, &task, &err);
     if (rc == 0) rc = enter(o, (const Conclave__Admin__Task *)task, wish, &err);
     arena_done(&arena);
     return rc < 0 ? fail(&err) : rc;
