@@ -22,7 +22,7 @@ import time
 import pytest
 from rig import WHERE, enter
 
-from cluster import BINARY, HTTP, LINK, PEERS, TOP, Node, paths_below, request, wait_until
+from cluster import BINARY, TOP, Node, paths_below, request, wait_until
 from images import tool
 from operating_manual import Readme
 from shop_hosts import COUNTS, PATIENCE, Customers, PoweredHosts, Shop, ask, images
@@ -71,7 +71,7 @@ def changed(before: dict, after: dict) -> set:
 
 
 def volumes(hosts: PoweredHosts) -> list:
-    return json.loads(hosts.cli("volume", "ls", "-o", "json").stdout)
+    return json.loads(hosts.cli("volume", "ls", "-o", "json").stdout)["volumes"]
 
 
 def machine_without_a_volume(shop: Shop) -> Node:
@@ -286,7 +286,7 @@ def test_ports(shop, hosts):
     for agent in hosts.agents:
         found = {port for port in range(1, 65536) if is_open(agent.host, port)}
         print(f"\n{agent.name} answers at {sorted(found)}", end="")
-        assert found - {HTTP, LINK, PEERS, AGENT} == {80, 443}
+        assert found == {80, 443, AGENT}  # Its master listens at an address of its own.
     for service, port in ("db", 5432), ("queue", 6379), ("web", 8000):
         view = hosts.ps(f"shop-{service}")
         copy = view["copies"][0]
@@ -414,11 +414,13 @@ def test_secrecy(shop, hosts):
         return [value, value.hex().encode(), *(base64.b64encode(value[skip:])[:-4] for skip in range(3))]
 
     needles = [form for value in shop.all_secrets for form in forms(value.encode())]
+    # LZ4 leaves a random text as it is. The search shows that by finding one which is no secret: the images' hash.
+    harmless = images().rsplit("-", 1)[1].encode()
     found, control, count = [], [], 0
     for name, text in texts():
         count += 1
         found += [name] * any(needle in text for needle in needles)
-        control += [name] * (b"host=db user=shop" in text)  # The search finds a variable, which is no secret.
+        control += [name] * (harmless in text)
     print(f"\n{len(shop.all_secrets)} values of secrets are in {len(found)} of {count} files and outputs")
     for place in "the output", WHERE / "searched.snapshot", hosts.cluster.masters[0].dir, hosts.agents[0].dir:
         assert any(name.startswith(str(place)) for name in control), place

@@ -223,7 +223,8 @@ class Shop:
 
     def inside(self, service: str, line: str, status: int | None = 0) -> str:
         """What a line of the shell prints in a copy. That may be a secret, so it does not count as output."""
-        words = "task", "exec", self.copies(service)[0]["task"], "--", "sh", "-c", line
+        copy = wait_until(f"a copy of {service}", PATIENCE, lambda: self.copies(service), 1)[0]
+        words = "task", "exec", copy["task"], "--", "sh", "-c", line
         done = self.hosts.cluster.conclave(*words, status=status, timeout=PATIENCE)
         return done.stdout + done.stderr
 
