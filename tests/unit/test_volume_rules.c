@@ -65,6 +65,14 @@ static void a_seal_spares_other_volumes_and_newer_copies(void **state) {
     assert_true(!volume_needs_seal(&moved, OURS, 9) && volume_needs_seal(&moved, OURS, 10));
 }
 
+static void a_removal_spares_other_volumes_and_the_copy_of_a_later_move(void **state) {
+    const struct volume_state arrived = state_of(FOUND(ARRIVED)), plain = state_of(FOUND(PLAIN)), none = state_of(0);
+    (void)state;
+    assert_true(volume_needs_removal(&arrived, OURS, 5) && volume_needs_removal(&arrived, OURS, 6));
+    assert_false(volume_needs_removal(&arrived, OURS, 4) || volume_needs_removal(&arrived, OTHER, 5));
+    assert_true(volume_needs_removal(&plain, OURS, 0) && !volume_needs_removal(&none, OURS, 5));
+}
+
 static void a_copy_never_takes_the_place_of_files_or_of_another_mark(void **state) {
     (void)state;
     for (int condition = 0; condition <= FOUND(MOVED); condition++) {
@@ -158,6 +166,7 @@ int main(void) {
         cmocka_unit_test(every_launch_gets_its_verdict),
         cmocka_unit_test(a_directory_is_known_by_its_stamp_or_else_by_its_birth),
         cmocka_unit_test(a_seal_spares_other_volumes_and_newer_copies),
+        cmocka_unit_test(a_removal_spares_other_volumes_and_the_copy_of_a_later_move),
         cmocka_unit_test(a_copy_never_takes_the_place_of_files_or_of_another_mark),
         cmocka_unit_test(a_mark_is_read_whole_or_not_at_all),
         cmocka_unit_test(the_longest_refusal_keeps_its_advice),

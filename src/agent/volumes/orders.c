@@ -37,8 +37,7 @@ static int seal(struct order *o, struct err *err) {
 
 static int discard(struct volumes *v, struct order *o, struct err *err) {
     struct volume *volume = o->volume;
-    const struct volume_state *s = &volume->state;
-    o->done = s->marked ? memcmp(s->mark.id, o->is->mark.data, 16) != 0 : s->entry == ENTRY_NONE;
+    o->done = !volume_needs_removal(&volume->state, o->is->mark.data, o->is->generation);
     if (o->done || volume_in_use(volume) || volume->senders || volume->load || volume_arrives(volume) ||
         order_find(v, volume, ORDER(SERVE)))
         return 0;

@@ -238,7 +238,7 @@ static void seal(struct volumes *v, enum name name, const Order *o) {
 
 static void discard(struct volumes *v, enum name name, const Order *o) {
     struct directory *d = &v->shelf->directories[name];
-    if (d->state.marked ? memcmp(d->state.mark.id, o->mark.data, 16) != 0 : d->state.entry == ENTRY_NONE) return;
+    if (!volume_needs_removal(&d->state, o->mark.data, o->generation)) return;
     if (in_use(v, name) || in_transfer(v, name)) return;
     cluster_say(cluster_of(v), v->machine->h, "volume %s is deleted", kept_names[name]);
     kept_judge_removal(cluster_of(v), v->shelf, name);

@@ -109,6 +109,11 @@ bool volume_needs_seal(const struct volume_state *s, const uint8_t id[16], uint6
     return s->mark.phase != MARK_MOVED || s->mark.moved_to < move;
 }
 
+bool volume_needs_removal(const struct volume_state *s, const uint8_t id[16], uint64_t generation) {
+    if (!s->marked) return s->entry != ENTRY_NONE;
+    return memcmp(s->mark.id, id, 16) == 0 && s->mark.generation <= generation;
+}
+
 bool volume_has_room(const struct volume_state *s, const uint8_t id[16]) {
     if (!s->marked) return s->entry == ENTRY_NONE || s->entry == ENTRY_EMPTY || volume_stands_in(s);
     return s->entry == ENTRY_NONE && (s->mark.phase == MARK_MOVED || memcmp(s->mark.id, id, 16) == 0);

@@ -84,6 +84,8 @@ int volume_condition(const struct volume_state *s);
 enum volume_verdict volume_judge(const struct volume_state *s, const struct volume_wish *wish);
 /* Whether the order to seal applies, and has not been carried out. */
 bool volume_needs_seal(const struct volume_state *s, const uint8_t id[16], uint64_t move);
+/* Whether the order to remove applies. It spares a later copy, which a move has brought while the order still stood. */
+bool volume_needs_removal(const struct volume_state *s, const uint8_t id[16], uint64_t generation);
 /* Whether a copy with this mark may be put in its place without losing anything. */
 bool volume_has_room(const struct volume_state *s, const uint8_t id[16]);
 
