@@ -8,7 +8,7 @@
  *   sick-listed   Discovery names no copy that has never been healthy.
  *   gap           An update that starts new copies first never leaves fewer in discovery. Scaling down does.
  *   undrained     A healthy copy is killed only when it has been out of discovery for its drain time.
- *   no-delay      A copy that has failed waits before it is launched again.
+ *   no-delay      A copy that has failed, or has used up its health checks, waits before it is launched again.
  *   bad-kept      A bad update goes back.
  *   unsettled     After healing each service has exactly its copies (owner.c).
  *   lost-early    An unreachable copy is lost only for a replacement.
@@ -144,7 +144,9 @@ static void judge_copy(struct cluster *c, const struct state *state, struct copy
         cluster_red(c, "sick-listed", "clients are sent to %s, which has never been healthy", copy->id);
     if (task == NULL || slot == NULL) return;
     judge_loss(c, state, copy, task, slot);
-    if (task->state == TASK_FAILED && !copy->killed && !copy->leaves) copy->failed_ms = now_ms;
+    if (task->state == TASK_FAILED && !copy->killed && !copy->leaves)
+        copy->failed_ms = copy->spent_ms > 0 ? copy->spent_ms : now_ms;
+    if (slot->task == copy->task && !copy->over) copy->spent_ms = slot->spent_ms;
     copy->leaves = slot->task != copy->task || slot_copy_phase(slot) == SLOT_LEAVING;
     copy->moves = slot->move_for != 0 && slot->old_task == copy->task;
     copy->halts = task->latest_state == TASK_KILLING; /* its agent drains it then, whatever the leader orders */

@@ -40,7 +40,7 @@ struct copy {
     bool moves;  /* a drain replaces it, without the turn of an update */
     bool killed, listed;
     bool awaited; /* if its machine is unreachable, only a replacement may take its slot */
-    uint64_t unlisted_ms, failed_ms;
+    uint64_t unlisted_ms, spent_ms, failed_ms;
 };
 
 struct copies {

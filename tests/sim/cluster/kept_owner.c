@@ -248,6 +248,7 @@ static void settle(struct cluster *c) {
         cluster_run(c, STEP_MS);
         nemesis_restart(c, true);
         agents_mend(c);
+        (void)maintenance_mend(c); /* a restore may have brought windows back */
         EACH_VOLUME(v, state_of(c)) {
             volume_mend(c, v, ms > STRAY_MS);
             if (v->phase != VOLUME_KEPT) unsettled = v->name;

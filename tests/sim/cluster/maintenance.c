@@ -94,14 +94,18 @@ void maintenance_end(struct cluster *c) {
     maintenance_clear(c);
 }
 
+bool maintenance_mend(struct cluster *c) {
+    struct host *leader = nemesis_leader(c);
+    if (leader == NULL || leader->state == NULL) return false;
+    const struct maintenance *machine = state_maintenance_after(leader->state, NULL);
+    if (machine != NULL) end_wish(leader, machine);
+    return machine == NULL;
+}
+
 void maintenance_clear(struct cluster *c) {
     for (unsigned tries = 0; is_on(c) && !c->red; tries++) {
         cluster_run(c, 200);
-        struct host *leader = nemesis_leader(c);
-        const struct state *state = leader == NULL ? NULL : leader->state;
-        const struct maintenance *machine = state == NULL ? NULL : state_maintenance_after(state, NULL);
-        if (state != NULL && machine == NULL) return;
-        if (machine != NULL) end_wish(leader, machine);
+        if (maintenance_mend(c)) return;
         if (tries > HEAL_TRIES) cluster_red(c, "no-rest", "a machine is still in the schedule");
     }
 }

@@ -197,7 +197,9 @@ void fates_end(struct world *w);
 void maintenance_round(struct cluster *c);
 void maintenance_end(struct cluster *c);   /* after healing: no machine stays in the schedule */
 void maintenance_clear(struct cluster *c); /* ends all windows */
-void maintenance_judge(struct host *h);    /* the master has just applied a command */
+/* Asks to take one machine out of the schedule. Returns whether the leader has none in it. */
+bool maintenance_mend(struct cluster *c);
+void maintenance_judge(struct host *h); /* the master has just applied a command */
 struct slot;
 void maintenance_judge_launch(struct cluster *c, const struct state *state, const struct slot *slot);
 
