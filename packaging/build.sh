@@ -36,7 +36,7 @@ stage() {
     install -m 644 -t "$doc" "$here/copyright"
     bash "$here/notices.sh" "$build" "$version" >"$doc/NOTICES"
     # The README lies beside the pages here, and of the source only the licence does.
-    sed -E 's,(\]\(|src=")docs/,\1,g' "$here/../README.md" >"$doc/README.md"
+    sed -E -e 's,(\]\(|src=")docs/,\1,g' -e 's,\]\(examples/,](../examples/,g' "$here/../README.md" >"$doc/README.md"
     sed -i -E -e 's,\]\(\.\./(LICENSE|README\.md),](\1,g' \
         -e 's,\[([^]]+)\]\(\.\./([^)#]+)[^)]*\),\1 (`\2` in the source),g' "$doc"/*.md
 }

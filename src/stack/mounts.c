@@ -24,8 +24,10 @@ static const char *text_at(struct stack_reader *r, const struct tree_item *map, 
 
 static bool switch_at(struct stack_reader *r, const struct tree_item *map, const char *key, bool usual) {
     const struct tree_item *item = stack_find(map, key);
-    bool on;
-    return item && stack_switch(r, item, &on) ? on : usual;
+    size_t entered = stack_enter(r, key);
+    bool on, given = item && stack_switch(r, item, &on);
+    stack_leave(r, entered);
+    return given ? on : usual;
 }
 
 /* ---- the top level ---- */

@@ -329,6 +329,7 @@ def the_file_of_the_manual_is_compose_and_runs() -> None:
     spec = subprocess.check_output(["bash", TOP / "tools/dev/compose_schema.sh"], text=True).strip()
     schema = ("/usr/bin/python3 -c 'import json, jsonschema, yaml; jsonschema.validate(yaml.safe_load(open(\"shop.yaml\")), "
               f"json.load(open(\"{spec}\")))'")
+    (WHERE / "password.txt").write_text("of the example in SECRETS.md")
     for text in examples:
         (WHERE / "shop.yaml").write_text(text)
         typed(f"{schema} && conclave up shop.yaml --plan")

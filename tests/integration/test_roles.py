@@ -80,7 +80,7 @@ def test_a_limit_and_a_guarantee_bind_services_and_everything_tells_of_them(c):
         ("batch", 1)
     ]
 
-    assert "shop 25.0% 0 0 cpus:2;mem:128 2.5 - cpus:2;mem:1024" in cli(c, "role", "ls")
+    assert "shop 25.0% 0 0 0 cpus:2;mem:128 - 2.5 - cpus:2;mem:1024" in cli(c, "role", "ls")
     assert "1 of at most 1000 services, 3 of at most 5 copies" in cli(c, "role", "show", "shop")
     shop = json.loads(get(c, "/conclave/v1/roles?role=shop"))["roles"][0]
     assert shop["fair_share"] == pytest.approx(2.5 / 3.5)
