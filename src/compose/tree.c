@@ -308,7 +308,8 @@ int tree_read(const void *text, size_t len, const struct tree_bounds *bounds, st
 
 int tree_read_documents(const void *text, size_t len, const struct tree_bounds *bounds, struct arena *arena,
                         const struct tree **ret, struct err *err) {
-    struct builder b = {bounds, arena, err, .text = text, .len = len, .line = 1, .documents = true};
+    struct builder b = {.bounds = bounds, .arena = arena, .err = err, .text = text, .len = len, .line = 1};
+    b.documents = true;
     struct tree *list = tree_new(&b);
     if (!list) return too_large(&b);
     list->kind = TREE_LIST;

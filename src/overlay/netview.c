@@ -290,7 +290,8 @@ static void change_tell(const struct netview_service *old, const struct netview_
                         struct netview_changes *changes) {
     if (old && now && old->hash == now->hash) return;
     if (!old || !now || !names_equal(old->parsed, now->parsed)) changes->names = true;
-    if (changes->on_service) changes->on_service(changes->ctx, (now ? now : old)->address);
+    const struct netview_service *known = now ? now : old;
+    if (known && changes->on_service) changes->on_service(changes->ctx, known->address);
 }
 
 /* Tells the differences, and frees the old services that `now` does not have. */

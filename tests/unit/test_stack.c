@@ -8,6 +8,7 @@
 #include "base/saved_text.h"
 #include "stack/keys.h"
 
+/* NOLINTBEGIN(bugprone-suspicious-missing-comma): the files are joined from lines, in lists of names and texts */
 #define WEB "services:\n web:\n  image: i\n" /* the next line is the fourth */
 
 static struct stack stack;
@@ -396,6 +397,8 @@ static void a_port_with_a_public_side_is_published(void **state) {
                    "same length\n'70000' is no port\n'sctp'\ntarget is missing");
     assert_refused(FILES(WEB "  ports: ['80:80', '80:81']"), "repeats a public port");
 }
+
+/* NOLINTEND(bugprone-suspicious-missing-comma) */
 
 int main(void) {
     const struct CMUnitTest tests[] = {

@@ -155,7 +155,8 @@ enum outcome_code apply_maintenance_cancel(struct apply *a, const Conclave__Log_
 /* ---- the schedule ---- */
 
 static bool is_left_out(const struct map *named, const struct maintenance *machine) {
-    return !is_named(named, &(MachineName){.hostname = machine->hostname, .ip = machine->ip});
+    const MachineName name = {.hostname = machine->hostname, .ip = machine->ip};
+    return !is_named(named, &name);
 }
 
 static enum outcome_code schedule_check(struct apply *a, const Conclave__Log__MaintenanceSchedule *c,

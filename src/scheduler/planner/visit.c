@@ -224,9 +224,9 @@ static bool may_begin_more(const struct visit *v) {
 
 /* Returns the step that is to be proposed for the slot; STEP_launch if it waits in the pool. */
 static enum step slot_plan(struct visit *v, const struct slot *slot) {
-    enum step due = slot_step(v->state, slot, v->planner->now.cluster_ms), step = due;
+    enum step due = slot_step(v->state, slot, v->planner->now.cluster_ms);
     silence_note(v, slot);
-    step = global_step(v->planner, v->note, slot, due);
+    enum step step = global_step(v->planner, v->note, slot, due);
     v->polls |= step != due;
     if (step != due) return step;
     /* A copy that goes down with its host serves nobody any more, so it need not wait for its turn. */
