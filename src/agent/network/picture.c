@@ -217,7 +217,8 @@ static struct peer_block *peers_gather(const struct picture *p, size_t *ret_coun
     size_t count = 0, kept = 0;
     for (size_t i = 0; i < p->network_count; i++) {
         const struct netview *view = &p->networks[i]->view;
-        for (const struct netview_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        for (size_t n = 0; n < view->peer_count; n++) {
+            const struct netview_peer *peer = &view->peers[n];
             all = array_grow(all, count, sizeof *all);
             all[count++] = (struct peer_block){.block = peer->block, .host = peer->host};
             *ret_publishes |= peer->publishes && peer->host == p->host;

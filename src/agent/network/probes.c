@@ -76,7 +76,8 @@ struct probe_findings probes_round(int fd, struct picture *p, uint32_t mtu) {
     bool sends = setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, INTERFACE_TUNNEL, sizeof INTERFACE_TUNNEL) == 0;
     answers_read(fd, p);
     picture_needs(p);
-    for (struct peer_block *peer = p->peers; peer < p->peers + p->peer_count; peer++) {
+    for (size_t n = 0; n < p->peer_count; n++) {
+        struct peer_block *peer = &p->peers[n];
         bool probed = peer->needed && peer_is_remote(p, peer);
         if (!probed) peer->missed = peer->missed_large = 0;
         peer_judge(p, peer, &ret);

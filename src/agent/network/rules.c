@@ -167,8 +167,10 @@ static void copy_derive(const struct picture *p, const struct local_copy *copy, 
     ADD(ret, REST, .a = a->address, .b = hash, .c = a->isolated != 0);
     ADD(ret, COPY, .a = a->address, .b = hash);
     ADD(ret, SELF, .a = a->address);
-    for (const struct container_port *port = copy->mappings; port < copy->mappings + copy->port_count; port++)
+    for (size_t i = 0; i < copy->port_count; i++) {
+        const struct container_port *port = &copy->mappings[i];
         ADD(ret, COPY_PORT, .a = (uint32_t)port->host << 1 | port->udp, .b = a->address, .c = port->inside);
+    }
 }
 
 static void machine_derive(const struct picture *p, struct elements *ret) {

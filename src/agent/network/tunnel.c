@@ -134,14 +134,16 @@ static bool was_routed(const struct tunnel *t, const struct peer_block *peer) {
 
 static int routes_follow(struct tunnel *t, int fd, const struct picture *p, struct err *err) {
     int failed = 0;
-    for (const struct peer_block *old = t->routed; old < t->routed + t->routed_count; old++) {
+    for (size_t n = 0; n < t->routed_count; n++) {
+        const struct peer_block *old = &t->routed[n];
         const struct peer_block *now = picture_peer(p, old->block);
         if (now && now->host == old->host) continue;
         if (old->host == p->host) (void)interface_address_remove(fd, t->index, gateway_of(old->block));
         if (peer_is_remote(p, old))
             tunnel_route_remove(fd, t->index, old->block, host_is_known(p, old->host) ? 0 : old->host);
     }
-    for (const struct peer_block *peer = p->peers; peer < p->peers + p->peer_count; peer++) {
+    for (size_t n = 0; n < p->peer_count; n++) {
+        const struct peer_block *peer = &p->peers[n];
         if (was_routed(t, peer)) continue;
         int sys = peer->host == p->host     ? interface_address_add(fd, t->index, gateway_of(peer->block))
                   : peer_is_remote(p, peer) ? tunnel_route_add(fd, t->index, peer->block, peer->host)

@@ -118,6 +118,7 @@ static int items_take(struct canonical *c, const char *name, size_t len, struct 
 static size_t terms_cut(struct canonical *part) {
     struct canonical c = *part;
     size_t len;
+    if (c.bad) return 0;
     (void)canonical_bytes(&c, KEY_NAME, &len);
     if (canonical_has(&c, KEY_AMOUNT)) (void)canonical_varint(&c);
     while (canonical_next(&c, KEY_RANGE) || canonical_next(&c, KEY_ITEM))
