@@ -144,7 +144,8 @@ void atlas_follow(struct atlas *atlas, const struct effects *effects) {
         if (number != last) service_mark(atlas, state_service(atlas->state, number));
         last = number;
     }
-    for (const struct effect *e = effects->items; e < effects->items + effects->count; e++) {
+    for (size_t i = 0; i < effects->count; i++) {
+        const struct effect *e = &effects->items[i];
         if (e->type != EFFECT_BLOCKS_CHANGED && e->type != EFFECT_AGENT_CHANGED) continue;
         const struct agent *agent = state_agent(atlas->state, e->agent);
         if (e->type == EFFECT_BLOCKS_CHANGED) agent_mark(atlas, agent);
