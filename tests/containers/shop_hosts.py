@@ -92,11 +92,12 @@ class PoweredHosts(Hosts):
         agent.arguments = ["nsenter", f"--target={holder.pid}", "--net", "--mount", *self._words[agent]]
 
     def _processes(self, agent: Node) -> set:
-        """All that run in the host's network namespace, and all below them."""
+        """All that run in the host's network namespace, its shims, and all below them. A shim may be in its task's."""
         network, parents, found = os.stat(self.namespace(agent)).st_ino, {}, set()
         for path in pathlib.Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):  # It has ended.
-                if (path / "ns/net").stat().st_ino == network:
+                is_shim = f"{agent.dir}/containers/".encode() in (path / "cmdline").read_bytes()
+                if is_shim or (path / "ns/net").stat().st_ino == network:
                     found.add(int(path.name))
                 parents[int(path.name)] = int((path / "stat").read_text().rsplit(")", 1)[1].split()[1])
         while more := {pid for pid, parent in parents.items() if parent in found} - found:
