@@ -35,6 +35,8 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--rate", type=int, help="snapshot: reports a second (20,000); reads: the same (300); catchup: the same (5,000)")
     parser.add_argument("--agents", type=int, help="reads: registered (60,000)")
     parser.add_argument("--snapshot-mb", type=int, help="snapshot: log between two snapshots (64)")
+    parser.add_argument("--in-flight", type=int, choices=[links * depth for links, depth in commit.LOADS],
+                        help="commit: only this load")
     parser.add_argument("--standing", type=int, default=commit.STANDING_TASKS, help="commit: tasks standing in the state")
     parser.add_argument("--copies", type=int, default=150, help="nomad, headline: of the service (150, for which Nomad needs about 8 GB)")
     parser.add_argument("--nomad", type=os.path.abspath, metavar="BINARY", help="nomad, headline: this program, instead of one that micromamba fetches")
@@ -95,7 +97,8 @@ def run_commit(options: argparse.Namespace, names: list, printer: Printer) -> in
         for peer in peers:
             talk(f"{peer.name}: filling {options.standing} standing tasks")
             peer.fill(options.standing)
-        commit.report(printer, peers, commit.measure(peers, options.rounds or 3, options.seconds or 10))
+        loads = [(links, depth) for links, depth in commit.LOADS if options.in_flight in (None, links * depth)]
+        commit.report(printer, peers, commit.measure(peers, options.rounds or 3, options.seconds or 10, loads), loads)
     return 0
 
 

@@ -38,9 +38,9 @@ def measure(peers: list, turns: int, seconds: int, loads=LOADS) -> dict:
     return rows
 
 
-def report(printer, peers: list, rows: dict) -> None:
+def report(printer, peers: list, rows: dict, loads=LOADS) -> None:
     ours = next((peer for peer in peers if peer.name == "conclave"), None)
-    for connections, depth in LOADS:
+    for connections, depth in loads:
         in_flight = connections * depth
         for peer in peers:
             row = rows[(peer.name, in_flight)]
