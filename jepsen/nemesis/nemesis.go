@@ -141,6 +141,9 @@ func Plan(rng *rand.Rand, names []string, total time.Duration) []Period {
 		if turns[name] == 1 {
 			p.Factor = 3
 		}
+		if NeedsHosts(name) {
+			p.With = MasterFaults[turns[name]%len(MasterFaults)]
+		}
 		// Restart at once in a third of the crashes, else within 10 s and within the period.
 		if rng.Intn(3) > 0 {
 			p.Delay = between(0, minDuration(10*time.Second, p.Length))
