@@ -25,7 +25,7 @@ func durable(r *Run, at *report) {
 	accepts, rest := map[string][]raftlog.Entry{}, map[string]int{}
 	for _, e := range d.Entries {
 		for _, c := range e.Commands {
-			if tasks := strings.TrimPrefix(c, "accept:"); tasks != c {
+			if verb, tasks, _ := strings.Cut(c, ":"); verb == "accept" || verb == "accept-void" {
 				for _, task := range strings.Split(tasks, ",") {
 					accepts[task] = append(accepts[task], e)
 				}

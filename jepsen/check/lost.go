@@ -2,6 +2,7 @@
 package check
 
 import (
+	"strings"
 	"time"
 
 	"conclave/jepsen/history"
@@ -45,6 +46,29 @@ func answersLateKill(t *task, update told) bool {
 		update.op.Text("message") == "Reconciliation: Task had ended before the KILL"
 }
 
+// refusalMissed says whether the log holds the task's ACCEPT as one of invalid offers, and the stream that would have said so
+// was replaced. As in Mesos, that word is sent once, and a reconciliation then finds no task.
+func refusalMissed(r *Run, t *task, end *told) bool {
+	replaced := false
+	for _, op := range r.Ops {
+		replaced = replaced || op.F == "subscribed" && op.Text("framework") == t.launch.Text("framework") &&
+			op.Index > t.launch.Index && op.Index < end.op.Index
+	}
+	d := longest(r.Dumps)
+	if !replaced || d == nil {
+		return false
+	}
+	for _, e := range d.Entries {
+		for _, c := range e.Commands {
+			verb, tasks, _ := strings.Cut(c, ":")
+			if verb == "accept-void" && strings.Contains(","+tasks+",", ","+t.id+",") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // oneEnd judges a task that was told to be over.
 func oneEnd(r *Run, t *task, end *told, at *report) {
 	for _, other := range t.told {
@@ -69,7 +93,7 @@ func oneEnd(r *Run, t *task, end *told, at *report) {
 		}
 		if len(t.starts) > 0 {
 			at.op(end.op, "task %s is told %s (%s) and the ledger holds its start", t.id, end.state, end.op.Text("reason"))
-		} else if t.outcome == history.OK && !refused(end.op) {
+		} else if t.outcome == history.OK && !refused(end.op) && !refusalMissed(r, t, end) {
 			at.op(end.op, "task %s was accepted and is told %s (%s)", t.id, end.state, end.op.Text("reason"))
 		}
 	}

@@ -22,7 +22,8 @@ import (
 const Directory = "dump"
 
 // Entry of the log. Commands are words: accept:TASK,TASK  kill:TASK  acknowledge:TASK:UUID  config:REREGISTER-MS
-// NUMBER-of-the-field. Of a configuration they are its members: voter:ID  learner:ID  spare:ID.
+// NUMBER-of-the-field. An ACCEPT of invalid offers is accept-void:TASK,TASK.
+// Of a configuration they are its members: voter:ID  learner:ID  spare:ID.
 type Entry struct {
 	Index, Term int64
 	Type        int    // 1 commands, 2 barrier, 3 configuration
@@ -111,6 +112,7 @@ const (
 
 // What of an ACCEPT leads to its tasks.
 const (
+	acceptOffersValid   = 3
 	acceptOperations    = 5
 	operationContainers = 3
 	containerTasks      = 1
@@ -151,7 +153,13 @@ func word(f field) (string, bool) {
 			tasks = append(tasks, id)
 			return fine
 		})
-		return "accept:" + strings.Join(tasks, ","), ok
+		verb := "accept:"
+		_ = fields(f.bytes, func(part field) {
+			if part.number == acceptOffersValid && part.varint == 0 {
+				verb = "accept-void:"
+			}
+		})
+		return verb + strings.Join(tasks, ","), ok
 	case fieldKill:
 		task, ok := text(f.bytes, 2)
 		return "kill:" + task, ok

@@ -38,8 +38,10 @@ func TestCommandsOfABatch(t *testing.T) {
 	accept := append(append([]byte{8, 1, 24, 1}, part(4, '*')...), append(launch('t', '1'), launch('t', '2')...)...)
 	kill := append([]byte{8, 1}, part(2, 't', '2')...)
 	acknowledge := append(append([]byte{8, 1}, part(2, 't', '1')...), part(4, 0, 0xab)...)
-	got, err := Commands(batch(command(17, accept), command(18, kill), command(20, acknowledge), command(19, nil)))
-	want := []string{"accept:t1,t2", "kill:t2", "acknowledge:t1:00ab", "19"}
+	void := append([]byte{8, 1, 24, 0}, launch('t', '3')...)
+	got, err := Commands(batch(command(17, accept), command(17, void), command(18, kill), command(20, acknowledge),
+		command(19, nil)))
+	want := []string{"accept:t1,t2", "accept-void:t3", "kill:t2", "acknowledge:t1:00ab", "19"}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Fatal(got, err)
 	}
