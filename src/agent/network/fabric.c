@@ -118,11 +118,23 @@ static void fail(struct fabric *f, const struct err *why) {
     attachments_refuse(f, why->text);
 }
 
+/* The kernel walks its whole table of connections for this, so it is asked only if one of the copies was reached. */
+static void flows_release(struct fabric *f) {
+    const struct rules_change *c = &f->change;
+    char table[RULES_TABLE_BYTES];
+    size_t unreached = 0;
+    rules_table_name(f->picture.tag, table);
+    while (unreached < c->left_count &&
+           firewall_set_lacks(f->firewall_fd, table, RULES_REACHED_SET, c->left[unreached]))
+        unreached++;
+    if (unreached < c->left_count) (void)flows_end(f->firewall_fd, c->left, c->left_count);
+}
+
 /* A change fails if somebody has changed the table. The whole table is tried before that counts as a failure. */
 static void on_applied(void *ctx, const struct err *failure) {
     struct fabric *f = ctx;
     bool whole = f->change.whole, removal = !f->rules.loaded;
-    if (!failure && f->change.left_count) (void)flows_end(f->firewall_fd, f->change.left, f->change.left_count);
+    if (!failure) flows_release(f);
     rules_change_done(&f->change);
     if (f->closing) return;
     f->failure = (struct err){0};

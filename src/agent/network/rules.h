@@ -11,6 +11,7 @@
 
 #define RULES_TABLE_BYTES 16
 #define RULES_MAIN_CHAIN  "forward"
+#define RULES_REACHED_SET "reached" /* the copies at which a flow from here may stick */
 
 struct elements {
     struct element *items;

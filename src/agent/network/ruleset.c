@@ -15,6 +15,7 @@ static const char sets[] =
     "map copies { type ifname : verdict; }\n"
     "set selves { type ipv4_addr . ipv4_addr; }\n"
     "set hosts { type ipv4_addr; }\n"
+    "set " RULES_REACHED_SET " { type ipv4_addr; flags dynamic, timeout; timeout 5m; size 1048576; }\n"
     "chain refuse { meta l4proto tcp reject with tcp reset; reject; }\n";
 
 /* These come before connections are tracked. A copy sends only from its own address, reaches nothing on the host's
@@ -60,6 +61,13 @@ static const char translations[] = "chain published {\n"
                                    "  oifname $OURS ip saddr 127.0.0.0/8 masquerade fully-random\n"
                                    "  ip saddr . ip daddr @selves masquerade fully-random\n"
                                    "}\n";
+
+/* An unanswered connection and a UDP flow stay with their copy while they send, and at most three minutes longer. */
+static const char witness[] = "chain witness {\n"
+                              "  type filter hook postrouting priority 90;\n"
+                              "  meta l4proto != udp ct state established accept\n"
+                              "  ct status dnat ct direction original update @" RULES_REACHED_SET " { ip daddr }\n"
+                              "}\n";
 
 /* A connection is judged once, on the machine that begins it. The chain of a copy accepts its networks, and then goes
  * to `outside` or to `refuse`. */
@@ -123,5 +131,5 @@ void ruleset_print(const struct picture *p, struct buf *ret) {
                      p->tag);
     (void)buf_printf(ret, "define TUNNEL = \"" INTERFACE_TUNNEL "\"\ntable ip %s {\n%s", table, sets);
     picks_print(ret);
-    (void)buf_printf(ret, "%s%s%s}\n", guards, translations, policy);
+    (void)buf_printf(ret, "%s%s%s%s}\n", guards, translations, witness, policy);
 }

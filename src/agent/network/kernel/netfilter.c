@@ -170,6 +170,20 @@ int firewall_sets_change(int fd, const char *table, const struct set_change *cha
     return sys;
 }
 
+bool firewall_set_lacks(int fd, const char *table, const char *set, uint32_t address) {
+    struct netlink_request r;
+    struct set_field key = {.len = sizeof address};
+    memcpy(key.bytes, &(uint32_t){htonl(address)}, sizeof address);
+    request_begin(&r, NFNL_SUBSYS_NFTABLES, NFT_MSG_GETSETELEM, 0, NFPROTO_IPV4);
+    netlink_put_text(&r, NFTA_SET_ELEM_LIST_TABLE, table);
+    netlink_put_text(&r, NFTA_SET_ELEM_LIST_SET, set);
+    size_t list = nest(&r, NFTA_SET_ELEM_LIST_ELEMENTS), element = nest(&r, NFTA_LIST_ELEM);
+    field_put(&r, NFTA_SET_ELEM_KEY, &key);
+    netlink_nest_end(&r, element);
+    netlink_nest_end(&r, list);
+    return netlink_call(fd, &r, NULL, NULL) == ENOENT;
+}
+
 /* ---- tracked connections ---- */
 
 struct flow_search {

@@ -37,6 +37,9 @@ struct set_change { /* of one element of a set or map */
 /* Makes all these changes in a table of the family ip, or none. Returns 0 or an errno. */
 int firewall_sets_change(int fd, const char *table, const struct set_change *changes, size_t count);
 
+/* Returns true only if the kernel says that this set of addresses does not have that one. */
+bool firewall_set_lacks(int fd, const char *table, const char *set, uint32_t address);
+
 /* Ends the UDP flows and the unanswered TCP connections that were translated to one of these addresses, which ascend.
  * Their next packet then chooses anew. Returns how many there were. */
 size_t flows_end(int fd, const uint32_t *addresses, size_t count);
