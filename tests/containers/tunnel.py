@@ -9,9 +9,10 @@ import statistics
 import subprocess
 import sys
 
+from rig import PATIENCE, enter
+
 from cluster import wait_until
 from images import tool
-from rig import PATIENCE, enter
 from stack_hosts import NET, Hosts
 
 TURNS, LEAST = 7, 0.75

@@ -8,7 +8,6 @@
 #include "base/saved_text.h"
 #include "stack/keys.h"
 
-/* NOLINTBEGIN(bugprone-suspicious-missing-comma): the files are joined from lines, in lists of names and texts */
 #define WEB "services:\n web:\n  image: i\n" /* the next line is the fourth */
 
 static struct stack stack;
@@ -97,7 +96,7 @@ static void names_begin_with_the_stacks(void **state) {
         "x-stack: shop\nx-stack-service: Mail_Out.1\n[\"shop_v:/v\"]\nhostname: shop");
     assert_string_equal(stack.file.services[0].name, "shop-mail-out-1");
     assert_means("name: My_${N}\n" WEB, "x-stack: my_7");
-    assert_read(FILES("name: a\n" WEB, ".env", "COMPOSE_PROJECT_NAME=b"));
+    assert_read(FILES(("name: a\n" WEB), ".env", "COMPOSE_PROJECT_NAME=b"));
     assert_string_equal(stack.name, "b");
     request.name = "c";
     assert_means("name: a\n" WEB, "x-stack: c");
@@ -129,15 +128,15 @@ static void a_command_becomes_words_for_the_entrypoint(void **state) {
 static void variables_are_read_as_compose_reads_them(void **state) {
     (void)state;
     assert_read(FILES(
-        WEB "  env_file: [a.env, {path: none, required: false}, {path: raw, format: raw}]\n"
-            "  environment: {A: $URL, B: '${NONE}', C: '${EMPTY:-${N}x}${EMPTY-y}', GONE: , PORT: , N: , F: 1.10}",
+        (WEB "  env_file: [a.env, {path: none, required: false}, {path: raw, format: raw}]\n"
+             "  environment: {A: $URL, B: '${NONE}', C: '${EMPTY:-${N}x}${EMPTY-y}', GONE: , PORT: , N: , F: 1.10}"),
         ".env", "\xEF\xBB\xBFHOST=h # why\r\nexport URL = https://${HOST}/$$\r\nPORT: 3\r\nN=8", "a.env",
         "GONE=1\nQ=\"say \\\"$HOST\\\"\\t\\$x\ntwo\" # why\nS='$HOST\\n'\nU=${S}${F}", "raw", "R='$x' #"));
     assert_has(plan_of(0), ".A: https://h/$\n.B: \"\"\n.C: 7x\n!GONE\n.PORT: 3\n.N: 7\n.F: 1.1\n"
                            ".Q: \"say \\\"h\\\"\\t$x\\ntwo\"\n.S: $HOST\\n\n.U: $HOST\\n1.1\n.R: '$x' #");
     assert_has(remarks_text(&stack.notes), "5: the variable NONE is not set\nYAML takes F for a number");
     assert_refused(
-        FILES(WEB "  user: ${A:?say who}\n  hostname: ${}\n  env_file: [e, f]", "e", "A=1\nB C=2\nD='open"),
+        FILES((WEB "  user: ${A:?say who}\n  hostname: ${}\n  env_file: [e, f]"), "e", "A=1\nB C=2\nD='open"),
         "4: user: the variable A is required: say who\n5: hostname: ${ needs\ne:2:\ne:3:\n/Shop/f is missing");
 }
 
@@ -166,8 +165,8 @@ static void later_files_are_merged_onto_earlier_ones(void **state) {
 
 static void extends_and_include_keep_their_own_directories(void **state) {
     (void)state;
-    assert_read(FILES("include: [db/c.yaml]\nservices:\n web: {extends: base, environment: [B=web]}\n"
-                      " base: {extends: {file: lib/x.yaml, service: s}, profiles: !reset, user: u}",
+    assert_read(FILES(("include: [db/c.yaml]\nservices:\n web: {extends: base, environment: [B=web]}\n"
+                       " base: {extends: {file: lib/x.yaml, service: s}, profiles: !reset, user: u}"),
                       "lib/x.yaml", "services: {s: {image: i, env_file: e, environment: [B=s], profiles: [p]}}",
                       "lib/e", "A=lib", "db/c.yaml", "name: other\nservices: {db: {image: $I, env_file: e}}", "db/.env",
                       "I=pg", "db/e", "A=db"));
@@ -397,8 +396,6 @@ static void a_port_with_a_public_side_is_published(void **state) {
                    "same length\n'70000' is no port\n'sctp'\ntarget is missing");
     assert_refused(FILES(WEB "  ports: ['80:80', '80:81']"), "repeats a public port");
 }
-
-/* NOLINTEND(bugprone-suspicious-missing-comma) */
 
 int main(void) {
     const struct CMUnitTest tests[] = {
