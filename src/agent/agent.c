@@ -493,6 +493,7 @@ static int api_start(struct agent_process *a, struct err *err) {
         .tls = a->tls,
         .started_wall_ms = a->started_wall_ms,
         .kept_age_s = a->config.kept_age_s,
+        .fetch_cache_bytes = a->config.containers.fetch_cache_mb << 20,
         .connections_max = a->http_limits.connections_max,
         .lines_max = a->lines_max,
     };

@@ -16,13 +16,19 @@ static uint64_t class_bound(unsigned index) {
 
 void latency_add(struct latency *l, uint64_t us) {
     l->counts[class_of(us)]++;
+    if (l->n == 0 || us < l->min_us) l->min_us = us;
+    l->last_us = us;
     l->n++;
     l->sum_us += us;
     if (us > l->max_us) l->max_us = us;
 }
 
 uint64_t latency_at(const struct latency *l, unsigned per_mille) {
-    uint64_t want = (l->n * per_mille + 999) / 1000, sum = 0;
+    return latency_at_share(l, per_mille, 1000);
+}
+
+uint64_t latency_at_share(const struct latency *l, unsigned part, unsigned whole) {
+    uint64_t want = (l->n * part + whole - 1) / whole, sum = 0;
     if (want == 0) return 0;
     for (unsigned i = 0; i < LATENCY_CLASSES; i++) {
         sum += l->counts[i];

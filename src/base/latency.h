@@ -11,11 +11,14 @@
 struct latency { /* begins as all zero */
     uint64_t counts[LATENCY_CLASSES];
     uint64_t n, sum_us, max_us;
+    uint64_t min_us, last_us;
 };
 
 void latency_add(struct latency *l, uint64_t us);
 /* The smallest class bound that at least `per_mille` of the durations do not exceed; 0 if there are none. */
 uint64_t latency_at(const struct latency *l, unsigned per_mille);
+/* The same for `part` in `whole` of them. */
+uint64_t latency_at_share(const struct latency *l, unsigned part, unsigned whole);
 /* How many durations were shorter than 2^power microseconds, for a power from 2 to 31. */
 uint64_t latency_below(const struct latency *l, unsigned power);
 

@@ -160,6 +160,10 @@ static void effect_follow(struct master *m, const struct effect *e, bool repeate
 static void master_follow_effects(struct master *m, const struct command *command) {
     bool repeated = command->type == COMMAND_task_report && m->outcome.code == OUTCOME_NO_CHANGE;
     if (!m->lead.current) return;
+    if (command->type == COMMAND_task_report) {
+        m->parts.tallies.reports++;
+        m->parts.tallies.reports_invalid += m->outcome.code != OUTCOME_OK && !repeated;
+    }
     agents_applied(m->parts.agents, &m->effects);
     for (size_t i = 0; i < m->effects.count; i++)
         effect_follow(m, &m->effects.items[i], repeated);

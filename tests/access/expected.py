@@ -146,7 +146,8 @@ inside       400 LAUNCH_NESTED_CONTAINER,LAUNCH_NESTED_CONTAINER_SESSION {"conta
 inside       404 WAIT_NESTED_CONTAINER,KILL_NESTED_CONTAINER,REMOVE_NESTED_CONTAINER {"container_id": {"value": "n", "parent": $container}}
 inside       404 WAIT_CONTAINER,KILL_CONTAINER,REMOVE_CONTAINER {"container_id": {"value": "n", "parent": $container}}
 inside       409 ATTACH_CONTAINER_INPUT,ATTACH_CONTAINER_OUTPUT {"container_id": $container}
-principal    501 LAUNCH_CONTAINER,PRUNE_IMAGES {"container_id": $id}
+operate      200 PRUNE_IMAGES {}
+principal    501 LAUNCH_CONTAINER {"container_id": $id}
 principal    501 ADD_RESOURCE_PROVIDER_CONFIG,UPDATE_RESOURCE_PROVIDER_CONFIG {"info": {"type": "t", "name": "n"}}
 principal    501 REMOVE_RESOURCE_PROVIDER_CONFIG,MARK_RESOURCE_PROVIDER_GONE {"type": "t", "name": "n", "resource_provider_id": $id}
 """

@@ -2,6 +2,7 @@
 """What an agent asks of registries and web servers, what it makes of their bad days, and the forms of images."""
 
 import gzip
+import json
 import os
 import struct
 import time
@@ -9,7 +10,7 @@ import time
 import pytest
 from rig import PATIENCE, WHERE, Tasks, docker
 from apart import enter, needs_root, one_agent
-from cluster import wait_until
+from cluster import request, wait_until
 from fake_registry import BUSY, MAINTENANCE, PAGE, Answer, FakeRegistry, base_layer, digest_of, packed
 from images import BUSYBOX, entry, tar, tool
 
@@ -59,6 +60,28 @@ def test_a_new_build_costs_its_manifest_once_and_only_its_new_layers(tasks, regi
         registry.push(name, build, docker=is_docker)
         assert build_of(tasks, f"{registry.address}/{name}", force) == build
     assert (registry.count(BASE), registry.count("/manifests/")) == (1, 3)
+
+
+def test_pruning_removes_the_images_that_are_neither_used_nor_excluded(tasks, registry):
+    def pruned(*excluded: dict) -> int:
+        call = {"type": "PRUNE_IMAGES", "prune_images": {"excluded_images": excluded}}
+        return request(f"{tasks.agent.host}:5051", "POST", "/api/v1", json.dumps(call), timeout=PATIENCE)[0]
+
+    def stored() -> list:
+        return sorted(path.read_text().strip() for path in tasks.agent.dir.glob("cache/images/[0-9a-f]*/rootfs/build"))
+
+    for name in "idle", "kept", "used":
+        registry.push(name, name)
+    for name in "idle", "kept":
+        assert build_of(tasks, f"{registry.address}/{name}") == name
+    used = tasks.launch("sleep 600", docker(f"{registry.address}/used"))
+    tasks.until(used, "TASK_RUNNING")
+    assert pruned({"type": "APPC", "appc": {"name": "idle"}}) == 400 and stored() == ["idle", "kept", "used"]
+    assert pruned({"type": "DOCKER", "docker": {"name": f"{registry.address}/kept:latest"}}) == 200
+    assert stored() == ["kept", "used"]
+    tasks.kill(used)
+    wait_until("the store is empty", PATIENCE, lambda: pruned() == 200 and not stored(), 0.2)
+    assert build_of(tasks, f"{registry.address}/idle") == "idle"
 
 
 def test_an_index_and_its_image_are_each_asked_for_once(tasks, registry):

@@ -210,6 +210,7 @@ void agent_api_close(struct agent_api *a) {
     a->closing = true;
     listings_close(a->listings);
     pace_close(a->executor_pace);
+    prune_close(a);
 }
 
 void agent_api_free(struct agent_api *a) {

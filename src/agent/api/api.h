@@ -6,6 +6,7 @@
  *   legacy    the old addresses of Mesos, such as /state
  *   listings  writes the answers that list containers (inventory.h) on another thread
  *   files     the files of sandboxes
+ *   prune     PRUNE_IMAGES
  *   metrics   figures for Prometheus, and under the keys of Mesos
  *
  * The caller owns the server, because it must hold the address before any other part opens. */
@@ -40,7 +41,7 @@ struct agent_api_options { /* All pointers are borrowed. */
     const struct dns *dns;             /* NULL if the name server is off. */
     struct tls *tls;                   /* NULL if the links are plain. */
     uint64_t started_wall_ms;
-    uint64_t kept_age_s;
+    uint64_t kept_age_s, fetch_cache_bytes;
     /* Its part of the descriptors. */
     unsigned connections_max; /* How many connections the server takes. */
     unsigned lines_max;       /* How many of their calls may be connected to switchboards (nested_line.h). */

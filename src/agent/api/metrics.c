@@ -176,7 +176,11 @@ static void figures_tasks(struct figures *f, const struct engine *engine) {
     figure_put(f, "slave/tasks_failed", (double)(r->failed - r->errors));
     figure_put(f, "slave/tasks_error", (double)r->errors);
     figure_put(f, "slave/tasks_killed", (double)r->killed);
-    figure_put(f, "slave/tasks_lost", (double)r->lost);
+    figure_put(f, "slave/tasks_lost", (double)(r->lost - r->gone));
+    figure_put(f, "slave/tasks_gone", (double)r->gone);
+    figure_put(f, "slave/container_launch_errors", (double)r->launch_errors);
+    figure_put(f, "slave/executors_terminated", (double)r->shims_ended);
+    figure_put(f, "slave/executors_preempted", 0); /* There are no revocable resources. */
     figure_put(f, "slave/executors_registering",
                shims[WORKLOAD_ACCEPTED] + shims[WORKLOAD_STARTING] + shims[WORKLOAD_PREPARING]);
     figure_put(f, "slave/executors_running", shims[WORKLOAD_RUNNING]);
@@ -189,6 +193,8 @@ void metrics_figures(struct figures *f, const void *options) {
     figure_put(f, "slave/registered", master_link_is_welcome(o->masters));
     figure_put(f, "slave/uptime_secs", ((double)clock_wall_ms() - (double)o->started_wall_ms) / 1000);
     figure_put(f, "slave/executor_directory_max_allowed_age_secs", (double)o->kept_age_s);
+    figure_put(f, "slave/recovery_time_secs", (double)engine_stats(o->engine)->recovery_us / 1e6);
+    figure_put(f, "containerizer/fetcher/cache_size_total_bytes", (double)o->fetch_cache_bytes);
     figure_put(f, "gc/path_removals_pending", (double)kept_count(engine_tasks(o->engine)));
     figures_put_resources(f, "slave", o->profile->offered, &used);
     figures_frameworks(f, engine_tasks(o->engine));

@@ -154,6 +154,7 @@ static const struct agent_call {
     {"GET_RESOURCE_PROVIDERS", RIGHT_VIEW_OWN, .plain = operator_list_nothing},
     {"GET_AGENT", RIGHT_VIEW_OWN, .handle = get_agent},
     {"GET_METRICS", RIGHT_VIEW, .handle = get_metrics},
+    {"PRUNE_IMAGES", RIGHT_OPERATE, .handle = prune_handle},
     {"LIST_FILES", RIGHT_RUN, .handle = list_files},
     {"READ_FILE", RIGHT_RUN, .handle = read_file},
     {"GET_STATE", RIGHT_VIEW, .list = state_write},

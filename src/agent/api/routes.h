@@ -16,6 +16,7 @@ struct agent_api {
     unsigned lines_free;                 /* How many more calls may be connected to switchboards. */
     struct http_guard_list http_masters; /* See agent_api_masters_set. */
     uint16_t http_masters_port;
+    struct pruning *pruning; /* NULL: none is under way */
     bool closing;
 };
 
@@ -24,6 +25,10 @@ void operator_handle(struct agent_api *a, const struct http_request *request);
 
 /* nested.c: serves the calls of wire/nested_call.h. */
 void nested_handle(struct agent_api *a, const struct http_request *request, const struct operator_call *call);
+
+/* prune.c: the second function answers a call that is under way with 503, and lets its work go on. */
+void prune_handle(struct agent_api *a, const struct operator_call *call);
+void prune_close(struct agent_api *a);
 
 /* executor.c: the first function queues a call, and the second serves it when its rate limit lets it pass. */
 void executor_handle(struct agent_api *a, const struct http_request *request);

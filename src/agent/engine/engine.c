@@ -514,7 +514,9 @@ int engine_open(const struct engine_options *options, struct engine **ret, struc
     e->turn_check.data = e->second_timer.data = e;
     (void)uv_check_start(&e->turn_check, on_turn);
     (void)uv_timer_start(&e->second_timer, on_second, 1000, 1000);
+    uint64_t began_us = clock_mono_us();
     rc = recover(e, err);
+    e->stats.recovery_us = clock_mono_us() - began_us;
     if (rc)
         engine_close(e);
     else

@@ -61,6 +61,7 @@ struct engine_options {
 
 struct engine_stats {
     uint64_t launches, launches_again; /* all LAUNCH orders, and the duplicates among them */
+    uint64_t recovery_us;              /* what engine_open took to find the tasks again */
 };
 
 /* Opens the engine and recovers the store. It adopts live tasks and reports ended ones, but starts nothing. On failure

@@ -60,6 +60,7 @@ static void update_count(struct reporter_stats *stats, uint32_t state) {
     case TASK_LOST:
     case TASK_GONE:
         stats->lost++;
+        stats->gone += state == TASK_GONE;
         break;
     default:
         stats->failed++;
@@ -175,6 +176,10 @@ void reporter_add(struct reporter *r, struct instance *task, const struct worklo
               task->key.framework_id, task->key.task_id, task->key.launch.index, task->key.launch.n, task->key.launch.k,
               task_state_name(update->state), update->text);
     if (!health_alone && !executor_id_of(task->key.task_id)) update_count(&r->stats, update->state);
+    if (!task->parent && task_state_terminal(update->state)) {
+        r->stats.shims_ended++;
+        r->stats.launch_errors += update->reason == REASON_LAUNCH_FAILED;
+    }
     reporter_due(r, task);
 }
 

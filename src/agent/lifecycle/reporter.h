@@ -26,6 +26,8 @@ struct reporter_options {
 struct reporter_stats {
     uint64_t started, finished, failed, killed, lost; /* updates made, by state */
     uint64_t errors;                                  /* those of `failed` that are TASK_ERROR */
+    uint64_t gone;                                    /* those of `lost` that are TASK_GONE */
+    uint64_t launch_errors, shims_ended;              /* of containers: they could not start; they have ended */
     uint64_t reports, acks;
 };
 

@@ -111,3 +111,44 @@ int image_store_get(const struct job *job, const char **ret_path, struct err *er
     if (rc == 0) *ret_path = text_of("%s/%s", store, p.entry);
     return rc;
 }
+
+/* ---- pruning ---- */
+
+static void name_keep(const struct cache *cache, const char *image) {
+    char target[IMAGE_DIGEST_DIGITS + 1] = "";
+    const char *source = text_of("docker://%s", image);
+    const char *const keys[] = {cache_key(source), cache_key(text_of("scout %s", source))};
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+        if (readlinkat(cache->dir_fd, keys[i], target, IMAGE_DIGEST_DIGITS) == IMAGE_DIGEST_DIGITS)
+            (void)cache_use(cache, target);
+}
+
+static const char *without(const char *prefix, const char *text) {
+    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : text;
+}
+
+/* The store has names as tasks have spelt them, so this tries each spelling that means the same. */
+static void spellings_keep(const struct cache *cache, const char *image) {
+    static const char *const homes[] = {"", "docker.io/", "library/", "docker.io/library/"};
+    const char *bare = without("library/", without("docker.io/", image)), *last = basename(bare);
+    const char *repository = text_of("%.*s", (int)((size_t)(last - bare) + strcspn(last, ":@")), bare);
+    const char *digest = strchr(last, '@'), *version = digest ? digest : bare + strlen(repository);
+    bool latest = !*version || !strcmp(version, ":latest");
+    for (size_t i = 0; i < sizeof homes / sizeof *homes; i++) {
+        name_keep(cache, text_of("%s%s%s", homes[i], repository, latest ? ":latest" : version));
+        if (latest) name_keep(cache, text_of("%s%s", homes[i], repository));
+    }
+}
+
+/* An image is kept by using it, as a task does. */
+int image_store_prune(char *const *kept, struct err *err) {
+    struct cache cache;
+    int locks = openat(PREPARER_FD_CACHE, CACHE_LOCKS, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    int rc = locks < 0 ? err_sys(err, errno, "opening the cache's locks") : cache_open("images", locks, 0, &cache, err);
+    if (rc) return rc;
+    for (; *kept; kept++)
+        spellings_keep(&cache, *kept);
+    cache_trim(&cache);
+    cache_trim(&cache); /* for the names that lead nowhere now */
+    return 0;
+}

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The preparer's program (agent/common/preparer.h). `conclave-prepare` gets a container ready, and
- * `conclave-prepare release` gives back its network.
+ * `conclave-prepare release` gives back its network. `conclave-prepare prune IMAGE...` runs in the directory of the
+ * caches, and removes all other images that no task uses.
  *
  * It works with two mount namespaces. The task's view hides the work directory and the host's /tmp, and the fetcher
  * runs there. The host's view has those covers removed, and images and volumes are opened there. The shim ends up with
@@ -191,12 +192,20 @@ static int release(struct job *job, struct err *err) {
     return rc;
 }
 
+static int prune(struct job *job, char *const *kept, struct err *err) {
+    int fd = path_open(AT_FDCWD, ".", O_PATH, 0);
+    job->step = "prune the images";
+    if (fd < 0 || dup2(fd, PREPARER_FD_CACHE) < 0) return err_sys(err, errno, "opening the caches");
+    return image_store_prune(kept, err);
+}
+
 int main(int argc, char **argv) {
     static struct preparer p = {.task_view = -1};
     struct err err = {0};
     (void)prctl(PR_SET_NAME, "conclave-prep");
     (void)umask(022);
     if (argc > 1 && !strcmp(argv[1], "release")) job_exit(&p.job, release(&p.job, &err), &err);
+    if (argc > 1 && !strcmp(argv[1], "prune")) job_exit(&p.job, prune(&p.job, argv + 2, &err), &err);
     int rc = prepare(&p, &err);
     if (rc == 0) (void)unlinkat(p.job.dir_fd, PREPARER_PROGRESS, 0);
     job_exit(&p.job, rc, &err);

@@ -584,6 +584,8 @@ static void scheduler_parsed(struct call *call, Mesos__V1__Scheduler__Call *c, s
         return;
     }
     if (c->type == CALL(SUBSCRIBE)) {
+        struct tallies *tallies = &call->parts->tallies;
+        *(c->subscribe->framework_info->id ? &tallies->subscribes_again : &tallies->subscribes_new) += 1;
         if (http_request_header(call->request, "Mesos-Stream-Id"))
             call_reply_text(call, 400, "Subscribe calls should not include the 'Mesos-Stream-Id' header");
         else

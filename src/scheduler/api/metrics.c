@@ -295,6 +295,8 @@ static void own_metrics(const struct call *call) {
 
 /* ---- keys that only Mesos has ---- */
 
+#define SUMMED_MAX 2000 /* offers or roles that one answer looks at */
+
 /* Only the leader knows who is connected. */
 static void figures_connections(struct figures *f, const struct master_parts *parts) {
     const struct state *state = parts->lead->state;
@@ -330,6 +332,15 @@ static void figures_tallies(struct figures *f, const struct tallies *t) {
     figure_put(f, "master/messages_status_update_acknowledgement", CALLS(ACKNOWLEDGE));
     figure_put(f, "master/messages_unregister_framework", CALLS(TEARDOWN));
     figure_put(f, "master/messages_framework_to_executor", CALLS(MESSAGE));
+    figure_put(f, "master/messages_reconcile_operations", CALLS(RECONCILE_OPERATIONS));
+    figure_put(f, "master/messages_operation_status_update_acknowledgement", CALLS(ACKNOWLEDGE_OPERATION_STATUS));
+    figure_put(f, "master/messages_register_framework", (double)t->subscribes_new);
+    figure_put(f, "master/messages_reregister_framework", (double)t->subscribes_again);
+    figure_put(f, "master/messages_status_update", (double)t->reports);
+    figure_put(f, "master/valid_status_updates", (double)(t->reports - t->reports_invalid));
+    figure_put(f, "master/invalid_status_updates", (double)t->reports_invalid);
+    figure_put(f, "master/messages_unregister_slave", (double)t->events[EVENT_agent_left]);
+    figure_put(f, "master/slave_removals/reason_unhealthy", (double)t->events[EVENT_agent_unreachable]);
     figure_put(f, "master/slave_registrations", (double)t->events[EVENT_agent_registered]);
     figure_put(f, "master/slave_reregistrations", (double)t->events[EVENT_agent_returned]);
     figure_put(f, "master/slave_unreachable_completed", (double)t->events[EVENT_agent_unreachable]);
@@ -339,15 +350,49 @@ static void figures_tallies(struct figures *f, const struct tallies *t) {
 static void figures_timer(struct figures *f, const char *name, const struct latency *l) {
     static const struct {
         const char *name;
-        unsigned per_mille;
-    } shares[] = {{"p50", 500}, {"p90", 900}, {"p95", 950}, {"p99", 990}, {"p999", 999}, {"max", 1000}};
+        unsigned of_10000;
+    } shares[] = {{"p50", 5000},  {"p90", 9000},   {"p95", 9500}, {"p99", 9900},
+                  {"p999", 9990}, {"p9999", 9999}, {"max", 10000}};
     char key[NAME_BYTES];
     (void)snprintf(key, sizeof key, "%s/count", name);
     figure_put(f, key, (double)l->n);
-    for (size_t i = 0; l->n && i < sizeof shares / sizeof *shares; i++) {
-        uint64_t us = latency_at(l, shares[i].per_mille);
+    if (l->n == 0) return;
+    figure_put(f, name, (double)l->last_us / 1000);
+    (void)snprintf(key, sizeof key, "%s/min", name);
+    figure_put(f, key, (double)l->min_us / 1000);
+    for (size_t i = 0; i < sizeof shares / sizeof *shares; i++) {
+        uint64_t us = latency_at_share(l, shares[i].of_10000, 10000);
         (void)snprintf(key, sizeof key, "%s/%s", name, shares[i].name);
         figure_put(f, key, (double)(us < l->max_us ? us : l->max_us) / 1000);
+    }
+}
+
+/* Only the leader has offers. Beyond so many, their sum would hold the state thread, and the keys are left out. */
+static void figures_taken(struct figures *f, const struct master_parts *parts) {
+    const struct capacity *c = &parts->capacity;
+    struct resources offered = {0};
+    const char *name;
+    int64_t milli;
+    if (!parts->lead->current || !c->known || offers_outstanding(parts->offers) > SUMMED_MAX) return;
+    for (const struct offer *o = NULL; (o = offers_from(parts->offers, o ? o->number + 1 : 0));)
+        resources_sum_add(&offered, &o->resources);
+    for (uint32_t i = 0; (name = resources_figure(&c->total, i, &milli)); i++) {
+        char key[2 * NAME_BYTES];
+        (void)snprintf(key, sizeof key, "allocator/mesos/resources/%s/offered_or_allocated", name);
+        figure_put(f, key, (double)(resources_amount(&c->used, name) + resources_amount(&offered, name)) / 1000);
+    }
+    resources_done(&offered);
+}
+
+static void figures_shares(struct figures *f, const struct master_parts *parts) {
+    const struct role *role = NULL;
+    for (unsigned n = 0; parts->capacity.known && n < SUMMED_MAX; n++) {
+        char key[STATE_ID_MAX + NAME_BYTES];
+        role = state_role_next(parts->lead->state, role ? role->number : 0);
+        if (!role) return;
+        const struct resources_share share = resources_share(&role->used, &parts->capacity.total);
+        (void)snprintf(key, sizeof key, "allocator/mesos/roles/%s/shares/dominant", role->name);
+        figure_put(f, key, (double)share.part / (double)share.whole);
     }
 }
 
@@ -389,6 +434,8 @@ void master_figures(struct figures *f, const void *ctx) {
     if (parts->lead->current) figures_connections(f, parts);
     figures_tallies(f, &parts->tallies);
     figures_allocator(f, parts);
+    figures_taken(f, parts);
+    figures_shares(f, parts);
     figures_quota(f, parts->lead->state);
     figures_registrar(f, parts);
 }

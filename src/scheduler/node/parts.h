@@ -25,8 +25,10 @@
 /* Counters of this process, for its metrics. Events and calls count only while it leads. */
 struct tallies {
     uint64_t events[EVENT_TYPE_COUNT];
-    uint64_t calls[TALLIED_CALLS]; /* of subscribed frameworks, by mesos.v1.scheduler.Call.Type */
-    uint64_t requests_refused;     /* with 401 or 403, before their handler */
+    uint64_t calls[TALLIED_CALLS];             /* of subscribed frameworks, by mesos.v1.scheduler.Call.Type */
+    uint64_t subscribes_new, subscribes_again; /* without and with the id of a framework */
+    uint64_t reports, reports_invalid;         /* status updates that were applied, and those of them in vain */
+    uint64_t requests_refused;                 /* with 401 or 403, before their handler */
 };
 
 struct master_parts {
