@@ -4,6 +4,7 @@ import contextlib
 import getpass
 import json
 import os
+import shlex
 import shutil
 import signal
 import subprocess
@@ -13,6 +14,7 @@ import time
 import jvm
 from claims import check
 from cluster import BINARY, wait_until
+from mesos_cluster import MesosCluster
 from packages import PACKAGES
 
 PATIENCE_S = 900    # for each step: a dozen JVMs may start on two busy processors
@@ -126,4 +128,48 @@ class DevCluster:
             with contextlib.suppress(FileNotFoundError):
                 shutil.copy(path, kept)
         if dev.exists():
-            self._dev("clean")
+            self._clean()
+
+    def _clean(self) -> None:
+        self._dev("clean")
+
+
+class StartedAsMesos(DevCluster):
+    """The same from the command lines of Mesos, in place of `conclave dev`."""
+
+    _nodes = None
+
+    def start(self, resources: str) -> None:
+        shutil.rmtree(self.where, ignore_errors=True)
+        self.where.mkdir(parents=True, mode=0o700)
+        self._nodes = MesosCluster(self.where / "dev", resources=resources, net="127.0.0")
+        self._nodes.start()
+        self._nodes.ready(PATIENCE_S)
+        leader = self._nodes.leading()
+        self.masters = [f"{one.host}:5050" for one in sorted(self._nodes.masters, key=lambda one: one is not leader)]
+        self._operator["CONCLAVE_MASTERS"] = ",".join(self.masters)
+        for node in leader, self._nodes.agents[0]:
+            self.say(shlex.join(node.arguments))
+        self.say("3 masters and 3 agents are up, from such command lines")
+
+    def _launches(self) -> set:
+        return {(task["id"], task["launch"]) for task in self.tasks() if task["state"] in ("TASK_RUNNING", "TASK_FINISHED")}
+
+    def kill_leader(self) -> None:
+        before, leader = self._launches(), self._nodes.leading()
+        leader.kill()
+        leader.reap()
+        after = wait_until("another leader", PATIENCE_S, lambda: (one := self._nodes.leader()) is not leader and one)
+        self.leaders_killed += 1
+        self._harmed_by_kills += len(before - self._launches())
+        self.say(f"killed the leader under {len(before)} tasks; {after.name} leads")
+
+    def restart_killed(self) -> None:
+        for master in self._nodes.masters:
+            if not master.alive():
+                master.start()
+        self._nodes.ready(PATIENCE_S)
+
+    def _clean(self) -> None:
+        if self._nodes:
+            self._nodes.stop()

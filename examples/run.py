@@ -13,14 +13,14 @@ import traceback
 sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "tests" / "lib"))
 
 import enclosed
-from dev_cluster import DevCluster
+from dev_cluster import DevCluster, StartedAsMesos
 
 
 def run_once(example, name: str, variant: str, keep: bool) -> dict:
     began = time.monotonic()
     row = {"framework": name, "version": example.VERSION, "variant": variant, "access": variant == "access",
            "tasks": None, "lost": None, "right": False}
-    cluster = DevCluster(name, variant)
+    cluster = (StartedAsMesos if variant == "mesos" else DevCluster)(name, variant)
     try:
         cluster.start(example.AGENT_RESOURCES)
         row["result"] = example.run(cluster)
@@ -43,7 +43,7 @@ def run_once(example, name: str, variant: str, keep: bool) -> dict:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev frameworks", description=__doc__)
     parser.add_argument("name", choices=["spark", "singularity", "cassandra", "hadoop", "flink", "toil", "pool"])
-    parser.add_argument("--only", choices=["open", "access", "zk"], help="run one variant; zk is for spark")
+    parser.add_argument("--only", choices=["open", "access", "zk", "mesos"], help="run one variant; zk and mesos are for spark")
     parser.add_argument("--install", action="store_true", help="install the packages and run nothing")
     parser.add_argument("--keep", action="store_true", help="use the host's loopback, and wait for Enter after the job")
     parser.add_argument("--json", action="store_true", help="print one JSON line for each run")

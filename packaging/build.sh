@@ -71,8 +71,8 @@ pack_rpm() {
     stage /usr /usr/lib/systemd/system
     mv "$root"/usr/share/zsh/{vendor-completions,site-functions}
     rm "$root/usr/share/doc/conclave/copyright" # It points to a file of Debian.
-    [ ! -d "$root/usr/lib/conclave" ] || chmod 755 "$root"/usr/lib/conclave/*.so # or rpm does not read what it needs
-    find "$root" -type f -printf '/%P\n' -o -type d -path "$root/*/conclave*" -printf '%%dir /%P\n' >"$work/files"
+    find "$root/usr/lib/conclave" -name '*.so' -exec chmod 755 {} + # or rpm does not read what it needs
+    find "$root" ! -type d -printf '/%P\n' -o -path "$root/*/conclave*" -printf '%%dir /%P\n' >"$work/files"
     fill conclave.spec VERSION "$version" MAINTAINER "$maintainer" FILES "$work/files" \
         POSTINST "$(scriptlet postinst)" PRERM "$(scriptlet prerm)" POSTRM "$(scriptlet postrm)" >"$work/conclave.spec"
     rpmbuild -bb --quiet --target "$processor-linux" --buildroot "$root" --dbpath "$work/db" \
@@ -87,7 +87,7 @@ pack_tarball() {
     install -D -m 755 -t "$own" "$here"/{postinst,prerm,postrm} "$here/uninstall.sh"
     sed -i -E 's,/usr/(bin|share|share/doc)/conclave,/usr/local/\1/conclave,g' "$top"/lib/systemd/system/* "$own"/p*
     : >"$own/files"
-    find "$top" -type f -printf '%P\n' | sort -o "$own/files"
+    find "$top" ! -type d -printf '%P\n' | sort -o "$own/files"
     install -m 755 -t "$top" "$here/install.sh"
     mv "$top" "$work/conclave"
     tar --create --gzip --file "$file" --owner=0 --group=0 --sort=name --directory "$work" conclave

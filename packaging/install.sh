@@ -21,6 +21,11 @@ if [ -f "/usr/local/$list" ]; then
     grep -vxFf "$list" "/usr/local/$list" | while read -r file; do rm -f "/usr/local/$file"; done
 fi
 while read -r file; do
+    if [ -L "$file" ]; then
+        install -d "/usr/local/${file%/*}"
+        ln -sfn "$(readlink "$file")" "/usr/local/$file"
+        continue
+    fi
     mode=644
     [ ! -x "$file" ] || mode=755
     # A running host never sees half a file.

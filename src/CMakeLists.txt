@@ -23,6 +23,14 @@ target_link_libraries(conclave PRIVATE conclave_cli)
 set_target_properties(conclave PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 add_custom_target(install_targets DEPENDS conclave COMMENT "all that is installed")
 install(TARGETS conclave RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+# The names of Mesos are outside of PATH, so that they take nothing from an installed Mesos.
+file(RELATIVE_PATH program_from_links /lib/conclave/mesos "/${CMAKE_INSTALL_BINDIR}/conclave")
+install(CODE "
+  set(links \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/conclave/mesos\")
+  file(MAKE_DIRECTORY \"\${links}\")
+  foreach(name mesos-master mesos-agent mesos-slave)
+    file(CREATE_LINK \"${program_from_links}\" \"\${links}/\${name}\" SYMBOLIC)
+  endforeach()")
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/" DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(CODE "

@@ -8,7 +8,7 @@ from claims import equal
 from packages import EXAMPLES, PACKAGES, from_pypi
 
 VERSION = "3.5.10"
-VARIANTS = ("open", "access", "zk")
+VARIANTS = ("open", "access", "zk", "mesos")
 AGENT_RESOURCES = "cpus:1;mem:2048;disk:4096;ports:[31000-31999]"      # room for one executor
 SPARK_HOME = PACKAGES / "spark" / "pyspark"
 

@@ -120,8 +120,7 @@ static int dns_read(const char *text, struct agent_config *c, struct err *err) {
     return 0;
 }
 
-/* What there is on this host, less what it needs itself. */
-static void host_look(const char *work_dir, struct resources_host *ret) {
+void agent_host_look(const char *work_dir, struct resources_host *ret) {
     struct sysinfo info;
     struct statvfs disk;
     char dir[4096];
@@ -147,7 +146,7 @@ static void host_look(const char *work_dir, struct resources_host *ret) {
 
 static int resources_read(const struct texts *t, struct agent_config *c, struct err *err) {
     struct resources_host host = {0};
-    host_look(c->work_dir, &host);
+    agent_host_look(c->work_dir, &host);
     int rc = resources_parse_agent(t->resources, &host, &c->resources, err);
     return rc ? err_wrap(err, "--resources") : 0;
 }

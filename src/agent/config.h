@@ -12,7 +12,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "net/address.h"
-#include "wire/resources.h"
+#include "wire/resources_use.h"
 
 struct agent_config {
     struct address masters[MASTERS_MAX];
@@ -49,6 +49,9 @@ struct agent_config {
  * named. */
 int agent_config_read(int argc, char **argv, struct agent_config *ret, struct err *err);
 void agent_config_done(struct agent_config *c);
+
+/* Finds what there is on this host, less what it needs itself. `ret` is zeroed beforehand. */
+void agent_host_look(const char *work_dir, struct resources_host *ret);
 
 /* The pure part of --attributes: "rack:r1;zone:z". ERR_INVALID. */
 int attributes_parse(const char *text, struct attribute ret[ATTRIBUTES_MAX], size_t *ret_n, struct err *err);

@@ -18,6 +18,7 @@
 #include "cli/dev/commands.h"
 #include "cli/log/commands.h"
 #include "cli/manual.h"
+#include "cli/mesos/commands.h"
 #include "cli/run/commands.h"
 #include "cli/secret/commands.h"
 #include "cli/service/commands.h"
@@ -158,6 +159,12 @@ static const struct verb commands[] = {
               "The work directory of a stopped agent becomes a new one with its identity and a copy of its sandboxes.\n"
               "Tasks that still run there are ended, and listed. NEW must not exist, and no old file is changed.",
      .like = "migrate"},
+    {"import", "mesos", import_mesos_main, "[COMMAND [ARG...]]",
+     .help = "turn the flags, credentials and ACLs of Mesos into settings and users",
+     .about =
+         "It reads /etc/mesos* and /etc/default/mesos*. With a COMMAND, which is mesos-master or mesos-agent with its\n"
+         "flags, it reads those and the MESOS_ variables instead. Without --write or --apply it changes nothing.\n"
+         "Exits with 1 if a flag is refused. See FROM-MESOS.md."},
     {"events", NULL, events_main, "[SERVICE]", .help = "show what happened, and with -f also what happens",
      .about = "A warning is marked with !. With -f it goes on at another master when one dies.", .like = "watch event"},
     {"task", "ls", task_ls_main, .help = "list the tasks and their states", .like = "top squeue queue"},
@@ -476,6 +483,7 @@ static bool is_one_of(const char *word, const char *a, const char *b, const char
 }
 
 int command_main(int argc, char **argv) {
+    if (argc > 0 && mesos_program_is(argv[0])) return output_end(mesos_program_main(argc, argv));
     const char *noun = argc > 1 ? argv[1] : "", *word = argc > 2 ? argv[2] : NULL;
     if (is_one_of(noun, "--version", "-v", "version")) {
         printf("conclave %s\n", conclave_version);

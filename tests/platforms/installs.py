@@ -120,6 +120,7 @@ def test_the_tarball_is_installed_upgraded_and_removed(hosts) -> None:
     host.sh("tar -xf conclave.tar.gz")
     assert "as root" in host.sh("cp -r conclave /srv && runuser -u nobody /srv/conclave/install.sh", 1)
     host.sh("conclave/install.sh && conclave init")
+    host.sh("cd /usr/local/lib/conclave/mesos && test -L mesos-agent && ./mesos-agent --version")
     host.serve()
 
     before = host.processes()

@@ -30,6 +30,13 @@ def test_every_link_of_the_packaged_manual_leads_to_a_file(unpacked: pathlib.Pat
     assert [(page, link) for page, link in links if not (manual / link).is_file()] == []
 
 
+def test_the_names_of_mesos_are_links_outside_of_the_path(unpacked: pathlib.Path) -> None:
+    listed = (unpacked / "lib/conclave/files").read_text().split()
+    for name in "mesos-master", "mesos-agent", "mesos-slave":
+        assert (unpacked / "lib/conclave/mesos" / name).resolve() == unpacked.resolve() / "bin/conclave"
+        assert f"lib/conclave/mesos/{name}" in listed and not (unpacked / "bin" / name).exists()
+
+
 def test_the_notices_name_all_that_is_linked_in_or_bundled(unpacked: pathlib.Path) -> None:
     notices = (unpacked / "share/doc/conclave/NOTICES").read_text()
     headings = "\n".join(re.findall(r"^======== (.*)", notices, re.M)).lower()

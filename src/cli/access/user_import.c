@@ -60,7 +60,7 @@ int credentials_file_parse(char *text, struct arena *arena, Mesos__V1__Credentia
     return rc ? rc : names_check(*ret, err);
 }
 
-static int import_one(const struct options *o, const Mesos__V1__Credential *c, const char *rights, struct err *err) {
+int user_import_one(const struct options *o, const Mesos__V1__Credential *c, const char *rights, struct err *err) {
     char secret[CREDENTIAL_SECRET_BYTES];
     bool kept = c->secret && strlen(c->secret) >= SECRET_LEAST && strlen(c->secret) < sizeof secret;
     int rc = kept ? user_add(o, c->principal, "framework", rights, c->secret, 0, err)
@@ -80,7 +80,7 @@ static int import_all(const struct options *o, const Mesos__V1__Credentials *all
     struct err err = {0};
     int status = 0;
     for (size_t i = 0; i < all->n_credentials && (!status || err.code == ERR_EXISTS); i++)
-        if (import_one(o, all->credentials[i], rights, &err)) status = fail(&err);
+        if (user_import_one(o, all->credentials[i], rights, &err)) status = fail(&err);
     return status;
 }
 

@@ -13,6 +13,7 @@
 #include "cli/client/login_file.h"
 #include "cli/term/print.h"
 #include "net/host_file.h"
+#include "net/zookeeper_url.h"
 
 int fail(const struct err *err) {
     fprintf(stderr, "conclave: %s\n", err->text);
@@ -61,7 +62,8 @@ static int masters_choose(struct options *o, const char *text, const struct know
     if (text && *text) {
         bool flag = text == o->masters_text;
         o->masters_by = flag ? MASTERS_BY_FLAG : MASTERS_BY_ENVIRONMENT;
-        int rc = address_list_parse(text, MASTER_HTTP_PORT, ADDRESS_URL, list, MASTERS_MAX, &n, err);
+        int rc = zk_url_is(text) ? zk_url_hosts(text, MASTER_HTTP_PORT, list, &n, err)
+                                 : address_list_parse(text, MASTER_HTTP_PORT, ADDRESS_URL, list, MASTERS_MAX, &n, err);
         if (rc) return err_wrap(err, flag ? "--master" : "CONCLAVE_MASTERS");
         masters_take(o, list, n);
     } else if (k->login_n) {

@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_mesos LIBS conclave_cli_access conclave_scheduler conclave_agent)

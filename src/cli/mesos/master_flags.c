@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The flags of mesos-master. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/number.h"
+#include "cli/mesos/verdicts.h"
+#include "net/zookeeper_url.h"
+#include "wire/names.h"
+
+#define PING_MS     15000 /* the defaults of Mesos */
+#define PINGS       5
+#define WEIGHTS_MAX 1000
+
+#define OWN_LOG      "the masters keep the whole state in their own replicated log, which needs no such setting"
+#define NO_REMOVALS  "an agent that is silent for agent_timeout_ms becomes unreachable, and none is shut down for it"
+#define OWN_POOL     "the allocator gives out what is free at once, by dominant shares and weights; see ROLES.md"
+#define ONE_HISTORY  "the key history_tasks bounds the ended tasks of all frameworks together"
+#define CLUSTER_KEY  "it is a key of the cluster, which conclave import mesos sets"
+#define FIXED_BOUNDS "this bound is fixed"
+
+static int take_count(struct translation *t, const struct mesos_flag *flag, const char *value, struct err *err) {
+    uint64_t count = 0;
+    (void)t, (void)flag;
+    if (number_parse(value, strlen(value), 1000, &count) && count > 0) return 0;
+    return err_set(err, ERR_INVALID, "'%.40s' is no number from 1 to 1000", value);
+}
+
+/* The port stays off unless it is asked for, because a real ZooKeeper on this host may still have other clients. */
+static int take_zk(struct translation *t, const struct mesos_flag *flag, const char *value, struct err *err) {
+    struct address hosts[MASTERS_MAX];
+    size_t count;
+    if (!zk_url_is(value)) return err_set(err, ERR_INVALID, "it must begin with zk://");
+    int rc = zk_url_hosts(value, MASTER_ZK_PORT, hosts, &count, err);
+    if (rc) return rc;
+    const char *path = zk_url_path(value);
+    size_t len = strlen(path);
+    if (len > 1) setting_put(t, "zk-path", arena_text(t->arena, "%.*s", (int)len - (path[len - 1] == '/'), path));
+    if (!pairs_get(&t->own, "zk-port")) remark_add(t, flag_subject(t, flag), NOTED, "%s", flag->text);
+    return 0;
+}
+
+/* ---- what the cluster keeps ---- */
+
+static void key_put(struct translation *t, const struct mesos_flag *flag, uint64_t number) {
+    pairs_set(t->arena, &t->keys, flag->setting, arena_text(t->arena, "%" PRIu64, number));
+    if (!t->importing)
+        remark_add(t, flag_subject(t, flag), NOTED,
+                   "it is a key of the cluster, so type once: conclave config set %s %" PRIu64, flag->setting, number);
+}
+
+static int take_key_time(struct translation *t, const struct mesos_flag *flag, const char *value, struct err *err) {
+    uint64_t ms = 0;
+    int rc = mesos_duration_parse(value, &ms, err);
+    if (rc == 0) key_put(t, flag, ms);
+    return rc;
+}
+
+static int take_key(struct translation *t, const struct mesos_flag *flag, const char *value, struct err *err) {
+    uint64_t number = 1;
+    if (flag->kind != VALUE_SWITCH && !number_parse(value, strlen(value), UINT32_MAX, &number))
+        return err_set(err, ERR_INVALID, "'%.40s' is not a number", value);
+    key_put(t, flag, number);
+    return 0;
+}
+
+static int take_weights(struct translation *t, const struct mesos_flag *flag, const char *value, struct err *err) {
+    for (const char *pair; (pair = part_next(t->arena, &value, ","));) {
+        const char *equals = strchrnul(pair, '='), *role = arena_text(t->arena, "%.*s", (int)(equals - pair), pair);
+        char *end = NULL;
+        double weight = *equals ? strtod(equals + 1, &end) : 0;
+        if (!end || *end || !role_valid(role) || !(weight >= 0.001 && weight <= 1e6))
+            return err_set(err, ERR_INVALID, "'%.60s' is not ROLE=WEIGHT with a weight from 0.001 to 1000000", pair);
+        if (t->weights.count == WEIGHTS_MAX) return err_set(err, ERR_LIMIT, "it has more than %d roles", WEIGHTS_MAX);
+        pairs_set(t->arena, &t->weights, role, arena_text(t->arena, "%.10g", weight));
+    }
+    if (!t->importing) remark_add(t, flag_subject(t, flag), NOTED, "%s", flag->text);
+    return 0;
+}
+
+/* ---- flags that count together ---- */
+
+static void timeout_finish(struct translation *t) {
+    const char *ping = given_value(t, "agent_ping_timeout"), *pings = given_value(t, "max_agent_ping_timeouts");
+    uint64_t ms = PING_MS, count = PINGS;
+    if ((!ping && !pings) || (ping && mesos_duration_parse(ping, &ms, NULL))) return;
+    if (pings && !number_parse(pings, strlen(pings), 1000, &count)) return;
+    const char *product = arena_text(t->arena, "%" PRIu64, ms * count);
+    if (t->importing)
+        pairs_set(t->arena, &t->keys, "agent_timeout_ms", product);
+    else
+        setting_put(t, "agent-timeout-ms", product);
+}
+
+static void master_finish(struct translation *t) {
+    const char *ip = given_value(t, "ip"), *port = given_value(t, "port"), *outer = given_value(t, "advertise_port");
+    if (ip) setting_put(t, "listen", ip);
+    if (advertised_ip(t)) setting_put(t, "advertise", advertised_ip(t));
+    if (port) setting_put(t, "http-port", port);
+    if (outer && strcmp(outer, port ? port : "5050") != 0)
+        remark_add(t, "--advertise_port", REFUSED, "a master advertises the port that it listens on: make it --port");
+    timeout_finish(t);
+}
+
+static const struct mesos_flag flags[] = {
+    {"quorum", HONOURED, "must be the majority of --masters; 1 needs no list", .take = take_count},
+    {"webui_dir", HONOURED, "serves that folder", .setting = "webui-dir"},
+    {"agent_ping_timeout", HONOURED, "their product is the first value of the key agent_timeout_ms",
+     .former = "slave_ping_timeout", .take = take_duration_checked},
+    {"max_agent_ping_timeouts", HONOURED, "their product is the first value of the key agent_timeout_ms",
+     .former = "max_slave_ping_timeouts", .take = take_count},
+
+    {"zk", NOTED, "the masters elect their leader themselves; with --zk-port=2181 they answer in ZooKeeper's place",
+     .take = take_zk},
+    {"offer_timeout", NOTED, CLUSTER_KEY, .take = take_key_time, .setting = "offer_timeout_ms"},
+    {"registry_max_agent_age", NOTED, CLUSTER_KEY, .take = take_key_time, .setting = "agent_forget_ms"},
+    {"max_completed_frameworks", NOTED, CLUSTER_KEY, .take = take_key, .setting = "history_frameworks"},
+    {"require_agent_domain", NOTED, CLUSTER_KEY, SWITCH_OFF, .take = take_key, .setting = "require_agent_domain"},
+    {"weights", NOTED, "the cluster keeps weights, which conclave import mesos or conclave role set gives it",
+     .take = take_weights},
+    {"roles", NOTED, "roles are not declared; conclave import mesos gives users rights to these roles only",
+     .kind = VALUE_TEXT},
+    {"credentials", NOTED, "the masters do not read this file; conclave import mesos makes users of it",
+     .kind = VALUE_PATH},
+    {"cluster", NOTED, "a cluster has an id, and no name", .kind = VALUE_TEXT},
+    {"registry", NOTED, OWN_LOG, .harmless = "replicated_log"},
+    {"registry_strict", NOTED, OWN_LOG, SWITCH_OFF},
+    {"registry_fetch_timeout", NOTED, OWN_LOG, .kind = VALUE_TEXT},
+    {"registry_store_timeout", NOTED, OWN_LOG, .kind = VALUE_TEXT},
+    {"registry_gc_interval", NOTED, OWN_LOG, .kind = VALUE_TEXT},
+    {"registry_max_agent_count", NOTED, OWN_LOG, .kind = VALUE_TEXT},
+    {"log_auto_initialize", NOTED, "an empty directory is always set up; --join keeps it from beginning a cluster",
+     SWITCH_ON},
+    {"agent_reregister_timeout", NOTED, NO_REMOVALS, .former = "slave_reregister_timeout"},
+    {"recovery_agent_removal_limit", NOTED, NO_REMOVALS, .former = "recovery_slave_removal_limit"},
+    {"agent_removal_rate_limit", NOTED, NO_REMOVALS, .former = "slave_removal_rate_limit"},
+    {"role_sorter", NOTED, OWN_POOL, .former = "user_sorter", .harmless = "drf"},
+    {"framework_sorter", NOTED, OWN_POOL, .harmless = "drf"},
+    {"allocation_interval", NOTED, OWN_POOL, .kind = VALUE_TEXT},
+    {"allocator_agent_recovery_factor", NOTED, OWN_POOL, .kind = VALUE_TEXT},
+    {"allocator_recovery_timeout", NOTED, OWN_POOL, .kind = VALUE_TEXT},
+    {"fair_sharing_excluded_resource_names", NOTED, "every resource counts in a role's share", .kind = VALUE_TEXT},
+    {"filter_gpu_resources", NOTED, "only frameworks with GPU_RESOURCES are offered agents that have GPUs", SWITCH_ON},
+    {"min_allocatable_resources", NOTED, "an offer has at least 0.01 cpus and 32 MB; a framework can ask for more",
+     .kind = VALUE_TEXT},
+    {"max_completed_tasks_per_framework", NOTED, ONE_HISTORY, .kind = VALUE_TEXT},
+    {"max_unreachable_tasks_per_framework", NOTED, "unreachable tasks are kept as long as their agent is",
+     .kind = VALUE_TEXT},
+    {"max_executors_per_agent", NOTED, "an agent bounds its tasks itself, by --tasks-max",
+     .former = "max_executors_per_slave"},
+    {"max_operator_event_stream_subscribers", NOTED, FIXED_BOUNDS, .kind = VALUE_TEXT},
+    {"offer_constraints_re2_max_mem", NOTED, FIXED_BOUNDS, .kind = VALUE_TEXT},
+    {"offer_constraints_re2_max_program_size", NOTED, FIXED_BOUNDS, .kind = VALUE_TEXT},
+    {"rate_limits", NOTED, "the calls of frameworks are not throttled; a role can have limits", .kind = VALUE_TEXT},
+    {"publish_per_framework_metrics", NOTED, "single frameworks have no metrics", SWITCH_OFF},
+    {"authentication_v0_timeout", NOTED, "frameworks send their secret with each request", .kind = VALUE_TEXT},
+
+    {"authenticate_frameworks", GUARDED, NEEDS_USERS, SWITCH_OFF, .former = "authenticate"},
+    {"authenticate_http_frameworks", GUARDED, NEEDS_USERS, SWITCH_OFF},
+    {"authenticate_agents", GUARDED, "with TLS every agent needs a certificate of the cluster", SWITCH_OFF,
+     .former = "authenticate_slaves"},
+    {"acls", GUARDED, "the masters do not read ACLs; conclave import mesos turns them into rights", .kind = VALUE_PATH},
+    {"root_submissions", GUARDED, "only a user with the right to run as root may, and conclave import mesos heeds this",
+     SWITCH_ON},
+
+    {"whitelist", REFUSED, "every agent that has joined gets work; remove it, and use conclave agent drain",
+     .kind = VALUE_PATH, .harmless = "*"},
+    {"allocator", REFUSED, NO_MODULES, .harmless = "hierarchical HierarchicalDRF"},
+    {"authenticators", REFUSED, NO_MODULES, .harmless = "crammd5"},
+    {"authorizers", REFUSED, NO_MODULES, .harmless = "local"},
+    {"http_framework_authenticators", REFUSED, NO_MODULES, .harmless = "basic"},
+    {"master_contender", REFUSED, NO_MODULES, .kind = VALUE_TEXT},
+    {0},
+};
+
+const struct mesos_table master_table = {flags, master_finish};

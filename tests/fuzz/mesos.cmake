@@ -1,0 +1,1 @@
+conclave_fuzzer(fuzz_mesos_flags SOURCES fuzz_mesos_flags.c LIBS conclave_cli_mesos)
