@@ -30,6 +30,7 @@ struct reader {
     unsigned line;     /* of the key that is being read; 0 for flags */
     char path[128];    /* of that key */
     bool of_stack;     /* the service has x-stack */
+    bool of_app;       /* or x-marathon */
     bool trial, unset; /* compose_file_is_plain reads; the last text has used a variable that is not set */
 };
 
@@ -69,16 +70,19 @@ static size_t enter(struct reader *r, const char *key, unsigned line) {
     return len;
 }
 
+static bool key_allowed(const struct reader *r, const struct compose_key *key) {
+    return !key->of_stack || r->of_stack || (key->of_app && r->of_app);
+}
+
 /* Returns NULL, with the error set, for a key that is unknown or refused. */
 static const struct compose_key *key_find(const struct reader *r, const struct compose_key *key, const char *name) {
     const char *meant = NULL;
     for (unsigned best = NEAREST_FAR; key->name && strcmp(key->name, name) != 0; key++) {
         unsigned distance = nearest_distance(name, strlen(name), key->name, strlen(key->name));
         if (!strncmp(key->name, "x-", 2) && !strcmp(key->name + 2, name)) distance = 0;
-        if (distance < best && key->kind != KEY_REFUSED && (r->of_stack || !key->of_stack))
-            best = distance, meant = key->name;
+        if (distance < best && key->kind != KEY_REFUSED && key_allowed(r, key)) best = distance, meant = key->name;
     }
-    if (key->name && key->of_stack && !r->of_stack) {
+    if (key->name && !key_allowed(r, key)) {
         (void)refuse(r, "only a stack has this key; apply the file with conclave up -p NAME");
         return NULL;
     }
@@ -458,8 +462,7 @@ static int keys_read(struct reader *r, const struct compose_key *keys, const str
     }
     for (const struct compose_key *key = keys; key->name; key++) {
         const struct tree_item *item = tree_find(node, key->name);
-        if (!item || item->value->kind == TREE_NULL || key->kind == KEY_REFUSED || (key->of_stack && !r->of_stack))
-            continue;
+        if (!item || item->value->kind == TREE_NULL || key->kind == KEY_REFUSED || !key_allowed(r, key)) continue;
         size_t len = enter(r, key->name, item->line);
         int rc = pass_over(r, key_read(r, key, item->value, to));
         if (rc) return rc;
@@ -489,6 +492,8 @@ static int service_read(struct reader *r, const struct tree_item *item) {
     unsigned before = r->mistakes;
     const struct tree_item *stack = tree_find(item->value, "x-stack");
     r->of_stack = stack && stack->value->kind != TREE_NULL;
+    const struct tree_item *app = tree_find(item->value, "x-marathon");
+    r->of_app = app && app->value->kind != TREE_NULL;
     if (tree_find(item->value, "id") && (tree_find(item->value, "cmd") || tree_find(item->value, "container")))
         return refuse(r, COMPOSE_MARATHON);
     int rc = keys_read(r, compose_keys, item->value, &spec->base);

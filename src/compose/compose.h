@@ -21,8 +21,7 @@
 #define COMPOSE_MISTAKES_MAX  50
 #define COMPOSE_PORT_NAME     "port%zu" /* of a port that nobody has named, by its index */
 #define COMPOSE_MARATHON                                                                                               \
-    "this is an app of Marathon; write it as a service of a Compose file, where cmd is command, instances is "         \
-    "deploy.replicas and container.docker.image is image"
+    "this is an app of Marathon; post it to /v2/apps, or give its JSON to conclave up, without -p and other files"
 
 struct compose_service {
     const char *name; /* NULL for a body, because the path names the service */

@@ -127,7 +127,9 @@ int compose_finish(struct compose_service *service, struct arena *arena, struct 
     cron_finish(spec->schedule);
     /* An image's check asks for its server, which a job that shares the image does not start. */
     if (spec->schedule && spec->health && spec->health->of_image) spec->health = NULL;
-    int rc = spec->stack && spec->image ? words_finish(spec, arena, err) : ports_finish(spec, arena, err);
+    int rc = spec->app                    ? 0 /* Marathon guesses no port, and a shell always reads its line */
+             : spec->stack && spec->image ? words_finish(spec, arena, err)
+                                          : ports_finish(spec, arena, err);
     if (rc == 0) rc = spec_read(spec, &policy, err);
     if (rc == 0) policy_done(&policy);
     return rc ? rc : spec_options_check(spec, err);

@@ -13,10 +13,22 @@
 #define OF_STACK(key, kind, name)                                                                                      \
     { key, kind, .field = name, .of_stack = true }
 
+static const struct compose_key probe[] = {
+    {"x-http", KEY_TEXT, .field = "http"},
+    {"x-https", KEY_SWITCH, .field = "https"},
+    {"x-port-index", KEY_NUMBER, .field = "port_index"},
+    {"x-port", KEY_NUMBER, .field = "port"},
+    {0},
+};
+
 static const struct compose_key health[] = {
     {"test", KEY_TEST, .field = NULL},
     {"x-http", KEY_TEXT, .field = "http"},
     {"x-tcp", KEY_SWITCH, .field = "tcp"},
+    {"x-https", KEY_SWITCH, .field = "https"},
+    {"x-port-index", KEY_NUMBER, .field = "port_index"},
+    {"x-port", KEY_NUMBER, .field = "port"},
+    {"x-also", KEY_RECORDS, .field = "also", .keys = probe},
     {"interval", KEY_TIME, .field = "interval_ms"},
     {"timeout", KEY_TIME, .field = "timeout_ms"},
     {"start_period", KEY_TIME, .field = "start_period_ms"},
@@ -24,6 +36,43 @@ static const struct compose_key health[] = {
     OF_STACK("x-image", KEY_SWITCH, "of_image"),
     {"retries", KEY_NUMBER, .field = "retries"},
     {"disable", KEY_DISABLE, .field = NULL},
+    {0},
+};
+
+static const struct compose_key check[] = {
+    {"test", KEY_TEST, .field = NULL},
+    {"x-http", KEY_TEXT, .field = "http"},
+    {"x-tcp", KEY_SWITCH, .field = "tcp"},
+    {"x-port-index", KEY_NUMBER, .field = "port_index"},
+    {"x-port", KEY_NUMBER, .field = "port"},
+    {"x-statuses", KEY_LIST, .field = "statuses"},
+    {"interval", KEY_TIME, .field = "interval_ms"},
+    {"timeout", KEY_TIME, .field = "timeout_ms"},
+    {0},
+};
+
+static const struct compose_key fetch[] = {
+    {"uri", KEY_TEXT, .field = "uri"},
+    {"path", KEY_TEXT, .field = "path"},
+    {"executable", KEY_SWITCH, .field = "executable"},
+    {"extract", KEY_SWITCH, .field = "extract"},
+    {"cache", KEY_SWITCH, .field = "cache"},
+    {0},
+};
+
+static const struct compose_key app_port[] = {
+    {"name", KEY_TEXT, .field = "name"},
+    {"service_port", KEY_NUMBER, .field = "service_port"},
+    {"unmapped", KEY_NUMBER, .field = "unmapped"},
+    {0},
+};
+
+static const struct compose_key app[] = {
+    {"id", KEY_TEXT, .field = "id"},
+    {RESOURCES_PORTS_KEY, KEY_RECORDS, .field = RESOURCES_PORTS_KEY, .keys = app_port},
+    {"check", KEY_MESSAGE, .field = "check", .keys = check},
+    {"group_dependencies", KEY_LIST, .field = "group_dependencies"},
+    {"written", KEY_TEXT, .field = "written"},
     {0},
 };
 
@@ -45,6 +94,7 @@ static const struct compose_key resources[] = {
 
 static const struct compose_key placement[] = {
     {"constraints", KEY_LIST, .field = "constraints"},
+    {"x-rules", KEY_LIST, .field = "rules"},
     {"max_replicas_per_node", KEY_NUMBER, .field = "max_per_machine"},
     {"preferences", KEY_REFUSED,
      .field = "this key is not supported; copies are always spread over zones and machines"},
@@ -56,6 +106,10 @@ static const struct compose_key restart[] = {
     {"delay", KEY_TIME, .field = "delay_ms"},
     {"max_attempts", KEY_NUMBER, .field = "max_attempts"},
     {"window", KEY_TIME, .field = "window_ms"},
+    {"x-growth-percent", KEY_NUMBER, .field = "growth_percent"},
+    {"x-max-delay", KEY_TIME, .field = "max_delay_ms"},
+    {"x-unreachable-delay", KEY_TIME, .field = "unreachable_ms"},
+    {"x-unreachable-kept", KEY_SWITCH, .field = "unreachable_kept"},
     {0},
 };
 
@@ -66,6 +120,8 @@ static const struct compose_key rollout[] = {
     {"delay", KEY_TIME, .field = "delay_ms"},
     {"failure_action", KEY_TEXT, .field = "failure_action"},
     {"x-deadline", KEY_TIME, .field = "deadline_ms"},
+    {"x-min-healthy-percent", KEY_NUMBER, .field = "min_healthy_percent"},
+    {"x-max-over-percent", KEY_NUMBER, .field = "max_over_percent"},
     {"max_failure_ratio", KEY_REFUSED, .field = "this key is not supported; one failed copy fails the update"},
     {0},
 };
@@ -108,6 +164,7 @@ static const struct compose_key secret_use[] = {
     {"mode", KEY_TEXT, .field = "mode"},
     {"x-writable", KEY_SWITCH, .field = "writable"},
     {"x-seed", KEY_SWITCH, .field = "seed"},
+    {"x-variable", KEY_TEXT, .field = "variable"},
     {0},
 };
 
@@ -126,6 +183,9 @@ const struct compose_key compose_keys[] = {
     {"stop_grace_period", KEY_TIME, .field = "stop_grace_ms"},
     {RESOURCES_PORTS_KEY, KEY_PORTS, .field = "port_names"},
     {"healthcheck", KEY_MESSAGE, .field = "health", .keys = health},
+    {"x-readiness", KEY_MESSAGE, .field = "readiness", .keys = check},
+    {"x-fetch", KEY_RECORDS, .field = "fetch", .keys = fetch},
+    {"x-options", KEY_LIST, .field = "parameters"},
     {"restart", KEY_RESTART, .field = "restart"},
     {"deploy", KEY_GROUP, .keys = deploy},
     {"x-drain", KEY_TIME, .field = "drain_ms"},
@@ -169,10 +229,11 @@ const struct compose_key compose_keys[] = {
     {"container_name", KEY_REFUSED, .field = "copies are named after their service; a stack (-p NAME) takes this key"},
     {"replicas", KEY_REFUSED, .field = "this key belongs under deploy"},
     RESOURCES_COMPOSE_MISPLACED(MISPLACED),
-    {"depends_on", KEY_RECORDS, "depends_on", dependency, .of_stack = true},
-    {"secrets", KEY_RECORDS, "secrets", secret_use, .of_stack = true},
+    {"depends_on", KEY_RECORDS, "depends_on", dependency, .of_stack = true, .of_app = true},
+    {"secrets", KEY_RECORDS, "secrets", secret_use, .of_stack = true, .of_app = true},
     {"configs", KEY_RECORDS, "configs", secret_use, .of_stack = true},
     {"x-pull-secret", KEY_TEXT, .field = "pull_secret"},
+    {"x-marathon", KEY_MESSAGE, .field = "app", .keys = app},
     {0},
 };
 

@@ -43,6 +43,7 @@ struct compose_key {
     const char *field;
     const struct compose_key *keys;
     bool of_stack; /* only a service with x-stack has it */
+    bool of_app;   /* or one with x-marathon */
 };
 
 /* The keys are read in this order, whatever their order in the document is. */

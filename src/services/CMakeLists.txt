@@ -1,1 +1,1 @@
-conclave_directory(conclave_services LIBS conclave_wire)
+conclave_directory(conclave_services LIBS conclave_wire conclave_pattern)

@@ -7,8 +7,11 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/number.h"
+#include "services/spec_app.h"
 #include "services/spec_networks.h"
 #include "services/spec_order.h"
+#include "services/spec_rules.h"
 #include "wire/health_check.h"
 #include "wire/container_values.h"
 #include "wire/task_labels.h"
@@ -75,7 +78,7 @@ static bool trimmed_copy(const char *begin, const char *end, char *ret, size_t s
     return true;
 }
 
-static bool subject_read(const char *text, struct constraint *ret) {
+bool constraint_subject_read(const char *text, struct constraint *ret) {
     static const char *const prefixes[] = {"node.attributes.", "node.labels."};
     if (!strcmp(text, "node.hostname")) ret->subject = CONSTRAINT_HOSTNAME;
     if (!strcmp(text, "node.id")) ret->subject = CONSTRAINT_ID;
@@ -90,7 +93,8 @@ int constraint_read(const char *text, struct constraint *ret, struct err *err) {
     struct constraint made = {.equal = sign && *sign == '='};
     char subject[sizeof made.key + 32];
     if (!sign || sign[1] != '=' || !trimmed_copy(text, sign, subject, sizeof subject) ||
-        !subject_read(subject, &made) || !trimmed_copy(sign + 2, text + strlen(text), made.value, sizeof made.value))
+        !constraint_subject_read(subject, &made) ||
+        !trimmed_copy(sign + 2, text + strlen(text), made.value, sizeof made.value))
         return err_set(err, ERR_INVALID,
                        "'%.60s' is no constraint: write node.attributes.NAME, node.hostname or node.id, then == or !=, "
                        "then a value",
@@ -116,7 +120,8 @@ static void ports_read(struct reading *r, const Conclave__Services__Spec *spec) 
         const char *name = spec_port(spec, i).name;
         size_t len = strspn(name, LOWER_DIGITS "-");
         const char *rest = name + len;
-        require(r, len > 0 && len < SERVICE_NAME_MAX && (!*rest || !strcmp(rest, "/tcp") || !strcmp(rest, "/udp")),
+        bool plain = !*rest || !strcmp(rest, "/tcp") || !strcmp(rest, "/udp");
+        require(r, len > 0 && len < SERVICE_NAME_MAX && (plain || (spec->app && spec_port(spec, i).both)),
                 RESOURCES_PORTS_KEY, "name a port by a number or in lower case, such as 8080, http, 53/udp or 8080:80");
         for (size_t before = 0; before < i; before++)
             require(r, strcmp(spec->port_names[before], spec->port_names[i]) != 0, RESOURCES_PORTS_KEY,
@@ -144,6 +149,12 @@ static void process_read(struct reading *r, const Conclave__Services__Spec *spec
     require(r, !spec->stop_scope || label_scope(spec->stop_scope), "x-stop-scope", "must be first or all");
     require(r, !spec->stop_signal || signal_number(spec->stop_signal) > 0, "stop_signal", SIGNAL_RULE);
     ports_read(r, spec);
+    require(r, spec->n_fetch <= SPEC_FETCH_MAX, "x-fetch", "has more than 64 files");
+    require(r, spec->n_parameters <= SPEC_LIST_MAX, "x-options", "has more than 256 entries");
+    require(r, !spec->n_parameters || spec->image, "x-options", "needs an image");
+    for (size_t i = 0; i < spec->n_parameters; i++)
+        require(r, strchr(spec->parameters[i], '='), "x-options", "each is KEY=VALUE, as in ulimit=nofile=4096");
+    if (r->rc == 0) r->rc = spec_app_check(spec, r->err);
     if (r->rc == 0) r->rc = spec_networks_check(spec, r->err);
     if (r->rc == 0) r->rc = spec_container_check(spec, r->err);
     ret->stop_grace_ms = time_read(r, "stop_grace_period", OR_DEFAULT(spec, stop_grace_ms, 10000), 0);
@@ -157,15 +168,72 @@ static bool path_valid(const char *path) {
     return *path == '/' && strlen(path) <= HEALTH_CHECK_PATH_MAX;
 }
 
+static uint32_t status_number(const char *text) {
+    uint64_t status = 0;
+    return number_parse(text, strlen(text), 999, &status) && status >= 100 ? (uint32_t)status : 0;
+}
+
+bool spec_status_passes(const Conclave__Services__Health *check, uint32_t status) {
+    for (size_t i = 0; i < check->n_statuses; i++)
+        if (status_number(check->statuses[i]) == status) return true;
+    return check->n_statuses == 0 && status >= 200 && status < 400;
+}
+
+Conclave__Services__Health spec_also_checked(const Conclave__Services__Health *check, size_t i) {
+    const Conclave__Services__Probe *from = check->also[i];
+    Conclave__Services__Health ret = CONCLAVE__SERVICES__HEALTH__INIT;
+    ret.http = from->http;
+    ret.has_tcp = ret.tcp = !from->http;
+    ret.has_https = ret.https = from->https;
+    ret.has_port_index = from->has_port_index, ret.port_index = from->port_index;
+    ret.has_port = from->has_port, ret.port = from->port;
+    return ret;
+}
+
+/* Reads what a check asks. */
+static void probe_read(struct reading *r, const Conclave__Services__Spec *spec, const Conclave__Services__Health *h,
+                       const char *key) {
+    bool tcp = h->has_tcp && h->tcp;
+    require(r, (h->command != NULL) + (h->n_arguments > 0) + (h->http != NULL) + tcp + (h->of_image != 0) == 1, key,
+            "needs exactly one check: a command, an HTTP path or a TCP connection");
+    require(r, !(h->http || tcp) || h->has_port || spec->n_port_names > 0 || spec_first_inside_port(spec), key,
+            "asks the first port, and the service has none");
+    require(r, !h->http || path_valid(h->http), key, "the path must begin with '/' and contain no spaces");
+    require(r, !h->has_port_index || (h->port_index < spec->n_port_names && !h->has_port), key,
+            "x-port-index must be the place of one of its ports, from 0, and cannot stand beside x-port");
+    require(r, !h->has_port || (h->port > 0 && h->port <= UINT16_MAX), key, "x-port must be between 1 and 65535");
+    require(r, !h->https || h->http, key, "x-https needs x-http");
+    require(r, !h->n_statuses || (h->http && h == spec->readiness), key, "only x-readiness with x-http has statuses");
+    for (size_t i = 0; i < h->n_statuses; i++)
+        require(r, status_number(h->statuses[i]), key, "a status must be between 100 and 999");
+}
+
+/* Agents run these as the `check` of a task, of which there is one. */
+static void check_read(struct reading *r, const Conclave__Services__Spec *spec, const Conclave__Services__Health *h,
+                       const char *key) {
+    r->section = "";
+    if (!h) return;
+    probe_read(r, spec, h, key);
+    require(r, h == spec->readiness || !spec->readiness, key, "cannot stand beside a readiness check");
+    require(r, !h->https && !h->n_also, key, "only a health check can use HTTPS, or ask further ports");
+    require(r, !h->has_of_image && !h->has_retries && !h->has_start_period_ms && !h->has_start_interval_ms, key,
+            "has only an interval and a timeout");
+    require(r, (!h->command || *h->command) && (h->n_arguments == 0 || *h->arguments[0]), key, "its test is empty");
+    require(r, h->n_arguments <= SPEC_LIST_MAX, key, "its test has more than 256 arguments");
+    if (h->has_interval_ms) (void)time_read(r, key, h->interval_ms, HEALTH_CHECK_PAUSE_LEAST);
+    if (h->has_timeout_ms) (void)time_read(r, key, h->timeout_ms, 1);
+}
+
 static void health_read(struct reading *r, const Conclave__Services__Spec *spec, struct policy *ret) {
     const Conclave__Services__Health *h = spec->health;
     if (!h) return;
-    bool tcp = h->has_tcp && h->tcp;
-    require(r, (h->command != NULL) + (h->n_arguments > 0) + (h->http != NULL) + tcp + (h->of_image != 0) == 1,
-            "healthcheck", "needs exactly one check: a command, an HTTP path or a TCP connection");
-    require(r, !(h->http || tcp) || spec->n_port_names > 0 || spec_first_inside_port(spec), "healthcheck",
-            "asks the first port, and the service has none");
-    require(r, !h->http || path_valid(h->http), "healthcheck", "the path must begin with '/' and contain no spaces");
+    probe_read(r, spec, h, "healthcheck");
+    require(r, h->n_also <= HEALTH_ALSO_MAX, "healthcheck.x-also", "has more than 7 entries");
+    require(r, !h->n_also || !h->of_image, "healthcheck.x-also", "cannot stand beside the check of an image");
+    for (size_t i = 0; i < h->n_also; i++) {
+        const Conclave__Services__Health other = spec_also_checked(h, i);
+        probe_read(r, spec, &other, "healthcheck.x-also");
+    }
     r->section = "healthcheck.";
     require(r, (!h->command || *h->command) && (h->n_arguments == 0 || *h->arguments[0]), "test", "is empty");
     require(r, h->n_arguments <= SPEC_LIST_MAX, "test", "has more than 256 arguments");
@@ -195,6 +263,11 @@ static void restart_read(struct reading *r, const Conclave__Services__Spec *spec
     ret->restart.delay_ms = time_read(r, "delay", OR_DEFAULT(from, delay_ms, 1000), 100);
     ret->restart.window_ms = time_read(r, "window", OR_DEFAULT(from, window_ms, 600000), 1000);
     ret->restart.max_attempts = OR_DEFAULT(from, max_attempts, 0);
+    ret->restart.growth_percent = OR_DEFAULT(from, growth_percent, 200);
+    require(r, ret->restart.growth_percent >= 100, "x-growth-percent", "must be at least 100");
+    ret->restart.max_delay_ms = time_read(r, "x-max-delay", OR_DEFAULT(from, max_delay_ms, SPEC_RESTART_DELAY_MS), 0);
+    ret->restart.unreachable_ms = time_read(r, "x-unreachable-delay", OR_DEFAULT(from, unreachable_ms, 0), 0);
+    if (from->unreachable_kept) ret->restart.unreachable_ms = UINT64_MAX;
 }
 
 /* `usual` has the values of the keys that are not set. */
@@ -205,7 +278,19 @@ static struct rollout rollout_read(struct reading *r, const Conclave__Services__
     if (from->has_parallelism) ret.parallelism = from->parallelism ? from->parallelism : SERVICE_COUNT_MAX;
     ret.stop_first = choice_read(r, "order", from->order, "start-first, stop-first", usual.stop_first) == 1;
     if (from->order) ret.overlaps = !ret.stop_first;
-    ret.pauses = choice_read(r, "failure_action", from->failure_action, actions, 1) == 0;
+    unsigned action = choice_read(r, "failure_action", from->failure_action, actions, 1);
+    ret.pauses = action == 0;
+    ret.retries = action == 2;
+    if (from->has_parallelism || from->order) ret.by_share = false;
+    if (from->has_min_healthy_percent || from->has_max_over_percent) {
+        require(r, !from->has_parallelism && !from->order, "x-min-healthy-percent",
+                "decides parallelism and order, so leave those out");
+        ret.by_share = true;
+        ret.min_healthy_percent = OR_DEFAULT(from, min_healthy_percent, 100);
+        ret.max_over_percent = OR_DEFAULT(from, max_over_percent, 0);
+        require(r, ret.min_healthy_percent <= 100, "x-min-healthy-percent", "must be at most 100");
+        require(r, ret.max_over_percent <= 100, "x-max-over-percent", "must be at most 100");
+    }
     ret.monitor_ms = time_read(r, "monitor", OR_DEFAULT(from, monitor_ms, usual.monitor_ms), 0);
     ret.delay_ms = time_read(r, "delay", OR_DEFAULT(from, delay_ms, usual.delay_ms), 0);
     if (from->has_deadline_ms) ret.deadline_ms = time_read(r, "x-deadline", from->deadline_ms, 1000);
@@ -220,7 +305,7 @@ static void deploy_read(struct reading *r, const Conclave__Services__Spec *spec,
                                   .deadline_ms = (spec->image ? 600000 : 60000) + ret->health.start_period_ms +
                                                  ret->health.interval_ms};
     r->section = "deploy.update_config.";
-    ret->update = rollout_read(r, spec->update, usual, "pause, rollback");
+    ret->update = rollout_read(r, spec->update, usual, "pause, rollback, retry");
     r->section = "deploy.rollback_config.";
     ret->rollback = rollout_read(r, spec->rollback, ret->update, "pause");
     r->section = "deploy.placement.";
@@ -234,6 +319,14 @@ static void deploy_read(struct reading *r, const Conclave__Services__Spec *spec,
         else
             ret->roams |=
                 constraint.subject == CONSTRAINT_ATTRIBUTE ? !strcmp(constraint.key, "region") : constraint.equal;
+    }
+    require(r, spec->n_rules <= SPEC_RULES_MAX, "x-rules", "there are more than 8");
+    for (size_t i = 0; i < spec->n_rules && r->rc == 0; i++) {
+        struct placement_rule rule = {0};
+        struct err cause;
+        if (placement_rule_read(spec->rules[i], &rule, &cause)) require(r, false, "x-rules", cause.text);
+        ret->roams |= !strcmp(rule.of.key, "region");
+        ret->counts |= placement_rule_counts(&rule);
     }
 }
 
@@ -253,8 +346,8 @@ static void need_read(struct reading *r, const Conclave__Services__Spec *spec, s
     if (resources_need_of(spec->resources, spec->n_port_names, &ret->need, &cause))
         require(r, false, "resources", cause.text);
     require(r, !resources_empty(&ret->need.amounts), "resources", "a copy must take something");
-    for (size_t i = 0; r->rc == 0 && i < spec->n_port_names && spec_port(spec, i).host; i++)
-        if (resources_need_fix_port(&ret->need, spec_port(spec, i).host, &cause))
+    for (size_t i = 0; r->rc == 0 && i < spec->n_port_names; i++)
+        if (spec_port(spec, i).host && resources_need_fix_port(&ret->need, spec_port(spec, i).host, &cause))
             require(r, false, "resources", cause.text);
     if (resources_compose_limits(spec->cpu_limit, spec->memory_limit, &ret->need.amounts, ret->limits, &cause))
         require(r, false, "resources.limits", cause.text);
@@ -391,6 +484,8 @@ int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct e
             "together with the environment and the labels it is larger than 24 KiB");
     process_read(&r, spec, &policy);
     health_read(&r, spec, &policy);
+    check_read(&r, spec, spec->readiness, "x-readiness");
+    check_read(&r, spec, spec->app ? spec->app->check : NULL, "x-marathon.check");
     restart_read(&r, spec, &policy);
     deploy_read(&r, spec, &policy);
     schedule_read(&r, spec->schedule, &policy);

@@ -25,6 +25,7 @@
 #define SPEC_LIST_MAX         256   /* arguments, variables or labels */
 #define SPEC_PORTS_MAX        16
 #define SPEC_CONSTRAINTS_MAX  16
+#define SPEC_FETCH_MAX        64
 #define SPEC_KEEP_MAX         1000
 #define SPEC_TIME_MAX_MS      86400000
 #define SPEC_RESTART_DELAY_MS 300000 /* the delay before a restart stops growing here */
@@ -37,6 +38,9 @@ struct rollout {
     bool stop_first;
     bool overlaps; /* the order start-first was written out, so it also holds for copies with a volume */
     bool pauses;   /* after a failure, instead of rolling back */
+    bool retries;  /* it never fails: a new copy is started again until one is healthy */
+    bool by_share; /* `parallelism` and `stop_first` follow from the next two and the count: service_pace */
+    uint32_t min_healthy_percent, max_over_percent;
     uint64_t monitor_ms, delay_ms, deadline_ms;
 };
 
@@ -58,7 +62,9 @@ struct policy {
     } health;
     struct {
         enum restart_condition condition;
-        uint64_t delay_ms, window_ms;
+        uint64_t delay_ms, max_delay_ms, window_ms;
+        uint64_t unreachable_ms; /* UINT64_MAX: for ever */
+        uint32_t growth_percent;
         uint32_t max_attempts; /* 0: any number */
     } restart;
     struct rollout update, rollback;
@@ -68,6 +74,7 @@ struct policy {
     struct spec_mount *mounts; /* each name once */
     uint32_t mount_count;
     bool writes; /* one of them */
+    bool counts; /* a rule of placement depends on where the other copies are */
     bool roams;  /* a constraint asks for a region or a machine, so copies may run outside the masters' region */
 };
 
@@ -100,5 +107,12 @@ struct constraint {
     char value[256];
 };
 int constraint_read(const char *text, struct constraint *ret, struct err *err);
+/* Reads only the subject, and its key. */
+bool constraint_subject_read(const char *text, struct constraint *ret);
+
+/* Returns the i-th of the further probes of a health check, as a check of its own without times. It borrows. */
+Conclave__Services__Health spec_also_checked(const Conclave__Services__Health *check, size_t i);
+/* Whether an HTTP status passes a readiness check. */
+bool spec_status_passes(const Conclave__Services__Health *check, uint32_t status);
 
 #endif

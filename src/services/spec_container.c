@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/number.h"
+#include "services/spec.h"
 #include "services/spec_networks.h"
 #include "services/spec_secrets.h"
 #include "wire/container_values.h"
@@ -20,13 +21,24 @@ struct spec_port spec_port(const Conclave__Services__Spec *spec, size_t index) {
     uint16_t host = colon ? port_number(text, (size_t)(colon - text)) : 0;
     const char *name = host ? colon + 1 : text;
     size_t len = strcspn(name, "/");
-    return (struct spec_port){name, host, port_number(name, len), !strcmp(name + len, "/udp")};
+    return (struct spec_port){name, host, port_number(name, len), !strcmp(name + len, "/udp"),
+                              !strcmp(name + len, "/udp,tcp")};
+}
+
+static bool is_fixed(const Conclave__Services__Spec *spec, uint16_t number) {
+    for (size_t i = 0; i < spec->n_port_names; i++)
+        if (spec_port(spec, i).host == number) return true;
+    return false;
 }
 
 size_t spec_ports_order(const Conclave__Services__Spec *spec, uint16_t *numbers, size_t count) {
-    if (!count || !spec_port(spec, 0).host) return count;
-    for (size_t i = 0; i < spec->n_port_names; i++)
-        numbers[i] = spec_port(spec, i).host;
+    uint16_t chosen[SPEC_PORTS_MAX] = {0};
+    size_t found = 0;
+    if (!count || (!spec->app && !spec_port(spec, 0).host)) return count;
+    for (size_t i = 0; i < count; i++)
+        if (!is_fixed(spec, numbers[i])) chosen[found++] = numbers[i];
+    for (size_t i = 0, next = 0; i < spec->n_port_names; i++)
+        numbers[i] = spec_port(spec, i).host ? spec_port(spec, i).host : chosen[next++];
     return spec->n_port_names;
 }
 
@@ -54,7 +66,8 @@ static int judge(const char *key, const char *value, const char *fault, struct e
 static const char *port_fault(const Conclave__Services__Spec *spec, size_t index) {
     const struct spec_port port = spec_port(spec, index);
     const char *network = spec_network(spec);
-    if (!port.host != !spec_port(spec, 0).host) return "differs from the first: give all ports a host side, or none";
+    if (!spec->app && !port.host != !spec_port(spec, 0).host)
+        return "differs from the first: give all ports a host side, or none";
     if (network && !strcmp(network, NETWORK_NONE)) return "cannot be reached with network_mode none";
     if (!network && port.host && port.inside && port.host != port.inside)
         return "cannot be mapped with network_mode host";

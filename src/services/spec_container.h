@@ -15,9 +15,10 @@ struct spec_port {    /* "[HOST:]NAME[/udp]" */
     uint16_t host;    /* 0: the planner chooses it */
     uint16_t inside;  /* 0: the name is no number */
     bool udp;
+    bool both; /* "/udp,tcp", which only an app may have */
 };
 struct spec_port spec_port(const Conclave__Services__Spec *spec, size_t index);
-/* `numbers` has the `count` ports that a copy holds, in ascending order. If the ports are fixed, this puts them in the
+/* `numbers` has the `count` ports that a copy holds, in ascending order. If ports are fixed, this puts them in the
  * order of their names. Returns the new count. */
 size_t spec_ports_order(const Conclave__Services__Spec *spec, uint16_t *numbers, size_t count);
 

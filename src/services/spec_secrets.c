@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "services/spec_app.h"
 #include "wire/container_values.h"
 
 bool secret_name_valid(const char *name) {
@@ -19,9 +20,10 @@ bool secret_mode_read(const char *octal, uint32_t *ret) {
 
 char *spec_secret_path(const Conclave__Services__Spec *spec, size_t i, char ret[SECRET_PATH_BYTES]) {
     const Conclave__Services__SecretUse *use = spec_secret(spec, i);
-    const char *target = use->target ? use->target : use->name;
+    const char *written = use->target ? use->target : use->name, *target = app_sandbox_path(spec, written);
     const char *base = i < spec->n_secrets ? spec->image ? "/run/secrets/" : "secrets/" : spec->image ? "/" : "";
-    (void)snprintf(ret, SECRET_PATH_BYTES, "%s%.1025s", *target == '/' || use->seed ? "" : base, target);
+    (void)snprintf(ret, SECRET_PATH_BYTES, "%s%.1025s", *written == '/' || use->seed ? "" : base, target);
+    if (use->variable) (void)snprintf(ret, SECRET_PATH_BYTES, "%.255s", use->variable);
     return ret;
 }
 
@@ -29,13 +31,15 @@ static const char *place_fault(const Conclave__Services__Spec *spec, size_t i,
                                const struct container_request *request) {
     char path[SECRET_PATH_BYTES], other[SECRET_PATH_BYTES];
     const struct container_volume *volume = NULL;
+    if (spec_secret(spec, i)->variable) return NULL;
     spec_secret_path(spec, i, path);
     if (!container_path_valid(path) || !path[strspn(path, "/.")])
         return "needs a target that is not the root and has no '..'";
     for (size_t k = 0; k < request->volume_n; k++)
         if (!strcmp(request->volumes[k].target, path)) volume = &request->volumes[k];
     for (size_t before = 0; before < i; before++)
-        if (!strcmp(spec_secret_path(spec, before, other), path)) return "has the same target as another one";
+        if (!spec_secret(spec, before)->variable && !strcmp(spec_secret_path(spec, before, other), path))
+            return "has the same target as another one";
     if (!spec_secret(spec, i)->seed) return volume ? "has the same target as a volume" : NULL;
     return volume && volume->kind == VOLUME_NAMED ? NULL : "is to fill a volume, but no named one has its target";
 }
@@ -43,6 +47,8 @@ static const char *place_fault(const Conclave__Services__Spec *spec, size_t i,
 static const char *use_fault(const Conclave__Services__SecretUse *use) {
     uint32_t mode;
     if (!secret_name_valid(use->name)) return "is no name: one " SECRET_NAME_RULE;
+    if (use->variable && (!*use->variable || strlen(use->variable) > 255 || strchr(use->variable, '=') || use->seed))
+        return "needs the name of a variable, of at most 255 bytes and without '='";
     if (use->mode && !secret_mode_read(use->mode, &mode)) return "needs a mode from 0 to 0777";
     return use->uid == UINT32_MAX || use->gid == UINT32_MAX ? "needs a uid and a gid below 4294967295" : NULL;
 }

@@ -27,7 +27,8 @@ static inline Conclave__Services__SecretUse *spec_secret(const Conclave__Service
 }
 
 /* Writes where a copy finds the i-th one, and returns `ret`. A target that is not absolute lies in /run/secrets, or in
- * / for a config. Without an image, the copy's own directory takes the place of /run and of /. */
+ * / for a config. Without an image, the copy's own directory takes the place of /run and of /.
+ * For one that is a variable, it writes the name of that. */
 char *spec_secret_path(const Conclave__Services__Spec *spec, size_t i, char ret[SECRET_PATH_BYTES]);
 
 /* A part of spec_read. `request` has the other mounts of the specification. */

@@ -6,14 +6,18 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "services/app_variables.h"
 #include "services/spec_networks.h"
+#include "services/spec_options.h"
 #include "services/spec_secrets.h"
 #include "wire/container_values.h"
+#include "wire/health_check.h"
 #include "wire/resources_mesos.h"
 #include "wire/task_labels.h"
 
 #define FIRST_CHECK_MS 1000 /* a server gets so long to listen, so that it need not wait a whole interval */
 #define START_CHECK_MS 5000 /* Docker's start_interval */
+#define CHECK_MS       5000 /* the interval and the timeout of a readiness check */
 #define OWN_ENTRIES    16   /* variables or labels that are added to those of the specification */
 
 static void *memory(struct arena *arena, size_t size) {
@@ -33,6 +37,17 @@ static void *list_of_one(struct arena *arena, void *item) {
     void **list = memory(arena, sizeof *list);
     *list = item;
     return list;
+}
+
+static char *text_copy(struct arena *arena, const char *text) {
+    return memcpy(memory(arena, strlen(text) + 1), text, strlen(text) + 1);
+}
+
+static Mesos__V1__Secret *secret_named(struct arena *arena, char *name) {
+    Mesos__V1__Secret *ret = MESOS(secret);
+    ret->reference = MESOS(secret__reference);
+    ret->reference->name = name;
+    return ret;
 }
 
 static Mesos__V1__CommandInfo *command_of(struct arena *arena, char *line, char **arguments, size_t count) {
@@ -84,20 +99,53 @@ static void port_variables_add(struct arena *arena, Mesos__V1__Environment *to, 
     variable_add(arena, to, "PORTS", all);
 }
 
-static Mesos__V1__Environment *environment_of(struct arena *arena, const Conclave__Services__Spec *spec,
-                                              const struct copy_identity *copy, const struct copy_ports *ports) {
+struct variables {
+    struct arena *arena;
+    Mesos__V1__Environment *all;
+};
+
+static void variable_copy(void *ctx, const char *name, const char *value) {
+    const struct variables *to = ctx;
+    variable_add(to->arena, to->all, text_copy(to->arena, name), text_copy(to->arena, value));
+}
+
+static Mesos__V1__Environment *environment_of(struct arena *arena, const struct task_recipe *recipe,
+                                              const struct copy_ports *ports) {
+    const Conclave__Services__Spec *spec = recipe->spec;
+    const Conclave__Services__SecretUse *use;
+    const struct copy_identity *copy = recipe->copy;
     Mesos__V1__Environment *ret = MESOS(environment);
-    ret->variables = memory(arena, (spec->n_environment + OWN_ENTRIES + ports->count + 2) * sizeof *ret->variables);
+    size_t most = spec->n_environment + spec->n_secrets + spec->n_configs + OWN_ENTRIES + ports->count + 2;
+    ret->variables =
+        memory(arena, (most + (spec->app ? APP_VARIABLES_OWN + spec->n_labels : 0)) * sizeof *ret->variables);
     if (copy) {
         variable_add(arena, ret, "CONCLAVE_SERVICE", (char *)copy->service);
         variable_add(arena, ret, "CONCLAVE_SERVICE_VERSION", number_text(arena, copy->version));
         variable_add(arena, ret, "CONCLAVE_SLOT", number_text(arena, copy->slot));
         if (spec->schedule) variable_add(arena, ret, "CONCLAVE_DUE", number_text(arena, copy->due));
     }
-    if (ports->count && (spec_network(spec) || spec_port(spec, 0).host)) port_variables_add(arena, ret, ports);
+    if (copy && spec->app)
+        app_variables_make(&(struct app_launch){spec, recipe->policy, copy->host, copy->version_wall_ms, ports->host,
+                                                ports->count, variable_copy, &(struct variables){arena, ret}});
+    else if (ports->count && (spec_network(spec) || spec_port(spec, 0).host))
+        port_variables_add(arena, ret, ports);
     for (size_t i = 0; i < spec->n_environment; i++)
         variable_add(arena, ret, spec->environment[i]->key, spec->environment[i]->value);
+    for (size_t i = 0; (use = spec_secret(spec, i)); i++) {
+        if (!use->variable) continue;
+        variable_add(arena, ret, use->variable, NULL);
+        Mesos__V1__Environment__Variable *variable = ret->variables[ret->n_variables - 1];
+        variable->has_type = true;
+        variable->type = MESOS__V1__ENVIRONMENT__VARIABLE__TYPE__SECRET;
+        variable->secret = secret_named(arena, use->name);
+    }
     return ret->n_variables ? ret : NULL;
+}
+
+static void uris_set(struct arena *arena, const Conclave__Services__Spec *spec, Mesos__V1__CommandInfo *to) {
+    to->uris = memory(arena, spec->n_fetch * sizeof *to->uris);
+    for (; to->n_uris < spec->n_fetch; to->n_uris++)
+        spec_fetch_uri(spec->fetch[to->n_uris], to->uris[to->n_uris] = MESOS(command_info__uri));
 }
 
 static void label_add(struct arena *arena, Mesos__V1__Labels *to, const char *key, char *value) {
@@ -131,11 +179,31 @@ static void stack_labels_add(struct arena *arena, Mesos__V1__Labels *to, const s
     if (h->of_image) label_add(arena, to, LABEL_IMAGE_CHECK, own);
 }
 
-static Mesos__V1__Labels *labels_of(struct arena *arena, const struct task_recipe *recipe) {
+static uint16_t port_asked(const Conclave__Services__Spec *spec, const Conclave__Services__Health *check,
+                           const struct copy_ports *ports) {
+    if (!check || check->has_port) return check ? (uint16_t)check->port : 0;
+    return check->port_index < ports->count ? ports->inside[check->port_index] : spec_first_inside_port(spec);
+}
+
+static void also_labels_add(struct arena *arena, Mesos__V1__Labels *to, const Conclave__Services__Spec *spec,
+                            const struct copy_ports *ports) {
+    for (size_t i = 0; spec->health && i < spec->health->n_also; i++) {
+        const Conclave__Services__Health h = spec_also_checked(spec->health, i);
+        const char *scheme = h.https ? "https" : h.http ? "http" : "tcp", *path = h.http ? h.http : "";
+        size_t size = sizeof "https:65535" + strlen(path);
+        char *text = memory(arena, size);
+        (void)snprintf(text, size, "%s:%u%s", scheme, (unsigned)port_asked(spec, &h, ports), path);
+        label_add(arena, to, LABEL_ALSO_CHECKED, text);
+    }
+}
+
+static Mesos__V1__Labels *labels_of(struct arena *arena, const struct task_recipe *recipe,
+                                    const struct copy_ports *ports) {
     const Conclave__Services__Spec *spec = recipe->spec;
     const struct copy_identity *copy = recipe->copy;
     Mesos__V1__Labels *ret = MESOS(labels);
-    ret->labels = memory(arena, (spec->n_labels + spec->n_deploy_labels + OWN_ENTRIES) * sizeof *ret->labels);
+    ret->labels =
+        memory(arena, (spec->n_labels + spec->n_deploy_labels + HEALTH_ALSO_MAX + OWN_ENTRIES) * sizeof *ret->labels);
     for (size_t i = 0; i < spec->n_labels; i++)
         label_add(arena, ret, spec->labels[i]->key, spec->labels[i]->value);
     for (size_t i = 0; i < spec->n_deploy_labels; i++)
@@ -145,12 +213,41 @@ static Mesos__V1__Labels *labels_of(struct arena *arena, const struct task_recip
     label_add(arena, ret, LABEL_STOP_SIGNAL, spec->stop_signal);
     if (spec->stop_scope && !spec->image && label_scope(spec->stop_scope) == SCOPE_FIRST)
         label_add(arena, ret, LABEL_STOP_SCOPE, spec->stop_scope);
-    if (spec->health && (spec->health->http || spec->health->tcp)) /* clients are sent to that address */
+    if (spec->health &&
+        (spec->health->http || spec->health->tcp || spec->health->n_also)) /* clients are sent to that address */
         label_add(arena, ret, LABEL_CHECK_ADDRESS, (char *)LABEL_ADVERTISED);
     if (spec->health && copy && copy->spared) label_add(arena, ret, LABEL_UNHEALTHY, (char *)LABEL_REPORT);
+    if (spec->health && spec->app) /* Marathon's interval is a minute by default, but its first check comes sooner */
+        label_add(arena, ret, LABEL_EARLY_INTERVAL, number_text(arena, START_CHECK_MS));
+    also_labels_add(arena, ret, spec, ports);
     if (spec->confined) label_add(arena, ret, LABEL_CONFINED, (char *)"true");
     if (spec->stack) stack_labels_add(arena, ret, recipe);
     return ret->n_labels ? ret : NULL;
+}
+
+static Mesos__V1__CheckInfo *check_of(struct arena *arena, const Conclave__Services__Health *from, uint16_t port) {
+    if (!from) return NULL;
+    uint64_t interval_ms = from->has_interval_ms ? from->interval_ms : CHECK_MS;
+    Mesos__V1__CheckInfo *ret = MESOS(check_info);
+    ret->has_type = ret->has_delay_seconds = ret->has_interval_seconds = ret->has_timeout_seconds = true;
+    ret->delay_seconds = (double)(interval_ms < FIRST_CHECK_MS ? interval_ms : FIRST_CHECK_MS) / 1000;
+    ret->interval_seconds = (double)interval_ms / 1000;
+    ret->timeout_seconds = (double)(from->has_timeout_ms ? from->timeout_ms : CHECK_MS) / 1000;
+    if (from->http) {
+        ret->type = MESOS__V1__CHECK_INFO__TYPE__HTTP;
+        ret->http = MESOS(check_info__http);
+        ret->http->port = port;
+        ret->http->path = from->http;
+    } else if (from->tcp) {
+        ret->type = MESOS__V1__CHECK_INFO__TYPE__TCP;
+        ret->tcp = MESOS(check_info__tcp);
+        ret->tcp->port = port;
+    } else {
+        ret->type = MESOS__V1__CHECK_INFO__TYPE__COMMAND;
+        ret->command = MESOS(check_info__command);
+        ret->command->command = command_of(arena, from->command, from->arguments, from->n_arguments);
+    }
+    return ret;
 }
 
 static Mesos__V1__HealthCheck *health_of(struct arena *arena, const Conclave__Services__Health *from,
@@ -170,6 +267,7 @@ static Mesos__V1__HealthCheck *health_of(struct arena *arena, const Conclave__Se
         ret->http = MESOS(health_check__httpcheck_info);
         ret->http->port = port;
         ret->http->path = from->http;
+        if (from->https) ret->http->scheme = (char *)"https";
     } else if (from->tcp) {
         ret->type = MESOS__V1__HEALTH_CHECK__TYPE__TCP;
         ret->tcp = MESOS(health_check__tcpcheck_info);
@@ -183,13 +281,17 @@ static Mesos__V1__HealthCheck *health_of(struct arena *arena, const Conclave__Se
 }
 
 /* `text` is SOURCE:PATH[:MODE]. A source that begins with a slash is a host path, as in Docker. */
-static Mesos__V1__Volume *volume_of(struct arena *arena, const char *text) {
-    char *rest = memcpy(memory(arena, strlen(text) + 1), text, strlen(text) + 1);
+static Mesos__V1__Volume *volume_of(struct arena *arena, const Conclave__Services__Spec *spec, const char *text) {
+    char *rest = text_copy(arena, text), *source = strsep(&rest, ":");
     Mesos__V1__Volume *ret = MESOS(volume);
-    ret->source = MESOS(volume__source);
-    ret->source->docker_volume = MESOS(volume__source__docker_volume);
-    ret->source->docker_volume->name = strsep(&rest, ":");
-    ret->container_path = strsep(&rest, ":");
+    if (app_sandbox_path(spec, source) != source) {
+        ret->host_path = (char *)app_sandbox_path(spec, source);
+    } else {
+        ret->source = MESOS(volume__source);
+        ret->source->docker_volume = MESOS(volume__source__docker_volume);
+        ret->source->docker_volume->name = source;
+    }
+    ret->container_path = (char *)app_sandbox_path(spec, strsep(&rest, ":"));
     ret->mode = rest && !strcmp(rest, "ro") ? MESOS__V1__VOLUME__MODE__RO : MESOS__V1__VOLUME__MODE__RW;
     return ret;
 }
@@ -199,14 +301,12 @@ static void secret_volumes_add(struct arena *arena, const Conclave__Services__Sp
                                Mesos__V1__ContainerInfo *to) {
     const Conclave__Services__SecretUse *use;
     for (size_t i = 0; (use = spec_secret(spec, i)); i++) {
-        if (use->seed) continue;
+        if (use->seed || use->variable) continue;
         Mesos__V1__Volume *volume = to->volumes[to->n_volumes++] = MESOS(volume);
         volume->container_path = spec_secret_path(spec, i, memory(arena, SECRET_PATH_BYTES));
         volume->mode = use->writable ? MESOS__V1__VOLUME__MODE__RW : MESOS__V1__VOLUME__MODE__RO;
         volume->source = MESOS(volume__source);
-        volume->source->secret = MESOS(secret);
-        volume->source->secret->reference = MESOS(secret__reference);
-        volume->source->secret->reference->name = use->name;
+        volume->source->secret = secret_named(arena, use->name);
     }
 }
 
@@ -214,12 +314,14 @@ static Mesos__V1__NetworkInfo *network_of(struct arena *arena, const Conclave__S
                                           const struct copy_ports *ports) {
     Mesos__V1__NetworkInfo *ret = MESOS(network_info);
     ret->name = (char *)spec_network(spec);
-    ret->port_mappings = memory(arena, ports->count * sizeof *ret->port_mappings);
-    for (size_t i = 0; i < ports->count; i++) {
+    ret->port_mappings = memory(arena, 2 * ports->count * sizeof *ret->port_mappings);
+    for (size_t k = 0; k < 2 * ports->count; k++) {
+        size_t i = k / 2;
+        if (k % 2 && !spec_port(spec, i).both) continue;
         Mesos__V1__NetworkInfo__PortMapping *mapping = MESOS(network_info__port_mapping);
         mapping->host_port = ports->host[i];
         mapping->container_port = ports->inside[i];
-        mapping->protocol = (char *)(spec_port(spec, i).udp ? "udp" : "tcp");
+        mapping->protocol = (char *)(spec_port(spec, i).udp || k % 2 ? "udp" : "tcp");
         ret->port_mappings[ret->n_port_mappings++] = mapping;
     }
     return ret;
@@ -249,7 +351,8 @@ static Mesos__V1__ContainerInfo__DockerInfo *docker_of(struct arena *arena, cons
     Mesos__V1__ContainerInfo__DockerInfo *ret = MESOS(container_info__docker_info);
     ret->image = spec->image;
     ret->parameters =
-        memory(arena, (spec->n_tmpfs + spec->n_options + spec->n_volumes + OWN_ENTRIES) * sizeof *ret->parameters);
+        memory(arena, (spec->n_tmpfs + spec->n_options + spec->n_parameters + spec->n_volumes + OWN_ENTRIES) *
+                          sizeof *ret->parameters);
     if (spec->n_entrypoint) parameter_add(arena, ret, "entrypoint", spec->entrypoint[0]);
     if (spec_user_of_image(spec)) parameter_add(arena, ret, "user", spec->user);
     if (spec->read_only) parameter_add(arena, ret, "read-only", (char *)"true");
@@ -259,6 +362,10 @@ static Mesos__V1__ContainerInfo__DockerInfo *docker_of(struct arena *arena, cons
         parameter_add(arena, ret, "tmpfs", spec->tmpfs[i]);
     for (size_t i = 0; i < spec->n_options; i++)
         parameter_add(arena, ret, spec->options[i]->key, spec->options[i]->value);
+    for (size_t i = 0; i < spec->n_parameters; i++) {
+        char *value = text_copy(arena, spec->parameters[i]), *key = strsep(&value, "=");
+        parameter_add(arena, ret, key, value);
+    }
     for (size_t i = 0; i < spec->n_volumes; i++)
         if (stays_unfilled(spec, spec->volumes[i]))
             parameter_add(arena, ret, "volume", unfilled_text(arena, spec->volumes[i]));
@@ -276,7 +383,7 @@ static Mesos__V1__ContainerInfo *container_of(struct arena *arena, const Conclav
     ret->volumes = memory(arena, (spec->n_volumes + spec->n_secrets + spec->n_configs) * sizeof *ret->volumes);
     for (size_t i = 0; i < spec->n_volumes; i++)
         if (!stays_unfilled(spec, spec->volumes[i]))
-            ret->volumes[ret->n_volumes++] = volume_of(arena, spec->volumes[i]);
+            ret->volumes[ret->n_volumes++] = volume_of(arena, spec, spec->volumes[i]);
     secret_volumes_add(arena, spec, ret);
     return ret;
 }
@@ -289,7 +396,7 @@ static void image_volumes_add(struct arena *arena, const struct task_recipe *rec
         char text[VOLUME_NAME_MAX + IMAGE_VOLUMES_BYTES + 2];
         spec_anonymous_volume(spec->stack, spec->stack_service, at, strcspn(at, ":"), text);
         (void)snprintf(text + strlen(text), IMAGE_VOLUMES_BYTES + 1, ":%.*s", (int)strcspn(at, ":"), at);
-        to->volumes[to->n_volumes++] = volume_of(arena, text);
+        to->volumes[to->n_volumes++] = volume_of(arena, spec, text);
     }
 }
 
@@ -344,10 +451,12 @@ Mesos__V1__TaskInfo *spec_task(const struct task_recipe *recipe, struct arena *a
     task->command = command_of(arena, spec->command, spec->arguments, spec->n_arguments);
     if (spec->image && !spec->command) entrypoint_arguments_set(arena, spec, task->command);
     if (!spec_user_of_image(spec)) task->command->user = spec->user;
-    task->command->environment = environment_of(arena, spec, recipe->copy, &ports);
-    task->labels = labels_of(arena, recipe);
-    task->health_check =
-        health_of(arena, spec->health, policy, ports.count ? ports.inside[0] : spec_first_inside_port(spec));
+    task->command->environment = environment_of(arena, recipe, &ports);
+    uris_set(arena, spec, task->command);
+    task->labels = labels_of(arena, recipe, &ports);
+    task->health_check = health_of(arena, spec->health, policy, port_asked(spec, spec->health, &ports));
+    const Conclave__Services__Health *check = spec->readiness || !spec->app ? spec->readiness : spec->app->check;
+    task->check = check_of(arena, check, port_asked(spec, check, &ports));
     if (recipe->copy || spec->has_stop_grace_ms) {
         task->kill_policy = MESOS(kill_policy);
         task->kill_policy->grace_period = MESOS(duration_info);

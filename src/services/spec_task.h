@@ -11,8 +11,10 @@
 struct copy_identity { /* A copy finds these in its environment. */
     const char *service;
     uint64_t version, slot;
-    uint64_t due; /* It counts only if the specification has a schedule. */
-    bool spared;  /* The masters decide when it ends for its health, and not its agent. */
+    uint64_t due;     /* It counts only if the specification has a schedule. */
+    const char *host; /* these two count only for an app */
+    uint64_t version_wall_ms;
+    bool spared; /* The masters decide when it ends for its health, and not its agent. */
 };
 
 struct task_recipe {

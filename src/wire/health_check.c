@@ -4,6 +4,8 @@
 #include <math.h>
 #include <string.h>
 
+#include "base/number.h"
+
 #include "wire/check_info.h"
 
 #define SECONDS_MAX 1e9 /* some 30 years: longer is cut */
@@ -98,6 +100,20 @@ int health_check_read(const Mesos__V1__HealthCheck *from, struct health_check *r
     int rc = fields_read(from, ret, err);
     if (rc && err) (void)err_wrap(err, "The task's health check is not valid");
     return rc;
+}
+
+bool health_probe_read(const char *text, struct health_check *check) {
+    bool tcp = !strncmp(text, "tcp:", 4), https = !strncmp(text, "https:", 6);
+    if (!tcp && !https && strncmp(text, "http:", 5) != 0) return false;
+    const char *digits = strchr(text, ':') + 1, *path = digits + strcspn(digits, "/");
+    uint64_t port = 0;
+    if (!number_parse(digits, (size_t)(path - digits), UINT16_MAX, &port) || port == 0) return false;
+    if (tcp ? *path != '\0' : path_check(path, NULL) != 0) return false;
+    check->kind = tcp ? HEALTH_CHECK_TCP : HEALTH_CHECK_HTTP;
+    check->port = (uint16_t)port;
+    check->https = https;
+    check->path = tcp ? NULL : path;
+    return true;
 }
 
 /* The types of both messages have the same numbers. */

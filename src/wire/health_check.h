@@ -13,6 +13,7 @@
 #define HEALTH_CHECK_PATH_MAX    2000 /* bytes of an HTTP path */
 #define HEALTH_CHECK_PAUSE_LEAST 100  /* ms between two checks, however short the interval is */
 #define HEALTH_RECHECK_MS        1000 /* at most between two checks of a task that outlives its failures */
+#define HEALTH_ALSO_MAX          7    /* further probes of one health check: LABEL_ALSO_CHECKED */
 
 enum health_check_kind { HEALTH_CHECK_COMMAND, HEALTH_CHECK_HTTP, HEALTH_CHECK_TCP };
 
@@ -32,5 +33,8 @@ struct health_check {
 
 /* ERR_INVALID with the field named. */
 int health_check_read(const Mesos__V1__HealthCheck *from, struct health_check *ret, struct err *err);
+/* Reads "tcp:PORT", "http:PORT/PATH" or "https:PORT/PATH" into what a check asks, and leaves its times as they are. It
+ * borrows the path. False: the text is none of these. */
+bool health_probe_read(const char *text, struct health_check *check);
 
 #endif

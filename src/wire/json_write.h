@@ -22,6 +22,10 @@
 
 #define JSON_WRITE_DEPTH_MAX 32
 
+/* The program also links Jansson, which exports these two names. */
+#define json_string json_write_string
+#define json_null   json_write_null
+
 struct json_writer { /* private */
     struct buf *out;
     unsigned depth;

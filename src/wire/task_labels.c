@@ -58,6 +58,8 @@ static const char *label_read(const char *key, const char *value, struct task_la
     if (!strcmp(key, LABEL_UNHEALTHY)) ret->spared = !strcmp(value, LABEL_REPORT);
     if (!strcmp(key, LABEL_START_INTERVAL))
         (void)number_parse(value, strlen(value), UINT32_MAX, &ret->start_interval_ms);
+    if (!strcmp(key, LABEL_EARLY_INTERVAL))
+        (void)number_parse(value, strlen(value), UINT32_MAX, &ret->early_interval_ms);
     if (!strcmp(key, LABEL_IMAGE_CHECK)) ret->image_check = value;
     if (!strcmp(key, LABEL_IMAGE_VOLUMES)) ret->image_volumes = value;
     if (strncmp(key, LABEL_PREFIX, strlen(LABEL_PREFIX)) != 0) return NULL;

@@ -36,6 +36,11 @@
 #define IMAGE_VOLUMES_BYTES  1024
 enum { OWN_INTERVAL = 'i', OWN_TIMEOUT = 't', OWN_START_PERIOD = 'p', OWN_START_INTERVAL = 's', OWN_RETRIES = 'r' };
 
+/* Two more for a health check. Until its first result it runs after the milliseconds of LABEL_EARLY_INTERVAL, if that
+ * is sooner. It passes only if the probe in each LABEL_ALSO_CHECKED passes too (health_probe_read). */
+#define LABEL_EARLY_INTERVAL "conclave/early_interval"
+#define LABEL_ALSO_CHECKED   "conclave/also_checked"
+
 #define LABEL_ADVERTISED       "advertised" /* its only value: the agent's address */
 #define LABEL_SIGNALS_RELEASED "SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH, SIGKILL"
 
@@ -55,9 +60,9 @@ struct task_labels {
     int stop_signal;         /* 0: SIGTERM */
     enum label_scope stop_scope;
     bool check_advertised;
-    bool spared;                             /* LABEL_UNHEALTHY */
-    uint64_t start_interval_ms;              /* 0: not set */
-    const char *image_check, *image_volumes; /* borrowed, or NULL */
+    bool spared;                                   /* LABEL_UNHEALTHY */
+    uint64_t start_interval_ms, early_interval_ms; /* 0: not set */
+    const char *image_check, *image_volumes;       /* borrowed, or NULL */
 };
 
 /* ERR_INVALID: a label with our prefix is unknown, is repeated, or has a wrong value. */

@@ -18,6 +18,27 @@ static uint32_t below(struct draw *draw, uint32_t n) {
     return draw->below(draw->ctx, n);
 }
 
+/* What the definitions of Marathon bring. It draws nothing, so the histories of other services stay as they are. */
+static void app_keys_add(Conclave__Services__Spec *spec, Conclave__Services__App *app) {
+    Conclave__Services__Rollout *update = spec->update;
+    app->id = (char *)"/web";
+    spec->app = app;
+    spec->restart->has_unreachable_ms = true;
+    spec->restart->unreachable_ms = spec->drain_ms;
+    if (update->order || update->failure_action) return;
+    update->has_parallelism = false;
+    update->has_min_healthy_percent = true;
+    update->min_healthy_percent = 50 * update->parallelism;
+    if (update->monitor_ms > 10) update->failure_action = (char *)"retry";
+}
+
+static struct made random_edit(char *name, uint32_t number) {
+    Conclave__Log__ServiceEdit edit = CONCLAVE__LOG__SERVICE_EDIT__INIT, *edits[] = {&edit};
+    edit.name = name;
+    edit.what = (Conclave__Log__ServiceEdit__What)(1 + number % 4);
+    return MAKE(service_put_all, .n_edits = 1, .edits = edits);
+}
+
 static struct made random_put(struct draw *draw, char *name, bool newest) {
     static const char *const conditions[] = {NULL, NULL, NULL, "on-failure", "none"};
     static const char *const overlaps[] = {"skip", "queue", "replace"}, *const roles[] = {NULL, NULL, "a/b", "-"};
@@ -26,6 +47,7 @@ static struct made random_put(struct draw *draw, char *name, bool newest) {
     Conclave__Services__Rollout update = CONCLAVE__SERVICES__ROLLOUT__INIT;
     Conclave__Services__Schedule schedule = CONCLAVE__SERVICES__SCHEDULE__INIT;
     Conclave__Services__Health health = CONCLAVE__SERVICES__HEALTH__INIT;
+    Conclave__Services__App app = CONCLAVE__SERVICES__APP__INIT;
     spec.has_drain_ms = spec.has_max_per_machine = restart.has_delay_ms = schedule.has_keep = true;
     update.has_monitor_ms = update.has_deadline_ms = update.has_parallelism = true;
     spec.command = (char *)"sleep 1";
@@ -48,6 +70,7 @@ static struct made random_put(struct draw *draw, char *name, bool newest) {
     health.command = (char *)"true";
     if (newest && *name == 'w' && count > 1) spec.health = &health;
     if (newest && *name == 'd' && count > 1) spec.image = (char *)"app:1";
+    if (newest && *name == 'w' && update.monitor_ms > 0) app_keys_add(&spec, &app);
     if (newest && count == 1) {
         Conclave__Log__ServicePut one = CONCLAVE__LOG__SERVICE_PUT__INIT, other = one, *puts[] = {&one, &other};
         one.name = name;
@@ -67,6 +90,10 @@ static struct made random_wish(struct draw *draw, const struct state *state, cha
     if (kind >= 9 && number > 1 && version && *version->digest)
         return MAKE(service_put, .name = name, .spec = (Conclave__Services__Spec *)version->parsed, .has_pull = true,
                     .pull = true);
+    if (kind >= 6 && service && service->removed && version->parsed->app) /* it is made anew */
+        return MAKE(service_put, .name = name, .spec = (Conclave__Services__Spec *)version->parsed,
+                    .has_if_revision = true);
+    if (kind == 5 && *name == 'w' && state_config(state)->level >= 2) return random_edit(name, number);
     if (kind == 0) return MAKE(service_remove, .name = name);
     if (kind == 1) return MAKE(service_stop, .name = name);
     if (kind < 4) return MAKE(service_restart, .name = name, .has_if_revision = number == 1, .if_revision = 1);

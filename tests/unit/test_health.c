@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/task/health.h"
+#include "wire/task_labels.h"
 
 #define UP 1000000 /* when the task began */
 
@@ -153,6 +154,32 @@ static void the_copy_of_a_stack_stays_healthy_until_its_retries_are_used_up(void
     assert_int_equal(at(31, NULL), HEALTH_CHANGED);
 }
 
+static void labels_add_probes_and_hasten_the_first_result(void **state) {
+    (void)state;
+    char texts[][20] = {"500", "tcp:81", "tcp:0", "tcp:1/", "http:80", "http:80/a b", "udp:1", "https:82/up"};
+    Mesos__V1__Label each[8], *list[8];
+    Mesos__V1__Labels labels = MESOS__V1__LABELS__INIT;
+    Mesos__V1__TaskInfo task = MESOS__V1__TASK_INFO__INIT;
+    for (size_t i = 0; i < 8; i++) {
+        mesos__v1__label__init(list[i] = &each[i]);
+        each[i].key = (char *)(i ? LABEL_ALSO_CHECKED : LABEL_EARLY_INTERVAL);
+        each[i].value = texts[i];
+    }
+    labels.labels = list, labels.n_labels = 8;
+    task.labels = &labels, task.health_check = &asked;
+    free(health);
+    health = health_new(&task, HEALTH_UNKNOWN);
+    memset(texts, 0, sizeof texts);
+    assert_int_equal(health->also_count, 2);
+    assert_true(health->also[0].kind == HEALTH_CHECK_TCP && health->also[0].port == 81);
+    assert_true(health->also[1].https && health->also[1].timeout_ms == health->check.timeout_ms);
+    assert_string_equal(health->also[1].path, "/up");
+    assert_int_equal(health_pause_ms(health), 500);
+    (void)at(1, NULL);
+    assert_int_equal(health_pause_ms(health), 2000);
+    assert_int_equal(at(3, "a"), HEALTH_CHANGED);
+}
+
 static void a_task_without_a_check_has_no_health(void **state) {
     (void)state;
     Mesos__V1__TaskInfo task = MESOS__V1__TASK_INFO__INIT;
@@ -173,6 +200,7 @@ int main(void) {
         T(an_agent_that_comes_later_counts_anew_and_knows_what_was_told),
         T(the_first_check_waits_for_its_delay_and_a_late_one_is_spread),
         T(long_reasons_are_cut),
+        T(labels_add_probes_and_hasten_the_first_result),
         T(the_copy_of_a_stack_stays_healthy_until_its_retries_are_used_up),
         T(a_task_without_a_check_has_no_health),
     };

@@ -131,6 +131,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     struct service *service = (struct service *)(uintptr_t)state_service(w.state, slot->service);
     slot->spent_ms = slot->move_for = service->turn = service->calm_ms = 1;
     slot->unhealthy = slot->recovering = slot->rested = service->cycles = true;
+    slot->checked = slot->old_checked = true;
     struct volume *volume = (struct volume *)(uintptr_t)state_volume_next(w.state, 0);
     text_set(&volume->failure, "The target is full");
     volume->copied = 1;

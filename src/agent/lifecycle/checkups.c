@@ -36,7 +36,8 @@ struct checkup { /* of one task */
     struct checkups *owner;
     struct instance *task;
     const struct health_check *check;
-    bool info; /* it is the task's `check`, and not its health check */
+    size_t step; /* of a health check: 0 is its own probe, and those of health.also follow */
+    bool info;   /* it is the task's `check`, and not its health check */
     struct queue in_all;
     uv_timer_t timer;      /* fires for the next check, or at the deadline of a running command */
     struct queue in_queue; /* line or young; empty otherwise */
@@ -97,6 +98,13 @@ static void check_end(struct checkup *u, const char *why) {
     struct health *h = task->checking.health;
     uint64_t now = clock_mono_ms();
     young_leave(u);
+    u->step = !why && u->step < h->also_count ? u->step + 1 : 0;
+    u->check = u->step ? &h->also[u->step - 1] : &h->check;
+    if (u->step) {
+        (void)uv_timer_start(&u->timer, on_due, 0, 0);
+        line_move(c);
+        return;
+    }
     enum health_news news = health_take(h, task->workload.up_ms, now, why);
     (void)uv_timer_start(&u->timer, on_due, health_pause_ms(h), 0);
     if (news != HEALTH_NO_NEWS) c->options.on_changed(c->options.ctx, task);

@@ -10,21 +10,44 @@
 #include "wire/container_request.h"
 #include "wire/task_labels.h"
 
+/* Reads the task's own check into all[0], and its further probes behind that. Returns how many there are in all. */
+static size_t checks_read(const Mesos__V1__TaskInfo *task, struct health_check all[1 + HEALTH_ALSO_MAX]) {
+    size_t count = 1;
+    if (!task->health_check || health_check_read(task->health_check, all, NULL) != 0) return 0;
+    all->command = NULL;
+    for (size_t i = 0; task->labels && i < task->labels->n_labels && count <= HEALTH_ALSO_MAX; i++) {
+        const Mesos__V1__Label *label = task->labels->labels[i];
+        all[count] = *all;
+        if (label->value && !strcmp(label->key, LABEL_ALSO_CHECKED))
+            count += health_probe_read(label->value, &all[count]);
+    }
+    return count;
+}
+
 struct health *health_new(const Mesos__V1__TaskInfo *task, enum task_health told) {
-    struct health_check check;
-    if (!task->health_check || health_check_read(task->health_check, &check, NULL) != 0) return NULL;
-    size_t path = check.path ? strlen(check.path) + 1 : 0;
-    struct health *h = calloc(1, sizeof *h + path);
+    struct health_check all[1 + HEALTH_ALSO_MAX];
+    size_t count = checks_read(task, all), bytes = 0;
+    if (count == 0) return NULL;
+    for (size_t i = 0; i < count; i++)
+        bytes += all[i].path ? strlen(all[i].path) + 1 : 0;
+    struct health *h = calloc(1, sizeof *h + (count - 1) * sizeof *h->also + bytes);
     if (!h) return NULL;
-    h->check = check;
-    h->check.command = NULL;
-    if (path) h->check.path = memcpy(h + 1, check.path, path);
+    h->also = (struct health_check *)(h + 1);
+    h->also_count = count - 1;
+    char *paths = (char *)(h->also + h->also_count);
+    for (size_t i = 0; i < count; i++) {
+        size_t len = all[i].path ? strlen(all[i].path) + 1 : 0;
+        if (len) all[i].path = memcpy(paths, all[i].path, len);
+        paths += len;
+        *(i ? &h->also[i - 1] : &h->check) = all[i];
+    }
     struct task_labels labels;
     bool labelled = task_labels_read(task, &labels, NULL) == 0;
     h->advertised = labelled && labels.check_advertised;
     h->spared = labelled && labels.spared;
     h->of_image = labelled && labels.image_check && container_image(task->container);
     h->start_interval_ms = labelled ? labels.start_interval_ms : 0;
+    h->early_interval_ms = labelled ? labels.early_interval_ms : 0;
     h->now = told;
     return h;
 }
@@ -66,8 +89,9 @@ bool health_spent(const struct health *h) {
 }
 
 uint64_t health_pause_ms(const struct health *h) {
-    if (h->now == HEALTH_UNKNOWN && h->start_interval_ms && h->start_interval_ms < h->check.interval_ms)
-        return h->start_interval_ms > HEALTH_CHECK_PAUSE_LEAST ? h->start_interval_ms : HEALTH_CHECK_PAUSE_LEAST;
+    uint64_t early_ms = h->start_interval_ms ? h->start_interval_ms : h->early_interval_ms;
+    if (h->now == HEALTH_UNKNOWN && early_ms && early_ms < h->check.interval_ms)
+        return early_ms > HEALTH_CHECK_PAUSE_LEAST ? early_ms : HEALTH_CHECK_PAUSE_LEAST;
     return health_spent(h) && h->check.interval_ms > HEALTH_RECHECK_MS ? HEALTH_RECHECK_MS : h->check.interval_ms;
 }
 

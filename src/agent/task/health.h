@@ -20,11 +20,14 @@
 
 struct health {
     struct health_check check; /* its path is kept behind this struct; the command is the shim's business */
-    bool advertised;           /* it is checked at the agent's address, and not at loopback */
+    struct health_check *also; /* LABEL_ALSO_CHECKED; these and their paths are kept behind it too */
+    size_t also_count;
+    bool advertised; /* it is checked at the agent's address, and not at loopback */
     bool spared;
     bool of_image;              /* LABEL_IMAGE_CHECK, until health_image_take has been called */
     bool none;                  /* and the image has no check */
     uint64_t start_interval_ms; /* LABEL_START_INTERVAL */
+    uint64_t early_interval_ms; /* LABEL_EARLY_INTERVAL */
     bool untold;                /* it is spent, and that has to be reported */
     enum task_health now;
     uint32_t failed;            /* checks in a row */

@@ -65,7 +65,9 @@ static Conclave__Secrets__Item *item_add(const struct packing *p, const struct t
 static void copy_items_add(const struct packing *p, const Conclave__Services__Spec *spec) {
     const Conclave__Services__SecretUse *use;
     for (size_t i = 0; (use = spec_secret(spec, i)); i++) {
-        const struct task_secret named = {use->seed ? ITEM_USE(SEED) : ITEM_USE(MOUNT),
+        const struct task_secret named = {use->variable ? ITEM_USE(VARIABLE)
+                                          : use->seed   ? ITEM_USE(SEED)
+                                                        : ITEM_USE(MOUNT),
                                           spec_secret_path(spec, i, memory(p->parcel, SECRET_PATH_BYTES)), use->name};
         Conclave__Secrets__Item *item = item_add(p, &named, use->version);
         if (!item) return;

@@ -114,6 +114,7 @@ int state_apply(struct state *state, uint64_t index, uint32_t n, const struct co
     outcome->code = dispatch(&a, command);
     if (message->principal && *message->principal) audit_note(&a, command);
     copies_follow(&a);
+    wishes_follow(&a);
     secrets_sweep(state);
     state->applied_index = index;
     state->applied_n = n;

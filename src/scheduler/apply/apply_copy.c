@@ -8,7 +8,9 @@
 #include "scheduler/state/homes.h"
 #include "scheduler/state/shutdown.h"
 #include "wire/health_check.h"
+#include "wire/protobuf.h"
 
+#define STATUS_ARENA  (1u << 20)
 #define CALM_CHECK_MS 5000 /* the longest that calm_begin allows for one check */
 
 /* ---- phases ---- */
@@ -94,7 +96,8 @@ static void copy_ended(struct apply *a, struct slot *slot, const struct task *ta
     if (service->job && end == SLOT_FINISHED) service_change(a->state, service->number)->success_wall_ms = a->wall_ms;
     if (service->job && end == SLOT_FINISHED && state_config(a->state)->level >= 2)
         version_change(a->state, slot->version)->succeeded = true;
-    if (service->phase != SERVICE_UPDATING || slot->version != service->version) return;
+    if (service->phase != SERVICE_UPDATING || slot->version != service->version || version->policy.update.retries)
+        return;
     if (end == SLOT_FAILED || (end == SLOT_FINISHED && stays_up && !slot->rested)) {
         char why[STATE_ID_MAX + 64];
         snprintf(why, sizeof why, "%s %s", task->id,
@@ -122,6 +125,31 @@ static void build_follow(struct apply *a, const struct slot *slot, struct task *
     struct service *service = service_revise(a, slot->service);
     service->version = service->previous;
     service_phase_set(a, service, SERVICE_ROLLING_BACK);
+}
+
+struct check_news {
+    bool only; /* the update brings nothing but the result of a check */
+    bool passed;
+};
+
+static struct check_news check_news_of(const struct state *state, const struct slot *slot, const struct task *task) {
+    const Conclave__Services__Spec *spec = state_version(state, slot->version)->parsed;
+    struct check_news ret = {0};
+    struct arena arena;
+    if (task->number != slot->task || !task->unacked || !(spec->readiness || (spec->app && spec->app->check)))
+        return ret;
+    const struct bytes sent = task_status(state, task);
+    arena_init(&arena, STATUS_ARENA);
+    const Mesos__V1__TaskStatus *s =
+        sent.len ? protobuf_load(&mesos__v1__task_status__descriptor, sent.data, sent.len, &arena) : NULL;
+    const Mesos__V1__CheckStatusInfo *c = s && spec->readiness ? s->check_status : NULL;
+    ret.only = s && s->has_reason && s->reason == MESOS__V1__TASK_STATUS__REASON__REASON_TASK_CHECK_STATUS_UPDATED;
+    if (c && c->http && c->http->has_status_code)
+        ret.passed = spec_status_passes(spec->readiness, c->http->status_code);
+    if (c && c->tcp) ret.passed = c->tcp->has_succeeded && c->tcp->succeeded;
+    if (c && c->command) ret.passed = c->command->has_exit_code && c->command->exit_code == 0;
+    arena_done(&arena);
+    return ret;
 }
 
 /* An agent reports a copy as unhealthy a second time when it has used up its retries (LABEL_UNHEALTHY). */
@@ -155,7 +183,8 @@ static void copy_follow(struct apply *a, struct task *task) {
     const struct slot *found = state_slot_of_task(a->state, task->number);
     bool killed = task->kill_wanted || (task->state == TASK_KILLED && task->mesos_reason != MESOS_REASON_NONE);
     const struct service *service = state_service(a->state, found->service);
-    bool spent = retries_spent(found, task);
+    const struct check_news check = check_news_of(a->state, found, task);
+    bool spent = !check.only && retries_spent(found, task);
     bool ails_with_others =
         (found->unhealthy || found->recovering) && service->counts.ailing > 1 && service_in_outage(service);
     if (task->unacked) apply_acknowledge(a, task);
@@ -168,6 +197,7 @@ static void copy_follow(struct apply *a, struct task *task) {
     struct slot *slot = slot_change(a->state, found->number);
     uint64_t window_ms = state_version(a->state, slot->version)->policy.restart.window_ms;
     bool job = service->job; /* a long run that fails must still use up its attempts */
+    if (check.passed) slot->checked = true;
     if (spent) slot->spent_ms = slot_time(a->state->cluster_ms);
     if (!job && slot->ready_ms && a->state->cluster_ms >= time_add(slot->ready_ms, window_ms)) slot->failures = 0;
     if (task_state_terminal(task->state)) {

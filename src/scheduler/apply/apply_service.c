@@ -143,12 +143,22 @@ static bool runs_again(const struct state *state, const struct service *known) {
     return spec_is_awaited(wanted->parsed) && !wanted->succeeded && known->open == 0;
 }
 
+/* Marathon lets an app be made again at once after its deletion, so one that is being removed counts as absent for a put
+ * that expects none. Its copies end all the same, and those of the new version follow them. */
+static bool revives(const struct state *state, const Conclave__Log__ServicePut *c, const struct service *known) {
+    return known && known->removed && c->spec->app && c->has_if_revision && c->if_revision == 0 &&
+           state_version(state, known->version)->parsed->app;
+}
+
 static enum outcome_code put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct service *known) {
     struct policy policy;
     struct err err;
     bool job = c->spec->schedule != NULL;
     if (service_name_check(c->name, &err) || spec_read(c->spec, &policy, &err)) return apply_refuse(a, "%s", err.text);
+    bool retries = policy.update.retries;
     policy_done(&policy);
+    if (retries && state_config(a->state)->level < 2)
+        return apply_refuse(a, "deploy.update_config.failure_action: retry needs feature level 2");
     if (c->spec->stop_signal && !label_signal_released(c->spec->stop_signal) && state_config(a->state)->level < 2)
         return apply_refuse(a, "stop_signal: below feature level 2 it must be one of " LABEL_SIGNALS_RELEASED);
     if (c->source && strlen(c->source) > SERVICE_SOURCE_MAX)
@@ -157,7 +167,7 @@ static enum outcome_code put_check(struct apply *a, const Conclave__Log__Service
     if (!known && state_service_count(a->state) >= STATE_SERVICES_MAX)
         return apply_refuse(a, "There are %d services and jobs already: remove some with conclave down",
                             STATE_SERVICES_MAX);
-    if (known && known->removed)
+    if (known && known->removed && !revives(a->state, c, known))
         return apply_refuse(a, "%s is being removed: try again when its copies have ended", known->name);
     if (known && known->job != job)
         return apply_refuse(a, "%s is a %s: choose another name, or remove it first with conclave down", known->name,
@@ -167,7 +177,7 @@ static enum outcome_code put_check(struct apply *a, const Conclave__Log__Service
     if (network_put_check(a, c, known) != OUTCOME_OK) return OUTCOME_REFUSED;
     if (secrets_check(a, known ? service_role(a->state, known) : c->role ? c->role : "*", c->spec) != OUTCOME_OK)
         return OUTCOME_REFUSED;
-    return revision_check(a, known, EXPECTED(c));
+    return revision_check(a, known && known->removed ? NULL : known, EXPECTED(c));
 }
 
 static const char *role_of(const Conclave__Log__ServicePut *c) {
@@ -197,13 +207,14 @@ static const struct service *service_make(struct apply *a, const Conclave__Log__
     return service;
 }
 
-static enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c) {
+enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c) {
     const struct service *known = state_service_by_name(a->state, c->name);
     uint8_t packed[SPEC_PACKED_MAX];
     enum outcome_code code = put_check(a, c, known);
     if (code != OUTCOME_OK) return code;
     const struct bytes spec = {packed, conclave__services__spec__pack(c->spec, packed)};
-    bool same = known && spec_equal(spec, state_version(a->state, known->version)->spec);
+    bool revived = revives(a->state, c, known);
+    bool same = known && !revived && spec_equal(spec, state_version(a->state, known->version)->spec);
     bool differs = !same || (c->pull && can_pin(a->state, c->spec));
     bool counts = c->has_count && !c->spec->schedule, runs = differs && c->spec->schedule && !c->spec->schedule->cron;
     runs |= same && runs_again(a->state, known);
@@ -217,13 +228,14 @@ static enum outcome_code put_apply(struct apply *a, const Conclave__Log__Service
     struct service *service = service_revise(a, known->number);
     if (counts) service->count = c->count;
     if (differs) {
-        struct version *version = version_add(a, service, spec, c->pull);
+        struct version *version = version_add(a, service, spec, c->pull || revived);
         version->if_new = same;
         version->root_right = c->root_right;
     }
     service_address_give(a, c);
     if (c->source) text_set(&service->source, c->source);
-    service->stopped = false;
+    if (revived) service->created_wall_ms = a->wall_ms;
+    service->stopped = service->removed = false;
     if (runs) job_run_now(a, service);
     return OUTCOME_OK;
 }
@@ -254,7 +266,8 @@ static enum outcome_code put_judge(struct apply *a, Conclave__Log__ServicePut *c
     if (code == OUTCOME_OK) code = network_puts_check(a, puts, i);
     if (code != OUTCOME_OK) return code;
     const struct bytes spec = {packed, conclave__services__spec__pack(c->spec, packed)};
-    if (known && !c->pull && spec_equal(spec, state_version(state, known->version)->spec) && !runs_again(state, known))
+    if (known && !known->removed && !c->pull && spec_equal(spec, state_version(state, known->version)->spec) &&
+        !runs_again(state, known))
         return OUTCOME_OK;
     if (!known && state_service_count(state) + ++load->services > STATE_SERVICES_MAX)
         return apply_refuse(a, "There would be more than %d services and jobs: remove some with conclave down",
@@ -282,15 +295,6 @@ enum outcome_code service_puts_judge(const struct state *state, Conclave__Log__S
         return ret->code;
     }
     return ret->code = role_puts_check(&a, (const Conclave__Log__ServicePut *const *)puts, count);
-}
-
-enum outcome_code apply_service_put_all(struct apply *a, const Conclave__Log__ServicePutAll *c) {
-    enum outcome_code code = service_puts_judge(a->state, c->puts, c->n_puts, a->outcome);
-    bool changed = false;
-    if (code != OUTCOME_OK) return code;
-    for (size_t i = 0; i < c->n_puts; i++)
-        changed |= put_apply(a, c->puts[i]) == OUTCOME_OK;
-    return changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }
 
 /* ---- the others ---- */

@@ -2,9 +2,11 @@
  * What the apply functions of services share. A file calls only those below it:
  *
  *   apply_secret.c    secrets and configs are set and removed
+ *   apply_edit.c      several services change in one command
  *   apply_service.c   what operators want of a service or job
  *   apply_job.c       runs
  *   apply_step.c      the steps of the planner
+ *   apply_wish.c      services remember what was wanted of them
  *   apply_copy.c      copies begin, turn healthy and end; updates fail
  *   apply_build.c     versions learn the digests of their images
  *   apply_network.c   services, copies and machines get addresses
@@ -23,8 +25,16 @@ static inline bool spec_equal(struct bytes a, struct bytes b) {
 }
 
 /* ---- apply_service.c ---- */
+/* Applies a put that service_puts_judge has passed. */
+enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c);
 /* Updates the service to a specification that differs from the wanted one only in the versions of secrets. */
 void service_respecify(struct apply *a, const struct service *service, struct bytes spec);
+
+/* ---- apply_wish.c ---- */
+/* Records the wishes of this command, and those that have come true. state_apply calls it after copies_follow. */
+void wishes_follow(struct apply *a);
+/* The same for a service that has only lost slots. */
+void wish_settle(struct state *state, const struct service *service);
 
 /* ---- apply_job.c ---- */
 /* Adds a run that an operator asked for. The state has room for it. */

@@ -38,6 +38,9 @@ static void failures_forget(struct slot *slot) {
 
 /* The slot's copy becomes the old one, and `task` takes its place. */
 static void copies_exchange(struct slot *slot, uint64_t task, uint64_t version) {
+    bool checked = task && slot->old_checked;
+    slot->old_checked = slot->checked;
+    slot->checked = checked;
     slot->old_task = slot->task;
     slot->old_version = slot->task ? slot->version : 0;
     slot->old_stop_ms = slot->stop_ms;
@@ -163,7 +166,8 @@ static bool slot_step_apply(struct apply *a, const struct service *service, cons
     const struct slot *found = state_slot(a->state, asked->slot);
     if (!found || found->service != service->number) return false;
     enum step due = slot_step(a->state, found, a->state->cluster_ms);
-    if (due == STEP_launch) due = phase_old_serves(slot_phase(found)) ? STEP_make_room : STEP_none;
+    if (due == STEP_launch)
+        due = phase_old_serves(slot_phase(found)) && slot_may_make_room(a->state, found) ? STEP_make_room : STEP_none;
     if (!strcmp(asked->what, step_name(STEP_vacate)) && slot_may_vacate(a->state, found)) due = STEP_vacate;
     if (due == STEP_none || strcmp(step_name(due), asked->what) != 0) return false;
     struct slot *slot = slot_change(a->state, found->number);
@@ -193,6 +197,7 @@ static void service_shrink(struct state *state, const struct service *service) {
             service_change(state, service->number)->attempt_floor = spare->attempt;
         slot_drop(state, spare->number);
     }
+    wish_settle(state, service);
 }
 
 /* An inner framework goes with its last service. */

@@ -163,7 +163,8 @@ static void version_events(struct event_watch *w, const struct state *state, con
     const struct version *wanted = state_version(state, s->version), *left = state_version(state, s->before.version);
     bool moved = s->version != s->before.version, turned = s->phase != s->before.phase;
     bool wished = c->service_put || c->service_put_all || c->service_restart || c->secret_set;
-    if (moved && (c->service_rollback || c->service_stop || c->service_remove))
+    bool reverted = c->service_put_all && moved && s->version < s->before.version; /* by an edit */
+    if (moved && (reverted || c->service_rollback || c->service_stop || c->service_remove))
         tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 " by an operator", wanted->ordinal);
     else if (moved && left && left->same_build && !wished)
         tell_service(w, s, EVENT_service_same_build, "version %" PRIu64, wanted->ordinal);
@@ -183,11 +184,12 @@ static void version_events(struct event_watch *w, const struct state *state, con
 static void service_events(struct event_watch *w, const struct state *state, const struct service *s,
                            const Conclave__Log__Command *c) {
     const char *copies = s->count == 1 ? "copy" : "copies";
-    if (!s->before.version) {
+    if (!s->before.version || (s->before.removed && !s->removed)) {
         if (s->job)
             tell_service(w, s, EVENT_service_created, "%s", "");
         else
             tell_service(w, s, EVENT_service_created, " with %" PRIu32 " %s", s->count, copies);
+        if (s->before.version) version_events(w, state, s, c); /* an app that is made anew does not begin at 1 */
         return;
     }
     version_events(w, state, s, c);

@@ -97,9 +97,9 @@ static bool command_grows(const struct state *state, const struct command *comma
     if (steps) return steps->n_steps == 1 && strcmp(steps->steps[0]->what, step_name(STEP_grow)) == 0;
     if (!c)
         return command->type == COMMAND_accept || command->type == COMMAND_service_put ||
-               command->type == COMMAND_service_put_all || command->type == COMMAND_service_restart ||
-               command->type == COMMAND_secret_set || command->type == COMMAND_job_run ||
-               command->type == COMMAND_job_trigger;
+               (command->type == COMMAND_service_put_all && command->message->service_put_all->n_puts > 0) ||
+               command->type == COMMAND_service_restart || command->type == COMMAND_secret_set ||
+               command->type == COMMAND_job_run || command->type == COMMAND_job_trigger;
     return growth_of_subscribe(c->framework_id ? state_framework_by_id(state, c->framework_id) : NULL, c) > 0;
 }
 

@@ -33,6 +33,7 @@ struct master_config { /* of the process, for its life */
     struct address http_listen, link_listen;
     struct address zk_listen; /* port 0: ZooKeeper clients are not served */
     const char *zk_path;
+    struct address marathon_listen;           /* a second port for HTTP; port 0: none */
     char http_advertise[REPLICA_ADDRESS_MAX]; /* HOST:PORT that clients use */
     char link_advertise[REPLICA_ADDRESS_MAX];
     char hostname[256];

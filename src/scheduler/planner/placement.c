@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "mesos/v1/mesos.pb-c.h"
+#include "scheduler/planner/groups.h"
 #include "scheduler/state/builds.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
@@ -49,7 +50,7 @@ const char *placement_unmet(const struct version *version, const struct agent *a
         if (equal != c.equal) broken = spec->constraints[i];
     }
     arena_done(&arena);
-    return broken;
+    return broken || !spec->n_rules ? broken : rules_unmet(version, agent);
 }
 
 /* Copies that have their home on one machine do not keep room from each other, or two could wait for ever. */
@@ -93,6 +94,9 @@ static const char *ability_missing(const struct version *version, const struct a
     const Conclave__Services__Health *health = version->parsed->health;
     bool of_stack = version->parsed->n_options || version->parsed->n_no_copy || (health && health->of_image);
     if (of_stack && !(agent->capabilities & CAPABILITY_RUNS_STACKS)) return "run the services of a stack";
+    if (!(agent->capabilities & CAPABILITY_RUNS_STACKS) &&
+        (version->parsed->n_parameters || (health && health->n_also)))
+        return version->parsed->n_parameters ? "take all options of Docker" : "run several health checks";
     if ((spec_secret(version->parsed, 0) || version->parsed->pull_secret) &&
         !(agent->capabilities & CAPABILITY_HOLDS_SECRETS))
         return "hold secrets";

@@ -23,6 +23,7 @@ enum misfit {
     MISFIT_NO_ADDRESS,  /* its blocks are full, and network_pool has no other */
     MISFIT_NO_HOST,     /* no copy of `what` runs there, in whose network it is to run */
     MISFIT_RESERVED,    /* it would fit but for reservations; `what` is the resource */
+    MISFIT_GROUP,       /* the other copies keep it away (groups.h); `what` is the rule. Only readers say this */
     MISFIT_SHUT_DOWN,   /* how readers explain MISFIT_UNREACHABLE and MISFIT_NOT_READY, if that is the cause */
     MISFIT_DOWN,        /* for maintenance */
     MISFIT_REMOTE,      /* it lies in another region than the masters, and the service asks for none */

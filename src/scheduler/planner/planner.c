@@ -21,6 +21,7 @@ struct planner *planner_new(const struct planner_view *view) {
     slab_init(&p->silent, sizeof(uint64_t));
     suspects_init(p);
     slab_init(&p->zoned_slots, sizeof(uint64_t));
+    slab_init(&p->grouped_slots, 2 * sizeof(struct grouped_copy));
     return p;
 }
 
@@ -66,7 +67,8 @@ static void note_free(struct planner *p, struct service_note *note) {
     bits_clear(&note->changed);
     bits_clear(&note->queued);
     bits_clear(&note->launching);
-    zone_tally_done(&note->zones);
+    headcount_done(&note->zones);
+    group_counts_done(note);
     (void)bits_drop(&p->mounting, note->number);
     slab_drop(&p->services, note->number);
 }
@@ -113,6 +115,7 @@ static void slot_follow(struct planner *p, const struct slot *slot) {
     if (!p->leads) return;
     struct service_note *note = note_follow(p, state_service(p->view.state, slot->service));
     zone_slot_follow(p, note, slot->number);
+    group_slot_follow(p, note, slot->number);
     want_leave(p, note, slot->number);
     slot_mark(p, note, slot->number);
 }
@@ -182,6 +185,7 @@ void planner_lead(struct planner *p, bool leads) {
         note_free(p, note);
     slab_done(&p->slots);
     slab_done(&p->silent);
+    slab_done(&p->grouped_slots);
     bits_clear(&p->due);
     bits_clear(&p->mounting);
     p->reminders = (struct ranking){0};

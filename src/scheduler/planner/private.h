@@ -6,6 +6,7 @@
 #include "base/bits.h"
 #include "base/ranking.h"
 #include "base/slab.h"
+#include "scheduler/planner/groups.h"
 #include "scheduler/planner/planner.h"
 #include "scheduler/pool/demand.h"
 #include "scheduler/state/service_steps.h"
@@ -46,13 +47,9 @@ struct surplus { /* of one revision of a service; all zeros before the first loo
     } pass;
 };
 
-struct zone_tally { /* all zeros is empty */
-    struct zone_row {
-        uint64_t zone;
-        uint32_t members;
-    } * rows; /* by zone; none has 0 members */
-    uint32_t count;
-    uint32_t least; /* of their members; 0: it has to be found */
+struct grouped_copy {
+    uint64_t version; /* 0: there is none */
+    struct group_keys keys;
 };
 
 struct census {          /* of one revision of a global service */
@@ -75,7 +72,10 @@ struct service_note {
     bool proven;
     uint32_t gates; /* service_gates at the last visit */
     struct surplus surplus;
-    struct zone_tally zones; /* of its slots */
+    struct headcount zones;            /* of its slots */
+    struct version_groups *by_version; /* group_counts.c */
+    bool counted;                      /* each slot has been looked at in this term, so those are whole */
+    bool regrouped;                    /* they have changed since its wants were last tried */
     struct census census;
 
     struct bits changed; /* slots to look at */
@@ -123,6 +123,8 @@ struct planner {
     uint64_t zones_ms;             /* when they may next be counted */
     uint32_t zone_count;           /* of the agents that take copies */
     struct slab_table zoned_slots; /* uint64_t: the zone that a slot counts for */
+
+    struct slab_table grouped_slots; /* struct grouped_copy[2]: what a slot's copy and its old one count for */
 
     /* These outlive the term. */
     bool rooms_stale; /* those behind `room_at` are derived anew */
@@ -192,13 +194,22 @@ void zones_reset(struct planner *p); /* no service has a note */
 void zones_agent_changed(struct planner *p, const struct agent *agent);
 bool zones_due(const struct planner *p);
 void zones_run(struct planner *p);
-void zone_tally_done(struct zone_tally *t);
 /* The slot counts for the zone of this agent, or for none if that is NULL. */
 void zone_slot_set(struct planner *p, struct service_note *note, uint64_t slot, const struct agent *agent);
 /* The same with the agent of its newest copy. The slot may have been dropped. */
 void zone_slot_follow(struct planner *p, struct service_note *note, uint64_t slot);
 /* Returns by how many the agent's zone has more of the service's other copies than the emptiest zone. */
 uint32_t zone_crowding(const struct planner *p, struct service_note *note, uint64_t slot, const struct agent *agent);
+
+/* group_counts.c */
+/* The slot counts as the state has it, unless its launch is under way. It may have been dropped. */
+void group_slot_follow(struct planner *p, struct service_note *note, uint64_t slot);
+/* The slot's launch is proposed. */
+void group_slot_set(struct planner *p, struct service_note *note, const struct slot *slot, const struct agent *agent);
+/* Whether the rules allow one more copy of the version on the agent; *ret_crowding is as groups_refuse has it. */
+bool group_has_room(struct service_note *note, const struct version *version, const struct agent *agent,
+                    uint32_t *ret_crowding);
+void group_counts_done(struct service_note *note);
 
 /* suspects.c */
 void suspects_init(struct planner *p);

@@ -112,9 +112,10 @@ static enum step machine_await(struct visit *v, const struct slot *slot, const s
     struct planner *p = v->planner;
     bool parked = want_join(p, v->note, slot, home);
     if (!slot->old_task || slot->old_stop_ms) return STEP_launch;
+    v->polls = true;
+    if (!slot_may_make_room(v->state, slot)) return STEP_launch;
     struct slot_note *own = slot_note_make(p, slot->service, slot->number);
     if (!own->waiting_ms) own->waiting_ms = p->now.mono_ms;
-    v->polls = true;
     bool patient = p->now.mono_ms < own->waiting_ms + PLANNER_PATIENCE_MS;
     return !patient && parked && old_is_in_the_way(v, slot, home != NULL) ? STEP_make_room : STEP_launch;
 }
@@ -124,6 +125,7 @@ static enum step machine_await(struct visit *v, const struct slot *slot, const s
 static enum step launch_plan(struct visit *v, const struct slot *slot) {
     const struct planner_now *now = &v->planner->now;
     if (now->agents_return || want_awaits_digest(v->planner, v->note, slot)) return STEP_none;
+    if (state_version(v->state, slot->version)->policy.counts && !v->note->counted) return STEP_none;
     if (state_version(v->state, slot->version)->policy.mount_count == 0) return machine_await(v, slot, NULL);
     const struct home home = placement_home(v->state, slot);
     if (slot->old_task && slot_writes_alone(v->state, slot))
@@ -219,7 +221,7 @@ static bool step_waits(struct visit *v, const struct slot *slot, enum step step)
 /* ---- slots ---- */
 
 static bool may_begin_more(const struct visit *v) {
-    return v->replacing < service_rollout(v->state, v->service)->parallelism;
+    return v->replacing < service_pace(v->state, v->service).parallelism;
 }
 
 /* Returns the step that is to be proposed for the slot; STEP_launch if it waits in the pool. */
@@ -261,6 +263,7 @@ static void slot_look(struct visit *v, uint64_t number) {
     v->polls = false;
     room_follow(p, number);
     zone_slot_follow(p, v->note, number);
+    group_slot_follow(p, v->note, number);
     enum step step = slot ? slot_plan(v, slot) : STEP_none;
     if (step != STEP_launch) want_leave(p, v->note, number);
     if (step != STEP_launch && step != STEP_none) step_add(v, step, slot);
@@ -303,6 +306,7 @@ static void slots_walk(struct visit *v) {
         slot = service_slot_after(v->service, slot);
         note->walking = slot != NULL;
         note->walked = slot ? slot->number : 0;
+        note->counted |= !slot;
         if (slot) slot_look(v, slot->number);
     }
 }

@@ -20,6 +20,7 @@
 #include "wire/resources_use.h"
 
 #define RANK_ZONE_SHIFT 20
+#define RANK_ZONE_MAX   ((UINT64_C(1) << 19) - 1)
 #define RANK_VACATING   (UINT64_C(1) << 39)
 #define RANK_AVOIDED    (UINT64_C(1) << 40)
 #define RANK_FOREIGN    (UINT64_C(1) << 41)
@@ -107,10 +108,13 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
         return RANK_NEVER;
     const struct task *unreachable = state_task(state, slot->task);
     if (unreachable && placement_awaits_return(state, unreachable, agent, p->now.cluster_ms)) return bar(w);
+    uint32_t grouped = 0;
+    if (!w->pinned && !group_has_room(w->note, w->version, agent, &grouped)) return RANK_NEVER;
     uint64_t staying =
         service_copies_on(service, agent->number) - service_old_copies_on(service, agent->number) + promised;
     bool blind = version_lacks_digest(w->version) && !agent_pins_images(agent); /* it could not tell what it runs */
-    uint64_t crowding = zone_crowding(p, w->note, slot->number, agent);
+    uint64_t crowding = zone_crowding(p, w->note, slot->number, agent) + grouped;
+    if (crowding > RANK_ZONE_MAX) crowding = RANK_ZONE_MAX;
     return staying << 1 | crowding << RANK_ZONE_SHIFT | (agent->vacating ? RANK_VACATING : 0) |
            (blind ? RANK_AVOIDED : 0) | failures_rank(w, slot, agent) |
            (has_foreign_volume(w, service, agent) ? RANK_FOREIGN : 0);
@@ -130,6 +134,7 @@ static bool is_still_due(const struct want *w, const struct slot *slot, const st
     if (p->now.mono_ms < w->note->retry_ms || slot_step(p->view.state, slot, p->now.cluster_ms) != STEP_launch)
         return false;
     if (want_awaits_digest(p, w->note, slot)) return false;
+    if (!w->pinned && !group_has_room(w->note, w->version, agent, &(uint32_t){0})) return false;
     if (w->version->policy.mount_count == 0) return true;
     const struct home home = placement_home(p->view.state, slot);
     *ret_claims = home.kind == HOME_AT && !home.claimed;
@@ -154,6 +159,7 @@ static void launch_propose(struct want *w, const struct slot *slot, const struct
     if (planner_propose(p, w->note, has_room ? COMMAND_OF(accept, accept) : NULL, ticket)) {
         CHECK(pool_reserve(w->demand, slot->service, agent->number, taken)->number == ticket.offer);
         zone_slot_set(p, w->note, slot->number, agent);
+        group_slot_set(p, w->note, slot, agent);
     }
     arena_done(&arena);
 }
@@ -193,8 +199,9 @@ static bool states_size(const struct version *version) {
 
 static uint64_t constraints_hash(const Conclave__Services__Spec *spec) {
     uint64_t hash = 0;
-    for (size_t i = 0; i < spec->n_constraints; i++) {
-        const uint64_t words[] = {hash, hash64_of(spec->constraints[i], strlen(spec->constraints[i]))};
+    for (size_t i = 0; i < spec->n_constraints + spec->n_rules; i++) {
+        const char *text = i < spec->n_constraints ? spec->constraints[i] : spec->rules[i - spec->n_constraints];
+        const uint64_t words[] = {hash, hash64_of(text, strlen(text))};
         hash = hash64_of(words, sizeof words) | 1;
     }
     return hash;
@@ -335,6 +342,8 @@ static bool bar_lift(const struct planner *p, struct want *w) {
 
 bool wants_tidy(struct planner *p, struct service_note *note, bool keep) {
     bool barred = false;
+    if (note->regrouped) wants_retry(note);
+    note->regrouped = false;
     for (struct queue *q = note->groups.next, *next; q != &note->groups; q = next) {
         struct want *w = QUEUE_ENTRY(q, struct want, in_service);
         next = q->next;

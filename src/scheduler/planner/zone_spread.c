@@ -3,10 +3,8 @@
  * copy, from the moment at which that is proposed, so that the launches of one turn see each other.
  *
  * Agents without a zone count as one more zone. While no agent has one, nothing is counted. */
-#include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
@@ -15,50 +13,6 @@
 
 static uint64_t zone_key(const struct agent *agent) {
     return hash64_of(agent->zone, strlen(agent->zone)) + 3 * hash64_of(agent->region, strlen(agent->region));
-}
-
-/* ---- tallies ---- */
-
-/* Returns the place of the zone, or where it would stand. */
-static uint32_t tally_place(const struct zone_tally *t, uint64_t zone) {
-    uint32_t low = 0, high = t->count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (t->rows[middle].zone < zone)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-static uint32_t tally_get(const struct zone_tally *t, uint64_t zone) {
-    uint32_t at = tally_place(t, zone);
-    return at < t->count && t->rows[at].zone == zone ? t->rows[at].members : 0;
-}
-
-static void tally_add(struct zone_tally *t, uint64_t zone) {
-    uint32_t at = tally_place(t, zone);
-    if (!t->rows || at == t->count || t->rows[at].zone != zone) {
-        t->rows = realloc(t->rows, (t->count + 1) * sizeof *t->rows);
-        CHECK(t->rows);
-        memmove(t->rows + at + 1, t->rows + at, (t->count++ - at) * sizeof *t->rows);
-        t->rows[at] = (struct zone_row){.zone = zone};
-    }
-    t->rows[at].members++;
-    t->least = 0;
-}
-
-static void tally_drop(struct zone_tally *t, uint64_t zone) {
-    uint32_t at = tally_place(t, zone);
-    CHECK(at < t->count && t->rows[at].zone == zone);
-    if (--t->rows[at].members == 0) memmove(t->rows + at, t->rows + at + 1, (--t->count - at) * sizeof *t->rows);
-    t->least = 0;
-}
-
-void zone_tally_done(struct zone_tally *t) {
-    free(t->rows);
-    *t = (struct zone_tally){0};
 }
 
 /* ---- the zones of the cluster ---- */
@@ -73,7 +27,7 @@ bool zones_due(const struct planner *p) {
 }
 
 void zones_run(struct planner *p) {
-    struct zone_tally zones = {0};
+    struct headcount zones = {0};
     uint32_t agents = 0;
     bool zoned = p->zoned;
     if (!zones_due(p)) return;
@@ -81,11 +35,11 @@ void zones_run(struct planner *p) {
         zoned = *a->zone != '\0';
     for (const struct agent *a = NULL; zoned && (a = state_agent_next(p->view.state, a ? a->number : 0)); agents++)
         if (a->status == AGENT_ACTIVE && !agent_drains(a) && !agent_is_remote(p->view.state, a))
-            tally_add(&zones, zone_key(a));
+            headcount_add(&zones, zone_key(a));
     p->zone_count = zones.count;
     p->zones_stale = false;
     p->zones_ms = p->now.mono_ms + agents / RECOUNT_AGENTS_PER_MS;
-    zone_tally_done(&zones);
+    headcount_done(&zones);
     struct service_note *note;
     for (uint64_t number = 0; zoned && !p->zoned && (note = slab_next(&p->services, number, &number)); number++)
         walk_begin(p, note);
@@ -103,12 +57,12 @@ void zones_reset(struct planner *p) {
 
 void zone_slot_set(struct planner *p, struct service_note *note, uint64_t slot, const struct agent *agent) {
     uint64_t *known = slab_get(&p->zoned_slots, slot);
-    if (known) tally_drop(&note->zones, *known);
+    if (known) headcount_drop(&note->zones, *known);
     if (known) slab_drop(&p->zoned_slots, slot);
     if (!agent || !p->zoned) return;
     known = slab_put(&p->zoned_slots, slot);
     *known = zone_key(agent);
-    tally_add(&note->zones, *known);
+    headcount_add(&note->zones, *known);
 }
 
 void zone_slot_follow(struct planner *p, struct service_note *note, uint64_t number) {
@@ -120,18 +74,15 @@ void zone_slot_follow(struct planner *p, struct service_note *note, uint64_t num
 }
 
 /* Returns the copies in the emptiest zone of the cluster. */
-static uint32_t least_of(const struct planner *p, struct zone_tally *t) {
-    if (t->count < p->zone_count) return 0;
-    for (uint32_t i = t->least ? t->count : 0; i < t->count; i++)
-        if (i == 0 || t->rows[i].members < t->least) t->least = t->rows[i].members;
-    return t->least;
+static uint32_t least_of(const struct planner *p, struct headcount *t) {
+    return t->count < p->zone_count ? 0 : headcount_least(t);
 }
 
 uint32_t zone_crowding(const struct planner *p, struct service_note *note, uint64_t slot, const struct agent *agent) {
     if (!p->zoned) return 0;
     const uint64_t *own = slab_get(&p->zoned_slots, slot);
     uint64_t zone = zone_key(agent);
-    uint32_t copies = tally_get(&note->zones, zone) - (own && *own == zone), least = least_of(p, &note->zones);
-    if (own && least == tally_get(&note->zones, *own)) least--; /* the slot's own copy is about to go */
+    uint32_t copies = headcount_get(&note->zones, zone) - (own && *own == zone), least = least_of(p, &note->zones);
+    if (own && least == headcount_get(&note->zones, *own)) least--; /* the slot's own copy is about to go */
     return copies > least ? copies - least : 0;
 }

@@ -127,7 +127,7 @@ static const char *copy_status(const struct state *state, const struct slot *slo
         return "stopping";
     if (task->state == TASK_UNREACHABLE) return "unreachable";
     if (task->has_healthy && !task->healthy) return "unhealthy";
-    return copy_ready(state, task->number, old ? slot->old_version : slot->version) ? "running" : "starting";
+    return slot_copy_ready(state, slot, old) ? "running" : "starting";
 }
 
 static void copy_write(struct json_writer *w, const struct view *view, const struct slot *slot, bool old) {

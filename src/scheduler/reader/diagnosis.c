@@ -77,8 +77,9 @@ uint32_t copies_without_slot(const struct service *service, uint64_t version) {
 
 bool slot_fits_in_old_place(const struct state *state, const struct slot *slot) {
     const struct task *old = state_task(state, slot->old_task);
-    return old && placement_judge(state, state_version(state, slot->version), state_agent(state, old->agent), true, old)
-                          .misfit == MISFIT_NONE;
+    return old && slot_may_make_room(state, slot) &&
+           placement_judge(state, state_version(state, slot->version), state_agent(state, old->agent), true, old)
+                   .misfit == MISFIT_NONE;
 }
 
 /* A rollback has nothing to return to, so it does not fail at its deadline. It is only reported as stuck. */
@@ -236,7 +237,13 @@ static const char *unreachable_trouble(const struct exam *e) {
     if (!e->unreachable.example) return NULL;
     say_who(e, e->unreachable.count, "is on an unreachable machine", "are on unreachable machines");
     SAY(e, ", and will be taken back on return; ");
-    if (slot_restarts(e->view->state, e->unreachable.example, SLOT_LOST)) {
+    uint64_t from_ms = slot_stand_in_ms(e->view->state, e->unreachable.example);
+    if (from_ms == UINT64_MAX) {
+        SAY(e, "the restart policy keeps such a copy, and conclave agent gone gives a machine up");
+    } else if (view_ms_until(e->view, from_ms) > 0) {
+        SAY(e, "the restart policy allows a replacement in ");
+        say_seconds(e, view_ms_until(e->view, from_ms) / 1000 + 1);
+    } else if (slot_restarts(e->view->state, e->unreachable.example, SLOT_LOST)) {
         SAY(e, "a replacement needs a machine that has room and has been reachable for ");
         say_seconds(e, state_config(e->view->state)->agent_timeout_ms / 1000);
     } else {

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "scheduler/planner/constraint_advice.h"
+#include "scheduler/planner/groups.h"
 #include "scheduler/state/drain.h"
 #include "wire/resources_reserved.h"
 #include "wire/resources_use.h"
@@ -31,6 +32,7 @@ static const struct {
                            "get no address, because network_pool is used up"},
     [MISFIT_NO_HOST] = {"no-host", "runs no copy whose network it could share, of ",
                         "run no copy whose network it could share, of "},
+    [MISFIT_GROUP] = {"rule", "cannot take another copy by the rule ", "cannot take another copy by the rule "},
     [MISFIT_SHUT_DOWN] = {"shut-down", "is shut down", "are shut down"},
     [MISFIT_DOWN] = {"maintenance", "is down for maintenance", "are down for maintenance"},
     [MISFIT_REMOTE] = {"remote", "lies in another region, which only a constraint on node.attributes.region opens",
@@ -83,12 +85,15 @@ struct placement misfit_of(const struct view *view, const struct version *versio
     return why;
 }
 
-static struct placement judge(const struct view *view, const struct misfits *m, const struct agent *agent) {
+static struct placement judge(const struct view *view, const struct misfits *m, struct groups *groups,
+                              const struct agent *agent) {
     if (m->home.kind == HOME_AT && m->home.agent != agent)
         return (struct placement){MISFIT_ELSEWHERE, m->home.volume->name};
     struct placement why = misfit_of(view, m->version, agent);
     why.misfit = drain_refine(why.misfit, agent);
-    return why;
+    bool open = m->home.kind != HOME_AT && (why.misfit == MISFIT_NONE || why.misfit == MISFIT_FULL);
+    const char *rule = open ? groups_refuse(groups, m->version, agent, &(uint32_t){0}) : NULL;
+    return rule ? (struct placement){MISFIT_GROUP, rule} : why;
 }
 
 static void kind_count(struct misfits *m, struct placement why, const struct agent *agent) {
@@ -102,10 +107,12 @@ static void kind_count(struct misfits *m, struct placement why, const struct age
 
 void misfits_count(const struct view *view, const struct version *version, bool until_fit, struct misfits *ret) {
     *ret = (struct misfits){.state = view->state, .version = version, .home = home_of(view->state, version)};
+    struct groups groups;
+    groups_count(view->state, version, &groups);
     for (const struct agent *a = NULL;
          !(until_fit && ret->fit) && (a = state_agent_next(view->state, a ? a->number : 0));) {
         if (agent_given_up(a)) continue;
-        const struct placement why = judge(view, ret, a);
+        const struct placement why = judge(view, ret, &groups, a);
         ret->machines++;
         resources_most_see(&version->policy.need, &a->total, &ret->most);
         if (why.misfit == MISFIT_NONE)
@@ -113,6 +120,7 @@ void misfits_count(const struct view *view, const struct version *version, bool 
         else
             kind_count(ret, why, a);
     }
+    groups_done(&groups);
 }
 
 static void slip_say(const struct state *state, const char *constraint, struct buf *ret) {
@@ -181,11 +189,15 @@ void misfits_write(struct json_writer *w, const struct misfits *m) {
 void misfit_machine_write(struct json_writer *w, const struct view *view, const struct misfits *m,
                           const struct agent *agent, bool avoided) {
     const struct version *version = m->version;
+    struct groups groups;
+    groups_count(view->state, version, &groups);
     json_begin_object(w);
     member_string(w, "agent", agent->id);
     member_string(w, "host", agent->hostname);
-    verdict_write(w, version, agent, judge(view, m, agent), soft_agent(view->soft, agent->number)->held_for != 0);
+    verdict_write(w, version, agent, judge(view, m, &groups, agent),
+                  soft_agent(view->soft, agent->number)->held_for != 0);
     if (avoided) member_bool(w, "avoided", true);
     member_u64(w, "copies", service_copies_on(state_service(view->state, version->service), agent->number));
     json_end_object(w);
+    groups_done(&groups);
 }

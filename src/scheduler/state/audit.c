@@ -79,6 +79,9 @@ void audit_note(const struct apply *a, const struct command *command) {
     const Conclave__Log__ServicePutAll *all = command->message->service_put_all;
     for (size_t i = 0; all && i < all->n_puts; i++)
         detail_add(detail, "name", all->puts[i]->name);
+    for (size_t i = 0; all && i < all->n_edits; i++)
+        detail_add(detail, all->edits[i]->what == CONCLAVE__LOG__SERVICE_EDIT__WHAT__REMOVE ? "removed" : "name",
+                   all->edits[i]->name);
     if (all && all->n_puts) detail_add(detail, "source", all->puts[0]->source);
     const Conclave__Log__RoleSet *set = command->message->role_set;
     for (size_t i = 0; set && i < set->n_roles; i++)

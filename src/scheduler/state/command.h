@@ -158,6 +158,22 @@
     X(services, health, 250, 2)                                                                                        \
     X(services, health, 251, 2)                                                                                        \
     X(services, spec, 142, 2)                                                                                          \
+    X(services, spec, 330, 2)                                                                                          \
+    X(services, spec, 331, 2)                                                                                          \
+    X(services, spec, 332, 2)                                                                                          \
+    X(services, spec, 333, 2)                                                                                          \
+    X(services, spec, 334, 2)                                                                                          \
+    X(services, health, 330, 2)                                                                                        \
+    X(services, health, 331, 2)                                                                                        \
+    X(services, health, 332, 2)                                                                                        \
+    X(services, health, 333, 2)                                                                                        \
+    X(services, health, 334, 2)                                                                                        \
+    X(services, restart, 330, 2)                                                                                       \
+    X(services, restart, 331, 2)                                                                                       \
+    X(services, restart, 332, 2)                                                                                       \
+    X(services, restart, 333, 2)                                                                                       \
+    X(services, rollout, 330, 2)                                                                                       \
+    X(services, rollout, 331, 2)                                                                                       \
     X(log, service_put, 130, 2)                                                                                        \
     X(log, service_put, 131, 2)                                                                                        \
     X(log, service_restart, 130, 2)                                                                                    \

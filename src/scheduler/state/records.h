@@ -296,7 +296,10 @@
     X(22, unknown_until, U64)   /* when the job was scheduled again; 0: not yet */                                     \
     X(160, turn, U64)           /* the slot whose unhealthy copy was last ended; 0: none */                            \
     X(161, calm_ms, U64)        /* no unhealthy copy is ended before, because others have just recovered */            \
-    X(162, cycles, FLAG)        /* a proven copy has exited with 0 after a real run, and was started again */
+    X(162, cycles, FLAG)        /* a proven copy has exited with 0 after a real run, and was started again */          \
+    X(330, wish, U64)           /* wishes.h explains these three */                                                    \
+    X(331, wishes, TEXT)                                                                                               \
+    X(332, pending, FLAG)
 
 #define VERSION_RECORD(X)                                                                                              \
     X(1, number, U64)                                                                                                  \
@@ -352,7 +355,9 @@
     X(161, spent_ms, U64)     /* since when that copy has used up its retries; 0: it has not */                        \
     X(162, recovering, FLAG)  /* STEP_cure has ended a copy, and none has been ready since */                          \
     X(163, rested, FLAG)      /* its last copy had no ports, and exited with 0 after a real run */                     \
-    X(164, move_for, U64)     /* the wanted version when STEP_move began its replacement; 0: no move */
+    X(164, move_for, U64)     /* the wanted version when STEP_move began its replacement; 0: no move */                \
+    X(330, checked, FLAG)     /* its copy has passed its readiness check */                                            \
+    X(331, old_checked, FLAG)
 
 /* volumes.h explains these two. */
 #define VOLUME_RECORD(X)                                                                                               \

@@ -24,6 +24,7 @@ static void machine_count(const struct state *state, struct map *machines, uint6
 void slot_counts_add(struct slot_counts *counts, const struct slot *slot, int by) {
     bool stalled = slot->replace_ms && !slot->ready_ms && (slot->failures || slot->result == SLOT_FAILED);
     if (slot->ready_ms) counts->ready += by;
+    if (slot->ready_ms && !slot->stop_ms) counts->serving += by;
     if (slot->unhealthy || slot->recovering) counts->ailing += by;
     if (slot->move_for) counts->moving += by;
     if (stalled) *(slot->move_for ? &counts->stalled_moves : &counts->stalled) += by;
@@ -160,7 +161,9 @@ static void health_follow(const struct state *state, struct slot *slot) {
 }
 
 void slot_changed(struct state *state, struct slot *slot) {
-    if (!copy_ready(state, slot->task, slot->version))
+    if (!slot->task) slot->checked = false;
+    if (!slot->old_task) slot->old_checked = false;
+    if (!slot_copy_ready(state, slot, false))
         slot->ready_ms = 0;
     else if (!slot->ready_ms)
         slot->ready_ms = slot_time(state->cluster_ms);

@@ -5,6 +5,7 @@
 #include "scheduler/state/order.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/slot_phase.h"
+#include "scheduler/state/wishes.h"
 #include "wire/container_values.h"
 
 bool slot_label_valid(const char *label) {
@@ -33,6 +34,8 @@ static const char *service_fault(const struct state *state, const struct service
     if (service->phase > (service->job || service->stopped ? SERVICE_STEADY : SERVICE_PAUSED) ||
         (service->removed && !service->stopped))
         return "the phase of a service";
+    if (strlen(service->wishes) > WISHES_BYTES || (service->pending && !service->wish))
+        return "the wishes of a service";
     return service->next_due && service->next_due <= service->due_after ? "the due time of a job" : NULL;
 }
 
@@ -75,10 +78,11 @@ static const char *slot_fault(const struct state *state, const struct service *s
                        : slot->old_version || slot->old_stop_ms)
         return "the old copy of a slot";
     if (slot->result > (slot->task ? SLOT_OPEN : SLOT_CANCELLED)) return "the result of a slot";
-    if ((slot->ready_ms != 0) != copy_ready(state, slot->task, slot->version) || (slot->stop_ms && !slot->task))
+    if ((slot->ready_ms != 0) != slot_copy_ready(state, slot, false) || (slot->stop_ms && !slot->task))
         return "the times of a slot";
     if ((slot->unhealthy && !slot->task) || (slot->spent_ms && !slot->unhealthy)) return "the health of a slot";
     if (slot->task && version_held(state_version(state, slot->version))) return "a copy has started out of order";
+    if ((slot->checked && !slot->task) || (slot->old_checked && !slot->old_task)) return "the readiness of a slot";
     if (slot->move_for && !replaces) return "the move of a slot";
     return tasks_fault(state, service, slot);
 }

@@ -21,6 +21,29 @@ const struct rollout *service_rollout(const struct state *state, const struct se
     return service->phase == SERVICE_ROLLING_BACK ? &policy->rollback : &policy->update;
 }
 
+/* Copies that may be down go first, which needs no free room. If none may be down and none may be added, one is added
+ * all the same; a writer of a volume cannot be, so one is down. */
+struct pace service_pace(const struct state *state, const struct service *service) {
+    const struct rollout *rollout = service_rollout(state, service);
+    if (!rollout->by_share) return (struct pace){rollout->parallelism, 0, rollout->stop_first};
+    uint32_t count = service->count, least = (count * rollout->min_healthy_percent + 99) / 100;
+    uint32_t over = count * rollout->max_over_percent / 100;
+    if (least == count && count > 0 && state_version(state, service->version)->policy.writes) least--;
+    if (least < count) return (struct pace){count - least, least, true};
+    return (struct pace){over ? over : 1, least, false};
+}
+
+/* Copies beyond the count may go at any time, so they do not count. */
+static bool keeps_enough(const struct state *state, const struct service *service, uint32_t leaving) {
+    uint32_t least = service_pace(state, service).least;
+    uint32_t surplus = service->slot_count > service->count ? service->slot_count - service->count : 0;
+    return least == 0 || service->counts.serving >= least + surplus + leaving;
+}
+
+bool slot_may_make_room(const struct state *state, const struct slot *slot) {
+    return keeps_enough(state, state_service(state, slot->service), 0) || !slot_copy_ready(state, slot, true);
+}
+
 static bool all_slots_updated(const struct state *state, const struct service *service) {
     return state_version(state, service->version)->slots == service->slot_count;
 }
@@ -45,14 +68,14 @@ bool service_rolled_out(const struct state *state, const struct service *service
 /* Whether one more copy may leave a drained machine without the turn of a replacement. One that stops first does so
  * only while nothing else goes on, or twice as many copies would be down as `parallelism` allows. */
 static bool may_move(const struct state *state, const struct service *service) {
-    const struct rollout *rollout = service_rollout(state, service);
+    const struct pace pace = service_pace(state, service);
     const struct slot_counts *n = &service->counts;
     bool held_up = n->stalled > 0 && n->stalled == service->replacing - n->moving;
     if (state_config(state)->level < 2) return false;
-    if (!rollout->stop_first)
-        return n->moving - n->stalled_moves < rollout->parallelism &&
+    if (!pace.stop_first)
+        return n->moving - n->stalled_moves < pace.parallelism &&
                (service->phase != SERVICE_STEADY || n->stalled + n->stalled_moves > 0);
-    return n->moving < rollout->parallelism &&
+    return n->moving < pace.parallelism &&
            ((service->phase != SERVICE_STEADY && service_keeps_versions(state, service)) ||
             (is_rolling(service) && held_up));
 }
@@ -145,15 +168,14 @@ static enum step run_step(const struct look *l) {
 static bool may_begin(const struct look *l) {
     const struct rollout *rollout = service_rollout(l->state, l->service);
     uint64_t last = l->service->progress_ms;
-    return service_turns_taken(l->service) < rollout->parallelism &&
+    return service_turns_taken(l->service) < service_pace(l->state, l->service).parallelism &&
            (!last || l->now >= time_add(last, rollout->delay_ms));
 }
 
 /* Returns the step of a slot whose replacement was under way when the wanted version changed. */
 static enum step overtaken_step(const struct look *l) {
     const struct slot *slot = l->slot;
-    bool only_new_serves =
-        slot_copy_phase(slot) == SLOT_SERVING && !copy_ready(l->state, slot->old_task, slot->old_version);
+    bool only_new_serves = slot_copy_phase(slot) == SLOT_SERVING && !slot_copy_ready(l->state, slot, true);
     bool old_is_wanted = slot->old_version == l->service->version && lives_on(l, slot->old_task);
     if (old_is_wanted && !only_new_serves) return STEP_undo;
     switch (l->phase) {
@@ -186,6 +208,7 @@ static bool deadline_over(const struct look *l) {
 
 static bool new_copy_overdue(const struct look *l) {
     if (l->slot->move_for || l->slot->rested || service_keeps_versions(l->state, l->service)) return false;
+    if (service_rollout(l->state, l->service)->retries) return false;
     if (l->service->phase != SERVICE_UPDATING || l->slot->ready_ms || l->slot->result == SLOT_FINISHED) return false;
     if (copy_halts(l->state, state_task(l->state, l->slot->task))) return false; /* no fault of the version */
     return deadline_over(l);
@@ -196,7 +219,7 @@ static bool writes_alone(const struct look *l) {
 }
 
 static bool stops_first(const struct look *l) {
-    return service_rollout(l->state, l->service)->stop_first || writes_alone(l);
+    return service_pace(l->state, l->service).stop_first || writes_alone(l);
 }
 
 /* Whether the copy was to leave a machine that is no longer being drained. */
@@ -265,14 +288,19 @@ static bool cure_due(const struct look *l) {
 /* Slots with a copy try the new version first. An empty slot that finds no machine would fail a good update. */
 static enum step vacant_step(const struct look *l) {
     if (!l->outdated) return launch_step(l);
-    if (l->service->proven) return STEP_retarget;
-    bool tries = l->phase == SLOT_ENDED || l->slot->failures || map_count(&l->service->machines) == 0;
+    const struct rollout *rollout = service_rollout(l->state, l->service);
+    if (l->service->proven || rollout->retries) return STEP_retarget;
+    bool tries =
+        rollout->by_share || l->phase == SLOT_ENDED || l->slot->failures || map_count(&l->service->machines) == 0;
     return tries && may_begin(l) ? STEP_begin : launch_step(l);
 }
 
 static enum step occupied_step(const struct look *l) {
     /* Such a copy serves nobody any more, so it need not wait for its turn. */
     if (l->service->phase == SERVICE_STEADY && goes_with_host(l, l->slot->task)) return STEP_begin;
+    if (l->phase == SLOT_SERVING && service_pace(l->state, l->service).stop_first &&
+        !keeps_enough(l->state, l->service, 1))
+        return STEP_none;
     bool drained = on_drained_machine(l, l->slot->task);
     if ((l->outdated || (drained && !is_rolling(l->service))) && may_begin(l)) return STEP_begin;
     bool worth_it = l->phase == SLOT_SERVING || !l->outdated;
@@ -287,7 +315,7 @@ static enum step unreachable_step(const struct look *l) {
     if (phase_replaces(l->phase) || l->phase == SLOT_LEAVING) return STEP_give_up;
     if (l->service->job && !restarts) return l->service->open > 1 ? STEP_give_up : STEP_none;
     if (l->outdated) return STEP_give_up;
-    return restarts ? STEP_launch : STEP_none;
+    return restarts && l->now >= slot_stand_in_ms(l->state, slot) ? STEP_launch : STEP_none;
 }
 
 static bool pin_due(const struct look *l) {
@@ -439,6 +467,7 @@ static uint64_t sooner(uint64_t next_ms, uint64_t at_ms, uint64_t now_ms) {
 uint64_t slot_next_ms(const struct state *state, const struct slot *slot, uint64_t cluster_ms) {
     uint64_t now = slot_time(cluster_ms), next = sooner(UINT64_MAX, slot->not_before_ms, now);
     next = sooner(sooner(next, slot->stop_ms, now), slot->old_stop_ms, now);
+    next = sooner(next, slot_stand_in_ms(state, slot), now);
     if (slot->spent_ms) next = sooner(next, cure_ms(state, slot), now);
     if (!slot->replace_ms) return next;
     const struct rollout *rollout = service_rollout(state, state_service(state, slot->service));

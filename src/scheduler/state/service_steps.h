@@ -84,6 +84,15 @@ bool service_rolled_out(const struct state *state, const struct service *service
 
 /* Returns the rules by which the service's copies are replaced now. */
 const struct rollout *service_rollout(const struct state *state, const struct service *service);
+/* What those rules mean for the number of copies that is wanted. */
+struct pace {
+    uint32_t parallelism;
+    uint32_t least; /* a copy that serves is not ended before its successor is ready, unless so many others serve */
+    bool stop_first;
+};
+struct pace service_pace(const struct state *state, const struct service *service);
+/* Whether the slot's old copy may end before its successor starts, because that has no other place. */
+bool slot_may_make_room(const struct state *state, const struct slot *slot);
 /* Returns a slot that the service needs no more, or NULL. */
 const struct slot *service_spare_slot(const struct state *state, const struct service *service);
 /* Returns why the state has no room for one more slot (static text), or NULL. */

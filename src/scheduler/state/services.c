@@ -116,6 +116,19 @@ bool copy_ready(const struct state *state, uint64_t task, uint64_t version) {
            (copy->healthy || !state_version(state, version)->parsed->health);
 }
 
+bool slot_copy_ready(const struct state *state, const struct slot *slot, bool old) {
+    uint64_t version = old ? slot->old_version : slot->version;
+    return copy_ready(state, old ? slot->old_task : slot->task, version) &&
+           ((old ? slot->old_checked : slot->checked) || !state_version(state, version)->parsed->readiness);
+}
+
+uint64_t slot_stand_in_ms(const struct state *state, const struct slot *slot) {
+    uint64_t delay_ms = state_version(state, slot->version)->policy.restart.unreachable_ms;
+    if (!delay_ms || !copy_unreachable(state, slot->task)) return 0;
+    const struct agent *agent = state_agent(state, state_task(state, slot->task)->agent);
+    return delay_ms == UINT64_MAX ? delay_ms : time_add(agent->away_cluster_ms, delay_ms);
+}
+
 bool copy_unreachable(const struct state *state, uint64_t task) {
     const struct task *copy = state_task(state, task);
     return copy && copy->state == TASK_UNREACHABLE && !task_state_terminal(copy->latest_state);
@@ -131,9 +144,11 @@ bool slot_restarts(const struct state *state, const struct slot *slot, enum slot
 }
 
 uint64_t restart_delay_ms(const struct policy *policy, uint32_t failures) {
-    uint64_t first = policy->restart.delay_ms, doubled = first << (failures < 20 ? failures : 20);
-    if (first > SPEC_RESTART_DELAY_MS) return first;
-    return doubled < SPEC_RESTART_DELAY_MS ? doubled : SPEC_RESTART_DELAY_MS;
+    uint64_t delay_ms = policy->restart.delay_ms, most_ms = policy->restart.max_delay_ms;
+    if (delay_ms > most_ms) return delay_ms;
+    for (; failures > 0 && delay_ms < most_ms && policy->restart.growth_percent > 100; failures--)
+        delay_ms = delay_ms * policy->restart.growth_percent / 100;
+    return delay_ms < most_ms ? delay_ms : most_ms;
 }
 
 bool service_in_outage(const struct service *service) {
@@ -146,7 +161,7 @@ bool slot_wanted(const struct service *service, const struct slot *slot) {
 
 const struct task *slot_endpoint(const struct state *state, const struct slot *slot) {
     if (state_service(state, slot->service)->stopped || slot->cancelled) return NULL;
-    if (phase_old_serves(slot_phase(slot)) && copy_ready(state, slot->old_task, slot->old_version))
+    if (phase_old_serves(slot_phase(slot)) && slot_copy_ready(state, slot, true))
         return state_task(state, slot->old_task);
     return slot_copy_phase(slot) == SLOT_SERVING ? state_task(state, slot->task) : NULL;
 }

@@ -51,7 +51,8 @@ struct record_tally {
 struct service_before { /* a service as the last command that changed it found it (state_changed) */
     uint64_t version;   /* 0: that command made it */
     uint32_t count, phase;
-    bool stopped, removed;
+    bool stopped, removed, pending;
+    uint64_t wish;
 };
 
 struct service {
@@ -63,6 +64,7 @@ struct service {
     uint32_t open;      /* slots without a result */
     struct slot_counts {
         uint32_t ready, ailing;          /* ailing: unhealthy or recovering */
+        uint32_t serving;                /* of `ready`: those that are not leaving */
         uint32_t moving;                 /* of `replacing`: with `move_for` */
         uint32_t stalled, stalled_moves; /* of the others, and of those: a new copy has failed, and none is ready */
     } counts;
@@ -121,6 +123,10 @@ const char *slot_result_name(uint32_t result);  /* "open", "finished", "failed",
 
 /* Whether a copy runs, is healthy if its version has a check, and is not being killed. Task 0 is not ready. */
 bool copy_ready(const struct state *state, uint64_t task, uint64_t version);
+/* The same for the slot's copy or its old one, which must also have passed its readiness check, if it has one. */
+bool slot_copy_ready(const struct state *state, const struct slot *slot, bool old);
+/* Returns from when the slot's unreachable copy may be replaced; UINT64_MAX: never. */
+uint64_t slot_stand_in_ms(const struct state *state, const struct slot *slot);
 /* Whether the copy is on an unreachable machine. It keeps its slot until it is replaced, and may be taken back. */
 bool copy_unreachable(const struct state *state, uint64_t task);
 /* Whether the restart policy gives the slot another attempt after such an end. */

@@ -65,7 +65,8 @@ static void before_note(struct touched_record *touched) {
         touched->before.slot = (struct slot_before){slot->service != 0, (uint8_t)slot->result};
     } else if (touched->kind == RECORD_SERVICE) {
         struct service *s = touched->record;
-        s->before = (struct service_before){s->version, s->count, s->phase, s->stopped, s->removed};
+        s->before =
+            (struct service_before){s->version, s->count, s->phase, s->stopped, s->removed, s->pending, s->wish};
     } else if (touched->kind == RECORD_VOLUME) {
         const struct volume *v = touched->record;
         touched->before.volume = (struct volume_before){*v->name != '\0', (uint8_t)v->phase, (uint8_t)v->found};
