@@ -1,5 +1,5 @@
-# The preparer and the fetcher are programs of their own, carried inside the binary. So only tasks that need Jansson or
-# libarchive load them. They must not link conclave_wire, whose JSON writer has names that Jansson has too.
+# The preparer and the fetcher are programs of their own, carried inside the binary. So only tasks that need
+# libarchive load it. They do not link conclave_wire.
 conclave_library(conclave_prepare_common SOURCES attempts.c cache.c job.c paths.c tool.c
   LIBS conclave_agent_common conclave_container_request PkgConfig::MD)
 

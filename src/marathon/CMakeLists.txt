@@ -1,0 +1,1 @@
+conclave_directory(conclave_marathon LIBS conclave_compose PkgConfig::JANSSON)
