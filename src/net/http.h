@@ -122,6 +122,8 @@ int http_server_open(struct net *net, const struct address *address, const struc
 void http_server_use_tls(struct http_server *server, struct tls *tls);
 /* Also listens on a new Unix socket, which its owner and `group` may open. The group need not exist. ERR_IO. */
 int http_server_listen_local(struct http_server *server, const char *path, const char *group, struct err *err);
+/* Also listens on a second address, once. ERR_INVALID, ERR_IO. */
+int http_server_listen_also(struct http_server *server, const struct address *address, struct err *err);
 /* Cuts every stream with a note for which `keep` returns false. */
 void http_server_review(struct http_server *server, bool (*keep)(void *ctx, const void *note), void *ctx);
 /* The address listened on, with the port that was really bound. */

@@ -46,9 +46,11 @@ struct http_server {
     void *handler_ctx;
     bool (*overlaps)(const struct http_request *request); /* may be NULL */
     uv_tcp_t listener;
-    uv_pipe_t local;  /* the second listener, if there is one */
-    bool local_waits; /* as accept_waits */
-    struct tls *tls;  /* NULL: plain HTTP only */
+    uv_pipe_t local; /* these two listen only if they are asked to */
+    uv_tcp_t also;
+    struct net_accepts also_accepts;
+    bool local_waits, also_waits; /* as accept_waits */
+    struct tls *tls;              /* NULL: plain HTTP only */
     struct handshake_gate gate;
     uv_timer_t gate_timer;
     struct queue handshakes; /* sockets whose handshake is half done, the oldest first */
@@ -353,7 +355,8 @@ static void socket_sent(struct net_stream *s) {
 }
 
 static void server_handle_closed(struct http_server *server);
-static void server_accept(struct http_server *server, bool local);
+enum door { DOOR_MAIN, DOOR_LOCAL, DOOR_ALSO };
+static void server_accept(struct http_server *server, enum door door);
 
 static void socket_closed(struct net_stream *s) {
     struct http_socket *sock = QUEUE_ENTRY(s, struct http_socket, stream);
@@ -367,7 +370,8 @@ static void socket_closed(struct net_stream *s) {
     queue_remove(&sock->queue);
     sock->magic = 0;
     free(sock);
-    if (!server->closing && server->shared.stats.connections == 0 && !server->accept_waits && !server->local_waits)
+    if (!server->closing && server->shared.stats.connections == 0 && !server->accept_waits && !server->local_waits &&
+        !server->also_waits)
         uv_timer_stop(&server->sweep);
     server_handle_closed(server);
 }
@@ -442,8 +446,9 @@ static void on_sweep(uv_timer_t *timer) {
         next = q->next;
         socket_sweep(QUEUE_ENTRY(q, struct http_socket, queue), now);
     }
-    if (server->accept_waits) server_accept(server, false);
-    if (server->local_waits) server_accept(server, true);
+    if (server->accept_waits) server_accept(server, DOOR_MAIN);
+    if (server->local_waits) server_accept(server, DOOR_LOCAL);
+    if (server->also_waits) server_accept(server, DOOR_ALSO);
 }
 
 /* ---- the server -------------------------------------------------------------------------------------------------- */
@@ -493,8 +498,10 @@ static unsigned refusing_max(const struct http_server *server) {
 }
 
 /* A stream of uv reads and writes any connected socket, so a local one needs no handle of another type. */
-static void server_accept(struct http_server *server, bool local) {
-    bool *waits = local ? &server->local_waits : &server->accept_waits;
+static void server_accept(struct http_server *server, enum door door) {
+    bool local = door == DOOR_LOCAL;
+    bool *waits = local ? &server->local_waits : door == DOOR_ALSO ? &server->also_waits : &server->accept_waits;
+    uv_tcp_t *listener = door == DOOR_ALSO ? &server->also : &server->listener;
     struct http_stats *stats = &server->shared.stats;
     struct http_socket *sock = calloc(1, sizeof *sock);
     *waits = !sock || net_stream_init(&sock->stream, server->net, &stream_events) != 0;
@@ -517,8 +524,8 @@ static void server_accept(struct http_server *server, bool local) {
     if (stats->connections >= server->shared.limits.connections_max) server_make_room(server);
     sock->over = stats->connections >= server->shared.limits.connections_max;
     bool refuse = sock->over && !server->shared.limits.kept_path; /* else its request decides */
-    int rc = uv_accept(local ? (uv_stream_t *)&server->local : (uv_stream_t *)&server->listener,
-                       (uv_stream_t *)&sock->stream.tcp);
+    int rc =
+        uv_accept(local ? (uv_stream_t *)&server->local : (uv_stream_t *)listener, (uv_stream_t *)&sock->stream.tcp);
     socket_open(sock, refuse);
     if (refuse) stats->refused++;
     if (rc || stats->connections > server->shared.limits.connections_max + refusing_max(server)) socket_close(sock);
@@ -527,14 +534,22 @@ static void server_accept(struct http_server *server, bool local) {
 static void on_connection(uv_stream_t *listener, int status) {
     struct http_server *server = listener->data;
     CHECK_MAGIC(server, SERVER_MAGIC);
-    bool local = listener == (uv_stream_t *)&server->local;
+    enum door door = listener == (uv_stream_t *)&server->local  ? DOOR_LOCAL
+                     : listener == (uv_stream_t *)&server->also ? DOOR_ALSO
+                                                                : DOOR_MAIN;
+    struct net_accepts *accepts = door == DOOR_ALSO ? &server->also_accepts : &server->accepts;
     if (status || server->closing) return;
-    if (local || net_accepts_allow(server->net, &server->accepts)) server_accept(server, local);
+    if (door == DOOR_LOCAL || net_accepts_allow(server->net, accepts)) server_accept(server, door);
 }
 
 static void on_accepts_due(struct net_task *task) {
     struct http_server *server = QUEUE_ENTRY(task, struct http_server, accepts.task);
-    if (net_accepts_due(&server->accepts)) server_accept(server, false);
+    if (net_accepts_due(&server->accepts)) server_accept(server, DOOR_MAIN);
+}
+
+static void on_also_due(struct net_task *task) {
+    struct http_server *server = QUEUE_ENTRY(task, struct http_server, also_accepts.task);
+    if (net_accepts_due(&server->also_accepts)) server_accept(server, DOOR_ALSO);
 }
 
 static void server_done(struct net_task *task) {
@@ -593,12 +608,15 @@ int http_server_open(struct net *net, const struct address *address, const struc
     handshake_gate_init(&server->gate);
     net_task_init(&server->done_task, server_done);
     net_task_init(&server->accepts.task, on_accepts_due);
-    server->listener.data = server->local.data = server->gate_timer.data = server->sweep.data = server;
+    net_task_init(&server->also_accepts.task, on_also_due);
+    server->listener.data = server->also.data = server->local.data = server->gate_timer.data = server->sweep.data =
+        server;
     CHECK(uv_timer_init(net_loop(net), &server->sweep) == 0);
     CHECK(uv_tcp_init(net_loop(net), &server->listener) == 0);
     CHECK(uv_timer_init(net_loop(net), &server->gate_timer) == 0);
     CHECK(uv_pipe_init(net_loop(net), &server->local, 0) == 0);
-    server->handles = 4;
+    CHECK(uv_tcp_init(net_loop(net), &server->also) == 0);
+    server->handles = 5;
     net_hold(net);
     int rc = net_listen(&server->listener, address, on_connection, &server->address, err);
     if (rc) {
@@ -626,6 +644,11 @@ int http_server_listen_local(struct http_server *server, const char *path, const
     return net_listen_local(&server->local, path, group, on_connection, err);
 }
 
+int http_server_listen_also(struct http_server *server, const struct address *address, struct err *err) {
+    struct address bound;
+    return net_listen(&server->also, address, on_connection, &bound, err);
+}
+
 void http_server_review(struct http_server *server, bool (*keep)(void *ctx, const void *note), void *ctx) {
     for (struct queue *q = server->sockets.next; q != &server->sockets; q = q->next) {
         struct http_exchange *x = QUEUE_ENTRY(q, struct http_socket, queue)->conn.exchange;
@@ -646,11 +669,13 @@ void http_server_close(struct http_server *server, void (*done)(void *ctx), void
     CHECK(!server->closing);
     server->closing = true;
     net_task_cancel(&server->accepts.task);
+    net_task_cancel(&server->also_accepts.task);
     server->done = done;
     server->done_ctx = ctx;
     uv_close((uv_handle_t *)&server->listener, on_handle_closed);
     uv_close((uv_handle_t *)&server->sweep, on_handle_closed);
     uv_close((uv_handle_t *)&server->local, on_handle_closed);
+    uv_close((uv_handle_t *)&server->also, on_handle_closed);
     uv_close((uv_handle_t *)&server->gate_timer, on_handle_closed);
     for (struct queue *q = server->sockets.next, *next; q != &server->sockets; q = next) {
         next = q->next;

@@ -203,6 +203,7 @@ static void master_apply(void *ctx, uint64_t term, struct position at, const uin
     m->parts.applied.commands++;
     event_watch_after(&m->watch, m->lead.state, at.index, at.n, command->message, &m->outcome);
     reader_applied(m->parts.reader, at, data, len);
+    if (m->api) api_applied(m->api);
     pool_follow(m->pool, &m->effects);
     planner_follow(planning_planner(m->parts.planning));
     if (state_leader(m->lead.state)->index != leader_before) master_leader_applied(m, command);
@@ -336,6 +337,10 @@ void master_stop(struct master *m) {
 
 bool master_may_end(const struct master *m) {
     return m->may_end;
+}
+
+int master_listen_also(struct master *m, const struct address *address, struct err *err) {
+    return api_listen_also(m->api, address, err);
 }
 
 int master_listen_local(struct master *m, const char *path, struct err *err) {

@@ -43,6 +43,8 @@ void master_addresses(const struct master *m, char *ret, size_t size);
 const struct leader *master_leader(const struct master *m);
 /* Opens the admin socket. Whoever may open it has every right. */
 int master_listen_local(struct master *m, const char *path, struct err *err);
+/* Answers HTTP on a second port too. */
+int master_listen_also(struct master *m, const struct address *address, struct err *err);
 /* Whether a request without credentials would be refused now. */
 bool master_checks_access(const struct master *m);
 

@@ -29,7 +29,7 @@ struct master_flags {
     uint64_t node, http_port, link_port, heartbeat_ms, election_ms, agent_timeout_ms, framework_timeout_ms,
         history_tasks, level;
     uint64_t segment_mb, snapshot_mb, history_keep_ms, history_mb;
-    uint64_t zk_port;
+    uint64_t zk_port, marathon_port;
     const char *zk_path;
     const char *webui_dir;
     struct tls_files tls;
@@ -73,6 +73,7 @@ static int config_make(const struct master_flags *f, struct master_config *ret, 
     if (rc == 0) rc = listen_address(listen, f->http_port, "--listen", &ret->http_listen, err);
     if (rc == 0) rc = listen_address(listen, f->link_port, "--listen", &ret->link_listen, err);
     if (rc == 0) rc = listen_address(listen, f->zk_port, "--listen", &ret->zk_listen, err);
+    if (rc == 0) rc = listen_address(listen, f->marathon_port, "--listen", &ret->marathon_listen, err);
     if (rc == 0) rc = advertise_text(advertise, (uint16_t)f->http_port, ret->http_advertise, err);
     if (rc == 0) rc = advertise_text(advertise, (uint16_t)f->link_port, ret->link_advertise, err);
     if (rc == 0) rc = domain_flags_read(&f->domain, &ret->domain, err);
@@ -159,6 +160,8 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
         DOMAIN_FLAGS(f.domain),
         {"http-port", FLAG_U64, &f.http_port, 1, 65535, false, "PORT", "frameworks and operators (5050)"},
         {"link-port", FLAG_U64, &f.link_port, 1, 65535, false, "PORT", "agents (5061)"},
+        {"marathon-port", FLAG_U64, &f.marathon_port, 0, 65535, false, "PORT",
+         "also answer HTTP here, for clients of Marathon; usually 8080 (0: off)"},
         {"zk-port", FLAG_U64, &f.zk_port, 0, 65535, false, "PORT",
          "tell zk:// clients who leads; usually 2181 (0: off)"},
         {"zk-path", FLAG_STRING, &f.zk_path, 0, ZK_PATH_MAX, false, "PATH", "the path in their zk:// address (/mesos)"},

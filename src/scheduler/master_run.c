@@ -161,6 +161,8 @@ int master_run(const struct master_config *config) {
     int rc = share_out(&process.shares, &err);
     if (rc == 0) rc = zookeeper_open(&run, config, &process.shares, &err);
     if (rc == 0) rc = master_open(config, &process, &run.loop, &run.master, &err);
+    if (rc == 0 && config->marathon_listen.port && master_listen_also(run.master, &config->marathon_listen, &err))
+        rc = err_wrap(&err, "--marathon-port");
     if (rc) {
         log_event(LOG_ERROR, "start_failed", "code=%s why=%s", err_name(rc), err.text);
         return err_exit_status(rc); /* the process ends: what was opened goes with it */

@@ -43,6 +43,16 @@ own-list     200 GET    frameworks,frameworks?find=$framework,frameworks/why?fra
 principal    200 GET    roles,roles?role=*
 own-list     200 GET    roles?role=shared
 own-by-name  200 GET    services/victim-web,services/victim-web/why,services/victim-web/endpoints,/v2/apps/victim-web
+public       200 GET    /ping
+principal    200 GET    /v2/info,/v2/leader,/v2/deployments,/v2/queue,/v2/pods
+own-list     200 GET    /v2/tasks,/v2/groups,/v2/groups/apps,/v2/apps/*,/v2/apps/*/tasks
+own-by-name  200 GET    /v2/apps/victim-web/tasks
+own-figures  200 GET    /v2/apps/victim-web/versions
+inside       200 PUT    /v2/apps/victim-web {}
+inside       200 PUT    /v2/apps [{"id": "victim-web"}]
+inside       404 DELETE /v2/apps/victim-web/tasks/none
+inside       204 DELETE /v2/queue/victim-web/delay
+admin        422 DELETE /v2/leader?backup=none
 view         200 GET    /metrics,/metrics/snapshot,/flags,/roles,demand,config,members,hash,read,snapshots
 view         200 GET    /weights,/quota
 view         405 GET    commands/agent_gone

@@ -75,7 +75,7 @@ class Services:
                 ("GET", "x/endpoints", None, 404), ("GET", "?kind=x", None, 400), ("GET", f"web?offset={2 ** 64 - 1}", None, 200)):
             answer = ask(self.master, method, f"services/{path}", body)
             equal(answer[0], status, f"{method} {path} {str(body)[:80]}: {answer[2]}")
-        equal(ask(self.master, "DELETE", "/v2/apps/web")[0], 405)
+        equal(ask(self.master, "POST", "/v2/apps/web")[0], 405)
         equal(self._revisions(), before)
 
     def each_trouble_has_its_reason(self):

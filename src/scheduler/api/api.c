@@ -16,6 +16,7 @@
 #include "scheduler/api/call_parse.h"
 #include "scheduler/api/event_streams.h"
 #include "scheduler/api/file_reads.h"
+#include "scheduler/api/marathon.h"
 #include "scheduler/api/relay.h"
 #include "scheduler/api/routes.h"
 #include "scheduler/api/series.h"
@@ -131,6 +132,7 @@ struct reading { /* waits until this master has applied what was committed befor
     struct api *api;
     const struct http_request *request; /* NULL once its connection is gone */
     const struct route *route;
+    bool lasts; /* ROUTE_LASTS */
 };
 
 static void reading_closed(void *ctx) {
@@ -142,18 +144,21 @@ static void reading_done(void *ctx, int status) {
     free(ctx);
     if (!reading.request) return;
     http_exchange_on_closed(reading.request->exchange, NULL, NULL);
-    if (status)
+    if (status && !reading.lasts)
         reply_unavailable(reading.request->exchange, "No leader could be asked");
     else
-        read_now(reading.api, reading.request, reading.route, false);
+        read_now(reading.api, reading.request, reading.route, status != 0);
 }
 
 /* Serves a read from this master's own state. False: the request is for the leader. */
 static bool read_serve(struct api *api, const struct http_request *r, const struct route *route) {
     const char *how = strcmp(r->method, "GET") ? NULL : http_request_header(r, "Conclave-Read");
     const struct freshness *freshness = &api->parts->freshness;
+    bool lasts = !how && (route->flags & ROUTE_LASTS) && freshness->ever;
+    bool fresh = (route->flags & ROUTE_FRESH) && (!lasts || freshness_holds(freshness, api->lead, clock_mono_ms()));
     if (!how && (route->flags & ROUTE_ANY) && !route_changes(route, r->method))
-        how = freshness->ever ? "local" : "linearizable"; /* right after its start the state may be of any age */
+        how = freshness->ever && !fresh ? "local"
+                                        : "linearizable"; /* right after its start the state may be of any age */
     if (!how) return false;
     if (!strcmp(how, "local")) {
         read_now(api, r, route, !freshness_holds(freshness, api->lead, clock_mono_ms()));
@@ -168,7 +173,7 @@ static bool read_serve(struct api *api, const struct http_request *r, const stru
         reply_unavailable(r->exchange, "Out of memory");
         return true;
     }
-    *reading = (struct reading){.api = api, .request = r, .route = route};
+    *reading = (struct reading){.api = api, .request = r, .route = route, .lasts = lasts};
     http_exchange_on_closed(r->exchange, reading_closed, reading);
     replica_read(api->lead->replica, reading_done, reading);
     return true;
@@ -289,6 +294,12 @@ void api_tick(struct api *api, uint64_t now_ms) {
     if (now_ms < api->review_due_ms) return;
     api->review_due_ms = now_ms + REVIEW_MS;
     access_review(api->parts, api->server, now_ms - api->leader_heard_ms >= CUT_OFF_MS);
+    if (now_ms - api->leader_heard_ms >= CUT_OFF_MS) app_streams_end(api->modules.app_streams);
+    app_streams_tick(api->modules.app_streams, now_ms);
+}
+
+void api_applied(struct api *api) {
+    app_streams_follow(api->modules.app_streams, api->lead->state);
 }
 
 static void on_again(uv_timer_t *timer) {
@@ -319,19 +330,21 @@ static bool modules_open(struct api *api) {
     struct api_modules *m = &api->modules;
     uv_loop_t *loop = api->parts->loop;
     api->log_files = (struct file_source){.loop = loop, .log_dir = "/master"};
-    *m = (struct api_modules){.diffs = diffs_new(),
+    *m = (struct api_modules){.app_streams = app_streams_new(),
+                              .diffs = diffs_new(),
                               .file_reads = file_reads_new(),
                               .log_files = &api->log_files,
                               .large_calls = large_calls_new(loop),
                               .relays = relays_new(),
                               .series = series_new(api->parts),
                               .surveys = surveys_new()};
-    return m->diffs && m->file_reads && m->large_calls && m->relays && m->series && m->surveys &&
+    return m->app_streams && m->diffs && m->file_reads && m->large_calls && m->relays && m->series && m->surveys &&
            answers_new(loop, &m->answers) == 0;
 }
 
 void api_free(struct api *api) {
     const struct api_modules *m = &api->modules;
+    app_streams_free(m->app_streams);
     diffs_free(m->diffs);
     file_reads_free(m->file_reads);
     large_calls_free(m->large_calls);
@@ -379,12 +392,17 @@ int api_open(struct master_parts *parts, struct api **ret, struct err *err) {
 void api_stop(struct api *api) {
     api->stopped = true;
     event_streams_stop(api->modules.event_streams);
+    app_streams_end(api->modules.app_streams);
     series_free(api->modules.series);
     api->modules.series = NULL;
 }
 
 void api_term_ended(struct api *api) {
     subscribers_end(api->modules.subscribers);
+}
+
+int api_listen_also(struct api *api, const struct address *address, struct err *err) {
+    return http_server_listen_also(api->server, address, err);
 }
 
 int api_listen_local(struct api *api, const char *path, struct err *err) {

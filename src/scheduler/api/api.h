@@ -31,7 +31,10 @@ void api_stop(struct api *api);
 void api_close(struct api *api, void (*closed)(void *ctx), void *ctx);
 /* Call it when the loop has ended, because work on libuv's pool may end after api_close. */
 void api_free(struct api *api);
+int api_listen_also(struct api *api, const struct address *address, struct err *err); /* on a second port */
 int api_listen_local(struct api *api, const char *path, struct err *err);
+/* Call it right after each command is applied. */
+void api_applied(struct api *api);
 /* Ends the streams that belong to a term of leadership. */
 void api_term_ended(struct api *api);
 /* Samples the figures of the charts, and cuts the streams of those who may no longer read them. */

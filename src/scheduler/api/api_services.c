@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * /conclave/v1/services, and the other routes that read services: overview, http_sd, traefik, /v2/apps and
- * /metrics/services. */
+ * /conclave/v1/services, and the other routes that read services: overview, http_sd, traefik and /metrics/services. */
 #include <stdio.h>
 #include <string.h>
 
@@ -105,17 +104,6 @@ void admin_traefik(struct call *call) {
         reply_unavailable(call->x, "This master may have missed changes: ask another master");
     else
         call_answer(call, &(struct question){.kind = QUESTION_TRAEFIK, .limit = UINT64_MAX});
-}
-
-void api_apps(struct call *call) {
-    struct question q = {.kind = QUESTION_APPS, .limit = UINT64_MAX, .sort = SORT_SERVICES};
-    const char *rest = path_read(call, "/apps", q.service);
-    if (!rest) return;
-    if (!is_read(call) || *rest)
-        call_reply_text(call, is_read(call) ? 404 : 405,
-                        "Of Marathon's API there is only GET /v2/apps and /v2/apps/NAME: use /conclave/v1/services");
-    else
-        named_answer(call, &q);
 }
 
 void api_metrics_services(struct call *call) {

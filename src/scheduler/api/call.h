@@ -21,6 +21,7 @@
 /* What the modules of the API remember between calls. api.c opens and closes each, and only its module looks inside. */
 struct api_modules {
     struct answers *answers;
+    struct app_streams *app_streams;
     struct diffs *diffs;
     struct event_streams *event_streams;
     struct file_reads *file_reads;

@@ -48,7 +48,6 @@ void admin_services(struct call *call); /* api_services.c */
 void admin_overview(struct call *call);
 void admin_http_sd(struct call *call);
 void admin_traefik(struct call *call);
-void api_apps(struct call *call);
 void admin_stacks(struct call *call);
 void api_metrics_services(struct call *call);
 

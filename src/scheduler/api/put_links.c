@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/api/put_links.h"
 
+#include <string.h>
+
+#include "base/bits.h"
+#include "marathon/app.h"
 #include "scheduler/state/order.h"
 #include "scheduler/state/secrets.h"
+
+#define SERVICE_PORT_FIRST 10000 /* as in Marathon */
+#define SERVICE_PORTS      10000
 
 static void uses_settle(const struct state *state, const char *role, Conclave__Services__SecretUse **uses,
                         size_t *count, bool dry_run) {
@@ -23,6 +30,52 @@ void put_secrets_settle(const struct state *state, Conclave__Log__ServicePut *pu
     uses_settle(state, role, spec->secrets, &spec->n_secrets, dry_run);
     uses_settle(state, role, spec->configs, &spec->n_configs, dry_run);
     if (dry_run) spec->pull_secret = NULL;
+}
+
+static void ports_note(const Conclave__Services__Spec *spec, struct bits *taken) {
+    for (size_t i = 0; spec->app && i < spec->app->n_ports; i++)
+        if (spec->app->ports[i]->service_port) (void)bits_add(taken, spec->app->ports[i]->service_port);
+}
+
+/* With requirePorts a service port would be a fixed port of the host. */
+static bool lacks_ports(const Conclave__Services__Spec *spec) {
+    bool lacks = false;
+    for (size_t i = 0; spec->app && i < spec->app->n_ports; i++)
+        lacks |= !spec->app->ports[i]->service_port;
+    for (size_t i = 0; lacks && !spec_network(spec) && i < spec->n_port_names; i++)
+        lacks = !spec_port(spec, i).host;
+    return lacks;
+}
+
+/* The search begins at a place that follows from the id. So two requests that are under way at once, and do not see
+ * each other, are unlikely to choose the same. If all are taken, the port stays without one. */
+static void ports_choose(Conclave__Services__App *app, struct bits *taken) {
+    uint64_t start = hash64_of(app->id, strlen(app->id)) % SERVICE_PORTS;
+    for (size_t i = 0, tried = 0; i < app->n_ports; i++)
+        for (; !app->ports[i]->service_port && tried < SERVICE_PORTS; tried++) {
+            uint32_t number = (uint32_t)(SERVICE_PORT_FIRST + (start + tried) % SERVICE_PORTS);
+            if (bits_has(taken, number)) continue;
+            (void)bits_add(taken, number);
+            app->ports[i]->has_service_port = true;
+            app->ports[i]->service_port = number;
+        }
+}
+
+void puts_ports_settle(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count) {
+    struct bits taken = {0};
+    bool lacks = false;
+    for (size_t i = 0; i < count; i++) {
+        const struct service *known = state_service_by_name(state, puts[i]->name);
+        if (known && lacks_ports(puts[i]->spec))
+            app_service_ports_keep(puts[i]->spec, state_version(state, known->version)->parsed);
+        lacks |= lacks_ports(puts[i]->spec);
+        ports_note(puts[i]->spec, &taken);
+    }
+    for (const struct service *s = NULL; lacks && (s = state_service_next(state, s ? s->number : 0));)
+        ports_note(state_version(state, s->version)->parsed, &taken);
+    for (size_t i = 0; i < count; i++)
+        if (lacks_ports(puts[i]->spec)) ports_choose(puts[i]->spec->app, &taken);
+    bits_clear(&taken);
 }
 
 int puts_order_check(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count, struct err *err) {

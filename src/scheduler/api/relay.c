@@ -37,6 +37,7 @@ struct relay {
     char host[128];                            /* of an agent's file */
     char disposition[FILES_DISPOSITION_BYTES]; /* empty unless it is a download */
     bool streaming, verbatim, records;
+    bool typed;      /* the headers pass as in a verbatim answer */
     bool for_itself; /* the request names no principal */
 };
 
@@ -64,18 +65,21 @@ static size_t answer_fields(const struct relay *r, int status, struct http_field
     static const struct {
         const char *name;
         bool always; /* else only in a verbatim answer */
-    } passed[] = {{"Conclave-Gone", true},   {"Conclave-Size", true}, {"Retry-After", true},
-                  {"Content-Type", false},   {"Location", false},     {"Conclave-Index", false},
-                  {"Mesos-Stream-Id", false}};
+    } passed[] = {{"Conclave-Gone", true},    {"Conclave-Size", true},
+                  {"Retry-After", true},      {"Content-Type", false},
+                  {"Location", false},        {"Conclave-Index", false},
+                  {"Mesos-Stream-Id", false}, {"Marathon-Deployment-Id", false},
+                  {"Conclave-Notes", false}};
     bool download = status == 200 && *r->disposition;
     const char *type = download ? "application/octet-stream" : status == 200 ? "application/json" : "text/plain";
     size_t n = 0;
     if (status == 200 && r->records) type = "application/recordio";
-    if (!r->verbatim) ret[n++] = (struct http_field){"Content-Type", type};
+    if (!r->verbatim && !r->typed) ret[n++] = (struct http_field){"Content-Type", type};
     if (download) ret[n++] = (struct http_field){"Content-Disposition", r->disposition};
     for (size_t i = 0; i < sizeof passed / sizeof *passed; i++) {
         const char *value = http_client_header(r->client, passed[i].name);
-        if (value && (r->verbatim || passed[i].always)) ret[n++] = (struct http_field){passed[i].name, value};
+        if (value && (r->verbatim || r->typed || passed[i].always))
+            ret[n++] = (struct http_field){passed[i].name, value};
     }
     return n;
 }
@@ -159,7 +163,9 @@ bool relay_brought(const struct http_request *request) {
 
 void relay_change(const struct call *call, const char *leader) {
     const struct http_request *r = call->request;
-    const struct relay relay = {.call = *call, .count = &call->modules->relays->changes, .failed = change_failed};
+    bool marathon = !strncmp(r->path, "/v2/", 4); /* its errors are JSON too, and it has a limit of its own */
+    const struct relay relay = {
+        .call = *call, .count = &call->modules->relays->changes, .failed = change_failed, .typed = marathon};
     const struct http_client_request request = {.address = leader,
                                                 .method = r->method,
                                                 .target = r->target,
@@ -171,7 +177,8 @@ void relay_change(const struct call *call, const char *leader) {
                                                 .answer_bytes_max = CHANGE_MAX};
     if (relay_brought(r))
         reply_unavailable(call->x, "No leader elected");
-    else if (r->body_len > CHANGE_MAX && !strstr(r->path, "/v1/secrets/")) /* that route has a limit of its own */
+    else if (r->body_len > CHANGE_MAX && !marathon &&
+             !strstr(r->path, "/v1/secrets/")) /* that route has a limit of its own */
         call_reply_text(call, 413, "The request is larger than 256 KiB");
     else if (!relay_start(&relay, &request))
         reply_unavailable(call->x, "Too many changes wait for the leader: try again");

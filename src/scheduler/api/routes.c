@@ -5,6 +5,7 @@
 
 #include "operator/routes.h"
 #include "scheduler/api/handlers.h"
+#include "scheduler/api/marathon.h"
 #include "wire/volume_stream.h"
 
 /* Without the leading process name: "/master/state" and "/state" are one route. A row without its rights does not
@@ -19,7 +20,11 @@ static const struct route routes[] = {
     {"/metrics", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, api_metrics},
     {"/metrics/snapshot", 0, RIGHT_VIEW, RIGHT_NONE, api_metrics_snapshot},
     {"/metrics/services", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, api_metrics_services},
-    {"/v2/apps", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, api_apps},
+
+    {"/ping", ROUTE_EXACT | ROUTE_PROBE, RIGHT_ANYBODY, RIGHT_NONE, api_ping},
+    {"/v2", ROUTE_ANY | ROUTE_FRESH, RIGHT_VIEW_OWN, RIGHT_RUN, api_marathon},
+    {"/v2/apps", ROUTE_ANY | ROUTE_FRESH | ROUTE_LASTS, RIGHT_VIEW_OWN, RIGHT_RUN, api_marathon},
+    {"/v2/leader", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_ADMIN, api_marathon},
 
     {"/api/v1/scheduler", ROUTE_LEADER, RIGHT_RUN, RIGHT_RUN, api_scheduler},
     {"/state", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_NONE, api_state},

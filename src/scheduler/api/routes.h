@@ -12,6 +12,8 @@ enum route_flags {
     ROUTE_FORM = 1 << 3,   /* its body may be a form */
     ROUTE_PROBE = 1 << 4,  /* it is for anybody, also over plain HTTP and before this master can check secrets */
     ROUTE_TAR = 1 << 5,    /* its body may be a tar */
+    ROUTE_FRESH = 1 << 6,  /* with ROUTE_ANY: a read has all changes that were answered before it began */
+    ROUTE_LASTS = 1 << 7,  /* with that: but without a leader it is answered as things stand here */
 };
 
 struct route {

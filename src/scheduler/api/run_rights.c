@@ -70,6 +70,7 @@ int run_rights_spec(const struct caller *caller, const char *role, const Conclav
                     struct err *err) {
     if (spec->confined) return images_check(caller, role, err);
     int rc = run_check(caller, role, user_or_root(spec_user_of_image(spec) ? NULL : spec->user), err);
+    if (rc == 0 && spec->n_parameters) rc = run_check(caller, role, "root", err); /* one may name a user or a group */
     return rc ? rc : host_check(caller, spec->host ? "x-host" : spec_options_need_host(spec), err);
 }
 

@@ -107,8 +107,7 @@ static int rights_check(const struct call *call, const char *name, const struct 
     return rc ? rc : run_rights_spec(call->caller, role, put->spec, err);
 }
 
-/* Tells a new version that its maker may run as root. That matters only beside an image and a user of the agents. */
-static void root_right_note(const struct call *call, const char *name, Conclave__Log__Command *command) {
+void root_right_note(const struct call *call, const char *name, Conclave__Log__Command *command) {
     const struct state *state = call->lead->state;
     const struct service *known = state_service_by_name(state, name);
     Conclave__Log__ServicePut *put = command->service_put;
@@ -163,6 +162,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
     }
     root_right_note(call, c->name, command->message);
     if (put) put_secrets_settle(call->lead->state, put, c->dry_run);
+    if (put) puts_ports_settle(call->lead->state, &put, 1);
     if (put && !c->dry_run && puts_order_check(call->lead->state, &put, 1, &err)) { /* a file may reverse an order */
         call_reply_text(call, 409, err.text);
         return;
@@ -349,8 +349,8 @@ static void batch_propose(const struct call *call, Conclave__Log__ServicePut **p
     free(b);
 }
 
-static int batch_put_make(const struct call *call, const struct compose_service *s, char *source,
-                          Conclave__Log__ServicePut *ret, struct err *err) {
+int service_put_make(const struct call *call, const struct compose_service *s, char *source,
+                     Conclave__Log__ServicePut *ret, struct err *err) {
     struct volume_notes notes;
     defaults_settle(call->lead->state, s->name, s->spec);
     conclave__log__service_put__init(ret);
@@ -387,11 +387,12 @@ void services_put_serve(struct call *call) {
                  : err_set(&err, ERR_INVALID, "The query has an unknown key: this takes source=FILE and dry_run=1");
     for (size_t i = 0; i < file.count && rc == 0; i++) {
         puts[i] = arena_alloc(&arena, sizeof **puts);
-        rc = puts[i] ? batch_put_make(call, &file.services[i], source, puts[i], &err)
+        rc = puts[i] ? service_put_make(call, &file.services[i], source, puts[i], &err)
                      : err_set(&err, ERR_LIMIT, "The body is too large");
     }
     for (size_t i = 0; i < file.count && rc == 0; i++)
         put_secrets_settle(call->lead->state, puts[i], dry_run != 0);
+    if (rc == 0) puts_ports_settle(call->lead->state, puts, file.count);
     if (rc == 0) rc = puts_order_check(call->lead->state, puts, file.count, &err);
     if (rc)
         call_reply_text(call, err_http_status(rc), err.text);

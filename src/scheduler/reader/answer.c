@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "scheduler/frameworks/events.h"
+#include "scheduler/reader/app_rows.h"
 #include "scheduler/reader/demand.h"
 #include "scheduler/reader/legacy.h"
 #include "scheduler/reader/machines.h"
@@ -144,7 +145,7 @@ static const struct {
     [QUESTION_ENDPOINTS] = {endpoints_write, 0, NULL},
     [QUESTION_TARGETS] = {targets_write, 0, "application/json"},
     [QUESTION_TRAEFIK] = {traefik_write, 0, NULL},
-    [QUESTION_APPS] = {apps_write, 0, NULL},
+    [QUESTION_APPS] = {apps_write, 0, "application/json"},
     [QUESTION_ROLE_SHARES] = {role_shares_write, SOFT_AGENTS | SOFT_FRAMEWORKS, NULL},
     [QUESTION_FRAMEWORK_WHY] = {framework_why_write, SOFT_AGENTS | SOFT_FRAMEWORKS, NULL},
     [QUESTION_DEMAND] = {demand_write, SOFT_AGENTS, NULL},

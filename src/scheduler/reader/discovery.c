@@ -5,12 +5,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "scheduler/reader/copy_rows.h"
-#include "scheduler/reader/diagnosis.h"
-#include "wire/resources_need.h"
-#include "wire/resources_use.h"
 
 #define META "__meta_conclave_"
 
@@ -88,94 +84,4 @@ void targets_write(struct json_writer *w, const struct question *q, const struct
                 if (!strcmp(whereabouts_protocol(&at, i), "tcp")) target_write(w, s, slot, &at, i);
         }
     json_end_array(w);
-}
-
-/* ---- Marathon ---- */
-
-static void member_time(struct json_writer *w, const char *key, uint64_t wall_ms) {
-    const time_t seconds = (time_t)(wall_ms / 1000);
-    struct tm tm = {0};
-    char text[64];
-    (void)gmtime_r(&seconds, &tm);
-    size_t len = strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &tm);
-    (void)snprintf(text + len, sizeof text - len, ".%03uZ", (unsigned)(wall_ms % 1000));
-    member_string(w, key, text);
-}
-
-static void app_task_write(struct json_writer *w, const char *app, const struct whereabouts *at) {
-    json_begin_object(w);
-    member_string(w, "id", at->task->id);
-    member_string(w, "appId", app);
-    member_string(w, "slaveId", at->agent->id);
-    member_string(w, "host", at->address);
-    member_string(w, "state", task_state_name(at->task->state));
-    member_time(w, "stagedAt", at->task->created_wall_ms);
-    member_time(w, "startedAt", at->task->started_wall_ms);
-    member_time(w, "version", at->version->created_wall_ms);
-    member_array(w, RESOURCES_PORTS_KEY);
-    for (size_t i = 0; i < at->port_count; i++)
-        json_u64(w, at->numbers[i]);
-    json_end_array(w);
-    json_end_object(w);
-}
-
-static void app_spec_write(struct json_writer *w, const struct version *version) {
-    const Conclave__Services__Spec *spec = version->parsed;
-    const char *name;
-    int64_t milli;
-    member_time(w, "version", version->created_wall_ms);
-    member_string(w, "cmd", spec->command);
-    member_array(w, "args");
-    for (size_t i = 0; i < spec->n_arguments; i++)
-        json_string(w, spec->arguments[i]);
-    json_end_array(w);
-    for (uint32_t i = 0; i < 4 && (name = resources_figure(&version->policy.need.amounts, i, &milli)); i++) {
-        json_key(w, name); /* the first four figures are Marathon's */
-        json_milli(w, milli);
-    }
-    member_object(w, "labels");
-    for (size_t i = 0; i < spec->n_labels; i++)
-        member_string(w, spec->labels[i]->key, spec->labels[i]->value);
-    json_end_object(w);
-    member_bool(w, "requirePorts", false);
-    member_array(w, "portDefinitions");
-    for (size_t i = 0; i < spec->n_port_names; i++) {
-        json_begin_object(w);
-        member_u64(w, "port", 0); /* each task has its own */
-        member_string(w, "name", spec_port(spec, i).name);
-        member_string(w, "protocol", whereabouts_protocol(&(struct whereabouts){.version = version}, i));
-        json_end_object(w);
-    }
-    json_end_array(w);
-}
-
-static void app_write(struct json_writer *w, const struct view *view, const struct service *s) {
-    char id[SERVICE_NAME_MAX + 2];
-    struct diagnosis d;
-    diagnose(view, s, &(int64_t){0}, &d);
-    (void)snprintf(id, sizeof id, "/%s", s->name);
-    json_begin_object(w);
-    member_string(w, "id", id);
-    member_u64(w, "instances", s->stopped ? 0 : d.count);
-    app_spec_write(w, state_version(view->state, s->version));
-    member_u64(w, "tasksRunning", d.running);
-    member_u64(w, "tasksHealthy", d.ready);
-    member_u64(w, "tasksUnhealthy", d.unhealthy);
-    member_array(w, "tasks");
-    for (const struct slot *slot = NULL; view_goes_on(view, w) && (slot = service_slot_after(s, slot));) {
-        struct whereabouts at;
-        if (whereabouts_find(view->state, slot, slot_endpoint(view->state, slot), &at)) app_task_write(w, id, &at);
-    }
-    json_end_array(w);
-    json_end_object(w);
-    diagnosis_done(&d);
-}
-
-void apps_write(struct json_writer *w, const struct question *q, const struct view *view) {
-    if (!*q->service) member_array(w, "apps");
-    for (const struct service *s = NULL; view_goes_on(view, w) && (s = question_service_after(q, view->state, s));) {
-        if (*q->service) json_key(w, "app");
-        app_write(w, view, s);
-    }
-    if (!*q->service) json_end_array(w);
 }

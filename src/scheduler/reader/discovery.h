@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Tells clients where the copies of services are. All three forms list only the copies that slot_endpoint names. */
+ * Tells clients where the copies of services are. Both forms list only the copies that slot_endpoint names. */
 #ifndef CONCLAVE_SCHEDULER_READER_DISCOVERY_H
 #define CONCLAVE_SCHEDULER_READER_DISCOVERY_H
 
@@ -9,7 +9,5 @@
 void endpoints_write(struct json_writer *w, const struct question *q, const struct view *view);
 /* Writes the whole array that Prometheus' http_sd reads: one target for each TCP port. */
 void targets_write(struct json_writer *w, const struct question *q, const struct view *view);
-/* Marathon's GET /v2/apps and /v2/apps/NAME, always with their tasks. */
-void apps_write(struct json_writer *w, const struct question *q, const struct view *view);
 
 #endif

@@ -8,6 +8,7 @@
 
 #define SHORT_ROWS   100   /* written; a row of an agent or task has some 650 bytes */
 #define SHORT_PASSED 20000 /* looked at, and mostly left out */
+#define APP_ROWS     20    /* that the definition of an app costs */
 #define COMPARED     20    /* a record whose texts are compared costs as much as so many that are only passed */
 
 void question_restrict(struct question *q, const struct caller *caller) {
@@ -32,7 +33,7 @@ bool question_same(const struct question *a, const struct question *b) {
            !strcmp(a->framework, b->framework) && !strcmp(a->task, b->task) && !strcmp(a->search, b->search) &&
            a->order == b->order && !strcmp(a->service, b->service) && a->sort == b->sort && a->copies == b->copies &&
            a->stale == b->stale && !strcmp(a->volume, b->volume) && !strcmp(a->role, b->role) &&
-           !strcmp(a->source, b->source);
+           !strcmp(a->source, b->source) && !memcmp(&a->apps, &b->apps, sizeof a->apps);
 }
 
 bool question_finds(const struct question *q, const char *text) {
@@ -170,7 +171,8 @@ static bool services_are_short(const struct question *q, const struct state *sta
     uint64_t services = one ? 1 : state_service_count(state), slots = one ? one->slot_count : state_slot_count(state);
     uint64_t paged = slots < q->limit ? slots : q->limit, written = services;
     if (q->kind == QUESTION_ENDPOINTS) return paged <= SHORT_ROWS && slots <= SHORT_PASSED;
-    if (q->kind == QUESTION_TARGETS || q->kind == QUESTION_APPS) return services + slots <= SHORT_ROWS;
+    if (q->kind == QUESTION_TARGETS) return services + slots <= SHORT_ROWS;
+    if (q->kind == QUESTION_APPS) return APP_ROWS * services + slots <= SHORT_ROWS;
     if (q->kind == QUESTION_WHY || q->kind == QUESTION_DEMAND) written += agents;
     if (q->kind == QUESTION_SERVICE_METRICS) written += state_volume_count(state);
     if (q->kind == QUESTION_SERVICES && q->copies) written += slots;

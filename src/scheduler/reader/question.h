@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "scheduler/reader/app_question.h"
 #include "scheduler/state/services.h"
 #include "scheduler/state/sight.h"
 #include "scheduler/state/volumes.h"
@@ -36,7 +37,7 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_ENDPOINTS,       /* GET /conclave/v1/services/NAME/endpoints */
                      QUESTION_TARGETS,         /* GET /conclave/v1/http_sd */
                      QUESTION_TRAEFIK,         /* GET /conclave/v1/traefik */
-                     QUESTION_APPS,            /* GET /v2/apps */
+                     QUESTION_APPS,            /* GET /v2/apps, and the other lists of Marathon */
                      QUESTION_ROLE_SHARES,     /* GET /conclave/v1/roles */
                      QUESTION_FRAMEWORK_WHY,   /* GET /conclave/v1/frameworks/why */
                      QUESTION_DEMAND,          /* GET /conclave/v1/demand */
@@ -68,6 +69,7 @@ struct question {
     bool copies;                         /* a list of services has their copies too; one of roles, who waits */
     bool stale;                          /* the answer says that this master may have missed changes */
     uint64_t offset, limit;
+    struct app_question apps;
     bool restricted; /* question_restrict */
     struct caller caller;
 };

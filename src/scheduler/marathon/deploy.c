@@ -1,0 +1,295 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/marathon/deploy.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "scheduler/api/put_links.h"
+#include "scheduler/api/run_rights.h"
+#include "scheduler/api/service_writes.h"
+#include "scheduler/marathon/proposal.h"
+#include "scheduler/reader/deployments.h"
+
+#define LOCKED                                                                                                         \
+    "App is locked by one or more deployments. Override with the option '?force=true'. View details at "               \
+    "'/v2/deployments/<DEPLOYMENT_ID>'."
+#define STEPS_BYTES (1u << 20)
+
+struct planned {
+    const struct service *known;    /* NULL: it is made */
+    struct compose_service service; /* without a specification for an edit */
+    bool same;                      /* that is the stored one */
+    json_t *definition;             /* owned; NULL if it needs no order anew */
+    Conclave__Log__ServiceEdit edit;
+};
+
+static const struct state *state_of(const struct deploy *d) {
+    return d->call->lead->state;
+}
+
+void deploy_init(struct deploy *d, const struct call *call) {
+    *d = (struct deploy){.call = call, .force = query_flag(call, "force", false), .status = 200};
+    d->planned = arena_alloc(call->arena, SERVICE_PUTS_MAX * sizeof *d->planned);
+    d->kills = arena_alloc(call->arena, PROPOSAL_KILLS_MAX * sizeof(struct task *));
+    CHECK(d->planned && d->kills);
+    if (state_config(state_of(d))->level < 2)
+        deploy_refuse(d, 409,
+                      "Changes through Marathon's API need feature level 2: conclave status says how to raise it");
+}
+
+bool deploy_is_refused(const struct deploy *d) {
+    return d->refusal || d->report.faults.count >= REPORT_REMARKS;
+}
+
+void deploy_refuse(struct deploy *d, int status, const char *fmt, ...) {
+    va_list ap;
+    if (d->refusal) return;
+    d->refusal = status;
+    va_start(ap, fmt);
+    (void)vsnprintf(d->why, sizeof d->why, fmt, ap);
+    va_end(ap);
+}
+
+/* ---- collecting ---- */
+
+static bool may_change(struct deploy *d, const struct service *service, bool any_version) {
+    struct err err;
+    if (!caller_may(d->call->caller, RIGHT_ADMIN) &&
+        run_rights_service(d->call->caller, state_of(d), service, any_version, &err))
+        deploy_refuse(d, 403, "%s", err.text);
+    return !deploy_is_refused(d);
+}
+
+const struct service *deploy_find(struct deploy *d, const char *id, bool needed) {
+    const struct service *service = app_find(state_of(d), id);
+    if (!service && needed) deploy_refuse(d, 404, "App '%s' does not exist", id);
+    return service && may_change(d, service, false) ? service : NULL;
+}
+
+json_t *deploy_updated(const struct deploy *d, const struct service *known, json_t *update) {
+    const struct compose_service stored = app_stored(state_of(d), known, app_wish(state_of(d), known));
+    json_auto_t *definition = app_of_service(&stored);
+    return app_updated(definition, update);
+}
+
+/* Returns NULL after a refusal. */
+static struct planned *planned_add(struct deploy *d, const struct service *known) {
+    if (d->count == SERVICE_PUTS_MAX) deploy_refuse(d, 422, "One request changes at most %d apps", SERVICE_PUTS_MAX);
+    if (deploy_is_refused(d) || (known && !may_change(d, known, false))) return NULL;
+    d->planned[d->count] = (struct planned){.known = known};
+    return &d->planned[d->count++];
+}
+
+/* An app that is being deleted is locked by that deployment, and apply makes it anew otherwise. */
+static void name_check(struct deploy *d, const char *id, const char *role) {
+    const struct state *state = state_of(d);
+    char name[SERVICE_NAME_MAX + 1];
+    const struct service *other = state_service_by_name(state, app_service_name(id, name));
+    if (other && other->removed && may_change(d, other, false)) {
+        bool revives = app_spec(state, other)->app && !strcmp(service_role(state, other), role);
+        if (revives && (d->force || !other->pending)) return;
+        d->locked_by = other->pending ? other->wish : 0;
+        if (revives) deploy_refuse(d, 409, LOCKED);
+        deploy_refuse(d, 409, "App '%s' is being deleted: try again when its tasks have ended", id);
+    } else if (other) {
+        deploy_refuse(d, 409, "App '%s' would be the service %s, and that name is taken: choose another id", id, name);
+    }
+}
+
+void deploy_definition(struct deploy *d, json_t *definition) {
+    json_auto_t *own = definition;
+    if (++d->definitions > DEPLOY_DEFINITIONS_MAX)
+        deploy_refuse(d, 422, "One request defines at most %d apps: send their groups one by one, or use conclave up",
+                      DEPLOY_DEFINITIONS_MAX);
+    if (!own) return;
+    const struct service *known = deploy_find(d, text_at(own, "id"), false);
+    if (!known) name_check(d, text_at(own, "id"), text_at(own, "role"));
+    struct planned *p = planned_add(d, known);
+    if (!p) return;
+    const struct compose_service stored =
+        known ? app_stored(state_of(d), known, app_wish(state_of(d), known)) : (struct compose_service){0};
+    if (!app_to_service(own, known ? &stored : NULL, d->call->arena, &p->service, &p->same, &d->report)) {
+        d->count--;
+        return;
+    }
+    /* Without the right, a host path must be one that the agents open to all. */
+    if (!caller_may(d->call->caller, RIGHT_HOST)) p->service.spec->has_host = p->service.spec->host = false;
+    p->definition = json_incref(own);
+}
+
+void deploy_wish(struct deploy *d, const struct service *service, struct past_wish wish) {
+    struct planned *p = planned_add(d, service);
+    if (!p) return;
+    p->service = app_stored(state_of(d), service, wish);
+    p->service.spec = app_spec_copy(p->service.spec, d->call->arena);
+    CHECK(p->service.spec);
+    p->same = wish.version == service->version;
+    if (p->service.spec->global && wish.count != app_wish(state_of(d), service).count)
+        deploy_refuse(d, 422, "%s is global, so it has one copy on each machine", service->name);
+}
+
+void deploy_scale(struct deploy *d, const struct service *service, uint32_t count) {
+    if (count > SERVICE_COUNT_MAX) deploy_refuse(d, 422, "An app has at most %d instances", SERVICE_COUNT_MAX);
+    deploy_wish(d, service, (struct past_wish){.version = service->version, .count = count});
+}
+
+void deploy_edit(struct deploy *d, const struct service *service, Conclave__Log__ServiceEdit__What what) {
+    struct planned *p = may_change(d, service, what == EDIT(REVERT)) ? planned_add(d, service) : NULL;
+    if (!p) return;
+    conclave__log__service_edit__init(&p->edit);
+    p->edit.name = service->name;
+    p->edit.what = what;
+    p->edit.has_if_revision = true;
+    p->edit.if_revision = service->revision;
+}
+
+void deploy_restart(struct deploy *d, const struct service *service) {
+    if (may_change(d, service, false)) d->restarted = service;
+}
+
+void deploy_kill(struct deploy *d, const struct service *service, const struct task *task) {
+    if (d->kill_count == PROPOSAL_KILLS_MAX)
+        deploy_refuse(d, 422, "One request kills at most %d tasks", PROPOSAL_KILLS_MAX);
+    if (may_change(d, service, false)) d->kills[d->kill_count++] = task;
+}
+
+/* ---- the command ---- */
+
+static json_t *ids_of_all(const struct deploy *d) {
+    json_t *ids = json_object();
+    char id[APP_ID_BYTES];
+    for (const struct service *s = NULL; (s = app_after(state_of(d), d->call->caller, "/", s));)
+        (void)json_object_set_new(ids, app_id(state_of(d), s, id), json_true());
+    for (const struct planned *p = d->planned; p < d->planned + d->count; p++)
+        if (p->definition)
+            (void)json_object_set_new(ids, text_at(p->definition, "id"), json_true());
+        else if (!p->service.spec)
+            (void)json_object_del(ids, app_id(state_of(d), p->known, id));
+    return ids;
+}
+
+/* An app that stays as it is keeps its order, because a new one would restart it. */
+static void orders_set(struct deploy *d) {
+    json_auto_t *ids = NULL;
+    for (struct planned *p = d->planned; p < d->planned + d->count; p++) {
+        Conclave__Services__Spec *spec = p->definition ? p->service.spec : NULL;
+        if (!spec || !spec->app) continue;
+        if (d->group && group_dependencies_set(d->group, spec->app, d->call->arena)) p->same = false;
+        json_t *own = value_at(p->definition, "dependencies");
+        if (!ids && !p->same && (own || spec->app->n_group_dependencies)) ids = ids_of_all(d);
+        if (!p->same) app_order_set(spec, own, ids, d->call->arena, &d->report);
+    }
+}
+
+/* Returns Marathon's word for the change, or NULL if it leaves the app as it is. */
+static const char *action_of(const struct deploy *d, const struct planned *p) {
+    if (!p->known) return "StartApplication";
+    if (!p->service.spec) return p->edit.what == EDIT(REMOVE) ? "StopApplication" : NULL;
+    if (!p->same) return "RestartApplication";
+    return p->service.count != app_wish(state_of(d), p->known).count ? "ScaleApplication" : NULL;
+}
+
+static void lock_check(struct deploy *d, const struct service *service) {
+    if (!service || !service->pending || d->force || d->refusal || d->answer == ANSWER_STEPS) return;
+    d->locked_by = service->wish;
+    deploy_refuse(d, 409, LOCKED);
+}
+
+static void command_fill(struct deploy *d, Conclave__Log__ServicePutAll *all) {
+    struct err err;
+    all->puts = arena_alloc(d->call->arena, d->count * sizeof(void *));
+    all->edits = arena_alloc(d->call->arena, d->count * sizeof(void *));
+    CHECK(all->puts && all->edits);
+    for (struct planned *p = d->planned; p < d->planned + d->count && !d->refusal; p++) {
+        if (action_of(d, p)) lock_check(d, p->known);
+        if (!p->service.spec) all->edits[all->n_edits++] = &p->edit;
+        if (!p->service.spec || !action_of(d, p)) continue;
+        Conclave__Log__ServicePut *put = all->puts[all->n_puts++] = arena_alloc(d->call->arena, sizeof *put);
+        CHECK(put);
+        p->service.has_revision = true;
+        p->service.revision = p->known ? p->known->revision : 0;
+        if (service_put_make(d->call, &p->service, (char *)"", put, &err))
+            deploy_refuse(d, err.code == ERR_FORBIDDEN ? 403 : 422, "%s", err.text);
+        put_secrets_settle(state_of(d), put, false);
+    }
+    if (d->refusal) return;
+    puts_ports_settle(state_of(d), all->puts, all->n_puts);
+    if (puts_order_check(state_of(d), all->puts, all->n_puts, NULL))
+        report_fault(&d->report, "/dependencies", "Dependency graph has cyclic dependencies.");
+}
+
+static void refusal_reply(const struct deploy *d) {
+    char id[DEPLOYMENT_ID_BYTES];
+    struct json_writer w;
+    struct buf body;
+    buf_init(&body, STEPS_BYTES);
+    json_writer_init(&w, &body);
+    json_begin_object(&w);
+    member_string(&w, "message", d->why);
+    if (d->locked_by) {
+        member_array(&w, "deployments");
+        json_begin_object(&w);
+        member_string(&w, "id", deployment_id(state_of(d), d->locked_by, id));
+        json_end_object(&w);
+        json_end_array(&w);
+    }
+    json_end_object(&w);
+    reply_json(d->call->x, d->refusal, NULL, 0, &body);
+}
+
+static void steps_reply(const struct deploy *d) {
+    char id[APP_ID_BYTES];
+    struct json_writer w;
+    struct buf body;
+    buf_init(&body, STEPS_BYTES);
+    json_writer_init(&w, &body);
+    json_begin_object(&w);
+    member_array(&w, "steps");
+    for (const struct planned *p = d->planned; p < d->planned + d->count; p++) {
+        if (!action_of(d, p)) continue;
+        json_begin_object(&w);
+        member_array(&w, "actions");
+        app_action_write(&w, action_of(d, p),
+                         p->known ? app_id(state_of(d), p->known, id) : text_at(p->definition, "id"));
+        json_end_array(&w);
+        json_end_object(&w);
+    }
+    json_end_array(&w);
+    json_end_object(&w);
+    reply_json(d->call->x, 200, NULL, 0, &body);
+}
+
+/* Marathon pulls for each task if forcePullImage is set. Here all copies of a version run one build. */
+static void restart_propose(const struct deploy *d) {
+    const struct service *service = d->restarted;
+    const struct compose_service stored = app_stored(state_of(d), service, app_wish(state_of(d), service));
+    json_auto_t *definition = app_of_service(&stored);
+    bool keeps = !flag_at(definition, "container.docker.forcePullImage");
+    const struct command *command =
+        COMMAND(service_restart, .name = service->name, .has_if_revision = true, .if_revision = service->revision,
+                .has_keep_build = keeps, .keep_build = keeps);
+    root_right_note(d->call, service->name, command->message);
+    proposal_begin(d, command);
+}
+
+void deploy_end(struct deploy *d) {
+    Conclave__Log__ServicePutAll all = CONCLAVE__LOG__SERVICE_PUT_ALL__INIT;
+    *d->report.within = '\0';
+    if (!d->refusal && !d->report.faults.count) orders_set(d);
+    if (!d->refusal && !d->report.faults.count) command_fill(d, &all);
+    lock_check(d, d->restarted);
+    if (d->refusal)
+        refusal_reply(d);
+    else if (d->report.faults.count)
+        reply_faults(d->call->x, &d->report);
+    else if (d->answer == ANSWER_STEPS)
+        steps_reply(d);
+    else if (d->restarted)
+        restart_propose(d);
+    else
+        proposal_begin(d, COMMAND_OF(service_put_all, &all));
+    for (size_t i = 0; i < d->count; i++)
+        json_decref(d->planned[i].definition);
+}

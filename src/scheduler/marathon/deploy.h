@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Collects what one request changes, and makes one command of it: all of it happens, or nothing. Only the leader gets
+ * here. The first refusal is kept and ends the collecting, so a route need not test in between. */
+#ifndef CONCLAVE_SCHEDULER_MARATHON_DEPLOY_H
+#define CONCLAVE_SCHEDULER_MARATHON_DEPLOY_H
+
+#include "marathon/group.h"
+#include "scheduler/marathon/request.h"
+
+#define DEPLOY_DEFINITIONS_MAX 250 /* in one request, because each keeps the state thread for some time */
+#define EDIT(name)             CONCLAVE__LOG__SERVICE_EDIT__WHAT__##name
+
+enum deploy_answer {
+    ANSWER_DEPLOYMENT, /* its id and version */
+    ANSWER_APP,        /* the one app that is made */
+    ANSWER_STEPS,      /* what would happen; nothing does */
+    ANSWER_TASKS,      /* those that are killed */
+    ANSWER_TASK,
+    ANSWER_NOTHING
+};
+
+struct deploy {
+    const struct call *call;
+    bool force; /* also while a deployment of an app is under way */
+    enum deploy_answer answer;
+    int status;
+    char location[APP_ID_BYTES]; /* of what it makes, or "" */
+    const struct group *group;   /* whose dependencies hold; may be NULL */
+    struct report report;
+    /* private */
+    int refusal;
+    char why[512];
+    uint64_t locked_by;
+    struct planned *planned;
+    const struct task **kills;
+    size_t count, kill_count, definitions;
+    const struct service *restarted;
+};
+
+void deploy_init(struct deploy *d, const struct call *call);
+bool deploy_is_refused(const struct deploy *d);
+__attribute__((format(printf, 3, 4))) void deploy_refuse(struct deploy *d, int status, const char *fmt, ...);
+
+/* Returns the app that a change names, or NULL. If the caller may not change it, the request is refused. With `needed`
+ * so it is if there is none. */
+const struct service *deploy_find(struct deploy *d, const char *id, bool needed);
+/* Returns the stored definition as a partial update changes it, not yet normalised. */
+json_t *deploy_updated(const struct deploy *d, const struct service *known, json_t *update);
+
+/* Makes or updates the app of a normalised definition, which may be NULL after a fault. It takes that over. */
+void deploy_definition(struct deploy *d, json_t *definition);
+/* The app gets that version and count. */
+void deploy_wish(struct deploy *d, const struct service *service, struct past_wish wish);
+void deploy_scale(struct deploy *d, const struct service *service, uint32_t count);
+void deploy_edit(struct deploy *d, const struct service *service, Conclave__Log__ServiceEdit__What what);
+/* It must be the only change. */
+void deploy_restart(struct deploy *d, const struct service *service);
+/* Tasks are killed when the rest has been applied. */
+void deploy_kill(struct deploy *d, const struct service *service, const struct task *task);
+
+/* Answers the call, now or when all is applied, and frees what was collected. */
+void deploy_end(struct deploy *d);
+
+#endif

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * /v2/groups. A change leaves the apps alone that the caller does not see. */
+#include <stdio.h>
+#include <string.h>
+
+#include "scheduler/marathon/deploy.h"
+
+#define ROUNDING 1e-9 /* 10 * 1.1 is a little more than 11 */
+
+/* Walks the apps of a group, until the request is refused. */
+static const struct service *member_after(const struct deploy *d, const char *group, const struct service *service) {
+    return deploy_is_refused(d) ? NULL : app_after(d->call->lead->state, d->call->caller, group, service);
+}
+
+static void read_serve(struct call *call, char *path) {
+    struct app_question q = {.answer = APPS_GROUP, .embed = query_embed(call)};
+    const char *version = path_cut_with_rest(path, "versions");
+    if (!q.embed) q.embed = EMBED_APPS | EMBED_GROUPS | EMBED_PODS;
+    if (!version && path_cut(path, "versions"))
+        q.answer = APPS_GROUP_VERSIONS;
+    else if (!version && path_cut(path, "apps"))
+        q.answer = APPS_GROUP_APPS;
+    if (!id_take(call, path, q.group) || !group_take(call, q.group)) return;
+    q.wall_ms = version_read(version);
+    if (version && !q.wall_ms)
+        reply_error(call->x, 404, "Group '%s' does not exist in version %.40s", q.group, version);
+    else
+        apps_answer(call, NULL, &q);
+}
+
+/* An app that was deleted since then has left nothing to return to. */
+static void version_restore(struct deploy *d, const char *group, const char *version) {
+    const struct state *state = d->call->lead->state;
+    uint64_t wall_ms = version_read(version);
+    bool existed = false;
+    struct past_wish wish;
+    for (const struct service *service = NULL; (service = member_after(d, group, service));) {
+        if (service->created_wall_ms > wall_ms)
+            deploy_edit(d, service, EDIT(REMOVE));
+        else if (app_wish_at(state, service, wall_ms, false, &wish))
+            deploy_wish(d, service, wish);
+        else
+            deploy_refuse(d, 422, "Group %s not available in version %.40s: %s has forgotten it", group, version,
+                          service->name);
+        existed |= service->created_wall_ms <= wall_ms;
+    }
+    if (!existed) deploy_refuse(d, 422, "Group %s not available in version %.40s", group, version ? version : "");
+}
+
+static void scaling_add(struct deploy *d, const char *group, json_t *factor) {
+    double by = json_number_value(factor);
+    if (!json_is_number(factor) || by < 0 || by > SERVICE_COUNT_MAX) {
+        report_fault(&d->report, "/scaleBy", "must be a number from 0 to %d", SERVICE_COUNT_MAX);
+        return;
+    }
+    for (const struct service *service = NULL; (service = member_after(d, group, service));) {
+        double count = app_wish(d->call->lead->state, service).count * by - ROUNDING;
+        deploy_scale(d, service, count < 0 ? 0 : count > SERVICE_COUNT_MAX ? UINT32_MAX : (uint32_t)count + 1);
+    }
+}
+
+/* An app that the definition does not list may still get other dependencies from its groups. */
+static void unlisted_add(struct deploy *d, const struct service *service, const char *id) {
+    const struct state *state = d->call->lead->state;
+    const Conclave__Services__App *stored = app_spec(state, service)->app;
+    if (group_removes(d->group, id)) {
+        deploy_edit(d, service, EDIT(REMOVE));
+    } else if (stored) {
+        Conclave__Services__App trial = *stored;
+        if (group_dependencies_set(d->group, &trial, d->call->arena))
+            deploy_definition(d, deploy_updated(d, service, NULL));
+    }
+}
+
+static void members_add(struct deploy *d) {
+    const struct state *state = d->call->lead->state;
+    char own[APP_ID_BYTES];
+    const char *id;
+    json_t *entry;
+    json_object_foreach(d->group->apps, id, entry) {
+        const struct service *known = deploy_find(d, id, false);
+        if (deploy_is_refused(d)) return;
+        deploy_definition(d, group_app(entry, known ? service_role(state, known) : NULL, &d->report));
+    }
+    *d->report.within = '\0';
+    for (const struct service *service = NULL; (service = member_after(d, d->group->id, service));) {
+        if (!json_object_get(d->group->apps, app_id(state, service, own))) unlisted_add(d, service, own);
+    }
+}
+
+static void definition_add(struct deploy *d, json_t *body) {
+    const struct state *state = d->call->lead->state;
+    const char *id = d->group->id;
+    bool exists = !id[1] || app_after(state, d->call->caller, id, NULL), creates = method_is(d->call, "POST");
+    json_t *factor = value_at(body, "scaleBy"), *version = group_is_meant(body) ? NULL : value_at(body, "version");
+    if (creates && exists) deploy_refuse(d, 409, "Group %s is already created. Use PUT to change this group.", id);
+    if (app_find(state, id)) deploy_refuse(d, 409, "An app with the path %s already exists.", id);
+    if (creates) d->status = 201, (void)snprintf(d->location, sizeof d->location, "%s", id);
+    if (factor && (version || group_is_meant(body)))
+        report_fault(&d->report, "/scaleBy", "The 'scaleBy' field may only be combined with the 'id' field.");
+    else if (flag_at(body, "enforceRole") && json_object_size(d->group->apps) == 0)
+        report_fault(&d->report, "/enforceRole",
+                     "A group keeps no role, so this is not supported: give each app its role");
+    else if (version)
+        version_restore(d, id, json_string_value(version));
+    else if (factor)
+        scaling_add(d, id, factor);
+    else
+        members_add(d);
+    if (!exists && json_object_size(d->group->apps) == 0 && !d->report.notes.count)
+        report_note(&d->report, "", "a group exists only while it has an app");
+}
+
+static void body_serve(struct call *call, const char *base) {
+    json_auto_t *body = body_take(call);
+    struct group group;
+    struct deploy d;
+    if (!body) return;
+    deploy_init(&d, call);
+    d.group = &group;
+    if (query_flag(call, "dryRun", false)) d.answer = ANSWER_STEPS;
+    if (group_read(body, base, &group, &d.report)) definition_add(&d, body);
+    deploy_end(&d);
+    group_done(&group);
+}
+
+void groups_serve(struct call *call, char *path) {
+    const char *version = method_is(call, "PUT") ? path_cut_with_rest(path, "versions") : NULL;
+    char id[APP_ID_BYTES];
+    struct deploy d;
+    if (method_is(call, "GET")) {
+        read_serve(call, path);
+    } else if (method_is(call, "PATCH")) {
+        reply_error(call->x, 422, "A group keeps no role, so enforceRole is not supported: give each app its role");
+    } else if (!method_is(call, "PUT") && !method_is(call, "POST") && !method_is(call, "DELETE")) {
+        reply_method_refused(call);
+    } else if (!version && !method_is(call, "DELETE")) {
+        if (id_take(call, path, id)) body_serve(call, id);
+    } else if (id_take(call, path, id) && group_take(call, id)) {
+        deploy_init(&d, call);
+        if (version) version_restore(&d, id, version);
+        for (const struct service *service = NULL; (service = member_after(&d, id, service));) {
+            if (!version) deploy_edit(&d, service, EDIT(REMOVE));
+        }
+        deploy_end(&d);
+    }
+}

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * GET /v2/events. A reader that falls behind is cut off, so applying a command never waits for one. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "scheduler/api/marathon.h"
+#include "scheduler/marathon/app_events.h"
+#include "scheduler/marathon/request.h"
+
+#define STREAMS_MAX  64
+#define HEARTBEAT_MS 10000
+#define EVENTS_BYTES (4u << 20) /* of one command */
+
+struct stream {
+    struct queue in_all;
+    struct app_streams *all;
+    struct http_exchange *x;
+    struct app_listener listener;
+};
+
+struct app_streams {
+    struct queue open;
+    unsigned count;
+    uint64_t heartbeat_ms;
+};
+
+struct app_streams *app_streams_new(void) {
+    struct app_streams *all = calloc(1, sizeof *all);
+    if (all) queue_init(&all->open);
+    return all;
+}
+
+void app_streams_free(struct app_streams *all) {
+    free(all);
+}
+
+static void stream_free(void *ctx) {
+    struct stream *s = ctx;
+    queue_remove(&s->in_all);
+    s->all->count--;
+    free(s);
+}
+
+static void stream_cut(struct stream *s) {
+    http_abort(s->x);
+    stream_free(s);
+}
+
+static void stream_send(struct stream *s, const struct buf *text) {
+    if (text->failed || (text->len > 0 && http_stream_chunk(s->x, text->data, text->len) != 0)) stream_cut(s);
+}
+
+static bool hear_the_same(const struct app_listener *a, const struct app_listener *b) {
+    return a->types == b->types && !strcmp(a->caller->name, b->caller->name) &&
+           !strcmp(a->caller->rights, b->caller->rights);
+}
+
+/* Neighbours that hear the same share one text, as the load balancers of one cluster do. */
+void app_streams_follow(struct app_streams *all, const struct state *state) {
+    struct buf text;
+    bool written = false;
+    buf_init(&text, EVENTS_BYTES);
+    for (struct queue *at = all->open.next, *next; at != &all->open; at = next) {
+        struct stream *s = QUEUE_ENTRY(at, struct stream, in_all);
+        next = at->next;
+        if (!written) buf_clear(&text), app_events_append(state, &s->listener, &text);
+        written =
+            next != &all->open && hear_the_same(&s->listener, &QUEUE_ENTRY(next, struct stream, in_all)->listener);
+        stream_send(s, &text);
+    }
+    buf_done(&text);
+}
+
+void app_streams_tick(struct app_streams *all, uint64_t now_ms) {
+    if (now_ms < all->heartbeat_ms) return;
+    all->heartbeat_ms = now_ms + HEARTBEAT_MS;
+    for (struct queue *at = all->open.next, *next; at != &all->open; at = next) {
+        next = at->next;
+        stream_send(QUEUE_ENTRY(at, struct stream, in_all), &(struct buf){.data = (uint8_t *)"\r\n", .len = 2});
+    }
+}
+
+void app_streams_end(struct app_streams *all) {
+    for (struct queue *at = all->open.next, *next; at != &all->open; at = next) {
+        next = at->next;
+        stream_cut(QUEUE_ENTRY(at, struct stream, in_all));
+    }
+}
+
+void events_serve(struct call *call) {
+    static const struct http_field fields[] = {
+        {"Content-Type", "text/event-stream"}, {"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
+    struct app_streams *all = call->modules->app_streams;
+    bool room = all->count < STREAMS_MAX && all->count < call->parts->shares.http / 4, filtered = false;
+    struct stream *s = room ? malloc(sizeof *s) : NULL;
+    struct buf first;
+    char name[64];
+    if (!s) {
+        reply_unavailable(call->x, "Too many clients read the events of this master: ask another one");
+        return;
+    }
+    *s = (struct stream){.all = all, .x = call->x, .listener.caller = call->caller};
+    for (const char *at = call->request->query; query_next(&at, "event_type", name, sizeof name); filtered = true)
+        s->listener.types |= app_event_type(name);
+    if (!filtered) s->listener.types = UINT32_MAX;
+    buf_init(&first, EVENTS_BYTES);
+    app_event_attached(&s->listener, call->request->peer, &first);
+    queue_push(&all->open, &s->in_all);
+    all->count++;
+    http_exchange_on_closed(s->x, stream_free, s);
+    http_stream_begin(s->x, 200, fields, sizeof fields / sizeof *fields);
+    stream_send(s, &first);
+    buf_done(&first);
+}

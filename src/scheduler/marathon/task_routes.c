@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * /v2/tasks, and the tasks below /v2/apps */
+#include <string.h>
+#include <strings.h>
+
+#include "scheduler/marathon/deploy.h"
+#include "scheduler/reader/app_tasks.h"
+
+struct victims {
+    const char *host; /* NULL: any */
+    json_t *ids;      /* as keys; NULL: any */
+};
+
+static bool is_victim(const struct victims *which, const struct app_task *t) {
+    const char *host = which->host;
+    return (!which->ids || json_object_get(which->ids, t->at.task->id)) &&
+           (!host || !strcmp(host, "*") || !strcmp(host, t->at.address) || !strcmp(host, t->at.agent->hostname));
+}
+
+static void kills_begin(struct deploy *d, const struct call *call, enum deploy_answer answer) {
+    bool scales = query_flag(call, "scale", false);
+    deploy_init(d, call);
+    d->answer = scales ? ANSWER_DEPLOYMENT : answer;
+    if (scales && query_flag(call, "wipe", false))
+        deploy_refuse(d, 400, "You cannot use scale and wipe at the same time.");
+}
+
+/* Returns how many it kills. A task that is ending anyway does not lower the count. */
+static uint32_t kills_add(struct deploy *d, const struct service *service, const struct victims *which) {
+    const struct state *state = d->call->lead->state;
+    uint32_t found = 0, count = app_wish(state, service).count;
+    for (struct app_task t = {0}; !deploy_is_refused(d) && app_task_next(state, service, &t);) {
+        if (!is_victim(which, &t)) continue;
+        deploy_kill(d, service, t.at.task);
+        found++;
+        if (count > 0 && t.state != TASK_KILLING) count--;
+    }
+    if (found && query_flag(d->call, "wipe", false) && state_version(state, service->version)->policy.writes)
+        deploy_refuse(d, 422, "wipe is not supported: scale the app down, and delete its data with conclave volume rm");
+    if (found && d->answer == ANSWER_DEPLOYMENT) deploy_scale(d, service, count);
+    return found;
+}
+
+void app_tasks_serve(struct call *call, char *path, const char *task) {
+    struct app_question q = {.answer = APPS_TASKS};
+    const struct service *service = NULL;
+    char id[APP_ID_BYTES], host[256] = "";
+    struct deploy d;
+    if (method_is(call, "GET")) {
+        if (path_cut(path, "*") ? id_take(call, path, q.group) && group_take(call, q.group)
+                                : id_take(call, path, id) && (service = app_take(call, id)))
+            apps_answer(call, service, &q);
+        return;
+    }
+    if (!method_is(call, "DELETE")) {
+        reply_method_refused(call);
+        return;
+    }
+    if (!id_take(call, path, id) || !call_query_text(call, "host", host, sizeof host)) return;
+    json_auto_t *ids = task ? json_object() : NULL;
+    if (task) (void)json_object_set_new(ids, task, json_true());
+    kills_begin(&d, call, task ? ANSWER_TASK : ANSWER_TASKS);
+    service = deploy_find(&d, id, true);
+    if (service && !kills_add(&d, service, &(struct victims){*host ? host : NULL, ids}) && task)
+        deploy_refuse(&d, 404, "Task '%.300s' does not exist", task);
+    deploy_end(&d);
+}
+
+/* The id of a copy begins with the name of its service. */
+static void deletion_serve(struct call *call) {
+    json_auto_t *body = body_take(call), *ids = json_object(), *names = json_object();
+    json_t *list = value_at(body, "ids"), *element;
+    const struct state *state = call->lead->state;
+    const char *name;
+    struct deploy d;
+    if (!body) return;
+    kills_begin(&d, call, ANSWER_TASKS);
+    if (!json_is_array(list)) d.report.mistyped = true, report_fault(&d.report, "/ids", "error.expected.jsarray");
+    VALUE_EACH(element, list, i) {
+        const char *id = json_string_value(element);
+        if (!id || !strchr(id, '.')) {
+            deploy_refuse(&d, 400, "Invalid task id '%.100s'.", id ? id : "");
+            break;
+        }
+        json_auto_t *service = value_format("%.*s", (int)strcspn(id, "."), id);
+        (void)json_object_set_new(ids, id, json_true());
+        (void)json_object_set_new(names, json_string_value(service), json_true());
+    }
+    json_object_foreach(names, name, element) {
+        const struct service *s = state_service_by_name(state, name);
+        if (s && !s->job && !s->removed && caller_sees_framework(call->caller, state_framework(state, s->framework)))
+            (void)kills_add(&d, s, &(struct victims){.ids = ids});
+    }
+    deploy_end(&d);
+}
+
+void tasks_serve(struct call *call, char *path) {
+    static const char *const keys[] = {"status", "status[]"};
+    struct app_question q = {.answer = APPS_TASKS};
+    char status[16];
+    if (!strcmp(path, "/delete") && method_is(call, "POST")) {
+        deletion_serve(call);
+        return;
+    }
+    for (size_t i = 0; i < 2; i++)
+        for (const char *at = call->request->query; query_next(&at, keys[i], status, sizeof status);)
+            q.embed |= !strcasecmp(status, "running")   ? ONLY_RUNNING
+                       : !strcasecmp(status, "staging") ? ONLY_STAGING
+                                                        : 0;
+    if (*path || !method_is(call, "GET"))
+        reply_method_refused(call);
+    else
+        apps_answer(call, NULL, &q);
+}
