@@ -91,8 +91,13 @@ static const struct verb commands[] = {
     {"up", NULL, up_main, "[FILE] [SERVICE...]", .help = "make or update the services of a Compose file",
      .about = "FILE is compose.yaml by default, and - is the standard input. Services that it does not name stay as "
               "they are.\nA word without a dot or a slash picks one service of the file.\nWith -p, or if it has images "
-              "and a key such as depends_on, the file is a stack, and means what Compose means.",
+              "and a key such as depends_on, the file is a stack, and means what Compose means.\nFILE may also be an "
+              "app or a group in the JSON of Marathon.",
      .like = "apply deploy compose stack-deploy"},
+    {"import", "marathon", import_marathon_main, "FILE", .help = "say which apps of Marathon can be carried over",
+     .about =
+         "FILE is a saved answer of /v2/groups or /v2/apps, or one definition. It asks no cluster, and exits with 1 "
+         "if something is refused.\nconclave up takes the same file, or those that --compose writes."},
     {"down", NULL, down_main, "[FILE|SERVICE...]", .help = "end and remove services or jobs",
      .about = "A word with a dot or a slash is a Compose file. The default is compose.yaml. Named volumes stay.",
      .like = "rm delete stack-rm"},

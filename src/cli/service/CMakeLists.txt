@@ -1,1 +1,1 @@
-conclave_directory(conclave_cli_service LIBS conclave_parcel conclave_cli_client conclave_stack conclave_core)
+conclave_directory(conclave_cli_service LIBS conclave_parcel conclave_cli_client conclave_stack conclave_marathon conclave_core)

@@ -6,6 +6,7 @@
 
 int up_main(int argc, char **argv);
 int down_main(int argc, char **argv);
+int import_marathon_main(int argc, char **argv);
 int stack_ls_main(int argc, char **argv);
 int stack_show_main(int argc, char **argv);
 int ps_main(int argc, char **argv);

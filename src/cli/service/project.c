@@ -8,12 +8,14 @@
 
 #include "base/check.h"
 #include "base/saved_text.h"
+#include "cli/service/app_files.h"
 #include "cli/service/plain_notes.h"
 #include "cli/service/stack_values.h"
 #include "cli/service/volume_find.h"
 #include "cli/term/plain.h"
 #include "compose/tree.h"
 #include "compose/variables.h"
+#include "marathon/file.h"
 
 /* ---- files ---- */
 
@@ -290,10 +292,15 @@ static bool has_same_mistakes(const struct project *p) {
     return p->mistakes.len > 0;
 }
 
+static bool has_apps(const struct project *p) {
+    return p->path && p->files.count <= 1 && !p->client->stack && app_file_is(p->text.data, p->text.len);
+}
+
 int project_read(struct project *p, struct stack_texts services) {
     struct service_client *c = p->client;
     int rc = project_open(p, &c->err);
     if (rc) return rc;
+    if (has_apps(p)) return app_files_read(&p->text, p->path, true, &c->arena, &p->file, &c->err);
     bool asked = is_asked_as_stack(p), needed = !asked && needs_stack(p);
     p->is_stack = asked || needed;
     int plain_rc = asked ? 0 : plain_read(p, &c->err);
@@ -363,6 +370,7 @@ int project_read_names(struct project *p) {
     if (c->stack) return stack_names_find(p, c->stack);
     int rc = project_open(p, &c->err);
     if (rc) return rc;
+    if (has_apps(p)) return app_files_read(&p->text, p->path, false, &c->arena, &p->file, &c->err);
     bool is_stack = is_asked_as_stack(p) || needs_stack(p);
     rc = is_stack ? trace_find(p, false, &as_plain) : was_stack(p, &is_stack);
     if (rc) return rc;

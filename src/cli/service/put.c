@@ -2,6 +2,7 @@
 #include "cli/service/put.h"
 
 #include "base/rng.h"
+#include "cli/service/app_files.h"
 #include "cli/service/commands.h"
 #include "cli/service/role_hints.h"
 #include "cli/term/print.h"
@@ -16,6 +17,7 @@ bool service_compare(const struct service_client *c, struct compose_service *ser
     const struct compose_service old = service_wanted(before);
     if (!service->spec->user && !service->spec->image)
         service->spec->user = old.spec->image ? (char *)options_user() : old.spec->user;
+    app_choices_keep(service->spec, old.spec);
     spec_defaults_settle(service->spec, old.spec, SPEC_DEFAULTS_LEVEL);
     if (!service->role) service->role = old.role;
     if (!service->has_count && !service->spec->schedule) service->has_count = old.has_count, service->count = old.count;

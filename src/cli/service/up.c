@@ -59,6 +59,10 @@ static int service_check(struct up *u, const struct service_change *change, bool
     if (old && strcmp(old->role, service->role) != 0)
         return err_set(&c->err, ERR_EXISTS, "its role is %s, and that cannot change; conclave down removes it",
                        old->role);
+    const Conclave__Services__App *app = service->spec->app,
+                                  *other = old ? service_wanted(change->before).spec->app : NULL;
+    if (app && other && strcmp(app->id, other->id) != 0)
+        return err_set(&c->err, ERR_EXISTS, "that name is taken by the app %.100s; choose another id", other->id);
     if (service->role && !role_valid(service->role)) /* masters of 0.1.0 do not check it in a dry run */
         return err_set(&c->err, ERR_EXISTS, "Role '%.40s' is not valid: " ROLE_RULE, service->role);
     if (!old) role_news_tell(&c->o, service->role, false);

@@ -166,7 +166,9 @@ static enum outcome update_judge(struct watch *w, const ServiceView *view) {
                    strcmp(s->phase, "updating") ? "rolling back to" : "updating to", s->version, s->deployment->done,
                    s->count, *step_text(view) ? "; " : "", step_text(view));
     if (!w->stays) progress_say(w, text);
-    if (!w->how->ms) w->since_ms = clock_mono_ms(); /* each step of an update has a deadline at the masters */
+    const Conclave__Services__Rollout *rules = service_wanted(view).spec->update;
+    bool endless = s->trouble && rules && rules->failure_action && !strcmp(rules->failure_action, "retry");
+    if (!w->how->ms && !endless) w->since_ms = clock_mono_ms(); /* each other step has a deadline at the masters */
     return time_over(w, 0) ? give_up(w, "the update goes on; conclave ps %s shows it", s->name) : GOES_ON;
 }
 
@@ -221,12 +223,12 @@ static bool awaits_only_checks(const ServiceView *view) {
     return unhealthy && unhealthy + others >= view->services[0]->count;
 }
 
-/* The copies of a stack get as long for their pulls and their health checks as they would in an update. */
+/* The copies of a stack or an app get as long for their pulls and health checks as they would in an update. */
 static bool starts_slowly(const struct watch *w, const ServiceView *view) {
     const Conclave__Services__Spec *spec = service_wanted(view).spec;
     struct policy policy;
     bool troubled = view->services[0]->trouble && !awaits_only_checks(view);
-    if (!spec->stack || troubled || spec_read(spec, &policy, NULL)) return false;
+    if ((!spec->stack && !spec->app) || troubled || spec_read(spec, &policy, NULL)) return false;
     uint64_t deadline_ms = policy.update.deadline_ms;
     policy_done(&policy);
     return clock_mono_ms() - w->begun_ms < deadline_ms;
