@@ -86,6 +86,7 @@ fetch_for_integration() {
     bash tools/dev/promtool.sh >/dev/null
     bash tools/dev/promtool.sh prometheus >/dev/null
     bash tools/dev/compose_schema.sh >/dev/null
+    bash tools/dev/marathon_client.sh >/dev/null
     bash tools/dev/release.sh e321a4b >/dev/null
     bash tests/page/install.sh
     python3 -B tests/java/libmesos.py --install

@@ -1,0 +1,1 @@
+conclave_pytest(test_marathon_api test_marathon_api.py 900)
