@@ -69,7 +69,7 @@ static const struct compose_key app_port[] = {
 
 static const struct compose_key app[] = {
     {"id", KEY_TEXT, .field = "id"},
-    {RESOURCES_PORTS_KEY, KEY_RECORDS, .field = RESOURCES_PORTS_KEY, .keys = app_port},
+    {RESOURCES_PORTS_KEY, KEY_RECORDS, .field = "port_list", .keys = app_port},
     {"check", KEY_MESSAGE, .field = "check", .keys = check},
     {"group_dependencies", KEY_LIST, .field = "group_dependencies"},
     {"written", KEY_TEXT, .field = "written"},

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "wire/resources_marathon.h"
 
 typedef Conclave__Services__Spec Spec;
 
@@ -29,11 +30,12 @@ static void service_ports_take(json_t *definition, json_t *from, bool only_open)
 }
 
 void app_service_ports_keep(Spec *spec, const Spec *stored) {
-    for (size_t i = 0; spec->app && stored && stored->app && i < spec->app->n_ports && i < stored->app->n_ports; i++) {
-        Conclave__Services__AppPort *port = spec->app->ports[i];
-        uint32_t number = stored->app->ports[i]->service_port;
-        for (size_t k = 0; k < spec->app->n_ports; k++)
-            if (spec->app->ports[k]->service_port == number) number = 0;
+    for (size_t i = 0; spec->app && stored && stored->app && i < spec->app->n_port_list && i < stored->app->n_port_list;
+         i++) {
+        Conclave__Services__AppPort *port = spec->app->port_list[i];
+        uint32_t number = stored->app->port_list[i]->service_port;
+        for (size_t k = 0; k < spec->app->n_port_list; k++)
+            if (spec->app->port_list[k]->service_port == number) number = 0;
         if (number && !port->service_port) port->has_service_port = true, port->service_port = number;
     }
 }
@@ -51,7 +53,7 @@ static void mistake_report(const char *text, struct report *report) {
         {"labels", "/labels"},
         {"user", "/user"},
         {"secrets", "/secrets"},
-        {"ports", "/ports"},
+        {APP_FIELD_PORTS, "/ports"},
         {"network_mode", "/networks"},
         {"x-fetch", "/fetch"},
         {"healthcheck", "/healthChecks"},

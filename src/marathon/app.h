@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Marathon's definitions of apps and groups as services, and back. No I/O, and no state: masters and the CLI share it.
  *
- *   given JSON --normalise.c--> definition --body.c--> the keys of a plain file --compose_body_read--> specification
- *                               definition <--definition.c-----------------------------------------------/
+ *   normalise.c    makes a definition of the JSON that was given
+ *   body.c         writes that with the keys of a plain file, of which compose_body_read makes a specification
+ *   definition.c   leads from a specification back to a definition
  *
  * So an app has nothing that a plain file could not say. What the way back would spell otherwise, or cannot know, is
  * kept as a patch in `app.written`. Each part of that patch is shown for as long as it means what the service has.

@@ -6,6 +6,7 @@
 
 #include "marathon/app.h"
 #include "wire/health_check.h"
+#include "wire/resources_marathon.h"
 
 #define ROUNDING 1e-9 /* 0.07 * 100 is a little more than 7 */
 
@@ -24,15 +25,15 @@ static void times_add(json_t *from, json_t *to) {
 /* ---- resources ---- */
 
 static void amounts_add(json_t *app, json_t *body, struct report *report) {
-    double cpus = number_at(app, "cpus"), mem = number_at(app, "mem"), disk = number_at(app, "disk");
-    double gpus = number_at(app, "gpus");
+    double cores = number_at(app, APP_FIELD_CPUS), mem = number_at(app, APP_FIELD_MEM),
+           disk = number_at(app, APP_FIELD_DISK);
+    double cards = number_at(app, APP_FIELD_GPUS);
     json_t *amounts = json_object(), *cpu_limit = value_at(app, "resourceLimits.cpus");
     json_t *mem_limit = value_at(app, "resourceLimits.mem");
-    if (gpus > 0 || mem < 1 || (disk > 0 && disk < 1)) {
-        value_set(amounts, "x-resources",
-                  value_format("cpus:%.3f;mem:%.3f;disk:%.3f;gpus:%.0f", cpus, mem, disk, gpus));
+    if (cards > 0 || mem < 1 || (disk > 0 && disk < 1)) {
+        value_set(amounts, "x-resources", value_format(APP_RESOURCES_FORMAT, cores, mem, disk, cards));
     } else {
-        value_set(amounts, "cpus", value_format("%.3f", cpus));
+        value_set(amounts, APP_FIELD_CPUS, value_format("%.3f", cores));
         value_set(amounts, "memory", value_format("%.3fM", mem));
         if (disk > 0) value_set(amounts, "x-disk", value_format("%.3fM", disk));
     }

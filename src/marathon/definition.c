@@ -8,6 +8,7 @@
 #include "marathon/app.h"
 #include "services/spec_rules.h"
 #include "services/spec_secrets.h"
+#include "wire/resources_marathon.h"
 #include "wire/resources_use.h"
 
 typedef Conclave__Services__Spec Spec;
@@ -63,14 +64,14 @@ static json_t *port_of(const Spec *spec, const Conclave__Services__AppPort *own,
 static void ports_add(const Spec *spec, json_t *app) {
     const char *network = spec->app ? spec_network(spec) : NULL,
                *key = network ? "container.portMappings" : "portDefinitions";
-    size_t owned = spec->app ? spec->app->n_ports : 0;
+    size_t owned = spec->app ? spec->app->n_port_list : 0;
     if (network && !strcmp(network, NETWORK_BRIDGE))
         value_add(app, "networks", json_pack("{ss}", "mode", "container/bridge"));
     else if (network)
         value_add(app, "networks", json_pack("{so}", "name", value_text(network)));
     value_set(app, key, json_array());
     for (size_t i = 0, next = 0; i < owned || next < spec->n_port_names; i++) {
-        const Conclave__Services__AppPort *own = i < owned ? spec->app->ports[i] : NULL;
+        const Conclave__Services__AppPort *own = i < owned ? spec->app->port_list[i] : NULL;
         if (own && own->unmapped && network)
             value_add(app, key,
                       json_pack("{sisiso*}", "containerPort", (int)own->unmapped, "servicePort", (int)own->service_port,
@@ -83,9 +84,9 @@ static void ports_add(const Spec *spec, json_t *app) {
 
 /* Returns the place among the app's ports of the one that the check asks, or -1 if it is none of them. */
 static json_int_t port_place(const Spec *spec, const Conclave__Services__Health *check) {
-    size_t owned = spec->app ? spec->app->n_ports : 0, place = 0;
+    size_t owned = spec->app ? spec->app->n_port_list : 0, place = 0;
     for (size_t mapped = 0; place < owned || mapped < spec->n_port_names; place++) {
-        uint32_t unmapped = place < owned ? spec->app->ports[place]->unmapped : 0;
+        uint32_t unmapped = place < owned ? spec->app->port_list[place]->unmapped : 0;
         if (unmapped ? check->has_port && unmapped == check->port : mapped++ == check->port_index && !check->has_port)
             return (json_int_t)place;
     }
@@ -288,6 +289,6 @@ json_t *app_implied(const struct compose_service *service) {
     policies_add(spec, &policy, app);
     policy_done(&policy);
     json_t *ret = app_complete(app, &unread);
-    value_share(ret, "cpus", value_at(app, "cpus")); /* a service may have none */
+    value_share(ret, APP_FIELD_CPUS, value_at(app, APP_FIELD_CPUS)); /* a service may have none */
     return ret;
 }

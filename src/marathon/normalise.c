@@ -6,6 +6,7 @@
 
 #include "marathon/app.h"
 #include "marathon/schema.h"
+#include "wire/resources_marathon.h"
 
 /* ---- ids ---- */
 
@@ -91,7 +92,7 @@ static void networks_complete(json_t *app, struct report *report) {
 }
 
 static void old_ports_move(json_t *app, struct report *report) {
-    json_t *inner = value_at(app, "container.docker.portMappings"), *numbers = value_at(app, "ports"), *port;
+    json_t *inner = value_at(app, "container.docker.portMappings"), *numbers = value_at(app, APP_FIELD_PORTS), *port;
     json_t *discovered = value_at(app, "ipAddress.discovery.ports");
     if (json_array_size(inner) && count_at(app, "container.portMappings"))
         report_fault(report, "/container", "cannot specify both portMappings and docker.portMappings");
@@ -111,7 +112,7 @@ static void old_ports_move(json_t *app, struct report *report) {
         if (defined && !json_equal(port, value_at(json_array_get(defined, i), "port")))
             report_fault(report, "/ports", "cannot specify both ports and port definitions");
     }
-    (void)json_object_del(app, "ports");
+    (void)json_object_del(app, APP_FIELD_PORTS);
     (void)json_object_del(app, "ipAddress");
     (void)json_object_del(value_at(app, "container.docker"), "network");
     (void)json_object_del(value_at(app, "container.docker"), "portMappings");
@@ -232,7 +233,7 @@ json_t *app_normalise(json_t *given, const char *base, const char *role, struct 
 json_t *app_updated(json_t *definition, json_t *update) {
     json_t *ret = json_deep_copy(definition), *member;
     const char *key;
-    if (value_at(update, "ports")) (void)json_object_del(ret, "portDefinitions");
+    if (value_at(update, APP_FIELD_PORTS)) (void)json_object_del(ret, "portDefinitions");
     if (count_at(update, "uris")) (void)json_object_del(ret, "fetch");
     if (value_at(update, "ipAddress") || value_at(update, "container.docker.network"))
         (void)json_object_del(ret, "networks");

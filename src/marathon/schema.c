@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "services/spec.h"
+#include "wire/resources_marathon.h"
 
 enum kind {
     TEXT,
@@ -174,7 +175,7 @@ static const struct field network[] = {
 
 static const struct field discovery_port[] = {
     PORT("number", "0"), F("name", NAME, .required = true), PROTOCOL, LABELS, {0}};
-static const struct field discovery[] = {MANY("ports", discovery_port), {0}};
+static const struct field discovery[] = {MANY(APP_FIELD_PORTS, discovery_port), {0}};
 static const struct field ip_address[] = {
     PART("discovery", discovery), F("groups", TEXT, .shape = LIST), LABELS, F("networkName", TEXT, .min = 1), {0}};
 
@@ -185,7 +186,7 @@ static const struct field residency[] = {
 };
 
 static const struct field limits[] = {
-    F("cpus", EITHER, .choices = "|unlimited|"), F("mem", EITHER, .choices = "|unlimited|"), {0}};
+    F(APP_FIELD_CPUS, EITHER, .choices = "|unlimited|"), F(APP_FIELD_MEM, EITHER, .choices = "|unlimited|"), {0}};
 static const struct field upgrade[] = {F("maximumOverCapacity", NUMBER, .usual = "1", .max = 1),
                                        F("minimumHealthCapacity", NUMBER, .usual = "1", .max = 1),
                                        {0}};
@@ -193,7 +194,7 @@ static const struct field unreachable[] = {F("inactiveAfterSeconds", WHOLE, .usu
                                            F("expungeAfterSeconds", WHOLE, .usual = "0", .max = 1e14),
                                            {0}};
 static const struct field executor_resources[] = {
-    PLAIN("cpus", NUMBER), PLAIN("mem", NUMBER), PLAIN("disk", NUMBER), {0}};
+    PLAIN(APP_FIELD_CPUS, NUMBER), PLAIN(APP_FIELD_MEM, NUMBER), PLAIN(APP_FIELD_DISK, NUMBER), {0}};
 
 static const struct field app[] = {
     F("id", TEXT, .min = 1),
@@ -204,9 +205,9 @@ static const struct field app[] = {
     F("cmd", TEXT, .min = 1),
     F("constraints", TEXTS, .shape = LIST, .dropped_empty = true),
     PART("container", container),
-    F("cpus", NUMBER, .usual = "1", .min = 0.001, .max = 1e6),
+    F(APP_FIELD_CPUS, NUMBER, .usual = "1", .min = 0.001, .max = 1e6),
     F("dependencies", TEXT, .shape = LIST, .dropped_empty = true),
-    F("disk", NUMBER, .usual = "0"),
+    F(APP_FIELD_DISK, NUMBER, .usual = "0"),
     F("env", EITHER, .shape = MAP, .fields = secret_name, .dropped_empty = true),
     F("executor", TEXT, .usual = "\"\""),
     PART("executorResources", executor_resources),
@@ -216,11 +217,11 @@ static const struct field app[] = {
     F("instances", WHOLE, .usual = "1", .max = SERVICE_COUNT_MAX),
     F("labels", TEXT, .shape = MAP, .usual = "{}"),
     SECONDS("maxLaunchDelaySeconds", 300),
-    F("mem", NUMBER, .usual = "128"),
-    F("gpus", WHOLE, .usual = "0"),
+    F(APP_FIELD_MEM, NUMBER, .usual = "128"),
+    F(APP_FIELD_GPUS, WHOLE, .usual = "0"),
     PART("ipAddress", ip_address),
     MANY("networks", network),
-    F("ports", WHOLE, .shape = LIST, .max = UINT16_MAX),
+    F(APP_FIELD_PORTS, WHOLE, .shape = LIST, .max = UINT16_MAX),
     F("portDefinitions", OBJECT, .shape = LIST, .fields = port_definition),
     MANY("readinessChecks", readiness_check),
     PART("residency", residency),

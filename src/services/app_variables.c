@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "services/app_variables.h"
+#include "wire/resources_marathon.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -53,13 +54,13 @@ static void ports_add(const struct app_launch *l) {
     const Conclave__Services__App *app = l->spec->app;
     char all[SPEC_PORTS_MAX * sizeof "65535,"] = "";
     size_t len = 0;
-    for (size_t i = 0, mapped = 0; i < app->n_ports || mapped < l->port_count; i++) {
-        const Conclave__Services__AppPort *port = i < app->n_ports ? app->ports[i] : NULL;
+    for (size_t i = 0, mapped = 0; i < app->n_port_list || mapped < l->port_count; i++) {
+        const Conclave__Services__AppPort *port = i < app->n_port_list ? app->port_list[i] : NULL;
         if (port && port->unmapped) port_add(l, i, port->name, port->unmapped, port->unmapped);
         if ((port && port->unmapped) || mapped == l->port_count) continue;
         unsigned asked = spec_network(l->spec) ? spec_port(l->spec, mapped).inside : port ? port->service_port : 0;
-        port_add(l, i, port ? port->name : NULL, asked, l->ports[mapped]);
-        len += (size_t)snprintf(all + len, sizeof all - len, "%s%u", len ? "," : "", l->ports[mapped++]);
+        port_add(l, i, port ? port->name : NULL, asked, l->host_ports[mapped]);
+        len += (size_t)snprintf(all + len, sizeof all - len, "%s%u", len ? "," : "", l->host_ports[mapped++]);
     }
     if (len == 0) return;
     l->add(l->ctx, "PORTS", all);
@@ -94,10 +95,10 @@ void app_variables_make(const struct app_launch *l) {
     l->add(l->ctx, "MARATHON_APP_ID", l->spec->app->id);
     l->add(l->ctx, "MARATHON_APP_VERSION", app_time_text(l->version_wall_ms, time));
     if (l->spec->image) l->add(l->ctx, "MARATHON_APP_DOCKER_IMAGE", l->spec->image);
-    amount_add(l, "MARATHON_APP_RESOURCE_CPUS", "cpus", false);
-    amount_add(l, "MARATHON_APP_RESOURCE_MEM", "mem", false);
-    amount_add(l, "MARATHON_APP_RESOURCE_DISK", "disk", false);
-    amount_add(l, "MARATHON_APP_RESOURCE_GPUS", "gpus", true);
+    amount_add(l, "MARATHON_APP_RESOURCE_CPUS", APP_FIELD_CPUS, false);
+    amount_add(l, "MARATHON_APP_RESOURCE_MEM", APP_FIELD_MEM, false);
+    amount_add(l, "MARATHON_APP_RESOURCE_DISK", APP_FIELD_DISK, false);
+    amount_add(l, "MARATHON_APP_RESOURCE_GPUS", APP_FIELD_GPUS, true);
     l->add(l->ctx, "HOST", l->host);
     ports_add(l);
     labels_add(l);

@@ -12,7 +12,7 @@ struct app_launch {
     const struct policy *policy;
     const char *host;
     uint64_t version_wall_ms;
-    const uint16_t *ports; /* on the host, in the order of `port_names` */
+    const uint16_t *host_ports; /* on the host, in the order of `port_names` */
     size_t port_count;
     void (*add)(void *ctx, const char *name, const char *value); /* both are borrowed */
     void *ctx;

@@ -33,15 +33,15 @@ void put_secrets_settle(const struct state *state, Conclave__Log__ServicePut *pu
 }
 
 static void ports_note(const Conclave__Services__Spec *spec, struct bits *taken) {
-    for (size_t i = 0; spec->app && i < spec->app->n_ports; i++)
-        if (spec->app->ports[i]->service_port) (void)bits_add(taken, spec->app->ports[i]->service_port);
+    for (size_t i = 0; spec->app && i < spec->app->n_port_list; i++)
+        if (spec->app->port_list[i]->service_port) (void)bits_add(taken, spec->app->port_list[i]->service_port);
 }
 
 /* With requirePorts a service port would be a fixed port of the host. */
 static bool lacks_ports(const Conclave__Services__Spec *spec) {
     bool lacks = false;
-    for (size_t i = 0; spec->app && i < spec->app->n_ports; i++)
-        lacks |= !spec->app->ports[i]->service_port;
+    for (size_t i = 0; spec->app && i < spec->app->n_port_list; i++)
+        lacks |= !spec->app->port_list[i]->service_port;
     for (size_t i = 0; lacks && !spec_network(spec) && i < spec->n_port_names; i++)
         lacks = !spec_port(spec, i).host;
     return lacks;
@@ -51,13 +51,13 @@ static bool lacks_ports(const Conclave__Services__Spec *spec) {
  * each other, are unlikely to choose the same. If all are taken, the port stays without one. */
 static void ports_choose(Conclave__Services__App *app, struct bits *taken) {
     uint64_t start = hash64_of(app->id, strlen(app->id)) % SERVICE_PORTS;
-    for (size_t i = 0, tried = 0; i < app->n_ports; i++)
-        for (; !app->ports[i]->service_port && tried < SERVICE_PORTS; tried++) {
+    for (size_t i = 0, tried = 0; i < app->n_port_list; i++)
+        for (; !app->port_list[i]->service_port && tried < SERVICE_PORTS; tried++) {
             uint32_t number = (uint32_t)(SERVICE_PORT_FIRST + (start + tried) % SERVICE_PORTS);
             if (bits_has(taken, number)) continue;
             (void)bits_add(taken, number);
-            app->ports[i]->has_service_port = true;
-            app->ports[i]->service_port = number;
+            app->port_list[i]->has_service_port = true;
+            app->port_list[i]->service_port = number;
         }
 }
 

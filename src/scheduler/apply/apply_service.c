@@ -143,8 +143,8 @@ static bool runs_again(const struct state *state, const struct service *known) {
     return spec_is_awaited(wanted->parsed) && !wanted->succeeded && known->open == 0;
 }
 
-/* Marathon lets an app be made again at once after its deletion, so one that is being removed counts as absent for a put
- * that expects none. Its copies end all the same, and those of the new version follow them. */
+/* Marathon lets an app be made again at once after its deletion, so one that is being removed counts as absent for a
+ * put that expects none. Its copies end all the same, and those of the new version follow them. */
 static bool revives(const struct state *state, const Conclave__Log__ServicePut *c, const struct service *known) {
     return known && known->removed && c->spec->app && c->has_if_revision && c->if_revision == 0 &&
            state_version(state, known->version)->parsed->app;

@@ -117,8 +117,8 @@ void app_task_write(struct json_writer *w, const struct state *state, const stru
     app_task_version_write(w, "version", state, t);
     app_task_network_write(w, state, t);
     member_array(w, "servicePorts");
-    for (size_t i = 0; app && i < app->n_ports; i++)
-        if (app->ports[i]->service_port) json_u64(w, app->ports[i]->service_port);
+    for (size_t i = 0; app && i < app->n_port_list; i++)
+        if (app->port_list[i]->service_port) json_u64(w, app->port_list[i]->service_port);
     json_end_array(w);
     if (*t->at.agent->zone) member_string(w, "region", t->at.agent->region);
     if (*t->at.agent->zone) member_string(w, "zone", t->at.agent->zone);
