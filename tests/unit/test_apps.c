@@ -265,6 +265,19 @@ static void a_bad_version_is_tried_for_ever_and_takes_only_its_share(void **unus
     assert_int_equal(tried->not_before_ms, 0);
 }
 
+static void scaling_up_during_a_bad_update_ends_no_healthy_copy(void **unused) {
+    (void)unused;
+    deploy("v1", 1, "");
+    settle();
+    update_watched("exit", 1, 50, 20, "'healthChecks':[{}],");
+    rig_run(&rig, 2000);
+    capacity.most = 4; /* one has been added already */
+    assert_int_equal(RIG_DO(&rig, service_scale, .name = (char *)"web", .count = 3), OUTCOME_OK);
+    rig_run(&rig, 5000);
+    deploy("v3", 3, "'upgradeStrategy':{'minimumHealthCapacity':0.5,'maximumOverCapacity':0.2}");
+    settle();
+}
+
 static void an_unhealthy_copy_is_replaced_before_a_healthy_one(void **unused) {
     (void)unused;
     deploy("v1", 2, "'healthChecks':[{}]");
@@ -381,6 +394,7 @@ int main(void) {
         TEST(an_update_stays_within_both_capacities),
         TEST(a_full_cluster_ends_no_copy_that_must_stay),
         TEST(a_bad_version_is_tried_for_ever_and_takes_only_its_share),
+        TEST(scaling_up_during_a_bad_update_ends_no_healthy_copy),
         TEST(an_unhealthy_copy_is_replaced_before_a_healthy_one),
         TEST(an_old_copy_serves_until_the_new_one_has_been_ready_once),
         TEST(an_unreachable_copy_is_replaced_when_its_strategy_says),

@@ -243,7 +243,9 @@ static enum step old_serves_step(const struct look *l) {
     if (overdue && writes_alone(l))
         return STEP_time_out; /* The planner has not withdrawn a copy without a successor. */
     if (l->phase == SLOT_OLD_ALONE && drain_called_off(l)) return STEP_undo;
-    if (new_copy_passed(l) || stops_first(l)) return STEP_withdraw;
+    /* A count that has changed since the replacement began may need the old copy now. */
+    bool spared = !writes_alone(l) && !slot_may_make_room(l->state, slot);
+    if (new_copy_passed(l) || (stops_first(l) && !spared)) return STEP_withdraw;
     if (task_volume_moves(l->state, state_task(l->state, slot->old_task), slot->old_version)) return STEP_withdraw;
     if (old_copy_must_move(l)) return STEP_move;
     return overdue ? STEP_time_out : launch_step(l);
