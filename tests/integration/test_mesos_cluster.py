@@ -4,7 +4,7 @@
 import contextlib
 import json
 
-from cluster import request, wait_until
+from cluster import Cluster, request, wait_until
 from framework import Framework
 from mesos_cluster import MesosCluster
 from run_cli import run_cli
@@ -106,3 +106,10 @@ def test_an_import_gives_the_cluster_keys_weights_and_users_but_no_wider_right_u
 
         again = cluster.conclave("import", "mesos", "--apply", "--accept-wider", *line, status=0)
         assert "spark is left alone" in again.stderr and "cvt_" not in again.stdout
+
+
+def test_an_import_of_users_fails_in_a_cluster_without_tls(tmp_path):
+    (tmp_path / "passwd").write_text(f"spark {SECRET}\n")
+    with running(Cluster(tmp_path / "c", masters=1, agents=0)) as cluster:
+        line = "mesos-master", f"--credentials={tmp_path}/passwd"
+        assert "need TLS" in cluster.conclave("import", "mesos", "--apply", "--accept-wider", *line, status=1).stderr

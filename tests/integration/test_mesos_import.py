@@ -205,3 +205,9 @@ def test_no_right_is_wider_than_random_acls_unless_the_import_says_so(seed):
             assert mesos_allows(acls, "reserve_resources", name, role) or "reserve_resources" in str(user["wider"])
         if mesos_allows(acls, "register_frameworks", name, "*") and mesos_allows(acls, "run_tasks", name, "nobody"):
             assert ["*", "nobody"] in grants
+
+
+def test_a_mistyped_flag_is_refused_and_one_of_conclave_is_left_out():
+    done = run_cli("import", "mesos", "mesos-master", "--acl={}", status=1)
+    assert "did you mean --acls?" in done.stdout + done.stderr
+    run_cli("import", "mesos", "mesos-agent", "--masters=127.0.0.11", "--advertise=127.0.0.21", status=0)

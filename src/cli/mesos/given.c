@@ -34,7 +34,7 @@ const struct mesos_flag *mesos_flag_nth(enum mesos_program program, size_t i) {
 
 static const char *lowered(const char *name, char ret[NAME_BYTES]) {
     size_t n = 0;
-    for (; name[n] && n < NAME_BYTES - 1; n++)
+    for (; n < NAME_BYTES - 1 && name[n]; n++)
         ret[n] = (char)tolower((unsigned char)name[n]);
     ret[n] = '\0';
     return ret;
@@ -65,8 +65,20 @@ static void unknown_refuse(struct translation *t, const char *name) {
         remark_add(t, subject, REFUSED, "Mesos 1.11 has no such flag for this program, and Conclave's own have dashes");
 }
 
+/* An import cannot ask the program's own flags, of which only --masters is one letter away from a flag of Mesos. */
+static bool is_slip(const struct translation *t, const char *name) {
+    const struct mesos_flag *f;
+    size_t len = strlen(name);
+    if (strchr(name, '-') || !strcmp(name, "masters")) return false;
+    for (size_t i = 0; (f = mesos_flag_nth(t->program, i)); i++)
+        if (strlen(f->name) <= len + 1 && nearest_distance(name, len, f->name, strlen(f->name)) == 1) return true;
+    return false;
+}
+
 static void own_take(struct translation *t, const char *name, const char *value) {
-    if (t->importing)
+    if (t->importing && is_slip(t, name))
+        unknown_refuse(t, name);
+    else if (t->importing)
         remark_add(t, arena_text(t->arena, "--%.60s", name), NOTED, "it is no flag of Mesos, and is left out");
     else if (t->own.count == TRANSLATION_OWN_MAX)
         t->overflowed = true;
