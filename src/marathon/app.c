@@ -2,6 +2,7 @@
  * Joins the two directions: it keeps how a definition was written, and applies a new one to a stored service. */
 #include "marathon/app.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -95,13 +96,22 @@ Spec *app_spec_copy(const Spec *spec, struct arena *arena) {
 
 /* ---- how it was written ---- */
 
+/* The same definition must give the same specification, in whatever order its fields were completed. */
+static json_t *sorted_copy(json_t *value) {
+    char *text = json_dumps(value, JSON_COMPACT | JSON_SORT_KEYS);
+    json_t *ret = text ? json_loads(text, 0, NULL) : NULL;
+    free(text);
+    CHECK(ret);
+    return ret;
+}
+
 /* Service ports are left out, because the leader may still choose them. */
 static bool written_set(json_t *definition, const struct compose_service *service, struct arena *arena) {
     json_auto_t *implied = app_implied(service), *wanted = json_deep_copy(definition);
     struct buf text;
     service_ports_take(implied, NULL, false);
     service_ports_take(wanted, NULL, false);
-    json_auto_t *patch = patch_between(implied, wanted);
+    json_auto_t *difference = patch_between(implied, wanted), *patch = sorted_copy(difference);
     service->spec->app->written = NULL;
     if (json_object_size(patch) == 0) return true;
     buf_init(&text, SPEC_PACKED_MAX);

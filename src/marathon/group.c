@@ -36,8 +36,10 @@ static size_t enter(struct walk *w, const char *key, size_t index) {
 /* The id of an app or a group must lie within the group that lists it. */
 static bool member_id(struct walk *w, json_t *given, const char *group, char ret[APP_ID_BYTES]) {
     const char *id = text_at(given, "id");
-    if (!id || !app_id_resolve(group, id, ret))
+    if (!id)
         report_fault(w->report, w->path, "needs an id: " APP_ID_RULE);
+    else if (!app_id_resolve(group, id, ret))
+        report_fault(w->report, w->path, "'%.60s' is no id: " APP_ID_RULE, id);
     else if (!app_id_within(ret, group))
         report_fault(w->report, w->path, "Identifier %.100s is not child of %.100s. Hint: use relative paths.", ret,
                      group);

@@ -336,6 +336,7 @@ static json_t *element_read(struct reader *r, const struct field *f, json_t *giv
     if (f->kind == TEXT || f->kind == NAME || (f->kind == EITHER && json_is_string(given)))
         return text_read(r, f, given);
     if (f->kind == FLAG) return json_is_boolean(given) ? json_incref(given) : refuse(r, "error.expected.jsboolean", "");
+    if (f->kind == EITHER && f->fields && !json_is_object(given)) return refuse(r, "error.expected.jsstring", "");
     if (f->kind == TEXTS) return field_read(r, &texts, given);
     return f->fields ? object_read(r, f->fields, given) : number_read(r, f, given);
 }

@@ -11,6 +11,7 @@
 #define KEY_BYTES 64
 
 json_t *value_read(const void *text, size_t len, size_t most, struct report *report) {
+    if (len >= 3 && !memcmp(text, "\xef\xbb\xbf", 3)) text = (const char *)text + 3, len -= 3; /* a byte order mark */
     struct json_lexer lex = {text, (const uint8_t *)text + len};
     json_error_t error;
     if (len > most) {

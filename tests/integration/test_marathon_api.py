@@ -259,7 +259,7 @@ def test_an_app_is_a_service_and_is_changed_from_either_side(c, m, tmp_path):
     assert "shop-web" in cli(c, "ps") and [one["name"] for one in get(m, "overview")["services"]] == ["shop-web"]
 
     cli(c, "update", "shop-web", "--wait", "2m", "-e", "A=1", "--set", "stop_signal=SIGINT")
-    cli(c, "scale", "/shop/web", "2", "--wait", "2m")
+    cli(c, "scale", "shop/web", "2", "--wait", "2m")
     shown = call(m, "GET", "/v2/apps/shop/web")["app"]
     assert (shown["env"], shown["instances"]) == ({"A": "1", "PW": {"secret": "pw"}}, 2)
     assert shown["portDefinitions"] == [port] and shown["readinessChecks"][0]["portName"] == "http"
@@ -286,7 +286,7 @@ def test_a_saved_cluster_is_imported_and_applied(c, m, tmp_path):
         "healthChecks": [{"protocol": "COMMAND", "command": {"value": "test $$ != 0"}}],
     }
     path = written(tmp_path / "shop.json", json.dumps({"id": "shop", "apps": [{"id": "db", **SLEEPER}, web]}))
-    cli(c, "up", path)
+    assert "a new app without a user or an image runs as" in cli(c, "up", path)
     assert cli(c, "up", path, "--plan").count("unchanged") == 2
     saved = call(m, "GET", "/v2/groups")
     cli(c, "down", path)
@@ -305,6 +305,13 @@ def test_a_saved_cluster_is_imported_and_applied(c, m, tmp_path):
     assert sorted(step["actions"][0]["action"] for step in steps) == ["StartApplication", *["StopApplication"] * 2]
     call(m, "PUT", "/v2/groups/shop?force=true", {"apps": [{"id": "new", **SLEEPER}]})
     assert [app["id"] for app in call(m, "GET", "/v2/apps")["apps"]] == ["/shop/new"]
+
+
+def test_a_byte_order_mark_is_taken_and_a_shared_service_port_is_noted(m):
+    idle = {**SLEEPER, "instances": 0, "ports": [10101]}
+    call(m, "PUT", "/v2/apps/one", json.dumps(idle).encode("utf-8-sig"), 201)
+    assert "Conclave-Notes" not in ask(m, "PUT", "/v2/apps/one?force=true", {"mem": 32})[1]
+    assert "/one has the service port 10101" in ask(m, "PUT", "/v2/apps/two", idle)[1]["Conclave-Notes"]
 
 
 def test_prometheus_finds_the_tasks(m, tmp_path):

@@ -202,6 +202,7 @@ static void what_is_wrong_or_not_built_is_refused_by_name(void **unused) {
         {"'id':'a/a/a/a/a/a/a/a/a/a/a'", "/id", "at most 10"},
         {"'id':'/'", "/id", "root"},
         {"'cpus':'1'", "/cpus", "jsnumber"},
+        {"'env':{'PORT':8080}", "/env/PORT", "jsstring"},
         {"'instances':1.5", "/instances", "expected.int"},
         {"'instances':-1", "/instances", "error.min"},
         {"'args':['y']", "/", "'cmd' or 'args'"},
@@ -256,6 +257,16 @@ static void a_change_from_either_side_keeps_what_the_other_has_set(void **unused
     s = updated(&s, "{'mem':64,'healthChecks':[{'protocol':'TCP'}]}", false);
     assert_string_equal(s.spec->stop_signal, "SIGQUIT");
     assert_true(s.spec->health->tcp);
+}
+
+static void a_definition_that_was_read_back_gives_the_same_service(void **unused) {
+    (void)unused;
+    const struct compose_service s = service_of(
+        "{'id':'h','cmd':'x','healthChecks':[{'protocol':'HTTP','path':'/'}],'uris':['http://h/a'],'tty':true}");
+    struct compose_service again;
+    bool same;
+    assert_true(translated(keep(app_of_service(&s)), NULL, &again, &same));
+    assert_json(keys_of(&again), keys_of(&s));
 }
 
 static void any_service_is_an_app_and_keeps_its_volumes(void **unused) {
@@ -394,6 +405,7 @@ int main(void) {
         TEST(each_field_becomes_a_key_of_a_plain_file),
         TEST(what_is_wrong_or_not_built_is_refused_by_name),
         TEST(a_change_from_either_side_keeps_what_the_other_has_set),
+        TEST(a_definition_that_was_read_back_gives_the_same_service),
         TEST(any_service_is_an_app_and_keeps_its_volumes),
         TEST(a_task_has_the_variables_ports_and_files_of_marathon),
         TEST(a_privileged_app_needs_the_right_host),

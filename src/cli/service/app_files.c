@@ -39,6 +39,12 @@ int app_files_read(const struct buf *text, const char *path, bool notes, struct 
         return err_set(err, ERR_PARSE, "%.100s cannot be taken as it is, and nothing was changed", path);
     if (ret->count == 0 || ret->count > COMPOSE_FILE_SERVICES)
         return err_set(err, ERR_PARSE, "%.100s must have 1 to %d apps", path, COMPOSE_FILE_SERVICES);
+    size_t unnamed = 0;
+    for (size_t i = 0; i < ret->count; i++)
+        unnamed += !ret->services[i].spec->user && !ret->services[i].spec->image;
+    if (notes && unnamed)
+        fprintf(stderr, "conclave: note: a new app without a user or an image runs as %s; sent to the API, as nobody\n",
+                options_user());
     return 0;
 }
 

@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/nearest.h"
 #include "cli/service/project.h"
-#include "services/spec_app.h"
+#include "marathon/app.h"
 
 int service_source_check(struct service_client *c, const ServiceView *view, const char *source, const char *advice) {
     const ServiceRow *s = view ? view->services[0] : NULL;
@@ -75,9 +75,9 @@ static int anywhere_look(struct service_client *c, const char *name, ServiceView
 }
 
 int service_need(struct service_client *c, const char *name, ServiceView **ret) {
-    char of_app[SERVICE_NAME_MAX + 1];
+    char of_app[SERVICE_NAME_MAX + 1], id[APP_ID_BYTES];
     *ret = NULL;
-    if (app_id_valid(name)) name = app_service_name(name, of_app);
+    if (strchr(name, '/') && app_id_resolve("/", name, id) && id[1]) name = app_service_name(id, of_app);
     int rc = stack_key_valid(name) ? stack_look(c, c->stack, name, ret) : service_name_check(name, &c->err);
     if (rc || *ret) return rc;
     if (service_name_check(name, NULL) == 0) rc = service_look(c, name, &c->arena, ret);

@@ -10,7 +10,7 @@ static void wish_add(const struct apply *a, struct service *service) {
     const struct service_before *before = &service->before;
     const struct version *wanted = state_version(a->state, service->version);
     const struct version *left = state_version(a->state, before->version);
-    struct past_wish all[WISHES_OF_APP + 1];
+    struct past_wish all[WISHES_OF_APP + 1] = {0};
     char text[WISHES_BYTES + 1];
     size_t count = 1, len = 0;
     bool anew = before->removed && !service->removed;

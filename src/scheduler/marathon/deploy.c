@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bits.h"
 #include "base/check.h"
 #include "scheduler/api/put_links.h"
 #include "scheduler/api/run_rights.h"
@@ -197,6 +198,27 @@ static void lock_check(struct deploy *d, const struct service *service) {
     deploy_refuse(d, 409, LOCKED);
 }
 
+/* Marathon does not refuse this either, but a load balancer can give the port to only one of them. */
+static void shared_ports_note(struct deploy *d, const Conclave__Log__ServicePutAll *all) {
+    struct bits asked = {0};
+    json_auto_t *changed = json_object();
+    bool any = false;
+    for (size_t i = 0; i < all->n_puts; i++) {
+        const Conclave__Services__App *app = all->puts[i]->spec->app;
+        (void)json_object_set_new(changed, all->puts[i]->name, json_true());
+        for (size_t k = 0; app && k < app->n_port_list; k++)
+            if (app->port_list[k]->service_port) any = true, (void)bits_add(&asked, app->port_list[k]->service_port);
+    }
+    for (const struct service *s = NULL; any && (s = app_after(state_of(d), d->call->caller, "/", s));) {
+        const Conclave__Services__App *app = json_object_get(changed, s->name) ? NULL : app_spec(state_of(d), s)->app;
+        for (size_t k = 0; app && k < app->n_port_list; k++)
+            if (app->port_list[k]->service_port && bits_has(&asked, app->port_list[k]->service_port))
+                report_note(&d->report, "", "the app %.100s has the service port %u too", app->id,
+                            app->port_list[k]->service_port);
+    }
+    bits_clear(&asked);
+}
+
 static void command_fill(struct deploy *d, Conclave__Log__ServicePutAll *all) {
     struct err err;
     all->puts = arena_alloc(d->call->arena, d->count * sizeof(void *));
@@ -215,6 +237,7 @@ static void command_fill(struct deploy *d, Conclave__Log__ServicePutAll *all) {
         put_secrets_settle(state_of(d), put, false);
     }
     if (d->refusal) return;
+    shared_ports_note(d, all);
     puts_ports_settle(state_of(d), all->puts, all->n_puts);
     if (puts_order_check(state_of(d), all->puts, all->n_puts, NULL))
         report_fault(&d->report, "/dependencies", "Dependency graph has cyclic dependencies.");
