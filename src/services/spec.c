@@ -63,46 +63,6 @@ int service_name_check(const char *name, struct err *err) {
                    SERVICE_NAME_MAX);
 }
 
-/* ---- constraints ---- */
-
-/* Copies a text without the spaces around it. False: nothing is left, or it does not fit. */
-static bool trimmed_copy(const char *begin, const char *end, char *ret, size_t size) {
-    while (begin < end && *begin == ' ')
-        begin++;
-    while (end > begin && end[-1] == ' ')
-        end--;
-    size_t len = (size_t)(end - begin);
-    if (len == 0 || len >= size) return false;
-    memcpy(ret, begin, len);
-    ret[len] = '\0';
-    return true;
-}
-
-bool constraint_subject_read(const char *text, struct constraint *ret) {
-    static const char *const prefixes[] = {"node.attributes.", "node.labels."};
-    if (!strcmp(text, "node.hostname")) ret->subject = CONSTRAINT_HOSTNAME;
-    if (!strcmp(text, "node.id")) ret->subject = CONSTRAINT_ID;
-    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
-        if (!strncmp(text, prefixes[i], strlen(prefixes[i])))
-            return trimmed_copy(text + strlen(prefixes[i]), text + strlen(text), ret->key, sizeof ret->key);
-    return ret->subject != CONSTRAINT_ATTRIBUTE;
-}
-
-int constraint_read(const char *text, struct constraint *ret, struct err *err) {
-    const char *sign = strpbrk(text, "=!");
-    struct constraint made = {.equal = sign && *sign == '='};
-    char subject[sizeof made.key + 32];
-    if (!sign || sign[1] != '=' || !trimmed_copy(text, sign, subject, sizeof subject) ||
-        !constraint_subject_read(subject, &made) ||
-        !trimmed_copy(sign + 2, text + strlen(text), made.value, sizeof made.value))
-        return err_set(err, ERR_INVALID,
-                       "'%.60s' is no constraint: write node.attributes.NAME, node.hostname or node.id, then == or !=, "
-                       "then a value",
-                       text);
-    *ret = made;
-    return 0;
-}
-
 /* ---- the sections ---- */
 
 static void pairs_read(struct reading *r, const char *key, Conclave__Services__Pair *const *pairs, size_t count) {

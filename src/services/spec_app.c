@@ -5,8 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "wire/container_request.h"
-
 #define LOWER_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
 
 static bool is_plain(char c) {
@@ -46,11 +44,6 @@ char *app_id_of(const char *name, const Conclave__Services__Spec *spec, char ret
     else
         (void)snprintf(ret, APP_ID_BYTES, "/%s", name);
     return ret;
-}
-
-const char *app_sandbox_path(const Conclave__Services__Spec *spec, const char *path) {
-    size_t len = strlen(CONTAINER_SANDBOX "/");
-    return spec->app && !strncmp(path, CONTAINER_SANDBOX "/", len) && path[len] && path[len] != '/' ? path + len : path;
 }
 
 static const char *app_fault(const Conclave__Services__Spec *spec) {

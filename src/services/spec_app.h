@@ -18,10 +18,6 @@ char *app_service_name(const char *id, char ret[SERVICE_NAME_MAX + 1]);
 /* Returns the id of any service, in `ret`. It is "/NAME" unless the specification has one that gives this name. */
 char *app_id_of(const char *name, const Conclave__Services__Spec *spec, char ret[APP_ID_BYTES]);
 
-/* An app may mount something in the copy's own directory, or a part of that directory. It writes such a path as an
- * image sees it. Returns it relative to that directory; any other path, and that of any other service, is kept. */
-const char *app_sandbox_path(const Conclave__Services__Spec *spec, const char *path);
-
 /* A part of spec_read. */
 int spec_app_check(const Conclave__Services__Spec *spec, struct err *err);
 

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "services/spec_app.h"
 #include "wire/container_values.h"
 
 bool secret_name_valid(const char *name) {
@@ -16,6 +15,11 @@ bool secret_mode_read(const char *octal, uint32_t *ret) {
     for (*ret = 0; *at >= '0' && *at <= '7' && *ret <= 0777; at++)
         *ret = *ret * 8 + (uint32_t)(*at - '0');
     return at > octal && !*at && *ret <= 0777;
+}
+
+const char *app_sandbox_path(const Conclave__Services__Spec *spec, const char *path) {
+    size_t len = strlen(CONTAINER_SANDBOX "/");
+    return spec->app && !strncmp(path, CONTAINER_SANDBOX "/", len) && path[len] && path[len] != '/' ? path + len : path;
 }
 
 char *spec_secret_path(const Conclave__Services__Spec *spec, size_t i, char ret[SECRET_PATH_BYTES]) {

@@ -26,6 +26,9 @@ static inline Conclave__Services__SecretUse *spec_secret(const Conclave__Service
     return i - spec->n_secrets < spec->n_configs ? spec->configs[i - spec->n_secrets] : NULL;
 }
 
+/* An app may mount something in the copy's own directory, or a part of that directory. It writes such a path as an
+ * image sees it. Returns it relative to that directory; any other path, and that of any other service, is kept. */
+const char *app_sandbox_path(const Conclave__Services__Spec *spec, const char *path);
 /* Writes where a copy finds the i-th one, and returns `ret`. A target that is not absolute lies in /run/secrets, or in
  * / for a config. Without an image, the copy's own directory takes the place of /run and of /.
  * For one that is a variable, it writes the name of that. */
