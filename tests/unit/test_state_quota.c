@@ -237,7 +237,7 @@ static void a_random_history_keeps_the_invariants_and_survives_snapshots(void **
     rng_seed(&rng, 26);
     buf_init(&bytes, 1u << 24);
     world_open(&w);
-    for (unsigned step = 1; step <= 12000; step++) {
+    for (unsigned step = 1; step <= 12000 || (at_limit == 0 && step <= 240000); step++) { /* a limit is seldom met */
         w.checked = step % 8 == 0;
         assert_int_equal(world_try(&w, role_random(&draw, w.state)), 0);
         with_quota += state_quota_roles(w.state) > 0;
