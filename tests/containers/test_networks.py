@@ -4,9 +4,12 @@ what is repaired or named. The tests share one cluster and the stack `shop`, and
 
 With CONCLAVE_TEST_TIMES=1 the masters stay down for a minute, and a lost machine must be passed over within 10 s."""
 
+import contextlib
 import functools
+import glob
 import json
 import os
+import select
 import socket
 import time
 
@@ -19,6 +22,7 @@ from stack_hosts import NET, OUTSIDE, Hosts, Load, fetch, kernel_inventory, netw
 
 pytestmark = needs_root
 TIMED = bool(os.environ.get("CONCLAVE_TEST_TIMES"))
+FLOWS_LISTED = 4096
 SHOP = """
 x-quick: &quick {image: IMAGE, command: SERVE, stop_signal: SIGKILL}
 services:
@@ -255,11 +259,88 @@ def all_answer(host: str, timeout: float) -> bool:
     return all(who(host, timeout=timeout) for _ in range(20))
 
 
+def network_inside(hosts: Hosts, copy: dict) -> str:
+    name = hosts.cli("task", "exec", copy["task"], "--", "readlink", "/proc/self/ns/net").stdout.strip()
+    for path in glob.glob("/proc/[0-9]*/root/www/large"):
+        namespace = path.replace("root/www/large", "ns/net")
+        with contextlib.suppress(OSError):
+            if os.readlink(namespace) == name:
+                return namespace
+    raise AssertionError(f"no process is in {name}")
+
+
+def arrives(client: socket.socket, server: socket.socket) -> bool:
+    """Sends a datagram. The server may have older ones."""
+    text = os.urandom(8)
+    client.send(text)
+    while select.select([server], [], [], 0.05)[0]:
+        if server.recv(8) == text:
+            return True
+    return False
+
+
+@contextlib.contextmanager
+def flows_must_leave_a3(hosts: Hosts):
+    """Yields a function to call as soon as a3 is cut off. A UDP flow from a1 to the web copy there, and the connections
+    that this function begins, must end up at the other copy."""
+    a1, target = hosts.agents[0], (address_of(hosts, "shop-web"), 9000)
+    with contextlib.ExitStack() as sockets:
+        servers, waiting = {}, [sockets.enter_context(socket.socket()) for _ in range(20)]
+        for copy in hosts.copies("shop-web"):
+            with network_of(network_inside(hosts, copy)):
+                servers[copy["host"]] = sockets.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+            servers[copy["host"]].bind(("", target[1]))
+
+        def flow_to_a3() -> socket.socket | None:
+            with network_of(hosts.namespace(a1)):
+                client = sockets.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+            client.connect(target)
+            return client if arrives(client, servers["a3"]) else None
+
+        def connections_begin() -> None:
+            for one in waiting:
+                one.setblocking(False)
+                one.connect_ex((a1.host, 80))
+
+        flow = wait_until("a flow to a3", PATIENCE, flow_to_a3)
+        yield connections_begin
+        wait_until("the UDP flow moves", PATIENCE, lambda: arrives(flow, servers["a2"]))
+        wait_until("all connect", PATIENCE, lambda: len(select.select([], waiting, [], 0)[1]) == len(waiting))
+        assert all(one.getpeername() for one in waiting)
+
+
+def listed(hosts: Hosts, name: str) -> str:
+    """The elements of a set of a1."""
+    return hosts.on(hosts.agents[0], "nft", "list", "set", "ip", "conclave", name).partition("elements")[2]
+
+
+def list_fill(hosts: Hosts) -> bool:
+    """Flows that were struck off hold their room for a second, so one round may not be enough."""
+    db = address_of(hosts, "shop-db")
+    with network_of(hosts.namespace(hosts.agents[0])), socket.socket(type=socket.SOCK_DGRAM) as crowd:
+        for port in range(10_000, 10_000 + FLOWS_LISTED):
+            crowd.sendto(b"", (db, port))
+    return listed(hosts, "flows").count("expires") >= FLOWS_LISTED
+
+
+def test_answered_connections_leave_the_list_of_flows(hosts):
+    a1 = hosts.agents[0]
+    hosts.on(a1, "nft", "flush set ip conclave flows")
+    with socket.create_connection((a1.host, 80), PATIENCE):
+        assert listed(hosts, "flows") == ""
+    with network_of(hosts.namespace(a1)):
+        assert who("127.0.0.1")
+    wait_until("an empty list", PATIENCE, lambda: listed(hosts, "flows") == "")
+
+
 def test_a_machine_without_power_is_passed_over_before_the_masters_notice(hosts):
-    tool("ip", "link", "set", "a3", "down")
-    begun = time.monotonic()
-    wait_until("all requests succeed", PATIENCE, lambda: all_answer(hosts.agents[0].host, 0.5 if TIMED else 2))
-    took = time.monotonic() - begun
+    with flows_must_leave_a3(hosts) as connections_begin:
+        tool("ip", "link", "set", "a3", "down")
+        begun = time.monotonic()
+        connections_begin()
+        wait_until("all requests succeed", PATIENCE, lambda: all_answer(hosts.agents[0].host, 0.5 if TIMED else 2))
+        took = time.monotonic() - begun
+    assert listed(hosts, "unlisted") == ""
     print(f"requests succeed again after {took:.1f} s")
     assert not TIMED or took < 10
     assert len(hosts.copies("shop-web")) == 2
@@ -269,9 +350,14 @@ def test_a_machine_without_power_is_passed_over_before_the_masters_notice(hosts)
 
 
 def test_a_blocked_tunnel_port_is_named_and_a_waiting_client_gets_another_copy(hosts):
+    """Here a1's list of flows is full."""
     a1, _, a3 = hosts.agents
+    wait_until("a full list", PATIENCE, lambda: list_fill(hosts), 0.3)
     rule = "chain in { type filter hook input priority 0; udp dport 4789 drop; };"
-    hosts.on(a3, "nft", f"table ip wall {{ {rule} }}")
+    with flows_must_leave_a3(hosts) as connections_begin:
+        hosts.on(a3, "nft", f"table ip wall {{ {rule} }}")
+        connections_begin()
+    assert all(copy["network_address"] in listed(hosts, "unlisted") for copy in hosts.copies("shop-web"))
     assert all_answer(a1.host, PATIENCE)
     hosts.alarm("NETWORK_PEER_SILENT", f"a1: {a3.host}")
     assert "open the UDP port 4789" in hosts.cli("doctor", status=None).stdout

@@ -50,7 +50,9 @@ static void as_netlink(const uint8_t *data, size_t len) {
     answer_lay(ends[1], data, len);
     CHECK(!firewall_drops_forwarded(ends[0], table) || memchr(table, '\0', sizeof table));
     answer_lay(ends[1], data, len);
-    (void)flows_end(ends[0], &(uint32_t){0x0ac00002}, 1);
+    flows_end(ends[0], &(uint32_t){0x0ac00002}, 1);
+    answer_lay(ends[1], data, len);
+    (void)flows_end_listed(ends[0], "conclave", "flows", &(uint32_t){0x0ac00002}, 1);
     answer_lay(ends[1], data, len);
     (void)firewall_sets_change(ends[0], "conclave", NULL, 0);
     answer_lay(ends[1], NULL, 0);

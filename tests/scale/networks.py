@@ -5,15 +5,18 @@ import dataclasses
 import json
 import os
 import pathlib
+import statistics
 import time
 
 from cluster import request
+from flows import Clients, everything_is_local, list_fill
 from rig import CPUS, Failed, Rig, Setup, process_cpu_us
 from size import Size, Span
 from verdicts import Figure
 
 ON_NETWORK = {"x-stack": "big", "networks": ["big_default"], "x-drain": "0s", "restart": "always"}
-CHANGES = 30
+ROUNDS = 15
+COST = "all CPU of the agent and nft, for a backend that"
 TOGETHER = 500  # services in one request
 
 
@@ -100,16 +103,33 @@ def backends(setup: Setup, size: Size):
         _put(rig, "own", 1, "== a1", command="sleep 9999")
         rig.until("the agent has all backends", 300, lambda: has(size.tasks))
         yield Figure("CPU to join the network", _agent_cpu_ms(agent.pid) - used, "ms")
-        costs, before = {"comes": 0.0, "goes": 0.0}, transactions()
-        for change in range(CHANGES):
+
+        def change(copies: int) -> float:
             used = _agent_cpu_ms(agent.pid)
-            _put(rig, "s0", 2 - change % 2, "!= a1")
+            _put(rig, "s0", copies, "!= a1")
             time.sleep(1)  # The agent pays for each question too.
-            rig.until("the agent has the change", 60, lambda change=change: has(size.tasks + 1 - change % 2))
-            costs["goes" if change % 2 else "comes"] += _agent_cpu_ms(agent.pid) - used
-        yield Figure("transactions for a backend that comes or goes", (transactions() - before) / CHANGES)
+            rig.until("the agent has the change", 60, lambda: has(others + copies))
+            return _agent_cpu_ms(agent.pid) - used
+
+        def departure_in_use() -> float:
+            change(2)
+            with Clients(address) as clients:
+                cost = change(1)
+                moved.append(clients.moved())
+            return cost
+
+        before, moved = transactions(), []
+        comes, goes = zip(*((change(2), change(1)) for _ in range(ROUNDS)), strict=True)
+        yield Figure("transactions for a backend that comes or goes", (transactions() - before) / (2 * ROUNDS))
+        yield Figure(f"{COST} comes", statistics.mean(comes), "ms", most=20)
+        yield Figure(f"{COST} goes", statistics.mean(goes), "ms", most=20)
+        address = json.loads(rig.cli("ps", "s0", "-o", "json").stdout)["services"][0]["virtual_address"]
+        everything_is_local()
+        in_use = [departure_in_use() for _ in range(ROUNDS)]
+        yield Figure(f"{COST} goes while it is in use", statistics.mean(in_use), "ms", most=20)
+        list_fill(address)
+        crowded = [departure_in_use() for _ in range(ROUNDS)]
+        yield Figure("the same when the list of flows is full", statistics.mean(crowded), "ms", aim=20)
+        for what, counts in zip(("UDP flows", "unanswered connections"), zip(*moved, strict=True), strict=True):
+            yield Figure(f"{what} that moved from such a backend to the other, at the least", min(counts), least=1)
         yield Figure("repairs of the table", rig.metrics(agent, 5051)["conclave_agent_network_repairs_total"], most=0)
-        for what, used in costs.items():
-            yield Figure(
-                f"all CPU of the agent and nft, for a backend that {what}", used / (CHANGES / 2), "ms", most=20
-            )

@@ -118,16 +118,17 @@ static void fail(struct fabric *f, const struct err *why) {
     attachments_refuse(f, why->text);
 }
 
-/* The kernel walks its whole table of connections for this, so it is asked only if one of the copies was reached. */
+/* A walk through the kernel's connections costs more than all the rest of a change, so it is the last resort. */
 static void flows_release(struct fabric *f) {
     const struct rules_change *c = &f->change;
     char table[RULES_TABLE_BYTES];
-    size_t unreached = 0;
+    bool listed = true;
+    if (!c->left_count) return;
     rules_table_name(f->picture.tag, table);
-    while (unreached < c->left_count &&
-           firewall_set_lacks(f->firewall_fd, table, RULES_REACHED_SET, c->left[unreached]))
-        unreached++;
-    if (unreached < c->left_count) (void)flows_end(f->firewall_fd, c->left, c->left_count);
+    for (size_t i = 0; listed && i < c->left_count; i++)
+        listed = firewall_set_lacks(f->firewall_fd, table, RULES_UNLISTED_SET, c->left[i]);
+    if (!listed || !flows_end_listed(f->firewall_fd, table, RULES_FLOWS_SET, c->left, c->left_count))
+        flows_end(f->firewall_fd, c->left, c->left_count);
 }
 
 /* A change fails if somebody has changed the table. The whole table is tried before that counts as a failure. */

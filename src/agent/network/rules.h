@@ -9,9 +9,10 @@
 #include "agent/network/kernel/netfilter.h"
 #include "agent/network/picture.h"
 
-#define RULES_TABLE_BYTES 16
-#define RULES_MAIN_CHAIN  "forward"
-#define RULES_REACHED_SET "reached" /* the copies at which a flow from here may stick */
+#define RULES_TABLE_BYTES  16
+#define RULES_MAIN_CHAIN   "forward"
+#define RULES_FLOWS_SET    "flows"    /* those from here that may stick to a copy, as flows_end_listed reads them */
+#define RULES_UNLISTED_SET "unlisted" /* the copies with such a flow for which that set had no room */
 
 struct elements {
     struct element *items;

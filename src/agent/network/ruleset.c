@@ -15,7 +15,9 @@ static const char sets[] =
     "map copies { type ifname : verdict; }\n"
     "set selves { type ipv4_addr . ipv4_addr; }\n"
     "set hosts { type ipv4_addr; }\n"
-    "set " RULES_REACHED_SET " { type ipv4_addr; flags dynamic, timeout; timeout 5m; size 1048576; }\n"
+    "set " RULES_FLOWS_SET " { type ipv4_addr . ipv4_addr . inet_proto . inet_service . inet_service;\n"
+    "  flags dynamic, timeout; timeout 5m; size 4096; }\n"
+    "set " RULES_UNLISTED_SET " { type ipv4_addr; flags dynamic, timeout; timeout 5m; size 1048576; }\n"
     "chain refuse { meta l4proto tcp reject with tcp reset; reject; }\n";
 
 /* These come before connections are tracked. A copy sends only from its own address, reaches nothing on the host's
@@ -62,11 +64,20 @@ static const char translations[] = "chain published {\n"
                                    "  ip saddr . ip daddr @selves masquerade fully-random\n"
                                    "}\n";
 
-/* An unanswered connection and a UDP flow stay with their copy while they send, and at most three minutes longer. */
-static const char witness[] = "chain witness {\n"
-                              "  type filter hook postrouting priority 90;\n"
-                              "  meta l4proto != udp ct state established accept\n"
-                              "  ct status dnat ct direction original update @" RULES_REACHED_SET " { ip daddr }\n"
+/* An unanswered connection and a UDP flow stay with their copy while they send, and at most three minutes longer. They
+ * are listed by the tuple of their replies, which is final behind nat_source. The answer to a program of the host does
+ * not pass this hook, so its connection is struck off when it closes. An update of a full set ends its rule. */
+#define FLOW "{ ct reply ip saddr . ct reply ip daddr . meta l4proto . ct reply proto-src . ct reply proto-dst }"
+static const char witness[] = "chain flow_note {\n"
+                              "  meta l4proto tcp ct state established delete @" RULES_FLOWS_SET " " FLOW " accept\n"
+                              "  ct direction reply accept\n"
+                              "  meta l4proto { tcp, udp } update @" RULES_FLOWS_SET " " FLOW " accept\n"
+                              "  meta l4proto { tcp, udp } update @" RULES_UNLISTED_SET " { ip daddr }\n"
+                              "}\n"
+                              "chain witness {\n"
+                              "  type filter hook postrouting priority 110;\n"
+                              "  tcp flags & (syn | fin | rst) == 0 accept\n"
+                              "  ct status dnat ct reply ip saddr $POOL goto flow_note\n"
                               "}\n";
 
 /* A connection is judged once, on the machine that begins it. The chain of a copy accepts its networks, and then goes

@@ -210,20 +210,94 @@ static void on_flow(void *ctx, struct netlink_bytes payload) {
     s->found.len += 1 + original.len;
 }
 
-size_t flows_end(int fd, const uint32_t *addresses, size_t count) {
+static void found_end(int fd, struct flow_search *s) {
+    struct netlink_request r;
+    for (size_t at = 0; at < s->found.len; at += 1 + (size_t)s->found.data[at]) {
+        request_begin(&r, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_DELETE, 0, AF_INET);
+        netlink_put(&r, CTA_TUPLE_ORIG | NLA_F_NESTED, s->found.data + at + 1, s->found.data[at]);
+        (void)netlink_call(fd, &r, NULL, NULL);
+    }
+    buf_done(&s->found);
+}
+
+void flows_end(int fd, const uint32_t *addresses, size_t count) {
     struct flow_search s = {.addresses = addresses, .count = count};
     struct netlink_request r;
-    size_t ended = 0;
     buf_init(&s.found, FLOWS_BYTES_MAX);
     request_begin(&r, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_GET, NLM_F_DUMP, AF_INET);
     netlink_put_u32(&r, CTA_STATUS, htonl(IPS_DST_NAT));
     netlink_put_u32(&r, CTA_STATUS_MASK, htonl(IPS_DST_NAT));
     (void)netlink_call(fd, &r, on_flow, &s);
-    for (size_t at = 0; at < s.found.len; at += 1 + (size_t)s.found.data[at]) {
-        request_begin(&r, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_DELETE, 0, AF_INET);
-        netlink_put(&r, CTA_TUPLE_ORIG | NLA_F_NESTED, s.found.data + at + 1, s.found.data[at]);
-        ended += netlink_call(fd, &r, NULL, NULL) == 0;
+    found_end(fd, &s);
+}
+
+/* ---- connections that a set lists ---- */
+
+struct flow_key { /* as in the kernel's registers */
+    uint32_t source, destination;
+    uint8_t protocol[4], source_port[4], destination_port[4];
+};
+
+struct key_search {
+    const struct flow_search *wanted;
+    struct buf keys;
+};
+
+static void on_elements(void *ctx, struct netlink_bytes payload) {
+    struct key_search *s = ctx;
+    struct netlink_bytes rest = netlink_find(attributes_of(payload), NFTA_SET_ELEM_LIST_ELEMENTS), element;
+    while ((element = netlink_next(&rest, NFTA_LIST_ELEM)).data) {
+        const struct netlink_bytes key = netlink_find(netlink_find(element, NFTA_SET_ELEM_KEY), NFTA_DATA_VALUE);
+        struct flow_key flow;
+        if (!netlink_split(key, &flow, sizeof flow).data) continue;
+        uint32_t address = ntohl(flow.source);
+        if (bsearch(&address, s->wanted->addresses, s->wanted->count, sizeof address, ipv4_order))
+            (void)buf_append(&s->keys, &flow, sizeof flow);
     }
-    buf_done(&s.found);
-    return ended;
+}
+
+static bool keys_read(int fd, const char *table, const char *set, struct key_search *s) {
+    struct netlink_request r;
+    request_begin(&r, NFNL_SUBSYS_NFTABLES, NFT_MSG_GETSETELEM, NLM_F_DUMP, NFPROTO_IPV4);
+    netlink_put_text(&r, NFTA_SET_ELEM_LIST_TABLE, table);
+    netlink_put_text(&r, NFTA_SET_ELEM_LIST_SET, set);
+    return netlink_call(fd, &r, on_elements, s) == 0 && !s->keys.failed;
+}
+
+/* The set only says where to look: the connection may have got its answer since. */
+static void flow_look_up(int fd, const uint8_t *key, struct flow_search *s) {
+    struct netlink_request r;
+    struct flow_key flow;
+    memcpy(&flow, key, sizeof flow);
+    request_begin(&r, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_GET, 0, AF_INET);
+    size_t tuple = nest(&r, CTA_TUPLE_REPLY), part = nest(&r, CTA_TUPLE_IP);
+    netlink_put_u32(&r, CTA_IP_V4_SRC, flow.source);
+    netlink_put_u32(&r, CTA_IP_V4_DST, flow.destination);
+    netlink_nest_end(&r, part);
+    part = nest(&r, CTA_TUPLE_PROTO);
+    netlink_put(&r, CTA_PROTO_NUM, flow.protocol, sizeof(uint8_t));
+    netlink_put(&r, CTA_PROTO_SRC_PORT, flow.source_port, sizeof(uint16_t));
+    netlink_put(&r, CTA_PROTO_DST_PORT, flow.destination_port, sizeof(uint16_t));
+    netlink_nest_end(&r, part);
+    netlink_nest_end(&r, tuple);
+    (void)netlink_call(fd, &r, on_flow, s);
+}
+
+/* The kernel resumes a long dump by counting elements, so it skips some if the set changes meanwhile. A second reading
+ * shows that. */
+bool flows_end_listed(int fd, const char *table, const char *set, const uint32_t *addresses, size_t count) {
+    struct flow_search s = {.addresses = addresses, .count = count};
+    struct key_search first = {.wanted = &s}, second = {.wanted = &s};
+    buf_init(&s.found, FLOWS_BYTES_MAX);
+    buf_init(&first.keys, FLOWS_BYTES_MAX);
+    buf_init(&second.keys, FLOWS_BYTES_MAX);
+    bool whole = keys_read(fd, table, set, &first) && keys_read(fd, table, set, &second) &&
+                 first.keys.len == second.keys.len &&
+                 (!first.keys.len || !memcmp(first.keys.data, second.keys.data, first.keys.len));
+    for (size_t at = 0; whole && at < first.keys.len; at += sizeof(struct flow_key))
+        flow_look_up(fd, first.keys.data + at, &s);
+    found_end(fd, &s);
+    buf_done(&first.keys);
+    buf_done(&second.keys);
+    return whole;
 }

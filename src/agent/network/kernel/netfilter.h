@@ -41,7 +41,10 @@ int firewall_sets_change(int fd, const char *table, const struct set_change *cha
 bool firewall_set_lacks(int fd, const char *table, const char *set, uint32_t address);
 
 /* Ends the UDP flows and the unanswered TCP connections that were translated to one of these addresses, which ascend.
- * Their next packet then chooses anew. Returns how many there were. */
-size_t flows_end(int fd, const uint32_t *addresses, size_t count);
+ * Their next packet then chooses anew. The kernel walks its whole table of connections for this. */
+void flows_end(int fd, const uint32_t *addresses, size_t count);
+/* The same without that walk, for the flows in a set. Its keys are the tuples of replies: source, destination,
+ * protocol, source port and destination port. Returns false, and ends none, if the set could not be read whole. */
+bool flows_end_listed(int fd, const char *table, const char *set, const uint32_t *addresses, size_t count);
 
 #endif

@@ -119,16 +119,20 @@ struct netlink_bytes netlink_split(struct netlink_bytes payload, void *ret_fixed
     return (struct netlink_bytes){payload.data + aligned(len), payload.len - aligned(len)};
 }
 
-struct netlink_bytes netlink_find(struct netlink_bytes attributes, unsigned type) {
-    for (size_t at = 0; at + sizeof(struct nlattr) <= attributes.len;) {
-        struct nlattr head;
-        memcpy(&head, attributes.data + at, sizeof head);
-        if (head.nla_len < sizeof head || head.nla_len > attributes.len - at) break;
-        if ((unsigned)(head.nla_type & NLA_TYPE_MASK) == type)
-            return (struct netlink_bytes){attributes.data + at + sizeof head, head.nla_len - sizeof head};
-        at += aligned(head.nla_len);
+struct netlink_bytes netlink_next(struct netlink_bytes *rest, unsigned type) {
+    for (struct nlattr head; rest->len >= sizeof head;) {
+        memcpy(&head, rest->data, sizeof head);
+        if (head.nla_len < sizeof head || head.nla_len > rest->len) break;
+        const struct netlink_bytes found = {rest->data + sizeof head, head.nla_len - sizeof head};
+        size_t step = aligned(head.nla_len) < rest->len ? aligned(head.nla_len) : rest->len;
+        *rest = (struct netlink_bytes){rest->data + step, rest->len - step};
+        if ((unsigned)(head.nla_type & NLA_TYPE_MASK) == type) return found;
     }
     return (struct netlink_bytes){0};
+}
+
+struct netlink_bytes netlink_find(struct netlink_bytes attributes, unsigned type) {
+    return netlink_next(&attributes, type);
 }
 
 uint32_t netlink_u32(struct netlink_bytes attributes, unsigned type) {

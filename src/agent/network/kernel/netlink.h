@@ -50,6 +50,8 @@ int netlink_batch(int fd, const uint8_t *requests, size_t len);
 /* Copies the fixed part of a payload, and returns the attributes behind it. They are missing if it is too short. */
 struct netlink_bytes netlink_split(struct netlink_bytes payload, void *ret_fixed, size_t len);
 struct netlink_bytes netlink_find(struct netlink_bytes attributes, unsigned type);
+/* The same for a list: `rest` becomes what lies behind the attribute. */
+struct netlink_bytes netlink_next(struct netlink_bytes *rest, unsigned type);
 /* These return 0 for an attribute that is missing or has another size. The second reads 1 to 8 bytes, the highest
  * first. */
 uint32_t netlink_u32(struct netlink_bytes attributes, unsigned type);
