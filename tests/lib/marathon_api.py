@@ -7,7 +7,7 @@ from cluster import wait_until
 from own_api import ask
 
 WAIT_S = 120
-SERVER = 'exec python3 -S -m http.server -d . --bind 0.0.0.0 "$PORT0"'
+SERVER = 'exec python3 -S -m http.server --bind 0.0.0.0 "$PORT0"'
 SMALL = {"cpus": 0.1, "mem": 64}
 CHECK = {"protocol": "MESOS_HTTP", "path": "/", "intervalSeconds": 1, "timeoutSeconds": 20}
 
