@@ -124,6 +124,7 @@ def test_the_line_wins_over_variables_and_files_give_values(programs, tmp_path):
     ("program", "flags", "words"),
     [
         (AGENT, ["--work_dri=/w"], "did you mean --work_dir?"),
+        (MASTER, ["--work_dir=", "--workdir=/w"], "did you mean --work_dir?"),
         (AGENT, ["--hostnam=h"], "did you mean --hostname?"),
         (AGENT, ["--quorum=2"], "no such flag"),
         (AGENT, ["--port=1", "--port=2"], "--port: it is given twice"),

@@ -65,7 +65,7 @@ static void unknown_refuse(struct translation *t, const char *name) {
         remark_add(t, subject, REFUSED, "Mesos 1.11 has no such flag for this program, and Conclave's own have dashes");
 }
 
-/* An import cannot ask the program's own flags, of which only --masters is one letter away from a flag of Mesos. */
+/* Of the program's own flags, only --masters is one letter away from a flag of Mesos. */
 static bool is_slip(const struct translation *t, const char *name) {
     const struct mesos_flag *f;
     size_t len = strlen(name);
@@ -76,7 +76,7 @@ static bool is_slip(const struct translation *t, const char *name) {
 }
 
 static void own_take(struct translation *t, const char *name, const char *value) {
-    if (t->importing && is_slip(t, name))
+    if (is_slip(t, name))
         unknown_refuse(t, name);
     else if (t->importing)
         remark_add(t, arena_text(t->arena, "--%.60s", name), NOTED, "it is no flag of Mesos, and is left out");
