@@ -142,7 +142,7 @@ class StartedAsMesos(DevCluster):
     def start(self, resources: str) -> None:
         shutil.rmtree(self.where, ignore_errors=True)
         self.where.mkdir(parents=True, mode=0o700)
-        self._nodes = MesosCluster(self.where / "dev", resources=resources, net="127.0.0")
+        self._nodes = MesosCluster(self.where / "dev", resolvable=True, resources=resources, net="127.0.0")
         self._nodes.start()
         self._nodes.ready(PATIENCE_S)
         leader = self._nodes.leading()

@@ -20,9 +20,11 @@ def programs_link(directory: pathlib.Path) -> pathlib.Path:
 
 
 class MesosCluster(Cluster):
-    """Of Conclave's own flags, the masters have --masters, and all have --open or their certificates."""
+    """Of Conclave's own flags, the masters have --masters, and all have --open or their certificates.
 
-    def __init__(self, where: pathlib.Path, **settings):
+    With `resolvable` an agent's host name is its address, for frameworks that bind to that name, as Spark does."""
+
+    def __init__(self, where: pathlib.Path, resolvable: bool = False, **settings):
         super().__init__(where, **settings)
         programs = programs_link(where / "bin")
         hosts = [master.host for master in self.masters]
@@ -48,7 +50,7 @@ class MesosCluster(Cluster):
                 f"--master={zk}",
                 f"--work_dir={agent.dir}",
                 f"--ip={agent.host}",
-                f"--hostname={agent.name}",
+                f"--hostname={agent.host if resolvable else agent.name}",
                 f"--resources={self._resources}",
                 f"--attributes=rack:r{number};os:debian",
                 "--containerizers=docker,mesos",
