@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A stack on `conclave dev`, whose agents share one network namespace."""
+"""A stack and an app of Marathon on `conclave dev`, whose agents share one network namespace."""
 
 import functools
+import types
 
 import pytest
 from apart import enter, needs_root
 from cluster import wait_until
+from marathon_api import CHECK, SMALL, call, deployed
 from rig import PATIENCE, WHERE
 from run_cli import run_cli
 from stack_hosts import Stacks, fetch, image_make, kernel_inventory, who
@@ -22,6 +24,18 @@ services:
   stranger: {image: IMAGE, command: SERVE, networks: [other]}
 networks: {other: }
 """
+
+
+def an_app_runs_its_image_on_the_bridge(image: str) -> None:
+    master = types.SimpleNamespace(name="m1", host="127.0.0.11")
+    docker = {"image": image, "network": "BRIDGE", "portMappings": [{"containerPort": 8000, "hostPort": 0}]}
+    app = {"id": "/shop/box", "args": ["httpd", "-f", "-p", "0.0.0.0:8000", "-h", "/www"], **SMALL}
+    app |= {"container": {"type": "DOCKER", "docker": docker}, "healthChecks": [{**CHECK, "path": "/cgi-bin/who"}]}
+    call(master, "POST", "/v2/apps", app, 201)
+    deployed(master)
+    (task,) = call(master, "GET", "/v2/apps/shop/box/tasks")["tasks"]
+    assert task["healthCheckResults"][0]["alive"]
+    assert who(task["host"], task["ports"][0])[0] == task["id"]
 
 
 def test_a_stack_works_without_a_tunnel_and_clean_removes_every_rule():
@@ -45,6 +59,7 @@ def test_a_stack_works_without_a_tunnel_and_clean_removes_every_rule():
         assert stacks.is_refused("app-stranger", f"{stacks.copies('app-db')[0]['network_address']}:8000")
         assert sum(line.startswith("table") for line in kernel_inventory()) == 3
         assert not any("tunnel" in line for line in kernel_inventory())
+        an_app_runs_its_image_on_the_bridge(stacks.image)
     finally:
         stacks.cli("dev", "clean")
     assert kernel_inventory() == []

@@ -192,6 +192,14 @@ def test_a_deployment_locks_its_app_until_it_is_cancelled(m):
     call(m, "DELETE", f"/v2/deployments/{listed['id']}")
     deployed(m)
     assert addresses(m, "web") == before and "constraints" not in call(m, "GET", "/v2/apps/web")["app"]
+    call(m, "PUT", "/v2/apps/web", {"constraints": [["hostname", "UNIQUE"]]})
+    deployed(m)
+    before = addresses(m, "web")
+    stuck = call(m, "PUT", "/v2/apps/web", {"instances": 3})
+    wait_until("the other agent has one", WAIT_S, lambda: len(addresses(m, "web")) == 2, 0.2)
+    call(m, "DELETE", f"/v2/deployments/{stuck['deploymentId']}")
+    deployed(m)
+    assert addresses(m, "web") == before and call(m, "GET", "/v2/apps/web")["app"]["instances"] == 1
     stuck = call(m, "PUT", "/v2/apps/web", {"cpus": 100})
     call(m, "DELETE", f"/v2/deployments/{stuck['deploymentId']}?force=true", status=202)
     assert call(m, "GET", "/v2/deployments") == [] and call(m, "GET", "/v2/apps/web")["app"]["cpus"] == 100
@@ -210,6 +218,32 @@ def test_a_task_is_healthy_only_while_all_its_checks_pass(m):
     (flag,) = paths_below(m.dir.parent, "flag")
     flag.unlink()
     wait_until("it is unhealthy", WAIT_S, lambda: results() == [False] * 3, 0.2)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root for containers")
+def test_nobody_reaches_its_sandbox_below_a_closed_directory_and_nothing_else_there(c, m):
+    closed = m.dir.parent
+    closed.chmod(0o700)
+    (closed / "private").write_text("")
+    line = f"id -un >$MESOS_SANDBOX/who; cat $HOME/who; test -e {closed}/private && echo sees; echo end; sleep 900"
+    check = {"protocol": "COMMAND", "command": {"value": "test -e $MESOS_SANDBOX/who"}, "intervalSeconds": 1}
+    for name, user, said in ("low", {}, "nobody end"), ("high", {"user": "root"}, "root sees end"):
+        call(m, "POST", "/v2/apps", {"id": name, "cmd": line, "healthChecks": [check], **user, **SMALL}, 201)
+        (task,) = wait_until("a task", WAIT_S, lambda app=name: call(m, "GET", f"/v2/apps/{app}/tasks")["tasks"], 0.2)
+        assert output(m, task["id"], "end").split() == said.split()
+        assert cli(c, "task", "exec", task["id"], "sh", "-c", "cat $MESOS_SANDBOX/who").strip() == said.split()[0]
+    deployed(m)
+    assert closed.stat().st_mode & 0o777 == 0o700
+
+
+def test_a_kill_with_scale_says_when_another_task_ends_too(m):
+    call(m, "POST", "/v2/apps", {"id": "web", "instances": 3, **SLEEPER}, 201)
+    for pick, noted in (max, False), (min, True):
+        deployed(m)
+        tasks = call(m, "GET", "/v2/apps/web/tasks")["tasks"]
+        victim = pick(task["id"] for task in tasks if task["state"] == "TASK_RUNNING")
+        status, headers, _ = ask(m, "DELETE", f"/v2/apps/web/tasks/{victim}?scale=true")
+        assert (status, "Conclave-Notes" in headers) == (200, noted)
 
 
 def test_a_deleted_app_is_posted_again_at_once(m):

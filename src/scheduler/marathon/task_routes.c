@@ -29,15 +29,23 @@ static void kills_begin(struct deploy *d, const struct call *call, enum deploy_a
 static uint32_t kills_add(struct deploy *d, const struct service *service, const struct victims *which) {
     const struct state *state = d->call->lead->state;
     uint32_t found = 0, count = app_wish(state, service).count;
+    uint64_t lowest = UINT64_MAX; /* of their slots */
     for (struct app_task t = {0}; !deploy_is_refused(d) && app_task_next(state, service, &t);) {
         if (!is_victim(which, &t)) continue;
         deploy_kill(d, service, t.at.task);
         found++;
+        const struct slot *slot = state_slot_of_task(state, t.at.task->number);
+        if (slot && slot->index < lowest) lowest = slot->index;
         if (count > 0 && t.state != TASK_KILLING) count--;
     }
     if (found && query_flag(d->call, "wipe", false) && state_version(state, service->version)->policy.writes)
         deploy_refuse(d, 422, "wipe is not supported: scale the app down, and delete its data with conclave volume rm");
-    if (found && d->answer == ANSWER_DEPLOYMENT) deploy_scale(d, service, count);
+    if (found && d->answer == ANSWER_DEPLOYMENT) {
+        deploy_scale(d, service, count);
+        if (lowest <= count)
+            report_note(&d->report, "scale", "%s keeps its lowest slots, so a killed task is replaced and another ends",
+                        service->name);
+    }
     return found;
 }
 
