@@ -109,6 +109,20 @@ static struct instance *ended_add(struct engine *e, const struct launch_key *key
     return task;
 }
 
+/* Ends a launch that never started. The journal learns it before the leader can, so that the task does not start if its
+ * LAUNCH arrives later, or again after a crash. */
+static struct instance *unstarted_end(struct engine *e, const struct launch_key *key,
+                                      const struct workload_update *update) {
+    struct err err = {0};
+    uint8_t uuid[16];
+    random_bytes(uuid, sizeof uuid);
+    int rc = journal_settle(e->store->journal, key, update->state, uuid);
+    if (rc) (void)err_set(&err, rc, "no memory for the journal");
+    if (rc == 0 && journal_sync(e->store->journal, &err) == 0) return ended_add(e, key, update, uuid);
+    fail(e, &err);
+    return NULL;
+}
+
 /* The leader has not heard that this launch is over: it is reported again. */
 static void settled_report(struct engine *e, const struct journal_entry *entry, int killed_reason) {
     CHECK(entry->settled);
@@ -239,7 +253,7 @@ static void refused_report(struct engine *e, const struct launch *launch, const 
         const struct launch_key *key = &launch->tasks[i].key;
         log_event(LOG_WARN, "launch_refused", "framework=%s task=%s %s", key->framework_id, key->task_id,
                   refusal->text);
-        struct instance *task = task_table_find(e->tasks, key) ? NULL : ended_add(e, key, &update, NULL);
+        struct instance *task = task_table_find(e->tasks, key) ? NULL : unstarted_end(e, key, &update);
         if (task && launch->tasks[i].info) (void)executors_add(e->executors, task, &launch->tasks[i]);
     }
 }
@@ -271,29 +285,15 @@ int engine_secrets(struct engine *e, const uint8_t *payload, size_t len, struct 
 
 /* ---- kill and acknowledge ---- */
 
-/* Records a kill of an unknown launch in the journal, so that the task never starts even if its LAUNCH arrives
- * later. */
-static void unknown_kill(struct engine *e, const struct launch_key *key) {
-    const struct workload_update update = {
-        .state = TASK_KILLED, .reason = REASON_KILLED_DURING_LAUNCH, .text = "Killed before it was started"};
-    struct err err = {0};
-    uint8_t uuid[16];
-    random_bytes(uuid, sizeof uuid);
-    int rc = journal_settle(e->store->journal, key, TASK_KILLED, uuid);
-    if (rc) (void)err_set(&err, rc, "no memory for the journal");
-    if (rc || journal_sync(e->store->journal, &err) != 0)
-        fail(e, &err);
-    else
-        ended_add(e, key, &update, uuid);
-}
-
 void engine_kill(struct engine *e, const struct launch_key *key, uint64_t grace_ms) {
+    static const struct workload_update unknown = {
+        .state = TASK_KILLED, .reason = REASON_KILLED_DURING_LAUNCH, .text = "Killed before it was started"};
     struct instance *task = task_table_find(e->tasks, key);
     const struct journal_entry *entry = task ? NULL : journal_find(e->store->journal, key);
     if (entry && entry->settled)
         settled_report(e, entry, REASON_NONE);
     else if (!task)
-        unknown_kill(e, key);
+        unstarted_end(e, key, &unknown);
     else if (task->workload.state == WORKLOAD_ENDED)
         reporter_due(e->reporter, task);
     else if (!executors_kill(e->executors, task, grace_ms))
