@@ -37,6 +37,8 @@ struct resources_part { /* all of it is borrowed from the set */
 
 uint32_t resources_count(const struct resources *r);
 struct resources_part resources_part(const struct resources *r, uint32_t i);
+/* Only its `alone`, which is much cheaper, because the reservations are not read. */
+struct resources resources_alone(const struct resources *r, uint32_t i);
 /* Whether two parts have the same stack of reservations. */
 bool resources_same_reservation(const struct resources_part *a, const struct resources_part *b);
 

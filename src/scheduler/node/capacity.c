@@ -17,8 +17,8 @@ void capacity_tick(struct capacity *c, const struct state *state, uint32_t piece
         resources_sum_add(&c->next_total, &a->total);
         resources_sum_add(&c->next_used, &a->used);
         for (uint32_t i = 0; i < resources_count(&a->stock); i++) {
-            const struct resources_part part = resources_part(&a->stock, i);
-            if (part.role) resources_sum_add(&c->next_reserved, &part.alone);
+            const struct resources part = resources_alone(&a->stock, i);
+            if (resources_have_reserved(&part)) resources_sum_add(&c->next_reserved, &part);
         }
     }
     if (!c->adding || a) return;

@@ -5,12 +5,26 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "scheduler/pool/private.h"
 
 #define LEAVE_AT_ONCE 1000 /* offers of a framework that goes; the others end in pieces */
 
 struct loan *loan_of(const struct offer *offer) {
     return QUEUE_ENTRY(offer, struct loan, offer);
+}
+
+static uint64_t number_hash(uint64_t number) {
+    return hash64_of(&number, sizeof number);
+}
+
+static struct loan *loan_at(uint64_t value) {
+    return (struct loan *)(uintptr_t)value;
+}
+
+static bool has_number(const void *ctx, const void *number, uint64_t value) {
+    (void)ctx;
+    return loan_at(value)->offer.number == *(const uint64_t *)number;
 }
 
 static int64_t scaled(int64_t amount, int64_t to, int64_t from) {
@@ -42,6 +56,7 @@ static struct loan *loan_new(struct pool *pool, struct node *leaf, struct machin
     loan->counted = counted;
     leaf_lend(pool, leaf, &counted, 1);
     ranking_put(&pool->loans, &loan->by_number, loan->offer.number);
+    map_put(&pool->loans_by_number, number_hash(loan->offer.number), (uintptr_t)loan);
     queue_push(&m->loans, &loan->on_machine);
     queue_init(&loan->of_bidder);
     loan->role = leaf->role;
@@ -107,6 +122,7 @@ void loan_end(struct pool *pool, struct loan *loan) {
         services_release(pool, services_of(loan->leaf));
     }
     ranking_remove(&pool->loans, &loan->by_number);
+    CHECK(map_drop(&pool->loans_by_number, number_hash(loan->offer.number), (uintptr_t)loan));
     queue_remove(&loan->on_machine);
     queue_remove(&loan->of_bidder);
     machine_wake(pool, loan->machine);
@@ -159,8 +175,7 @@ static bool is_void(const struct loan *loan) {
 }
 
 struct offer *pool_offer(const struct pool *pool, uint64_t number) {
-    struct ranked *at = ranking_from(&pool->loans, number);
-    struct loan *loan = at && at->key == number ? RANKED_ENTRY(at, struct loan, by_number) : NULL;
+    struct loan *loan = loan_at(map_get(&pool->loans_by_number, number_hash(number), has_number, NULL, &number));
     return loan && !is_void(loan) ? &loan->offer : NULL;
 }
 

@@ -66,11 +66,11 @@ static void room_subtract(const struct room *room, struct resources *from) {
     resources_done(&kept);
 }
 
-void machine_available(const struct pool *pool, const struct machine *m, const struct demand *demand, bool with_offers,
-                       struct resources *ret) {
+/* Takes loans and rooms out of `ret`, which has what is free by the state. */
+static void promises_subtract(const struct pool *pool, const struct machine *m, const struct demand *demand,
+                              bool with_offers, struct resources *ret) {
     const struct agent *agent = machine_agent(pool, m);
     const struct demand *claimant = demand && demand->claim == m ? demand : NULL;
-    agent_free_resources(agent, ret);
     for (const struct queue *q = m->loans.next; q != &m->loans; q = q->next) {
         const struct offer *offer = &QUEUE_ENTRY(q, struct loan, on_machine)->offer;
         if (offer->accepting || !with_offers) resources_remain(ret, &offer->resources);
@@ -89,6 +89,12 @@ void machine_available(const struct pool *pool, const struct machine *m, const s
     if (demand) resources_keep_for(&reserved, role ? role->name : "*");
     (void)resources_add(ret, &reserved);
     resources_done(&reserved);
+}
+
+void machine_available(const struct pool *pool, const struct machine *m, const struct demand *demand, bool with_offers,
+                       struct resources *ret) {
+    agent_free_resources(machine_agent(pool, m), ret);
+    promises_subtract(pool, m, demand, with_offers, ret);
 }
 
 static void total_follow(struct pool *pool, struct machine *m, const struct agent *agent) {
@@ -113,6 +119,23 @@ static bool has_offers(const struct machine *m) {
     return false;
 }
 
+/* Derives what is free and what is spare on a machine that takes tasks. Returns whether either has anything. */
+static bool free_derive(const struct pool *pool, struct machine *m, const struct agent *agent) {
+    struct resources spare = {0};
+    bool offered = has_offers(m);
+    agent_free_resources(agent, &m->free);
+    if (offered) resources_copy(&spare, &m->free);
+    promises_subtract(pool, m, NULL, false, &m->free);
+    m->spare = m->size = resources_size(&m->free);
+    if (!offered) return !resources_empty(&m->free);
+    promises_subtract(pool, m, NULL, true, &spare);
+    bool anything = !resources_empty(&spare) || !resources_empty(&m->free);
+    resources_raise(&spare, &m->free); /* homes_keep_room keeps nothing of what an offer has made too small */
+    m->spare = resources_size(&spare);
+    resources_done(&spare);
+    return anything;
+}
+
 static void reserved_set_aside(struct machine *m, const struct agent *agent) {
     uint64_t before = m->reserved_for;
     m->reserved_for = m->takes ? resources_roles_mask(&agent->stock) : 0;
@@ -134,20 +157,12 @@ void machine_refresh(struct pool *pool, struct machine *m) {
     m->takes = takes;
     if (!linked) hold_release(pool, m);
     if (m->open) ledger_free(&pool->ledger, &m->free, -1);
-    if (takes)
-        machine_available(pool, m, NULL, false, &m->free);
-    else
+    if (takes) {
+        anything = free_derive(pool, m, agent);
+    } else {
         resources_done(&m->free);
-    m->spare = m->size = resources_size(&m->free);
-    if (takes && has_offers(m)) {
-        struct resources spare = {0};
-        machine_available(pool, m, NULL, true, &spare);
-        anything = !resources_empty(&spare);
-        resources_raise(&spare, &m->free); /* homes_keep_room keeps nothing of what an offer has made too small */
-        m->spare = resources_size(&spare);
-        resources_done(&spare);
+        m->spare = m->size = (struct resources_size){0};
     }
-    anything |= !resources_empty(&m->free);
     reserved_set_aside(m, agent);
     m->open_to_all = resources_worth_offering(&m->free);
     bool open = m->open_to_all || resources_reserved_worth_offering(&m->reserved);

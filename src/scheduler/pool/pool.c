@@ -66,6 +66,7 @@ void pool_free(struct pool *pool) {
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++)
         slab_done(tables[i]);
     map_done(&pool->shapes);
+    map_done(&pool->loans_by_number);
     resources_done(&pool->divisor);
     free(pool);
 }

@@ -21,8 +21,9 @@ static uint32_t dry_line(const struct ledger *l) {
 /* False: they are too many. */
 static bool owners_find(const struct machine *m, struct sieve *sieve) {
     for (uint32_t i = 0; i < resources_count(&m->reserved); i++) {
+        const struct resources alone = resources_alone(&m->reserved, i);
+        if (!m->reserved_only && !resources_reserved_worth_offering(&alone)) continue;
         const struct resources_part part = resources_part(&m->reserved, i);
-        if (!m->reserved_only && !resources_reserved_worth_offering(&part.alone)) continue;
         uint32_t at = 0;
         while (at < sieve->owner_count && strcmp(sieve->owners[at], part.role) != 0)
             at++;

@@ -9,6 +9,11 @@ uint32_t resources_count(const struct resources *r) {
     return r->count;
 }
 
+struct resources resources_alone(const struct resources *r, uint32_t i) {
+    CHECK(i < r->count);
+    return (struct resources){&r->parts[i], 1};
+}
+
 struct resources_part resources_part(const struct resources *r, uint32_t i) {
     CHECK(i < r->count);
     const struct terms *terms = r->parts[i].terms;
