@@ -235,6 +235,21 @@ static void an_agent_at_tasks_max_says_so_and_refuses_what_comes_nevertheless(vo
     assert_string_equal(master.alarm, "");
 }
 
+static void a_refused_launch_does_not_start_when_it_comes_again_after_a_crash(void **state) {
+    (void)state;
+    (void)agent_end(agent, SIGTERM);
+    agent = agent_start(&master, NULL, "--tasks-max=1");
+    AWAIT(master.welcomes, 2);
+    master_launch(&master, "a", 1, "sleep 60");
+    master_launch(&master, "t0", 2, ledger_command("0"));
+    AWAIT(master_count(&master, TASK_FAILED), 1);
+    agent_restart(); /* without the limit */
+    unsigned times = master_report(&master, "t0", TASK_FAILED)->times;
+    master_launch(&master, "t0", 2, ledger_command("0"));
+    AWAIT(master_report(&master, "t0", TASK_FAILED)->times, times + 1);
+    assert_int_equal(lines(agent_ledger()), 0);
+}
+
 static void an_agent_whose_work_directory_is_gone_is_offered_to_nobody(void **state) {
     (void)state;
     char away[300];
@@ -644,6 +659,7 @@ int main(int argc, char **argv) {
         T(a_kill_that_comes_first_keeps_the_launch_from_starting),
         T(an_agent_whose_work_directory_is_gone_is_offered_to_nobody),
         T(an_agent_at_tasks_max_says_so_and_refuses_what_comes_nevertheless),
+        T(a_refused_launch_does_not_start_when_it_comes_again_after_a_crash),
         T(a_run_over_its_completion_time_fails),
         T(a_container_of_several_tasks_is_refused_for_each),
         T(what_cannot_be_run_fails_with_its_reason),
