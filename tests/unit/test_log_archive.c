@@ -62,7 +62,7 @@ static size_t full_chunk_comes_back(uint8_t *entry) {
     struct log_chunk *chunk = log_chunk_new();
     assert_true(log_chunk_add(chunk, 7, 3, LOG_ENTRY_COMMANDS, entry, FULL_ENTRY));
     assert_int_equal(chunk->len, LOG_CHUNK_BYTES);
-    chunk->compress = true;
+    chunk->compress = chunk->yields = true;
     size_t size = log_chunk_seal(chunk, CLUSTER);
     memset(chunk->data + size, 0xff, LOG_CHUNK_BYTES - size);
     assert_int_equal(log_chunk_decode(chunk, size, CLUSTER, NULL), 0);

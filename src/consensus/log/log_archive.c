@@ -13,6 +13,7 @@
 #include "base/buf.h"
 #include "base/crc32c.h"
 #include "base/format.h"
+#include "base/idle.h"
 #include "consensus/log/snapshot_file.h"
 
 #define MAGIC        UINT64_C(0x314e45564c434e43) /* "CNCLVEN1" */
@@ -46,7 +47,7 @@ void log_chunk_free(struct log_chunk *chunk) {
 void log_chunk_clear(struct log_chunk *chunk) {
     chunk->first = chunk->last = 0;
     chunk->len = HEADER_BYTES;
-    chunk->compress = false;
+    chunk->compress = chunk->yields = false;
 }
 
 bool log_chunk_add(struct log_chunk *chunk, uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len) {
@@ -62,19 +63,33 @@ bool log_chunk_add(struct log_chunk *chunk, uint64_t index, uint64_t term, int t
     return true;
 }
 
+struct compression {
+    const struct log_chunk *chunk;
+    char *block;
+    int len;
+};
+
+static void compression_run(void *ctx) {
+    struct compression *c = ctx;
+    c->len = LZ4_compress_fast((const char *)c->chunk->data + HEADER_BYTES, c->block,
+                               (int)(c->chunk->len - HEADER_BYTES), (int)(c->chunk->len - AT_BLOCK), ACCELERATION);
+}
+
 /* Replaces the entries by one LZ4 block, and returns where that ends. Returns 0 if it would not be shorter, or if there
  * is no memory for it. */
 static size_t entries_compress(struct log_chunk *chunk) {
-    char *block = chunk->len > AT_BLOCK ? malloc(chunk->len - AT_BLOCK) : NULL;
-    if (!block) return 0;
-    int len = LZ4_compress_fast((const char *)chunk->data + HEADER_BYTES, block, (int)(chunk->len - HEADER_BYTES),
-                                (int)(chunk->len - AT_BLOCK), ACCELERATION);
-    if (len > 0) {
-        store_u32(chunk->data + AT_BLOCK_LEN, (uint32_t)len);
-        memcpy(chunk->data + AT_BLOCK, block, (size_t)len);
+    struct compression c = {chunk, chunk->len > AT_BLOCK ? malloc(chunk->len - AT_BLOCK) : NULL, 0};
+    if (!c.block) return 0;
+    if (chunk->yields)
+        idle_run(compression_run, &c);
+    else
+        compression_run(&c);
+    if (c.len > 0) {
+        store_u32(chunk->data + AT_BLOCK_LEN, (uint32_t)c.len);
+        memcpy(chunk->data + AT_BLOCK, c.block, (size_t)c.len);
     }
-    free(block);
-    return len > 0 ? AT_BLOCK + (size_t)len : 0;
+    free(c.block);
+    return c.len > 0 ? AT_BLOCK + (size_t)c.len : 0;
 }
 
 /* Replaces the block in a file of `size` bytes by the entries, which must end at `len`. */

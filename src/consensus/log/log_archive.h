@@ -26,6 +26,7 @@ struct log_chunk {
     uint8_t *data;        /* LOG_CHUNK_BYTES, aligned to a block */
     size_t len;
     bool compress; /* its file may have format 2, which programs of feature level 1 cannot read */
+    bool yields;   /* it is compressed only while a processor is idle */
 };
 
 struct log_chunk *log_chunk_new(void);        /* NULL without memory */

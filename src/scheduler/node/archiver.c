@@ -2,7 +2,6 @@
 #include "scheduler/node/archiver.h"
 
 #include <inttypes.h>
-#include <sys/resource.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -11,31 +10,15 @@
 #define LOOK_MS      100u
 #define TEND_MS      60000u
 #define COPY_ENTRIES 256u /* at a time, when the archive is behind */
-#define WRITER_NICE  19
 
 /* ---- writing ---- */
 
-static void job_do(struct archiver *a) {
+static void job_work(uv_work_t *work) {
+    struct archiver *a = work->data;
     struct archiver_job *job = &a->job;
     const struct replica_config *replica = &a->lead->config->replica;
     job->status = log_archive_keep(replica->data_dir, replica->cluster_id, job->chunk, &job->bounds, job->wall_ms,
                                    &job->bytes, &job->err);
-}
-
-static void job_do_nicely(void *ctx) {
-    (void)setpriority(PRIO_PROCESS, 0, WRITER_NICE); /* on Linux: of this thread */
-    job_do(ctx);
-}
-
-/* To compress a chunk takes milliseconds of a processor that commits may be waiting for. A thread of the pool could not
- * get its priority back, so the job has one of its own. */
-static void job_work(uv_work_t *work) {
-    struct archiver *a = work->data;
-    uv_thread_t thread;
-    if (a->job.yields && uv_thread_create(&thread, job_do_nicely, a) == 0)
-        CHECK(uv_thread_join(&thread) == 0);
-    else
-        job_do(a);
 }
 
 /* The chunk that was written becomes the first unused one, so that no more are allocated than were ever needed. */
@@ -71,10 +54,10 @@ static void job_start(struct archiver *a) {
     bool tends = a->tend && (a->waiting == 0 || a->chunks[0]->first > a->snapshot_index);
     if (a->busy || (!tends && a->waiting == 0)) return;
     if (tends) a->tend = false;
+    if (!tends) a->chunks[0]->yields = a->waiting < ARCHIVER_CHUNKS - 1; /* or a busy machine would cause a gap */
     a->busy = true;
     a->job = (struct archiver_job){.work.data = a,
                                    .chunk = tends ? NULL : a->chunks[0],
-                                   .yields = !tends && a->waiting < ARCHIVER_CHUNKS - 1,
                                    .bytes = a->bytes,
                                    .wall_ms = a->wall_ms,
                                    .bounds = {.keep_ms = config->archive_keep_ms,

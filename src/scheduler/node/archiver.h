@@ -30,7 +30,6 @@ struct archiver {   /* all zero: it does nothing */
     struct archiver_job {
         uv_work_t work;
         struct log_chunk *chunk; /* NULL: it only tends */
-        bool yields;             /* to all other work, because there is room for more entries */
         struct log_archive_bounds bounds;
         uint64_t bytes, wall_ms;
         int status;
