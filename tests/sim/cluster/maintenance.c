@@ -112,7 +112,21 @@ void maintenance_clear(struct cluster *c) {
 
 /* ---- the judges ---- */
 
+/* The master ends the tasks of a machine that goes down, and says so only once. A framework that is away misses that,
+ * and the updates that the agent still had. */
+static void ended_doubt(const struct host *h) {
+    size_t count;
+    const struct touched_record *changed = state_changed(h->state, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct task *task = changed[i].kind == RECORD_TASK ? changed[i].record : NULL;
+        if (task == NULL || task->message == NULL || strstr(task->message, "taken down") == NULL) continue;
+        struct fate *f = fate_find(h->c->world, task->id);
+        if (f != NULL) f->doubtful = true;
+    }
+}
+
 void maintenance_judge(struct host *h) {
+    if (is_on(h->c)) ended_doubt(h);
     for (const struct agent *a = NULL; is_on(h->c) && (a = agent_after(h->state, a)) != NULL;) {
         const struct maintenance *machine = state_maintenance(h->state, a->hostname, "");
         if (machine == NULL ? a->scheduled || a->down || a->vacating
