@@ -1,5 +1,6 @@
 # libmesos.so, for frameworks on the Java classes of Mesos: docs/FRAMEWORKS.md. It links against libc alone, so it has
 # its own position-independent copies of the few files that it shares with the program.
+set(CMAKE_INTERPROCEDURAL_OPTIMIZATION OFF)
 set(shared base/buf.c base/check.c base/clock.c base/err.c base/number.c base/text_file.c net/address.c
   net/http_response.c wire/canonical.c wire/json_base64.c wire/json_lex.c wire/recordio.c)
 list(TRANSFORM shared PREPEND "${PROJECT_SOURCE_DIR}/src/")

@@ -11,8 +11,12 @@ add_subdirectory(dns)
 add_subdirectory(operator)
 add_subdirectory(consensus)
 add_subdirectory(scheduler)
-add_subdirectory(agent)
-add_subdirectory(cli)
+# Optimisation at link time saves a busy master a twelfth of its CPU. Agent and CLI would only link more slowly.
+block()
+  set(CMAKE_INTERPROCEDURAL_OPTIMIZATION OFF)
+  add_subdirectory(agent)
+  add_subdirectory(cli)
+endblock()
 
 # The program's own object for base/version.c comes before the library's, and has the commit.
 set(version_file "${CMAKE_CURRENT_BINARY_DIR}/version_with_commit.c")

@@ -30,4 +30,5 @@ set(CONCLAVE_PAGE_WORK "${PROJECT_SOURCE_DIR}/build/page" CACHE PATH "Where the 
 add_custom_target(page COMMAND bash "${PROJECT_SOURCE_DIR}/web/build.sh" "${CONCLAVE_PAGE_WORK}" "${page_dir}"
   BYPRODUCTS ${page_files} COMMENT "Bundling the web page" VERBATIM)
 set_source_files_properties(api/api_page.c PROPERTIES
-  COMPILE_DEFINITIONS "PAGE_DIR=\"${page_dir}\"" OBJECT_DEPENDS "${page_files}")
+  COMPILE_DEFINITIONS "PAGE_DIR=\"${page_dir}\"" OBJECT_DEPENDS "${page_files}"
+  COMPILE_OPTIONS -fno-lto) # Optimisation at link time does not see the symbols that its assembler defines.
