@@ -276,7 +276,7 @@ struct pool {
 
     struct ranking loans;
     struct map loans_by_number; /* the same, for answers: a search of the ranking misses the caches at each level */
-    struct queue void_loans; /* struct loan.of_bidder: their framework is gone */
+    struct queue void_loans;    /* struct loan.of_bidder: their framework is gone */
     uint64_t next_offer;
     uint64_t look_ms, look_next; /* unanswered.c */
 
