@@ -248,6 +248,8 @@ static void a_refused_launch_does_not_start_when_it_comes_again_after_a_crash(vo
     master_launch(&master, "t0", 2, ledger_command("0"));
     AWAIT(master_report(&master, "t0", TASK_FAILED)->times, times + 1);
     assert_int_equal(lines(agent_ledger()), 0);
+    master_kill(&master, "a", 1, 0); /* or later tests would find a process of their own launch */
+    AWAIT(master_count(&master, TASK_KILLED), 1);
 }
 
 static void an_agent_whose_work_directory_is_gone_is_offered_to_nobody(void **state) {
