@@ -35,6 +35,7 @@ class Rules:
     def __init__(self) -> None:
         self.directories, self.only, self.made = {}, {}, {}
         self.shell_patterns, self.pure_patterns, self.core_patterns = [], [], []
+        self.annexes = set()
         self.private = []  # (header, member, owners)
         for line in (TOP / "tools/include-rules.txt").read_text().splitlines():
             word, _, rest = line.partition(" ")
@@ -43,6 +44,8 @@ class Rules:
                 continue
             if word in ("directory", "only", "made"):
                 {"directory": self.directories, "only": self.only, "made": self.made}[word][name] = values.split()
+            elif word == "annex":
+                self.annexes.add(rest)
             elif word == "private":
                 header, *members = name.split()
                 self.private += [(header, member, values.split()) for member in members]
@@ -57,6 +60,8 @@ class Rules:
     def room_of(self, path: str) -> str:
         """The directory or room that holds a file, named from src/ on; "" for one that the rules do not know."""
         directory = path.rpartition("/")[0]
+        if directory in self.annexes:
+            return self.room_of(directory)
         return directory if directory in self.directories else ""
 
     def is_pure(self, name: str) -> bool:

@@ -41,6 +41,9 @@ enum { OWN_INTERVAL = 'i', OWN_TIMEOUT = 't', OWN_START_PERIOD = 'p', OWN_START_
 #define LABEL_EARLY_INTERVAL "conclave/early_interval"
 #define LABEL_ALSO_CHECKED   "conclave/also_checked"
 
+/* The task belongs to the batch of this number, so its last status carries a conclave.batches.TaskEnd. */
+#define LABEL_BATCH "conclave/batch"
+
 #define LABEL_ADVERTISED       "advertised" /* its only value: the agent's address */
 #define LABEL_SIGNALS_RELEASED "SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH, SIGKILL"
 

@@ -137,6 +137,8 @@ static void value_text(const struct record_field *field, const struct record_val
     case FIELD_FRAMEWORK_INFO:
     case FIELD_CONSTRAINTS:
     case FIELD_SEALED:
+    case FIELD_BATCH_TERMS:
+    case FIELD_BLOB:
     case FIELD_SERVICE_SPEC:
     case FIELD_TASK_INFO:
     case FIELD_TASK_STATUS:
@@ -171,6 +173,8 @@ static const ProtobufCMessageDescriptor *message_of(enum field_kind kind) {
         return &mesos__v1__scheduler__offer_constraints__descriptor;
     case FIELD_SERVICE_SPEC:
         return &conclave__services__spec__descriptor;
+    case FIELD_BATCH_TERMS:
+        return &conclave__batches__terms__descriptor;
     case FIELD_TASK_INFO:
         return &mesos__v1__task_info__descriptor;
     case FIELD_TASK_STATUS:
@@ -295,6 +299,10 @@ int record_summary(const struct record *record, struct buf *ret) {
         [RECORD_BLOCK] = " agent base host publishes ",
         [RECORD_LEASE] = " address task service ",
         [RECORD_OPERATION] = " framework id agent_id type ",
+        [RECORD_BATCH] = " name framework launches held cancelled ",
+        [RECORD_BATCH_PART] = " batch first ",
+        [RECORD_BATCH_INPUT] = " batch first ",
+        [RECORD_BATCH_NOTE] = " batch place attempt cause machine ",
     };
     char wanted[64];
     const char *separator = "";

@@ -53,7 +53,7 @@ static void packed_redact(struct redaction *r, const ProtobufCMessageDescriptor 
     if (!r->failed) bytes->len = protobuf_c_message_pack(m, bytes->data);
 }
 
-/* Bytes keep their length, which apply may check. */
+/* Bytes keep their length, and the input of a batch its line feeds, which apply may check. */
 static void bytes_redact(struct redaction *r, const ProtobufCFieldDescriptor *f, ProtobufCBinaryData *bytes) {
     char digits[33];
     uint8_t hash[16];
@@ -64,10 +64,11 @@ static void bytes_redact(struct redaction *r, const ProtobufCFieldDescriptor *f,
     }
     hash128_hex(hash128_of(bytes->data, bytes->len), digits);
     credential_hash(r->salt, digits, hash);
+    const uint8_t *lines = !strcmp(f->name, "lines") ? bytes->data : NULL;
     bytes->data = arena_alloc(&r->arena, bytes->len);
     r->failed |= !bytes->data;
     for (size_t i = 0; bytes->data && i < bytes->len; i++)
-        bytes->data[i] = hash[i % sizeof hash];
+        bytes->data[i] = !lines ? hash[i % sizeof hash] : lines[i] == '\n' ? '\n' : 'x';
 }
 
 static void message_redact(struct redaction *r, ProtobufCMessage *m) {

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "scheduler/agents/batch_task.h"
 #include "scheduler/agents/parcels.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/networks/atlas.h"
@@ -120,6 +121,10 @@ static void rights_tell(const struct leader *lead, const struct framework *f, co
         const struct version *v = version_of(lead->state, task);
         to->host_right = v && (v->parsed->host || spec_options_need_host(v->parsed));
         to->root_right = v && v->root_right;
+    } else if (task->in_batch) {
+        const struct batch *batch = batch_attempt_of(lead->state, task).batch;
+        to->host_right = batch->parsed->spec->host || spec_options_need_host(batch->parsed->spec);
+        to->root_right = batch->root_right;
     } else {
         const struct principal *owner = state_principal(lead->state, f->principal);
         struct caller caller;
@@ -185,6 +190,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     struct bytes info = task->is_executor ? task_view(task) : task_info(task);
     struct arena arena;
     arena_init(&arena, AGENTS_ARENA_MAX);
+    if (task->in_batch) info = batch_task_info(a->lead->state, task, &arena);
     if (!volume_mounts_add(a->lead->state, task, &arena, &info)) {
         arena_done(&arena);
         return;

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "parcel/task_secrets.h"
+#include "scheduler/state/batches/batches.h"
 #include "wire/executor_info.h"
 #include "wire/protobuf.h"
 #include "wire/utf8.h"
@@ -62,14 +63,15 @@ static Conclave__Secrets__Item *item_add(const struct packing *p, const struct t
     return NULL;
 }
 
-static void copy_items_add(const struct packing *p, const Conclave__Services__Spec *spec) {
+/* A batch keeps no version of a secret alive, so its tasks get the `newest`. */
+static void spec_items_add(const struct packing *p, const Conclave__Services__Spec *spec, bool newest) {
     const Conclave__Services__SecretUse *use;
     for (size_t i = 0; (use = spec_secret(spec, i)); i++) {
         const struct task_secret named = {use->variable ? ITEM_USE(VARIABLE)
                                           : use->seed   ? ITEM_USE(SEED)
                                                         : ITEM_USE(MOUNT),
                                           spec_secret_path(spec, i, memory(p->parcel, SECRET_PATH_BYTES)), use->name};
-        Conclave__Secrets__Item *item = item_add(p, &named, use->version);
+        Conclave__Secrets__Item *item = item_add(p, &named, newest ? 0 : use->version);
         if (!item) return;
         item->has_uid = use->has_uid, item->uid = use->uid;
         item->has_gid = use->has_gid, item->gid = use->gid;
@@ -98,12 +100,14 @@ static void task_items_add(const struct packing *p, const struct task *task) {
 bool parcel_make(const struct state *state, const struct keys *keys, const struct task *task,
                  const struct version *version, struct parcel *ret) {
     if (state_secret_count(state) == 0) return false; /* An agent fails a task whose parcel has not come. */
-    if (version && !spec_secret(version->parsed, 0) && !version->parsed->pull_secret) return false;
+    const Conclave__Services__Spec *spec = version ? version->parsed : NULL;
+    if (task->in_batch) spec = batch_attempt_of(state, task).batch->parsed->spec;
+    if (spec && !spec_secret(spec, 0) && !spec->pull_secret) return false;
     const struct packing p = {state, keys, state_role(state, task_role(task))->name, ret};
     *ret = (struct parcel){.message = CONCLAVE__SECRETS__PARCEL__INIT};
     arena_init(&ret->arena, ARENA_BYTES);
-    if (version)
-        copy_items_add(&p, version->parsed);
+    if (spec)
+        spec_items_add(&p, spec, task->in_batch);
     else
         task_items_add(&p, task);
     if (ret->failure.code) ret->message.failure = ret->failure.text;

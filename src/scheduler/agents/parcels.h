@@ -15,7 +15,7 @@ struct parcel {
     struct err failure;
 };
 
-/* `version` is that of a copy, or NULL for a framework's task. False: the task needs no parcel. Otherwise the caller
+/* `version` is that of a copy, or NULL for any other task. False: the task needs no parcel. Otherwise the caller
  * ends with parcel_done, which wipes the values. */
 bool parcel_make(const struct state *state, const struct keys *keys, const struct task *task,
                  const struct version *version, struct parcel *ret);

@@ -292,14 +292,14 @@ void service_change_serve(struct call *call, const char *name, const char *verb)
 
 /* ---- several services in one command ---- */
 
-struct batch {
+struct put_group {
     const struct leader *lead;
     struct http_exchange *x;
     size_t count;
     char names[][SERVICE_NAME_MAX + 1];
 };
 
-static void batch_reply(const struct batch *b, bool together, bool changed) {
+static void batch_reply(const struct put_group *b, bool together, bool changed) {
     const struct state *state = b->lead->state;
     Conclave__Catalog__ChangedAll out = CONCLAVE__CATALOG__CHANGED_ALL__INIT;
     Conclave__Catalog__Changed *rows = calloc(b->count, sizeof *rows), *list[SERVICE_PUTS_MAX];
@@ -321,7 +321,7 @@ static void batch_reply(const struct batch *b, bool together, bool changed) {
 }
 
 static void on_batch_applied(void *ctx, int status, const struct outcome *outcome) {
-    struct batch *b = ctx;
+    struct put_group *b = ctx;
     if (status)
         reply_outcome_unknown(b->x);
     else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE)
@@ -333,9 +333,9 @@ static void on_batch_applied(void *ctx, int status, const struct outcome *outcom
 
 static void batch_propose(const struct call *call, Conclave__Log__ServicePut **puts, size_t count, bool dry_run) {
     const struct command *command = COMMAND(service_put_all, .n_puts = count, .puts = puts);
-    struct batch *b = malloc(sizeof *b + count * sizeof *b->names);
+    struct put_group *b = malloc(sizeof *b + count * sizeof *b->names);
     CHECK(b);
-    *b = (struct batch){.lead = call->lead, .x = call->x, .count = count};
+    *b = (struct put_group){.lead = call->lead, .x = call->x, .count = count};
     for (size_t i = 0; i < count; i++)
         (void)snprintf(b->names[i], sizeof *b->names, "%s", puts[i]->name);
     if (dry_run && puts_would_pass(call, puts, count)) {

@@ -16,8 +16,8 @@
 #define IDLE_MS      250   /* between turns while only heartbeats can become due */
 #define SLOW_MS      60000 /* that SUBSCRIBED may take while others wait for its memory */
 
-struct batch { /* events as the reader handed them over */
-    struct batch *next;
+struct event_batch { /* events as the reader handed them over */
+    struct event_batch *next;
     struct buf events;
     unsigned readers; /* streams that are at it */
 };
@@ -30,7 +30,7 @@ struct subscriber {
     struct reader_request *request; /* until SUBSCRIBED is written */
     struct reader_answer *first;    /* until it is sent */
     size_t first_sent;
-    struct batch *batch; /* from then on: its next event is at `at`, or in a later batch */
+    struct event_batch *batch; /* from then on: its next event is at `at`, or in a later batch */
     size_t at;
     uint64_t heartbeat_ms; /* when the next one is due */
 };
@@ -40,8 +40,8 @@ struct subscribers {
     uv_timer_t timer;
     struct queue by_age, turns;
     unsigned count;
-    unsigned unserved;             /* streams that must have a turn before the timer may rest */
-    struct batch *oldest, *newest; /* never NULL */
+    unsigned unserved;                   /* streams that must have a turn before the timer may rest */
+    struct event_batch *oldest, *newest; /* never NULL */
     size_t bytes;
     struct buf heartbeats[ENCODINGS];
 };
@@ -53,13 +53,13 @@ static void wake(struct subscribers *all) {
     all->unserved = all->count;
 }
 
-static size_t batch_bytes(const struct batch *batch) {
+static size_t batch_bytes(const struct event_batch *batch) {
     return sizeof *batch + batch->events.len;
 }
 
 static void batches_trim(struct subscribers *all) {
     while (all->oldest != all->newest && all->oldest->readers == 0) {
-        struct batch *batch = all->oldest;
+        struct event_batch *batch = all->oldest;
         all->oldest = batch->next;
         all->bytes -= batch_bytes(batch);
         buf_done(&batch->events);
@@ -92,7 +92,7 @@ static void subscriber_end(struct subscriber *s) {
 }
 
 /* Ends the streams that are at this batch, or for NULL at any. */
-static void streams_end(struct subscribers *all, const struct batch *batch) {
+static void streams_end(struct subscribers *all, const struct event_batch *batch) {
     for (struct queue *at = all->by_age.next, *next; at != &all->by_age; at = next) {
         struct subscriber *s = QUEUE_ENTRY(at, struct subscriber, by_age);
         next = at->next;
@@ -164,7 +164,7 @@ static void on_turn(uv_timer_t *timer) {
 
 static void on_events(void *ctx, struct buf *events) {
     struct subscribers *all = ctx;
-    struct batch *batch = events ? calloc(1, sizeof *batch) : NULL;
+    struct event_batch *batch = events ? calloc(1, sizeof *batch) : NULL;
     if (!batch) {
         streams_end(all, NULL);
         return;
@@ -229,7 +229,7 @@ unsigned subscribers_count(const struct subscribers *all) {
 
 struct subscribers *subscribers_new(struct master_parts *parts) {
     struct subscribers *all = calloc(1, sizeof *all);
-    struct batch *empty = calloc(1, sizeof *empty);
+    struct event_batch *empty = calloc(1, sizeof *empty);
     CHECK(all && empty && uv_timer_init(parts->loop, &all->timer) == 0);
     all->parts = parts;
     all->timer.data = all;

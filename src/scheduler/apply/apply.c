@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "scheduler/apply/apply_services.h"
+#include "scheduler/apply/batches/batches.h"
 #include "scheduler/state/level.h"
 
 /* ---- admission ---- */
@@ -102,7 +103,7 @@ int state_apply(struct state *state, uint64_t index, uint32_t n, const struct co
     CHECK(command->need.level >= 1 && command->need.level <= level_max()); /* it was admitted */
     *outcome->reason = '\0';
     outcome->framework = outcome->agent = outcome->task_count = outcome->operation_count = 0;
-    outcome->member = 0;
+    outcome->member = outcome->batch = 0;
     effects_clear(effects);
     if (!position_after(state, index, n))
         return err_set(err, ERR_CORRUPT, "position %" PRIu64 ".%u is not after %" PRIu64 ".%u", index, n,
@@ -114,6 +115,7 @@ int state_apply(struct state *state, uint64_t index, uint32_t n, const struct co
     outcome->code = dispatch(&a, command);
     if (message->principal && *message->principal) audit_note(&a, command);
     copies_follow(&a);
+    batches_follow(&a);
     wishes_follow(&a);
     secrets_sweep(state);
     state->applied_index = index;

@@ -46,6 +46,8 @@ void apply_maintenance_follow(struct apply *a, struct agent *agent);
 
 /* The task's kill is wanted. A repeated one may only shorten the grace; true if it changes anything. */
 bool apply_kill(struct apply *a, struct task *task, uint64_t grace_ms);
+/* Kills a batch's task or a revocable one through no fault of its own. False: it is neither, or ends already. */
+bool apply_evict(struct apply *a, struct task *task);
 /* Frees the task's resources, with the effect that says so. */
 void apply_release(struct apply *a, struct task *task);
 /* Tells the framework that the task is unreachable. If the state already knows how it ended, that is told instead,

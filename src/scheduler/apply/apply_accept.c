@@ -171,6 +171,7 @@ static struct task *task_make(const struct accept *accept, const Conclave__Log__
     if (verdict->launch) {
         task_sent_set(state, task, launch->info.data, launch->info.len);
         task->holds = true;
+        task->revocable = launch->revocable && !launch->copy_of;
     } else {
         task->completed = true;
         task->grace_or_seq = state->sequence_next++;

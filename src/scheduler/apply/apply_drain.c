@@ -82,6 +82,7 @@ enum outcome_code apply_agent_evict(struct apply *a, const Conclave__Log__AgentE
     agent->evicted = true;
     for (struct queue *at = agent->tasks.next; at != &agent->tasks; at = at->next) {
         struct task *task = QUEUE_ENTRY(at, struct task, on_agent);
+        if (task->in_batch && apply_evict(a, task)) continue;
         if (!task_state_terminal(task->latest_state)) apply_kill(a, task, STATE_GRACE_DEFAULT);
     }
     return OUTCOME_OK;

@@ -57,7 +57,9 @@ struct framework *apply_framework(struct apply *a, uint32_t number, enum outcome
     struct framework *framework = framework_get(a->state, number);
     if (framework && framework->status == FRAMEWORK_INNER) {
         *ret_code = apply_refuse(
-            a, "This framework runs the cluster's services: end those with conclave stop or conclave down");
+            a, framework->of_batches
+                   ? "This framework runs the cluster's batches: end those with conclave batch cancel"
+                   : "This framework runs the cluster's services: end those with conclave stop or conclave down");
         return NULL;
     }
     if (framework && framework->status != FRAMEWORK_REMOVED) return framework;

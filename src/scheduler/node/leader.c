@@ -99,7 +99,9 @@ static bool command_grows(const struct state *state, const struct command *comma
         return command->type == COMMAND_accept || command->type == COMMAND_service_put ||
                (command->type == COMMAND_service_put_all && command->message->service_put_all->n_puts > 0) ||
                command->type == COMMAND_service_restart || command->type == COMMAND_secret_set ||
-               command->type == COMMAND_job_run || command->type == COMMAND_job_trigger;
+               command->type == COMMAND_batch_put || command->type == COMMAND_batch_input ||
+               command->type == COMMAND_batch_launch || command->type == COMMAND_job_run ||
+               command->type == COMMAND_job_trigger;
     return growth_of_subscribe(c->framework_id ? state_framework_by_id(state, c->framework_id) : NULL, c) > 0;
 }
 

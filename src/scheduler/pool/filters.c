@@ -21,7 +21,7 @@
 static const uint64_t failed_ms[] = {1000, 2000, 4000, 5000}; /* 1 s is how often a Mesos master offers */
 #define FAILED_STEPS (sizeof failed_ms / sizeof *failed_ms)
 
-struct batch { /* the refusals of one bidder that end together */
+struct refusal_batch { /* the refusals of one bidder that end together */
     struct timer end;
     struct bidder *bidder;
     struct bits agents;
@@ -41,7 +41,7 @@ struct failure {
 /* ---- the bidder's half of a refusal ---- */
 
 static void batch_end(struct pool *pool, struct timer *timer) {
-    struct batch *batch = QUEUE_ENTRY(timer, struct batch, end);
+    struct refusal_batch *batch = QUEUE_ENTRY(timer, struct refusal_batch, end);
     bidder_wake(pool, batch->bidder, &batch->agents);
     timer_stop(pool, &batch->end);
     queue_remove(&batch->of_bidder);
@@ -49,19 +49,19 @@ static void batch_end(struct pool *pool, struct timer *timer) {
     free(batch);
 }
 
-static struct batch *batch_with(const struct bidder *bidder, uint32_t agent) {
+static struct refusal_batch *batch_with(const struct bidder *bidder, uint32_t agent) {
     for (const struct queue *q = bidder->batches.prev; q != &bidder->batches; q = q->prev)
-        if (bits_has(&QUEUE_ENTRY(q, struct batch, of_bidder)->agents, agent))
-            return QUEUE_ENTRY(q, struct batch, of_bidder);
+        if (bits_has(&QUEUE_ENTRY(q, struct refusal_batch, of_bidder)->agents, agent))
+            return QUEUE_ENTRY(q, struct refusal_batch, of_bidder);
     return NULL;
 }
 
-static struct batch *batch_for(struct pool *pool, struct bidder *bidder, uint64_t refuse_ms) {
+static struct refusal_batch *batch_for(struct pool *pool, struct bidder *bidder, uint64_t refuse_ms) {
     uint64_t until_ms = time_add(pool->now_ms, refuse_ms), slack_ms = refuse_ms / BATCH_SLACK;
-    struct batch *soonest = NULL;
+    struct refusal_batch *soonest = NULL;
     unsigned count = 0;
     for (struct queue *q = bidder->batches.next; q != &bidder->batches; q = q->next, count++) {
-        struct batch *batch = QUEUE_ENTRY(q, struct batch, of_bidder);
+        struct refusal_batch *batch = QUEUE_ENTRY(q, struct refusal_batch, of_bidder);
         if (!soonest || batch->end.due.key < soonest->end.due.key) soonest = batch;
         if (until_ms > batch->latest_ms || batch->end.due.key > time_add(until_ms, slack_ms)) continue;
         if (until_ms > batch->end.due.key) timer_set(pool, &batch->end, until_ms, batch_end);
@@ -69,7 +69,7 @@ static struct batch *batch_for(struct pool *pool, struct bidder *bidder, uint64_
         return batch;
     }
     if (count == BATCHES_MAX) batch_end(pool, &soonest->end);
-    struct batch *made = pool_alloc(sizeof *made);
+    struct refusal_batch *made = pool_alloc(sizeof *made);
     made->bidder = bidder;
     made->latest_ms = time_add(until_ms, slack_ms);
     queue_push(&bidder->batches, &made->of_bidder);
@@ -82,14 +82,14 @@ void filters_revive(struct pool *pool, struct bidder *bidder) {
     bidder->refused.lines = 0;
     for (struct queue *q = bidder->batches.next, *next; q != &bidder->batches; q = next) {
         next = q->next;
-        batch_end(pool, &QUEUE_ENTRY(q, struct batch, of_bidder)->end);
+        batch_end(pool, &QUEUE_ENTRY(q, struct refusal_batch, of_bidder)->end);
     }
 }
 
 uint64_t filters_count(const struct bidder *bidder) {
     uint64_t count = 0;
     for (const struct queue *q = bidder->batches.next; q != &bidder->batches; q = q->next)
-        count += QUEUE_ENTRY(q, struct batch, of_bidder)->agents.count;
+        count += QUEUE_ENTRY(q, struct refusal_batch, of_bidder)->agents.count;
     return count;
 }
 
@@ -133,7 +133,7 @@ void filter_refuse(struct pool *pool, struct bidder *bidder, struct machine *m, 
     if (refuse_ms == 0 || !resources_worth_offering(refused)) return;
     (void)bits_drop(&bidder->refused_capped, m->number);
     struct refusal_row *row = row_with(m, bidder);
-    struct batch *batch = batch_with(bidder, m->number);
+    struct refusal_batch *batch = batch_with(bidder, m->number);
     if (row && batch && batch->end.due.key > time_add(pool->now_ms, refuse_ms) &&
         resources_contains(&row->amount, refused))
         return; /* a longer refusal of more resources stays */
@@ -167,7 +167,7 @@ void filter_refuse_capped(struct pool *pool, const struct loan *loan, const stru
 
 void filters_lift(struct pool *pool, struct bidder *bidder) {
     for (uint64_t agent = 0; (agent = bits_next(&bidder->refused_capped, agent)); pool->work -= WORK_LOOK) {
-        struct batch *batch = batch_with(bidder, (uint32_t)agent);
+        struct refusal_batch *batch = batch_with(bidder, (uint32_t)agent);
         if (batch) (void)bits_drop(&batch->agents, agent);
     }
     bidder_wake(pool, bidder, &bidder->refused_capped);

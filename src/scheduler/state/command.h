@@ -90,6 +90,12 @@
     X(volume_abandon, VolumeAbandon, 2)                                                                                \
     X(agent_operate, AgentOperate, 2)                                                                                  \
     X(operation_acknowledge, OperationAcknowledge, 2)                                                                  \
+    X(batch_put, BatchPut, 2)                                                                                          \
+    X(batch_input, BatchInput, 2)                                                                                      \
+    X(batch_change, BatchChange, 2)                                                                                    \
+    X(batch_launch, BatchLaunch, 2)                                                                                    \
+    X(batch_sweep, BatchSweep, 2)                                                                                      \
+    X(task_evict, TaskEvict, 2)                                                                                        \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
@@ -117,6 +123,7 @@
  * skipping them. */
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
+    X(log, task_launch, 360, 2)                                                                                        \
     X(log, config, 300, 2)                                                                                             \
     X(log, config, 301, 2)                                                                                             \
     X(log, config, 302, 2)                                                                                             \

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "scheduler/state/batches/change.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
@@ -128,7 +129,7 @@ static const char *surroundings_fault(const struct state *state, const struct ta
         return "not being killed though its framework is removed";
     if (task->in_slot && !ended && agent->status != AGENT_ACTIVE && task->state != TASK_UNREACHABLE)
         return "a copy counts as reachable, and its agent does not";
-    if (framework->status == FRAMEWORK_INNER && !task->in_slot && !task_lost_by_master(task))
+    if (framework->status == FRAMEWORK_INNER && !task->in_slot && !task->in_batch && !task_lost_by_master(task))
         return "a copy without a slot"; /* invariant one_copy_per_slot */
     return NULL;
 }
@@ -356,6 +357,8 @@ static int services_check(const struct state *state, struct totals *totals, stru
     if (fault) return broken(err, "secrets", 0, fault);
     fault = operations_fault(state);
     if (fault) return broken(err, "operations", 0, fault);
+    fault = batches_fault(state);
+    if (fault) return broken(err, "batches", 0, fault);
     fault = volumes_fault(state);
     return fault ? broken(err, "volumes", 0, fault) : 0;
 }

@@ -36,12 +36,28 @@ static bool task_id_equal(const void *ctx, const void *key, uint64_t value) {
 }
 
 struct slab_table *table_of(const struct state *state, enum record_kind kind) {
-    const struct slab_table *const tables[] = {
-        &state->agents,   &state->frameworks,   &state->roles,  &state->tasks,
-        &state->services, &state->versions,     &state->slots,  &state->principals,
-        &state->audits,   &state->join_tokens,  NULL,           &state->volumes,
-        &state->claims,   &state->maintenances, &state->blocks, &state->leases,
-        &state->secrets,  &state->operations};
+    const struct slab_table *const tables[] = {&state->agents,
+                                               &state->frameworks,
+                                               &state->roles,
+                                               &state->tasks,
+                                               &state->services,
+                                               &state->versions,
+                                               &state->slots,
+                                               &state->principals,
+                                               &state->audits,
+                                               &state->join_tokens,
+                                               NULL,
+                                               &state->volumes,
+                                               &state->claims,
+                                               &state->maintenances,
+                                               &state->blocks,
+                                               &state->leases,
+                                               &state->secrets,
+                                               &state->operations,
+                                               &state->batches,
+                                               &state->batch_parts,
+                                               &state->batch_inputs,
+                                               &state->batch_notes};
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return (struct slab_table *)(uintptr_t)tables[kind - RECORD_AGENT];
 }
@@ -64,7 +80,11 @@ uint64_t table_end(const struct state *state, enum record_kind kind) {
                              state->block_last + 1,
                              state->lease_last + 1,
                              state->secret_last + 1,
-                             state->operation_last + 1};
+                             state->operation_last + 1,
+                             state->batch_last + 1,
+                             state->batch_part_last + 1,
+                             state->batch_input_last + 1,
+                             state->batch_note_last + 1};
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return ends[kind - RECORD_AGENT];
 }

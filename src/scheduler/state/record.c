@@ -170,6 +170,8 @@ static void roles_put(struct packer *p, uint32_t number, char *const *roles, uin
 #define PUT_FRAMEWORK_INFO(tag, name)   message_put(p, tag, r->name);
 #define PUT_CONSTRAINTS(tag, name)      message_put(p, tag, r->name);
 #define PUT_SERVICE_SPEC(tag, name)     message_put(p, tag, r->name);
+#define PUT_BATCH_TERMS(tag, name)      message_put(p, tag, r->name);
+#define PUT_BLOB(tag, name)             message_put(p, tag, r->name);
 #define PUT_SEALED(tag, name)           message_put(p, tag, r->name);
 #define PUT_TASK_ID(tag, name)          bytes_put(p, tag, r->name, strlen(r->name));
 #define PUT_TASK_NAME(tag, name)        bytes_put(p, tag, r->name, strlen(r->name));
@@ -416,6 +418,8 @@ static void completed_seq_take(struct unpacker *u, uint32_t number, struct task 
 #define TAKE_FRAMEWORK_INFO(tag, name)   message_take(u, tag, &r->name);
 #define TAKE_CONSTRAINTS(tag, name)      message_take(u, tag, &r->name);
 #define TAKE_SERVICE_SPEC(tag, name)     message_take(u, tag, &r->name);
+#define TAKE_BATCH_TERMS(tag, name)      message_take(u, tag, &r->name);
+#define TAKE_BLOB(tag, name)             message_take(u, tag, &r->name);
 #define TAKE_SEALED(tag, name)           message_take(u, tag, &r->name);
 #define TAKE_TASK_ID(tag, name)          task_id_take(u, tag);
 #define TAKE_TASK_NAME(tag, name)        task_name_take(u, tag);
@@ -499,6 +503,8 @@ static void roles_done(char **roles, uint32_t count) {
 #define DONE_ROLES(name)          roles_done(r->name, r->role_count);
 #define DONE_RESOURCES(name)      resources_done(&r->name);
 #define DONE_SERVICE_SPEC(name)   bytes_done(&r->name);
+#define DONE_BATCH_TERMS(name)    bytes_done(&r->name);
+#define DONE_BLOB(name)           bytes_done(&r->name);
 #define DONE_SEALED(name)         bytes_done(&r->name);
 #define DONE_AGENT_INFO(name)     bytes_done(&r->name);
 #define DONE_FRAMEWORK_INFO(name) bytes_done(&r->name);
@@ -580,6 +586,35 @@ void maintenance_done(struct maintenance *r) {
 
 void operation_record_done(struct operation_record *r) {
     OPERATION_RECORD(DONE)
+}
+
+static void batch_done(struct batch *r) {
+    BATCH_RECORD(DONE)
+    conclave__batches__terms__free_unpacked(r->parsed, NULL);
+    policy_done(&r->policy);
+    free(r->range_places);
+    free(r->parts);
+    free(r->inputs);
+    bits_clear(&r->tasks);
+    bits_clear(&r->alive);
+    bits_clear(&r->notes);
+    bits_clear(&r->dependents);
+}
+
+void batch_record_done(enum record_kind kind, void *record) {
+    if (kind == RECORD_BATCH) {
+        batch_done(record);
+    } else if (kind == RECORD_BATCH_PART) {
+        struct batch_part *r = record;
+        BATCH_PART_RECORD(DONE)
+    } else if (kind == RECORD_BATCH_INPUT) {
+        struct batch_input *r = record;
+        BATCH_INPUT_RECORD(DONE)
+        free(r->offsets);
+    } else {
+        struct batch_note *r = record;
+        BATCH_NOTE_RECORD(DONE)
+    }
 }
 
 /* ---- the records that are few and always there: globals, leader, config, masters ---- */

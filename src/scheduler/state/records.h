@@ -38,7 +38,11 @@
     X(19, block, BLOCK, struct address_block)                                                                          \
     X(20, lease, LEASE, struct lease)                                                                                  \
     X(21, secret, SECRET, struct secret)                                                                               \
-    X(22, operation, OPERATION, struct operation_record)
+    X(22, operation, OPERATION, struct operation_record)                                                               \
+    X(23, batch, BATCH, struct batch)                                                                                  \
+    X(24, batch_part, BATCH_PART, struct batch_part)                                                                   \
+    X(25, batch_input, BATCH_INPUT, struct batch_input)                                                                \
+    X(26, batch_note, BATCH_NOTE, struct batch_note)
 
 #define GLOBALS_RECORD(X)                                                                                              \
     X(1, applied_index, U64) /* position of the last command */                                                        \
@@ -73,7 +77,11 @@
     X(300, block_last, U64)                                                                                            \
     X(301, lease_last, U64)                                                                                            \
     X(302, block_turn, U32)           /* places in their pools, where the search for the next block */                 \
-    X(303, service_address_turn, U32) /* and for the next virtual address begins */
+    X(303, service_address_turn, U32) /* and for the next virtual address begins */                                    \
+    X(360, batch_last, U64)                                                                                            \
+    X(361, batch_part_last, U64)                                                                                       \
+    X(362, batch_input_last, U64)                                                                                      \
+    X(363, batch_note_last, U64)
 
 /* The last leader_started. */
 #define LEADER_RECORD(X)                                                                                               \
@@ -224,7 +232,8 @@
     X(17, removed_seq, U64)         /* place in the order of removals; 0: not removed */                               \
     X(18, sweep_next, U64)          /* its removal has not touched its tasks from this number */                       \
     X(19, sweep_last, U64)          /* to this one yet (framework_sweep does); 0: none are left */                     \
-    X(20, constraints, CONSTRAINTS) /* for readers; the leader has them compiled (offers/offer_rules.h) */
+    X(20, constraints, CONSTRAINTS) /* for readers; the leader has them compiled (offers/offer_rules.h) */             \
+    X(360, of_batches, FLAG)        /* an inner one whose tasks are those of batches, and not copies */
 
 /* The role above it follows from its name. quota.h explains all that an operator sets; 0 and "" mean that it is not. */
 #define ROLE_RECORD(X)                                                                                                 \
@@ -263,6 +272,8 @@
     X(20, has_uuid, FLAG)    /* uuid is of the unacked or last acknowledged update, not of a replaced one */           \
     X(21, has_healthy, FLAG) /* a health check has said something */                                                   \
     X(22, healthy, FLAG)                                                                                               \
+    X(29, revocable, FLAG) /* as in its TaskLaunch */                                                                  \
+    X(30, evicted, FLAG)   /* its kill is wanted through no fault of its own: TaskEvict */                             \
     X(23, role, TASK_ROLE)                                                                                             \
     X(24, resources, TASK_RESOURCES)                                                                                   \
     X(25, kill_grace_ms, KILL_GRACE)                                                                                   \
@@ -442,6 +453,62 @@
     X(8, from, RESOURCES)                                                                                              \
     X(9, to, RESOURCES)
 
+/* batches/batches.h explains these four. */
+#define BATCH_RECORD(X)                                                                                                \
+    X(1, number, U64)                                                                                                  \
+    X(2, name, TEXT) /* these three are as in its BatchPut, and may be "" */                                           \
+    X(3, key, TEXT)                                                                                                    \
+    X(4, owner, TEXT)                                                                                                  \
+    X(5, framework, U32) /* the inner one for the batches of its role */                                               \
+    X(6, terms, BATCH_TERMS)                                                                                           \
+    X(7, root_right, FLAG)                                                                                             \
+    X(8, revision, U64) /* counts what BatchChange has done */                                                         \
+    X(9, held, FLAG)                                                                                                   \
+    X(10, cancelled, FLAG)                                                                                             \
+    X(11, removed, FLAG)   /* its records go in sweeps */                                                              \
+    X(12, broken_by, U64)  /* the earlier batch whose failure has ended it; 0: none has */                             \
+    X(13, received, U32)   /* lines of input */                                                                        \
+    X(14, retry_next, U32) /* a retry has still to pass the parts from this one on, counted from 1; 0: none */         \
+    X(15, since_ms, U64)   /* cluster time of its last input, launch or change; its wait counts from then */           \
+    X(16, created_wall_ms, U64)                                                                                        \
+    X(17, started_wall_ms, U64) /* of its first launch; 0: there was none */                                           \
+    X(18, ended_wall_ms, U64)   /* 0: it has not ended */                                                              \
+    X(19, launches, U64)        /* these four count attempts: all, and those that failed, were evicted, were lost */   \
+    X(20, failures, U64)                                                                                               \
+    X(21, evictions, U64)                                                                                              \
+    X(22, losses, U64)                                                                                                 \
+    X(23, attempts_most, U32) /* of any one place */                                                                   \
+    X(24, measured, U64)      /* attempts that succeeded or failed, and whose agents told the next four */             \
+    X(25, run_ms_sum, U64)                                                                                             \
+    X(26, run_ms_most, U64)                                                                                            \
+    X(27, peak_kib_sum, U64)                                                                                           \
+    X(28, peak_kib_most, U64)                                                                                          \
+    X(29, peers, TEXT)    /* of a gang: HOST:PORT of each member of its last attempt, between commas */                \
+    X(30, breaking, FLAG) /* of a gang: a member has not succeeded, so the others are being ended */
+
+#define BATCH_PART_RECORD(X)                                                                                           \
+    X(1, number, U64)                                                                                                  \
+    X(2, batch, U64)                                                                                                   \
+    X(3, first, U32)  /* its first place, a multiple of BATCH_PART_PLACES */                                           \
+    X(4, cells, BLOB) /* four bytes for each place; none: all have succeeded */
+
+#define BATCH_INPUT_RECORD(X)                                                                                          \
+    X(1, number, U64)                                                                                                  \
+    X(2, batch, U64)                                                                                                   \
+    X(3, first, U32) /* the place of its first line */                                                                 \
+    X(4, lines, BLOB)
+
+#define BATCH_NOTE_RECORD(X)                                                                                           \
+    X(1, number, U64)                                                                                                  \
+    X(2, batch, U64)                                                                                                   \
+    X(3, place, U32)                                                                                                   \
+    X(4, attempt, U32)                                                                                                 \
+    X(5, cause, U32) /* of a failure (enum batch_cause); 0: the attempt was lost, so its index may have run twice */   \
+    X(6, machine, TEXT)                                                                                                \
+    X(7, wall_ms, U64)                                                                                                 \
+    X(8, message, TEXT)                                                                                                \
+    X(9, output, BLOB)
+
 /* principals.h explains these two. */
 #define PRINCIPAL_RECORD(X)                                                                                            \
     X(1, number, U64)                                                                                                  \
@@ -491,6 +558,8 @@
 #define MEMBER_FRAMEWORK_INFO(name)   struct bytes name; /* mesos.v1.FrameworkInfo */
 #define MEMBER_SERVICE_SPEC(name)     struct bytes name; /* conclave.services.Spec */
 #define MEMBER_SEALED(name)           struct bytes name; /* that only a master with the key can read */
+#define MEMBER_BATCH_TERMS(name)      struct bytes name; /* conclave.batches.Terms */
+#define MEMBER_BLOB(name)             struct bytes name;
 #define MEMBER_TASK_ID(name)          char *name;
 #define MEMBER_TASK_NAME(name)        char *name;
 #define MEMBER_REASON_TEXT(name)      char *name;
@@ -512,7 +581,7 @@ enum record_kind {
     RECORDS(RECORD_ENUM)
 #undef RECORD_ENUM
 };
-#define RECORD_LAST RECORD_OPERATION
+#define RECORD_LAST RECORD_BATCH_NOTE
 
 /* From RECORD_AGENT to RECORD_LAST, each kind but RECORD_END has a table by number. This returns the next such kind. */
 static inline enum record_kind record_table_after(enum record_kind kind) {
@@ -539,6 +608,8 @@ enum field_kind {
     FIELD_CONSTRAINTS,
     FIELD_SERVICE_SPEC,
     FIELD_SEALED,
+    FIELD_BATCH_TERMS,
+    FIELD_BLOB,
     FIELD_TASK_ID,
     FIELD_TASK_NAME,
     FIELD_REASON_TEXT,

@@ -25,7 +25,8 @@ static const char *service_fault(const struct state *state, const struct service
     bool on_trial = service->phase == SERVICE_UPDATING || service->phase == SERVICE_PAUSED;
     if (service_name_check(service->name, NULL)) return "the name of a service";
     if (strlen(service->source) > SERVICE_SOURCE_MAX) return "the source of a service";
-    if (!framework || framework->status != FRAMEWORK_INNER) return "the framework of a service";
+    if (!framework || framework->status != FRAMEWORK_INNER || framework->of_batches)
+        return "the framework of a service";
     if (service->revision == 0 || service->count > (service->job ? 0 : SERVICE_COUNT_MAX))
         return "the revision or count of a service";
     if (!version_belongs(state, service->version, service->number)) return "the version of a service";

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/format.h"
+#include "scheduler/state/batches/change.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/quota.h"
@@ -133,6 +134,8 @@ static int task_take(struct state_loader *r, const uint8_t *data, size_t len) {
 static int service_part_take(struct state_loader *r, enum record_kind kind, const uint8_t *data, size_t len) {
     uint64_t number = number_new(r, table_of(r->state, kind), table_end(r->state, kind), data, len);
     if (!number) return ERR_CORRUPT;
+    if (kind >= RECORD_BATCH && kind <= RECORD_BATCH_NOTE)
+        return read_into(r, kind, batch_record_put(r->state, kind, number), data, len);
     if (kind == RECORD_SERVICE) return read_into(r, kind, service_put(r->state, number), data, len);
     if (kind == RECORD_VERSION) return read_into(r, kind, version_put(r->state, number), data, len);
     if (kind == RECORD_SECRET) return read_into(r, kind, secret_put(r->state, number), data, len);
@@ -296,6 +299,7 @@ static int end_take(struct state_loader *r, const uint8_t *data, size_t len) {
     if (!fault) fault = networks_link(r->state);
     if (!fault) fault = stocks_link(r->state);
     if (!fault) fault = operations_link(r->state);
+    if (!fault) fault = batches_link(r->state);
     rc = fault ? corrupt(r, fault) : tasks_name(r);
     if (rc == 0) rc = tasks_enter(r);
     if (rc) return rc;
@@ -357,6 +361,10 @@ static int record_take(struct state_loader *r, enum record_kind kind, const uint
     case RECORD_BLOCK:
     case RECORD_LEASE:
     case RECORD_OPERATION:
+    case RECORD_BATCH:
+    case RECORD_BATCH_PART:
+    case RECORD_BATCH_INPUT:
+    case RECORD_BATCH_NOTE:
         rc = service_part_take(r, kind, data, len);
         break;
     case RECORD_PRINCIPAL:

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/batches/change.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/volume_change.h"
@@ -33,6 +34,10 @@ static void state_init(struct state *state) {
     slab_init(&state->blocks, sizeof(struct address_block));
     slab_init(&state->leases, sizeof(struct lease));
     slab_init(&state->operations, sizeof(struct operation_record));
+    slab_init(&state->batches, sizeof(struct batch));
+    slab_init(&state->batch_parts, sizeof(struct batch_part));
+    slab_init(&state->batch_inputs, sizeof(struct batch_input));
+    slab_init(&state->batch_notes, sizeof(struct batch_note));
     slab_init(&state->volumes_moving, sizeof(uint64_t));
     queue_init(&state->history);
     queue_init(&state->removed);
@@ -55,6 +60,7 @@ static void state_done(struct state *state) {
     for (struct role *r = slab_next(&state->roles, 0, &number); r; r = slab_next(&state->roles, number + 1, &number))
         role_done(r);
     holdings_done(state);
+    batches_done(state);
     operations_done(state);
     volumes_done(state);
     networks_done(state);
@@ -153,6 +159,7 @@ void state_begin_incarnation(struct state *state, uint32_t incarnation, uint64_t
     join_tokens_expire(state, UINT64_MAX);
     volumes_begin_incarnation(state);
     services_begin_incarnation(state);
+    batches_begin_incarnation(state);
 }
 
 void state_begin_members(struct state *state, bool (*keep)(void *ctx, uint64_t id, const char *peer), void *ctx,

@@ -141,7 +141,7 @@ enum framework_status {
     FRAMEWORK_CONNECTED = 1,
     FRAMEWORK_DISCONNECTED = 2,
     FRAMEWORK_REMOVED = 3,
-    FRAMEWORK_INNER = 4 /* its tasks are the copies of services, and the leader speaks for it (services.h) */
+    FRAMEWORK_INNER = 4 /* its tasks are the copies of services, or those of batches; the leader speaks for it */
 };
 #define FRAMEWORK_STATUSES 5
 
@@ -167,7 +167,8 @@ struct task {
     TASK_RECORD(RECORD_FIELD_MEMBER)
     bool completed : 1;   /* in the bounded history: nothing is owed for it any more */
     bool is_executor : 1; /* follows from its id: executors.h */
-    bool in_slot : 1; /* a copy of a service, or one of its last ends. The slot keeps those, not the common history */
+    bool in_slot : 1;  /* a copy of a service, or one of its last ends. The slot keeps those, not the common history */
+    bool in_batch : 1; /* the running attempt of a place of a batch (batches/batches.h) */
     /* private */
     bool touched : 1;
     uint16_t units;        /* that its record counts for: task_bytes */
@@ -246,7 +247,8 @@ struct outcome {
     char reason[160];
     uint32_t framework, agent; /* subscribed or registered */
     uint64_t member;           /* id that a MemberAdd gave */
-    uint32_t task_count;       /* of an Accept, in its order */
+    uint64_t batch;            /* that a BatchPut has made, or has found by its key */
+    uint32_t task_count;       /* of an Accept or a BatchLaunch, in its order */
     struct task_outcome tasks[OUTCOME_TASKS_MAX];
     uint32_t operation_count; /* of an Accept, in its order */
     /* Why the operation was refused as a whole (as task_outcome.reason); NULL: done, or its tasks say. */

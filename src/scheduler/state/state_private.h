@@ -13,6 +13,7 @@
 #include "base/buf.h"
 #include "base/map.h"
 #include "base/slab.h"
+#include "scheduler/state/batches/batches.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/maintenance.h"
@@ -74,6 +75,7 @@ struct state {
     struct slab_table volumes, claims;
     struct slab_table maintenances, operations;
     struct slab_table blocks, leases;
+    struct slab_table batches, batch_parts, batch_inputs, batch_notes;
     struct queue history; /* struct task.in_history, oldest first */
     struct queue removed; /* struct framework.in_removed, oldest first */
 
@@ -398,6 +400,7 @@ void claim_done(struct claim *claim);
 void maintenance_done(struct maintenance *machine);
 void lease_done(struct lease *lease);
 void operation_record_done(struct operation_record *operation);
+void batch_record_done(enum record_kind kind, void *record); /* of any of the four kinds */
 /* The globals, the leader, the configuration and the masters, by their place from 0; false: there are no more. */
 bool head_record(const struct state *state, uint32_t i, enum record_kind *ret_kind, const void **ret);
 

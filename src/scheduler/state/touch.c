@@ -45,6 +45,10 @@ void task_touch(struct state *state, struct task *task) {
 }
 
 struct record_tally *record_tally_of(enum record_kind kind, void *record) {
+    if (kind == RECORD_BATCH) return &((struct batch *)record)->tally;
+    if (kind == RECORD_BATCH_PART) return &((struct batch_part *)record)->tally;
+    if (kind == RECORD_BATCH_INPUT) return &((struct batch_input *)record)->tally;
+    if (kind == RECORD_BATCH_NOTE) return &((struct batch_note *)record)->tally;
     if (kind == RECORD_PRINCIPAL) return &((struct principal *)record)->tally;
     if (kind == RECORD_JOIN_TOKEN) return &((struct join_token *)record)->tally;
     if (kind == RECORD_SECRET) return &((struct secret *)record)->tally;

@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Hold, release, cancel, retry and remove. A command does a bounded piece of the work itself, and the leader's sweeps do
+ * the rest. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "scheduler/apply/batches/batches.h"
+
+#define SWEEP_PARTS  64 /* with failures, that one piece of a retry passes */
+#define SWEEP_INPUTS 16
+
+const struct batch *apply_batch_named(struct apply *a, uint64_t number) {
+    const struct batch *batch = state_batch(a->state, number);
+    if (batch && !batch->removed) return batch;
+    (void)apply_refuse(a, "There is no batch %" PRIu64 ": conclave batch ls lists them", number);
+    return NULL;
+}
+
+const struct batch *batch_open_dependent(const struct state *state, const struct batch *batch) {
+    for (uint64_t number = 0; (number = batch_dependent_after(batch, number));)
+        if (!batch_has_ended(state_batch(state, number))) return state_batch(state, number);
+    return NULL;
+}
+
+/* ---- sweeps ---- */
+
+/* A gang runs again as a whole. */
+static void part_retry(struct state *state, struct batch *batch, const struct batch_part *part) {
+    for (uint32_t place = part->first; place < part->first + batch_part_places(batch, part->first); place++) {
+        const struct batch_cell cell = batch_cell(batch, place);
+        if ((cell.state == PLACE_FAILED || batch->parsed->gang) && cell.attempts < BATCH_ATTEMPTS_MAX)
+            batch_cell_set(state, batch, place, (struct batch_cell){.state = PLACE_WAITING, .attempts = cell.attempts});
+    }
+}
+
+static void retry_sweep(struct state *state, struct batch *batch) {
+    for (uint32_t left = SWEEP_PARTS; left > 0 && batch->retry_next <= batch->part_count; batch->retry_next++) {
+        const struct batch_part *part = batch->parts[batch->retry_next - 1];
+        if (!part || part->counts[PLACE_FAILED] == 0) continue;
+        part_retry(state, batch, part);
+        left--;
+    }
+    if (batch->retry_next > batch->part_count) batch->retry_next = 0;
+    for (const struct batch_note *note = batch_note_after(state, batch, NULL), *next; note; note = next) {
+        next = batch_note_after(state, batch, note);
+        if (note->cause && batch_cell(batch, note->place).state != PLACE_FAILED)
+            batch_note_drop(state, batch, note->number);
+    }
+}
+
+/* An inner framework goes with its last batch. */
+static void batch_forget(struct apply *a, const struct batch *batch) {
+    uint32_t framework = batch->framework;
+    batch_drop(a->state, batch->number);
+    for (const struct batch *b = NULL; (b = state_batch_next(a->state, b ? b->number : 0));)
+        if (b->framework == framework) return;
+    apply_framework_remove(a, framework_get(a->state, framework));
+}
+
+enum outcome_code apply_batch_sweep(struct apply *a, const Conclave__Log__BatchSweep *c) {
+    const struct batch *known = state_batch(a->state, c->batch);
+    if (!known || !batch_sweep_due(a->state, known, a->state->cluster_ms)) return OUTCOME_NO_CHANGE;
+    if (known->removed && known->input_count == 0) {
+        batch_forget(a, known);
+        return OUTCOME_OK;
+    }
+    struct batch *batch = batch_change(a->state, known->number);
+    enum batch_phase phase = batch_phase(batch);
+    if (batch->retry_next) {
+        retry_sweep(a->state, batch);
+    } else if (batch_has_ended(batch)) {
+        for (uint32_t left = SWEEP_INPUTS; left > 0 && batch->input_count > 0; left--)
+            batch_input_drop_last(a->state, batch);
+    } else if (phase == BATCH_RECEIVING) {
+        batch->cancelled = batch->removed = true;
+    } else if (phase == BATCH_CANCELLING) {
+        batch_tasks_stop(a, batch);
+    } else {
+        batch->broken_by = batch_waits_in_vain(a->state, batch)->number;
+    }
+    return OUTCOME_OK;
+}
+
+/* ---- what users want ---- */
+
+static struct batch *batch_revise(const struct apply *a, const struct batch *known) {
+    struct batch *batch = batch_change(a->state, known->number);
+    batch->revision++;
+    batch->since_ms = a->state->cluster_ms;
+    return batch;
+}
+
+static enum outcome_code held_set(struct apply *a, const struct batch *batch, bool held) {
+    if (batch->held == held) return OUTCOME_NO_CHANGE;
+    if (held && batch_has_ended(batch))
+        return apply_refuse(a, "Batch %" PRIu64 " has ended, so there is nothing to hold", batch->number);
+    batch_revise(a, batch)->held = held;
+    return OUTCOME_OK;
+}
+
+static enum outcome_code cancel(struct apply *a, const struct batch *known) {
+    if (batch_phase(known) >= BATCH_CANCELLING) return OUTCOME_NO_CHANGE;
+    struct batch *batch = batch_revise(a, known);
+    batch->cancelled = true;
+    batch_tasks_stop(a, batch);
+    return OUTCOME_OK;
+}
+
+static enum outcome_code retry(struct apply *a, const struct batch *known) {
+    if (!known->failed && !known->broken_by && (!known->cancelled || known->succeeded == known->count))
+        return OUTCOME_NO_CHANGE;
+    if (known->received < known->parsed->lines)
+        return apply_refuse(a, "Batch %" PRIu64 " never got all its lines: run it anew", known->number);
+    if (known->breaking)
+        return apply_refuse(a, "Members of batch %" PRIu64 " are still ending: try again when they have",
+                            known->number);
+    const struct batch *cause = state_batch(a->state, known->broken_by);
+    if (known->broken_by && (!cause || cause->removed))
+        return apply_refuse(a,
+                            "Batch %" PRIu64 " waited for batch %" PRIu64 ", which failed and was removed: run it anew",
+                            known->number, known->broken_by);
+    cause = known->failed ? NULL : batch_waits_in_vain(a->state, known);
+    if (cause)
+        return apply_refuse(
+            a, "Batch %" PRIu64 " waits for batch %" PRIu64 ", which has not succeeded: retry that one first",
+            known->number, cause->number);
+    struct batch *batch = batch_revise(a, known);
+    if (batch_has_ended(batch)) batch->held = false;
+    batch->cancelled = false;
+    batch->broken_by = 0;
+    batch->retry_next = 1;
+    retry_sweep(a->state, batch);
+    return OUTCOME_OK;
+}
+
+static enum outcome_code discard(struct apply *a, const struct batch *known) {
+    const struct batch *dependent = batch_open_dependent(a->state, known);
+    bool receiving = batch_phase(known) == BATCH_RECEIVING;
+    if (!batch_has_ended(known) && !receiving)
+        return apply_refuse(a, "Batch %" PRIu64 " has not ended: wait for it, or end it with conclave batch cancel",
+                            known->number);
+    if (dependent)
+        return apply_refuse(a, "Batch %" PRIu64 " depends on batch %" PRIu64 ": remove it when that has ended",
+                            dependent->number, known->number);
+    struct batch *batch = batch_revise(a, known);
+    batch->cancelled |= receiving;
+    batch->removed = true;
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_batch_change(struct apply *a, const Conclave__Log__BatchChange *c) {
+    const struct batch *batch = apply_batch_named(a, c->batch);
+    if (!batch) return OUTCOME_NOT_FOUND;
+    if (c->has_if_revision && c->if_revision != batch->revision) {
+        (void)apply_refuse(a, "The batch has revision %" PRIu64 ", not %" PRIu64 ": look at it again, then repeat this",
+                           batch->revision, c->if_revision);
+        return OUTCOME_CONFLICT;
+    }
+    if (!strcmp(c->what, "hold")) return held_set(a, batch, true);
+    if (!strcmp(c->what, "release")) return held_set(a, batch, false);
+    if (!strcmp(c->what, "cancel")) return cancel(a, batch);
+    if (!strcmp(c->what, "retry")) return retry(a, batch);
+    if (!strcmp(c->what, "remove")) return discard(a, batch);
+    return apply_refuse(a, "A batch knows hold, release, cancel, retry and remove, but not '%.20s'", c->what);
+}

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The directory scheduler/state/batches has batches as records of the state, from feature level 2 on. Pure.
+ *
+ *   batch   has terms that never change, and a *place* for each of its indices, counted from 0
+ *   part    has the cells of 1,024 places, from the first launch among them. So a task that waits is no record
+ *   input   has some lines of a batch, until that has succeeded
+ *   note    says why a place has failed and what it wrote last, or that an attempt was lost
+ *
+ *   WAITING --launch--> RUNNING --> SUCCEEDED
+ *      ^                 |   `----> FAILED --retry--> WAITING
+ *      `-----------------' evicted, lost, cancelled, or failed with retries left
+ *
+ * An attempt is an ordinary task with the id batch-NUMBER.INDEX.ATTEMPT. It belongs to an inner framework that its role
+ * has for batches alone. Apply acknowledges its updates, and its TaskInfo is made when it is sent. */
+#ifndef CONCLAVE_SCHEDULER_STATE_BATCHES_BATCHES_H
+#define CONCLAVE_SCHEDULER_STATE_BATCHES_BATCHES_H
+
+#include "base/bits.h"
+#include "scheduler/state/batches/terms.h"
+#include "scheduler/state/services.h"
+
+#define BATCH_LEVEL            2
+#define STATE_BATCHES_MAX      20000  /* a role with a limit may have a tenth */
+#define BATCHES_SUCCEEDED_KEPT 10000  /* beyond that, or at a bound, a put removes the oldest that has succeeded */
+#define BATCH_LINE_MAX         8192   /* bytes, without the line feed */
+#define BATCH_INPUT_MAX        262144 /* bytes of one BatchInput */
+#define BATCH_INPUTS_SHARE     4      /* all lines may take state_bytes over this; a role with a limit, a tenth of it */
+#define BATCH_INPUT_WAIT_MS    600000 /* a batch whose next lines do not come for so long is removed */
+#define BATCH_FAILURE_NOTES    1000   /* of one batch. Further places keep only their cause */
+#define BATCH_LOSS_NOTES       10000
+#define STATE_BATCH_NOTES_MAX  50000 /* beyond that, or half of state_bytes, a batch keeps only one of each kind */
+#define BATCH_OUTPUT_MAX       CONCLAVE__BATCHES__TASK_END__LIMIT__OUTPUT_BYTES
+#define BATCH_PEERS_BYTES      20480
+#define BATCH_PART_PLACES      1024
+#define BATCH_ATTEMPTS_MAX     16383
+#define BATCH_ID_BYTES         48 /* of a task's id, with its terminator */
+#define BATCH_NO_PLACE         UINT32_MAX
+
+enum batch_phase {
+    BATCH_NEW,       /* only as `phase_before`: the command has made the batch */
+    BATCH_RECEIVING, /* lines of its input are missing */
+    BATCH_WAITING,   /* nothing of it was launched yet */
+    BATCH_RUNNING,
+    BATCH_HELD,       /* its tasks run on, and no new one starts */
+    BATCH_CANCELLING, /* its tasks are being ended */
+    BATCH_SUCCEEDED,  /* from here on it has ended */
+    BATCH_FAILED,     /* a place has, or `broken_by` has */
+    BATCH_CANCELLED
+};
+
+enum place_state { PLACE_WAITING, PLACE_RUNNING, PLACE_SUCCEEDED, PLACE_FAILED };
+
+enum batch_cause {
+    CAUSE_NONE,         /* 1 to 255 are exit statuses */
+    CAUSE_SIGNAL = 256, /* plus its number */
+    CAUSE_MEMORY = 384,
+    CAUSE_DISK,
+    CAUSE_TIME_LIMIT,
+    CAUSE_NOT_STARTED, /* its command never ran */
+    CAUSE_KILLED,      /* by an operator */
+    CAUSE_LOST,        /* again and again, on machines that were not lost */
+    CAUSE_GANG,        /* another member has failed */
+    CAUSE_UNKNOWN,     /* its agent did not say */
+    BATCH_CAUSES
+};
+
+struct batch_cell {
+    enum place_state state;
+    uint32_t cause;    /* of a place that has failed */
+    uint32_t failures; /* since the last retry by an operator */
+    uint32_t attempts; /* so far; 0 once its whole part has succeeded */
+};
+
+struct batch {
+    BATCH_RECORD(RECORD_FIELD_MEMBER)
+    /* derived */
+    Conclave__Batches__Terms *parsed; /* of `terms` */
+    struct policy policy;             /* of its specification */
+    uint32_t count;                   /* of places */
+    uint32_t running, succeeded, failed;
+    struct bits tasks; /* the numbers of its running attempts */
+    uint32_t failure_notes, loss_notes;
+    uint64_t input_bytes;          /* that its inputs count for (bounds.h) */
+    enum batch_phase phase_before; /* as the last command that changed it found it (state_changed) */
+    /* private */
+    uint32_t *range_places; /* the first place of each range of its array */
+    struct batch_part **parts;
+    struct batch_input **inputs;
+    uint32_t part_count, input_count;
+    uint32_t waiting_from; /* no part before this one has a place that waits */
+    struct bits alive;     /* of `tasks`, those whose kill is not wanted */
+    struct bits notes, dependents;
+    struct record_tally tally;
+};
+
+struct batch_part {
+    BATCH_PART_RECORD(RECORD_FIELD_MEMBER)
+    /* private */
+    uint64_t waiting[BATCH_PART_PLACES / 64], succeeded[BATCH_PART_PLACES / 64];
+    uint32_t counts[PLACE_FAILED + 1];
+    struct record_tally tally;
+};
+
+struct batch_input {
+    BATCH_INPUT_RECORD(RECORD_FIELD_MEMBER)
+    /* private */
+    uint32_t count;
+    uint32_t *offsets; /* of some of its lines */
+    struct record_tally tally;
+};
+
+struct batch_note {
+    BATCH_NOTE_RECORD(RECORD_FIELD_MEMBER)
+    /* private */
+    struct record_tally tally;
+};
+
+/* Each returns NULL when there is none. A batch that is `removed` is still found, but users should not see it. The
+ * command that drops its record does not list it in state_changed. */
+const struct batch *state_batch(const struct state *state, uint64_t number);
+const struct batch *state_batch_next(const struct state *state, uint64_t number); /* 0 begins */
+uint64_t state_batch_count(const struct state *state);
+/* Walks the later batches that name this one in `after`. 0 begins, and 0 is the end. */
+uint64_t batch_dependent_after(const struct batch *batch, uint64_t number);
+/* Walks its notes from the oldest. NULL begins, and NULL is the end. */
+const struct batch_note *batch_note_after(const struct state *state, const struct batch *batch,
+                                          const struct batch_note *note);
+
+const char *batch_role(const struct state *state, const struct batch *batch);
+enum batch_phase batch_phase(const struct batch *batch);
+const char *batch_phase_name(enum batch_phase phase); /* "running" */
+static inline bool batch_has_ended(const struct batch *batch) {
+    return batch_phase(batch) >= BATCH_SUCCEEDED;
+}
+/* Of a batch that has ended, these are the places that were left out. */
+static inline uint32_t batch_waiting(const struct batch *batch) {
+    return batch->count - batch->running - batch->succeeded - batch->failed;
+}
+#define BATCH_CAUSE_BYTES 48
+const char *batch_cause_text(uint32_t cause, char ret[BATCH_CAUSE_BYTES]); /* "exit status 3", "out of memory" */
+
+/* ---- places ---- */
+
+uint32_t batch_index(const struct batch *batch, uint32_t place);
+uint32_t batch_place(const struct batch *batch, uint32_t index); /* or BATCH_NO_PLACE */
+bool batch_indices_equal(const struct batch *a, const struct batch *b);
+struct batch_cell batch_cell(const struct batch *batch, uint32_t place);
+/* Returns the first place from `from` on that is in this state, or BATCH_NO_PLACE. */
+uint32_t batch_place_next(const struct batch *batch, enum place_state state, uint32_t from);
+/* Its line without the line feed; borrowed. `data` is NULL if the batch has no input, or no longer. */
+struct bytes batch_line(const struct batch *batch, uint32_t place);
+
+/* ---- attempts ---- */
+
+struct batch_attempt {
+    const struct batch *batch; /* NULL: the task is of no batch that the state has */
+    uint32_t place, attempt;
+};
+struct batch_attempt batch_attempt_of(const struct state *state, const struct task *task); /* also of an ended one */
+void batch_task_id(const struct batch *batch, uint32_t place, uint32_t attempt, char ret[BATCH_ID_BYTES]);
+/* Returns the newest attempt of a place; NULL if there was none, or the history no longer has it. */
+const struct task *batch_task_at(const struct state *state, const struct batch *batch, uint32_t place);
+
+/* ---- what is due ---- */
+
+/* Returns the batch that a dependency names, unless that was removed. */
+const struct batch *batch_earlier(const struct state *state, const Conclave__Batches__After *after);
+/* Returns an earlier batch whose failure leaves this one nothing to run, or NULL. */
+const struct batch *batch_waits_in_vain(const struct state *state, const struct batch *batch);
+/* Returns the earlier batch that the whole of this one still waits for, or NULL. One that was removed holds up none. */
+const struct batch *batch_awaited(const struct state *state, const struct batch *batch);
+/* Returns how many tasks may start now by its phase, batch_awaited and max_running. For a gang that is all or none. */
+uint32_t batch_startable(const struct state *state, const struct batch *batch);
+/* Returns the first place from `from` on that waits, and not for its index in another batch; or BATCH_NO_PLACE. */
+uint32_t batch_ready_next(const struct state *state, const struct batch *batch, uint32_t from);
+bool batch_place_ready(const struct state *state, const struct batch *batch, uint32_t place);
+/* Whether a BatchSweep would do something: kill further tasks of a cancelled batch, go on with a retry, end a batch
+ * that waits in vain, or drop records. The answer changes with the batch and with the phases of those that it waits
+ * for, and with time while it is BATCH_RECEIVING. */
+bool batch_sweep_due(const struct state *state, const struct batch *batch, uint64_t cluster_ms);
+
+#endif
