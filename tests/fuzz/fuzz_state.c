@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "batch_random.h"
 #include "network_random.h"
 #include "role_random.h"
 #include "stock_random.h"
@@ -70,12 +71,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     for (int i = 0; i < STEPS_MAX && in.len > 0; i++) {
         uint32_t kind = input_below(&in, 16);
         if (kind != 15) {
-            struct made made = (kind == 6 || kind == 7 ? stock_random
-                                : kind < 8             ? command_random
-                                : kind == 14           ? network_random
-                                : kind % 2 == 0        ? service_random
-                                : kind == 13           ? role_random
-                                                       : volume_random)(&draw, r.state);
+            struct made made = (kind == 6 || kind == 7   ? stock_random
+                                : kind == 4 || kind == 5 ? batch_random
+                                : kind < 8               ? command_random
+                                : kind == 14             ? network_random
+                                : kind % 2 == 0          ? service_random
+                                : kind == 13             ? role_random
+                                                         : volume_random)(&draw, r.state);
             step(&r, made);
             continue;
         }

@@ -1,6 +1,6 @@
 add_library(conclave_command_make STATIC ../lib/command_make.c ../lib/command_random.c ../lib/service_random.c
   ../lib/maintenance_random.c ../lib/volume_random.c ../lib/role_random.c ../lib/network_random.c
-  ../lib/secret_random.c ../lib/stock_random.c ../lib/stock_draw.c)
+  ../lib/secret_random.c ../lib/stock_random.c ../lib/stock_draw.c ../lib/batch_random.c)
 target_link_libraries(conclave_command_make PUBLIC conclave_core)
 target_include_directories(conclave_command_make PUBLIC ../lib)
 add_library(conclave_state_world STATIC ../lib/state_world.c ../lib/planner_rig.c ../lib/pool_oracle.c ../lib/pool_players.c
@@ -12,6 +12,7 @@ conclave_test(test_sets SOURCES test_sets.c LIBS conclave_base)
 foreach(name IN ITEMS cluster members frameworks agents drain tasks roles snapshot record bounds stock)
   conclave_test(test_state_${name} SOURCES test_state_${name}.c LIBS conclave_state_world)
 endforeach()
+conclave_test(test_state_batches SOURCES test_state_batches.c LIBS conclave_state_world conclave_wire)
 conclave_test(test_state_random SOURCES test_state_random.c LIBS conclave_state_world TIMEOUT 250)
 # With the level.c of the next program.
 conclave_test(test_levels SOURCES test_levels.c ../../src/scheduler/state/level.c LIBS conclave_state_world)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/rng.h"
+#include "batch_random.h"
 #include "network_random.h"
 #include "secret_random.h"
 #include "stock_random.h"
@@ -72,6 +73,27 @@ static void secrets_and_order_meet(unsigned (*met)[FIELDS_MAX]) {
     }
 }
 
+static void batches_meet(unsigned (*met)[FIELDS_MAX]) {
+    struct rng rng;
+    struct world w;
+    struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
+    rng_seed(&rng, 7);
+    for (int history = 0; history < 8; history++) {
+        world_open(&w);
+        w.checked = false;
+        for (int step = 0; step < 2000; step++) {
+            assert_int_equal(world_try(&w, batch_random(&draw, w.state)), 0);
+            if (step % 10 == 0) state_records(w.state, once, met);
+        }
+        struct batch *batch = (struct batch *)(uintptr_t)state_batch_next(w.state, 0);
+        struct task *task = (struct task *)(uintptr_t)state_task_next(w.state, 0);
+        if (batch) batch->retry_next = 1; /* The random commands set neither. */
+        if (task) task->revocable = true;
+        state_records(w.state, once, met);
+        world_close(&w);
+    }
+}
+
 static void every_field_of_every_record_is_written_sometime(void **unused) {
     (void)unused;
     static unsigned met[RECORD_LAST + 1][FIELDS_MAX];
@@ -79,6 +101,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     struct world w;
     struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
     networks_write(met);
+    batches_meet(met);
     rng_seed(&rng, 1);
     world_open(&w);
     w.checked = false;

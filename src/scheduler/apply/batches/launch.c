@@ -29,7 +29,7 @@ struct launch {
 static const char *resources_read(const struct launch *l, const Start *start, struct resources *ret) {
     const struct resources_need *need = &l->batch->policy.need;
     struct resources plain = {0};
-    if (!start->resources && need->ports == 0 && !l->batch->parsed->gang) {
+    if (!start->resources && !l->batch->parsed->gang && !resources_need_short(need, &need->amounts)) {
         resources_copy(ret, &need->amounts);
         return NULL;
     }

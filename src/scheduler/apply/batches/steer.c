@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Hold, release, cancel, retry and remove. A command does a bounded piece of the work itself, and the leader's sweeps do
- * the rest. */
+ * Hold, release, cancel, retry and remove. A command does a bounded piece of the work itself, and the leader's sweeps
+ * do the rest. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -133,6 +133,16 @@ static enum outcome_code retry(struct apply *a, const struct batch *known) {
     return OUTCOME_OK;
 }
 
+/* A batch that is gone holds up nobody. So those that still needed its success remember that they cannot have it. */
+static void dependents_break(struct state *state, const struct batch *gone) {
+    for (uint64_t number = 0; gone->succeeded < gone->count && (number = batch_dependent_after(gone, number));) {
+        const Conclave__Batches__Terms *terms = state_batch(state, number)->parsed;
+        for (size_t i = 0; i < terms->n_after; i++)
+            if (terms->after[i]->batch == gone->number && terms->after[i]->condition != AFTER(ENDED))
+                batch_change(state, number)->broken_by = gone->number;
+    }
+}
+
 static enum outcome_code discard(struct apply *a, const struct batch *known) {
     const struct batch *dependent = batch_open_dependent(a->state, known);
     bool receiving = batch_phase(known) == BATCH_RECEIVING;
@@ -145,6 +155,7 @@ static enum outcome_code discard(struct apply *a, const struct batch *known) {
     struct batch *batch = batch_revise(a, known);
     batch->cancelled |= receiving;
     batch->removed = true;
+    dependents_break(a->state, batch);
     return OUTCOME_OK;
 }
 
