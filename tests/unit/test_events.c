@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/rng.h"
+#include "batch_random.h"
 #include "net/http.h"
 #include "scheduler/events/cursor.h"
 #include "scheduler/events/watch.h"
@@ -130,6 +131,77 @@ static void a_lost_agent_comes_first_and_then_its_tasks(void **unused) {
     assert_string_equal(events_of(&m, make_kill(framework, "b", 5)), "");
     has(events_of(&m, make_gone(agent)), "is lost: Agent was marked gone.\"");
     watched_close(&m);
+}
+
+#define EVENTS_OF(m, ...) events_of(m, make_packed(COMMAND(__VA_ARGS__)->message))
+
+static const struct batch *batch_put(struct watched *m, uint32_t count) {
+    Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
+    Conclave__Batches__Indices range = CONCLAVE__BATCHES__INDICES__INIT, *ranges = &range;
+    Conclave__Batches__Terms terms = CONCLAVE__BATCHES__TERMS__INIT;
+    spec.command = (char *)"true";
+    range.last = count - 1;
+    terms.spec = &spec;
+    terms.array = &ranges;
+    terms.n_array = 1;
+    (void)world_agent(&m->w, 1);
+    has(EVENTS_OF(m, batch_put, .terms = &terms, .name = (char *)"a"), "Batch 1 was submitted: a, with ");
+    return state_batch(m->w.state, 1);
+}
+
+static const char *batch_starts(struct watched *m, const struct batch *b, uint32_t place) {
+    return events_of(m, make_batch_launch(b, &(struct make_start){place, batch_cell(b, place).attempts + 1, 1, 0}, 1));
+}
+
+static const char *batch_ends(struct watched *m, const struct batch *b, uint32_t place, uint32_t end) {
+    const struct task *task = batch_task_at(m->w.state, b, place);
+    return events_of(m, make_batch_end(m->w.state, task, end, end != TASK_FINISHED, -1));
+}
+
+static const char *batch_changes(struct watched *m, const char *what) {
+    return EVENTS_OF(m, batch_change, .batch = 1, .what = (char *)what);
+}
+
+static void a_batch_tells_each_change_of_its_phase_once(void **unused) {
+    (void)unused;
+    struct watched m;
+    watched_open(&m);
+    const struct batch *b = batch_put(&m, 1);
+    has(batch_changes(&m, "hold"), "batch_held");
+    has(batch_changes(&m, "release"), "batch_released");
+    assert_string_equal(batch_changes(&m, "release"), "");
+    has(batch_starts(&m, b, 0), "\"batch\":\"1\",\"state\":\"TASK_STAGING\"");
+    has(batch_ends(&m, b, 0, TASK_FAILED), "Batch 1 failed: 1 of 1 task failed.");
+    has(batch_changes(&m, "retry"), "batch_retried");
+    (void)batch_starts(&m, b, 0);
+    has(batch_changes(&m, "cancel"), "batch_cancelling");
+    has(batch_ends(&m, b, 0, TASK_KILLED), "Batch 1 was cancelled: 0 of 1 task done.");
+    has(batch_changes(&m, "remove"), "Batch 1 was removed.");
+    for (unsigned type = EVENT_batch_submitted; type <= EVENT_batch_removed; type++)
+        assert_int_equal(m.counts[type], type != EVENT_batch_succeeded);
+    watched_close(&m);
+}
+
+static void a_large_batch_tells_only_its_first_failures_and_no_id_depends_on_that(void **unused) {
+    (void)unused;
+    enum { COUNT = 2 * EVENT_BATCH_TASKS };
+    struct event_id last[2];
+    for (unsigned every = 0; every < 2; every++) {
+        struct watched m;
+        watched_open(&m);
+        m.watch.every_task = every;
+        const struct batch *b = batch_put(&m, COUNT);
+        for (uint32_t place = 0; place < COUNT; place++) {
+            (void)batch_starts(&m, b, place);
+            (void)batch_ends(&m, b, place, place % 2 ? TASK_FAILED : TASK_FINISHED);
+        }
+        assert_int_equal(m.counts[EVENT_task_launched] + m.counts[EVENT_task_finished], every ? COUNT * 3 / 2 : 0);
+        assert_int_equal(m.counts[EVENT_task_failed], every ? COUNT / 2 : EVENT_BATCH_WARNINGS);
+        assert_int_equal(m.counts[EVENT_batch_failed], 1);
+        last[every] = m.watch.next.id;
+        watched_close(&m);
+    }
+    assert_int_equal(last[0].k, last[1].k);
 }
 
 static void a_revocation_tells_of_every_agent_with_the_certificate(void **unused) {
@@ -319,6 +391,8 @@ static void a_wrong_query_names_its_parameter(void **unused) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_agent_comes_first_and_then_its_tasks),
+        cmocka_unit_test(a_batch_tells_each_change_of_its_phase_once),
+        cmocka_unit_test(a_large_batch_tells_only_its_first_failures_and_no_id_depends_on_that),
         cmocka_unit_test(a_revocation_tells_of_every_agent_with_the_certificate),
         cmocka_unit_test(events_tell_the_state_and_are_the_same_after_a_snapshot),
         READING(a_reader_goes_on_behind_its_id_and_waits_for_a_master_that_is_behind),

@@ -134,7 +134,7 @@ static void on_replayed(void *ctx, const struct cluster_event *event) {
 }
 
 static int history_read(struct events *e, struct err *err) {
-    struct event_watch watch = {.on_event = on_replayed, .ctx = e};
+    struct event_watch watch = {.on_event = on_replayed, .ctx = e, .every_task = *e->query.task != 0};
     struct log_source *source = NULL;
     struct replay replay = {0};
     struct moment from;
@@ -164,6 +164,7 @@ static void filter_add(struct buf *filter, const char *name, const char *value) 
 int events_main(int argc, char **argv) {
     struct events e = {.count = 20};
     const char *task = NULL, *service = NULL, *agent = NULL, *framework = NULL, *type = NULL, *after = NULL;
+    const char *batch = NULL;
     bool warnings = false;
     const struct flag table[] = {
         OPTION_FLAGS(e.o),
@@ -173,6 +174,7 @@ int events_main(int argc, char **argv) {
         {"from", FLAG_STRING, &e.from, 0, 64, false, "MOMENT", "show all since INDEX, a time in UTC, or an age: 3d"},
         LOG_SOURCE_FLAGS(e.o),
         {"service", FLAG_STRING, &service, 0, 255, false, "SERVICE", "only events of this service and its copies"},
+        {"batch", FLAG_STRING, &batch, 0, 20, false, "NUMBER", "only events of this batch and its tasks"},
         {"task", FLAG_STRING, &task, 0, 255, false, "TASK", "only events of the task with this id"},
         {"agent", FLAG_STRING, &agent, 0, 255, false, "AGENT", "only events on this agent (id or host name)"},
         {"framework", FLAG_STRING, &framework, 0, 255, false, "FRAMEWORK", "only events of the framework with this id"},
@@ -186,6 +188,7 @@ int events_main(int argc, char **argv) {
     buf_init(&e.filter, TARGET_BYTES / 2);
     (void)buf_printf(&e.filter, "follow=%d&level=%s", e.follow, warnings ? "warning" : "info");
     filter_add(&e.filter, "service", service);
+    filter_add(&e.filter, "batch", batch);
     filter_add(&e.filter, "task", task);
     filter_add(&e.filter, "agent", agent);
     filter_add(&e.filter, "framework", framework);

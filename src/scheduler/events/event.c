@@ -77,6 +77,7 @@ static void sentence_fill(struct sentence *s, const struct cluster_event *event,
     char leader[24];
     const char *text = event->texts[mark == 't'   ? EVENT_TASK
                                     : mark == 's' ? EVENT_SERVICE
+                                    : mark == 'b' ? EVENT_BATCH
                                     : mark == 'h' ? EVENT_HOST
                                                   : EVENT_DETAIL];
     if (mark == 'l') {
@@ -103,7 +104,7 @@ static void sentence_write(const struct cluster_event *event, struct json_writer
 }
 
 void event_write(const struct cluster_event *event, struct buf *ret) {
-    static const char *const keys[EVENT_DETAIL] = {"task", "service", "framework", "agent", "host"};
+    static const char *const keys[EVENT_DETAIL] = {"task", "service", "framework", "agent", "host", "batch"};
     char id[EVENT_ID_BYTES];
     struct json_writer w;
     json_writer_init(&w, ret);

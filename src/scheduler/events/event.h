@@ -15,8 +15,8 @@
 
 #include "base/buf.h"
 
-/* X(type, whether it is a warning, sentence). In a sentence $t is the task, $s the service, $h the host, $l the leader
- * and $d the detail. $: is a colon and the detail, if there is one. $k is "Service" or "Job". */
+/* X(type, whether it is a warning, sentence). In a sentence $t is the task, $s the service, $b the batch, $h the host,
+ * $l the leader and $d the detail. $: is a colon and the detail, if there is one. $k is "Service" or "Job". */
 #define EVENT_TYPES(X)                                                                                                 \
     X(leader_elected, false, "Master $l became the leader$:")                                                          \
     X(cluster_restored, true, "The cluster was restored from an earlier state; what happened since is not known")      \
@@ -60,6 +60,16 @@
     X(job_finished, false, "Run $d of job $s finished")                                                                \
     X(job_failed, true, "Run $d of job $s failed")                                                                     \
     X(job_cancelled, false, "Run $d of job $s was cancelled")                                                          \
+    X(batch_submitted, false, "Batch $b was submitted$:")                                                              \
+    X(batch_started, false, "Batch $b has started")                                                                    \
+    X(batch_held, false, "Batch $b is held, and starts no further tasks")                                              \
+    X(batch_released, false, "Batch $b was released")                                                                  \
+    X(batch_retried, false, "Batch $b is tried again")                                                                 \
+    X(batch_cancelling, false, "Batch $b is being cancelled")                                                          \
+    X(batch_cancelled, false, "Batch $b was cancelled$:")                                                              \
+    X(batch_succeeded, false, "Batch $b succeeded$:")                                                                  \
+    X(batch_failed, true, "Batch $b failed$:")                                                                         \
+    X(batch_removed, false, "Batch $b was removed")                                                                    \
     X(task_launched, false, "Task $t was placed on $h")                                                                \
     X(task_refused, true, "Task $t was refused$:")                                                                     \
     X(task_starting, false, "Task $t is starting on $h")                                                               \
@@ -106,7 +116,16 @@ struct event_id {
 #define EVENT_TEXT_MAX       255  /* bytes of one text; longer ones are cut */
 #define EVENT_SENTENCE_BYTES 1024 /* with its terminator */
 
-enum event_text { EVENT_TASK, EVENT_SERVICE, EVENT_FRAMEWORK, EVENT_AGENT, EVENT_HOST, EVENT_DETAIL, EVENT_TEXTS };
+enum event_text {
+    EVENT_TASK,
+    EVENT_SERVICE,
+    EVENT_FRAMEWORK,
+    EVENT_AGENT,
+    EVENT_HOST,
+    EVENT_BATCH,
+    EVENT_DETAIL,
+    EVENT_TEXTS
+};
 
 struct cluster_event {
     struct event_id id;

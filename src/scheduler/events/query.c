@@ -75,6 +75,7 @@ int event_query_parse(const char *query, event_parameter_fn parameter, struct ev
     (void)text_read(&p, "service", ret->service);
     (void)text_read(&p, "framework", ret->framework);
     (void)text_read(&p, "agent", ret->agent);
+    (void)text_read(&p, "batch", ret->batch);
     types_read(&p, ret->types);
     if (p.rc) return p.rc;
     if (has_last && ret->has_after) return err_set(err, ERR_INVALID, "last and after cannot be used together");
@@ -91,7 +92,8 @@ bool event_query_match(const struct event_query *q, const struct cluster_event *
     if (q->leaders && event->type == EVENT_leader_elected) return true;
     if (event->type == EVENT_cluster_restored) return q->types[event->type]; /* it concerns every subject */
     return q->types[event->type] && text_match(q->task, texts[EVENT_TASK]) &&
-           text_match(q->service, texts[EVENT_SERVICE]) && text_match(q->framework, texts[EVENT_FRAMEWORK]) &&
+           text_match(q->batch, texts[EVENT_BATCH]) && text_match(q->service, texts[EVENT_SERVICE]) &&
+           text_match(q->framework, texts[EVENT_FRAMEWORK]) &&
            (text_match(q->agent, texts[EVENT_AGENT]) || text_match(q->agent, texts[EVENT_HOST])) &&
            (!q->visible || q->visible(q->visible_ctx, event));
 }

@@ -17,7 +17,7 @@ struct event_query {
     bool follow, now;
     /* the filter; an empty text matches everything */
     char task[EVENT_TEXT_MAX + 1], service[EVENT_TEXT_MAX + 1], framework[EVENT_TEXT_MAX + 1],
-        agent[EVENT_TEXT_MAX + 1];
+        agent[EVENT_TEXT_MAX + 1], batch[EVENT_TEXT_MAX + 1];
     bool types[EVENT_TYPE_COUNT];
     bool leaders;                                                        /* elections pass the filter */
     bool (*visible)(const void *ctx, const struct cluster_event *event); /* NULL: the reader may see all */

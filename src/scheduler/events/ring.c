@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 
-struct head {
+struct __attribute__((packed)) head {
     struct event_id id;
     uint64_t wall_ms, term, leader;
     uint8_t type;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/state/batches/batches.h"
 #include "scheduler/state/builds.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/quota.h"
@@ -65,6 +66,7 @@ static const char *stop_reason(const struct state *state, const struct slot *slo
 static const char *kill_reason(const struct state *state, const struct task *task, const Conclave__Log__Command *c) {
     const struct slot *slot =
         c->service_step || c->job_run || c->job_trigger ? state_slot_of_task(state, task->number) : NULL;
+    if (c->task_evict) return "what was lent to it is needed again";
     if (c->agent_evict) return "the time to drain its machine is over";
     if (!slot) return c->task_kill ? "an operator or its framework asked for it" : NULL;
     return stop_reason(state, slot, task);
@@ -82,15 +84,31 @@ static const char *reported_stop(const struct state *state, const Conclave__Log_
     return planned ? stop_reason(state, slot, task) : NULL;
 }
 
+static bool batch_tells(const struct batch *batch, enum cluster_event_type type) {
+    if (batch->count <= EVENT_BATCH_TASKS) return true;
+    return event_type_warns(type) && batch->failures + batch->losses <= EVENT_BATCH_WARNINGS;
+}
+
+static void name_batch(struct event_watch *w, const struct batch *batch) {
+    (void)snprintf(w->batch, sizeof w->batch, "%" PRIu64, batch->number);
+    w->next.texts[EVENT_BATCH] = w->batch;
+}
+
 static void tell_task_with(struct event_watch *w, const struct state *state, const struct task *task,
                            enum cluster_event_type type, const char *detail) {
     char service[STATE_ID_MAX + 1];
     const struct framework *framework = state_framework(state, task->framework);
+    const struct batch *batch = framework->of_batches ? batch_attempt_of(state, task).batch : NULL;
+    if (batch && !w->every_task && !batch_tells(batch, type)) {
+        w->next.id.k++;
+        return;
+    }
+    if (batch) name_batch(w, batch);
     name_agent(w, state_agent(state, task->agent));
     w->next.texts[EVENT_TASK] = task->id;
     w->next.texts[EVENT_FRAMEWORK] = framework->id;
-    if (framework->status ==
-        FRAMEWORK_INNER) { /* the id names the service, also when a lost copy has outlived its slot */
+    if (framework->status == FRAMEWORK_INNER && !framework->of_batches) {
+        /* The id names the service, also when a lost copy has outlived its slot. */
         (void)snprintf(service, sizeof service, "%.*s", (int)strcspn(task->id, "."), task->id);
         w->next.texts[EVENT_SERVICE] = service;
     }
@@ -221,6 +239,60 @@ static void slot_events(struct event_watch *w, const struct state *state, const 
         else
             tell_service(w, s, EVENT_job_started, "%s%s", slot->label, slot->late ? " late" : "");
     }
+}
+
+/* ---- batches ---- */
+
+static void tell_batch(struct event_watch *w, const struct state *state, const struct batch *batch,
+                       enum cluster_event_type type, const char *detail) {
+    name_batch(w, batch);
+    w->next.texts[EVENT_FRAMEWORK] = state_framework(state, batch->framework)->id; /* it decides who sees the event */
+    tell(w, type, detail);
+}
+
+static void tell_batch_end(struct event_watch *w, const struct state *state, const struct batch *b,
+                           enum batch_phase phase) {
+    char detail[EVENT_TEXT_MAX + 1];
+    bool failed = phase == BATCH_FAILED;
+    if (failed && b->broken_by)
+        (void)snprintf(detail, sizeof detail, "it waited for batch %" PRIu64 ", which did not succeed", b->broken_by);
+    else
+        (void)snprintf(detail, sizeof detail, "%" PRIu32 " of %" PRIu32 " %s %s", failed ? b->failed : b->succeeded,
+                       b->count, b->count == 1 ? "task" : "tasks", failed ? "failed" : "done");
+    enum cluster_event_type other = phase == BATCH_SUCCEEDED ? EVENT_batch_succeeded : EVENT_batch_cancelled;
+    tell_batch(w, state, b, failed ? EVENT_batch_failed : other, detail);
+}
+
+static bool changes_batch(const Conclave__Log__Command *c, const struct batch *batch, const char *what) {
+    return c->batch_change && c->batch_change->batch == batch->number && strcmp(c->batch_change->what, what) == 0;
+}
+
+static void batch_events(struct event_watch *w, const struct state *state, const struct batch *b,
+                         const Conclave__Log__Command *c) {
+    const enum batch_phase before = b->phase_before, phase = batch_phase(b);
+    if (changes_batch(c, b, "retry")) tell_batch(w, state, b, EVENT_batch_retried, NULL);
+    if (changes_batch(c, b, "release")) tell_batch(w, state, b, EVENT_batch_released, NULL);
+    if (phase == before || b->removed) return;
+    if (before == BATCH_NEW) {
+        char detail[EVENT_TEXT_MAX + 1];
+        (void)snprintf(detail, sizeof detail, "%s%s%" PRIu32 " %s", b->name, *b->name ? ", with " : "", b->count,
+                       b->count == 1 ? "task" : "tasks");
+        tell_batch(w, state, b, EVENT_batch_submitted, detail);
+    }
+    if (phase == BATCH_RUNNING && before == BATCH_WAITING) tell_batch(w, state, b, EVENT_batch_started, NULL);
+    if (phase == BATCH_HELD) tell_batch(w, state, b, EVENT_batch_held, NULL);
+    if (phase == BATCH_CANCELLING) tell_batch(w, state, b, EVENT_batch_cancelling, NULL);
+    if (phase >= BATCH_SUCCEEDED) tell_batch_end(w, state, b, phase);
+}
+
+/* The command may drop the record. Its framework stays. */
+static void batch_remember(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c) {
+    const struct batch *batch = state_batch(state, c->batch_change->batch);
+    w->removed_of = batch && !batch->removed && changes_batch(c, batch, "remove") ? batch->framework : 0;
+}
+
+static void tell_batch_removed(struct event_watch *w, const struct state *state, uint64_t number) {
+    tell_batch(w, state, &(struct batch){.number = number, .framework = w->removed_of}, EVENT_batch_removed, NULL);
 }
 
 /* ---- volumes ---- */
@@ -456,6 +528,7 @@ static void command_events(struct event_watch *w, const struct state *state, con
         tell_role(w, state, c->role_set->roles[i]->role);
     if (c->secret_set || c->secret_remove) tell_secret(w, c);
     if (c->member_add) tell_master(w, EVENT_master_added, outcome->member);
+    if (c->batch_change && w->removed_of) tell_batch_removed(w, state, c->batch_change->batch);
     agent_events(w, state, c, outcome);
     maintenance_events(w, state, c);
     framework_events(w, state, c, outcome);
@@ -467,6 +540,7 @@ void event_watch_before(struct event_watch *w, const struct state *state, const 
     w->restored = command->leader_started && last->index && last->incarnation != state_incarnation(state);
     w->rebooted = command->agent_register && registers_after_reboot(state, command->agent_register);
     w->stopped = command->task_report ? reported_stop(state, command->task_report) : NULL;
+    if (command->batch_change) batch_remember(w, state, command);
     if (command->agent_expire) agent_remember(w, state_agent(state, command->agent_expire->agent));
 }
 
@@ -487,6 +561,7 @@ void event_watch_after(struct event_watch *w, const struct state *state, uint64_
             task_events(w, state, one->record, one->before.task, command);
         if (one->kind == RECORD_SLOT) slot_events(w, state, one->record, one->before.slot);
         if (one->kind == RECORD_VOLUME) volume_events(w, state, one->record, one->before.volume, command);
+        if (one->kind == RECORD_BATCH) batch_events(w, state, one->record, command);
         if (one->kind == RECORD_SERVICE) service_events(w, state, one->record, command);
     }
 }

@@ -8,15 +8,22 @@
 #include "scheduler/state/command.h"
 #include "scheduler/state/state.h"
 
+/* A large batch would push all other events out of the ring. So its tasks have only their first warnings. */
+#define EVENT_BATCH_TASKS    256 /* a batch with more is large */
+#define EVENT_BATCH_WARNINGS 100 /* attempts that have failed or were lost */
+
 struct event_watch {
     void (*on_event)(void *ctx, const struct cluster_event *event); /* the event is borrowed */
     void *ctx;
+    bool every_task; /* also tell what large batches leave out; no id changes by that */
     /* private */
     struct cluster_event next; /* what all events of the command share, and the next id */
     char agent[EVENT_TEXT_MAX + 1], host[EVENT_TEXT_MAX + 1]; /* of an agent whose record the command may drop */
     bool restored;                                            /* the command is the first of a new incarnation */
     bool rebooted;       /* the command registers a known agent with another boot id */
     const char *stopped; /* why the planner has stopped the copy whose end the command reports, or NULL */
+    uint32_t removed_of; /* the framework of the batch that the command removes, or 0 */
+    char batch[24];      /* the text of EVENT_BATCH in `next` */
 };
 
 /* Call these two around each state_apply. */

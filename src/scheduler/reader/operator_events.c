@@ -89,7 +89,7 @@ static void on_event(void *ctx, const struct cluster_event *event) {
     if (f && event->texts[EVENT_TASK])
         task_event(e, event, f);
     else if (f && event->type != EVENT_framework_removed && !event->texts[EVENT_SERVICE] &&
-             f->number != e->framework_told)
+             !event->texts[EVENT_BATCH] && f->number != e->framework_told)
         tell(e, "FRAMEWORK_UPDATED", framework_changed, f);
     else if (event->type == EVENT_agent_registered || event->type == EVENT_agent_returned ||
              event->type == EVENT_agent_up)
@@ -97,7 +97,7 @@ static void on_event(void *ctx, const struct cluster_event *event) {
 }
 
 void operator_events_begin(struct operator_events *e, const struct state *state) {
-    *e = (struct operator_events){.state = state, .watch = {.on_event = on_event, .ctx = e}};
+    *e = (struct operator_events){.state = state, .watch = {.on_event = on_event, .ctx = e, .every_task = true}};
     buf_init(&e->out, OPERATOR_EVENTS_BYTES_MAX);
     for (const struct framework *f; (f = state_framework_next(state, e->framework_last));)
         e->framework_last = f->number;
