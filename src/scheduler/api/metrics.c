@@ -12,6 +12,7 @@
 #include "scheduler/api/metrics.h"
 #include "scheduler/api/subscribers.h"
 #include "scheduler/node/keyring.h"
+#include "scheduler/state/batches/batches.h"
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/networks.h"
 #include "wire/prometheus.h"
@@ -161,6 +162,50 @@ static void metrics_tasks(const struct metrics *m, const struct state_counts *c)
     }
 }
 
+struct batch_sums {
+    uint32_t phases[BATCH_CANCELLED + 1];
+    uint64_t waiting, running, succeeded, failed, failures, evictions, losses, input_bytes;
+};
+
+static struct batch_sums batches_sum(const struct state *state) {
+    struct batch_sums s = {.waiting = 0};
+    for (const struct batch *b = NULL; (b = state_batch_next(state, b ? b->number : 0));) {
+        if (b->removed) continue;
+        s.phases[batch_phase(b)]++;
+        s.waiting += batch_has_ended(b) ? 0 : batch_waiting(b);
+        s.running += b->running;
+        s.succeeded += b->succeeded;
+        s.failed += b->failed;
+        s.failures += b->failures;
+        s.evictions += b->evictions;
+        s.losses += b->losses;
+        s.input_bytes += b->input_bytes;
+    }
+    return s;
+}
+
+/* All are gauges, because a batch that is removed takes its counts along. */
+static void metrics_batches(const struct metrics *m, const struct state *state) {
+    if (!m->text) return;
+    const struct batch_sums s = batches_sum(state);
+    for (enum batch_phase phase = BATCH_RECEIVING; phase <= BATCH_CANCELLED; phase++) {
+        char name[NAME_BYTES];
+        (void)snprintf(name, sizeof name, "conclave_batches{phase=\"%s\"}", batch_phase_name(phase));
+        put(m, name, NULL, phase == BATCH_RECEIVING ? "gauge" : NULL, "batches by phase", s.phases[phase]);
+    }
+    put(m, "conclave_batch_tasks{state=\"waiting\"}", NULL, "gauge", "tasks of the batches that are kept, by state",
+        (double)s.waiting);
+    put(m, "conclave_batch_tasks{state=\"running\"}", NULL, NULL, NULL, (double)s.running);
+    put(m, "conclave_batch_tasks{state=\"succeeded\"}", NULL, NULL, NULL, (double)s.succeeded);
+    put(m, "conclave_batch_tasks{state=\"failed\"}", NULL, NULL, NULL, (double)s.failed);
+    put(m, "conclave_batch_attempts{end=\"failed\"}", NULL, "gauge", "attempts of those batches that did not succeed",
+        (double)s.failures);
+    put(m, "conclave_batch_attempts{end=\"evicted\"}", NULL, NULL, NULL, (double)s.evictions);
+    put(m, "conclave_batch_attempts{end=\"lost\"}", NULL, NULL, NULL, (double)s.losses);
+    put(m, "conclave_batch_input_bytes", NULL, "gauge", "size of their lines of input in the state",
+        (double)s.input_bytes);
+}
+
 /* Prometheus wants bytes where Mesos has MB. */
 static void metrics_sum(const struct metrics *m, const char *metric, const char *help, const struct resources *sum) {
     char text[NAME_BYTES];
@@ -273,6 +318,7 @@ static void metrics_write(const struct metrics *m, const struct call *call) {
     metrics_tasks(m, &counts);
     put(m, "conclave_services", NULL, "gauge", "services and jobs; /metrics/services has each one",
         (double)state_service_count(parts->lead->state));
+    metrics_batches(m, parts->lead->state);
     metrics_resources(m, parts);
     metrics_networks(m, parts);
     metrics_secrets(m, parts->lead);
