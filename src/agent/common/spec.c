@@ -186,6 +186,8 @@ size_t exit_record_encode(const struct exit_record *r, uint8_t ret[EXIT_RECORD_M
                      (unsigned long long)r->at_ms, r->text);
     size_t len = HEAD + (size_t)n + 1; /* the text is bounded, so nothing was cut */
     if (r->stopped) memcpy(ret + len, stopped, sizeof stopped), len += sizeof stopped;
+    if (r->measured)
+        len += 1 + (size_t)snprintf((char *)ret + len, EXIT_RECORD_MAX - len, "ran %" PRIu64 " %" PRIu64 " %d", r->run_ms, r->peak_bytes, r->unprompted);
     sealed_close(ret, len, EXIT_MAGIC);
     return len;
 }
@@ -194,7 +196,7 @@ int exit_record_decode(char *data, size_t len, struct exit_record *ret, struct e
     int rc = unseal(data, len, EXIT_MAGIC, err);
     if (rc) return rc;
     struct exit_record r = {0};
-    int kind = 0, oom = 0, text_at = 0;
+    int kind = 0, oom = 0, unprompted = 0, text_at = 0;
     unsigned long long at = 0;
     if (len == HEAD || sscanf(data + HEAD, "%d %d %d %llu %n", &kind, &r.code, &oom, &at, &text_at) < 4 ||
         kind < EXIT_STATUS || kind > EXIT_LATE)
@@ -203,6 +205,9 @@ int exit_record_decode(char *data, size_t len, struct exit_record *ret, struct e
     r.oom = oom != 0;
     const char *more = data + HEAD + strlen(data + HEAD) + 1;
     r.stopped = more < data + len && strcmp(more, stopped) == 0;
+    if (r.stopped) more += sizeof stopped;
+    r.measured = more < data + len && sscanf(more, "ran %" SCNu64 " %" SCNu64 " %d", &r.run_ms, &r.peak_bytes, &unprompted) == 3;
+    r.unprompted = unprompted != 0;
     r.at_ms = at;
     (void)snprintf(r.text, sizeof r.text, "%s", text_at ? data + HEAD + text_at : "");
     *ret = r;

@@ -8,7 +8,8 @@
  * library.
  *
  *   The spec's body is "key=value" NUL "key=value" NUL ...
- *   The exit record's body is "KIND CODE OOM TIME TEXT" NUL, and may go on with "stopped" NUL.
+ *   The exit record's body is "KIND CODE OOM TIME TEXT" NUL. It may go on with "stopped" NUL, and then with
+ *   "ran MS PEAK_BYTES UNPROMPTED" NUL.
  *
  * Neither file needs to survive a reboot, but an exit record that does is used. A torn one is refused, never guessed.
  * Pure. */
@@ -108,6 +109,9 @@ struct exit_record {
     bool oom;       /* a process of the task was killed for more memory than the task may count on */
     bool stopped;   /* the shim was told to stop the task before that had ended */
     uint64_t at_ms; /* the host's monotonic clock */
+    bool measured; /* The next three are known. Released shims do not tell them. */
+    bool unprompted; /* the command had ended before the shim passed any signal to it */
+    uint64_t run_ms, peak_bytes;
     char text[EXIT_TEXT_MAX];
 };
 

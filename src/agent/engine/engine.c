@@ -168,6 +168,7 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     task->copy = launched->copy;
     task->drain_ms = launched->drain_ms;
     task->workload.knows_gone = launched->knows_gone;
+    task->workload.batch = launched->batch;
     if (executor_is_custom(info->executor)) return task->name && task->role;
     container_describe(task, info);
     task->completion_ms = plan_completion_ms(info);
@@ -192,12 +193,13 @@ static int container_add(struct engine *e, const char *path, const struct launch
                          struct workload_outcome *refusal) {
     const struct launch_key *key = &launch->tasks[0].key;
     struct instance *task = task_table_add(e->tasks, key, path);
+    uint32_t unstarted = workload_unstarted_state(launch->tasks[0].batch);
     int rc = 0;
     if (!task || !describe(task, &launch->tasks[0]) || !executors_add(e->executors, task, &launch->tasks[0]) ||
         !volumes_claimed(e, task, &launch->tasks[0]))
-        rc = refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "The agent is out of memory");
+        rc = refuse(refusal, unstarted, REASON_LAUNCH_FAILED, "The agent is out of memory");
     else if (journal_start(e->store->journal, key) != 0)
-        rc = refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "The agent's journal is full");
+        rc = refuse(refusal, unstarted, REASON_LAUNCH_FAILED, "The agent's journal is full");
     if (rc == 0) {
         if (e->options.fabric) fabric_task_add(e->options.fabric, task, &launch->tasks[0]);
         task->secrets_fd = e->parcel.fd;
@@ -223,12 +225,13 @@ static int container_launch(struct engine *e, const struct launch *launch, struc
                                 .endpoint = e->options.endpoint};
     char path[CONTAINER_PATH_MAX];
     char why[WORKLOAD_TEXT_MAX];
+    bool batch = launch->tasks[0].batch;
     if (e->halt) {
         (void)snprintf(why, sizeof why, "It was not started: %s", halt_why(e->halt));
-        return refuse(refusal, workload_halted_state(launch->tasks[0].knows_gone), REASON_HALT, why);
+        return refuse(refusal, batch ? TASK_DROPPED : workload_halted_state(launch->tasks[0].knows_gone), REASON_HALT, why);
     }
     if (task_table_count(e->tasks) >= e->options.tasks_max)
-        return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED,
+        return refuse(refusal, workload_unstarted_state(batch), REASON_LAUNCH_FAILED,
                       e->options.few_files ? "The agent holds as many tasks as its limit of open files permits"
                                            : "The agent holds as many tasks as its --tasks-max permits");
     if (launch->fault.code) return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, launch->fault.text);
@@ -237,6 +240,7 @@ static int container_launch(struct engine *e, const struct launch *launch, struc
     host.role_pulls = e->parcel.pulls;
     container_dir_path(&launch->tasks[0].key, path);
     int rc = container_prepare(&host, path, launch, refusal);
+    if (rc == ERR_IO) refusal->state = workload_unstarted_state(batch);
     if (rc == ERR_IO) host_watch_start_failed(e->host, refusal->text);
     if (rc) return rc;
     if (!e->options.volumes || volumes_admit(e->options.volumes, &launch->tasks[0], why) == 0)

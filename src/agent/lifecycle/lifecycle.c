@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/lifecycle/lifecycle.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,6 +42,16 @@ struct lifecycle {
 
 static void supervise(struct lifecycle *l, struct instance *task);
 
+static void change_report(struct lifecycle *l, struct instance *task, struct workload_change *change) {
+    for (unsigned i = 0; i < change->update_n; i++) {
+        uint8_t uuid[16];
+        if (change->updates[i].state == TASK_RUNNING && task->warning)
+            (void)snprintf(change->updates[i].text, sizeof change->updates[i].text, "%s", task->warning);
+        random_bytes(uuid, sizeof uuid);
+        reporter_add(l->options.reporter, task, &change->updates[i], uuid);
+    }
+}
+
 static void on_event(struct lifecycle *l, struct instance *task, enum workload_event event,
                      const struct workload_outcome *outcome) {
     struct workload_change change;
@@ -50,13 +61,7 @@ static void on_event(struct lifecycle *l, struct instance *task, enum workload_e
     if (task->workload.state == WORKLOAD_ENDED) volumes_task_ended(task); /* The list comes before the report. */
     if (task->workload.state == WORKLOAD_ENDED) fabric_task_ended(task);
     if (event == WORKLOAD_UP) volumes_task_up(task);
-    for (unsigned i = 0; i < change.update_n; i++) {
-        uint8_t uuid[16];
-        if (change.updates[i].state == TASK_RUNNING && task->warning)
-            (void)snprintf(change.updates[i].text, sizeof change.updates[i].text, "%s", task->warning);
-        random_bytes(uuid, sizeof uuid);
-        reporter_add(l->options.reporter, task, &change.updates[i], uuid);
-    }
+    change_report(l, task, &change);
     if (task->workload.state == WORKLOAD_ENDED) {
         CHECK(change.update_n > 0 && task_state_terminal(change.updates[change.update_n - 1].state));
         task_secrets_close(task);
@@ -162,6 +167,12 @@ static void due_at(struct lifecycle *l, uint64_t at_ms) {
         (void)uv_timer_start(&l->due_timer, on_due, wait, 0);
 }
 
+static void announce(struct lifecycle *l, struct instance *task) {
+    struct workload_change change;
+    workload_announce(&task->workload, &change);
+    change_report(l, task, &change);
+}
+
 /* Does what the task needs now (supervisor.h), and plans when to look again. */
 static void supervise(struct lifecycle *l, struct instance *task) {
     uint64_t now = clock_mono_ms(), wake;
@@ -170,6 +181,9 @@ static void supervise(struct lifecycle *l, struct instance *task) {
         switch (supervisor_decide(&task->workload, task->completion_ms, now, &wake)) {
         case SUPERVISOR_START:
             return; /* lifecycle_flush does */
+        case SUPERVISOR_ANNOUNCE:
+            announce(l, task);
+            continue;
         case SUPERVISOR_TERMINATE:
             log_event(LOG_INFO, "task_terminate", "task=%s grace_ms=%" PRIu64, task->key.task_id,
                       task->workload.kill_grace_ms);
@@ -250,7 +264,7 @@ static void spawn(struct lifecycle *l, struct instance *task) {
         return;
     }
     if (hosted) host_watch_start_failed(l->options.host, err.text);
-    struct workload_outcome outcome = {.state = TASK_FAILED, .reason = REASON_LAUNCH_FAILED};
+    struct workload_outcome outcome = {.state = workload_unstarted_state(task->workload.batch), .reason = REASON_LAUNCH_FAILED};
     (void)snprintf(outcome.text, sizeof outcome.text, "The agent could not start it: %s", err.text);
     on_event(l, task, WORKLOAD_REFUSED, &outcome);
 }
@@ -294,6 +308,15 @@ static void kill_load(const struct lifecycle *l, struct instance *task) {
     memcpy(w->kill_why, note.why, sizeof w->kill_why);
 }
 
+/* On a full disk a shim can write neither its marker nor an exit record. The spec shows that the marker was not lost
+ * with the whole directory. */
+static bool ended_unstarted(const struct store *store, const struct instance *task) {
+    char marker[1];
+    return task->ordered_us && task->workload.state != WORKLOAD_RUNNING &&
+           container_dir_text(store->work_fd, task->path, "started", marker, sizeof marker) == ERR_NOT_FOUND &&
+           container_dir_has(store->work_fd, task->path, "spec");
+}
+
 /* Reads the shim's exit record and turns it into a workload event. */
 static void end_take(void *ctx, struct instance *task) {
     struct lifecycle *l = ctx;
@@ -309,6 +332,8 @@ static void end_take(void *ctx, struct instance *task) {
     }
     if (rc == 0 && record->stopped && task->workload.kill == KILL_NONE) kill_load(l, task);
     if (rc || record->kind == EXIT_SHIM_LOST) lost_shim_settle(work_fd, task, task->supervising.shim_signal, record);
+    if (rc && task->workload.batch && ended_unstarted(l->options.store, task))
+        *record = (struct exit_record){.kind = EXIT_NOT_RUN, .code = ESRCH, .text = "Its shim ended before it could start the task"};
     if (record->kind == EXIT_NOT_RUN && record->code) host_watch_start_failed(l->options.host, record->text);
     on_event(l, task, record->kind == EXIT_SHIM_LOST ? WORKLOAD_SHIM_LOST : WORKLOAD_EXITED, &outcome);
     CHECK(task->workload.state == WORKLOAD_ENDED);

@@ -8,6 +8,7 @@
 
 #include "agent/common/preparer.h"
 #include "agent/lifecycle/checkups.h"
+#include "agent/lifecycle/task_end.h"
 #include "agent/task/health.h"
 #include "agent/task/plan.h"
 #include "agent/task/status.h"
@@ -57,6 +58,7 @@ static void update_count(struct reporter_stats *stats, uint32_t state) {
     case TASK_KILLED:
         stats->killed++;
         break;
+    case TASK_DROPPED:
     case TASK_LOST:
     case TASK_GONE:
         stats->lost++;
@@ -110,6 +112,10 @@ static int status_of(const struct reporter *r, const struct instance *task, cons
         *volumes;
     int wait_status = 0;
     bool exited = executor_id_of(task->key.task_id) && wait_status_read(r->options.store, task, &wait_status);
+    struct buf end;
+    buf_init(&end, STATUS_BYTES_MAX);
+    bool has_end = task->workload.batch && task_state_terminal(update->state) &&
+                   task_end_print(r->options.store->work_fd, task, update->state == TASK_FINISHED, &end) == 0;
     const struct status_facts facts = {.agent_id = r->options.store->agent_id,
                                        .ip = address_of(r, task, address, sizeof address),
                                        .digest = digest_of(r, task, digest, sizeof digest),
@@ -121,8 +127,11 @@ static int status_of(const struct reporter *r, const struct instance *task, cons
                                        .executor_id = parent ? parent->executor_id : NULL,
                                        .container = parent && parent->custom ? &parent->launch : NULL,
                                        .given = given,
+.data = has_end ? &end : NULL,
                                        .wait_status = exited ? &wait_status : NULL};
-    return status_make(&task->key, update, uuid, &facts, ret);
+    int rc = status_make(&task->key, update, uuid, &facts, ret);
+    buf_done(&end);
+    return rc;
 }
 
 int reporter_relay(struct reporter *r, struct instance *task, const Mesos__V1__TaskStatus *given, bool anew) {
@@ -177,6 +186,7 @@ void reporter_add(struct reporter *r, struct instance *task, const struct worklo
               task_state_name(update->state), update->text);
     if (!health_alone && !executor_id_of(task->key.task_id)) update_count(&r->stats, update->state);
     if (!task->parent && task_state_terminal(update->state)) {
+        r->stats.started += task->workload.unannounced;
         r->stats.shims_ended++;
         r->stats.launch_errors += update->reason == REASON_LAUNCH_FAILED;
     }
@@ -263,7 +273,7 @@ void reporter_all(struct reporter *r) {
 static void progress_report(struct reporter *r, struct instance *task, uint64_t now) {
     struct workload_update update = {.state = TASK_STARTING, .reason = REASON_NONE};
     uint8_t uuid[16];
-    if (updates_head(&task->updates) || now < task->ordered_us / 1000 + 500 ||
+    if (task->workload.batch || updates_head(&task->updates) || now < task->ordered_us / 1000 + 500 ||
         now < task->delivering.progress_ms + PROGRESS_PAUSE_MS)
         return;
     (void)container_dir_text(r->options.store->work_fd, task->path, PREPARER_PROGRESS, update.text, sizeof update.text);

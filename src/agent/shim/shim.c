@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -61,6 +62,8 @@ struct shim {
     bool ended;     /* the child was reaped */
     bool stopping;  /* the task has had its stop signal, and no SIGKILL yet */
     bool others;    /* some process of the task was left after the last reaping */
+    bool prompted; /* an order to end has come while the command ran */
+    uint64_t released_ms; /* when the child was let go */
     int wait_status;
     struct exit_record record;
 };
@@ -200,8 +203,9 @@ static bool prepare(struct shim *s, int host_network) {
 /* A child that is gone shows at waitpid. */
 static void child_release(struct shim *s, int go_fd, int host_network) {
     char byte;
-    (void)send(go_fd, "g", 1, 0);
-    if (spec.prepare && read(go_fd, &byte, 1) == 1 && prepare(s, host_network)) (void)send(go_fd, "g", 1, 0);
+    bool go = !spec.prepare || (send(go_fd, "g", 1, 0) == 1 && read(go_fd, &byte, 1) == 1 && prepare(s, host_network));
+    s->released_ms = clock_mono_ms();
+    if (go) (void)send(go_fd, "g", 1, 0);
     (void)close(go_fd);
     if (host_network >= 0) (void)close(host_network);
     files_release(s);
@@ -345,6 +349,7 @@ static void children_reap(struct shim *s) {
         if (pid != s->child || s->ended) continue;
         s->ended = true;
         s->wait_status = status;
+        s->record.run_ms = clock_mono_ms() - s->released_ms;
         shim_init_release(&s->image_init);
     }
     s->others = pid == 0;
@@ -372,7 +377,15 @@ static bool stops_first(void) {
     return (spec.runtime != RUNTIME_NONE) != spec.stop_scope_turned;
 }
 
+/* An order is read before a SIGCHLD that is pending too, so `ended` may be out of date. */
+static void prompt_note(struct shim *s) {
+    siginfo_t end = {0};
+    if (s->ended) return;
+    s->prompted |= waitid(P_PID, (id_t)s->child, &end, WEXITED | WNOHANG | WNOWAIT) != 0 || end.si_pid == 0;
+}
+
 static void task_stop(struct shim *s) {
+    prompt_note(s);
     s->record.stopped |= !s->ended;
     s->stopping = true;
     if (!stops_first())
@@ -394,6 +407,7 @@ static void signals_take(struct shim *s) {
         } else if (info.ssi_signo == SHIM_TERMINATE && is_order(s, &info)) {
             task_stop(s);
         } else if (info.ssi_signo == SHIM_FORCE && is_order(s, &info)) {
+            prompt_note(s);
             s->stopping = false;
             task_signal(s, SIGKILL);
         } else if (info.ssi_signo == SHIM_INFO_CHECK && is_order(s, &info)) {
@@ -468,12 +482,21 @@ static void crowding_note(struct shim *s) {
                        ", though this one kept to its reservation; look for files in a tmpfs there");
 }
 
+/* Where no control group counts the memory, the largest process stands for the task. */
+static uint64_t largest_process_bytes(void) {
+    struct rusage used;
+    return getrusage(RUSAGE_CHILDREN, &used) == 0 ? (uint64_t)used.ru_maxrss * 1024 : 0;
+}
+
 static void end_note(struct shim *s) {
     enum cgroup_oom oom = s->group.ops->oom(&s->group);
     s->record.oom = oom == CGROUP_OOM_LIMIT;
     if (s->record.kind == EXIT_NOT_RUN) return;
-    uint64_t peak = s->record.oom ? cgroup_memory_peak(&s->group) : 0;
-    if (peak)
+    uint64_t peak = cgroup_memory_peak(&s->group);
+    s->record.measured = true;
+    s->record.unprompted = !s->prompted;
+    s->record.peak_bytes = peak ? peak : largest_process_bytes();
+    if (peak && s->record.oom)
         (void)snprintf(s->record.text, sizeof s->record.text, "after using %llu MB, its memory limit was exceeded",
                        (unsigned long long)(peak >> 20));
     if (oom == CGROUP_OOM_AGENT) crowding_note(s);

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "wire/protobuf.h"
 #include "wire/resources_mesos.h"
+#include "wire/task_labels.h"
 
 #define ARENA_BYTES_MAX (16u << 20)
 #define OLD_DRAIN_MS    10000 /* the default of x-drain for a service with ports */
@@ -49,10 +50,19 @@ static bool partition_aware(struct launch *l, const ProtobufCBinaryData *packed)
     return false;
 }
 
+static bool is_of_batch(const struct launch_task *task) {
+    const Mesos__V1__Labels *labels = task->executor || task->info->executor ? NULL : task->info->labels;
+    for (size_t i = 0; labels && i < labels->n_labels; i++)
+        if (!strcmp(labels->labels[i]->key, LABEL_BATCH)) return true;
+    return false;
+}
+
 /* Masters of the last release send no drain_ms. Their framework of services is the one without a FrameworkInfo. */
 static void owner_read(struct launch *l, const Conclave__Link__Launch *m) {
     struct launch_task *task = &l->tasks[0];
     uint16_t port;
+    task->batch = task->knows_gone = is_of_batch(task);
+    if (task->batch) return;
     task->copy =
         m->has_drain_ms || (!m->has_framework_info && m->framework_name && !strcmp(m->framework_name, "services"));
     task->knows_gone = task->copy || partition_aware(l, &m->framework_info);

@@ -133,6 +133,8 @@ int status_make(const struct launch_key *key, const struct workload_update *upda
         s.has_reason = 1;
         s.reason = (Mesos__V1__TaskStatus__Reason)update->reason;
     }
+    s.has_data = facts->data != NULL;
+    if (facts->data) s.data = (ProtobufCBinaryData){.data = facts->data->data, .len = facts->data->len};
     if (facts->given) given_copy(&s, facts->given);
     return protobuf_print(&s.base, ret);
 }

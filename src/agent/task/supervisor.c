@@ -16,7 +16,7 @@ static enum supervisor_action kill_decide(const struct workload *w, uint64_t now
     return now_ms >= force_at ? SUPERVISOR_FORCE : SUPERVISOR_WAIT;
 }
 
-enum supervisor_action supervisor_decide(const struct workload *w, uint64_t completion_ms, uint64_t now_ms,
+static enum supervisor_action course_decide(const struct workload *w, uint64_t completion_ms, uint64_t now_ms,
                                          uint64_t *ret_wake_ms) {
     *ret_wake_ms = UINT64_MAX;
     switch (w->state) {
@@ -34,6 +34,15 @@ enum supervisor_action supervisor_decide(const struct workload *w, uint64_t comp
         break;
     }
     return SUPERVISOR_WAIT;
+}
+
+enum supervisor_action supervisor_decide(const struct workload *w, uint64_t completion_ms, uint64_t now_ms,
+                                         uint64_t *ret_wake_ms) {
+    enum supervisor_action action = course_decide(w, completion_ms, now_ms, ret_wake_ms);
+    if (action != SUPERVISOR_WAIT || w->state != WORKLOAD_RUNNING || !w->unannounced) return action;
+    uint64_t announce_at = w->up_ms + SUPERVISOR_ANNOUNCE_MS;
+    if (announce_at < *ret_wake_ms) *ret_wake_ms = announce_at;
+    return now_ms >= announce_at ? SUPERVISOR_ANNOUNCE : SUPERVISOR_WAIT;
 }
 
 bool supervisor_late(const struct workload *w, uint64_t now_ms) {

@@ -85,17 +85,34 @@ uint32_t workload_halted_state(bool knows_gone) {
     return knows_gone ? TASK_GONE : TASK_LOST;
 }
 
+uint32_t workload_unstarted_state(bool batch) {
+    return batch ? TASK_DROPPED : TASK_FAILED;
+}
+
+void workload_announce(struct workload *w, struct workload_change *ret) {
+    CHECK(w->state == WORKLOAD_RUNNING && w->unannounced);
+    w->unannounced = false;
+    ret->update_n = 0;
+    (void)update_add(ret, TASK_RUNNING, REASON_NONE);
+}
+
 static struct workload_update *wanted_end_add(const struct workload *w, struct workload_change *change) {
     CHECK(w->kill > KILL_NONE && w->kill < sizeof wanted_ends / sizeof wanted_ends[0]);
     struct workload_update *u = update_add(change, wanted_ends[w->kill].state, wanted_ends[w->kill].reason);
     if (w->kill == KILL_HEALTH) u->health = HEALTH_BAD;
     if (w->kill == KILL_HALT) u->state = workload_halted_state(w->knows_gone);
+    if (w->kill == KILL_HALT && w->batch && w->state == WORKLOAD_ACCEPTED) u->state = TASK_DROPPED;
     return u;
 }
 
 /* Ends a task whose command has left no status. */
 static void bare_end_add(const struct workload *w, const char *how, struct workload_change *change) {
     (void)snprintf(wanted_end_add(w, change)->text, WORKLOAD_TEXT_MAX, "%.200s: %s", how, w->kill_why);
+}
+
+/* In a halt the host's init may have signalled the command itself, at the same time as the shim. */
+static bool kill_came_late(const struct workload *w, const struct exit_record *end) {
+    return w->batch && end->unprompted && !(w->kill == KILL_HALT && end->stopped);
 }
 
 static void exit_update(struct workload *w, const struct exit_record *end, struct workload_change *ret) {
@@ -108,17 +125,19 @@ static void exit_update(struct workload *w, const struct exit_record *end, struc
     }
     if (end->kind == EXIT_NOT_RUN) {
         bool killed = w->kill == KILL_ORDER;
-        struct workload_update *u = update_add(ret, killed ? TASK_KILLED : TASK_FAILED,
+        uint32_t failed = end->code ? workload_unstarted_state(w->batch) : TASK_FAILED;
+        struct workload_update *u = update_add(ret, killed ? TASK_KILLED : failed,
                                                killed ? REASON_KILLED_DURING_LAUNCH : REASON_LAUNCH_FAILED);
         (void)snprintf(u->text, sizeof u->text, "%s", end->text);
         if (!killed && end->code == 0) u->exit_status = 127;
         return;
     }
     bool success = end->kind == EXIT_STATUS && end->code == 0;
-    if (w->state != WORKLOAD_RUNNING) (void)update_add(ret, TASK_RUNNING, REASON_NONE); /* it was up, unseen */
+    if (w->state != WORKLOAD_RUNNING && !w->batch) (void)update_add(ret, TASK_RUNNING, REASON_NONE); /* it was up, unseen */
     struct workload_update *u;
-    const char *why = w->kill_why;
-    if (w->kill != KILL_NONE)
+    bool wanted = w->kill != KILL_NONE && !kill_came_late(w, end);
+    const char *why = wanted ? w->kill_why : "";
+    if (wanted)
         u = wanted_end_add(w, ret);
     else if (success)
         u = update_add(ret, TASK_FINISHED, REASON_NONE);
@@ -159,7 +178,8 @@ bool workload_step(struct workload *w, enum workload_event event, const struct w
     case WORKLOAD_UP:
         w->up_ms = o->at_ms;
         w->pid = o->pid;
-        (void)update_add(ret, TASK_RUNNING, REASON_NONE);
+        w->unannounced = w->batch;
+        if (!w->batch) (void)update_add(ret, TASK_RUNNING, REASON_NONE);
         break;
     case WORKLOAD_EXITED:
         exit_update(w, &o->exit, ret);

@@ -14,7 +14,12 @@
  * A container with an image, URIs, volumes or a network takes PREPARING instead of STARTING, by the event PREPARE.
  *
  * Updates that come out: RUNNING once, when the command has been exec'd, then exactly one terminal state. TASK_STARTING
- * costs a commit, so only a preparation that takes long reports it (reporter.h). */
+ * costs a commit, so only a preparation that takes long reports it (reporter.h).
+ *
+ * The task of a batch differs, because its last state decides whether it runs again:
+ *   - RUNNING waits for workload_announce, so a short task has one update.
+ *   - If the host keeps it from starting, it is TASK_DROPPED and has not failed.
+ *   - A kill that comes after its command has ended changes nothing. */
 #ifndef CONCLAVE_AGENT_TASK_WORKLOAD_H
 #define CONCLAVE_AGENT_TASK_WORKLOAD_H
 
@@ -93,6 +98,8 @@ struct workload {
     enum workload_state state;
     enum workload_kill_cause kill;   /* the first cause stays */
     bool knows_gone;                 /* a halt ends it as TASK_GONE, and not as TASK_LOST */
+    bool batch; /* it has LABEL_BATCH */
+    bool unannounced; /* it runs, and no update says so yet */
     uint64_t kill_since_ms;          /* when the stop signal is due; that of a halt may lie ahead */
     uint64_t kill_grace_ms;          /* repeated kills may only shorten it */
     char kill_why[WORKLOAD_WHY_MAX]; /* of the first cause */
@@ -120,6 +127,10 @@ void workload_init(struct workload *w);
  * signal); *ret is then empty. */
 bool workload_step(struct workload *w, enum workload_event event, const struct workload_outcome *outcome,
                    struct workload_change *ret);
+/* Makes the TASK_RUNNING of a workload that is `unannounced`. */
+void workload_announce(struct workload *w, struct workload_change *ret);
+/* The state of a task that has not started for a fault of its host. */
+uint32_t workload_unstarted_state(bool batch);
 /* The state in which a halt ends a task. */
 uint32_t workload_halted_state(bool knows_gone);
 const char *workload_state_name(enum workload_state state);
