@@ -8,6 +8,7 @@
 #include <sys/sysinfo.h>
 #include <unistd.h>
 
+#include "agent/host/gpu_host.h"
 #include "agent/instance_data.h"
 #include "base/flag_values.h"
 #include "base/flags.h"
@@ -24,7 +25,7 @@
 
 struct texts { /* flags as given */
     const char *masters, *listen, *advertise, *resources, *attributes, *hostname, *cluster_id, *dns_listen,
-        *instance_data;
+        *instance_data, *gpu_devices, *gpu_root;
     struct domain_flags domain;
     struct log_options log;
 };
@@ -147,8 +148,12 @@ void agent_host_look(const char *work_dir, struct resources_host *ret) {
 static int resources_read(const struct texts *t, struct agent_config *c, struct err *err) {
     struct resources_host host = {0};
     agent_host_look(c->work_dir, &host);
-    int rc = resources_parse_agent(t->resources, &host, &c->resources, err);
-    return rc ? err_wrap(err, "--resources") : 0;
+    if (*t->gpu_root != '/') return err_set(err, ERR_INVALID, "--gpu-root: '%.100s' must be an absolute path", t->gpu_root);
+    if (*t->gpu_devices && gpu_host_find(t->gpu_root, t->gpu_devices, &c->gpus, err)) return err_wrap(err, "--gpu-devices");
+    host.devices = (uint64_t)__builtin_popcountll(c->gpus.offered);
+    if (resources_parse_agent(t->resources, &host, &c->resources, err)) return err_wrap(err, "--resources");
+    if (!host.devices || resources_devices(&c->resources) <= host.devices) return 0;
+    return err_set(err, ERR_INVALID, "--resources has more GPUs than the %u of --gpu-devices: leave them out there", (unsigned)host.devices);
 }
 
 #define MB_MAX (1u << 30)
@@ -168,6 +173,16 @@ static void cloud_flags_add(struct texts *t, struct agent_config *c, struct flag
          "leave the cluster when this machine ends, and keep no volumes"},
     };
     t->instance_data = INSTANCE_DATA_PATH;
+    flags_append(table, rows, sizeof rows);
+}
+
+static void gpu_flags_add(struct texts *t, struct flag *table) {
+    const struct flag rows[] = {
+        {"gpu-devices", FLAG_STRING, &t->gpu_devices, 0, 0, false, "all|N,..", "NVIDIA cards to give to tasks; without it GPUs are only counted"},
+        {"gpu-root", FLAG_STRING, &t->gpu_root, 0, GPU_ROOT_MAX, false, "DIR", "has dev, proc and usr of their driver; /"},
+    };
+    t->gpu_devices = "";
+    t->gpu_root = "/";
     flags_append(table, rows, sizeof rows);
 }
 
@@ -247,6 +262,7 @@ int agent_config_read(int argc, char **argv, struct agent_config *ret, struct er
     };
     int rest;
     container_flags_add(&c.containers, flags);
+    gpu_flags_add(&t, flags);
     cloud_flags_add(&t, &c, flags);
     int rc = flags_parse(flags, argc, argv, &rest, err);
     if (rc == FLAGS_HELP) {

@@ -6,7 +6,7 @@
 
 #define WINDOWS   "it is for Windows, so remove it"
 #define NO_SWAP   "swap never adds to the limit of memory"
-#define NO_GPUS   "no driver is put into containers, so mount the card with devices and its libraries with volumes"
+#define NO_GPUS   "ask for GPUs under deploy.resources.reservations.x-resources"
 #define NO_HOOKS  "put the command into the entrypoint, or into a service that others await with depends_on"
 #define NO_MODELS "run the model's server as a service"
 

@@ -452,7 +452,7 @@ static const struct docker_parameter parameters[] = {
     HONOURED("env", read_env),
     REFUSED("env-file", NULL, "no file of the agent is read for a task; use 'env'"),
     NEEDLESS("expose"),
-    REFUSED(RESOURCES_GPUS_OPTION, NULL, "no driver is put into containers; use 'device' and 'volume'"),
+    REFUSED(RESOURCES_GPUS_OPTION, NULL, "ask for GPUs among the task's resources"),
     HONOURED("group-add", read_group_add),
     WARNED("health-cmd", "||"),
     NEEDLESS("health-interval"),

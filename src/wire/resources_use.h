@@ -26,6 +26,8 @@ bool resources_worth_offering(const struct resources *free_now);
 bool resources_reserved_worth_offering(const struct resources *free_now);
 /* Whether it is offered only to frameworks with the capability GPU_RESOURCES. */
 bool resources_need_gpu_framework(const struct resources *free_now);
+/* Returns the number of its GPUs, which are always whole. */
+uint64_t resources_devices(const struct resources *r);
 
 bool resources_have_scalars(const struct resources *r);
 
@@ -79,7 +81,7 @@ int64_t resources_least_offered(const char *name);
 
 /* What an agent finds on its host. */
 struct resources_host {
-    uint64_t processors, memory_mb, disk_mb;
+    uint64_t processors, memory_mb, disk_mb, devices;
 };
 /* Reads an agent's --resources; what the text does not name is taken from the host, and the ports 31000 to 32000. */
 int resources_parse_agent(const char *text, const struct resources_host *host, struct resources *ret, struct err *err);

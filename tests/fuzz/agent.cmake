@@ -3,3 +3,4 @@ conclave_fuzzer(fuzz_task_container SOURCES fuzz_task_container.c LIBS conclave_
 conclave_fuzzer(fuzz_nested SOURCES fuzz_nested.c LIBS conclave_agent_api)
 conclave_fuzzer(fuzz_volume_files SOURCES fuzz_volume_files.c LIBS conclave_volume_disk conclave_wire)
 conclave_fuzzer(fuzz_runtime_exec SOURCES fuzz_runtime_exec.c LIBS conclave_agent_shim)
+conclave_fuzzer(fuzz_gpus SOURCES fuzz_gpus.c LIBS conclave_agent_task)

@@ -7,7 +7,9 @@ foreach(name fetcher image_tasks image_services networks host_rights limits cras
     ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
-# This one enters its namespaces, and then runs pytest.
-add_test(NAME test_as_docker COMMAND /usr/bin/python3 -B "${PROJECT_SOURCE_DIR}/tests/containers/test_as_docker.py")
-set_tests_properties(test_as_docker PROPERTIES LABELS integration TIMEOUT 600 SKIP_RETURN_CODE 77
-  ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
+# These enter their namespaces, and then run pytest.
+foreach(name test_as_docker test_gpus)
+  add_test(NAME ${name} COMMAND /usr/bin/python3 -B "${PROJECT_SOURCE_DIR}/tests/containers/${name}.py")
+  set_tests_properties(${name} PROPERTIES LABELS integration TIMEOUT 600 SKIP_RETURN_CODE 77
+    ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
+endforeach()

@@ -85,7 +85,7 @@ class Stumbles:
     def run_takes_variables_and_a_host(self) -> None:
         self._says("run -e A=1=2 -e MINE -e UNSET --host a1 'echo $A $MINE ${UNSET-none}'", OK, "1=2 own none\n", MINE="own")
         equal(self._says("run -w /usr pwd", OK), "/usr\n", "its directory")
-        self._says("run --gpus 1 true", USAGE, "gpus:1")
+        self._says("run --gpus 0.5 true", USAGE, "whole number")
         self._says("run --help", OK, "empty directory", "without standard input")
         for line, why in ("--host nosuch", "for nosuch: there is no agent nosuch; there are"), ("--resources racks:1", "it is no number"):
             with self._start(f"run -t 30 {line} true") as run:

@@ -14,11 +14,13 @@
 #include "agent/lifecycle/host_watch.h"
 #include "agent/lifecycle/runner.h"
 #include "agent/shim/shim.h"
+#include "agent/task/gpus.h"
 #include "agent/task/plan.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "wire/resources_use.h"
 #include "wire/task_container.h"
 #include "wire/task_fields.h"
 #include "wire/task_state.h"
@@ -37,6 +39,7 @@ struct engine {
     uv_check_t turn_check;
     uv_timer_t second_timer;
     enum halt halt;
+    uint64_t stray_gpus; /* recovery.h */
     bool flush_wanted; /* at the end of this turn of the loop */
     bool failed;       /* options.on_fatal was called */
     bool closing;
@@ -189,7 +192,7 @@ static bool volumes_claimed(const struct engine *e, struct instance *task, const
 }
 
 /* Adds the task of a prepared container to the table and to the journal. */
-static int container_add(struct engine *e, const char *path, const struct launch *launch,
+static int container_add(struct engine *e, const char *path, const struct launch *launch, uint64_t gpus,
                          struct workload_outcome *refusal) {
     const struct launch_key *key = &launch->tasks[0].key;
     struct instance *task = task_table_add(e->tasks, key, path);
@@ -202,6 +205,7 @@ static int container_add(struct engine *e, const char *path, const struct launch
         rc = refuse(refusal, unstarted, REASON_LAUNCH_FAILED, "The agent's journal is full");
     if (rc == 0) {
         if (e->options.fabric) fabric_task_add(e->options.fabric, task, &launch->tasks[0]);
+        task->gpus = gpus;
         task->secrets_fd = e->parcel.fd;
         e->parcel.fd = 0;
         if (!executors_has_member(task)) lifecycle_start(e->lifecycle, task);
@@ -213,6 +217,18 @@ static int container_add(struct engine *e, const char *path, const struct launch
     if (task) task_table_remove(e->tasks, task);
     (void)container_dir_discard(e->store->work_fd, path, NULL);
     return rc;
+}
+
+/* Fails as container_prepare does. Cards are short if the masters have given up a task that still runs here. */
+static int gpus_take(const struct engine *e, const struct launch *launch, uint64_t *ret, struct workload_outcome *refusal) {
+    const struct gpus *all = e->options.containment->gpus;
+    uint64_t wanted = resources_devices(&launch->resources);
+    if (!all || !wanted) return 0;
+    if (executor_is_custom(launch->tasks[0].info->executor))
+        return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "A custom executor gets its GPUs when it starts: move them from the task's resources to the executor's");
+    if (gpus_choose(all, task_table_gpus(e->tasks) | e->stray_gpus, wanted, ret)) return 0;
+    (void)refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "Too few of the agent's GPUs are free, because earlier tasks still hold them");
+    return ERR_IO;
 }
 
 static int container_launch(struct engine *e, const struct launch *launch, struct workload_outcome *refusal) {
@@ -239,12 +255,13 @@ static int container_launch(struct engine *e, const struct launch *launch, struc
     if (lack) return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, lack);
     host.role_pulls = e->parcel.pulls;
     container_dir_path(&launch->tasks[0].key, path);
-    int rc = container_prepare(&host, path, launch, refusal);
+    int rc = gpus_take(e, launch, &host.gpus, refusal);
+    if (rc == 0) rc = container_prepare(&host, path, launch, refusal);
     if (rc == ERR_IO) refusal->state = workload_unstarted_state(batch);
     if (rc == ERR_IO) host_watch_start_failed(e->host, refusal->text);
     if (rc) return rc;
     if (!e->options.volumes || volumes_admit(e->options.volumes, &launch->tasks[0], why) == 0)
-        return container_add(e, path, launch, refusal);
+        return container_add(e, path, launch, host.gpus, refusal);
     (void)container_dir_discard(e->store->work_fd, path, NULL);
     return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, why);
 }
@@ -408,6 +425,7 @@ static int on_resumed(void *ctx, const char *path, const struct launch_task *lau
     struct engine *e = ctx;
     struct instance *task = task_table_add(e->tasks, &launched->key, path);
     if (!task) return ERR_NOMEM;
+    task->gpus = container_dir_gpus(e->store->work_fd, path);
     task->updates = *updates;
     updates_init(updates);
     (void)describe(task, launched);           /* if memory runs out, the task runs on with fewer details */
@@ -437,6 +455,7 @@ static int recover(struct engine *e, struct err *err) {
     if (rc == 0) rc = executors_settle(e->executors, err);
     if (rc == 0 && e->failed) rc = err_set(err, ERR_IO, "the disk failed while tasks were taken back");
     if (rc) return rc;
+    e->stray_gpus = counts.stray_gpus;
     const struct lifecycle_stats *stats = lifecycle_stats(e->lifecycle);
     log_event(LOG_INFO, "recovered",
               "adopted=%" PRIu64 " ended=%" PRIu64 " kept=%zu taken_back=%zu lost=%" PRIu64 " damaged=%zu rebooted=%d",

@@ -112,6 +112,7 @@ static int directory_take(void *ctx, const char *path) {
     /* One bad directory must not keep the others back. The journal knows whether its launch may have begun. */
     r->counts.damaged++;
     pid_t shim = container_dir_shim(r->store->work_fd, path);
+    if (shim > 0) r->counts.stray_gpus |= container_dir_gpus(r->store->work_fd, path);
     if (shim > 0)
         log_event(LOG_ERROR, "container_directory_damaged",
                   "path=%s %s; its task runs on and keeps its resources: kill %d ends it, then remove the directory",

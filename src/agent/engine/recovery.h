@@ -22,6 +22,7 @@ struct recovery_callbacks {
 };
 
 struct recovery_counts {
+    uint64_t stray_gpus; /* the cards of tasks that run on in damaged directories */
     size_t kept, taken_back, damaged;
 };
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/task/gpus.h"
 #include "agent/task/launch_key.h"
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
@@ -83,6 +84,13 @@ static void writers_describe(const struct container_order *o, struct arena *aren
     }
 }
 
+static void cards_describe(const struct container_order *o, uint32_t minors[GPUS_MAX], Conclave__Prepare__Order *m) {
+    m->gpu_minors = minors;
+    for (uint32_t minor = 0; minor < GPUS_MAX; minor++)
+        if (o->gpus >> minor & 1) minors[m->n_gpu_minors++] = minor;
+    if (o->gpus) m->gpu_root = lend(o->containment->gpus->root);
+}
+
 static Conclave__Prepare__Process process_of(const struct spec_command *command, const char *file) {
     Conclave__Prepare__Process m = CONCLAVE__PREPARE__PROCESS__INIT;
     m.file = lend(file);
@@ -99,7 +107,9 @@ static void order_print(const struct container_order *o, const struct spec *spec
     Conclave__Prepare__Process check = process_of(&spec->check, CHECK_PROCESS);
     Conclave__Prepare__Process info = process_of(&spec->info_check, INFO_PROCESS), *checks[2];
     char *tool_env[COUNT(inherited) + 1];
+    uint32_t minors[GPUS_MAX];
     host_describe(o, arena, &m);
+    cards_describe(o, minors, &m);
     writers_describe(o, arena, &m);
     user.uid = spec->uid, user.gid = spec->gid;
     user.groups = lend(spec->groups), user.n_groups = spec->group_n;

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/host/gpu_host.h"
 #include "agent/shim/shim.h"
 
 /* The tmpfs over the work directory is tiny, so writes fail with ENOSPC. Nobody would ever find a file there. */
@@ -47,11 +48,25 @@ static int work_cover(const struct spawn *s) {
     return mount(below, path, NULL, MS_BIND, NULL);
 }
 
+/* Not even root can open a device on a mount with "nodev". An image's mounts of it inherit that. */
+static int gpus_bar(const struct gpus *all, uint64_t own) {
+    char device[GPU_PATH_MAX];
+    for (unsigned i = 0; all && i < all->count; i++) {
+        if (own & gpu_bit(&all->cards[i])) continue;
+        gpu_host_device(all, &all->cards[i], device);
+        int rc = mount(device, device, NULL, MS_BIND, NULL);
+        if (rc == 0) rc = mount(NULL, device, NULL, MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NODEV | MS_NOSUID | MS_NOEXEC, NULL);
+        if (rc && errno != ENOENT) return -1;
+    }
+    return 0;
+}
+
 const char *spawn_mounts_make(const struct spawn *s) {
     /* Slave mounts follow the host's unmounts, unlike private ones, and keep the task's mounts off the host. */
     if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0) return "making the mounts slaves of the host's";
     if (s->containment->own_proc && mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) != 0)
         return "mounting /proc";
+    if (gpus_bar(s->containment->gpus, s->gpus) != 0) return "barring the GPUs of other tasks";
     const char *resolv_conf = s->resolv_conf ? s->resolv_conf : s->containment->resolv_conf;
     if (*resolv_conf && mount(resolv_conf, "/etc/resolv.conf", NULL, MS_BIND, NULL) != 0)
         return "mounting /etc/resolv.conf";

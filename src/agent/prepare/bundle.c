@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/prepare/gpu_files.h"
 #include "agent/prepare/oci_process.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/seccomp.h"
@@ -67,6 +68,10 @@ static json_t *system_mounts(const struct job *job) {
               text_of("nosuid noexec nodev mode=1777 size=%" PRIu64, r->shm_bytes ? r->shm_bytes : SHM_BYTES));
     mount_add(list, "bind", job->order->sandbox, CONTAINER_SANDBOX, "bind nosuid nodev");
     return list;
+}
+
+static void gpu_file_add(void *list, const char *source, const char *target, bool device) {
+    mount_add(list, "bind", source, target, device ? "bind nosuid noexec ro" : "bind nosuid nodev ro");
 }
 
 static void group_add(json_t *list, const char *directory, const char *controller) {
@@ -167,6 +172,7 @@ int bundle_make(const struct job *job, const char *image, json_t *process, const
         chdir(bundle) != 0)
         return err_sys(err, errno, "making its bundle");
     groups_add(job, list);
+    gpu_files_list(job, &(struct gpu_files){gpu_file_add, list});
     int rc = sandbox_close(job->order->sandbox, err);
     if (rc == 0) rc = sandbox_close(job->order->parent_sandbox, err);
     if (rc == 0) rc = root_mount(job, image, err);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 
+#include "agent/prepare/gpu_files.h"
 #include "parcel/task_secrets.h"
 #include "wire/container_values.h"
 #include "wire/tty_info.h"
@@ -45,6 +46,16 @@ static void env_set(json_t *env, const char *variable) {
     (void)json_array_append_new(env, json_string(variable));
 }
 
+/* `name` ends with its '='. */
+static void path_extend(json_t *env, const char *name, const char *directory) {
+    const char *before = "";
+    for (size_t i = 0; i < json_array_size(env); i++) {
+        const char *variable = json_string_value(json_array_get(env, i));
+        if (!strncmp(variable, name, strlen(name))) before = variable + strlen(name);
+    }
+    env_set(env, text_of("%s%s%s%s", name, before, *before ? ":" : "", directory));
+}
+
 static json_t *env_make(const struct job *job, const json_t *image, const char *home) {
     json_t *env = json_pack("[s]", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
     const json_t *own = json_object_get(image, "Env");
@@ -60,6 +71,10 @@ static json_t *env_make(const struct job *job, const json_t *image, const char *
         if (item->use == ITEM_USE(VARIABLE))
             env_set(env, text_of("%s=%.*s", item->target, (int)item->value.len,
                                  item->value.len ? (const char *)item->value.data : ""));
+    }
+    if (job->order->gpu_root) {
+        path_extend(env, "PATH=", GPU_PROGRAMS);
+        path_extend(env, "LD_LIBRARY_PATH=", GPU_LIBRARIES);
     }
     return env;
 }

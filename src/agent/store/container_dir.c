@@ -12,6 +12,7 @@
 #include "agent/common/crash_point.h"
 #include "agent/store/removal.h"
 #include "agent/common/sealed.h"
+#include "base/number.h"
 
 #define LAUNCH_MAGIC 0x484c4e43u /* "CNLH" */
 
@@ -155,6 +156,20 @@ int container_dir_text(int work_fd, const char *path, const char *file, char *re
     if (n < 0) return ERR_IO;
     ret[n] = '\0';
     return 0;
+}
+
+int container_dir_gpus_write(int work_fd, const char *path, uint64_t cards, struct err *err) {
+    char text[24];
+    (void)snprintf(text, sizeof text, "%llu", (unsigned long long)cards);
+    return cards ? container_dir_text_write(work_fd, path, "cards", text, err) : 0;
+}
+
+uint64_t container_dir_gpus(int work_fd, const char *path) {
+    char text[24];
+    uint64_t cards;
+    int rc = container_dir_text(work_fd, path, "cards", text, sizeof text);
+    if (rc == ERR_NOT_FOUND) return 0;
+    return rc == 0 && number_parse(text, strlen(text), UINT64_MAX, &cards) ? cards : UINT64_MAX;
 }
 
 bool container_dir_started(int work_fd, const char *path, uint32_t *ret_pid, uint64_t *ret_at_ms) {

@@ -4,6 +4,7 @@
  *
  *   launch   the Launch message of the order, sealed         agent, before anything else
  *   spec     what the shim runs                              agent
+ *   cards    its GPUs, if it has any                         agent, before the spec
  *   lock     who runs it                                     agent makes it, shim holds it
  *   started  start marker; then up: it was exec'd            shim (shim.h)
  *   exit     exit record                                     shim, or the agent where it was killed
@@ -44,6 +45,10 @@ int container_dir_discard(int work_fd, const char *path, struct err *err);
 /* Removes a directory with all it holds, which may take long, and then the framework's directory if it is empty. Links
  * are removed, not followed. An error: see removal.h. */
 int container_dir_remove(int work_fd, const char *path, struct err *err);
+
+/* The set of its GPUs (task/gpus.h). The empty set has no file. One that cannot be read counts as all cards. */
+int container_dir_gpus_write(int work_fd, const char *path, uint64_t cards, struct err *err);
+uint64_t container_dir_gpus(int work_fd, const char *path);
 
 /* The live shim's process id; 0 if no shim holds the lock. */
 pid_t container_dir_shim(int work_fd, const char *path);

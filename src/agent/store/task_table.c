@@ -114,6 +114,13 @@ struct resources task_table_used(const struct task_table *t) {
     return used;
 }
 
+uint64_t task_table_gpus(const struct task_table *t) {
+    uint64_t held = 0;
+    for (const struct instance *task = NULL; (task = task_table_next(t, task));)
+        if (task->workload.state != WORKLOAD_ENDED) held |= task->gpus;
+    return held;
+}
+
 static struct kept *kept_find(const struct task_table *t, const struct launch_key *key) {
     const struct queue *bucket = &t->kept_buckets[launch_key_hash(key) % BUCKETS];
     for (struct queue *at = bucket->next; at != bucket; at = at->next) {

@@ -73,6 +73,7 @@ struct instance {
     uint64_t completion_ms; /* 0: no limit */
     uint64_t mem_limit;     /* bytes, from TaskInfo.limits; 0: its resources are its limit */
     uint64_t drain_ms;      /* launch.h */
+    uint64_t gpus; /* the cards that it holds until it has ended (task/gpus.h) */
     bool copy;              /* of a service or job */
     bool prepared;          /* its container needs the preparer */
     bool has_image, own_network;
@@ -123,6 +124,8 @@ struct instance *task_table_next(const struct task_table *t, const struct instan
 size_t task_table_count(const struct task_table *t);
 /* Sums up the scalars of the tasks that have not ended. The caller owns the result. */
 struct resources task_table_used(const struct task_table *t);
+/* Returns the cards that those tasks hold. */
+uint64_t task_table_gpus(const struct task_table *t);
 
 /* Appends the newest entry. Callers evict with kept_oldest and kept_drop. Replaces an entry of the same key. */
 int kept_add(struct task_table *t, const struct launch_key *key, const char *path, uint64_t ended_wall_ms);

@@ -4,6 +4,7 @@
 #ifndef CONCLAVE_AGENT_TASK_PLAN_H
 #define CONCLAVE_AGENT_TASK_PLAN_H
 
+#include "agent/task/gpus.h"
 #include "agent/task/launch_key.h"
 #include "agent/common/spec.h"
 #include "agent/task/workload.h"
@@ -26,6 +27,7 @@ struct plan_host {    /* facts of the agent; borrowed */
     unsigned cgroup_version;
     const char *const *cgroups; /* as in struct spec */
     size_t cgroup_n;
+    const struct gpu_variables *gpus; /* NULL: the agent gives out no cards */
     uint64_t pids;     /* as many processes and threads may it have */
     const char *token; /* of a custom executor; NULL for anything else */
 };

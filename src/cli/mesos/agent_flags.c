@@ -127,12 +127,11 @@ static int take_containerizers(struct translation *t, const struct mesos_flag *f
 static const char isolators_there[] =
     "process posix/cpu posix/mem posix/disk posix/rlimits cgroups cgroups/all cgroups/cpu cgroups/mem cgroups/pids "
     "disk/du disk/xfs filesystem/posix filesystem/shared filesystem/linux namespaces/pid namespaces/ipc docker/runtime "
-    "network/cni volume/sandbox_path volume/host_path linux/capabilities";
+    "network/cni volume/sandbox_path volume/host_path linux/capabilities gpu/nvidia";
 static const char isolators_without_effect[] =
     "cgroups/blkio cgroups/cpuset cgroups/devices cgroups/hugetlb cgroups/net_cls cgroups/net_prio cgroups/perf_event "
     "appc/runtime docker/volume environment_secret linux/devices network/ports volume/csi volume/image volume/secret";
 static const struct pair isolators_refused[] = {
-    {"gpu/nvidia", "GPUs are counted, but no device follows from them; remove it, and name gpus in --resources"},
     {"linux/seccomp", NO_SECCOMP},
     {"linux/nnp", "only some tasks get no_new_privs, as CONTAINERS.md says; remove it if that will do"},
     {"network/port_mapping", "remove it, and have tasks join the bridge or a CNI network"},
@@ -197,6 +196,7 @@ static void agent_finish(struct translation *t) {
     addresses_finish(t);
     resources_finish(t);
     limits_finish(t);
+    if (list_has(t, "isolation", "gpu/nvidia") && !given_value(t, "nvidia_gpu_devices")) setting_put(t, "gpu-devices", "all");
 }
 
 static const struct mesos_flag flags[] = {
@@ -215,6 +215,7 @@ static const struct mesos_flag flags[] = {
     {"hadoop_home", HONOURED, "where the client for hdfs:// is", .take = take_hadoop},
     {"docker_config", HONOURED, "credentials of registries; it must name a file", .kind = VALUE_PATH,
      .take = take_logins, .setting = "registry-auth"},
+    {"nvidia_gpu_devices", HONOURED, "the cards that tasks get; without it, gpu/nvidia gives out all", .setting = "gpu-devices"},
     {"network_cni_config_dir", HONOURED, "named networks", .setting = "cni-config"},
     {"network_cni_plugins_dir", HONOURED, "their plugins", .setting = "cni-plugins"},
 
@@ -333,7 +334,6 @@ static const struct mesos_flag flags[] = {
     {"seccomp_config_dir", REFUSED, NO_SECCOMP, .kind = VALUE_PATH},
     {"seccomp_profile_name", REFUSED, NO_SECCOMP, .kind = VALUE_PATH},
     {"enforce_container_ports", REFUSED, NO_PORT_WATCH "; remove it, and have tasks join the bridge", SWITCH_OFF},
-    {"nvidia_gpu_devices", REFUSED, "GPUs are counted, but no device follows from them; remove it", .kind = VALUE_TEXT},
     {"recover", REFUSED, "an agent always takes its tasks over; conclave stop-tasks ends them",
      .harmless = "reconnect"},
     {"resource_provider_config_dir", REFUSED, NO_PROVIDERS, .kind = VALUE_PATH},

@@ -14,11 +14,12 @@
 static int value_append(const char *name, const char *value, struct buf *ret, struct err *err) {
     size_t len = strspn(value, "0123456789.");
     const char *unit = value + len;
-    bool size = strcmp(name, "cpus") != 0, kilo = !strcasecmp(unit, "k") || !strcasecmp(unit, "kb");
+    bool processors = !strcmp(name, "cpus");
+    bool size = !processors && strcmp(name, "gpus") != 0, kilo = !strcasecmp(unit, "k") || !strcasecmp(unit, "kb");
     uint64_t count;
     if (!len || unit[strspn(unit, size ? "bBkKmMgGtTi" : "")])
         return err_set(err, ERR_PARSE, "'%.40s' is not %s", value, size ? "a size such as 256M" : "a number");
-    if (!size && strspn(value, "0.") == len)
+    if (processors && strspn(value, "0.") == len)
         return err_set(err, ERR_PARSE, "0 does not mean unlimited here; give what one copy needs, as in 0.1");
     if (!size || (!kilo && *unit && strcasecmp(unit, "b") != 0)) {
         (void)buf_printf(ret, "%s%s", *value == '.' ? "0" : "", value);
@@ -132,7 +133,7 @@ void resources_compose_print(const char *resources, const char *name, struct buf
 /* ---- flags ---- */
 
 bool resources_asked_any(const struct resources_asked *asked) {
-    return asked->cpus || asked->mem || asked->disk || asked->all || asked->ports;
+    return asked->cpus || asked->mem || asked->disk || asked->gpus || asked->all || asked->ports;
 }
 
 bool resources_asked_memory(const struct resources_asked *asked) {
@@ -141,7 +142,7 @@ bool resources_asked_memory(const struct resources_asked *asked) {
 
 int resources_compose_flags(char **resources, const struct resources_asked *asked, struct arena *arena,
                             uint64_t *ret_ports, struct err *err) {
-    const char *const flags[][3] = {{"cpus", asked->cpus, ""}, {"mem", asked->mem, "M"}, {"disk", asked->disk, "M"}};
+    const char *const flags[][3] = {{"cpus", asked->cpus, ""}, {"mem", asked->mem, "M"}, {"disk", asked->disk, "M"}, {"gpus", asked->gpus, ""}};
     if (asked->all && !(*resources = arena_strndup(arena, asked->all, strlen(asked->all))))
         return err_set(err, ERR_LIMIT, "the resources are too long");
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {

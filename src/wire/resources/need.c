@@ -31,6 +31,7 @@ int resources_need_read(const struct resources_asked *asked, struct resources_ne
     amount_add("cpus", asked->cpus || asked->all ? asked->cpus : CPUS, &text);
     amount_add("mem", asked->mem || asked->all ? asked->mem : MEM, &text);
     amount_add("disk", asked->disk, &text);
+    amount_add("gpus", asked->gpus, &text);
     (void)buf_append_byte(&text, '\0');
     int rc = text.failed ? err_set(err, ERR_LIMIT, "the resources have more than %d bytes", TEXT_MAX)
                          : resources_parse_text((const char *)text.data, &need.amounts, err);

@@ -33,6 +33,10 @@ bool resources_worth_offering(const struct resources *free_now) {
            resources_reserved_worth_offering(free_now);
 }
 
+uint64_t resources_devices(const struct resources *r) {
+    return (uint64_t)resources_amount(r, "gpus") / 1000;
+}
+
 bool resources_need_gpu_framework(const struct resources *free_now) {
     return resources_amount(free_now, "gpus") > 0;
 }
@@ -174,7 +178,7 @@ int resources_parse_agent(const char *text, const struct resources_host *host, s
     const struct {
         const char *name;
         uint64_t whole;
-    } found[] = {{"cpus", host->processors}, {"mem", host->memory_mb}, {"disk", host->disk_mb}};
+    } found[] = {{"cpus", host->processors}, {"mem", host->memory_mb}, {"disk", host->disk_mb}, {"gpus", host->devices}};
     const struct range ports = {31000, 32000};
     struct resources_named named;
     struct resources made;
