@@ -46,7 +46,7 @@ def cpu_seconds(pids: list) -> float:
     return total
 
 
-def _busy_seconds() -> float:
+def busy_seconds() -> float:
     fields = [int(field) for field in pathlib.Path("/proc/stat").read_text().split("\n", 1)[0].split()[1:9]]
     return (sum(fields) - fields[3] - fields[4]) / os.sysconf("SC_CLK_TCK")
 
@@ -62,10 +62,10 @@ class Meter:
 
     def __init__(self, pids=()):
         self._pids = pids if callable(pids) else lambda fixed=tuple(pids): fixed
-        self._begin = (time.monotonic(), _busy_seconds(), _own_seconds(), cpu_seconds(self._pids()))
+        self._begin = (time.monotonic(), busy_seconds(), _own_seconds(), cpu_seconds(self._pids()))
 
     def stop(self) -> float:
-        now = (time.monotonic(), _busy_seconds(), _own_seconds(), cpu_seconds(self._pids()))
+        now = (time.monotonic(), busy_seconds(), _own_seconds(), cpu_seconds(self._pids()))
         elapsed, busy, own, cluster = (after - before for after, before in zip(now, self._begin))
         # A member that ended takes its CPU time out of sight; that never makes other work negative.
         return max(0.0, busy - own - max(0.0, cluster)) / max(elapsed, 1e-3)
